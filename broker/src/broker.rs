@@ -221,12 +221,12 @@ impl Broker {
             waiting: Waiting::new(config.max_parked_pulls),
             relay: Arc::new(Relay::new(config.max_relayed)),
             requesters: Requesters::default(),
-            more_properties: entries(&[
+            extra_properties: encode_properties(&[
                 (names::MSG_REGION, &config.region),
                 (names::TRACE_ON, "true"),
                 (names::CLUSTER, &config.cluster),
             ]),
-            batch_properties: entries(&[(names::CLUSTER, &config.cluster)]),
+            batch_properties: encode_properties(&[(names::CLUSTER, &config.cluster)]),
             send_reply: Prepared::new(&[("MSG_REGION", &config.region), ("TRACE_ON", "true")]),
             live: Live::new(config.live.clone(), config.write_grace, now_ms()),
             terms: Terms::new(duty, leader, link),
@@ -241,7 +241,7 @@ impl Broker {
             waiting_for_slaves: AtomicUsize::new(0),
             rates: Rates::default(),
             stats: Stats::default(),
-            attention: Attention::default(),
+            warnings: Mutex::default(),
             repairs,
             boot_ms: now_ms(),
             stopping: AtomicBool::new(false),
@@ -548,13 +548,13 @@ impl Broker {
     /// process.
     pub fn change_settings(&self, wanted: &[(String, String)]) -> Result<Vec<Change>, ChangeError> {
         let apply = |settings: &LiveSettings| self.apply(settings);
-        let changes = self.live.change(&self.config, wanted, now_ms(), apply)?;
+        let changes = self.live.change(&self.config, updates, now_ms(), apply)?;
         self.on_changes(&changes);
         Ok(changes)
     }
 
     /// Replaces all live settings and returns the changes.
-    pub fn take_settings(&self, settings: LiveSettings) -> Result<Vec<Change>, ChangeError> {
+    pub fn replace_settings(&self, settings: LiveSettings) -> Result<Vec<Change>, ChangeError> {
         let changes = self.live.replace(settings, now_ms(), |settings| self.apply(settings))?;
         self.on_changes(&changes);
         Ok(changes)
@@ -572,12 +572,12 @@ impl Broker {
         self.store.set_flush_interval(settings.flush_interval);
         self.store.set_retention(settings.retention(&self.config.delete_when));
         if let Err(e) = daemon::logs::set_level(&settings.log_level) {
-            tracing::warn!("the log level stays: {e}");
+            tracing::warn!("cannot change the log level: {e}");
         }
     }
 
     fn on_changes(&self, changes: &[Change]) {
-        const TOLD: [&str; 7] = [
+        const REGISTRATION_KEYS: [&str; 7] = [
             "brokerPermission",
             "namesrvAddr",
             "externalNamesrvAddr",
@@ -589,7 +589,7 @@ impl Broker {
         for change in changes {
             info!(key = change.key, before = change.before, now = change.now, "setting changed");
         }
-        if changes.iter().any(|change| TOLD.contains(&change.key)) {
+        if changes.iter().any(|change| REGISTRATION_KEYS.contains(&change.key)) {
             self.changed.notify_one();
         }
     }

@@ -50,20 +50,20 @@ pub fn has_jumped(before_ms: i64, now_ms: i64) -> bool {
 }
 
 /// Returns the `ClockSkew` warning if the wall clock is ignored or the log ends in the future. May block on disk I/O.
-pub fn attention(store: &Store) -> Option<String> {
+pub fn warning(store: &Store) -> Option<String> {
     let now_ms = store.now_ms();
     // After a restart the store may only know the latest time of its last segment.
     let last_record_ms = || protocol::message::store_timestamp(&store.last_record().ok()??.1);
     let ends_in_future = || {
         is_future(store.last_store_time(), now_ms) && last_record_ms().is_some_and(|ms| is_future(ms, now_ms))
     };
-    let what = match skew_ms() {
+    let problem = match skew_ms() {
         Some(1..) => "the wall clock is more than a minute ahead and is not used",
         Some(_) => "the wall clock is more than a minute behind and is not used",
         None if ends_in_future() => "the last message was stored more than a minute in the future",
         None => return None,
     };
-    Some(format!("ClockSkew: {what}, check the time synchronization of the group's machines"))
+    Some(format!("ClockSkew: {problem}, check the time synchronization of the group's machines"))
 }
 
 /// Sleeps until `at`, or forever if it is `None`.
@@ -223,7 +223,7 @@ mod tests {
             store.append(&mut batch, stored_ms).unwrap();
             store.close();
             drop(store);
-            assert_eq!(attention(&open()).is_some_and(|words| words.starts_with("ClockSkew: ")), is_reported);
+            assert_eq!(warning(&open()).is_some_and(|words| words.starts_with("ClockSkew: ")), is_reported);
         }
     }
 }

@@ -7,14 +7,14 @@ use daemon::health::Health;
 use parking_lot::Mutex;
 use protocol::bodies::failover::Policy;
 use store::disk::real::ACTIVITY;
-use store::disk::watch::{Condition, Observer};
+use store::disk::watch::{DiskHealth, Observer};
 use tracing::{error, info};
 
 use crate::broker::Broker;
 
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// After a stall of this length the liveness probe fails, so that the process is restarted.
-const LONGEST_STALL: Duration = Duration::from_secs(60);
+const MAX_STALL: Duration = Duration::from_secs(60);
 
 /// A disk fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -28,12 +28,12 @@ pub enum Fault {
 }
 
 /// Returns the current disk fault, if any.
-pub fn fault(broker: &Broker) -> Option<Fault> {
-    let policy = broker.failover.as_ref().map_or_else(Policy::default, |failover| failover.policy());
+pub fn fault(replica: &Replica) -> Option<Fault> {
+    let policy = replica.failover.as_ref().map_or_else(Policy::default, |failover| failover.policy());
     let limit = Duration::from_millis(policy.election_timeout_ms);
     match condition() {
-        Condition { stalled, .. } if stalled >= limit => Some(Fault::Stalled(limit)),
-        Condition { failing, .. } => failing.then_some(Fault::Failing),
+        DiskHealth { stalled, .. } if stalled >= limit => Some(Fault::Stalled(limit)),
+        DiskHealth { failing, .. } => failing.then_some(Fault::Failing),
     }
 }
 
@@ -41,22 +41,22 @@ pub fn fault(broker: &Broker) -> Option<Fault> {
 pub async fn watch(broker: Arc<Broker>, health: Health) {
     let mut last = None;
     loop {
-        tokio::time::sleep(LOOK_EVERY).await;
-        let is_dead = condition().stalled >= LONGEST_STALL;
-        health.set_failure(is_dead.then(|| Fault::Stalled(LONGEST_STALL).to_string()));
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        let is_dead = condition().stalled >= MAX_STALL;
+        health.set_failure(is_dead.then(|| Fault::Stalled(MAX_STALL).to_string()));
         let now = fault(&broker);
         if std::mem::replace(&mut last, now) == now {
             continue;
         }
         match now {
-            Some(fault) => error!("the disk fails: {fault}"),
+            Some(fault) => error!("disk fault detected: {fault}"),
             None => info!("the disk works again"),
         }
         broker.failover.iter().for_each(|failover| failover.send_heartbeat());
     }
 }
 
-fn condition() -> Condition {
+fn condition() -> DiskHealth {
     static OBSERVER: LazyLock<Mutex<Observer>> = LazyLock::new(|| Mutex::new(Observer::new(Instant::now())));
-    OBSERVER.lock().look(&ACTIVITY, Instant::now())
+    OBSERVER.lock().poll(&ACTIVITY, Instant::now())
 }

@@ -8,4 +8,4 @@ mod numbers;
 pub mod parse;
 
 pub use compile::Program;
-pub use parse::Refused;
+pub use parse::FilterError;

@@ -9,16 +9,16 @@ use std::path::Path;
 use std::sync::Arc;
 
 use client::admin_status::{AdminStatus, StoreState};
-use daemon::admin::Administered;
+use daemon::admin::AdminApi;
 use daemon::health::Health;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tracing::{error, info, warn};
 
 use crate::broker::Broker;
-use crate::member::identity::{Identity, IdentityError};
+use crate::lifecycle::identity::{Identity, IdentityError};
 use crate::settings::config::Config;
-use crate::settings::live_file::{self, Basis, Decision, LiveFile, decide};
+use crate::settings::live_file::{self, BaseConfig, Decision, LiveFile, decide};
 
 /// Lifecycle phase of a broker process.
 #[derive(Clone)]
@@ -26,7 +26,7 @@ pub enum Phase {
     /// No broker is running: there are no live settings yet, or it has stopped.
     Waiting,
     /// The store is not the expected one, so nothing is served.
-    Held {
+    Blocked {
         /// Kind of store problem.
         state: StoreState,
         /// Id of the store that was found, if any.
@@ -43,9 +43,9 @@ pub enum Phase {
 
 impl Phase {
     /// Returns the id of the store that is open or being opened.
-    fn own_store(&self) -> Option<&str> {
+    fn store_id(&self) -> Option<&str> {
         match self {
-            Phase::Waiting | Phase::Held { .. } => None,
+            Phase::Waiting | Phase::Blocked { .. } => None,
             Phase::Recovering { store_id } => Some(store_id),
             Phase::Serving(broker) => Some(&broker.identity.store_id),
         }
@@ -54,44 +54,44 @@ impl Phase {
 
 /// Selects whether live settings survive a restart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Lasting {
+pub enum Persistence {
     /// Saved in the store, so that a restart with an older file does not revert them.
-    Kept,
+    Durable,
     /// Lost when the process ends.
-    ForNow,
+    InMemory,
 }
 
 /// Phase and live settings of a broker process, shared with the admin port.
 pub struct Member {
-    basis: Basis,
-    lasting: Lasting,
+    base: BaseConfig,
+    persistence: Persistence,
     health: Health,
     /// Serializes settings updates, which may block on disk I/O.
-    offering: Mutex<()>,
+    update_lock: Mutex<()>,
     state: Mutex<State>,
-    news: Notify,
+    settings_changed: Notify,
 }
 
 struct State {
     phase: Phase,
     live: Option<Arc<LiveFile>>,
     /// Reason why the last submitted settings were rejected.
-    refused: Option<String>,
+    rejection: Option<String>,
     /// The current live settings are not yet saved in the store.
-    unkept: bool,
+    unsaved: bool,
 }
 
 impl Member {
     /// Creates a member in the waiting phase.
-    pub fn new(basis: Basis, lasting: Lasting, health: Health) -> Arc<Member> {
-        let state = State { phase: Phase::Waiting, live: None, refused: None, unkept: false };
+    pub fn new(base: BaseConfig, persistence: Persistence, health: Health) -> Arc<Member> {
+        let state = State { phase: Phase::Waiting, live: None, rejection: None, unsaved: false };
         Arc::new(Member {
-            basis,
-            lasting,
+            base,
+            persistence,
             health,
-            offering: Mutex::default(),
+            update_lock: Mutex::default(),
             state: Mutex::new(state),
-            news: Notify::new(),
+            settings_changed: Notify::new(),
         })
     }
 
@@ -99,10 +99,10 @@ impl Member {
     ///
     /// # Errors
     /// Disk I/O failed.
-    pub fn take_kept(&self) -> Result<(), IdentityError> {
-        let config = &self.basis.config;
+    pub fn load_saved(&self) -> Result<(), IdentityError> {
+        let config = &self.base.config;
         let is_own = match Identity::find(config) {
-            Ok(found) => found.is_some_and(|identity| identity.is_of(config)),
+            Ok(found) => found.is_some_and(|identity| identity.matches_config(config)),
             // Reported later, when the store's identity is checked.
             Err(IdentityError::Damaged { .. }) => false,
             Err(e) => return Err(e),
@@ -110,15 +110,15 @@ impl Member {
         if !is_own {
             return Ok(());
         }
-        match live_file::find(&config.store_dir) {
+        match live_file::load(&config.store_dir) {
             Ok(Some(text)) => {
                 // A rejection is already logged.
-                let _ = self.offer(&text, &config.store_dir.display().to_string());
+                let _ = self.submit(&text, &config.store_dir.display().to_string());
             }
             Ok(None) => {}
             Err(e) if e.kind() == io::ErrorKind::InvalidData => {
                 warn!(
-                    "the live settings kept in {} are damaged, waiting for others: {e}",
+                    "the live settings saved in {} are damaged, waiting for new ones: {e}",
                     config.store_dir.display()
                 );
             }
@@ -142,50 +142,50 @@ impl Member {
         let done = match decision {
             Decision::Ignored => {
                 if last.as_ref().is_some_and(|last| last.text == text) {
-                    self.state.lock().refused = None;
+                    self.state.lock().rejection = None;
                 }
                 Ok(last.map_or(0, |last| last.revision))
             }
-            Decision::New(file) => self.take(*file, &phase, from),
-            Decision::Refused(why) => Err(why),
+            Decision::New(file) => self.apply(*file, &phase, from),
+            Decision::Rejected(reason) => Err(reason),
         };
-        if let Err(why) = &done {
-            warn!(from, "live settings not taken over, what holds stays: {why}");
-            self.state.lock().refused = Some(why.clone());
+        if let Err(reason) = &result {
+            warn!(from, "live settings rejected, keeping the current ones: {reason}");
+            self.state.lock().rejection = Some(reason.clone());
         }
-        self.news.notify_one();
-        done
+        self.settings_changed.notify_one();
+        result
     }
 
-    fn take(&self, file: LiveFile, phase: &Phase, from: &str) -> Result<u64, String> {
-        for unknown in live_file::unknown(&self.basis, &file) {
-            warn!(from, "{unknown}; it is left out");
+    fn apply(&self, file: LiveFile, phase: &Phase, from: &str) -> Result<u64, String> {
+        for unknown in live_file::unknown(&self.base, &file) {
+            warn!(from, "{unknown}; ignoring it");
         }
         // Save before applying, so that a crash cannot revert settings that were in effect.
-        let unkept = phase.own_store().is_some() && !self.keep(&file.text);
+        let unsaved = phase.store_id().is_some() && !self.save(&file.text);
         if let Phase::Serving(broker) = phase {
-            broker.take_settings(file.config.live.clone()).map_err(|e| e.to_string())?;
+            broker.replace_settings(file.config.live.clone()).map_err(|e| e.to_string())?;
         }
         let revision = file.revision;
-        info!(revision, from, "live settings taken over");
+        info!(revision, from, "live settings applied");
         let mut state = self.state.lock();
         state.live = Some(Arc::new(file));
-        state.unkept = unkept;
-        state.refused = None;
+        state.unsaved = unsaved;
+        state.rejection = None;
         Ok(revision)
     }
 
     /// Saves the settings if they must be durable, and returns whether that succeeded. Failure is not an error: a full
     /// disk must not block the settings that would fix it.
-    fn keep(&self, text: &str) -> bool {
-        if self.lasting == Lasting::ForNow {
+    fn save(&self, text: &str) -> bool {
+        if self.persistence == Persistence::InMemory {
             return true;
         }
-        match live_file::keep(&self.basis.config.store_dir, text) {
+        match live_file::save(&self.base.config.store_dir, text) {
             Ok(()) => true,
             Err(e) => {
-                if !self.state.lock().unkept {
-                    warn!("live settings hold, but a restart may forget them; keeping them is tried on: {e}");
+                if !self.state.lock().unsaved {
+                    warn!("live settings applied but not saved, a restart may lose them; retrying: {e}");
                 }
                 false
             }
@@ -202,7 +202,7 @@ impl Member {
         if let Some(live) = unkept
             && self.keep(&live.text)
         {
-            self.state.lock().unkept = false;
+            self.state.lock().unsaved = false;
         }
     }
 
@@ -218,27 +218,27 @@ impl Member {
             (state.live.clone(), state.refused.clone())
         };
         let Some(live) = live else {
-            let why = refused.unwrap_or_else(|| format!("{} is not there", file.display()));
-            self.not_ready(format!("waiting for live settings: {why}"));
+            let reason = rejection.unwrap_or_else(|| format!("{} is not there", file.display()));
+            self.not_ready(format!("waiting for live settings: {reason}"));
             return Ok(None);
         };
         match Identity::open(&live.config) {
             Ok(identity) => {
-                self.begin(identity);
-                let unkept = !self.keep(&live.text);
-                self.state.lock().unkept = unkept;
+                self.begin_recovery(identity);
+                let unsaved = !self.save(&live.text);
+                self.state.lock().unsaved = unsaved;
                 Ok(Some(live.config.clone()))
             }
             Err(e @ IdentityError::Io { .. }) => Err(e),
             Err(e) => {
-                self.hold(&e, &live.config);
+                self.block(&e, &live.config);
                 Ok(None)
             }
         }
     }
 
-    fn hold(&self, why: &IdentityError, config: &Config) {
-        let state = match why {
+    fn block(&self, reason: &IdentityError, config: &Config) {
+        let state = match reason {
             IdentityError::Lost { .. } => StoreState::VolumeLost,
             _ => StoreState::StoreIdentityMismatch,
         };
@@ -249,30 +249,30 @@ impl Member {
         if self.health.ready().err().as_ref() != Some(&why) {
             error!("nothing is served: {why}");
         }
-        self.health.set_not_ready(why);
+        self.health.set_not_ready(reason);
     }
 
-    fn not_ready(&self, why: String) {
-        if self.health.ready().err().as_ref() != Some(&why) {
-            info!("{why}");
+    fn not_ready(&self, reason: String) {
+        if self.health.ready().err().as_ref() != Some(&reason) {
+            info!("{reason}");
         }
-        self.health.set_not_ready(why);
+        self.health.set_not_ready(reason);
     }
 
     /// Enters the recovering phase once the store is known to be this member's.
-    pub fn begin(&self, identity: Identity) {
+    pub fn begin_recovery(&self, identity: Identity) {
         self.state.lock().phase = Phase::Recovering { store_id: identity.store_id };
         self.health.set_not_ready("recovering the store");
     }
 
     /// Enters the serving phase and applies any settings that arrived during recovery.
     pub fn serve(&self, broker: &Arc<Broker>) {
-        let _one = self.offering.lock();
+        let _guard = self.update_lock.lock();
         let live = self.state.lock().live.clone();
         if let Some(live) = live
-            && let Err(e) = broker.take_settings(live.config.live.clone())
+            && let Err(e) = broker.replace_settings(live.config.live.clone())
         {
-            warn!("live settings not taken over: {e}");
+            warn!("live settings rejected: {e}");
         }
         self.state.lock().phase = Phase::Serving(broker.clone());
     }
@@ -283,8 +283,8 @@ impl Member {
     }
 
     /// Resolves when live settings were submitted since the last call, whether applied or rejected.
-    pub async fn news(&self) {
-        self.news.notified().await;
+    pub async fn settings_changed(&self) {
+        self.settings_changed.notified().await;
     }
 
     /// Returns the status for the admin port.
@@ -298,10 +298,11 @@ impl Member {
         status.config_revision = live.as_ref().map_or(0, |live| live.revision);
         let unready = self.health.ready().err();
         status.ready = unready.is_none();
-        // One that waits for live settings has said why.
-        let refused = refused.filter(|why| !unready.as_ref().is_some_and(|unready| unready.contains(why)));
-        let refused = refused.map(|why| format!("live settings refused: {why}"));
-        status.reason = unready.into_iter().chain(refused).collect::<Vec<_>>().join("; ");
+        // While waiting for live settings, the readiness reason already includes the rejection.
+        let rejection =
+            rejection.filter(|reason| !unready.as_ref().is_some_and(|unready| unready.contains(reason)));
+        let rejection = rejection.map(|reason| format!("live settings rejected: {reason}"));
+        status.reason = unready.into_iter().chain(rejection).collect::<Vec<_>>().join("; ");
         status
     }
 }
@@ -322,7 +323,7 @@ impl Administered for Member {
     }
 
     fn put_config(&self, text: &str) -> Result<String, String> {
-        let revision = self.offer(text, "the admin port")?;
+        let revision = self.submit(text, "the admin port")?;
         Ok(format!("{{\"revision\":{revision}}}"))
     }
 }

@@ -42,14 +42,14 @@ use group::Groups;
 type Name = Arc<str>;
 
 /// How long a connection waits for the lock before it hands its worker thread over to other tasks.
-const SHORT_WAIT: Duration = Duration::from_millis(1);
+const FAST_LOCK_TIMEOUT: Duration = Duration::from_millis(1);
 
 /// All lite topics of a broker and their consumers.
 #[derive(Default)]
 pub struct Lite {
     /// Loaded on first use in a role generation. Held while messages are appended, never while they are read.
     state: Mutex<Option<State>>,
-    parked: AtomicUsize,
+    suspended: AtomicUsize,
     ended: AtomicU64,
     /// Consumer lag by group, as of the last sweep.
     lags: Mutex<BTreeMap<String, u64>>,
@@ -63,7 +63,7 @@ struct State {
 impl Lite {
     /// Drops all state when the broker stops being the master, because its log may be truncated afterwards. Suspended
     /// pops get an error response.
-    pub fn end_term(&self) {
+    pub fn end_generation(&self) {
         *self.lock() = None;
         self.lags.lock().clear();
     }
@@ -76,7 +76,7 @@ impl Lite {
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<State>> {
-        self.state.try_lock_for(SHORT_WAIT).unwrap_or_else(|| blocking(|| self.state.lock()))
+        self.state.try_lock_for(FAST_LOCK_TIMEOUT).unwrap_or_else(|| blocking(|| self.state.lock()))
     }
 }
 
@@ -99,7 +99,7 @@ fn with_state<T>(broker: &Broker, work: impl FnOnce(&mut State) -> Result<T, Ref
     }
     match &mut *state {
         Some(state) => work(state),
-        None => work(state.insert(blocking(|| load(broker))?)),
+        None => work(state.insert(blocking(|| load(context))?)),
     }
 }
 

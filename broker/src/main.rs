@@ -6,7 +6,7 @@ use broker::settings::live_file::Basis;
 use broker::{Config, Doors, Listeners, Sockets};
 use clap::{Parser, Subcommand};
 use daemon::config::ServerArguments;
-use daemon::signals::Shutdown;
+use daemon::startup::Startup;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -33,10 +33,10 @@ fn main() -> anyhow::Result<()> {
         Some(Command::Run(run)) => run,
         None => arguments.run,
     };
-    let given = given(&run)?;
-    let basis = match run.live {
-        Some(_) => Basis::without_live(given)?,
-        None => Basis { config: Config::from_properties(&given)?, given },
+    let given = load_properties(&run)?;
+    let base = match run.live {
+        Some(_) => BaseConfig::without_live(given)?,
+        None => BaseConfig { config: Config::from_properties(&given)?, given },
     };
     daemon::logs::init(basis.config.log_format, &basis.config.live.log_level)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
@@ -56,7 +56,7 @@ fn main() -> anyhow::Result<()> {
 }
 
 /// Returns all configured properties, in ascending order of precedence.
-fn given(run: &ServerArguments) -> anyhow::Result<Vec<(String, String)>> {
+fn load_properties(run: &ServerArguments) -> anyhow::Result<Vec<(String, String)>> {
     let mut given = run.load("storePathRootDir")?;
     if let Ok(ip) = std::env::var("POD_IP") {
         given.insert(0, ("podIP".to_owned(), ip));

@@ -123,7 +123,7 @@ pub struct Decoded {
 /// Encodes changes, in order, as one or more record bodies.
 pub fn encode(changes: Vec<Change>) -> serde_json::Result<Vec<Vec<u8>>> {
     let (mut bodies, mut gathered, mut bytes) = (Vec::new(), Vec::new(), 0);
-    for change in changes.into_iter().flat_map(pieces) {
+    for change in changes.into_iter().flat_map(split) {
         let text = serde_json::value::to_raw_value(&change)?;
         if !gathered.is_empty() && bytes + text.get().len() > MAX_BODY {
             bodies.push(serde_json::to_vec(&Written { v: VERSION, changes: &gathered })?);
@@ -139,17 +139,17 @@ pub fn encode(changes: Vec<Change>) -> serde_json::Result<Vec<Vec<u8>>> {
 }
 
 /// Splits a change that would not fit in a record into equivalent smaller ones.
-fn pieces(change: Change) -> Vec<Change> {
-    let cut = |queues: BTreeMap<i32, i64>, change: &dyn Fn(BTreeMap<i32, i64>) -> Change| {
+fn split(change: Change) -> Vec<Change> {
+    let chunked = |queues: BTreeMap<i32, i64>, change: &dyn Fn(BTreeMap<i32, i64>) -> Change| {
         let all: Vec<(i32, i64)> = queues.into_iter().collect();
         all.chunks(MAX_QUEUES).map(|part| change(part.iter().copied().collect())).collect()
     };
     match change {
         Change::Offsets { key, queues: Some(queues) } if queues.len() > MAX_QUEUES => {
-            cut(queues, &|queues| Change::Offsets { key: key.clone(), queues: Some(queues) })
+            chunked(queues, &|queues| Change::Offsets { key: key.clone(), queues: Some(queues) })
         }
         Change::ResetOffsets { key, queues } if queues.len() > MAX_QUEUES => {
-            cut(queues, &|queues| Change::ResetOffsets { key: key.clone(), queues })
+            chunked(queues, &|queues| Change::ResetOffsets { key: key.clone(), queues })
         }
         other => vec![other],
     }
@@ -157,7 +157,7 @@ fn pieces(change: Change) -> Vec<Change> {
 
 /// Decodes a record body. Never fails: a slave skips what it does not understand.
 pub fn decode(body: &[u8]) -> Decoded {
-    let read: Read = match serde_json::from_slice(body) {
+    let read: Body = match serde_json::from_slice(body) {
         Ok(read) => read,
         Err(e) => return Decoded { changes: Vec::new(), unknown: Some(format!("no changes: {e}")) },
     };
@@ -169,7 +169,7 @@ pub fn decode(body: &[u8]) -> Decoded {
     for text in read.changes {
         match serde_json::from_str(text.get()) {
             Ok(change) => decoded.changes.push(change),
-            Err(e) => decoded.unknown = Some(format!("a change that is not known: {e}")),
+            Err(e) => decoded.unknown = Some(format!("unknown change: {e}")),
         }
     }
     decoded
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn every_change_is_read_as_it_was_written() {
+    fn every_change_round_trips() {
         let changes = vec![
             Change::PutTopic(TopicConfig { topic_name: "T".to_owned(), ..TopicConfig::default() }),
             Change::DeleteTopic { topic: "T".to_owned(), end: 7 },
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn the_text_is_the_one_of_the_table() {
+    fn encoding_matches_the_documented_format() {
         let changes = vec![
             Change::DeleteTopic { topic: "T".to_owned(), end: 7 },
             Change::DeleteGroup { group: "G".to_owned(), clean_offset: true },
@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_newer_master_says_is_passed_over_and_named() {
+    fn unknown_changes_are_skipped_and_reported() {
         let mixed = br#"{"v":1,"changes":[{"sing":{"song":1}},{"deleteTopic":{"topic":"T","end":7,"new":1}}],"more":2}"#;
         let decoded = decode(mixed);
         assert_eq!(decoded.changes, [Change::DeleteTopic { topic: "T".to_owned(), end: 7 }]);

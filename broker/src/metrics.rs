@@ -8,14 +8,14 @@ use daemon::metrics::{Metrics, RequestMetrics};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::names;
 use remoting::Stats;
-use replication::{FollowerStatus, FollowingState, Leader};
+use replication::{Master, ProgressSnapshot, SlaveStatus};
 
 use crate::broker::Broker;
 use crate::clock::now_ms;
 use crate::later::timers;
 use crate::pop;
 use crate::role::Role;
-use crate::role::elected::Failover;
+use crate::role::controller_mode::Failover;
 use crate::role::slave::{SlaveLink, lag_time};
 use crate::stats::Taken;
 
@@ -67,21 +67,21 @@ pub fn register(metrics: &Metrics, broker: &Arc<Broker>, stats: &Arc<Stats>) {
     gauge("gantry_broker_filter_expressions", "Subscriptions by an SQL92 expression.", |b| {
         b.clients.subscriptions_of_type("SQL92") as f64
     });
-    of_damage(metrics, broker);
-    of_waiting(metrics, broker);
-    of_groups(metrics, broker);
-    let shown_as = |is_it: fn(Role<'_>) -> bool| {
+    register_integrity(metrics, broker);
+    register_scheduling(metrics, broker);
+    register_groups(metrics, broker);
+    let in_role = |is_role: fn(Role<'_>) -> bool| {
         let broker = broker.clone();
-        metrics.shown_while(move || is_it(broker.terms.role()))
+        metrics.exported_while(move || is_role(broker.role.current()))
     };
-    let as_master = shown_as(|role| matches!(role, Role::Leading(_)));
-    of_master(&as_master, broker, broker.terms.leader());
-    of_deliveries(&as_master, broker);
-    of_pop(&as_master, broker);
-    of_timers(&as_master, broker);
+    let as_master = in_role(|role| matches!(role, Role::Master(_)));
+    register_master(&as_master, broker, broker.role.master());
+    register_deliveries(&as_master, broker);
+    register_pop(&as_master, broker);
+    register_timers(&as_master, broker);
     crate::lite::metrics::register(&as_master, broker);
-    let as_slave = shown_as(|role| matches!(role, Role::Following(_)));
-    of_slave(&as_slave, broker, broker.terms.link());
+    let as_slave = in_role(|role| matches!(role, Role::Slave(_)));
+    register_slave(&as_slave, broker, broker.role.link());
     if let Some(failover) = &broker.failover {
         gauge("gantry_broker_epoch", "The epoch that it leads or follows in.", |b| {
             b.terms.mandate().epoch as f64
@@ -91,7 +91,7 @@ pub fn register(metrics: &Metrics, broker: &Arc<Broker>, stats: &Arc<Stats>) {
         });
         of_failover(metrics, failover);
     }
-    of_network(metrics, stats);
+    register_network(metrics, stats);
 }
 
 fn of_damage(metrics: &Metrics, broker: &Arc<Broker>) {
@@ -119,7 +119,7 @@ fn of_damage(metrics: &Metrics, broker: &Arc<Broker>) {
     let broker = broker.clone();
     metrics.gauges(
         "gantry_broker_attention",
-        "1 for each reason for which the broker needs a person.",
+        "1 for each warning that needs an administrator.",
         move |emit| {
             let found = crate::attention::all(&broker);
             let reasons: BTreeSet<_> =
@@ -167,11 +167,11 @@ fn of_master(metrics: &Metrics, broker: &Arc<Broker>, leader: &Arc<Leader>) {
         "Sends stored and not yet acknowledged, because slaves must have them.",
         |broker, _| broker.waiting_for_slaves.load(Relaxed) as f64,
     );
-    let each = |name: &'static str, help: &'static str, read: fn(&FollowerStatus) -> f64| {
-        let leader = leader.clone();
+    let each = |name: &'static str, help: &'static str, read: fn(&SlaveStatus) -> f64| {
+        let master = master.clone();
         metrics.gauges(name, help, move |emit| {
-            for follower in leader.followers() {
-                emit(&[("follower", &follower.addr.to_string())], read(&follower));
+            for slave in master.slaves() {
+                emit(&[("follower", &slave.addr.to_string())], read(&slave));
             }
         });
     };
@@ -181,14 +181,12 @@ fn of_master(metrics: &Metrics, broker: &Arc<Broker>, leader: &Arc<Leader>) {
     each("gantry_broker_follower_lag_bytes", "Bytes of the log that the slave does not have.", |f| {
         f.lag_bytes as f64
     });
-    each(
-        "gantry_broker_follower_lag_seconds",
-        "For how long the slave has not had everything there was.",
-        |f| f.lag_time.as_secs_f64(),
-    );
+    each("gantry_broker_follower_lag_seconds", "Time since the slave was last caught up.", |f| {
+        f.lag_time.as_secs_f64()
+    });
     each(
         "gantry_broker_follower_in_sync",
-        "1 when the slave had everything within haMaxTimeSlaveNotCatchup.",
+        "1 when the slave was caught up within haMaxTimeSlaveNotCatchup.",
         |f| f.in_sync as u8 as f64,
     );
 }
@@ -224,21 +222,21 @@ fn of_waiting(metrics: &Metrics, broker: &Arc<Broker>) {
     });
     counter(
         "gantry_broker_filter_expressions_refused",
-        "Requests refused because their filter expression cannot be used.",
-        |b| b.expressions.refused.load(Relaxed),
+        "Requests rejected because their filter expression cannot be used.",
+        |b| b.expressions.rejected.load(Relaxed),
     );
 }
 
-fn of_timers(metrics: &Metrics, broker: &Arc<Broker>) {
-    let gauge = |name: &'static str, help: &'static str, read: fn(timers::Status) -> u64| {
+fn register_timers(metrics: &Metrics, broker: &Arc<Broker>) {
+    let gauge = |name: &'static str, help: &'static str, read: fn(timer::Status) -> u64| {
         let broker = broker.clone();
         metrics.gauge(name, help, move || broker.timers.status(&broker).map_or(0, read) as f64);
     };
-    gauge("gantry_broker_timer_messages", "Timer messages whose time has not come.", |s| s.pending);
-    gauge("gantry_broker_timer_bytes", "Bytes of timer messages and recalls that wait.", |s| s.pending_bytes);
+    gauge("gantry_broker_timer_messages", "Timer messages that are not due yet.", |s| s.pending);
+    gauge("gantry_broker_timer_bytes", "Bytes of pending timer messages and recalls.", |s| s.pending_bytes);
     gauge(
         "gantry_broker_timer_limit_bytes",
-        "Bytes from which timer messages are refused; 0 before the first.",
+        "Pending bytes at which timer messages are rejected; 0 before the first timer message.",
         |s| s.max_pending_bytes.unwrap_or(0),
     );
     let counter = |name: &'static str, help: &'static str, read: fn(&timers::Timers) -> u64| {
@@ -255,50 +253,50 @@ fn of_timers(metrics: &Metrics, broker: &Arc<Broker>) {
 
 /// Total messages ever stored in the retry and dead-letter topics of a group.
 #[derive(Default)]
-struct Came {
+struct RetryCounts {
     retried: u64,
     dead: u64,
 }
 
 /// Derives the counts from queue offsets, so they add no work to the hot path. A group has a series from its first pull
 /// on, so that its first dead letter shows as an increase.
-fn groups(broker: &Broker) -> Vec<(String, Came)> {
-    let mut groups: BTreeMap<String, Came> = BTreeMap::new();
+fn groups(broker: &Broker) -> Vec<(String, RetryCounts)> {
+    let mut groups: BTreeMap<String, RetryCounts> = BTreeMap::new();
     for (topic, last) in broker.store.topics() {
         let retry = topic.strip_prefix(names::RETRY_PREFIX);
         let Some(group) = retry.or(topic.strip_prefix(names::DLQ_PREFIX)) else { continue };
         let queues = (0..=last).filter_map(|id| broker.store.queue(&topic, id));
         let messages: u64 = queues.map(|queue| queue.next()).sum();
-        let popping =
+        let pop_owner =
             pop::revive::owners(broker, &topic).next().filter(|_| broker.groups.get(group).is_none());
-        let group = popping.map_or(group, |(group, _)| group);
-        let came = groups.entry(group.to_owned()).or_default();
+        let group = pop_owner.map_or(group, |(group, _)| group);
+        let counts = groups.entry(group.to_owned()).or_default();
         match retry {
-            Some(_) => came.retried += messages,
-            None => came.dead = messages,
+            Some(_) => counts.retried += messages,
+            None => counts.dead = messages,
         }
     }
-    let mut groups: Vec<(String, Came)> = groups.into_iter().collect();
+    let mut groups: Vec<(String, RetryCounts)> = groups.into_iter().collect();
     if groups.len() > MAX_GROUPS {
-        groups.sort_by_key(|(_, came)| std::cmp::Reverse((came.dead, came.retried)));
+        groups.sort_by_key(|(_, counts)| std::cmp::Reverse((counts.dead, counts.retried)));
         groups.truncate(MAX_GROUPS);
     }
     groups
 }
 
-fn of_groups(metrics: &Metrics, broker: &Arc<Broker>) {
-    let each = |name: &'static str, help: &'static str, read: fn(&Came) -> u64| {
+fn register_groups(metrics: &Metrics, broker: &Arc<Broker>) {
+    let each = |name: &'static str, help: &'static str, read: fn(&RetryCounts) -> u64| {
         let broker = broker.clone();
         metrics.gauges(name, help, move |emit| {
-            for (group, came) in groups(&broker) {
-                emit(&[("group", &group)], read(&came) as f64);
+            for (group, counts) in groups(&broker) {
+                emit(&[("group", &group)], read(&counts) as f64);
             }
         });
     };
-    each("gantry_broker_retried_messages", "Messages that came to a group's retry topic, ever.", |came| {
-        came.retried
+    each("gantry_broker_retried_messages", "Total messages stored in a group's retry topics.", |counts| {
+        counts.retried
     });
-    each("gantry_broker_dead_letters", "Messages that a group gave up on, ever.", |came| came.dead);
+    each("gantry_broker_dead_letters", "Total dead letters of a group.", |counts| counts.dead);
 }
 
 /// What only a master does for consumers.
@@ -318,34 +316,34 @@ fn of_deliveries(metrics: &Metrics, broker: &Arc<Broker>) {
     let b = broker.clone();
     metrics.gauges(
         "gantry_broker_delay_level_messages",
-        "Messages that wait for a delay level, retries among them.",
+        "Pending messages per delay level, including retries.",
         move |emit| {
             let delays = b.config.delay_levels.to_string();
             let delays: Vec<&str> = delays.split(' ').collect();
-            for (level, messages) in b.delays.waiting(&b) {
+            for (level, messages) in b.delays.backlog(&b) {
                 // A level that was removed from the configuration uses the delay of the last level.
                 let delay = delays[(level as usize).min(delays.len()) - 1];
                 emit(&[("level", &level.to_string()), ("delay", delay)], messages as f64);
             }
         },
     );
-    let each = |name: &'static str, help: &'static str, read: fn(&Taken) -> u64| {
+    let each = |name: &'static str, help: &'static str, read: fn(&ConsumeCounts) -> u64| {
         let broker = broker.clone();
         metrics.counters(name, help, move |emit| {
             for (group, _) in groups(&broker) {
-                emit(&[("group", &group)], read(&broker.stats.taken(&group)) as f64);
+                emit(&[("group", &group)], read(&broker.stats.consume_counts(&group)) as f64);
             }
         });
     };
     each(
         "gantry_broker_consumed_messages",
-        "Messages that a group has behind it, each try counted, as of the last 10 s.",
-        |taken| taken.consumed,
+        "Messages consumed by a group, counting every attempt. Updated every 10 s.",
+        |counts| counts.consumed,
     );
     each(
         "gantry_broker_failed_messages",
-        "Messages that consumers of a group gave back, each try counted.",
-        |taken| taken.failed,
+        "Messages that consumers of a group failed to process, counting every attempt.",
+        |counts| counts.failed,
     );
 }
 
@@ -381,12 +379,12 @@ fn of_pop(metrics: &Metrics, broker: &Arc<Broker>) {
     );
 }
 
-fn of_slave(metrics: &Metrics, broker: &Arc<Broker>, link: &Arc<SlaveLink>) {
-    let gauge = |name: &'static str, help: &'static str, read: fn(&Broker, &FollowingState) -> f64| {
-        let (broker, following) = (broker.clone(), link.following().clone());
-        metrics.gauge(name, help, move || read(&broker, &following.state(Instant::now())));
+fn register_slave(metrics: &Metrics, broker: &Arc<Broker>, link: &Arc<SlaveLink>) {
+    let gauge = |name: &'static str, help: &'static str, read: fn(&Broker, &ProgressSnapshot) -> f64| {
+        let (broker, progress) = (broker.clone(), link.progress().clone());
+        metrics.gauge(name, help, move || read(&broker, &progress.state(Instant::now())));
     };
-    gauge("gantry_broker_slave_connected", "1 while the master's log is being followed.", |_, s| {
+    gauge("gantry_broker_slave_connected", "1 while the master's log is being replicated.", |_, s| {
         s.connected as u8 as f64
     });
     gauge(
@@ -396,7 +394,7 @@ fn of_slave(metrics: &Metrics, broker: &Arc<Broker>, link: &Arc<SlaveLink>) {
     );
     gauge(
         "gantry_broker_slave_lag_seconds",
-        "For how long this slave had not had everything there was, at its last contact with the master.",
+        "Time since this slave was last caught up, as of its last contact with the master.",
         |broker, s| lag_time(s, broker.boot_ms).as_secs_f64(),
     );
     let counter = |name: &'static str, help: &'static str, read: fn(&SlaveLink) -> u64| {
@@ -406,13 +404,13 @@ fn of_slave(metrics: &Metrics, broker: &Arc<Broker>, link: &Arc<SlaveLink>) {
     counter("gantry_broker_slave_joins", "Times this slave began to follow its master.", SlaveLink::joins);
     counter(
         "gantry_broker_slave_joins_refused",
-        "Times this slave could not follow for a reason that a human must remove.",
-        SlaveLink::refusals,
+        "Times this slave could not replicate because of a problem that needs an administrator.",
+        SlaveLink::rejections,
     );
     counter(
         "gantry_broker_slave_start_overs",
-        "Times this slave gave up its log and started over.",
-        SlaveLink::start_overs,
+        "Times this slave discarded its log and resynchronized.",
+        SlaveLink::log_resets,
     );
 }
 

@@ -15,11 +15,11 @@
 //! | `logging` | decides what is logged about registration failures |
 
 mod frames;
-mod known;
+mod logging;
 mod name_server;
 mod registration;
 mod resolver;
-mod voice;
+mod wait;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -39,7 +39,7 @@ use name_server::{NameServer, News, Report, Stay};
 use registration::Registrations;
 
 /// Delay that coalesces a burst of changes into one registration.
-const GATHER: Duration = Duration::from_millis(5);
+const DEBOUNCE: Duration = Duration::from_millis(5);
 /// How long a name server keeps getting registrations after its removal from the list. Clients learn of the new list
 /// later, and the operator keeps it running for a minute; without registrations it would report that topics do not
 /// exist.
@@ -60,29 +60,29 @@ pub async fn run_lingering(
     linger: Duration,
 ) {
     let (report, mut reports) = mpsc::channel(MAX_REPORTS);
-    let mut crew = Crew {
+    let mut supervisor = Supervisor {
         registrations: Arc::new(Registrations::new(broker.clone())),
         rounds: watch::Sender::new(0),
         report,
-        hired: BTreeMap::new(),
-        hires: 0,
+        tasks: BTreeMap::new(),
+        spawn_count: 0,
         masters: BTreeMap::new(),
         registered,
     };
-    crew.follow_the_list(linger);
+    supervisor.sync_tasks(linger);
     let mut next_round = Instant::now() + broker.config.register_period;
     loop {
-        let next_leave = crew.next_leave();
+        let next_leave = supervisor.next_unregister_at();
         tokio::select! {
             () = shutdown.wait() => break,
-            () = broker.changed.notified() => sleep(GATHER).await,
+            () = broker.changed.notified() => sleep(DEBOUNCE).await,
             () = sleep_until(next_round) => {}
             () = sleep_until(next_leave.unwrap_or(next_round)), if next_leave.is_some() => {
-                crew.leave_overdue();
+                supervisor.unregister_overdue();
                 continue;
             }
             Some(report) = reports.recv() => {
-                crew.on_report(report);
+                supervisor.on_report(report);
                 continue;
             }
         }
@@ -90,81 +90,81 @@ pub async fn run_lingering(
         if is_periodic {
             next_round = Instant::now() + broker.config.register_period;
         }
-        crew.rounds.send_modify(|period| *period += u64::from(is_periodic));
-        crew.follow_the_list(linger);
+        supervisor.rounds.send_modify(|period| *period += u64::from(is_periodic));
+        supervisor.sync_tasks(linger);
     }
     // Unblock tasks that are waiting to send a report.
     drop(reports);
-    crew.leave().await;
+    supervisor.unregister_all().await;
 }
 
 /// Starts and stops one registration task per name server.
-struct Crew {
+struct Supervisor {
     registrations: Arc<Registrations>,
     rounds: watch::Sender<u64>,
     report: mpsc::Sender<Report>,
-    hired: BTreeMap<String, Hired>,
-    hires: u64,
+    tasks: BTreeMap<String, TaskHandle>,
+    spawn_count: u64,
     /// The name servers at which the broker is registered, with the master's addresses that each last returned.
     masters: BTreeMap<String, Option<Addresses>>,
     registered: watch::Sender<bool>,
 }
 
 /// Handle to the registration task of one name server.
-struct Hired {
+struct TaskHandle {
     number: u64,
     external: bool,
-    stay: watch::Sender<Stay>,
+    membership: watch::Sender<Membership>,
     /// For a removed name server: when to unregister from it.
-    leaves: Option<Instant>,
+    unregister_at: Option<Instant>,
     task: JoinHandle<()>,
 }
 
-impl Crew {
+impl Supervisor {
     fn broker(&self) -> &Broker {
         &self.registrations.broker
     }
 
     /// Starts tasks for name servers that were added to the list, and lets removed ones linger.
-    fn follow_the_list(&mut self, linger: Duration) {
+    fn sync_tasks(&mut self, linger: Duration) {
         let live = self.broker().live.load();
         let wanted: BTreeSet<String> =
             live.name_servers.iter().chain(live.external_in_effect()).cloned().collect();
         // The task of a listed name server ends only through a bug. Restart it in that case.
-        self.hired.retain(|_, hired| !hired.task.is_finished());
-        let mut gone = Vec::new();
-        for (name, hired) in &mut self.hired {
-            match (wanted.contains(name), hired.leaves) {
-                (true, _) if hired.external == live.name_servers.contains(name) => {
+        self.tasks.retain(|_, handle| !handle.task.is_finished());
+        let mut removed = Vec::new();
+        for (name, handle) in &mut self.tasks {
+            match (wanted.contains(name), handle.unregister_at) {
+                (true, _) if handle.external == live.name_servers.contains(name) => {
                     // It moved between the internal and external lists. Its task is restarted after unregistering.
-                    hired.leaves = None;
-                    hired.stay.send_replace(Stay::Leaves);
+                    handle.unregister_at = None;
+                    handle.membership.send_replace(Membership::Leaving);
                 }
                 (true, Some(_)) => {
-                    hired.leaves = None;
-                    hired.stay.send_replace(Stay::Member);
+                    handle.unregister_at = None;
+                    handle.membership.send_replace(Membership::Listed);
                 }
                 (false, None) => {
-                    info!(name_server = name, "no name server of the cluster any more");
-                    let linger = if hired.external { Duration::ZERO } else { linger };
-                    hired.leaves = Some(Instant::now() + linger);
-                    hired.stay.send_replace(Stay::Lingers);
-                    gone.push(name.clone());
+                    info!(name_server = name, "name server removed from the list");
+                    let linger = if handle.external { Duration::ZERO } else { linger };
+                    handle.unregister_at = Some(Instant::now() + linger);
+                    handle.membership.send_replace(Membership::Lingering);
+                    removed.push(name.clone());
                 }
                 _ => {}
             }
         }
-        gone.iter().for_each(|name| self.forget(name));
+        removed.iter().for_each(|name| self.forget(name));
         for name in wanted {
-            if !self.hired.contains_key(&name) {
-                self.hire(name);
+            if !self.tasks.contains_key(&name) {
+                self.spawn_task(name);
             }
         }
     }
 
-    fn hire(&mut self, name: String) {
-        self.hires += 1;
-        let (number, stay) = (self.hires, watch::Sender::new(Stay::Member));
+    fn spawn_task(&mut self, name: String) {
+        self.spawn_count += 1;
+        let (number, membership) = (self.spawn_count, watch::Sender::new(Membership::Listed));
         let external = !self.broker().live.load().name_servers.contains(&name);
         let name_server = NameServer {
             name: name.clone(),
@@ -172,69 +172,71 @@ impl Crew {
             external,
             registrations: self.registrations.clone(),
             rounds: self.rounds.subscribe(),
-            stay: stay.subscribe(),
+            membership: membership.subscribe(),
             reports: self.report.clone(),
         };
         let task = tokio::spawn(name_server.serve());
-        self.hired.insert(name, Hired { number, external, stay, leaves: None, task });
+        self.tasks.insert(name, TaskHandle { number, external, membership, unregister_at: None, task });
     }
 
-    fn next_leave(&self) -> Option<Instant> {
-        let lingering = self.hired.values().filter(|hired| *hired.stay.borrow() == Stay::Lingers);
-        lingering.filter_map(|hired| hired.leaves).min()
+    fn next_unregister_at(&self) -> Option<Instant> {
+        let lingering =
+            self.tasks.values().filter(|handle| *handle.membership.borrow() == Membership::Lingering);
+        lingering.filter_map(|handle| handle.unregister_at).min()
     }
 
-    fn leave_overdue(&self) {
-        let overdue = |hired: &&Hired| hired.leaves.is_some_and(|leaves| leaves <= Instant::now());
-        for hired in self.hired.values().filter(overdue) {
-            hired.stay.send_replace(Stay::Leaves);
+    fn unregister_overdue(&self) {
+        let overdue =
+            |handle: &&TaskHandle| handle.unregister_at.is_some_and(|leaves| leaves <= Instant::now());
+        for handle in self.tasks.values().filter(overdue) {
+            handle.membership.send_replace(Membership::Leaving);
         }
     }
 
     fn forget(&mut self, name: &str) {
         self.masters.remove(name);
-        self.broker().known.on_lost(name);
+        self.broker().registrations.on_lost(name);
     }
 
-    fn on_report(&mut self, Report { name, number, news }: Report) {
+    fn on_report(&mut self, Report { name, number, event }: Report) {
         // Ignore reports from a task that has been replaced.
-        let Some(hired) = self.hired.get(&name).filter(|hired| hired.number == number) else { return };
-        let is_member = hired.leaves.is_none();
-        match news {
-            News::Left if is_member => {
+        let Some(handle) = self.tasks.get(&name).filter(|handle| handle.number == number) else { return };
+        let is_member = handle.unregister_at.is_none();
+        match event {
+            Event::Stopped if is_member => {
                 // It was added back to the list while the broker was unregistering.
-                self.hired.remove(&name);
-                self.hire(name);
+                self.tasks.remove(&name);
+                self.spawn_task(name);
             }
-            News::Left => _ = self.hired.remove(&name),
-            News::Knows { generation, .. } if is_member && hired.external => {
-                self.broker().known.on_told(&name, generation)
+            Event::Stopped => _ = self.tasks.remove(&name),
+            Event::Registered { generation, .. } if is_member && handle.external => {
+                self.broker().registrations.on_registered(&name, generation)
             }
-            News::Knows { master, generation } if is_member => {
-                self.broker().known.on_told(&name, generation);
+            Event::Registered { master, generation } if is_member => {
+                self.broker().registrations.on_registered(&name, generation);
                 self.masters.insert(name, master);
-                self.tell_slave();
+                self.update_master_address();
                 self.registered.send_if_modified(|registered| !std::mem::replace(registered, true));
             }
-            News::Knows { .. } => {}
-            News::DoesNot => self.forget(&name),
+            Event::Registered { .. } => {}
+            Event::NotRegistered => self.forget(&name),
         }
     }
 
     /// Passes the master's addresses to the slave link. Name servers may disagree for a while; the first in the list
     /// that knows a master wins.
-    fn tell_slave(&self) {
-        let Role::Following(link) = self.broker().terms.role() else { return };
+    fn update_master_address(&self) {
+        let Role::Slave(link) = self.broker().role.current() else { return };
         let live = self.broker().live.load();
         let master = live.name_servers.iter().find_map(|name| self.masters.get(name)?.clone());
         link.on_registered(master);
     }
 
     /// Unregisters from all name servers concurrently, so that an unresponsive one does not delay the others.
-    async fn leave(self) {
-        self.hired.values().for_each(|hired| _ = hired.stay.send_replace(Stay::Leaves));
-        for hired in self.hired.into_values() {
-            let _ = hired.task.await;
+    async fn unregister_all(self) {
+        self.tasks.values().for_each(|handle| _ = handle.membership.send_replace(Membership::Leaving));
+        for handle in self.tasks.into_values() {
+            let _ = handle.task.await;
         }
     }
 }
@@ -246,33 +248,33 @@ mod tests {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn the_last_words_of_a_task_do_not_end_its_successor() {
+    async fn report_from_replaced_task_does_not_affect_its_successor() {
         let (dir, name) = (tempfile::tempdir().unwrap(), "127.0.0.1:1".to_owned());
         let broker = crate::test_slave::open(dir.path(), &MemoryDisk::new(64 << 20));
         broker.change_settings(&[("namesrvAddr".to_owned(), name.clone())]).unwrap();
         let (report, _reports) = mpsc::channel(MAX_REPORTS);
-        let mut crew = Crew {
+        let mut supervisor = Supervisor {
             registrations: Arc::new(Registrations::new(broker)),
             rounds: watch::Sender::new(0),
             report,
-            hired: BTreeMap::new(),
-            hires: 0,
+            tasks: BTreeMap::new(),
+            spawn_count: 0,
             masters: BTreeMap::new(),
             registered: watch::Sender::new(false),
         };
-        let number = |crew: &Crew| crew.hired[&name].number;
-        crew.follow_the_list(LINGER);
-        let first = number(&crew);
-        let task = &mut crew.hired.get_mut(&name).unwrap().task;
+        let number = |supervisor: &Supervisor| supervisor.tasks[&name].number;
+        supervisor.sync_tasks(LINGER);
+        let first = number(&supervisor);
+        let task = &mut supervisor.tasks.get_mut(&name).unwrap().task;
         task.abort();
         let _ = task.await;
-        crew.follow_the_list(LINGER);
-        let second = number(&crew);
+        supervisor.sync_tasks(LINGER);
+        let second = number(&supervisor);
         assert_ne!(first, second);
-        for (told_by, wanted) in [(first, second), (second, second + 1)] {
-            crew.on_report(Report { name: name.clone(), number: told_by, news: News::Left });
-            assert_eq!(number(&crew), wanted, "{told_by}");
+        for (reporter, wanted) in [(first, second), (second, second + 1)] {
+            supervisor.on_report(Report { name: name.clone(), number: reporter, event: Event::Stopped });
+            assert_eq!(number(&supervisor), wanted, "{reporter}");
         }
-        crew.leave().await;
+        supervisor.unregister_all().await;
     }
 }

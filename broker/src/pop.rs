@@ -53,7 +53,7 @@ const SWEEP: Duration = Duration::from_secs(1);
 /// The broker's entry point to POP.
 #[derive(Default)]
 pub struct Pop {
-    shares: RwLock<Option<Arc<Shares>>>,
+    state: RwLock<Option<Arc<PopState>>>,
     /// Suspended pops.
     pub polling: Polling,
     pub(crate) counters: Counters,
@@ -74,34 +74,34 @@ impl Pop {
     ///
     /// # Errors
     /// This broker is not the master.
-    pub fn shares(&self, broker: &Broker) -> Result<Arc<Shares>, Refusal> {
-        let term = broker.store.term();
-        if !broker.terms.leads() {
-            return Err(only_on_masters());
+    pub fn state(&self, catalog: &Catalog) -> Result<Arc<PopState>, ResponseError> {
+        let generation = catalog.store.role_generation();
+        if !catalog.role.is_master() {
+            return Err(master_only_error());
         }
-        if let Some(shares) = self.loaded().filter(|shares| shares.term == term) {
-            return Ok(shares);
+        if let Some(state) = self.loaded().filter(|state| state.generation == generation) {
+            return Ok(state);
         }
         blocking(|| {
-            let mut shares = self.shares.write();
+            let mut state = self.state.write();
             // Checked again under the lock, so that nothing is loaded after `end_generation`.
-            if !broker.leads_in(term) {
-                return Err(only_on_masters());
+            if !catalog.is_master_in(generation) {
+                return Err(master_only_error());
             }
-            shares.take_if(|shares| shares.term < term);
-            Ok(shares.get_or_insert_with(|| Arc::new(Shares::load(broker, term))).clone())
+            state.take_if(|state| state.generation < generation);
+            Ok(state.get_or_insert_with(|| Arc::new(PopState::load(catalog, generation))).clone())
         })
     }
 
     /// Returns a group's position in each queue of a topic. Empty unless the group pops on this broker.
-    pub fn positions(&self, broker: &Broker, topic: &str, group: &str) -> BTreeMap<u32, Position> {
-        self.shares(broker).map(|shares| shares.positions(broker, topic, group)).unwrap_or_default()
+    pub fn positions(&self, catalog: &Catalog, topic: &str, group: &str) -> BTreeMap<u32, Position> {
+        self.state(catalog).map(|state| state.positions(catalog, topic, group)).unwrap_or_default()
     }
 
     /// Returns the messages in flight by group, most first.
     pub fn in_flight(&self) -> Vec<(String, usize)> {
         let mut groups: BTreeMap<String, usize> = BTreeMap::new();
-        for subscription in self.loaded().iter().flat_map(|shares| shares.all()) {
+        for subscription in self.loaded().iter().flat_map(|state| state.all()) {
             *groups.entry(subscription.group.clone()).or_default() += subscription.lock().in_flight();
         }
         let mut groups = Vec::from_iter(groups);
@@ -111,9 +111,9 @@ impl Pop {
 
     /// Drops the POP state in `scope`, then runs `change`, which modifies the corresponding consumer offsets. `change`
     /// receives the result of persisting the removal. Blocks on disk I/O.
-    pub fn forgetting<T>(
+    pub fn reset_with<T>(
         &self,
-        broker: &Broker,
+        catalog: &Catalog,
         scope: Scope<'_>,
         change: impl FnOnce(io::Result<()>) -> T,
     ) -> T {
@@ -124,22 +124,22 @@ impl Pop {
     }
 
     /// Writes a checkpoint immediately, so that a switchover causes no redeliveries. Blocks on disk I/O.
-    pub fn save(&self, broker: &Broker) {
-        if let Some(Err(e)) = self.loaded().map(|shares| shares.save(broker)) {
+    pub fn save(&self, catalog: &Catalog) {
+        if let Some(Err(e)) = self.loaded().map(|state| state.save(catalog)) {
             warn!("messages that were popped since the last checkpoint may be delivered again: {e}");
         }
     }
 
     /// Saves and drops the state when the broker stops being the master, and wakes suspended pops. Call it before
     /// [`store::Store::end_role_generation`].
-    pub fn end_term(&self, broker: &Broker) {
-        self.save(broker);
-        self.shares.write().take();
+    pub fn end_generation(&self, catalog: &Catalog) {
+        self.save(catalog);
+        self.state.write().take();
         self.polling.wake_all();
     }
 
-    fn loaded(&self) -> Option<Arc<Shares>> {
-        self.shares.read().clone()
+    fn loaded(&self) -> Option<Arc<PopState>> {
+        self.state.read().clone()
     }
 }
 
@@ -149,9 +149,9 @@ pub fn only_on_masters() -> Refusal {
 }
 
 /// Rejects POP_ROLLBACK (200056), which in Java moves state from RocksDB to the revive topic.
-pub fn no_rollback() -> Refusal {
+pub fn rollback_error() -> ResponseError {
     let remark = "POP_ROLLBACK is not supported: there is neither RocksDB nor a revive topic here";
-    Refusal::new(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, remark)
+    ResponseError::new(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, remark)
 }
 
 /// Revives expired messages and writes checkpoints until the term ends.

@@ -20,7 +20,7 @@ use tracing::{debug, info, warn};
 use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::metadata::apply;
-use crate::role::slave::sync_tables::{Absent, sync_damaged};
+use crate::role::slave::sync_tables::{MissingEntries, sync_damaged};
 
 /// Maximum log bytes per response.
 pub const MAX_RANGE: u64 = 1 << 20;
@@ -30,7 +30,7 @@ const FIXED_START_WAIT: Duration = Duration::from_secs(30);
 /// intact member, which repairs this one later.
 const ELECTED_START_WAIT: Duration = Duration::from_secs(3);
 /// Interval between repair attempts.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Repairs the log and tables as far as other replicas allow, before any state is derived from them. Remaining damage
 /// is reported; in controller mode it counts as an unclean shutdown.
@@ -40,13 +40,13 @@ const RETRY: Duration = Duration::from_secs(1);
 pub async fn before_start(broker: &Broker, health: &Health) -> io::Result<()> {
     let store = &broker.store;
     // A fixed slave never becomes the master, and gets everything when it joins one.
-    let may_lead = broker.failover.is_some() || broker.terms.leads();
-    if may_lead && (store.first_hole().is_some() || !broker.repairs.damaged_tables().is_empty()) {
+    let may_be_master = broker.failover.is_some() || broker.role.is_master();
+    if may_be_master && (store.first_hole().is_some() || !broker.repairs.damaged_tables().is_empty()) {
         wait_for_copies(broker, health).await?;
     }
-    blocking(|| store.settle_holes(!may_lead))?;
+    blocking(|| store.resolve_holes(!may_be_master))?;
     // The log may be shorter now.
-    broker.metadata.begin_term(store);
+    broker.metadata.begin_generation(store);
     Ok(())
 }
 
@@ -57,22 +57,22 @@ async fn wait_for_copies(broker: &Broker, health: &Health) -> io::Result<()> {
         Some(_) => ELECTED_START_WAIT,
         None if is_fixed_master => FIXED_START_WAIT,
         // An asynchronous master may have slaves of which its store shows no trace.
-        None => RETRY,
+        None => RETRY_INTERVAL,
     };
     // With a hole in its log, the master would reuse queue offsets of messages that its slave has, and the slave would
     // drop them.
     let mut needs_slave =
         is_fixed_master && store.first_hole().is_some() && !broker.config.start_without_repair;
     if needs_slave {
-        let why = "the commit log is damaged; waiting for a slave to repair it from. If no slave exists, set startWithoutRepair=true";
-        warn!("{why}");
-        health.set_not_ready(why);
+        let reason = "the commit log is damaged; waiting for a slave to repair it from. If no slave exists, set startWithoutRepair=true";
+        warn!("{reason}");
+        health.set_not_ready(reason);
     } else {
-        info!("the store is damaged; asking the other replicas, for up to {wait:?}");
+        info!("the store is damaged; requesting copies from the other replicas for up to {wait:?}");
     }
     let deadline = Instant::now() + wait;
     loop {
-        let left = deadline.saturating_duration_since(Instant::now()).max(RETRY);
+        let left = deadline.saturating_duration_since(Instant::now()).max(RETRY_INTERVAL);
         let peers = timeout(left, peers::connect(broker, &connections)).await.unwrap_or_default();
         for peer in &peers {
             // The kernel also accepts connections for a process that hangs.
@@ -85,7 +85,7 @@ async fn wait_for_copies(broker: &Broker, health: &Health) -> io::Result<()> {
             return Ok(());
         }
         health.beat();
-        sleep(RETRY / 4).await;
+        sleep(RETRY_INTERVAL / 4).await;
     }
 }
 
@@ -93,7 +93,7 @@ async fn wait_for_copies(broker: &Broker, health: &Health) -> io::Result<()> {
 pub async fn run(broker: Arc<Broker>) {
     let (store, mut reported) = (&broker.store, 0);
     loop {
-        let _ = timeout(RETRY, store.damage_found()).await;
+        let _ = timeout(RETRY_INTERVAL, store.damage_found()).await;
         let found = store.damaged();
         if !found.is_empty() {
             let connections = Connections::new(broker.client_options());
@@ -102,12 +102,12 @@ pub async fn run(broker: Arc<Broker>) {
             }
             let left =
                 store.damaged().into_iter().filter(|left| found.iter().any(|it| it.contains(&left.start)));
-            store.note_failed_repair(&left.collect::<Vec<_>>());
+            store.record_failed_repair(&left.collect::<Vec<_>>());
         }
         if std::mem::replace(&mut reported, store.repaired_bytes()) < reported {
             broker.repairs.on_repaired(Instant::now());
         }
-        blocking(|| broker.repairs.look_at_log(store));
+        blocking(|| broker.repairs.refresh_log_damage(store));
     }
 }
 
@@ -170,7 +170,7 @@ async fn repair_tables(broker: &Broker, peers: &[Client]) {
     if is_behind && (end <= store.begin() || blocking(|| apply::changes_tables_from(broker, end))) {
         return;
     }
-    let absent = if is_behind { Absent::Kept } else { Absent::Removed };
+    let absent = if is_behind { MissingEntries::Keep } else { MissingEntries::Remove };
     if let Err(e) = sync_damaged(broker, peer, absent).await {
         warn!("copy the damaged tables from {}: {e}", peer.addr());
     }

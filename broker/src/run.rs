@@ -26,16 +26,16 @@ use crate::member::{Lasting, Member};
 use crate::role::{self, Role, elected};
 use crate::session::BrokerService;
 use crate::settings::config::Config;
-use crate::settings::live_file::Basis;
+use crate::settings::live_file::BaseConfig;
 use crate::settings::live_watch::LiveWatch;
 use crate::tables::fit;
 use crate::tables::persist::LoadError;
 use crate::{disk_health, later, metadata, metrics, name_servers, repair};
 
 /// Interval for expiring inactive clients and sampling rates.
-const CLIENT_SCAN: std::time::Duration = std::time::Duration::from_secs(10);
+const CLIENT_SCAN_INTERVAL: std::time::Duration = std::time::Duration::from_secs(10);
 /// Interval for updating the offset from which the store must retain segments. Matches the store's retention interval.
-const HOLD: std::time::Duration = std::time::Duration::from_secs(10);
+const RETENTION_HOLD_INTERVAL: std::time::Duration = std::time::Duration::from_secs(10);
 
 /// Reason why a broker failed to start or stopped running.
 #[derive(Debug, thiserror::Error)]
@@ -58,7 +58,7 @@ pub enum RunError {
         source: OpenError,
     },
     /// The changes in the log cannot be applied to the tables.
-    #[error("take over the changes of topics, groups and offsets that are in the log: {0}")]
+    #[error("apply the changes of topics, groups and offsets that are in the log: {0}")]
     Recover(io::Error),
     /// The scheduled, half and in-flight messages of a Java master cannot be taken over.
     #[error("take over from the Java master: {0}")]
@@ -97,21 +97,21 @@ impl Listeners {
     /// # Errors
     /// [`RunError::Bind`] with address and setting.
     pub async fn bind(config: &Config) -> Result<Self, RunError> {
-        let Doors { http, admin } = Doors::bind(config).await?;
+        let AdminListeners { http, admin } = AdminListeners::bind(config).await?;
         let Sockets { clients: [remoting, fast], slaves: ha } = Sockets::bind(config).await?;
         Ok(Self { remoting, fast, ha, http, admin })
     }
 }
 
 /// The sockets that are served from process start, before the broker exists.
-pub struct Doors {
+pub struct AdminListeners {
     /// For probes and metrics.
     pub http: Option<TcpListener>,
     /// For the admin API, which the operator uses.
     pub admin: Option<TcpListener>,
 }
 
-impl Doors {
+impl AdminListeners {
     /// Binds the configured health and admin ports.
     ///
     /// # Errors
@@ -164,11 +164,11 @@ impl Sockets {
 /// # Errors
 /// [`RunError`]; the broker has stopped.
 pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Result<(), RunError> {
-    let basis = Basis { given: config.to_properties(), config: config.clone() };
+    let base = BaseConfig { given: config.to_properties(), config: config.clone() };
     let Listeners { remoting, fast, ha, http, admin } = listeners;
-    let process = Process::start(basis, Lasting::ForNow, Doors { http, admin }, shutdown)?;
+    let process = Process::start(base, Persistence::InMemory, AdminListeners { http, admin }, shutdown)?;
     let identity = tokio::task::block_in_place(|| Identity::open(&config))?;
-    process.member.begin(identity);
+    process.member.begin_recovery(identity);
     process.run_broker(config, Sockets { clients: [remoting, fast], slaves: ha }).await
 }
 
@@ -179,19 +179,19 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
 /// # Errors
 /// [`RunError`]; the broker has stopped.
 pub async fn run_with_live(
-    basis: Basis,
+    base: BaseConfig,
     file: PathBuf,
-    doors: Doors,
+    listeners: AdminListeners,
     sockets: impl AsyncFnOnce(&Config) -> Result<Sockets, RunError>,
     shutdown: Shutdown,
 ) -> Result<(), RunError> {
-    let mut process = Process::start(basis, Lasting::Kept, doors, shutdown.clone())?;
-    let begun = tokio::select! {
+    let mut process = Process::start(base, Persistence::Durable, listeners, shutdown.clone())?;
+    let config = tokio::select! {
         () = shutdown.wait() => return Ok(()),
-        begun = process.wait_for_settings(file) => begun?,
+        config = process.wait_for_settings(file) => config?,
     };
-    let sockets = sockets(&begun).await?;
-    process.run_broker(begun, sockets).await
+    let sockets = sockets(&config).await?;
+    process.run_broker(config, sockets).await
 }
 
 /// The parts that run from process start: health, metrics and the admin port.
@@ -203,62 +203,67 @@ struct Process {
     shutdown: Shutdown,
     /// Background tasks, which end with the process.
     tasks: JoinSet<()>,
-    beating: AbortHandle,
+    liveness_task: AbortHandle,
 }
 
 impl Process {
-    fn start(basis: Basis, lasting: Lasting, doors: Doors, shutdown: Shutdown) -> Result<Process, RunError> {
+    fn start(
+        base: BaseConfig,
+        persistence: Persistence,
+        listeners: AdminListeners,
+        shutdown: Shutdown,
+    ) -> Result<Process, RunError> {
         daemon::open_files::raise_limit();
-        for unknown in &basis.config.unknown {
+        for unknown in &base.config.unknown {
             warn!("{unknown}");
         }
         let (health, metrics) = (Health::new(), Metrics::new());
-        let tls = tls::start(&basis.config.tls, &metrics)?;
-        let token = basis.config.admin_token_file.clone();
-        let member = Member::new(basis, lasting, health.clone());
+        let tls = tls::start(&base.config.tls, &metrics)?;
+        let token = base.config.admin_token_file.clone();
+        let member = Member::new(base, persistence, health.clone());
         let mut tasks = JoinSet::new();
-        if let Some(listener) = doors.http {
+        if let Some(listener) = listeners.http {
             let (health, metrics) = (health.clone(), metrics.clone());
             tasks.spawn(async move {
                 if let Err(e) = daemon::http::serve(listener, health, metrics).await {
-                    error!("the http port broke, probes will fail: {e}");
+                    error!("the http server failed, probes will fail: {e}");
                 }
             });
         }
         // Without a token file, no admin request could be authorized.
-        if let (Some(listener), Some(token)) = (doors.admin, token) {
+        if let (Some(listener), Some(token)) = (listeners.admin, token) {
             let (member, tls) = (member.clone(), tls.clone());
             tasks.spawn(async move {
                 if let Err(e) = daemon::admin::serve(listener, &tls, token, member).await {
-                    error!("the admin port broke, nobody can look after this broker: {e}");
+                    error!("the admin server failed, the operator cannot manage this broker: {e}");
                 }
             });
         }
         health.set_started();
-        let beating = tasks.spawn(health.clone().keep_beating(shutdown.clone()));
-        Ok(Process { member, health, metrics, tls, shutdown, tasks, beating })
+        let liveness_task = tasks.spawn(health.clone().run_heartbeat(shutdown.clone()));
+        Ok(Process { member, health, metrics, tls, shutdown, tasks, liveness_task })
     }
 
     /// Waits until there are live settings and the store is the expected one. Returns the startup configuration.
     async fn wait_for_settings(&mut self, file: PathBuf) -> Result<Config, RunError> {
-        tokio::task::block_in_place(|| self.member.take_kept())?;
+        tokio::task::block_in_place(|| self.member.load_saved())?;
         let mut watch = LiveWatch::new(file.clone());
-        watch.look(&self.member).await;
+        watch.poll(&self.member).await;
         self.tasks.spawn(watch.run(self.member.clone()));
         loop {
-            if let Some(config) = tokio::task::block_in_place(|| self.member.decide_begin(&file))? {
+            if let Some(config) = tokio::task::block_in_place(|| self.member.try_start(&file))? {
                 return Ok(config);
             }
-            self.member.news().await;
+            self.member.settings_changed().await;
         }
     }
 
     async fn run_broker(mut self, mut config: Config, sockets: Sockets) -> Result<(), RunError> {
         // During recovery, only actual progress keeps the liveness probe passing.
-        self.beating.abort();
+        self.liveness_task.abort();
         self.health.set_recovering();
         if let Err(e) = daemon::logs::set_level(&config.live.log_level) {
-            warn!("the log level stays: {e}");
+            warn!("cannot change the log level: {e}");
         }
         let address = address(&config, &sockets.clients[0]).await?;
         if let Some(listener) = &sockets.slaves {
@@ -277,22 +282,22 @@ impl Process {
         }
         tokio::task::block_in_place(|| metadata::apply::recover(&broker)).map_err(RunError::Recover)?;
         tokio::task::block_in_place(|| crate::takeover::run(&broker)).map_err(RunError::Takeover)?;
-        tokio::task::block_in_place(|| elected::prepare(&broker)).map_err(RunError::Start)?;
-        if broker.terms.leads() {
+        tokio::task::block_in_place(|| controller_mode::prepare(&broker)).map_err(RunError::Start)?;
+        if broker.role.is_master() {
             // A master must start even on a full disk. The clamped offsets still apply in memory.
-            if let Err(e) = tokio::task::block_in_place(|| fit::fit_to_log(&broker)) {
+            if let Err(e) = tokio::task::block_in_place(|| reconcile::reconcile_with_log(&broker)) {
                 warn!(
                     "consumer offsets that were moved back to the ends of their queues are not written yet: {e}"
                 );
             }
         }
         self.health.set_started();
-        self.tasks.spawn(self.health.clone().keep_beating(self.shutdown.clone()));
+        self.tasks.spawn(self.health.clone().run_heartbeat(self.shutdown.clone()));
         let stats = broker.connections.clone();
         metrics::register(&self.metrics, &broker, &stats);
         self.tasks.spawn(broker.access.clone().watch());
         // Protect scheduled messages before retention can delete any segment.
-        tokio::task::block_in_place(|| later::hold::look(&broker));
+        tokio::task::block_in_place(|| schedule::retention::update_hold(&broker));
         store.start().map_err(RunError::Start)?;
         store.set_scrub_rate(broker.config.scrub_bytes_per_second);
         tokio::task::block_in_place(|| self.member.serve(&broker));
@@ -312,7 +317,7 @@ impl Process {
 }
 
 fn open(config: &Config, health: &Health) -> Result<Arc<Store>, RunError> {
-    let begun = Instant::now();
+    let started_at = Instant::now();
     let fail = |source| RunError::Open { dir: config.store_dir.display().to_string(), source };
     std::fs::create_dir_all(&config.store_dir).map_err(|e| fail(e.into()))?;
     if !config.live.elected {
@@ -320,9 +325,9 @@ fn open(config: &Config, health: &Health) -> Result<Arc<Store>, RunError> {
         mirror::accept_removal(&RealDisk, &config.store_dir.join("epochs.json"))
             .map_err(|e| fail(e.into()))?;
     }
-    let open = || Store::open_watched(config.store(), Arc::new(RealDisk), &|| health.beat());
+    let open = || Store::open_with_progress(config.store(), Arc::new(RealDisk), &|| health.beat());
     let store = tokio::task::block_in_place(open).map_err(fail)?;
-    info!(took = ?begun.elapsed(), "store is open");
+    info!(took = ?started_at.elapsed(), "store is open");
     Ok(store)
 }
 
@@ -339,8 +344,8 @@ async fn serve(
     // Connections close shortly after the broker starts rejecting requests, so that pending responses are sent first.
     let (stop_connections, connections_stop) = watch::channel(false);
     let mut servers = JoinSet::new();
-    let usual = sockets.clients.map(|listener| (listener, Port::Main));
-    for (listener, port) in usual.into_iter().chain(secure.zip(Some(Port::Secure))) {
+    let main_ports = sockets.clients.map(|listener| (listener, Port::Main));
+    for (listener, port) in main_ports.into_iter().chain(secure.zip(Some(Port::Secure))) {
         servers.spawn(remoting::serve_tls(
             listener,
             broker.tls.acceptor(port),
@@ -370,11 +375,11 @@ async fn serve(
     let mut failed = broker.store.stopped();
     let outcome = tokio::select! {
         () = shutdown.wait() => Ok(()),
-        Ok(why) = failed.wait_for(Option::is_some) => Err(RunError::Store(why.clone().unwrap_or_default())),
+        Ok(reason) = failed.wait_for(Option::is_some) => Err(RunError::Store(reason.clone().unwrap_or_default())),
     };
-    elected::retire(broker).await;
+    controller_mode::retire(broker).await;
     broker.stop();
-    chores.shutdown().await;
+    background.shutdown().await;
     health.set_not_ready("stopping");
     shutdown.trigger();
     leave.trigger();
@@ -384,7 +389,7 @@ async fn serve(
     while servers.join_next().await.is_some() {}
     // Stop replication last, so that slaves receive every acknowledged message.
     stop_role.send_replace(true);
-    let _ = terms.await;
+    let _ = role.await;
     failover.shutdown().await;
     outcome
 }
@@ -392,50 +397,50 @@ async fn serve(
 /// Keeps the readiness probe up to date. A broker is ready once it is registered at a name server and, as a slave, has
 /// caught up.
 async fn watch_readiness(broker: Arc<Broker>, health: Health, mut registered: watch::Receiver<bool>) {
-    let (mut terms, mut link) = (broker.terms.changes(), broker.terms.link().changes());
-    let mut standing = broker.failover.as_ref().map(|failover| failover.standing());
-    let mut was = None;
+    let (mut role, mut link) = (broker.role.changes(), broker.role.link().changes());
+    let mut replica_state = broker.failover.as_ref().map(|failover| failover.replica_state());
+    let mut previous = None;
     let mut settings = broker.live.changes();
     loop {
         settings.mark_unchanged();
-        terms.mark_unchanged();
+        role.mark_unchanged();
         link.mark_unchanged();
         let registered_once = *registered.borrow_and_update() || broker.live.load().name_servers.is_empty();
-        let is = match &mut standing {
+        let current = match &mut replica_state {
             _ if !registered_once => Err("not registered at any name server".to_owned()),
-            Some(standing) => standing.borrow_and_update().ready.clone(),
-            None => readiness(broker.terms.role()),
+            Some(replica_state) => replica_state.borrow_and_update().ready.clone(),
+            None => readiness(broker.role.current()),
         };
-        if was.as_ref() != Some(&is) {
-            match &is {
+        if previous.as_ref() != Some(&current) {
+            match &current {
                 Ok(()) => {
                     health.set_ready();
                     info!(address = %broker.address(), name = broker.config.name, "broker ready");
                 }
                 Err(reason) => {
                     health.set_not_ready(reason);
-                    if was == Some(Ok(())) {
-                        info!("broker not ready any more: {reason}");
+                    if previous == Some(Ok(())) {
+                        info!("broker no longer ready: {reason}");
                     }
                 }
             }
-            was = Some(is);
+            previous = Some(current);
         }
         tokio::select! {
             Ok(()) = registered.changed() => {}
             Ok(()) = settings.changed() => {}
-            Ok(()) = terms.changed() => {}
+            Ok(()) = role.changed() => {}
             Ok(()) = link.changed() => {}
-            Some(()) = async { standing.as_mut()?.changed().await.ok() } => {}
+            Some(()) = async { replica_state.as_mut()?.changed().await.ok() } => {}
         }
     }
 }
 
 fn readiness(role: Role<'_>) -> Result<(), String> {
     match role {
-        Role::Leading(_) => Ok(()),
-        Role::Following(link) => link.readiness(),
-        Role::Waiting => Err("neither master nor slave yet".to_owned()),
+        Role::Master(_) => Ok(()),
+        Role::Slave(link) => link.readiness(),
+        Role::Idle => Err("neither master nor slave yet".to_owned()),
     }
 }
 
@@ -444,7 +449,7 @@ async fn persist_offsets(broker: Arc<Broker>) {
         tokio::time::sleep(broker.config.offset_interval).await;
         let work = broker.clone();
         match tokio::task::spawn_blocking(move || work.persist_offsets()).await {
-            Ok(Err(e)) => warn!("consumer offsets not written, trying again: {e}"),
+            Ok(Err(e)) => warn!("consumer offsets not written, retrying: {e}"),
             Ok(Ok(())) => {}
             Err(_) => return,
         }
@@ -452,18 +457,18 @@ async fn persist_offsets(broker: Arc<Broker>) {
 }
 
 /// Periodically logs consumer offsets for slaves.
-async fn tell_offsets(broker: Arc<Broker>) {
+async fn replicate_offsets(broker: Arc<Broker>) {
     loop {
         tokio::time::sleep(broker.config.ha.offset_interval).await;
-        broker.tell_offsets();
+        broker.replicate_offsets();
     }
 }
 
 /// Periodically releases to retention the segments that no longer hold scheduled messages.
-async fn hold_what_waits(broker: Arc<Broker>) {
+async fn update_retention_hold(broker: Arc<Broker>) {
     loop {
-        tokio::time::sleep(HOLD).await;
-        crate::clock::blocking(|| later::hold::look(&broker));
+        tokio::time::sleep(RETENTION_HOLD_INTERVAL).await;
+        crate::clock::blocking(|| schedule::retention::update_hold(&broker));
     }
 }
 
@@ -474,8 +479,10 @@ async fn watch_clients(broker: Arc<Broker>) {
             broker.stats.look(&broker, Instant::now());
             broker.attention.look(&broker, crate::clock::now_ms());
         });
-        tokio::time::sleep(CLIENT_SCAN).await;
-        broker.clients.expire(Instant::now(), broker.config.client_expiry, |group| broker.notifies(group));
+        tokio::time::sleep(CLIENT_SCAN_INTERVAL).await;
+        broker
+            .clients
+            .expire(Instant::now(), broker.config.client_expiry, |group| broker.notifies_consumers(group));
         broker.locks.expire(Instant::now());
     }
 }
@@ -489,8 +496,8 @@ async fn address(config: &Config, listener: &TcpListener) -> Result<SocketAddr, 
         (None, _) if !bound.ip().is_unspecified() => bound.ip(),
         (None, Some(ip)) => ip,
         (None, None) => match config.live.name_servers.first() {
-            Some(name_server) => addresses::reaching(name_server).await.map_err(RunError::Address)?,
-            None => return Err(RunError::Address(io::Error::other("there is no name server to ask"))),
+            Some(name_server) => addresses::local_ip_for(name_server).await.map_err(RunError::Address)?,
+            None => return Err(RunError::Address(io::Error::other("no name server is configured"))),
         },
     };
     Ok(SocketAddr::new(ip, bound.port()))

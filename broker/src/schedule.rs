@@ -14,8 +14,8 @@
 
 pub(crate) mod adopt;
 pub mod delays;
-pub mod hold;
-pub mod late;
+pub mod delivery;
+pub mod lateness;
 pub mod levels;
 pub mod made;
 pub mod maker;

@@ -16,7 +16,7 @@ use tracing::info;
 
 use self::position::Position;
 use crate::broker::Broker;
-use crate::{later, pop, transactions};
+use crate::{pop, schedule, transactions};
 
 /// Performs the takeover if this broker was the slave of a Java master before this start. Runs before any request is
 /// served. Every step is idempotent and the position is removed last, so a crash in between is harmless.
@@ -24,7 +24,7 @@ use crate::{later, pop, transactions};
 /// # Errors
 /// Messages would be lost, or disk I/O failed. The broker must not start.
 pub fn run(broker: &Broker) -> io::Result<()> {
-    if !broker.terms.leads() && broker.failover.is_none() {
+    if !broker.role.is_master() && broker.failover.is_none() {
         return Ok(());
     }
     let Some(position) = Position::load(&broker.config)? else { return Ok(()) };
@@ -37,11 +37,11 @@ pub fn run(broker: &Broker) -> io::Result<()> {
         ));
     }
     info!("taking over from a Java master");
-    let mut pops = pop::adopt::ReviveLog::default();
-    let delayed = later::adopt::adopt(broker, &position)?;
-    let timers = later::timers::adopt::adopt(broker, &position, &mut |record| pops.add(record))?;
-    let transactions = transactions::adopt::adopt(broker, &position)?;
-    let popped = pops.adopt(broker, &position)?;
+    let mut pops = pop::takeover::ReviveLog::default();
+    let delayed = schedule::takeover::import(broker, &position)?;
+    let timers = crate::timer::takeover::import(broker, &position, &mut |record| pops.add(record))?;
+    let transactions = transactions::takeover::import(broker, &position)?;
+    let popped = pops.import(broker, &position)?;
     broker.store.flush_now();
     if broker.store.flushed_offset() < broker.store.written() {
         return Err(io::Error::other("the log cannot be flushed"));

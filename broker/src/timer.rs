@@ -27,7 +27,7 @@ use protocol::codes::ResponseCode;
 use protocol::message::NewRecord;
 use protocol::names::TIMER_TOPIC;
 use protocol::timer::RecallHandle;
-use store::{Batch, Term};
+use store::{Batch, RoleGeneration};
 use tokio::sync::watch;
 use tokio::task::yield_now;
 use tokio::time::sleep;
@@ -45,9 +45,9 @@ use crate::refusal::Refusal;
 use crate::writes::acks::Promise;
 
 /// Delay before the scheduler reacts to new timers, so that not every send wakes it.
-const GATHER: Duration = Duration::from_millis(2);
+const COALESCE_DELAY: Duration = Duration::from_millis(2);
 /// Interval at which the run files are synchronized with the queue.
-const UPKEEP: Duration = Duration::from_secs(5);
+const RUN_MAINTENANCE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// All timer messages.
 #[derive(Default)]
@@ -68,9 +68,9 @@ struct State {
     /// Set while this broker is the master. Dropped after a failure and recovered from the log.
     scheduler: Option<Scheduler>,
     /// The last role generation in which this broker stopped being the master.
-    ended: Option<Term>,
+    ended: Option<RoleGeneration>,
     /// Whether a failure was logged and delivery has not recovered since.
-    is_stuck: bool,
+    is_failing: bool,
 }
 
 /// Timer statistics of a master.
@@ -102,17 +102,19 @@ impl Timers {
     /// Timers are off or over their share of the disk, the properties are too long, or the log takes nothing.
     pub fn park(
         &self,
-        broker: &Broker,
+        replica: &Replica,
         batch: &mut Batch,
         record: &NewRecord<'_>,
         due_ms: i64,
-    ) -> Result<usize, Refusal> {
-        if !broker.config.timers.enabled {
-            return Err(Refusal::failed("accurate timer message is not enabled, timerWheelEnable is false"));
+    ) -> Result<usize, ResponseError> {
+        if !replica.config.timers.enabled {
+            return Err(ResponseError::failed(
+                "accurate timer message is not enabled, timerWheelEnable is false",
+            ));
         }
         let Status { pending_bytes, max_pending_bytes, .. } = *self.status.lock();
         if let Some(max) = max_pending_bytes.filter(|max| pending_bytes >= *max) {
-            return Err(Refusal::failed(format!(
+            return Err(ResponseError::failed(format!(
                 "timer message is under flow control: {pending_bytes} bytes wait, the limit is {max}; \
                  enlarge the disk or raise timerMaxPendingRatio"
             )));
@@ -125,7 +127,7 @@ impl Timers {
             prepared_transaction_offset: 0,
             ..*record
         };
-        Ok(TimerQueue::of(&broker.store).push(batch, &parked))
+        Ok(TimerQueue::of(&replica.store).push(batch, &pending_record))
     }
 
     /// Stores a recall. Once the returned condition is met, the message is never delivered. Blocks on disk I/O.
@@ -134,55 +136,59 @@ impl Timers {
     /// The message is already due, or the append fails.
     pub fn recall(
         &self,
-        broker: &Broker,
+        replica: &Replica,
         handle: &RecallHandle,
         now_ms: i64,
-    ) -> Result<Option<Promise>, Refusal> {
-        let term = broker.store.term();
+    ) -> Result<Option<AckCondition>, ResponseError> {
+        let generation = replica.store.role_generation();
         let mut state = self.state.lock();
-        if !broker.terms.leads() || state.is_over(broker, term) {
-            return Err(Refusal::master_no_more());
+        if !replica.role.is_master() || state.has_ended(replica, generation) {
+            return Err(ResponseError::no_longer_master());
         }
         state.scheduler(broker, term).map_err(Refusal::failed)?.recall(broker, handle, now_ms)
     }
 
     /// Runs one bounded step of the scheduler. Returns when to run next, or `None` if the role generation has ended.
     /// Blocks on disk I/O.
-    pub fn work(&self, broker: &Broker, term: Term, now_ms: i64) -> Option<Next> {
+    pub fn work(&self, catalog: &Catalog, generation: RoleGeneration, now_ms: i64) -> Option<NextRun> {
         let mut state = self.state.lock();
-        if state.is_over(broker, term) {
+        if state.has_ended(catalog, generation) {
             return None;
         }
         let worked = state.scheduler(broker, term).and_then(|scheduler| {
             scheduler.work(broker, now_ms).inspect(|_| *self.status.lock() = scheduler.status())
         });
-        match (&worked, state.is_stuck) {
-            (Err(e), false) => warn!("timer messages are late, trying on: {e}"),
-            (Ok(_), true) => info!("timer messages come again"),
+        match (&result, state.is_failing) {
+            (Err(e), false) => warn!("cannot deliver timer messages, retrying: {e}"),
+            (Ok(_), true) => info!("delivery of timer messages resumed"),
             _ => {}
         }
-        state.is_stuck = worked.is_err();
-        Some(worked.unwrap_or_else(|_| {
+        state.is_failing = result.is_err();
+        Some(result.unwrap_or_else(|_| {
             state.scheduler = None;
-            Next { at: Some(now_ms + RETRY.as_millis() as i64), idle: Vec::new() }
+            NextRun { at: Some(now_ms + RETRY_DELAY.as_millis() as i64), idle: Vec::new() }
         }))
     }
 
     /// Stops delivery and writes a final checkpoint when the broker stops being the master. Call it before
     /// [`store::Store::end_role_generation`], which would reject that write.
-    pub fn end_term(&self, broker: &Broker) {
+    pub fn end_generation(&self, replica: &Replica) {
         let mut state = self.state.lock();
-        state.ended = Some(broker.store.term());
+        state.ended = Some(replica.store.role_generation());
         *self.status.lock() = Status::default();
-        if let Some(Err(e)) = state.scheduler.take().map(|scheduler| scheduler.end(broker)) {
-            info!("progress of timer messages not written, the next start finds it out: {e}");
+        if let Some(Err(e)) = state.scheduler.take().map(|scheduler| scheduler.end(replica)) {
+            info!(
+                "final checkpoint of timer messages not written, progress will be recovered from the log: {e}"
+            );
         }
     }
 
-    /// Returns how they stand; `None` unless this broker leads and has had a timer.
-    pub fn status(&self, broker: &Broker) -> Option<Status> {
-        let queue =
-            broker.store.queue(TIMER_TOPIC, 0).filter(|queue| broker.terms.leads() && queue.next() > 0)?;
+    /// Returns the statistics, or `None` unless this broker is the master and has had a timer.
+    pub fn status(&self, replica: &Replica) -> Option<Status> {
+        let queue = replica
+            .store
+            .queue(TIMER_TOPIC, 0)
+            .filter(|queue| replica.role.is_master() && queue.next() > 0)?;
         let status = *self.status.lock();
         let uncounted = queue.next().saturating_sub(status.counted.max(queue.bounds().0));
         Some(Status { pending: status.pending + uncounted, uncounted, ..status })
@@ -193,15 +199,15 @@ impl Timers {
     ///
     /// # Errors
     /// A disk error, which loses no data.
-    pub fn keep_runs(&self, broker: &Broker) -> io::Result<bool> {
-        let _one = self.state.lock();
-        run::keep(&TimerQueue::of(&broker.store), broker.config.timers.entries_in_memory)
+    pub fn maintain_runs(&self, replica: &Replica) -> io::Result<bool> {
+        let _guard = self.state.lock();
+        run::maintain(&TimerQueue::of(&replica.store), replica.config.timers.entries_in_memory)
     }
 }
 
 impl State {
-    fn is_over(&self, broker: &Broker, term: Term) -> bool {
-        self.ended >= Some(term) || broker.store.term() != term
+    fn has_ended(&self, replica: &Replica, generation: RoleGeneration) -> bool {
+        self.ended >= Some(generation) || replica.store.role_generation() != generation
     }
 
     fn scheduler(&mut self, broker: &Broker, term: Term) -> io::Result<&mut Scheduler> {
@@ -225,7 +231,7 @@ pub async fn deliver(broker: Arc<Broker>, term: Term, mut ended: watch::Receiver
         };
         tokio::select! {
             _ = ended.wait_for(|ended| *ended) => return,
-            () = until(next.at) => {}
+            () = sleep_until_ms(next.at) => {}
             () = has_more => {}
         }
     }

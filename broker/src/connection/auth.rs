@@ -46,57 +46,55 @@ pub fn serve(
     broker: &Broker,
     peer: &Peer,
     frame: &FrameView<'_>,
-    handle: impl FnOnce() -> Result<Answer, Refusal>,
-) -> Result<Answer, Refusal> {
+    handle: impl FnOnce() -> Result<HandlerResult, ResponseError>,
+) -> Result<HandlerResult, ResponseError> {
     let (code, from) = (RequestCode(frame.header.code), source(broker, peer));
-    let is_of_slaves = matches!(
+    let is_slave_request = matches!(
         code,
         RequestCode::EXCHANGE_BROKER_HA_INFO
             | RequestCode::GET_ALL_CONSUMER_OFFSET
             | RequestCode::GET_BROKER_RUNTIME_INFO
     );
-    if is_of_slaves && is_inner(broker, peer, frame) {
-        broker.callers.vouch_for(peer.socket_ip);
+    if is_slave_request && is_inner(broker, peer, frame) {
+        broker.callers.trust_slave(peer.socket_ip);
     }
     if code == RequestCode::HEART_BEAT
-        && let Ok(who) = broker.access.identify(from, frame)
+        && let Ok(identity) = broker.access.identify(from, frame)
     {
-        broker.callers.heartbeats.lock().insert(peer.id, (who.account.name.clone(), who.from));
+        broker.callers.heartbeats.lock().insert(peer.id, (identity.account.name.clone(), identity.from));
     }
     let audit = broker.access.audit(from, frame);
-    let answer = check_record(broker, from, frame).and_then(|()| handle());
+    let response = check_record(broker, from, frame).and_then(|()| handle());
     if let Some(audit) = audit {
-        audit.finish(match &answer {
-            Err(refusal) => refusal.code.name(),
-            Ok(_) if access::changes_users(code) && !broker.terms.leads() => "LEFT_TO_MASTER",
+        audit.finish(match &response {
+            Err(error) => error.code.name(),
+            Ok(_) if access::changes_users(code) && !broker.role.is_master() => "LEFT_TO_MASTER",
             Ok(_) => "SUCCESS",
         });
     }
-    answer
+    response
 }
 
 /// Returns whether the inner user signed the request, regardless of the access control mode.
 pub fn is_inner(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> bool {
-    broker.access.identify(peer.socket_ip, frame).is_ok_and(|who| who.account.rank == Rank::Inner)
+    broker.access.identify(peer.socket_ip, frame).is_ok_and(|identity| identity.account.rank == Rank::Inner)
 }
 
 /// Returns the name of the user who signed the request, regardless of the access control mode.
 pub fn user(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Option<String> {
-    broker.access.identify(peer.socket_ip, frame).ok().map(|who| who.account.name.clone())
+    broker.access.identify(peer.socket_ip, frame).ok().map(|identity| identity.account.name.clone())
 }
 
-/// Returns the connection that gets a client's replies.
-///
-/// # Errors
-/// Two users claim the id. Clients choose their ids, so there is no telling whose it is; to favour the first would reward
-/// whoever waits for the other to reconnect.
-pub fn requester(broker: &Broker, client: &str) -> Result<Option<Claim>, Refusal> {
-    let (gate, mut claims) = (&broker.access.gate, broker.requesters.claims(client));
-    if gate.mode() == Mode::Enforce {
-        claims.retain(|claim| claim.user.as_ref().is_some_and(|user| gate.enabled(user).is_ok()));
+/// Fails if several users claim the client id. Clients choose their own ids, so the owner cannot be determined, and
+/// preferring the first claim would let an attacker take the id while the owner reconnects.
+pub fn requester(broker: &Broker, client: &str) -> Result<Option<Claim>, ResponseError> {
+    let (authorizer, mut claims) = (&broker.access.authorizer, broker.requesters.claims(client));
+    if authorizer.mode() == Mode::Enforce {
+        claims
+            .retain(|claim| claim.user.as_ref().is_some_and(|user| authorizer.enabled_account(user).is_ok()));
         let users = BTreeSet::from_iter(claims.iter().flat_map(|claim| &claim.user));
         if users.len() > 1 {
-            return Err(Refusal::failed(format!(
+            return Err(ResponseError::failed(format!(
                 "the users {users:?} all claim the client id <{client}>; give each client its own"
             )));
         }
@@ -107,15 +105,15 @@ pub fn requester(broker: &Broker, client: &str) -> Result<Option<Claim>, Refusal
 /// Decides whether an address may replicate the log without a member certificate; the replication protocol has no
 /// credentials. The returned future resolves if a peer that connected before ACLs were enforced turns out not to be a
 /// member.
-pub fn admit_follower(broker: &Arc<Broker>, from: IpAddr) -> Option<impl Future<Output = ()> + use<>> {
+pub fn admit_slave(broker: &Arc<Broker>, from: IpAddr) -> Option<impl Future<Output = ()> + use<>> {
     let broker = broker.clone();
-    may_follow(&broker, from).then_some(async move {
-        while !broker.callers.is_vouched_for(from) {
+    may_replicate(&broker, from).then_some(async move {
+        while !broker.callers.is_trusted_slave(from) {
             // No address is recorded while access control is off, so give slaves a full interval to send a signed
             // request.
-            let was_on = broker.access.gate.is_on();
+            let was_on = broker.access.authorizer.is_on();
             tokio::time::sleep(broker.config.ha.housekeeping).await;
-            if was_on && !may_follow(&broker, from) {
+            if was_on && !may_replicate(&broker, from) {
                 return;
             }
         }
@@ -123,10 +121,10 @@ pub fn admit_follower(broker: &Arc<Broker>, from: IpAddr) -> Option<impl Future<
     })
 }
 
-fn may_follow(broker: &Broker, from: IpAddr) -> bool {
-    !broker.access.gate.is_on()
-        || broker.callers.is_vouched_for(from)
-        || !broker.access.refuses(&Refused::unsigned(), from, "FOLLOW_LOG")
+fn may_replicate(broker: &Broker, from: IpAddr) -> bool {
+    !broker.access.authorizer.is_on()
+        || broker.callers.is_trusted_slave(from)
+        || !broker.access.on_denied(&AccessDenied::unsigned(), from, "FOLLOW_LOG")
 }
 
 /// Says whether a connection may be shown a half message of a topic. Any user can join any producer group.
@@ -171,7 +169,7 @@ pub async fn keep_sealed(broker: Arc<Broker>) {
     let mut keys = broker.access.key_changes();
     loop {
         while !blocking(|| broker.users.reseal()) {
-            tokio::time::sleep(RESEAL_AGAIN).await;
+            tokio::time::sleep(RESEAL_RETRY_INTERVAL).await;
         }
         let Ok(()) = keys.changed().await else { return };
         broker.changed.notify_one();
@@ -179,14 +177,14 @@ pub async fn keep_sealed(broker: Arc<Broker>) {
 }
 
 /// Authorizes a request against the record at the physical offset that it addresses.
-fn check_record(broker: &Broker, from: IpAddr, frame: &FrameView<'_>) -> Result<(), Refusal> {
+fn check_record(broker: &Broker, from: IpAddr, frame: &FrameView<'_>) -> Result<(), ResponseError> {
     let (access, code) = (&broker.access, RequestCode(frame.header.code));
-    let Some((offset, actions)) = place(frame) else { return Ok(()) };
-    let if_enforced = |refusal| if access.gate.mode() == Mode::Enforce { Err(refusal) } else { Ok(()) };
-    let who = match access.identify(from, frame) {
-        Ok(who) if who.account.rank >= Rank::Super => return Ok(()),
-        Ok(who) => who,
-        Err(refused) => return if_enforced(refused.into()),
+    let Some((offset, actions)) = addressed_offset(frame) else { return Ok(()) };
+    let if_enforced = |error| if access.authorizer.mode() == Mode::Enforce { Err(error) } else { Ok(()) };
+    let identity = match access.identify(from, frame) {
+        Ok(identity) if identity.account.rank >= Rank::Super => return Ok(()),
+        Ok(identity) => identity,
+        Err(denied) => return if_enforced(denied.into()),
     };
     // A missing record is rejected here: by the time the handler runs, one may have been appended at this offset.
     let bytes = match messages::by_offset(broker, &ViewMessage { topic: None, offset }) {
@@ -195,20 +193,20 @@ fn check_record(broker: &Broker, from: IpAddr, frame: &FrameView<'_>) -> Result<
     };
     let need = match message::decode(&bytes, bytes.len()) {
         Decoded::Record(record) if code == RequestCode::CONSUMER_SEND_MSG_BACK => {
-            Need::delivered(record.topic, &frame.header.ext.get("group").unwrap_or_default())
+            Requirement::delivered(record.topic, &frame.header.ext.get("group").unwrap_or_default())
         }
-        Decoded::Record(record) => Need::topic(real_topic(&record), actions),
-        _ => Need::Rank(Rank::Super),
+        Decoded::Record(record) => Requirement::topic(real_topic(&record), actions),
+        _ => Requirement::Rank(Rank::Super),
     };
-    match access.gate.authorize(&who.account, &need, who.from) {
-        Err(refused) if access.refuses(&refused, who.from, code.name()) => Err(refused.into()),
+    match access.authorizer.authorize(&identity.account, &need, identity.from) {
+        Err(denied) if access.on_denied(&denied, identity.from, code.name()) => Err(denied.into()),
         _ => Ok(()),
     }
 }
 
 /// Returns the physical offset that a request addresses and the actions it needs. Must decode exactly as the handler
 /// does, which rejects malformed requests.
-fn place(frame: &FrameView<'_>) -> Option<(i64, Actions)> {
+fn addressed_offset(frame: &FrameView<'_>) -> Option<(i64, Actions)> {
     let (ext, read) = (&frame.header.ext, Actions::SUB | Actions::GET);
     Some(match RequestCode(frame.header.code) {
         RequestCode::VIEW_MESSAGE_BY_ID => (ViewMessage::decode(ext).ok()?.offset, read),
@@ -227,6 +225,6 @@ fn place(frame: &FrameView<'_>) -> Option<(i64, Actions)> {
 /// Returns the topic to authorize against. `REAL_TOPIC` is trusted only in the topics where the broker sets it;
 /// elsewhere a producer could have forged it.
 fn real_topic<'r>(record: &Record<'r>) -> &'r str {
-    let waits = [SCHEDULE_TOPIC, TIMER_TOPIC, HALF_TOPIC, CHECK_MAX_TIME_TOPIC].contains(&record.topic);
-    park::target(record).filter(|_| waits).map_or(record.topic, |(topic, _)| topic)
+    let is_pending = [SCHEDULE_TOPIC, TIMER_TOPIC, HALF_TOPIC, CHECK_MAX_TIME_TOPIC].contains(&record.topic);
+    pending::target(record).filter(|_| is_pending).map_or(record.topic, |(topic, _)| topic)
 }

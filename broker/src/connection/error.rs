@@ -9,22 +9,22 @@ pub const FAQ: &str = "\nSee https://rocketmq.apache.org/docs/bestPractice/06FAQ
 
 /// An error response to a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Refusal {
+pub struct ResponseError {
     /// Response code.
     pub code: ResponseCode,
     /// Human-readable description.
     pub remark: String,
 }
 
-impl Refusal {
+impl ResponseError {
     /// Creates an error response with any code.
-    pub fn new(code: ResponseCode, remark: impl Into<String>) -> Refusal {
-        Refusal { code, remark: remark.into() }
+    pub fn new(code: ResponseCode, remark: impl Into<String>) -> ResponseError {
+        ResponseError { code, remark: remark.into() }
     }
 
     /// Rejects a RocketMQ request or feature that this version does not implement.
-    pub fn not_supported(what: &str) -> Refusal {
-        Refusal::new(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, format!("{what} is not supported yet"))
+    pub fn not_supported(what: &str) -> ResponseError {
+        ResponseError::new(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, format!("{what} is not supported yet"))
     }
 
     /// A request that only masters serve; clients turn to the master. In Java's words.
@@ -58,8 +58,8 @@ impl Refusal {
     }
 
     /// Rejects an invalid message or receipt handle.
-    pub fn no_permission(remark: impl Into<String>) -> Refusal {
-        Refusal::new(ResponseCode::NO_PERMISSION, remark)
+    pub fn illegal_message(remark: impl Into<String>) -> ResponseError {
+        ResponseError::new(ResponseCode::MESSAGE_ILLEGAL, remark)
     }
 
     /// An internal failure.
@@ -68,27 +68,27 @@ impl Refusal {
     }
 }
 
-impl From<access::Refused> for Refusal {
-    fn from(refused: access::Refused) -> Refusal {
-        Refusal::no_permission(refused.to_string())
+impl From<access::AccessDenied> for ResponseError {
+    fn from(denied: access::AccessDenied) -> ResponseError {
+        ResponseError::no_permission(denied.to_string())
     }
 }
 
-impl From<access::Invalid> for Refusal {
-    fn from(invalid: access::Invalid) -> Refusal {
-        Refusal::new(invalid.code, invalid.remark)
+impl From<access::InvalidEdit> for ResponseError {
+    fn from(invalid: access::InvalidEdit) -> ResponseError {
+        ResponseError::new(invalid.code, invalid.remark)
     }
 }
 
-impl From<MissingField> for Refusal {
-    fn from(e: MissingField) -> Refusal {
-        Refusal::failed(e)
+impl From<MissingField> for ResponseError {
+    fn from(e: MissingField) -> ResponseError {
+        ResponseError::failed(e)
     }
 }
 
-impl From<protocol::json::JsonError> for Refusal {
-    fn from(e: protocol::json::JsonError) -> Refusal {
-        Refusal::failed(format!("read the request's body: {e}"))
+impl From<protocol::json::JsonError> for ResponseError {
+    fn from(e: protocol::json::JsonError) -> ResponseError {
+        ResponseError::failed(format!("read the request's body: {e}"))
     }
 }
 

@@ -37,29 +37,29 @@ use which::{Need, need};
 pub struct Forwarder {
     broker: Arc<Broker>,
     failover: Arc<Failover>,
-    standing: watch::Receiver<Standing>,
-    held: VecDeque<Held>,
-    held_bytes: usize,
+    replica_state: watch::Receiver<ReplicaState>,
+    queued: VecDeque<QueuedRequest>,
+    queued_bytes: usize,
     upstream: Upstream,
     /// If the peer is another forwarding member: the epoch in which it considers this broker the master, else 0.
     /// Requests are forwarded only to the master of a later epoch, which prevents loops.
-    came_for: u64,
+    peer_epoch: u64,
     /// Whether this connection has an open [`Failover::enter`] call.
     has_entered: bool,
 }
 
-struct Held {
+struct QueuedRequest {
     frame: OwnedFrame,
-    need: Need,
-    begun: Instant,
+    need: MasterNeed,
+    received_at: Instant,
 }
 
 /// Next action for the session.
-pub enum Released {
+pub enum ForwardAction {
     /// Serve this request locally.
     Serve(OwnedFrame),
     /// Send this response to a request that arrived at the given time.
-    Answer(Caller, Instant, Result<Answer, Refusal>),
+    Respond(Caller, Instant, Result<HandlerResult, ResponseError>),
 }
 
 impl Forwarder {
@@ -67,39 +67,39 @@ impl Forwarder {
     pub fn new(broker: &Arc<Broker>, peer: &Peer) -> Option<Box<Forwarder>> {
         let failover = broker.failover.clone()?;
         let options = remoting::ClientOptions {
-            on_request: Some(replies::pass_on(broker.clone(), peer.mailbox.clone())),
+            on_request: Some(replies::master_request_handler(broker.clone(), peer.mailbox.clone())),
             ..broker.client_options()
         };
         Some(Box::new(Forwarder {
             broker: broker.clone(),
-            standing: failover.standing(),
-            upstream: Upstream::new(failover.standing(), options),
+            replica_state: failover.replica_state(),
+            upstream: Upstream::new(failover.replica_state(), options),
             failover,
-            held: VecDeque::new(),
-            held_bytes: 0,
-            came_for: 0,
+            queued: VecDeque::new(),
+            queued_bytes: 0,
+            peer_epoch: 0,
             has_entered: false,
         }))
     }
 
     /// Queues a request for forwarding. Returns false if the session must serve it locally.
-    pub fn takes(&mut self, frame: &FrameView<'_>, peer: &mut Peer) -> bool {
+    pub fn intercept(&mut self, frame: &FrameView<'_>, peer: &mut Peer) -> bool {
         if RequestCode(frame.header.code) == RequestCode::FORWARDED_FOR && frame.header.is_oneway() {
-            self.on_introduction(frame, peer);
+            self.on_forwarded_for(frame, peer);
             return true;
         }
         if matches!(RequestCode(frame.header.code), RequestCode::HEART_BEAT | RequestCode::UNREGISTER_CLIENT)
         {
-            self.upstream.announce(frame, self.broker.access.gate.is_on());
+            self.upstream.announce(frame, self.broker.access.authorizer.is_on());
         }
-        if self.held.is_empty() && self.enter() {
+        if self.queued.is_empty() && self.enter() {
             return false;
         }
         let Some(need) = need(&self.broker, frame) else { return false };
-        replies::note_requester(&self.broker, peer, frame);
+        replies::record_requester(&self.broker, peer, frame);
         let frame = OwnedFrame::of(frame);
-        self.held_bytes += frame.size();
-        self.held.push_back(Held { frame, need, begun: Instant::now() });
+        self.queued_bytes += frame.size();
+        self.queued.push_back(QueuedRequest { frame, need, received_at: Instant::now() });
         true
     }
 
@@ -111,26 +111,29 @@ impl Forwarder {
     }
 
     /// Forwards queued requests where possible and returns the session's next action.
-    pub fn release(&mut self, peer: &Peer) -> Option<Released> {
-        if let Some(answered) = self.upstream.answered() {
-            return Some(answered);
+    pub fn release(&mut self, peer: &Peer) -> Option<ForwardAction> {
+        if let Some(response) = self.upstream.next_response() {
+            return Some(response);
         }
-        while !self.held.is_empty() {
-            let route = self.standing.borrow_and_update().route.clone();
+        while !self.queued.is_empty() {
+            let route = self.replica_state.borrow_and_update().route.clone();
             if self.enter() {
-                return self.pop().map(|held| Released::Serve(held.frame));
+                return self.pop().map(|queued| ForwardAction::Serve(queued.frame));
             }
-            if let Route::To { epoch, address } = &route
-                && *epoch > self.came_for
+            if let Route::Forward { epoch, address } = &route
+                && *epoch > self.peer_epoch
                 && let Some(master) =
-                    self.upstream.to(*epoch, address, peer.addr, admission::source(&self.broker, peer))
+                    self.upstream.connection(*epoch, address, peer.addr, auth::source(&self.broker, peer))
             {
-                let Held { frame, begun, .. } = self.pop()?;
+                let QueuedRequest { frame, received_at, .. } = self.pop()?;
                 self.failover.forwarded.fetch_add(1, Relaxed);
-                self.upstream.forward(&master, &frame, begun, self.broker.live.load().slave_timeout);
+                self.upstream.forward(&master, &frame, received_at, self.broker.live.load().slave_timeout);
                 continue;
             }
-            return self.deadline().filter(|at| Instant::now() >= *at).and_then(|_| self.give_up(route));
+            return self
+                .deadline()
+                .filter(|at| Instant::now() >= *at)
+                .and_then(|_| self.time_out_oldest(route));
         }
         None
     }
@@ -141,40 +144,40 @@ impl Forwarder {
         tokio::select! {
             () = self.upstream.progress() => {}
             () = sleep_until(deadline) => {}
-            Ok(()) = self.standing.changed(), if deadline.is_some() => {}
+            Ok(()) = self.replica_state.changed(), if deadline.is_some() => {}
         }
     }
 
     /// Returns whether more requests fit within `maxUnansweredSends` and `maxUnansweredBytes`.
     pub fn has_room(&self) -> bool {
         let (config, (requests, bytes)) = (&self.broker.config, self.upstream.load());
-        self.held.len() + requests < config.max_unanswered_sends
-            && ((self.held_bytes + bytes) as u64) < config.limits.unanswered
+        self.queued.len() + requests < config.max_pending_sends
+            && ((self.queued_bytes + bytes) as u64) < config.limits.unanswered
     }
 
     /// Returns whether any request is queued or awaits the master's response.
-    pub fn owes(&self) -> bool {
-        !self.held.is_empty() || self.upstream.load().0 > 0
+    pub fn has_pending(&self) -> bool {
+        !self.queued.is_empty() || self.upstream.load().0 > 0
     }
 
     /// Returns whether the peer is another member that forwards a client's requests.
-    pub fn serves_a_member(&self) -> bool {
-        self.came_for > 0
+    pub fn is_peer_forwarding(&self) -> bool {
+        self.peer_epoch > 0
     }
 
-    fn on_introduction(&mut self, frame: &FrameView<'_>, peer: &mut Peer) {
+    fn on_forwarded_for(&mut self, frame: &FrameView<'_>, peer: &mut Peer) {
         let Ok(ForwardedFor { client, source, epoch }) = ForwardedFor::decode(&frame.header.ext) else {
             return;
         };
-        self.came_for = epoch as u64;
-        if peer.tls.may_act_as_member() && admission::is_inner(&self.broker, peer, frame) {
+        self.peer_epoch = epoch as u64;
+        if peer.tls.may_act_as_member() && auth::is_inner(&self.broker, peer, frame) {
             peer.addr = client.parse().unwrap_or(peer.addr);
             peer.socket_ip = source.and_then(|source| source.parse().ok()).unwrap_or(peer.socket_ip);
             return;
         }
         // A peer that is trusted to send a PROXY header may also set the address that is stored with messages.
         if peer.tls.may_act_as_member()
-            && self.broker.config.limits.proxy_protocol_from.contain(peer.addr.ip())
+            && self.broker.config.limits.proxy_protocol_from.contains(peer.addr.ip())
         {
             peer.addr = client.parse().unwrap_or(peer.addr);
         }
@@ -185,30 +188,30 @@ impl Forwarder {
         self.has_entered
     }
 
-    fn pop(&mut self) -> Option<Held> {
-        self.held.pop_front().inspect(|held| self.held_bytes -= held.frame.size())
+    fn pop(&mut self) -> Option<QueuedRequest> {
+        self.queued.pop_front().inspect(|queued| self.queued_bytes -= queued.frame.size())
     }
 
     /// Returns when the oldest queued request times out. The timeout counts from the loss of the master at the latest,
     /// so that in a long outage clients move to another broker group at once.
     fn deadline(&self) -> Option<Instant> {
-        let begun = self.held.front()?.begun;
-        let from = match &*self.standing.borrow() {
-            Standing { route: Route::Nowhere(_), since, .. } => begun.min(*since),
-            _ => begun,
+        let received_at = self.queued.front()?.received_at;
+        let from = match &*self.replica_state.borrow() {
+            ReplicaState { route: Route::Unavailable(_), since, .. } => received_at.min(*since),
+            _ => received_at,
         };
         Some(from + self.broker.live.load().slave_timeout)
     }
 
-    fn give_up(&mut self, route: Route) -> Option<Released> {
-        let Held { frame, need, begun } = self.pop()?;
-        if need == Need::Preferred {
-            return Some(Released::Serve(frame));
+    fn time_out_oldest(&mut self, route: Route) -> Option<ForwardAction> {
+        let QueuedRequest { frame, need, received_at } = self.pop()?;
+        if need == MasterNeed::Preferred {
+            return Some(ForwardAction::Serve(frame));
         }
-        let why = match route {
-            Route::Nowhere(why) => why,
-            Route::To { address, .. } => format!("the master at {address} is not reached"),
-            Route::Here => "the master changes".to_owned(),
+        let reason = match route {
+            Route::Unavailable(reason) => reason,
+            Route::Forward { address, .. } => format!("the master at {address} is unreachable"),
+            Route::Local => "the master is changing".to_owned(),
         };
         Some(Released::Answer(Caller::of(&frame.view()), begun, Err(unavailable(why))))
     }

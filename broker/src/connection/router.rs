@@ -11,8 +11,8 @@ use crate::broker::Broker;
 use crate::caller::Caller;
 use crate::clock::{blocking, now_ms};
 use crate::handlers::admin::{
-    cleaning, connections, consumers, groups, ha, lacking, messages, offsets, queues, replication, runtime,
-    settings, stats, topics, users,
+    cleaning, connections, consumers, groups, ha, messages, offsets, queues, replication, runtime, settings,
+    stats, topics, unsupported, users,
 };
 use crate::handlers::{
     clients, consumer_offset, lock_queues, pull_message, queue_offset, recall_message, send_back,
@@ -28,13 +28,13 @@ use crate::transactions::{listing, resume};
 ///
 /// # Errors
 /// The handler rejected the request, or its fields or body are invalid.
-pub fn answer(
+pub fn dispatch(
     broker: &Broker,
     peer: &Peer,
     caller: &Caller,
     frame: &FrameView<'_>,
-) -> Result<Answer, Refusal> {
-    if !broker.terms.leads() {
+) -> Result<HandlerResult, ResponseError> {
+    if !broker.role.is_master() {
         if caller.code == RequestCode::DELETE_TOPIC_IN_BROKER && broker.failover.is_none() {
             return Ok(topics::delete_on_slave());
         }
@@ -43,12 +43,12 @@ pub fn answer(
     let text = frame.body;
     Ok(match caller.code {
         RequestCode::PULL_MESSAGE | RequestCode::LITE_PULL_MESSAGE => {
-            Answer::When(Held::Pull(pull_message::prepare(broker, &decode(frame)?)?))
+            HandlerResult::Suspended(SuspendedRequest::Pull(pull_message::prepare(broker, &decode(frame)?)?))
         }
 
         RequestCode::END_TRANSACTION => {
-            let promise = blocking(|| broker.transactions.end(broker, &decode(frame)?))?;
-            Answer::done().once(promise)
+            let condition = blocking(|| broker.transactions.end(broker, &decode(frame)?))?;
+            HandlerResult::success().defer_until(condition)
         }
         RequestCode::RESUME_CHECK_HALF_MESSAGE => {
             let promise = blocking(|| resume::resume(broker, &decode(frame)?))?;
@@ -67,7 +67,7 @@ pub fn answer(
             ack::answer_change(lite::ack::change(broker, &decode(frame)?, &decode(frame)?))
         }
         RequestCode::SEARCH_OFFSET_BY_TIMESTAMP if names_lite_topic(frame) => {
-            return Err(Refusal::not_supported("searching a lite topic by time"));
+            return Err(ResponseError::not_supported("searching a lite topic by time"));
         }
         RequestCode::GET_BROKER_LITE_INFO => Answer::body(&lite::admin::broker_info(broker)?),
         RequestCode::GET_PARENT_TOPIC_INFO => {
@@ -103,47 +103,47 @@ pub fn answer(
         }
 
         RequestCode::HEART_BEAT => {
-            let data = clients::read_heartbeat(text)?;
-            let (reply, promise) = clients::heartbeat(broker, peer, frame, &data)?;
-            Answer::fields(reply).once(promise)
+            let data = clients::read_heartbeat(raw_body)?;
+            let (reply, condition) = clients::heartbeat(broker, peer, frame, &data)?;
+            HandlerResult::fields(reply).defer_until(condition)
         }
         RequestCode::PROXIED_CLIENTS => {
-            clients::proxied(broker, peer, &decode_body(text)?)?;
-            Answer::done()
+            clients::proxied(broker, peer, &decode_body(raw_body)?)?;
+            HandlerResult::success()
         }
         RequestCode::UNREGISTER_CLIENT => {
-            clients::unregister(broker, peer, &UnregisterClient::read(&frame.header.ext, text)?);
-            Answer::done()
+            clients::unregister(broker, peer, &UnregisterClient::read(&frame.header.ext, raw_body)?);
+            HandlerResult::success()
         }
         RequestCode::GET_CONSUMER_LIST_BY_GROUP => {
-            Answer::body(&clients::consumer_list(broker, &decode(frame)?)?)
+            HandlerResult::body(&clients::consumer_list(broker, &decode(frame)?)?)
         }
         RequestCode::CHECK_CLIENT_CONFIG => {
-            clients::check_config(broker, &decode_body(text)?)?;
-            Answer::done()
+            clients::check_config(broker, &decode_body(raw_body)?)?;
+            HandlerResult::success()
         }
 
         RequestCode::QUERY_CONSUMER_OFFSET => {
-            Answer::fields(consumer_offset::query(broker, &decode(frame)?)?)
+            HandlerResult::fields(consumer_offset::query(broker, &decode(frame)?)?)
         }
         RequestCode::UPDATE_CONSUMER_OFFSET => {
-            Answer::done().once(consumer_offset::update(broker, caller, &decode(frame)?)?)
+            HandlerResult::success().defer_until(consumer_offset::update(broker, caller, &decode(frame)?)?)
         }
-        RequestCode::GET_MAX_OFFSET => Answer::fields(queue_offset::max(broker, &decode(frame)?)),
-        RequestCode::GET_MIN_OFFSET => Answer::fields(queue_offset::min(broker, &decode(frame)?)),
+        RequestCode::GET_MAX_OFFSET => HandlerResult::fields(queue_offset::max(broker, &decode(frame)?)),
+        RequestCode::GET_MIN_OFFSET => HandlerResult::fields(queue_offset::min(broker, &decode(frame)?)),
         RequestCode::SEARCH_OFFSET_BY_TIMESTAMP => {
-            Answer::fields(queue_offset::search(broker, &decode(frame)?)?)
+            HandlerResult::fields(queue_offset::search(broker, &decode(frame)?)?)
         }
         RequestCode::GET_EARLIEST_MSG_STORETIME => {
-            Answer::fields(queue_offset::earliest(broker, &decode(frame)?)?)
+            HandlerResult::fields(queue_offset::earliest(broker, &decode(frame)?)?)
         }
         RequestCode::LOCK_BATCH_MQ => {
-            let (locked, promise) = lock_queues::lock(broker, decode_body(text)?);
-            Answer::body(&locked).once(promise)
+            let (locked, condition) = lock_queues::lock(broker, decode_body(raw_body)?);
+            HandlerResult::body(&locked).defer_until(condition)
         }
         RequestCode::UNLOCK_BATCH_MQ => {
-            lock_queues::unlock(broker, decode_body(text)?);
-            Answer::done()
+            lock_queues::unlock(broker, decode_body(raw_body)?);
+            HandlerResult::success()
         }
 
         RequestCode::UPDATE_AND_CREATE_TOPIC => {
@@ -161,9 +161,9 @@ pub fn answer(
         RequestCode::GET_ALL_TOPIC_CONFIG => {
             blocking(|| decode(frame).map(|page| topics::all(broker, &page)))?
         }
-        RequestCode::GET_TOPIC_CONFIG => Answer::body(&*topics::get(broker, &decode(frame)?)?),
-        RequestCode::GET_TOPIC_STATS_INFO => Answer::body(&topics::stats(broker, &decode(frame)?)?),
-        RequestCode::GET_SYSTEM_TOPIC_LIST_FROM_BROKER => Answer::body(&topics::system(broker)),
+        RequestCode::GET_TOPIC_CONFIG => HandlerResult::body(&*topics::get(broker, &decode(frame)?)?),
+        RequestCode::GET_TOPIC_STATS_INFO => HandlerResult::body(&topics::stats(broker, &decode(frame)?)?),
+        RequestCode::GET_SYSTEM_TOPIC_LIST_FROM_BROKER => HandlerResult::body(&topics::system(broker)),
 
         RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP => {
             groups::put(broker, decode_body(text)?)?;
@@ -180,7 +180,9 @@ pub fn answer(
         RequestCode::GET_ALL_SUBSCRIPTIONGROUP_CONFIG => {
             blocking(|| decode(frame).map(|page| groups::all(broker, &page)))?
         }
-        RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG => Answer::body(&*groups::get(broker, &decode(frame)?)?),
+        RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG => {
+            HandlerResult::body(&*groups::get(broker, &decode(frame)?)?)
+        }
         RequestCode::UPDATE_AND_GET_GROUP_FORBIDDEN => {
             Answer::body(&groups::forbidden(broker, decode(frame)?)?).once(broker.metadata.promise(broker))
         }
@@ -191,17 +193,17 @@ pub fn answer(
         RequestCode::LIST_ACL => users::acls(broker, frame),
 
         RequestCode::GET_CONSUMER_CONNECTION_LIST => {
-            Answer::body(&connections::consumers(broker, &decode(frame)?)?)
+            HandlerResult::body(&connections::consumers(broker, &decode(frame)?)?)
         }
         RequestCode::GET_PRODUCER_CONNECTION_LIST => {
-            Answer::body(&connections::producers(broker, &decode(frame)?)?)
+            HandlerResult::body(&connections::producers(broker, &decode(frame)?)?)
         }
         RequestCode::GET_CONSUMER_RUNNING_INFO => consumers::running_info(broker, &decode(frame)?)?,
         RequestCode::CONSUME_MESSAGE_DIRECTLY => consumers::consume_directly(broker, &decode(frame)?)?,
         RequestCode::INVOKE_BROKER_TO_GET_CONSUMER_STATUS => consumers::status(broker, &decode(frame)?)?,
-        RequestCode::GET_ALL_PRODUCER_INFO => Answer::body(&connections::all_producers(broker)),
+        RequestCode::GET_ALL_PRODUCER_INFO => HandlerResult::body(&connections::all_producers(broker)),
         RequestCode::QUERY_SUBSCRIPTION_BY_CONSUMER => {
-            Answer::body(&connections::subscription(broker, decode(frame)?))
+            HandlerResult::body(&connections::subscription(broker, decode(frame)?))
         }
 
         RequestCode::INVOKE_BROKER_TO_RESET_OFFSET => {
@@ -211,18 +213,22 @@ pub fn answer(
             offsets::copy(broker, &decode(frame)?)?;
             Answer::done().once(broker.metadata.promise(broker))
         }
-        RequestCode::GET_CONSUME_STATS => Answer::body(&offsets::consume_stats(broker, &decode(frame)?)?),
-        RequestCode::GET_ALL_CONSUMER_OFFSET => blocking(|| Answer::body(&offsets::all(broker))),
+        RequestCode::GET_CONSUME_STATS => {
+            HandlerResult::body(&offsets::consume_stats(broker, &decode(frame)?)?)
+        }
+        RequestCode::GET_ALL_CONSUMER_OFFSET => blocking(|| HandlerResult::body(&offsets::all(broker))),
         RequestCode::QUERY_TOPIC_CONSUME_BY_WHO => {
-            Answer::body(&offsets::groups_of_topic(broker, &decode(frame)?)?)
+            HandlerResult::body(&offsets::groups_of_topic(broker, &decode(frame)?)?)
         }
         RequestCode::QUERY_TOPICS_BY_CONSUMER => {
-            Answer::body(&offsets::topics_of_group(broker, &decode(frame)?))
+            HandlerResult::body(&offsets::topics_of_group(broker, &decode(frame)?))
         }
         RequestCode::GET_BROKER_CONSUME_STATS => {
-            Answer::bytes(blocking(|| offsets::broker_consume_stats(broker, &decode(frame)?))?)
+            HandlerResult::bytes(blocking(|| offsets::broker_consume_stats(broker, &decode(frame)?))?)
         }
-        RequestCode::QUERY_CORRECTION_OFFSET => Answer::body(&offsets::correction(broker, &decode(frame)?)),
+        RequestCode::QUERY_CORRECTION_OFFSET => {
+            HandlerResult::body(&offsets::correction(broker, &decode(frame)?))
+        }
 
         RequestCode::QUERY_CONSUME_TIME_SPAN => Answer::body(&queues::time_spans(broker, &decode(frame)?)?),
         RequestCode::QUERY_CONSUME_QUEUE => Answer::body(&queues::entries(broker, &decode(frame)?)?),
@@ -232,11 +238,11 @@ pub fn answer(
         }
         RequestCode::VIEW_MESSAGE_BY_ID => Answer::bytes(messages::by_offset(broker, &decode(frame)?)?),
 
-        RequestCode::GET_BROKER_RUNTIME_INFO => Answer::body(&blocking(|| runtime::info(broker))),
-        RequestCode::VIEW_BROKER_STATS_DATA => Answer::body(&stats::view(broker, &decode(frame)?)?),
+        RequestCode::GET_BROKER_RUNTIME_INFO => HandlerResult::body(&blocking(|| runtime::info(broker))),
+        RequestCode::VIEW_BROKER_STATS_DATA => HandlerResult::body(&stats::view(broker, &decode(frame)?)?),
         RequestCode::UPDATE_BROKER_CONFIG => {
-            settings::update(broker, text)?;
-            Answer::done()
+            settings::update(broker, raw_body)?;
+            HandlerResult::success()
         }
         RequestCode::GET_BROKER_CONFIG => {
             let (fields, body) = settings::show(broker)?;
@@ -246,10 +252,10 @@ pub fn answer(
         RequestCode::GET_BROKER_EPOCH_CACHE => Answer::body(&ha::epochs(broker)?),
         RequestCode::DELETE_EXPIRED_COMMITLOG => {
             cleaning::delete_expired(broker);
-            Answer::done()
+            HandlerResult::success()
         }
         // Nothing to do: index entries are deleted with their segment, and queues with their topic.
-        RequestCode::CLEAN_EXPIRED_CONSUMEQUEUE | RequestCode::CLEAN_UNUSED_TOPIC => Answer::done(),
+        RequestCode::CLEAN_EXPIRED_CONSUMEQUEUE | RequestCode::CLEAN_UNUSED_TOPIC => HandlerResult::success(),
 
         RequestCode::GET_SEALED_USERS | RequestCode::GET_LOG_RANGE | RequestCode::EXCHANGE_BROKER_HA_INFO
             if !peer.tls.may_act_as_member() =>
@@ -261,25 +267,31 @@ pub fn answer(
         }
         RequestCode::EXCHANGE_BROKER_HA_INFO => {
             match blocking(|| replication::exchange_ha_info(broker, peer, &decode(frame)?))? {
-                None => Answer::done(),
-                Some((fields, None)) => Answer::fields(fields),
-                Some((fields, Some(join))) => Answer::fields_and_bytes(fields, blocking(|| join.encode())),
+                None => HandlerResult::success(),
+                Some((fields, None)) => HandlerResult::fields(fields),
+                Some((fields, Some(join))) => {
+                    HandlerResult::fields_and_bytes(fields, blocking(|| join.encode()))
+                }
             }
         }
         RequestCode::RESET_MASTER_FLUSH_OFFSET => {
             // Java slaves use this as the master's flushed offset. Gantry slaves compare the logs instead.
             decode::<ResetMasterFlushOffset>(frame)?;
-            Answer::done()
+            HandlerResult::success()
         }
-        RequestCode::GET_SEALED_USERS => Answer::body(&access::StoredUsers { users: broker.users.all() }),
-        RequestCode::GET_LOG_RANGE => Answer::bytes(replication::log_range(broker, frame.body)?),
-        RequestCode::GET_ALL_DELAY_OFFSET => Answer::body(&replication::delay_offsets(broker)?),
-        RequestCode::GET_ALL_MESSAGE_REQUEST_MODE => Answer::body(&broker.request_modes.all()),
-        RequestCode::GET_TIMER_CHECK_POINT => Answer::bytes(replication::timer_checkpoint(broker)?.encode()),
-        RequestCode::GET_TIMER_METRICS => Answer::body(&replication::timer_metrics(broker)),
+        RequestCode::GET_SEALED_USERS => {
+            HandlerResult::body(&access::StoredUsers { users: broker.users.all() })
+        }
+        RequestCode::GET_LOG_RANGE => HandlerResult::bytes(replication::log_range(broker, frame.body)?),
+        RequestCode::GET_ALL_DELAY_OFFSET => HandlerResult::body(&replication::delay_offsets(broker)?),
+        RequestCode::GET_ALL_MESSAGE_REQUEST_MODE => HandlerResult::body(&broker.request_modes.all()),
+        RequestCode::GET_TIMER_CHECK_POINT => {
+            HandlerResult::bytes(replication::timer_checkpoint(broker)?.encode())
+        }
+        RequestCode::GET_TIMER_METRICS => HandlerResult::body(&replication::timer_metrics(broker)),
 
-        later if is_for_brokers(later) => return Err(Refusal::not_supported(later.name())),
-        other => return Err(lacking::refusal(other)),
+        later if is_for_brokers(later) => return Err(ResponseError::not_supported(later.name())),
+        other => return Err(unsupported::error(other)),
     })
 }
 
@@ -296,12 +308,12 @@ fn names_lite_topic(frame: &FrameView<'_>) -> bool {
     frame.header.ext.get("liteTopic").is_some_and(|name| !name.is_empty())
 }
 
-fn decode_body<T: JsonBody>(text: &[u8]) -> Result<T, Refusal> {
-    Ok(T::decode(text)?)
+fn decode_body<T: JsonBody>(raw_body: &[u8]) -> Result<T, ResponseError> {
+    Ok(T::decode(raw_body)?)
 }
 
 /// Rejects the requests that only a master may serve.
-pub(crate) fn check_on_slave(code: RequestCode) -> Result<(), Refusal> {
+pub(crate) fn check_on_slave(code: RequestCode) -> Result<(), ResponseError> {
     match code {
         RequestCode::UPDATE_AND_CREATE_TOPIC
         | RequestCode::UPDATE_AND_CREATE_TOPIC_LIST
@@ -309,7 +321,7 @@ pub(crate) fn check_on_slave(code: RequestCode) -> Result<(), Refusal> {
         | RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP
         | RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST
         | RequestCode::UPDATE_AND_GET_GROUP_FORBIDDEN
-        | RequestCode::DELETE_SUBSCRIPTIONGROUP => Err(Refusal::tables_of_a_slave()),
+        | RequestCode::DELETE_SUBSCRIPTIONGROUP => Err(ResponseError::read_only_on_slave()),
         RequestCode::POP_MESSAGE
         | RequestCode::ACK_MESSAGE
         | RequestCode::BATCH_ACK_MESSAGE
@@ -317,21 +329,20 @@ pub(crate) fn check_on_slave(code: RequestCode) -> Result<(), Refusal> {
         | RequestCode::PEEK_MESSAGE
         | RequestCode::NOTIFICATION
         | RequestCode::POLLING_INFO
-        | RequestCode::SET_MESSAGE_REQUEST_MODE => Err(pop::only_on_masters()),
+        | RequestCode::SET_MESSAGE_REQUEST_MODE => Err(pop::master_only_error()),
         RequestCode::END_TRANSACTION => {
-            Err(Refusal::new(ResponseCode::SLAVE_NOT_AVAILABLE, "transactions are ended by the master"))
+            Err(ResponseError::new(ResponseCode::SLAVE_NOT_AVAILABLE, "transactions are ended by the master"))
         }
-        RequestCode::RECALL_MESSAGE => Err(Refusal::new(
+        RequestCode::RECALL_MESSAGE => Err(ResponseError::new(
             ResponseCode::SLAVE_NOT_AVAILABLE,
             "recall failed, broker service not available",
         )),
-        RequestCode::RESUME_CHECK_HALF_MESSAGE | RequestCode::GET_OPEN_TRANSACTIONS => Err(Refusal::new(
-            ResponseCode::SLAVE_NOT_AVAILABLE,
-            "the master knows which transactions are open",
-        )),
+        RequestCode::RESUME_CHECK_HALF_MESSAGE | RequestCode::GET_OPEN_TRANSACTIONS => Err(
+            ResponseError::new(ResponseCode::SLAVE_NOT_AVAILABLE, "only the master tracks open transactions"),
+        ),
         RequestCode::CONSUMER_SEND_MSG_BACK
         | RequestCode::SEND_REPLY_MESSAGE
-        | RequestCode::SEND_REPLY_MESSAGE_V2 => Err(Refusal::not_by_a_slave()),
+        | RequestCode::SEND_REPLY_MESSAGE_V2 => Err(ResponseError::master_only()),
         RequestCode::POP_LITE_MESSAGE
         | RequestCode::LITE_SUBSCRIPTION_CTL
         | RequestCode::GET_BROKER_LITE_INFO
@@ -340,7 +351,7 @@ pub(crate) fn check_on_slave(code: RequestCode) -> Result<(), Refusal> {
         | RequestCode::GET_LITE_CLIENT_INFO
         | RequestCode::GET_LITE_GROUP_INFO
         | RequestCode::TRIGGER_LITE_DISPATCH => {
-            Err(Refusal::new(ResponseCode::SLAVE_NOT_AVAILABLE, "lite topics are served by the master"))
+            Err(ResponseError::new(ResponseCode::SLAVE_NOT_AVAILABLE, "lite topics are served by the master"))
         }
         _ => Ok(()),
     }
@@ -381,5 +392,5 @@ fn is_for_brokers(code: RequestCode) -> bool {
             | RequestCode::GET_CONSUMER_STATUS_FROM_CLIENT
             | RequestCode::PUSH_REPLY_MESSAGE_TO_CLIENT
     );
-    !elsewhere && !code.is_of_controllers() && RequestCode::ALL.contains(&code)
+    !elsewhere && !code.is_controller_request() && RequestCode::ALL.contains(&code)
 }

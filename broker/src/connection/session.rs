@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use access::Visitor;
+use access::AuthCache;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::FrameView;
 use remoting::{Class, Peer, Service, Session};
@@ -57,18 +57,18 @@ impl Service for BrokerService {
 pub struct BrokerSession {
     broker: Arc<Broker>,
     peer: Peer,
-    visitor: Visitor,
+    auth_cache: AuthCache,
     batch: Batch,
     /// Sends whose records are in the batch.
     sends: Vec<PendingSend>,
     /// Arrival time of the batch's first send.
-    begun: Option<Instant>,
+    received_at: Option<Instant>,
     /// The broker's address when the batch was started.
     address: SocketAddr,
     last_topic: LastTopic,
     /// Positions of the last batch's records. The buffer is reused.
     stored: Vec<Stored>,
-    owing: Owing,
+    pending: PendingResponses,
     /// Set only in controller mode.
     forwarder: Option<Box<Forwarder>>,
     /// Client version in the last send.
@@ -78,15 +78,15 @@ pub struct BrokerSession {
 impl BrokerSession {
     fn new(broker: Arc<Broker>, peer: Peer) -> BrokerSession {
         BrokerSession {
-            owing: Owing::new(broker.clone(), peer.clone()),
+            pending: PendingResponses::new(broker.clone(), peer.clone()),
             forwarder: Forwarder::new(&broker, &peer),
             address: broker.address(),
             broker,
             peer,
-            visitor: Visitor::default(),
+            auth_cache: AuthCache::default(),
             batch: Batch::default(),
             sends: Vec::new(),
-            begun: None,
+            received_at: None,
             last_topic: LastTopic::default(),
             stored: Vec::new(),
             producer_version: 0,
@@ -116,34 +116,35 @@ impl BrokerSession {
     fn on_request(&mut self, frame: &FrameView<'_>, out: &mut Vec<u8>) {
         // Append first, so that a request sees the messages sent before it.
         self.commit(out);
-        let (caller, begun) = (Caller::of(frame), Instant::now());
-        let is_forwarded = || self.forwarder.as_ref().is_some_and(|forwarder| forwarder.serves_a_member());
+        let (caller, received_at) = (Caller::of(frame), Instant::now());
+        let is_forwarded = || self.forwarder.as_ref().is_some_and(|forwarder| forwarder.is_peer_forwarding());
         let handle = || match caller.code {
             RequestCode::HEART_BEAT if is_forwarded() => {
                 clients::forwarded_heartbeat(&self.broker, &self.peer, frame)
             }
-            _ => router::answer(&self.broker, &self.peer, &caller, frame),
+            _ => router::dispatch(&self.broker, &self.peer, &caller, frame),
         };
         let answer = if send_reply::is_reply(caller.code) {
             send_reply::send(&self.broker, &self.peer, is_forwarded(), frame)
-        } else if self.broker.access.gate.is_on() || access::changes_users(caller.code) {
-            admission::serve(&self.broker, &self.peer, frame, handle)
+        } else if self.broker.access.authorizer.is_on() || access::changes_users(caller.code) {
+            auth::serve(&self.broker, &self.peer, frame, handle)
         } else {
             handle()
         };
-        self.owing.give(caller, begun, answer, out);
+        self.pending.respond(caller, received_at, result, out);
     }
 
     /// Serves the requests that the forwarder returns and relays the master's responses. Returns true if `out` must be
     /// written first.
     fn release_forwarded(&mut self, out: &mut Vec<u8>) -> bool {
         while out.len() < MAX_BATCH_BYTES
-            && let Some(released) =
-                self.forwarder.as_mut().and_then(|forwarder| forwarder.release(&self.peer))
+            && let Some(action) = self.forwarder.as_mut().and_then(|forwarder| forwarder.release(&self.peer))
         {
-            match released {
-                Released::Serve(frame) => self.serve(&frame.view(), out),
-                Released::Answer(caller, begun, answer) => self.owing.give(caller, begun, answer, out),
+            match action {
+                ForwardAction::Serve(frame) => self.serve(&frame.view(), out),
+                ForwardAction::Respond(caller, received_at, result) => {
+                    self.pending.respond(caller, received_at, result, out)
+                }
             }
         }
         self.on_read_end(out);
@@ -151,7 +152,7 @@ impl BrokerSession {
     }
 
     fn on_send(&mut self, frame: &FrameView<'_>, out: &mut Vec<u8>) {
-        let begun = self.begun.unwrap_or_else(|| self.begin_batch());
+        let received_at = self.received_at.unwrap_or_else(|| self.begin_batch());
         let address = self.address;
         match send_message::prepare(
             &self.broker,
@@ -162,11 +163,14 @@ impl BrokerSession {
             &mut self.batch,
         ) {
             Ok(send) => self.sends.push(send),
-            Err(Hindrance::Refused(refusal)) => self.owing.refuse(&Caller::of(frame), &refusal, begun, out),
-            Err(Hindrance::Lite) => self.on_lite_send(frame, begun, out),
-            Err(Hindrance::NoTopic) => {
-                let answer = first_send::send(&self.broker, address, &self.peer, frame, &mut self.last_topic);
-                self.owing.give(Caller::of(frame), begun, answer, out);
+            Err(SendError::Rejected(error)) => {
+                self.pending.reject(&Caller::of(frame), &error, received_at, out)
+            }
+            Err(SendError::Lite) => self.on_lite_send(frame, received_at, out),
+            Err(SendError::NoTopic) => {
+                let result =
+                    auto_create::send(&self.broker, address, &self.peer, frame, &mut self.last_topic);
+                self.pending.respond(Caller::of(frame), received_at, result, out);
             }
         }
         if self.batch.bytes() > MAX_BATCH_BYTES {
@@ -175,36 +179,38 @@ impl BrokerSession {
     }
 
     #[cold]
-    fn on_lite_send(&mut self, frame: &FrameView<'_>, begun: Instant, out: &mut Vec<u8>) {
+    fn on_lite_send(&mut self, frame: &FrameView<'_>, received_at: Instant, out: &mut Vec<u8>) {
         // Sends keep their order.
         self.commit(out);
-        let answer = crate::lite::send::send(&self.broker, self.address, &self.peer, frame);
-        self.owing.give(Caller::of(frame), begun, answer, out);
+        let result = crate::lite::send::send(&self.broker, self.address, &self.peer, frame);
+        self.pending.respond(Caller::of(frame), received_at, result, out);
     }
 
-    fn forwards(&self) -> bool {
-        self.forwarder.as_ref().is_some_and(|forwarder| forwarder.owes())
+    fn is_forwarding(&self) -> bool {
+        self.forwarder.as_ref().is_some_and(|forwarder| forwarder.has_pending())
     }
 
     fn begin_batch(&mut self) -> Instant {
         // Capture the role generation before any check, so that the append fails if the role changes in between.
-        self.batch.prepare_in(self.broker.store.term());
+        self.batch.set_role_generation(self.broker.store.role_generation());
         self.address = self.broker.address();
-        *self.begun.insert(Instant::now())
+        *self.received_at.insert(Instant::now())
     }
 
     /// Appends the batch, then responds to its sends or defers their responses.
     fn commit(&mut self, out: &mut Vec<u8>) {
-        let Some(begun) = self.begun.take() else { return };
+        let Some(received_at) = self.received_at.take() else { return };
         if self.sends.is_empty() {
             self.batch.clear();
             return;
         }
-        let Appended { promise, failure, stored } = append::append(&self.broker, &mut self.batch, begun);
+        let Appended { ack_condition, failure, stored } =
+            append::append(&self.broker, &mut self.batch, received_at);
         let is_whole = stored == self.batch.len();
         self.stored.clear();
-        self.stored.extend((0..self.batch.len()).map(|number| self.batch.stored(number).unwrap_or(NOWHERE)));
-        let mut answers = SendAnswers::new(&self.broker, ResponseCode::SUCCESS, begun);
+        self.stored
+            .extend((0..self.batch.len()).map(|number| self.batch.stored(number).unwrap_or(NOT_STORED)));
+        let mut responder = SendResponder::new(&self.broker, ResponseCode::SUCCESS, received_at);
         let (mut sends, address) = (std::mem::take(&mut self.sends), self.address);
         sends.retain(|send| {
             if !is_whole && send.records.clone().any(|number| self.batch.stored(number).is_none()) {
@@ -212,20 +218,20 @@ impl BrokerSession {
                 self.owing.refuse(&send.caller, &refusal, begun, out);
                 return false;
             }
-            if promise.is_some() && send.waits {
+            if ack_condition.is_some() && send.wait_for_ack {
                 return true;
             }
             let stored = &self.stored[send.records.clone()];
             let reply = SendReply { broker: &self.broker, address, send, stored };
-            answers.give(&reply, out);
+            responder.respond(&reply, out);
             false
         });
         self.sends = sends;
-        if let Some(promise) = promise.filter(|_| !self.sends.is_empty()) {
+        if let Some(ack_condition) = ack_condition.filter(|_| !self.sends.is_empty()) {
             let (sends, stored) = (std::mem::take(&mut self.sends), std::mem::take(&mut self.stored));
-            let copied = promise.copies.is_some();
-            let batch = SentBatch { begun, address, sends, stored, copied };
-            (self.sends, self.stored) = self.owing.promise_sends(promise, batch);
+            let needs_replication = ack_condition.replication.is_some();
+            let batch = SentBatch { received_at, address, sends, stored, needs_replication };
+            (self.sends, self.stored) = self.pending.defer_sends(ack_condition, batch);
         }
         self.batch.clear();
     }
@@ -249,14 +255,14 @@ impl Session for BrokerSession {
         if frame.header.is_response() {
             return router::on_answer(&self.broker, &self.peer, &frame);
         }
-        if self.broker.access.gate.is_on() && !self.admit(&frame, out) {
+        if self.broker.access.authorizer.is_on() && !self.admit(&frame, out) {
             return;
         }
         let is_send = send_message::is_send(RequestCode(frame.header.code));
         if is_send {
             self.producer_version = frame.header.version;
         }
-        if self.forwarder.as_mut().is_some_and(|forwarder| forwarder.takes(&frame, &mut self.peer)) {
+        if self.forwarder.as_mut().is_some_and(|forwarder| forwarder.intercept(&frame, &mut self.peer)) {
             return;
         }
         if is_send { self.on_send(&frame, out) } else { self.on_request(&frame, out) }
@@ -270,26 +276,26 @@ impl Session for BrokerSession {
     }
 
     fn on_token(&mut self, token: u64, out: &mut Vec<u8>) {
-        self.owing.on_token(token, out);
+        self.pending.on_token(token, out);
     }
 
     async fn progress(&mut self) {
-        let Some(forwarder) = self.forwarder.as_mut().filter(|forwarder| forwarder.owes()) else {
-            return self.owing.progress().await;
+        let Some(forwarder) = self.forwarder.as_mut().filter(|forwarder| forwarder.has_pending()) else {
+            return self.pending.progress().await;
         };
         tokio::select! {
-            () = self.owing.progress() => {}
+            () = self.pending.progress() => {}
             // Boxed to keep this future small: it is created for every read, and forwarding is rare.
             () = Box::pin(forwarder.progress()) => {}
         }
     }
 
     fn on_progress(&mut self, out: &mut Vec<u8>) -> bool {
-        (self.forwards() && self.release_forwarded(out)) || self.owing.release(out)
+        (self.is_forwarding() && self.release_forwarded(out)) || self.pending.release(out)
     }
 
     fn on_stop(&mut self, _out: &mut Vec<u8>) {
-        self.owing.hurry();
+        self.pending.begin_shutdown();
     }
 
     fn follows_go_away(&self) -> bool {
@@ -297,19 +303,19 @@ impl Session for BrokerSession {
     }
 
     fn may_read(&self) -> bool {
-        self.owing.has_room() && self.forwarder.as_ref().is_none_or(|forwarder| forwarder.has_room())
+        self.pending.has_room() && self.forwarder.as_ref().is_none_or(|forwarder| forwarder.has_room())
     }
 
-    fn owes(&self) -> bool {
-        self.owing.is_due() || self.forwards()
+    fn has_pending_responses(&self) -> bool {
+        self.pending.has_pending_writes() || self.is_forwarding()
     }
 
     fn on_close(&mut self) {
         self.broker.requesters.closed(self.peer.id);
         self.broker.callers.closed(self.peer.id);
         self.broker.relay.closed(self.peer.id);
-        self.owing.forget();
-        self.broker.clients.closed(self.peer.id, |group| self.broker.notifies(group));
+        self.pending.on_close();
+        self.broker.clients.closed(self.peer.id, |group| self.broker.notifies_consumers(group));
     }
 }
 
@@ -348,21 +354,21 @@ mod tests {
         assert!(out.is_empty(), "it is prepared, not appended");
         between();
         session.on_read_end(&mut out);
-        let Decoded::Frame(answer, _) = frame::decode(&out) else { panic!("no answer") };
-        ResponseCode(answer.header.code)
+        let Decoded::Frame(result, _) = frame::decode(&out) else { panic!("no response") };
+        ResponseCode(result.header.code)
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-    async fn a_send_that_was_checked_before_the_role_changed_is_not_stored_after_it() {
+    async fn send_validated_before_role_change_is_rejected_after_it() {
         let dir = tempfile::tempdir().unwrap();
-        let broker = test_slave::open_master(dir.path(), &MemoryDisk::new(1 << 30));
+        let broker = slave::open_master(dir.path(), &MemoryDisk::new(1 << 30));
         // Create the topic first: a send that auto-creates its topic is not batched.
         let topic = TopicConfig { topic_name: "T".to_owned(), ..TopicConfig::default() };
         broker.put_topic(topic).unwrap();
         assert_eq!(send(&broker, || ()), ResponseCode::SUCCESS);
         let end = broker.store.written();
-        let refused = send(&broker, || broker.store.end_term());
-        assert_eq!((refused, broker.store.written()), (ResponseCode::SERVICE_NOT_AVAILABLE, end));
-        assert_eq!(send(&broker, || ()), ResponseCode::SUCCESS, "prepared in the new term");
+        let denied = send(&broker, || broker.store.end_role_generation());
+        assert_eq!((denied, broker.store.written()), (ResponseCode::SERVICE_NOT_AVAILABLE, end));
+        assert_eq!(send(&broker, || ()), ResponseCode::SUCCESS, "prepared in the new role generation");
     }
 }

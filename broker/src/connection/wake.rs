@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use parking_lot::Mutex;
-use protocol::names::DLQ_PREFIX;
+use remoting::Mailbox;
+use tokio::sync::Notify;
 
 use crate::broker::Broker;
 use crate::disk_health;

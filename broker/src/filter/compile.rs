@@ -2,7 +2,7 @@
 //! referenced property.
 
 use super::evaluate::{Condition, Operand, Value, compare};
-use super::parse::{Expr, Kind, Refused, parse};
+use super::parse::{Expr, FilterError, Kind, parse};
 
 /// Maximum number of distinct properties in an expression.
 pub const MAX_NAMES: usize = 32;
@@ -19,7 +19,7 @@ impl Program {
     ///
     /// # Errors
     /// Java rejects the expression, or it exceeds a limit on length, depth or number of names.
-    pub fn compile(text: &str) -> Result<Program, Refused> {
+    pub fn compile(text: &str) -> Result<Program, FilterError> {
         let mut compiler = Compiler { text, names: Vec::new() };
         let condition = compiler.condition(&parse(text)?)?;
         Ok(Program { names: compiler.names, condition })
@@ -32,10 +32,10 @@ struct Compiler<'t> {
 }
 
 impl Compiler<'_> {
-    fn condition(&mut self, expr: &Expr<'_>) -> Result<Condition, Refused> {
+    fn condition(&mut self, expr: &Expr<'_>) -> Result<Condition, FilterError> {
         Ok(match &expr.kind {
             Kind::Name(name) => Condition::Present(self.property(expr, name)?),
-            Kind::Truth(truth) => Condition::Constant(*truth),
+            Kind::Bool(truth) => Condition::Constant(*truth),
             Kind::Not(inner) => self.condition(inner)?.negated(),
             Kind::All(members) => Condition::All(self.conditions(members)?),
             Kind::Any(members) => Condition::Any(self.conditions(members)?),
@@ -61,35 +61,35 @@ impl Compiler<'_> {
             }
             Kind::In { value, list, not } => {
                 let Kind::Name(name) = value.kind else {
-                    return Err(self.refuse(value, "the name of a property before IN"));
+                    return Err(self.error(value, "the name of a property before IN"));
                 };
                 let mut list: Vec<Box<str>> = list.iter().map(|text| (&**text).into()).collect();
                 list.sort_unstable();
                 Condition::In { property: self.property(value, name)?, list, not: *not }
             }
-            Kind::Search { value, place, text, not } => {
+            Kind::Search { value, anchor, text, not } => {
                 let value = self.operand(value)?;
-                Condition::Search { value, place: *place, text: (&**text).into(), not: *not }
+                Condition::Search { value, anchor: *anchor, text: (&**text).into(), not: *not }
             }
-            Kind::Text(_) | Kind::Whole(_) | Kind::Decimal(_) | Kind::Negate(_) => {
-                return Err(self.refuse(expr, "a condition"));
+            Kind::Text(_) | Kind::Integer(_) | Kind::Decimal(_) | Kind::Negate(_) => {
+                return Err(self.error(expr, "a condition"));
             }
         })
     }
 
-    fn conditions(&mut self, members: &[Expr<'_>]) -> Result<Vec<Condition>, Refused> {
+    fn conditions(&mut self, members: &[Expr<'_>]) -> Result<Vec<Condition>, FilterError> {
         members.iter().map(|member| self.condition(member)).collect()
     }
 
-    fn operand(&mut self, expr: &Expr<'_>) -> Result<Operand, Refused> {
+    fn operand(&mut self, expr: &Expr<'_>) -> Result<Operand, FilterError> {
         Ok(match &expr.kind {
             Kind::Name(name) => Operand::Property(self.property(expr, name)?),
             Kind::Text(text) => Operand::Text((&**text).into()),
-            Kind::Whole(_) | Kind::Decimal(_) => Operand::Number(constant(expr).unwrap_or(Value::Unknown)),
+            Kind::Integer(_) | Kind::Decimal(_) => Operand::Number(constant(expr).unwrap_or(Value::Unknown)),
             Kind::Negate(inner) => match (constant(expr), self.operand(inner)?) {
                 (Some(number), _) => Operand::Number(number),
                 // Only constants can be negated. Anything else is unknown, but its evaluation can still fail.
-                (None, Operand::Condition(inner) | Operand::Spent(inner)) => Operand::Spent(inner),
+                (None, Operand::Condition(inner) | Operand::Discarded(inner)) => Operand::Discarded(inner),
                 (None, _) => Operand::Number(Value::Unknown),
             },
             _ => Operand::Condition(Box::new(self.condition(expr)?)),
@@ -97,56 +97,56 @@ impl Compiler<'_> {
     }
 
     /// Compiles an operand of `<`, `<=`, `>`, `>=` or `BETWEEN`.
-    fn number(&mut self, expr: &Expr<'_>) -> Result<Operand, Refused> {
+    fn number(&mut self, expr: &Expr<'_>) -> Result<Operand, FilterError> {
         match expr.kind {
-            Kind::Name(_) | Kind::Whole(_) | Kind::Decimal(_) | Kind::Negate(_) => self.operand(expr),
-            _ => Err(self.refuse(expr, "a number or a property")),
+            Kind::Name(_) | Kind::Integer(_) | Kind::Decimal(_) | Kind::Negate(_) => self.operand(expr),
+            _ => Err(self.error(expr, "a number or a property")),
         }
     }
 
-    fn equal_sides(&mut self, sides: &[Expr<'_>; 2]) -> Result<[Operand; 2], Refused> {
+    fn equal_sides(&mut self, sides: &[Expr<'_>; 2]) -> Result<[Operand; 2], FilterError> {
         let [left, right] = sides;
-        if let Some(null) = sides.iter().find(|side| side.kind == Kind::Truth(None)) {
-            return Err(self.refuse(null, "a value (NULL is compared with IS NULL)"));
+        if let Some(null) = sides.iter().find(|side| side.kind == Kind::Bool(None)) {
+            return Err(self.error(null, "a value (NULL is compared with IS NULL)"));
         }
-        let truth_first = matches!(left.kind, Kind::Truth(_));
-        if truth_first && matches!(right.kind, Kind::Text(_) | Kind::Whole(_) | Kind::Decimal(_)) {
-            return Err(self.refuse(right, "TRUE, FALSE or a property"));
+        let truth_first = matches!(left.kind, Kind::Bool(_));
+        if truth_first && matches!(right.kind, Kind::Text(_) | Kind::Integer(_) | Kind::Decimal(_)) {
+            return Err(self.error(right, "TRUE, FALSE or a property"));
         }
         Ok([self.operand(left)?, self.operand(right)?])
     }
 
     /// Rejects an empty range between two unsigned constants.
-    fn check_range(&self, low: &Expr<'_>, high: &Expr<'_>) -> Result<(), Refused> {
+    fn check_range(&self, low: &Expr<'_>, high: &Expr<'_>) -> Result<(), FilterError> {
         let plain = |expr: &Expr<'_>| if let Kind::Negate(_) = expr.kind { None } else { constant(expr) };
         match (plain(low), plain(high)) {
             (Some(from), Some(to)) if compare(to, from).is_ok_and(|order| order.is_lt()) => {
-                Err(self.refuse(high, "a number that is not below the first one"))
+                Err(self.error(high, "a number that is not below the first one"))
             }
             _ => Ok(()),
         }
     }
 
-    fn property(&mut self, expr: &Expr<'_>, name: &str) -> Result<usize, Refused> {
+    fn property(&mut self, expr: &Expr<'_>, name: &str) -> Result<usize, FilterError> {
         if let Some(known) = self.names.iter().position(|known| **known == *name) {
             return Ok(known);
         }
         if self.names.len() == MAX_NAMES {
-            return Err(self.refuse(expr, &format!("at most {MAX_NAMES} different properties")));
+            return Err(self.error(expr, &format!("at most {MAX_NAMES} different properties")));
         }
         self.names.push(name.into());
         Ok(self.names.len() - 1)
     }
 
-    fn refuse(&self, expr: &Expr<'_>, expected: &str) -> Refused {
-        Refused::new(self.text, &expr.place, expected)
+    fn error(&self, expr: &Expr<'_>, expected: &str) -> FilterError {
+        FilterError::new(self.text, &expr.span, expected)
     }
 }
 
 /// Returns the value of a numeric constant with its signs applied. An integer is an `Int` if it fits, as in Java.
 fn constant(expr: &Expr<'_>) -> Option<Value<'static>> {
     match &expr.kind {
-        Kind::Whole(value) => Some(i32::try_from(*value).map_or(Value::Long(*value), Value::Int)),
+        Kind::Integer(value) => Some(i32::try_from(*value).map_or(Value::Long(*value), Value::Int)),
         Kind::Decimal(value) => Some(Value::Double(*value)),
         Kind::Negate(inner) => match constant(inner)? {
             Value::Int(value) => Some(Value::Int(-value)),
@@ -164,16 +164,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_names_the_place_and_what_belongs_there() {
+    fn errors_report_position_and_expected_token() {
         for (text, want) in [
             ("a >", "character 4: expected a property, a value or (, found the end"),
             ("é = 1", "character 1: expected an operator or a value, found `é`"),
             ("a = 'é' AND b != 1", "character 15: expected an operator (unequal is written <>), found `!`"),
             (
                 "a = \"x\"",
-                "character 5: expected an operator or a value (strings stand in single quotes), found `\"`",
+                "character 5: expected an operator or a value (strings use single quotes), found `\"`",
             ),
-            ("a = 'x", "character 5: expected a closing quote behind this one, found `'`"),
+            ("a = 'x", "character 5: expected a closing quote after this one, found `'`"),
             ("(a = 1", "character 7: expected an operator or ), found the end"),
             ("a > 'x'", "character 5: expected a number or a property, found `'x'`"),
             (
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn each_limit_can_be_reached_and_not_passed() {
+    fn limits_are_inclusive() {
         let nested = |levels: usize| "(".repeat(levels - 1) + "a" + &")".repeat(levels - 1);
         // The first comparison nests nothing.
         let chained = |links: usize| "a = TRUE".to_string() + &" = TRUE".repeat(links);

@@ -6,14 +6,14 @@ use std::cmp::Ordering;
 
 use super::compile::{MAX_NAMES, Program};
 use super::numbers;
-use super::parse::{Place, Relation};
+use super::parse::{Anchor, Relation};
 
 /// The value of an operand.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Value<'a> {
     /// A missing property, or `NULL`.
     Unknown,
-    Truth(bool),
+    Bool(bool),
     /// A 32-bit integer. A string compared with it must also fit 32 bits.
     Int(i32),
     /// An integer that needs more than 32 bits.
@@ -33,7 +33,7 @@ pub(super) enum Operand {
     Number(Value<'static>),
     Condition(Box<Condition>),
     /// A condition after a minus sign. Its value is unknown, but its evaluation can fail.
-    Spent(Box<Condition>),
+    Discarded(Box<Condition>),
 }
 
 /// A three-valued condition: true, false or unknown.
@@ -61,7 +61,7 @@ pub(super) enum Condition {
     },
     Search {
         value: Operand,
-        place: Place,
+        anchor: Anchor,
         text: Box<str>,
         not: bool,
     },
@@ -72,7 +72,7 @@ pub(super) enum Condition {
 pub struct Failed;
 
 /// Values of the referenced properties, in the order of the program's names.
-type Found<'m> = [Option<&'m str>];
+type PropertyValues<'m> = [Option<&'m str>];
 
 impl Program {
     /// Returns whether a message with these properties passes the filter. Does not allocate.
@@ -84,7 +84,7 @@ impl Program {
                 found[at] = Some(value);
             }
         }
-        self.condition.holds(&found) == Ok(Some(true))
+        self.condition.evaluate(&found) == Ok(Some(true))
     }
 }
 
@@ -93,13 +93,17 @@ impl Condition {
         Condition::Not(Box::new(self))
     }
 
-    fn holds(&self, found: &Found<'_>) -> Result<Option<bool>, Failed> {
+    fn evaluate(&self, found: &PropertyValues<'_>) -> Result<Option<bool>, Failed> {
         Ok(match self {
             Condition::Constant(truth) => *truth,
             Condition::Present(property) => found[*property].map(|_| false),
-            Condition::Not(inner) => inner.holds(found)?.map(|truth| !truth),
-            Condition::All(members) => decide(members.iter().map(|member| member.holds(found)), false)?,
-            Condition::Any(members) => decide(members.iter().map(|member| member.holds(found)), true)?,
+            Condition::Not(inner) => inner.evaluate(found)?.map(|truth| !truth),
+            Condition::All(members) => {
+                short_circuit(members.iter().map(|member| member.evaluate(found)), false)?
+            }
+            Condition::Any(members) => {
+                short_circuit(members.iter().map(|member| member.evaluate(found)), true)?
+            }
             Condition::Equal(sides) => match (sides[0].value(found)?, sides[1].value(found)?) {
                 (Value::Unknown, Value::Unknown) => Some(true),
                 (Value::Unknown, _) => None,
@@ -107,7 +111,9 @@ impl Condition {
                 (left, right) => Some(compare(left, right)?.is_eq()),
             },
             Condition::Missing(operand) => Some(operand.value(found)? == Value::Unknown),
-            Condition::Order(relation, sides) => relation.holds(sides[0].value(found)?, &sides[1], found)?,
+            Condition::Order(relation, sides) => {
+                relation.evaluate(sides[0].value(found)?, &sides[1], found)?
+            }
             Condition::Between { parts, not } => {
                 let [value, low, high] = &**parts;
                 let value = value.value(found)?;
@@ -115,14 +121,17 @@ impl Condition {
                     false => [(Relation::GreaterOrEqual, low), (Relation::LessOrEqual, high)],
                     true => [(Relation::Less, low), (Relation::Greater, high)],
                 };
-                decide(bounds.iter().map(|(relation, bound)| relation.holds(value, bound, found)), *not)?
+                short_circuit(
+                    bounds.iter().map(|(relation, bound)| relation.evaluate(value, bound, found)),
+                    *not,
+                )?
             }
             Condition::In { property, list, not } => found[*property]
                 .map(|text| list.binary_search_by(|known| (**known).cmp(text)).is_ok() != *not),
             // As in Java, a search for the empty string is false even when negated.
             Condition::Search { text, .. } if text.is_empty() => Some(false),
-            Condition::Search { value, place, text, not } => Some(match value.value(found)? {
-                Value::Text(value) => place.has(value, text) != *not,
+            Condition::Search { value, anchor, text, not } => Some(match value.value(found)? {
+                Value::Text(value) => anchor.has(value, text) != *not,
                 _ => false,
             }),
         })
@@ -131,7 +140,7 @@ impl Condition {
 
 /// Evaluates conditions from left to right and stops at the first that equals `decisive`: true for `OR`, false for
 /// `AND`.
-fn decide(
+fn short_circuit(
     conditions: impl Iterator<Item = Result<Option<bool>, Failed>>,
     decisive: bool,
 ) -> Result<Option<bool>, Failed> {
@@ -147,8 +156,13 @@ fn decide(
 }
 
 impl Relation {
-    /// Compares numbers. Two texts are read as doubles; the right side is not looked at when the left is unknown.
-    fn holds(self, left: Value<'_>, right: &Operand, found: &Found<'_>) -> Result<Option<bool>, Failed> {
+    /// Compares numerically. Two strings are parsed as doubles. The right side is not evaluated if the left is unknown.
+    fn evaluate(
+        self,
+        left: Value<'_>,
+        right: &Operand,
+        found: &PropertyValues<'_>,
+    ) -> Result<Option<bool>, Failed> {
         if left == Value::Unknown {
             return Ok(None);
         }
@@ -169,25 +183,25 @@ impl Relation {
     }
 }
 
-impl Place {
+impl Anchor {
     fn has(self, text: &str, part: &str) -> bool {
         match self {
-            Place::Anywhere => text.contains(part),
-            Place::Start => text.starts_with(part),
-            Place::End => text.ends_with(part),
+            Anchor::Anywhere => text.contains(part),
+            Anchor::Start => text.starts_with(part),
+            Anchor::End => text.ends_with(part),
         }
     }
 }
 
 impl Operand {
-    fn value<'v>(&'v self, found: &Found<'v>) -> Result<Value<'v>, Failed> {
+    fn value<'v>(&'v self, found: &PropertyValues<'v>) -> Result<Value<'v>, Failed> {
         Ok(match self {
             Operand::Property(property) => found[*property].map_or(Value::Unknown, Value::Text),
             Operand::Text(text) => Value::Text(text),
             Operand::Number(number) => *number,
-            Operand::Condition(inner) => inner.holds(found)?.map_or(Value::Unknown, Value::Truth),
-            Operand::Spent(inner) => {
-                inner.holds(found)?;
+            Operand::Condition(inner) => inner.evaluate(found)?.map_or(Value::Unknown, Value::Bool),
+            Operand::Discarded(inner) => {
+                inner.evaluate(found)?;
                 Value::Unknown
             }
         })
@@ -199,11 +213,11 @@ impl Operand {
 pub(super) fn compare(left: Value<'_>, right: Value<'_>) -> Result<Ordering, Failed> {
     Ok(match (left, right) {
         (Value::Text(left), Value::Text(right)) => left.cmp(right),
-        (Value::Truth(_), Value::Text(_)) => return Err(Failed),
+        (Value::Bool(_), Value::Text(_)) => return Err(Failed),
         (Value::Text(left), right) => compare(read_as(right, left)?, right)?,
         (left, Value::Text(right)) => compare(left, read_as(left, right)?)?,
-        (Value::Truth(left), Value::Truth(right)) => left.cmp(&right),
-        _ => match (left.whole(), right.whole()) {
+        (Value::Bool(left), Value::Bool(right)) => left.cmp(&right),
+        _ => match (left.integer(), right.integer()) {
             (Some(left), Some(right)) => left.cmp(&right),
             _ => match (left.double(), right.double()) {
                 (Some(left), Some(right)) => left.total_cmp(&right),
@@ -215,18 +229,18 @@ pub(super) fn compare(left: Value<'_>, right: Value<'_>) -> Result<Ordering, Fai
 
 /// Converts a string to the type of `other`.
 fn read_as(other: Value<'_>, text: &str) -> Result<Value<'static>, Failed> {
-    let whole = || numbers::whole(text).ok_or(Failed);
+    let integer = || numbers::integer(text).ok_or(Failed);
     Ok(match other {
-        Value::Truth(_) => Value::Truth(text.eq_ignore_ascii_case("true")),
-        Value::Int(_) => Value::Int(i32::try_from(whole()?).map_err(|_| Failed)?),
-        Value::Long(_) => Value::Long(whole()?),
+        Value::Bool(_) => Value::Bool(text.eq_ignore_ascii_case("true")),
+        Value::Int(_) => Value::Int(i32::try_from(integer()?).map_err(|_| Failed)?),
+        Value::Long(_) => Value::Long(integer()?),
         Value::Double(_) => Value::Double(numbers::double(text).ok_or(Failed)?),
         Value::Text(_) | Value::Unknown => return Err(Failed),
     })
 }
 
 impl Value<'_> {
-    fn whole(self) -> Option<i64> {
+    fn integer(self) -> Option<i64> {
         match self {
             Value::Int(value) => Some(value.into()),
             Value::Long(value) => Some(value),
@@ -238,7 +252,7 @@ impl Value<'_> {
         match self {
             Value::Double(value) => Some(value),
             // Java also loses precision on a long.
-            _ => self.whole().map(|value| value as f64),
+            _ => self.integer().map(|value| value as f64),
         }
     }
 }
@@ -248,22 +262,22 @@ mod tests {
     use super::*;
 
     /// Results produced by Java RocketMQ. The file's header explains how.
-    const JUDGED: &str = include_str!("judged.tsv");
+    const JAVA_RESULTS: &str = include_str!("judged.tsv");
 
     #[test]
     fn messages_are_filtered_as_java_filters_them() {
-        let cases = JUDGED.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
+        let cases = JAVA_RESULTS.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
         let mut wrong = Vec::new();
         for case in cases {
             let plain = case.replace('␊', "\n").replace('␉', "\t");
             let mut fields = case.split('\t').map(|field| field.replace('␊', "\n").replace('␉', "\t"));
-            let (verdict, expression) = (fields.next().unwrap(), fields.next().unwrap());
+            let (expected, expression) = (fields.next().unwrap(), fields.next().unwrap());
             let properties: Vec<String> = fields.collect();
             let program = Program::compile(&expression);
-            let ours = program.map(|p| p.matches(properties.iter().filter_map(|p| p.split_once('='))));
-            let ours = ours.map_or("refused", |wanted| if wanted { "yes" } else { "no" });
-            if ours != verdict {
-                wrong.push(format!("{ours} instead of {plain}"));
+            let actual = program.map(|p| p.matches(properties.iter().filter_map(|p| p.split_once('='))));
+            let actual = actual.map_or("refused", |wanted| if wanted { "yes" } else { "no" });
+            if actual != expected {
+                wrong.push(format!("{actual} instead of {plain}"));
             }
         }
         assert!(wrong.is_empty(), "{}", wrong.join("\n"));

@@ -8,7 +8,7 @@ const ZEROS: &[u32] = &[
 ];
 
 /// Parses an integer: an optional sign followed by digits only.
-pub fn whole(text: &str) -> Option<i64> {
+pub fn integer(text: &str) -> Option<i64> {
     let (negative, digits) = sign(text);
     if digits.is_empty() {
         return None;
@@ -32,8 +32,8 @@ pub fn double(text: &str) -> Option<f64> {
     let size = match number.as_bytes() {
         b"NaN" => return Some(f64::NAN),
         b"Infinity" => f64::INFINITY,
-        [b'0', b'x' | b'X', ..] => hexadecimal(&without_type(number)[2..])?,
-        [b'0'..=b'9' | b'.', ..] => without_type(number).parse().ok()?,
+        [b'0', b'x' | b'X', ..] => hexadecimal(&strip_type_suffix(number)[2..])?,
+        [b'0'..=b'9' | b'.', ..] => strip_type_suffix(number).parse().ok()?,
         _ => return None,
     };
     Some(if negative { -size } else { size })
@@ -47,7 +47,7 @@ fn sign(text: &str) -> (bool, &str) {
     }
 }
 
-fn without_type(number: &str) -> &str {
+fn strip_type_suffix(number: &str) -> &str {
     number.strip_suffix(['f', 'F', 'd', 'D']).unwrap_or(number)
 }
 
@@ -90,7 +90,7 @@ fn scaled(bits: u64, exponent: i64) -> f64 {
     }
     // Numbers below 2^-1022 have fewer than 53 bits.
     let highest = highest.max(-1022);
-    let kept = match highest - 52 - exponent {
+    let mantissa = match highest - 52 - exponent {
         left @ ..=0 => bits << -left,
         right @ 1..=64 => {
             let (bits, half) = (bits as u128, 1u128 << (right - 1));
@@ -100,7 +100,7 @@ fn scaled(bits: u64, exponent: i64) -> f64 {
         _ => 0,
     };
     // The implicit leading bit of `mantissa`, if set, increments the exponent, and so does a rounding carry.
-    f64::from_bits((((highest + 1022) as u64) << 52) + kept)
+    f64::from_bits((((highest + 1022) as u64) << 52) + mantissa)
 }
 
 #[cfg(test)]
@@ -108,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whole_numbers_are_read_as_java_reads_them() {
+    fn integers_are_parsed_as_in_java() {
         for (text, want) in [
             ("0", Some(0)),
             ("+007", Some(7)),
@@ -122,12 +122,12 @@ mod tests {
             ("１２", Some(12)),
             ("-٣", Some(-3)),
         ] {
-            assert_eq!(whole(text), want, "{text}");
+            assert_eq!(integer(text), want, "{text}");
         }
     }
 
     #[test]
-    fn doubles_are_read_as_java_reads_them() {
+    fn doubles_are_parsed_as_in_java() {
         for (text, want) in [
             (" 1.5 ", 1.5),
             ("\t-.5e1\n", -5.0),

@@ -17,7 +17,7 @@ pub const MAX_DEPTH: usize = 64;
 /// A syntax or validation error in a filter expression.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("character {character}: expected {expected}, found {found}")]
-pub struct Refused {
+pub struct FilterError {
     /// Position of the error, counted from 1.
     pub character: usize,
     /// What is valid at this position.
@@ -26,17 +26,17 @@ pub struct Refused {
     pub found: String,
 }
 
-impl Refused {
+impl FilterError {
     /// Creates an error that quotes the given byte range of `text`.
-    pub(super) fn new(text: &str, place: &Range<usize>, expected: impl Into<String>) -> Refused {
-        const SHOWN: usize = 40;
-        let there = &text[place.clone()];
-        let found = match there.char_indices().nth(SHOWN) {
-            _ if there.is_empty() => "the end".into(),
-            Some((cut, _)) => format!("`{}...`", &there[..cut]),
-            None => format!("`{there}`"),
+    pub(super) fn new(text: &str, span: &Range<usize>, expected: impl Into<String>) -> FilterError {
+        const MAX_QUOTED: usize = 40;
+        let input = &text[span.clone()];
+        let found = match input.char_indices().nth(MAX_QUOTED) {
+            _ if input.is_empty() => "the end".into(),
+            Some((cut, _)) => format!("`{}...`", &input[..cut]),
+            None => format!("`{input}`"),
         };
-        Refused { character: text[..place.start].chars().count() + 1, expected: expected.into(), found }
+        FilterError { character: text[..span.start].chars().count() + 1, expected: expected.into(), found }
     }
 }
 
@@ -44,7 +44,7 @@ impl Refused {
 #[derive(Debug, Clone, PartialEq)]
 pub struct Expr<'t> {
     /// Byte range in the source text.
-    pub place: Range<usize>,
+    pub span: Range<usize>,
     /// The operator or literal.
     pub kind: Kind<'t>,
 }
@@ -55,10 +55,10 @@ pub struct Expr<'t> {
 pub enum Kind<'t> {
     Name(&'t str),
     Text(Cow<'t, str>),
-    Whole(i64),
+    Integer(i64),
     Decimal(f64),
     /// `TRUE`, `FALSE`, `NULL`.
-    Truth(Option<bool>),
+    Bool(Option<bool>),
     Negate(Box<Expr<'t>>),
     Not(Box<Expr<'t>>),
     /// Joined by `AND`.
@@ -89,7 +89,7 @@ pub enum Kind<'t> {
     },
     Search {
         value: Box<Expr<'t>>,
-        place: Place,
+        anchor: Anchor,
         text: Cow<'t, str>,
         not: bool,
     },
@@ -115,12 +115,12 @@ pub enum Place {
 }
 
 /// Parses an expression into a syntax tree.
-pub fn parse(text: &str) -> Result<Expr<'_>, Refused> {
+pub fn parse(text: &str) -> Result<Expr<'_>, FilterError> {
     if text.len() > MAX_LENGTH {
         let end = text.floor_char_boundary(MAX_LENGTH);
-        return Err(Refused::new(text, &(end..text.len()), format!("the end after {MAX_LENGTH} bytes")));
+        return Err(FilterError::new(text, &(end..text.len()), format!("the end after {MAX_LENGTH} bytes")));
     }
-    let mut parser = Parser { text, token: Token::End, place: 0..0, taken: 0, depth: 0, operands: 0 };
+    let mut parser = Parser { text, token: Token::End, span: 0..0, previous_end: 0, depth: 0, operands: 0 };
     parser.advance()?;
     parser.any()
 }
@@ -130,10 +130,10 @@ enum Token<'t> {
     End,
     Name(&'t str),
     /// A keyword, in capitals.
-    Word(&'static str),
+    Keyword(&'static str),
     /// A string literal without its enclosing quotes.
     Text(&'t str),
-    Whole(&'t str),
+    Integer(&'t str),
     Decimal(&'t str),
     Symbol(&'static str),
 }
@@ -142,51 +142,51 @@ struct Parser<'t> {
     text: &'t str,
     /// The lookahead token.
     token: Token<'t>,
-    place: Range<usize>,
+    span: Range<usize>,
     /// End of the previous token, in bytes.
-    taken: usize,
+    previous_end: usize,
     depth: usize,
     operands: usize,
 }
 
 impl<'t> Parser<'t> {
-    fn any(&mut self) -> Result<Expr<'t>, Refused> {
+    fn any(&mut self) -> Result<Expr<'t>, FilterError> {
         self.joined("OR", Self::all, Kind::Any)
     }
 
-    fn all(&mut self) -> Result<Expr<'t>, Refused> {
+    fn all(&mut self) -> Result<Expr<'t>, FilterError> {
         self.joined("AND", Self::equality, Kind::All)
     }
 
     fn joined(
         &mut self,
         word: &'static str,
-        member: fn(&mut Self) -> Result<Expr<'t>, Refused>,
+        member: fn(&mut Self) -> Result<Expr<'t>, FilterError>,
         kind: fn(Vec<Expr<'t>>) -> Kind<'t>,
-    ) -> Result<Expr<'t>, Refused> {
-        let start = self.place.start;
+    ) -> Result<Expr<'t>, FilterError> {
+        let start = self.span.start;
         let first = member(self)?;
-        if self.token != Token::Word(word) {
+        if self.token != Token::Keyword(word) {
             return Ok(first);
         }
         let mut members = vec![first];
-        while self.take(Token::Word(word))? {
+        while self.take(Token::Keyword(word))? {
             members.push(member(self)?);
         }
         Ok(self.expr(start, kind(members)))
     }
 
-    fn equality(&mut self) -> Result<Expr<'t>, Refused> {
-        let start = self.place.start;
+    fn equality(&mut self) -> Result<Expr<'t>, FilterError> {
+        let start = self.span.start;
         let mut left = self.comparison()?;
         for link in 0.. {
             let kind = if self.take(Token::Symbol("="))? {
                 Kind::Equal { sides: Box::new([left, self.comparison()?]), not: false }
             } else if self.take(Token::Symbol("<>"))? {
                 Kind::Equal { sides: Box::new([left, self.comparison()?]), not: true }
-            } else if self.take(Token::Word("IS"))? {
-                let not = self.take(Token::Word("NOT"))?;
-                self.expect(Token::Word("NULL"), "NULL")?;
+            } else if self.take(Token::Keyword("IS"))? {
+                let not = self.take(Token::Keyword("NOT"))?;
+                self.expect(Token::Keyword("NULL"), "NULL")?;
                 Kind::IsNull { value: Box::new(left), not }
             } else {
                 break;
@@ -196,8 +196,8 @@ impl<'t> Parser<'t> {
         Ok(left)
     }
 
-    fn comparison(&mut self) -> Result<Expr<'t>, Refused> {
-        let start = self.place.start;
+    fn comparison(&mut self) -> Result<Expr<'t>, FilterError> {
+        let start = self.span.start;
         let mut left = self.unary()?;
         for link in 0.. {
             let relation = match self.token {
@@ -211,17 +211,17 @@ impl<'t> Parser<'t> {
                 self.advance()?;
                 Kind::Order { relation, sides: Box::new([left, self.unary()?]) }
             } else {
-                let not = self.take(Token::Word("NOT"))?;
-                if self.take(Token::Word("BETWEEN"))? {
+                let not = self.take(Token::Keyword("NOT"))?;
+                if self.take(Token::Keyword("BETWEEN"))? {
                     let low = self.unary()?;
-                    self.expect(Token::Word("AND"), "AND and the highest value")?;
+                    self.expect(Token::Keyword("AND"), "AND and the highest value")?;
                     Kind::Between { parts: Box::new([left, low, self.unary()?]), not }
-                } else if self.take(Token::Word("IN"))? {
+                } else if self.take(Token::Keyword("IN"))? {
                     Kind::In { value: Box::new(left), list: self.list()?, not }
-                } else if let Some(place) = self.search()? {
-                    Kind::Search { value: Box::new(left), place, text: self.string()?, not }
+                } else if let Some(anchor) = self.search()? {
+                    Kind::Search { value: Box::new(left), anchor, text: self.string()?, not }
                 } else if not {
-                    return Err(self.refuse("BETWEEN, IN, CONTAINS, STARTSWITH or ENDSWITH"));
+                    return Err(self.error("BETWEEN, IN, CONTAINS, STARTSWITH or ENDSWITH"));
                 } else {
                     break;
                 }
@@ -231,9 +231,9 @@ impl<'t> Parser<'t> {
         Ok(left)
     }
 
-    fn unary(&mut self) -> Result<Expr<'t>, Refused> {
-        self.deeper()?;
-        let start = self.place.start;
+    fn unary(&mut self) -> Result<Expr<'t>, FilterError> {
+        self.descend()?;
+        let start = self.span.start;
         let kind = match self.token {
             Token::Symbol("+") => {
                 self.advance()?;
@@ -243,7 +243,7 @@ impl<'t> Parser<'t> {
                 self.advance()?;
                 Kind::Negate(Box::new(self.unary()?))
             }
-            Token::Word("NOT") => {
+            Token::Keyword("NOT") => {
                 self.advance()?;
                 Kind::Not(Box::new(self.unary()?))
             }
@@ -259,44 +259,44 @@ impl<'t> Parser<'t> {
         Ok(self.expr(start, kind))
     }
 
-    fn operand(&mut self) -> Result<Kind<'t>, Refused> {
+    fn operand(&mut self) -> Result<Kind<'t>, FilterError> {
         let kind = match self.token {
             Token::Name(name) => Kind::Name(name),
             Token::Text(quoted) => Kind::Text(unquote(quoted)),
-            Token::Whole(digits) => match digits.trim_end_matches(['l', 'L']).parse() {
-                Ok(value) => Kind::Whole(value),
-                Err(_) => return Err(self.refuse(format!("a whole number up to {}", i64::MAX))),
+            Token::Integer(digits) => match digits.trim_end_matches(['l', 'L']).parse() {
+                Ok(value) => Kind::Integer(value),
+                Err(_) => return Err(self.error(format!("a whole number up to {}", i64::MAX))),
             },
             Token::Decimal(digits) => match digits.parse() {
                 // Java's range check rejects zero as too small.
                 Ok(value) if value > 0.0 && value < f64::INFINITY => Kind::Decimal(value),
-                _ => return Err(self.refuse("a decimal above 0 that fits a double (zero is written 0)")),
+                _ => return Err(self.error("a decimal above 0 that fits a double (zero is written 0)")),
             },
-            Token::Word("TRUE") => Kind::Truth(Some(true)),
-            Token::Word("FALSE") => Kind::Truth(Some(false)),
-            Token::Word("NULL") => Kind::Truth(None),
-            _ => return Err(self.refuse("a property, a value or (")),
+            Token::Keyword("TRUE") => Kind::Bool(Some(true)),
+            Token::Keyword("FALSE") => Kind::Bool(Some(false)),
+            Token::Keyword("NULL") => Kind::Bool(None),
+            _ => return Err(self.error("a property, a value or (")),
         };
         self.operands += 1;
         if self.operands > MAX_OPERANDS {
-            return Err(self.refuse(format!("at most {MAX_OPERANDS} names and values")));
+            return Err(self.error(format!("at most {MAX_OPERANDS} names and values")));
         }
         self.advance()?;
         Ok(kind)
     }
 
-    fn search(&mut self) -> Result<Option<Place>, Refused> {
-        let place = match self.token {
-            Token::Word("CONTAINS") => Place::Anywhere,
-            Token::Word("STARTSWITH") => Place::Start,
-            Token::Word("ENDSWITH") => Place::End,
+    fn search(&mut self) -> Result<Option<Anchor>, FilterError> {
+        let anchor = match self.token {
+            Token::Keyword("CONTAINS") => Anchor::Anywhere,
+            Token::Keyword("STARTSWITH") => Anchor::Start,
+            Token::Keyword("ENDSWITH") => Anchor::End,
             _ => return Ok(None),
         };
         self.advance()?;
-        Ok(Some(place))
+        Ok(Some(anchor))
     }
 
-    fn list(&mut self) -> Result<Vec<Cow<'t, str>>, Refused> {
+    fn list(&mut self) -> Result<Vec<Cow<'t, str>>, FilterError> {
         self.expect(Token::Symbol("("), "( and a list of strings")?;
         let mut list = vec![self.string()?];
         while self.take(Token::Symbol(","))? {
@@ -306,34 +306,34 @@ impl<'t> Parser<'t> {
         Ok(list)
     }
 
-    fn string(&mut self) -> Result<Cow<'t, str>, Refused> {
-        let Token::Text(quoted) = self.token else { return Err(self.refuse("a string in single quotes")) };
+    fn string(&mut self) -> Result<Cow<'t, str>, FilterError> {
+        let Token::Text(quoted) = self.token else { return Err(self.error("a string in single quotes")) };
         self.advance()?;
         Ok(unquote(quoted))
     }
 
     /// Builds a node of a comparison chain. Each link after the first permanently adds one level of depth, because a
     /// chain deepens the tree without nesting.
-    fn link(&mut self, link: usize, start: usize, kind: Kind<'t>) -> Result<Expr<'t>, Refused> {
+    fn link(&mut self, link: usize, start: usize, kind: Kind<'t>) -> Result<Expr<'t>, FilterError> {
         if link > 0 {
-            self.deeper()?;
+            self.descend()?;
         }
         Ok(self.expr(start, kind))
     }
 
     fn expr(&self, start: usize, kind: Kind<'t>) -> Expr<'t> {
-        Expr { place: start..self.taken, kind }
+        Expr { span: start..self.previous_end, kind }
     }
 
-    fn deeper(&mut self) -> Result<(), Refused> {
+    fn descend(&mut self) -> Result<(), FilterError> {
         self.depth += 1;
         if self.depth > MAX_DEPTH {
-            return Err(self.refuse(format!("at most {MAX_DEPTH} levels of nesting")));
+            return Err(self.error(format!("at most {MAX_DEPTH} levels of nesting")));
         }
         Ok(())
     }
 
-    fn take(&mut self, token: Token<'_>) -> Result<bool, Refused> {
+    fn take(&mut self, token: Token<'_>) -> Result<bool, FilterError> {
         let found = self.token == token;
         if found {
             self.advance()?;
@@ -341,32 +341,32 @@ impl<'t> Parser<'t> {
         Ok(found)
     }
 
-    fn expect(&mut self, token: Token<'_>, expected: &str) -> Result<(), Refused> {
-        if self.take(token)? { Ok(()) } else { Err(self.refuse(expected)) }
+    fn expect(&mut self, token: Token<'_>, expected: &str) -> Result<(), FilterError> {
+        if self.take(token)? { Ok(()) } else { Err(self.error(expected)) }
     }
 
-    fn refuse(&self, expected: impl Into<String>) -> Refused {
-        Refused::new(self.text, &self.place, expected)
+    fn error(&self, expected: impl Into<String>) -> FilterError {
+        FilterError::new(self.text, &self.span, expected)
     }
 
-    fn advance(&mut self) -> Result<(), Refused> {
-        self.taken = self.place.end;
-        let mut start = self.place.end;
-        while let length @ 1.. = blank(&self.text[start..]) {
+    fn advance(&mut self) -> Result<(), FilterError> {
+        self.previous_end = self.span.end;
+        let mut start = self.span.end;
+        while let length @ 1.. = skippable_len(&self.text[start..]) {
             start += length;
         }
         let rest = &self.text[start..];
         let Some((token, length)) = next_token(rest) else {
             let end = start + rest.chars().next().map_or(0, char::len_utf8);
-            return Err(Refused::new(self.text, &(start..end), unreadable(rest)));
+            return Err(FilterError::new(self.text, &(start..end), expected_token_hint(rest)));
         };
-        (self.token, self.place) = (token, start..start + length);
+        (self.token, self.span) = (token, start..start + length);
         Ok(())
     }
 }
 
 /// Returns the length of the leading whitespace character or comment. An unterminated comment counts as 0.
-fn blank(rest: &str) -> usize {
+fn skippable_len(rest: &str) -> usize {
     if rest.starts_with([' ', '\t', '\n', '\r', '\u{c}']) {
         1
     } else if rest.starts_with("--") {
@@ -387,9 +387,9 @@ fn next_token(rest: &str) -> Option<(Token<'_>, usize)> {
     }
 }
 
-fn unreadable(rest: &str) -> &'static str {
+fn expected_token_hint(rest: &str) -> &'static str {
     match rest.as_bytes().first() {
-        Some(b'\'') => "a closing quote behind this one",
+        Some(b'\'') => "a closing quote after this one",
         Some(b'/') => "an operator, a value or a comment that ends in */",
         Some(b'!') => "an operator (unequal is written <>)",
         Some(b'"') => "an operator or a value (strings stand in single quotes)",
@@ -438,7 +438,7 @@ fn number(rest: &str) -> Option<(Token<'_>, usize)> {
         _ if whole == 0 => return None,
         _ => whole + usize::from(rest[whole..].starts_with(['l', 'L'])),
     };
-    Some((Token::Whole(&rest[..end]), end))
+    Some((Token::Integer(&rest[..end]), end))
 }
 
 fn name(rest: &str) -> (Token<'_>, usize) {
@@ -459,5 +459,5 @@ fn name(rest: &str) -> (Token<'_>, usize) {
     let end = rest.bytes().take_while(|b| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'$')).count();
     let name = &rest[..end];
     let word = WORDS.iter().find(|word| word.eq_ignore_ascii_case(name));
-    (word.map_or(Token::Name(name), |word| Token::Word(word)), end)
+    (word.map_or(Token::Name(name), |word| Token::Keyword(word)), end)
 }

@@ -12,7 +12,7 @@ use protocol::requests::{EncodeExt, SendMessage};
 use remoting::{Peer, Reply};
 use store::{Batch, Stored};
 
-use super::send_message::{self, Hindrance, LastTopic, PendingSend, SendReply};
+use super::send_message::{self, LastTopic, PendingSend, SendError, SendReply};
 use crate::broker::Broker;
 use crate::name_servers::once_known;
 use crate::owed::Answer;
@@ -27,30 +27,30 @@ pub fn send(
     peer: &Peer,
     frame: &FrameView<'_>,
     last: &mut LastTopic,
-) -> Result<Answer, Refusal> {
-    make_topic(broker, &SendMessage::decode(RequestCode(frame.header.code), &frame.header.ext)?)?;
-    Ok(once_known(broker, store_alone(broker, address, peer, frame, last)?))
+) -> Result<HandlerResult, ResponseError> {
+    create_topic(broker, &SendMessage::decode(RequestCode(frame.header.code), &frame.header.ext)?)?;
+    Ok(after_registration(broker, store_unbatched(broker, address, peer, frame, last)?))
 }
 
 /// Stores one send outside the connection's batch and returns its response.
-pub(super) fn store_alone(
+pub(super) fn store_unbatched(
     broker: &Arc<Broker>,
     address: SocketAddr,
     peer: &Peer,
     frame: &FrameView<'_>,
     last: &mut LastTopic,
-) -> Result<Answer, Refusal> {
-    let (begun, mut batch) = (Instant::now(), Batch::default());
+) -> Result<HandlerResult, ResponseError> {
+    let (received_at, mut batch) = (Instant::now(), Batch::default());
     // Capture the role generation before any check, so that the append fails if the role changes in between.
-    batch.prepare_in(broker.store.term());
+    batch.set_role_generation(broker.store.role_generation());
     let request = SendMessage::decode(RequestCode(frame.header.code), &frame.header.ext)?;
     let send = match send_message::prepare(broker, address, peer, frame, last, &mut batch) {
         Ok(send) => send,
-        Err(Hindrance::Refused(refusal)) => return Err(refusal),
-        Err(Hindrance::NoTopic) => return Err(unknown_topic(&request.topic)),
-        Err(Hindrance::Lite) => return crate::lite::send::send(broker, address, peer, frame),
+        Err(SendError::Rejected(error)) => return Err(error),
+        Err(SendError::NoTopic) => return Err(unknown_topic(&request.topic)),
+        Err(SendError::Lite) => return crate::lite::send::send(broker, address, peer, frame),
     };
-    let Appended { promise, failure, .. } = append::append(broker, &mut batch, begun);
+    let Appended { ack_condition, failure, .. } = append::append(broker, &mut batch, received_at);
     let stored: Option<Vec<_>> = (0..batch.len()).map(|number| batch.stored(number)).collect();
     let stored = stored.ok_or_else(|| send_message::refusal_of(failure.as_ref()))?;
     let promise = promise.filter(|_| send.waits);

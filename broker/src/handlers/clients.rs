@@ -22,15 +22,15 @@ use crate::refusal::Refusal;
 use crate::tables::groups;
 use crate::tables::requesters::Proof;
 use crate::tables::topics::retry_topic_config;
-use crate::writes::acks::Promise;
+use crate::writes::acks::AckCondition;
 
 /// Maximum size of a heartbeat in bytes. It stays in memory for the lifetime of the connection.
 const MAX_HEARTBEAT: usize = 1 << 20;
 /// How long a first heartbeat waits for its new groups to be replicated. Starting consumers time out after 3 s.
-const LONGEST_WAIT: Duration = Duration::from_secs(1);
+const MAX_REPLICATION_WAIT: Duration = Duration::from_secs(1);
 
 /// Decodes a heartbeat, rejecting oversized ones.
-pub fn read_heartbeat(text: &[u8]) -> Result<HeartbeatData, Refusal> {
+pub fn read_heartbeat(text: &[u8]) -> Result<HeartbeatData, ResponseError> {
     if text.len() > MAX_HEARTBEAT {
         let remark = format!("heartbeat of {} bytes is more than {MAX_HEARTBEAT}", text.len());
         return Err(Refusal::new(ResponseCode::INVALID_PARAMETER, remark));
@@ -48,40 +48,45 @@ pub fn heartbeat(
     peer: &Peer,
     frame: &FrameView<'_>,
     data: &HeartbeatData,
-) -> Result<(HeartbeatReply, Option<Promise>), Refusal> {
+) -> Result<(HeartbeatReply, Option<AckCondition>), ResponseError> {
     let mut is_new = false;
     for consumer in data.consumer_data_set.iter().filter(|_| !data.without_sub) {
         is_new |= create_group(broker, consumer)?;
     }
-    broker.requesters.note(peer, &data.client_id, Proof::Heartbeat, admission::user(broker, peer, frame));
+    broker.requesters.record(peer, &data.client_id, Proof::Heartbeat, auth::user(broker, peer, frame));
     let sub_change =
-        broker.clients.heartbeat(peer, &frame.header, data, |g| broker.notifies(g), Instant::now());
-    let mut promise = if is_new && broker.terms.leads() { broker.metadata.promise(broker) } else { None };
-    promise.iter_mut().for_each(|promise| promise.hurry(Instant::now() + LONGEST_WAIT));
-    Ok((HeartbeatReply { heartbeat_v2: true, sub_change }, promise))
+        broker.clients.heartbeat(peer, &frame.header, data, |g| broker.notifies_consumers(g), Instant::now());
+    let mut condition =
+        if is_new && broker.role.is_master() { broker.metadata.ack_condition(broker) } else { None };
+    condition.iter_mut().for_each(|condition| condition.cap_deadline(Instant::now() + MAX_REPLICATION_WAIT));
+    Ok((HeartbeatReply { heartbeat_v2: true, sub_change }, condition))
 }
 
-/// Registers only the producers of a heartbeat that another member passes on: it relays transaction checks, but nothing
-/// that a broker sends to consumers.
-pub fn forwarded_heartbeat(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Result<Answer, Refusal> {
+/// Registers only the producers of a forwarded heartbeat: the forwarding member relays transaction checks, but not
+/// requests to consumers.
+pub fn forwarded_heartbeat(
+    broker: &Broker,
+    peer: &Peer,
+    frame: &FrameView<'_>,
+) -> Result<HandlerResult, ResponseError> {
     let data = HeartbeatData { consumer_data_set: Vec::new(), ..read_heartbeat(frame.body)? };
     broker.clients.heartbeat(peer, &frame.header, &data, |_| false, Instant::now());
-    Ok(Answer::done())
+    Ok(HandlerResult::success())
 }
 
 /// Registers the clients behind a proxy. Also creates retry topics, because tools use them to find a group's brokers.
-pub fn proxied(broker: &Broker, peer: &Peer, changes: &ProxiedClients) -> Result<(), Refusal> {
+pub fn proxied(broker: &Broker, peer: &Peer, changes: &ProxiedClients) -> Result<(), ResponseError> {
     broker.clients.on_proxied(peer, changes, Instant::now())?;
     for consumer in changes.joined.iter().filter_map(|client| client.consumer.as_ref()) {
-        if let Err(refusal) = create_group(broker, consumer) {
-            tracing::debug!(group = consumer.group_name, "group not created: {}", refusal.remark);
+        if let Err(error) = create_group(broker, consumer) {
+            tracing::debug!(group = consumer.group_name, "group not created: {}", error.remark);
         }
     }
     Ok(())
 }
 
 /// Creates a consumer's group and retry topic. Returns whether either was missing.
-fn create_group(broker: &Broker, consumer: &ConsumerData) -> Result<bool, Refusal> {
+fn create_group(broker: &Broker, consumer: &ConsumerData) -> Result<bool, ResponseError> {
     let name = &consumer.group_name;
     let mut is_new = broker.groups.get(name).is_none();
     let Some(group) = broker.group_or_create(name)? else { return Ok(is_new) };
@@ -90,8 +95,8 @@ fn create_group(broker: &Broker, consumer: &ConsumerData) -> Result<bool, Refusa
     if broker.topics.get(&retry.topic_name).is_none() {
         is_new = true;
         // The heartbeat succeeds anyway, for example on a full disk. The next one retries.
-        if let Err(refusal) = broker.put_topic_if_absent(retry) {
-            tracing::debug!(group = name, "retry topic not made yet: {}", refusal.remark);
+        if let Err(error) = broker.put_topic_if_absent(retry) {
+            tracing::debug!(group = name, "retry topic not created yet: {}", error.remark);
         }
     }
     Ok(is_new)
@@ -100,14 +105,14 @@ fn create_group(broker: &Broker, consumer: &ConsumerData) -> Result<bool, Refusa
 /// Removes a client from a producer group, a consumer group or both.
 pub fn unregister(broker: &Broker, peer: &Peer, r: &UnregisterClient<'_>) {
     let (producers, consumers) = (r.producer_group.as_deref(), r.consumer_group.as_deref());
-    broker.clients.unregister(peer, producers, consumers, |g| broker.notifies(g));
+    broker.clients.unregister(peer, producers, consumers, |g| broker.notifies_consumers(g));
 }
 
 /// Lists the clients of a consumer group.
-pub fn consumer_list(broker: &Broker, r: &ConsumerGroup<'_>) -> Result<ConsumerIdList, Refusal> {
+pub fn consumer_list(broker: &Broker, r: &ConsumerGroup<'_>) -> Result<ConsumerIdList, ResponseError> {
     let consumer_id_list = broker.clients.consumer_ids(&r.consumer_group);
     if consumer_id_list.is_empty() {
-        return Err(Refusal::failed(format!("no consumer for this group, {}", r.consumer_group)));
+        return Err(ResponseError::failed(format!("no consumer for this group, {}", r.consumer_group)));
     }
     Ok(ConsumerIdList { consumer_id_list })
 }

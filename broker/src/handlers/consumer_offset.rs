@@ -8,12 +8,12 @@ use crate::caller::Caller;
 use crate::reads::in_memory;
 use crate::refusal::Refusal;
 use crate::tables::topics::MAX_QUEUES;
-use crate::writes::acks::Promise;
+use crate::writes::acks::AckCondition;
 
 /// Returns a group's committed offset. Without one, returns 0 if the queue still starts at 0 and its first message is
 /// in memory, regardless of the consumer's start position. Otherwise responds QUERY_NOT_FOUND, so that the client
 /// decides.
-pub fn query(broker: &Broker, r: &QueryConsumerOffset<'_>) -> Result<OffsetReply, Refusal> {
+pub fn query(broker: &Broker, r: &QueryConsumerOffset<'_>) -> Result<OffsetReply, ResponseError> {
     if let Some(offset) = broker.offsets.get(&r.consumer_group, &r.topic, r.queue_id) {
         return Ok(OffsetReply { offset });
     }
@@ -26,11 +26,11 @@ pub fn query(broker: &Broker, r: &QueryConsumerOffset<'_>) -> Result<OffsetReply
     Err(not_found("Not found, V3_0_6_SNAPSHOT maybe this group consumer boot first"))
 }
 
-fn not_found(remark: &str) -> Refusal {
-    Refusal::new(ResponseCode::QUERY_NOT_FOUND, remark)
+fn not_found(remark: &str) -> ResponseError {
+    ResponseError::new(ResponseCode::QUERY_NOT_FOUND, remark)
 }
 
-fn begins_in_memory(broker: &Broker, r: &QueryConsumerOffset<'_>) -> Result<bool, Refusal> {
+fn begins_in_memory(broker: &Broker, r: &QueryConsumerOffset<'_>) -> Result<bool, ResponseError> {
     let Some(queue) = u32::try_from(r.queue_id).ok().and_then(|id| broker.store.queue(&r.topic, id)) else {
         // The queue has never held a message, so offset 0 skips nothing.
         return Ok(broker.topics.get(&r.topic).is_some());
@@ -51,7 +51,7 @@ pub fn update(
     broker: &Broker,
     caller: &Caller,
     r: &UpdateConsumerOffset<'_>,
-) -> Result<Option<Promise>, Refusal> {
+) -> Result<Option<AckCondition>, ResponseError> {
     // Require an existing group and topic, so that clients cannot fill the table with arbitrary names.
     if broker.group_or_create(&r.consumer_group)?.is_none() {
         let remark = format!("Group {} not exist!", r.consumer_group);
@@ -68,7 +68,7 @@ pub fn update(
     if caller.oneway {
         return Ok(None);
     }
-    broker.tell_offsets();
-    let is_elected = broker.failover.is_some() && broker.terms.leads();
-    Ok(is_elected.then(|| broker.metadata.promise(broker)).flatten())
+    broker.replicate_offsets();
+    let is_elected = broker.failover.is_some() && broker.role.is_master();
+    Ok(is_elected.then(|| broker.metadata.ack_condition(broker)).flatten())
 }

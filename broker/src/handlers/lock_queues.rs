@@ -8,17 +8,17 @@ use protocol::bodies::message_queue::MessageQueue;
 use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::metadata::Change;
-use crate::writes::acks::Promise;
+use crate::writes::acks::AckCondition;
 
 /// How long the response waits for a lock to be replicated. Clients time out after 1 s.
-const LONGEST_WAIT: Duration = Duration::from_millis(500);
+const MAX_REPLICATION_WAIT: Duration = Duration::from_millis(500);
 /// Maximum queues per logged change, so that it fits in a record.
 const MAX_QUEUES: usize = 50;
 /// Maximum combined length of client id and group name in a logged change.
-const MAX_NAMES: usize = 1024;
+const MAX_NAME_BYTES: usize = 1024;
 
 /// Locks the requested queues that are free or already held by the caller.
-pub fn lock(broker: &Broker, mut r: LockBatch) -> (LockedQueues, Option<Promise>) {
+pub fn lock(broker: &Broker, mut r: LockBatch) -> (LockedQueues, Option<AckCondition>) {
     // Only existing queues, so that clients cannot fill the table with arbitrary names.
     let exists = |q: &MessageQueue| {
         broker
@@ -28,27 +28,27 @@ pub fn lock(broker: &Broker, mut r: LockBatch) -> (LockedQueues, Option<Promise>
     };
     let queues = std::mem::take(&mut r.mq_set).into_iter().filter(exists);
     r.mq_set.extend(broker.locks.lock(&r.consumer_group, &r.client_id, queues, Instant::now()));
-    let promise = tell_slaves(broker, &r, Change::Lock);
-    (LockedQueues { lock_ok_mq_set: r.mq_set }, promise)
+    let condition = replicate(broker, &r, Change::Lock);
+    (LockedQueues { lock_ok_mq_set: r.mq_set }, condition)
 }
 
 /// Releases the caller's locks on the requested queues.
 pub fn unlock(broker: &Broker, r: LockBatch) {
     // Log first, so that the unlock precedes the next holder's lock in the log.
-    tell_slaves(broker, &r, Change::Unlock);
+    replicate(broker, &r, Change::Unlock);
     broker.locks.unlock(&r.consumer_group, &r.client_id, r.mq_set.into_iter());
 }
 
 /// Logs a lock change in controller mode, so that the next master does not grant the queue to a second consumer.
 /// Skipped if the disk is full, so that consumers keep running.
-fn tell_slaves(broker: &Broker, r: &LockBatch, change: fn(LockBatch) -> Change) -> Option<Promise> {
-    let is_elected = broker.failover.is_some() && broker.terms.leads();
-    if !is_elected || r.client_id.len() + r.consumer_group.len() > MAX_NAMES {
+fn replicate(broker: &Broker, r: &LockBatch, change: fn(LockBatch) -> Change) -> Option<AckCondition> {
+    let is_elected = broker.failover.is_some() && broker.role.is_master();
+    if !is_elected || r.client_id.len() + r.consumer_group.len() > MAX_NAME_BYTES {
         return None;
     }
-    let is_ours =
+    let is_local =
         |q: &&MessageQueue| q.broker_name == broker.config.name && broker.topics.get(&q.topic).is_some();
-    let queues: Vec<_> = r.mq_set.iter().filter(is_ours).cloned().collect();
+    let queues: Vec<_> = r.mq_set.iter().filter(is_local).cloned().collect();
     let part = |queues: &[MessageQueue]| {
         change(LockBatch {
             client_id: r.client_id.clone(),
@@ -57,12 +57,12 @@ fn tell_slaves(broker: &Broker, r: &LockBatch, change: fn(LockBatch) -> Change) 
             only_this_broker: false,
         })
     };
-    let make = |changes: &mut Vec<Change>| {
+    let mutate = |changes: &mut Vec<Change>| {
         changes.extend(queues.chunks(MAX_QUEUES).map(part));
         Ok(())
     };
-    blocking(|| broker.metadata.change(broker, make)).ok()?;
-    let mut promise = broker.metadata.promise(broker)?;
-    promise.hurry(Instant::now() + LONGEST_WAIT);
-    Some(promise)
+    blocking(|| broker.metadata.change(broker, mutate)).ok()?;
+    let mut condition = broker.metadata.ack_condition(broker)?;
+    condition.cap_deadline(Instant::now() + MAX_REPLICATION_WAIT);
+    Some(condition)
 }

@@ -24,7 +24,7 @@ use crate::clock::blocking;
 use crate::reads::filter::Program;
 use crate::reads::in_memory;
 use crate::reads::selector::{self, Selector};
-use crate::reads::suggest::Answering;
+use crate::reads::suggest::ServingRole;
 use crate::reads::tags::TagFilter;
 use crate::refusal::{FAQ, Refusal};
 use crate::role::Role;
@@ -32,9 +32,9 @@ use crate::role::Role;
 /// Maximum index entries scanned per pull, as in Java (`maxFilterMessageSize`).
 const MAX_SCANNED: u64 = 16_000;
 /// Maximum message bytes evaluated against a filter expression per pull.
-const MAX_LOOKED_AT: usize = 4 << 20;
+const MAX_FILTERED_BYTES: usize = 4 << 20;
 /// Maximum time spent on a filter expression per pull. The client then continues from the returned offset.
-const LONGEST_LOOK: Duration = Duration::from_millis(2);
+const MAX_FILTER_TIME: Duration = Duration::from_millis(2);
 /// Messages read at once to evaluate a filter expression.
 const EXPRESSION_BLOCK: usize = 32;
 /// Index entries fetched at once.
@@ -42,10 +42,10 @@ const BLOCK: usize = 512;
 /// Upper bound on the suspend time that a client requests.
 const MAX_SUSPEND_MS: i64 = 600_000;
 /// Maximum record bytes per response, leaving room for the header in a frame.
-const MAX_ANSWER: usize = frame::MAX_FRAME - (64 << 10);
+const MAX_RESPONSE_BYTES: usize = frame::MAX_FRAME - (64 << 10);
 
 /// An invalid offset, which redirects the client to the start of the queue.
-pub const NOWHERE: i64 = -1;
+pub const INVALID_OFFSET: i64 = -1;
 
 /// A validated pull request.
 pub struct Pull {
@@ -66,13 +66,13 @@ pub struct Pull {
 /// Result of one attempt to serve a pull.
 pub enum Outcome {
     /// The response was encoded with this code.
-    Answered(ResponseCode),
+    Responded(ResponseCode),
     /// The client was redirected to the master with this code.
     Redirected(ResponseCode),
     /// There are no new messages and the pull may be suspended.
-    Nothing,
+    NoMessages,
     /// No message up to the end of the queue matches the filter. The pull is suspended from this offset.
-    Passed(u64),
+    NoMatch(u64),
 }
 
 /// Alternatives to an empty response for a pull that finds no messages.
@@ -85,12 +85,12 @@ pub struct Allowed {
 }
 
 /// Checks a pull and stores the offset it commits.
-pub fn prepare(broker: &Broker, request: &PullMessage<'_>) -> Result<Pull, Refusal> {
-    if !broker.terms.leads()
+pub fn prepare(broker: &Broker, request: &PullMessage<'_>) -> Result<Pull, ResponseError> {
+    if !broker.role.is_master()
         && !broker.live.load().slave_read
-        && matches!(broker.terms.role(), Role::Following(_))
+        && matches!(broker.role.current(), Role::Slave(_))
     {
-        return Err(Refusal::not_by_a_slave());
+        return Err(ResponseError::master_only());
     }
     let group_name = &*request.consumer_group;
     if broker.is_stopping() {
@@ -124,12 +124,12 @@ pub fn prepare(broker: &Broker, request: &PullMessage<'_>) -> Result<Pull, Refus
         suspend: Duration::from_millis(suspend_ms as u64),
         group,
         max_messages: (request.max_msg_nums.max(1) as usize).min(broker.config.max_pull_messages),
-        max_bytes: wanted_bytes.min(broker.config.max_pull_bytes).min(MAX_ANSWER),
+        max_bytes: wanted_bytes.min(broker.config.max_pull_bytes).min(MAX_RESPONSE_BYTES),
     })
 }
 
 /// Rejects a pull if `brokerPermission` forbids reads. The remark is Java's.
-fn check_permission(broker: &Broker) -> Result<(), Refusal> {
+fn check_permission(broker: &Broker) -> Result<(), ResponseError> {
     if broker.live.may_read() {
         return Ok(());
     }
@@ -137,9 +137,9 @@ fn check_permission(broker: &Broker) -> Result<(), Refusal> {
     Err(Refusal::new(ResponseCode::NO_PERMISSION, remark))
 }
 
-fn find_queue(broker: &Broker, request: &PullMessage<'_>) -> Result<Arc<Queue>, Refusal> {
+fn find_queue(broker: &Broker, request: &PullMessage<'_>) -> Result<Arc<Queue>, ResponseError> {
     if request.lite_topic.as_ref().is_some_and(|name| !name.is_empty()) {
-        return Err(Refusal::not_supported("pulling from a lite topic"));
+        return Err(ResponseError::not_supported("pulling from a lite topic"));
     }
     let Some(topic) = broker.topics.get(&request.topic) else {
         let remark = format!("topic[{}] not exist, apply first please! {FAQ}", request.topic);
@@ -165,14 +165,14 @@ fn find_selector(
     broker: &Broker,
     request: &PullMessage<'_>,
     broadcast_allowed: bool,
-) -> Result<Selector, Refusal> {
+) -> Result<Selector, ResponseError> {
     if request.sys_flag & PULL_SUBSCRIPTION != 0 {
         let expression = request.subscription.as_deref().unwrap_or("");
         return selector::read(broker, request.expression_type.as_deref(), expression);
     }
     let (group, topic) = (&*request.consumer_group, &*request.topic);
     let missing = |what: &str| {
-        Refusal::new(
+        ResponseError::new(
             ResponseCode::SUBSCRIPTION_NOT_EXIST,
             format!("the consumer's {what} not exist, group: {group}"),
         )
@@ -184,7 +184,7 @@ fn find_selector(
     }
     let subscription = subscription.ok_or_else(|| missing("subscription"))?;
     if subscription.sub_version < request.sub_version {
-        return Err(Refusal::new(
+        return Err(ResponseError::new(
             ResponseCode::SUBSCRIPTION_NOT_LATEST,
             "the consumer's subscription not latest",
         ));
@@ -193,7 +193,7 @@ fn find_selector(
 }
 
 /// Tries to serve a pull, and encodes the response into `out` unless the pull is to be suspended.
-pub fn answer(
+pub fn respond(
     broker: &Broker,
     caller: &Caller,
     pull: &Pull,
@@ -202,9 +202,9 @@ pub fn answer(
     out: &mut Vec<u8>,
 ) -> Outcome {
     let (min, max) = pull.queue.bounds();
-    let answering = answering(broker);
+    let responder = responder_role(broker);
     let reply = |far_behind: bool, next: u64| PullMessageReply {
-        suggest_which_broker_id: answering.suggest(&pull.group, far_behind),
+        suggest_which_broker_id: responder.suggest(&pull.group, far_behind),
         next_begin_offset: next as i64,
         min_offset: min as i64,
         max_offset: max as i64,
@@ -214,10 +214,10 @@ pub fn answer(
         tell(broker, caller, code, &reply(false, pull.offset as u64), out);
         Outcome::Redirected(code)
     };
-    let redirect = allowed.redirect && answering.redirects();
-    if let Err(refusal) = check_permission(broker) {
+    let redirect = allowed.redirect && responder.redirects();
+    if let Err(error) = check_permission(broker) {
         // The read permission was revoked while the pull was suspended.
-        return refuse(caller, &refusal, out);
+        return reject(caller, &error, out);
     }
     if pull.queue.is_removed() {
         if answering.may_lack_messages() && broker.topics.get(&pull.queue.topic).is_some() {
@@ -233,11 +233,11 @@ pub fn answer(
         let remark = format!("topic[{}] not exist, apply first please! {FAQ}", pull.queue.topic);
         return refuse(caller, &Refusal::new(ResponseCode::TOPIC_NOT_EXIST, remark), out);
     }
-    let wished =
+    let reset_offset =
         broker.offsets.reset_to(&pull.group.group_name, &pull.queue.topic, pull.queue.id as i32, pull.offset);
-    if let Some(next) = wished {
+    if let Some(next) = reset_offset {
         // While the master is available, it delivers offset resets, because a slave may learn of them late.
-        match answering.redirects() {
+        match responder.redirects() {
             true if redirect => return send_to_master(out),
             true => {}
             false => {
@@ -246,10 +246,10 @@ pub fn answer(
             }
         }
     }
-    let began_anew = || broker.store.was_deleted(&pull.queue.topic);
+    let was_recreated = || broker.store.was_deleted(&pull.queue.topic);
     let position = match pull.offset > max as i64 && may_be_confirmed(broker, pull) {
         true => Position::End,
-        false => decide_position(pull.offset, (min, max), answering, began_anew),
+        false => decide_position(pull.offset, (min, max), responder, was_recreated),
     };
     match position {
         Position::Inside => {}
@@ -276,11 +276,11 @@ pub fn answer(
     let found = reply(behind > in_memory::bytes(broker), selected.next);
     if entries.is_empty() && allowed.wait && pull.selector.expression.is_some() && selected.next >= max {
         // Keep waiting. Tags are matched before a pull is woken, but expressions only here.
-        return Outcome::Passed(selected.next);
+        return Outcome::NoMatch(selected.next);
     }
     if entries.is_empty() {
         // The filter matched nothing. Return the next offset to pull from.
-        return tell(broker, caller, ResponseCode::PULL_RETRY_IMMEDIATELY, &found, out);
+        return respond_empty(broker, caller, ResponseCode::PULL_RETRY_IMMEDIATELY, &found, out);
     }
     let head = caller.head(ResponseCode::SUCCESS, None);
     let (begin, body) = (frame::begin(out, &head, &found), out.len());
@@ -315,10 +315,10 @@ pub fn answer(
         }
         Err(e) => {
             out.truncate(begin);
-            return fail(caller, pull, &Refusal::failed(e), out);
+            return fail(caller, pull, &ResponseError::failed(e), out);
         }
     }
-    Outcome::Answered(ResponseCode::SUCCESS)
+    Outcome::Responded(ResponseCode::SUCCESS)
 }
 
 /// Returns whether another master may have confirmed the queue up to the pull's offset, beyond what this broker has
@@ -331,19 +331,19 @@ fn may_be_confirmed(broker: &Broker, pull: &Pull) -> bool {
 }
 
 /// Returns the role in which this broker serves a pull.
-fn answering(broker: &Broker) -> Answering {
-    if broker.terms.leads() {
-        return Answering::Master { slave_read: broker.live.load().slave_read };
+fn responder_role(broker: &Broker) -> ServingRole {
+    if broker.role.is_master() {
+        return ServingRole::Master { slave_read: broker.live.load().slave_read };
     }
-    let master_is_alive = match broker.terms.role() {
-        Role::Following(link) => link.master_is_alive(),
-        Role::Leading(_) | Role::Waiting => false,
+    let master_is_alive = match broker.role.current() {
+        Role::Slave(link) => link.master_is_alive(),
+        Role::Master(_) | Role::Idle => false,
     };
-    Answering::Slave { id: broker.terms.id(), master_is_alive }
+    ServingRole::Slave { id: broker.role.id(), master_is_alive }
 }
 
 /// Encodes a response without messages, which gives the client the next offset.
-fn tell(
+fn respond_empty(
     broker: &Broker,
     caller: &Caller,
     code: ResponseCode,
@@ -354,24 +354,19 @@ fn tell(
     if !caller.oneway {
         frame::encode(out, &caller.head(code, Some(remark(code))), reply, b"");
     }
-    Outcome::Answered(code)
+    Outcome::Responded(code)
 }
 
-fn fail(caller: &Caller, pull: &Pull, refusal: &Refusal, out: &mut Vec<u8>) -> Outcome {
-    tracing::warn!(topic = %pull.queue.topic, queue = pull.queue.id, offset = pull.offset, "pull: {}", refusal.remark);
-    refuse(caller, refusal, out)
+fn fail(caller: &Caller, pull: &Pull, error: &ResponseError, out: &mut Vec<u8>) -> Outcome {
+    tracing::warn!(topic = %pull.queue.topic, queue = pull.queue.id, offset = pull.offset, "pull: {}", error.remark);
+    reject(caller, error, out)
 }
 
-fn refuse(caller: &Caller, refusal: &Refusal, out: &mut Vec<u8>) -> Outcome {
+fn reject(caller: &Caller, error: &ResponseError, out: &mut Vec<u8>) -> Outcome {
     if !caller.oneway {
-        frame::encode(
-            out,
-            &caller.head(refusal.code, Some(&refusal.remark)),
-            &protocol::requests::NoFields,
-            b"",
-        );
+        frame::encode(out, &caller.head(error.code, Some(&error.remark)), &protocol::requests::NoFields, b"");
     }
-    Outcome::Answered(refusal.code)
+    Outcome::Responded(error.code)
 }
 
 /// Position of a pull's offset relative to the queue's bounds.
@@ -390,14 +385,14 @@ enum Position {
 fn decide_position(
     offset: i64,
     (min, max): (u64, u64),
-    answering: Answering,
-    began_anew: impl FnOnce() -> bool,
+    role: ServingRole,
+    was_recreated: impl FnOnce() -> bool,
 ) -> Position {
     match u64::try_from(offset) {
         Err(_) => Position::Moved(min),
         Ok(offset) if offset == max => Position::End,
-        Ok(offset) if offset > max && answering.may_lack_messages() => Position::End,
-        Ok(offset) if offset > max => Position::Moved(if began_anew() { min } else { max }),
+        Ok(offset) if offset > max && role.may_lack_messages() => Position::End,
+        Ok(offset) if offset > max => Position::Moved(if was_recreated() { min } else { max }),
         Ok(offset) if offset < min => Position::Moved(min),
         Ok(_) => Position::Inside,
     }
@@ -414,7 +409,7 @@ struct Selected {
 impl Pull {
     /// Adds an entry to `chosen` and its size to `bytes`. Returns false if the response is full. The first message
     /// always fits.
-    fn take(&self, entry: &Entry, bytes: &mut usize, chosen: &mut Vec<Entry>) -> bool {
+    fn try_add(&self, entry: &Entry, bytes: &mut usize, chosen: &mut Vec<Entry>) -> bool {
         let is_full = chosen.len() >= self.max_messages || *bytes + entry.size as usize > self.max_bytes;
         if is_full && !chosen.is_empty() {
             return false;
@@ -427,7 +422,7 @@ impl Pull {
 
 /// Selects up to `max_messages` in a range of offsets, as a pull would. Returns them and the next offset to scan.
 pub(crate) fn choose(
-    broker: &Broker,
+    replica: &Replica,
     group: &Arc<SubscriptionGroupConfig>,
     queue: &Arc<Queue>,
     selector: &Selector,
@@ -465,12 +460,12 @@ fn select(broker: &Broker, pull: &Pull, end: u64, chosen: &mut Vec<Entry>) -> st
         };
         block.clear();
         fetch(&pull.queue, next..end, want, &mut block)?;
-        stop_at_hole(broker, pull, next, &mut block)?;
+        stop_at_hole(replica, pull, next, &mut block)?;
         if block.is_empty() {
             return Ok(Selected { next, last });
         }
         for entry in &block {
-            if pull.selector.tags.matches(entry.tags_code) && !pull.take(entry, &mut bytes, chosen) {
+            if pull.selector.tags.matches(entry.tags_code) && !pull.try_add(entry, &mut bytes, chosen) {
                 return Ok(Selected { next, last });
             }
             next = entry.queue_offset + 1;
@@ -484,13 +479,13 @@ fn select(broker: &Broker, pull: &Pull, end: u64, chosen: &mut Vec<Entry>) -> st
 
 /// Selects the messages whose properties match a filter expression.
 fn select_by_expression(
-    broker: &Broker,
+    replica: &Replica,
     pull: &Pull,
     end: u64,
     program: &Program,
     chosen: &mut Vec<Entry>,
 ) -> std::io::Result<Selected> {
-    let (begun, mut looked_at) = (Instant::now(), 0);
+    let (started_at, mut filtered_bytes) = (Instant::now(), 0);
     let (mut next, mut last, mut bytes) = (pull.offset as u64, None, 0);
     let (mut block, mut records) = (Vec::new(), Vec::new());
     let limit = next + MAX_SCANNED;
@@ -498,26 +493,27 @@ fn select_by_expression(
         block.clear();
         records.clear();
         fetch(&pull.queue, next..end, EXPRESSION_BLOCK, &mut block)?;
-        stop_at_hole(broker, pull, next, &mut block)?;
-        match read_records(broker, &block, &mut records) {
+        stop_at_hole(replica, pull, next, &mut block)?;
+        match read_records(replica, &block, &mut records) {
             Err(ReadError::Damaged { .. }) if last.is_some() => return Ok(Selected { next, last }),
             read => block.truncate(read.map_err(std::io::Error::other)?),
         }
         let mut rest = &records[..];
         for entry in &block {
-            let (record, behind) = rest.split_at(entry.size as usize);
-            rest = behind;
+            let (record, remaining) = rest.split_at(entry.size as usize);
+            rest = remaining;
             let Decoded::Record(record) = message::decode(record, record.len()) else { continue };
             if program.matches(properties::entries(record.properties))
-                && !pull.take(entry, &mut bytes, chosen)
+                && !pull.try_add(entry, &mut bytes, chosen)
             {
                 return Ok(Selected { next, last });
             }
             next = entry.queue_offset + 1;
             last = Some(entry.physical);
         }
-        looked_at += records.len();
-        let is_enough = looked_at >= MAX_LOOKED_AT || begun.elapsed() >= LONGEST_LOOK || next >= limit;
+        filtered_bytes += records.len();
+        let is_enough =
+            filtered_bytes >= MAX_FILTERED_BYTES || started_at.elapsed() >= MAX_FILTER_TIME || next >= limit;
         if block.is_empty() || chosen.len() >= pull.max_messages || is_enough {
             return Ok(Selected { next, last });
         }
@@ -526,19 +522,19 @@ fn select_by_expression(
 
 /// Truncates `block` at an index gap caused by log damage, so that a consumer cannot skip messages silently. It
 /// receives the messages before the gap, then an error.
-fn stop_at_hole(broker: &Broker, pull: &Pull, next: u64, block: &mut Vec<Entry>) -> std::io::Result<()> {
+fn stop_at_hole(replica: &Replica, pull: &Pull, next: u64, block: &mut Vec<Entry>) -> std::io::Result<()> {
     if block.last().is_none_or(|last| last.queue_offset < next + block.len() as u64) {
         return Ok(());
     }
     let dense = block.iter().zip(next..).take_while(|(entry, offset)| entry.queue_offset == *offset).count();
-    let (missing, behind) = (next + dense as u64, block[dense].queue_offset);
-    if !broker.store.is_in_hole(&pull.queue, missing) {
+    let (missing, next_intact) = (next + dense as u64, block[dense].queue_offset);
+    if !replica.store.is_in_hole(&pull.queue, missing) {
         return Ok(());
     }
     if missing == pull.offset as u64 {
         return Err(std::io::Error::other(format!(
-            "the messages from offset {missing} to {} of {:?} are damaged, and no other replica has supplied a copy; to skip them, reset the group's offset to {behind}",
-            behind - 1,
+            "the messages from offset {missing} to {} of {:?} are damaged, and no other replica has supplied a copy; to skip them, reset the group's offset to {next_intact}",
+            next_intact - 1,
             pull.queue
         )));
     }
@@ -549,13 +545,13 @@ fn stop_at_hole(broker: &Broker, pull: &Pull, next: u64, block: &mut Vec<Entry>)
 /// Appends the records of entries to `out`, and returns how many: a consumer gets those before a damaged one, and an
 /// error only when that is the first.
 pub(crate) fn read_records(
-    broker: &Broker,
+    replica: &Replica,
     entries: &[Entry],
     out: &mut Vec<u8>,
 ) -> Result<usize, ReadError> {
-    match broker.store.read_entries(entries, false, out) {
+    match replica.store.read_entries(entries, false, out) {
         Err(ReadError::WouldBlock | ReadError::Damaged { .. }) => {
-            blocking(|| broker.store.read_until_damage(entries, out))
+            blocking(|| replica.store.read_until_damage(entries, out))
         }
         read => read.map(|()| entries.len()),
     }
@@ -593,7 +589,7 @@ mod tests {
 
     #[test]
     fn offsets_outside_a_queue_are_corrected() {
-        let master = Answering::Master { slave_read: true };
+        let master = ServingRole::Master { slave_read: true };
         for (offset, min, max, want) in [
             (0, 0, 0, Position::End),
             (5, 0, 0, Position::Moved(0)),
@@ -611,12 +607,16 @@ mod tests {
                 "{offset} in {min}..{max}"
             );
         }
-        assert_eq!(decide_position(12, (0, 3), master, || true), Position::Moved(0), "a deleted topic's");
+        assert_eq!(
+            decide_position(12, (0, 3), master, || true),
+            Position::Moved(0),
+            "offset of a deleted topic"
+        );
     }
 
     #[test]
-    fn a_slave_leaves_offsets_alone_that_its_master_may_have() {
-        let slave = Answering::Slave { id: 1, master_is_alive: false };
+    fn slave_does_not_correct_offsets_that_its_master_may_have() {
+        let slave = ServingRole::Slave { id: 1, master_is_alive: false };
         for (offset, min, max, want) in [
             (5, 0, 0, Position::End),
             (25, 0, 25, Position::End),

@@ -26,7 +26,7 @@ pub fn min(broker: &Broker, r: &QueueBound<'_>) -> OffsetReply {
 }
 
 /// Returns the first offset stored at a time or later; with `UPPER` the last one stored then or earlier.
-pub fn search(broker: &Broker, r: &SearchOffset<'_>) -> Result<OffsetReply, Refusal> {
+pub fn search(broker: &Broker, r: &SearchOffset<'_>) -> Result<OffsetReply, ResponseError> {
     let upper = r.boundary_type.as_deref().is_some_and(|b| b.eq_ignore_ascii_case("UPPER"));
     let offset = match find(broker, &r.topic, r.queue_id) {
         None => 0,
@@ -66,9 +66,9 @@ mod tests {
     use crate::test_broker;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-    async fn both_boundaries_of_a_time_are_javas_also_where_messages_share_one() {
+    async fn search_boundaries_match_java_with_equal_timestamps() {
         let dir = tempfile::tempdir().unwrap();
-        let broker = test_broker::open(dir.path(), Arc::new(MemoryDisk::new(64 << 20)), &[]);
+        let broker = broker::open(dir.path(), Arc::new(MemoryDisk::new(64 << 20)), &[]);
         let find = |timestamp, boundary: Option<&'static str>| {
             let boundary_type = boundary.map(Into::into);
             let request = SearchOffset { topic: "T".into(), queue_id: 0, timestamp, boundary_type };

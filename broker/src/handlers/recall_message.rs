@@ -12,25 +12,25 @@ use crate::refusal::Refusal;
 
 /// Stores a recall and acknowledges it with the same durability as a send. A read-only broker still accepts recalls,
 /// because no other broker has the message.
-pub fn recall(broker: &Broker, r: &RecallMessage<'_>) -> Result<Answer, Refusal> {
-    let refuse = |code, why: &str| Err(Refusal::new(code, format!("recall failed, {why}")));
+pub fn recall(broker: &Broker, r: &RecallMessage<'_>) -> Result<HandlerResult, ResponseError> {
+    let reject = |code, reason: &str| Err(ResponseError::new(code, format!("recall failed, {reason}")));
     let illegal = ResponseCode::ILLEGAL_OPERATION;
     if !broker.config.timers.recall {
-        return refuse(ResponseCode::NO_PERMISSION, "operation is forbidden (recallMessageEnable)");
+        return reject(ResponseCode::NO_PERMISSION, "operation is forbidden (recallMessageEnable)");
     }
     if broker.topics.get(&r.topic).is_none() {
-        return refuse(ResponseCode::TOPIC_NOT_EXIST, &format!("the topic[{}] not exist", r.topic));
+        return reject(ResponseCode::TOPIC_NOT_EXIST, &format!("the topic[{}] not exist", r.topic));
     }
     let Some(handle) = RecallHandle::decode(&r.recall_handle) else {
-        return Err(Refusal::new(illegal, "recall handle is invalid"));
+        return Err(ResponseError::new(illegal, "recall handle is invalid"));
     };
     if handle.topic != r.topic {
-        return refuse(illegal, "topic not match");
+        return reject(illegal, "topic not match");
     }
     if handle.broker_name != broker.config.name {
-        return refuse(illegal, "broker service not available: the handle is another broker's");
+        return reject(illegal, "broker service not available: the handle is another broker's");
     }
-    let promise = blocking(|| broker.timers.recall(broker, &handle, now_ms()))?;
+    let condition = blocking(|| broker.timers.recall(broker, &handle, now_ms()))?;
     let region = Some(broker.config.region.clone().into());
-    Ok(Answer::fields(RecallMessageReply { msg_id: handle.id.into(), region }).once(promise))
+    Ok(HandlerResult::fields(RecallMessageReply { msg_id: handle.id.into(), region }).defer_until(condition))
 }

@@ -16,7 +16,7 @@ use protocol::properties::{self, MAX_PROPERTIES};
 use protocol::requests::{SendMessage, SendMessageBack};
 use store::Batch;
 
-use super::send_message::{check_limits, check_topic, refusal_of};
+use super::send_message::{check_limits, check_properties, check_topic};
 use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::later::park;
@@ -27,37 +27,37 @@ use crate::tables::topics::{dlq_topic_config, retry_topic_config};
 use crate::writes::append::{self, Appended};
 
 /// Stores a failed message as a retry or a dead letter. It is acknowledged with the same durability as a send.
-pub fn send_back(broker: &Broker, r: &SendMessageBack<'_>) -> Result<Answer, Refusal> {
-    let (begun, mut batch) = (Instant::now(), Batch::default());
-    batch.prepare_in(broker.store.term());
+pub fn send_back(broker: &Broker, r: &SendMessageBack<'_>) -> Result<HandlerResult, ResponseError> {
+    let (received_at, mut batch) = (Instant::now(), Batch::default());
+    batch.set_role_generation(broker.store.role_generation());
     check_limits(broker)?;
     let group = find_group(broker, &r.group)?;
     if group.retry_queue_nums <= 0 {
         // As in Java, a group without retry queues gets no retries.
-        return Ok(Answer::done());
+        return Ok(HandlerResult::success());
     }
-    let missing = || Refusal::failed(format!("look message by offset failed, {}", r.offset));
+    let missing = || ResponseError::failed(format!("look message by offset failed, {}", r.offset));
     let offset = u64::try_from(r.offset).map_err(|_| missing())?;
     let bytes = blocking(|| broker.store.read_record(offset)).map_err(|_| missing())?;
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Err(missing()) };
-    if !record.is_meant(&[r.origin_msg_id.as_deref()]) {
+    if !record.matches_ids(&[r.origin_msg_id.as_deref()]) {
         // The message was lost in a failover. On this error, Java clients send it to the retry topic themselves.
         return Err(missing());
     }
-    let most = r.max_reconsume_times.unwrap_or(group.retry_max_times);
-    let failure = Failure { reconsumed: record.reconsume_times, most, wanted: r.delay_level };
+    let max_retries = r.max_reconsume_times.unwrap_or(group.retry_max_times);
+    let failure = Failure { reconsumed: record.reconsume_times, max_retries, requested_level: r.delay_level };
     match retry::decide(failure) {
-        Verdict::Again(level) => push_again(broker, &group, &record, level, &mut batch)?,
-        Verdict::GiveUp => push_dead(broker, &r.group, &record, &mut batch)?,
+        RetryDecision::Retry(level) => push_retry(broker, &group, &record, level, &mut batch)?,
+        RetryDecision::DeadLetter => push_dead_letter(broker, &r.group, &record, &mut batch)?,
     }
-    let Appended { promise, failure, stored } = append::append(broker, &mut batch, begun);
+    let Appended { ack_condition, failure, stored } = append::append(broker, &mut batch, received_at);
     if stored < batch.len() {
-        return Err(refusal_of(failure.as_ref()));
+        return Err(append_error(failure.as_ref()));
     }
     broker.stats.on_failed(&r.group);
     let first_topic = properties::get(record.properties, properties::names::RETRY_TOPIC);
     broker.stats.on_sent_back(first_topic.unwrap_or(record.topic), &r.group);
-    Ok(Answer::done().once(promise))
+    Ok(HandlerResult::success().defer_until(ack_condition))
 }
 
 fn find_group(broker: &Broker, name: &str) -> Result<Arc<SubscriptionGroupConfig>, Refusal> {
@@ -69,7 +69,7 @@ fn find_group(broker: &Broker, name: &str) -> Result<Arc<SubscriptionGroupConfig
 }
 
 /// Returns a group's retry or dead letter topic, creating it on first use.
-fn topic_of_group(broker: &Broker, topic: TopicConfig) -> Result<Arc<TopicConfig>, Refusal> {
+fn topic_of_group(broker: &Broker, topic: TopicConfig) -> Result<Arc<TopicConfig>, ResponseError> {
     let topic = match broker.topics.get(&topic.topic_name) {
         Some(topic) => topic,
         None => broker.put_topic_if_absent(topic)?,
@@ -78,25 +78,30 @@ fn topic_of_group(broker: &Broker, topic: TopicConfig) -> Result<Arc<TopicConfig
     Ok(topic)
 }
 
-fn push_again(
+fn push_retry(
     broker: &Broker,
     group: &SubscriptionGroupConfig,
     record: &Record<'_>,
     level: u32,
     batch: &mut Batch,
-) -> Result<(), Refusal> {
+) -> Result<(), ResponseError> {
     let topic = topic_of_group(broker, retry_topic_config(&group.group_name, group.retry_queue_nums))?;
     // Derive the queue from the physical offset, which spreads retries without any state.
     let queue_id = (record.physical_offset as u64 / 64 % group.retry_queue_nums as u64) as u32;
-    let (tried, levels) = (retry::tried_again(record), &broker.config.delay_levels);
-    let parked = park::by_level(&topic.topic_name, queue_id, &tried, level, levels);
-    broker.delays.before_parking(broker, batch.term()).map_err(Refusal::failed)?;
-    push(broker, record, SCHEDULE_TOPIC, parked.queue_id, &parked.properties, batch)
+    let (retry_properties, levels) = (retry::retry_properties(record), &broker.config.delay_levels);
+    let scheduled = pending::by_level(&topic.topic_name, queue_id, &retry_properties, level, levels);
+    broker.delays.ensure_checkpoint(broker, batch.role_generation()).map_err(ResponseError::failed)?;
+    push(broker, record, SCHEDULE_TOPIC, scheduled.queue_id, &scheduled.properties, batch)
 }
 
-fn push_dead(broker: &Broker, group: &str, record: &Record<'_>, batch: &mut Batch) -> Result<(), Refusal> {
+fn push_dead_letter(
+    broker: &Broker,
+    group: &str,
+    record: &Record<'_>,
+    batch: &mut Batch,
+) -> Result<(), ResponseError> {
     let topic = topic_of_group(broker, dlq_topic_config(group))?;
-    let dead = retry::given_up(&retry::tried_again(record));
+    let dead = retry::dead_letter_properties(&retry::retry_properties(record));
     push(broker, record, &topic.topic_name, 0, &dead, batch)
 }
 
@@ -124,14 +129,14 @@ fn push(
         properties,
         ..NewRecord::of(topic, queue_id as i32, record.body)
     };
-    append::push(batch, queue, &again);
+    append::push(batch, queue, &copy);
     Ok(())
 }
 
 /// Inspects a direct send to a retry topic. Redirects it to the dead letter topic if its retries are exhausted or the
 /// group consumes in order and so would not wait for it.
 #[cold]
-pub fn divert(broker: &Broker, request: &mut SendMessage<'_>) -> Result<(), Refusal> {
+pub fn divert(broker: &Broker, request: &mut SendMessage<'_>) -> Result<(), ResponseError> {
     let Some(name) = request.topic.strip_prefix(names::RETRY_PREFIX).map(str::to_owned) else {
         return Ok(());
     };
@@ -141,19 +146,19 @@ pub fn divert(broker: &Broker, request: &mut SendMessage<'_>) -> Result<(), Refu
     }
     // A retry of a committed transaction must not become a half message again.
     if properties::get(&request.properties, properties::names::TRANSACTION_PREPARED).is_some() {
-        let kept = properties::without(&request.properties, properties::names::TRANSACTION_PREPARED);
-        request.properties = Cow::Owned(kept);
+        let stripped = properties::without(&request.properties, properties::names::TRANSACTION_PREPARED);
+        request.properties = Cow::Owned(stripped);
     }
     let group = find_group(broker, &name)?;
     broker.stats.on_failed(&name);
-    let most = request.max_reconsume_times.unwrap_or(group.retry_max_times);
-    if request.reconsume_times <= most && !broker.locks.holds_any(&name, Instant::now()) {
+    let max_retries = request.max_reconsume_times.unwrap_or(group.retry_max_times);
+    if request.reconsume_times <= max_retries && !broker.locks.holds_any(&name, Instant::now()) {
         topic_of_group(broker, retry_topic_config(&name, group.retry_queue_nums.max(1)))?;
         return Ok(());
     }
     let topic = topic_of_group(broker, dlq_topic_config(&name))?;
     request.topic = Cow::Owned(topic.topic_name.clone());
     request.queue_id = 0;
-    request.properties = Cow::Owned(retry::given_up(&request.properties));
+    request.properties = Cow::Owned(retry::dead_letter_properties(&request.properties));
     Ok(())
 }

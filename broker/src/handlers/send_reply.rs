@@ -13,7 +13,7 @@ use protocol::properties::{self, names};
 use protocol::requests::{PushReply, SendMessage};
 use remoting::Peer;
 
-use super::first_send;
+use super::auto_create;
 use super::send_message::{LastTopic, check_limits};
 use crate::admission;
 use crate::broker::Broker;
@@ -30,13 +30,13 @@ pub fn is_reply(code: RequestCode) -> bool {
 
 /// Records the sender's connection if its message expects a reply.
 #[cold]
-pub fn note_requester(broker: &Broker, peer: &Peer, frame: &FrameView<'_>, send: &SendMessage<'_>) {
+pub fn record_requester(broker: &Broker, peer: &Peer, frame: &FrameView<'_>, send: &SendMessage<'_>) {
     // Replies and retries name the requester too, but come from its consumers.
     if !is_reply(RequestCode(frame.header.code))
         && !send.topic.starts_with(RETRY_PREFIX)
         && let Some(client) = properties::get(&send.properties, names::REPLY_TO_CLIENT)
     {
-        broker.requesters.note(peer, client, Proof::Request, admission::user(broker, peer, frame));
+        broker.requesters.record(peer, client, Proof::Request, auth::user(broker, peer, frame));
     }
 }
 
@@ -47,19 +47,19 @@ pub fn send(
     peer: &Peer,
     is_forwarded: bool,
     frame: &FrameView<'_>,
-) -> Result<Answer, Refusal> {
+) -> Result<HandlerResult, ResponseError> {
     check_limits(broker)?;
     let send = SendMessage::decode(RequestCode(frame.header.code), &frame.header.ext)?;
     if send.batch {
         return Err(Refusal::new(ResponseCode::MESSAGE_ILLEGAL, "replies cannot be sent in a batch"));
     }
     let (address, now) = (broker.address(), now_ms());
-    let stored = first_send::store_alone(broker, address, peer, frame, &mut LastTopic::default())?;
-    if let Answer::After(promise, _) = &stored
-        && let Some(flush) = promise.flush
+    let stored = auto_create::store_unbatched(broker, address, peer, frame, &mut LastTopic::default())?;
+    if let HandlerResult::Deferred(condition, _) = &stored
+        && let Some(flush) = condition.flush
     {
         // Start the flush now, because its timeout runs while the requester is awaited.
-        broker.store.request_flush(flush.to);
+        broker.store.request_flush(flush.offset);
     }
     let reply = PushReply {
         producer_group: send.producer_group.text().unwrap_or_default(),
@@ -89,60 +89,60 @@ pub fn push(
     broker: &Broker,
     reply: &PushReply<'_>,
     body: &[u8],
-    otherwise: Option<&Peer>,
-) -> Result<Relayed, Refusal> {
+    fallback: Option<&Peer>,
+) -> Result<RelayedRequest, ResponseError> {
     let client = properties::get(&reply.properties, names::REPLY_TO_CLIENT)
-        .ok_or_else(|| Refusal::failed("reply message properties[REPLY_TO_CLIENT] is null"))?;
-    let claim = admission::requester(broker, client).map_err(not_pushed)?;
+        .ok_or_else(|| ResponseError::failed("reply message properties[REPLY_TO_CLIENT] is null"))?;
+    let claim = auth::requester(broker, client).map_err(push_error)?;
     let found = claim
         .map(|claim| (claim.connection, claim.mailbox))
-        .or(otherwise.map(|peer| (peer.id, peer.mailbox.clone())));
+        .or(fallback.map(|peer| (peer.id, peer.mailbox.clone())));
     let (connection, mailbox) = found.ok_or_else(|| {
-        Refusal::failed(format!("push reply message fail, channel of <{client}> not found."))
+        ResponseError::failed(format!("push reply message fail, channel of <{client}> not found."))
     })?;
     let send = |opaque| {
         let head =
             CommandHead::request(Serialization::Json, RequestCode::PUSH_REPLY_MESSAGE_TO_CLIENT.0, opaque);
         let encode = |out: &mut Vec<u8>| frame::encode(out, &head, reply, body);
         // Allow enough room that a reply of the maximum size does not block the next one.
-        let most = broker.config.max_message_size + broker.config.limits.unanswered as usize;
-        mailbox.send_within(most, encode).then_some(connection)
+        let max_bytes = broker.config.max_message_size + broker.config.limits.unanswered as usize;
+        mailbox.send_within(max_bytes, encode).then_some(connection)
     };
-    broker.relay.ask(format!("requester <{client}>"), send).map_err(not_pushed)
+    broker.relay.request(format!("requester <{client}>"), send).map_err(push_error)
 }
 
-fn not_pushed(why: Refusal) -> Refusal {
-    Refusal::failed(format!("push reply message fail: {}", why.remark))
+fn push_error(error: ResponseError) -> ResponseError {
+    ResponseError::failed(format!("push reply message fail: {}", error.remark))
 }
 
 /// A reply that the requester has not confirmed yet.
-struct Pushed {
-    relayed: Relayed,
+struct PushedReply {
+    relayed: RelayedRequest,
     /// Response for the sender once the requester has confirmed.
-    stored: Option<Answer>,
+    stored: Option<HandlerResult>,
 }
 
-impl Waits for Pushed {
-    fn patience(&self) -> Duration {
-        self.relayed.patience()
+impl LongPoll for PushedReply {
+    fn timeout(&self) -> Duration {
+        self.relayed.timeout()
     }
 
-    fn look(&mut self, broker: &Broker) -> Option<Result<Answer, Refusal>> {
-        match self.relayed.look(broker)? {
+    fn poll(&mut self, broker: &Broker) -> Option<Result<HandlerResult, ResponseError>> {
+        match self.relayed.poll(broker)? {
             Ok(_) => self.stored.take().map(Ok),
-            Err(why) => Some(Err(not_pushed(why))),
+            Err(error) => Some(Err(push_error(error))),
         }
     }
 
-    fn park(&mut self, broker: &Broker, ticket: Ticket) -> bool {
-        self.relayed.park(broker, ticket)
+    fn register(&mut self, broker: &Broker, waker: WakeHandle) -> bool {
+        self.relayed.register(broker, waker)
     }
 
-    fn unpark(&mut self, broker: &Broker, ticket: &Ticket) {
-        self.relayed.unpark(broker, ticket);
+    fn unregister(&mut self, broker: &Broker, waker: &WakeHandle) {
+        self.relayed.unregister(broker, waker);
     }
 
-    fn give_up(self: Box<Self>, _: &Broker) -> Result<Answer, Refusal> {
-        Err(not_pushed(self.relayed.timed_out()))
+    fn on_timeout(self: Box<Self>, _: &Broker) -> Result<HandlerResult, ResponseError> {
+        Err(push_error(self.relayed.timed_out()))
     }
 }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use store::disk::real::RealDisk;
 use store::disk::{Disk, mirror};
-use store::format::{self, FORMAT, Later};
+use store::format::{self, FORMAT, UnsupportedFormat};
 
 use crate::clock::now_ms;
 use crate::settings::config::Config;
@@ -32,7 +32,7 @@ pub struct Identity {
 
 /// Contents of `store.json`.
 #[derive(Serialize)]
-struct Text<'i> {
+struct IdentityFile<'i> {
     format: u32,
     #[serde(flatten)]
     identity: &'i Identity,
@@ -43,9 +43,9 @@ struct Text<'i> {
 pub enum IdentityError {
     /// The store belongs to another broker.
     #[error(
-        "{path}: this store belongs to {found}; configured is {configured}; attach the right volume or set storePathRootDir to the right folder, or, if this one is meant, remove {path}"
+        "{path}: this store belongs to {found}; configured is {configured}; attach the right volume or set storePathRootDir to the right directory, or, to use this store anyway, remove {path}"
     )]
-    Foreign {
+    WrongOwner {
         /// Path of the identity file.
         path: PathBuf,
         /// The recorded owner.
@@ -55,9 +55,9 @@ pub enum IdentityError {
     },
     /// The store belongs to this member, but its id is not `expectedStoreId`.
     #[error(
-        "{path}: this is store {found}, expected is {expected} (expectedStoreId); attach the right volume, or clear expectedStoreId if this one is meant"
+        "{path}: this is store {found}, expected is {expected} (expectedStoreId); attach the right volume, or clear expectedStoreId to use this store"
     )]
-    Other {
+    WrongStoreId {
         /// Path of the identity file.
         path: PathBuf,
         /// The recorded store id.
@@ -67,7 +67,7 @@ pub enum IdentityError {
     },
     /// The directory has no identity, but `expectedStoreId` is set.
     #[error(
-        "{path} is not there: the store is empty, expected is {expected} (expectedStoreId); attach the volume that has it, or clear expectedStoreId to begin with an empty one, which gives up what only this member had"
+        "{path} is not there: the store is empty, expected is {expected} (expectedStoreId); attach the volume that has it, or clear expectedStoreId to start with an empty store, which loses the messages that only this member had"
     )]
     Lost {
         /// Path of the missing identity file.
@@ -77,14 +77,14 @@ pub enum IdentityError {
     },
     /// The store was written in a newer format.
     #[error("{path}: {later}")]
-    Later {
+    NewerFormat {
         /// Path of the identity file.
         path: PathBuf,
         /// The format that was found.
-        later: Later,
+        later: UnsupportedFormat,
     },
     /// The identity file cannot be parsed.
-    #[error("{path}: {error}; restore that file, or remove it if the folder is this broker's")]
+    #[error("{path}: {error}; restore that file, or remove it if the directory belongs to this broker")]
     Damaged {
         /// Path of the identity file.
         path: PathBuf,
@@ -116,7 +116,7 @@ impl Identity {
         let (path, found) = (path(config), Identity::find(config)?);
         let identity = match check(&path, found, config)? {
             Some(identity) if identity.broker_id == config.id => {
-                if let Ok(Some((text, false))) = mirror::find(&RealDisk, &path) {
+                if let Ok(Some((text, false))) = mirror::read(&RealDisk, &path) {
                     mirror::restore(&RealDisk, &path, &text);
                 }
                 return Ok(identity);
@@ -130,7 +130,7 @@ impl Identity {
                 mirror::write(
                     &RealDisk,
                     &path,
-                    &serde_json::to_vec(&Text { format: FORMAT, identity: &identity })?,
+                    &serde_json::to_vec(&IdentityFile { format: FORMAT, identity: &identity })?,
                 )
             })
             .and_then(|()| RealDisk.sync_dir(&config.store_dir))
@@ -144,7 +144,7 @@ impl Identity {
     /// [`IdentityError::NewerFormat`], [`IdentityError::Damaged`] and [`IdentityError::Io`].
     pub fn find(config: &Config) -> Result<Option<Identity>, IdentityError> {
         let path = path(config);
-        let text = match mirror::find(&RealDisk, &path) {
+        let text = match mirror::read(&RealDisk, &path) {
             Ok(Some((text, _))) => text,
             Ok(None) => return Ok(None),
             Err(source) => return Err(IdentityError::Io { path, source }),
@@ -156,7 +156,7 @@ impl Identity {
             // Administrators remove the file to give a directory a new identity. Treat it as lost by accident only if
             // the mirror has the expected store id.
             (_, found) if !path.exists() && !found.as_ref().is_ok_and(is_expected) => Ok(None),
-            (Err(later), _) => Err(IdentityError::Later { path, later }),
+            (Err(later), _) => Err(IdentityError::NewerFormat { path, later }),
             (Ok(()), Ok(identity)) => Ok(Some(identity)),
             (Ok(()), Err(e)) => Err(IdentityError::Damaged { path, error: e.to_string() }),
         }
@@ -164,7 +164,7 @@ impl Identity {
 
     /// Returns whether this is the configured member's identity. The slave of a Java master may change its broker id,
     /// which is how it is promoted.
-    pub fn is_of(&self, config: &Config) -> bool {
+    pub fn matches_config(&self, config: &Config) -> bool {
         self.cluster == config.cluster
             && self.broker_name == config.name
             && (self.broker_id == config.id || Position::exists(config))
@@ -197,13 +197,13 @@ fn check(path: &Path, found: Option<Identity>, config: &Config) -> Result<Option
     match (found, config.live.expected_store_id.clone()) {
         (None, None) => Ok(None),
         (None, Some(expected)) => Err(IdentityError::Lost { path: path(), expected }),
-        (Some(found), _) if !found.is_of(config) => Err(IdentityError::Foreign {
+        (Some(found), _) if !found.matches_config(config) => Err(IdentityError::WrongOwner {
             path: path(),
             found: found.member(),
             configured: member(&config.cluster, &config.name, config.id),
         }),
         (Some(found), Some(expected)) if found.store_id != expected => {
-            Err(IdentityError::Other { path: path(), found: found.store_id, expected })
+            Err(IdentityError::WrongStoreId { path: path(), found: found.store_id, expected })
         }
         (Some(found), _) => Ok(Some(found)),
     }
@@ -222,44 +222,44 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_belongs_to_the_first_broker_that_uses_it() {
+    fn store_directory_belongs_to_first_broker_that_uses_it() {
         let dir = tempfile::tempdir().unwrap();
-        let folder = dir.path().join("store");
-        let first = Identity::open(&config(&folder, "C1", "G1", 0)).unwrap();
+        let store_dir = dir.path().join("store");
+        let first = Identity::open(&config(&store_dir, "C1", "G1", 0)).unwrap();
         assert_eq!((first.store_id.len(), first.broker_id), (32, 0));
-        assert_eq!(Identity::open(&config(&folder, "C1", "G1", 0)).unwrap(), first, "kept by a restart");
+        assert_eq!(Identity::open(&config(&store_dir, "C1", "G1", 0)).unwrap(), first, "kept by a restart");
         let other = tempfile::tempdir().unwrap();
         let second = Identity::open(&config(other.path(), "C1", "G1", 0)).unwrap();
         assert_ne!(second.store_id, first.store_id);
         for (cluster, name, id) in [("C2", "G1", 0), ("C1", "G2", 0), ("C1", "G1", 1)] {
-            let error = Identity::open(&config(&folder, cluster, name, id)).unwrap_err().to_string();
-            let words = format!(
+            let error = Identity::open(&config(&store_dir, cluster, name, id)).unwrap_err().to_string();
+            let expected = format!(
                 "this store belongs to cluster C1, group G1 (member 0); configured is cluster {cluster}, group {name} (member {id});"
             );
-            assert!(error.contains(&words) && error.contains("storePathRootDir"), "{error}");
+            assert!(error.contains(&expected) && error.contains("storePathRootDir"), "{error}");
         }
     }
 
     #[test]
-    fn only_the_expected_store_will_do() {
+    fn only_the_expected_store_is_accepted() {
         let dir = tempfile::tempdir().unwrap();
-        let folder = dir.path().join("store");
+        let store_dir = dir.path().join("store");
         let expecting = |id: &str| {
-            let mut config = config(&folder, "C1", "G1", 0);
+            let mut config = config(&store_dir, "C1", "G1", 0);
             config.live.expected_store_id = Some(id.to_owned());
             config
         };
         let lost = Identity::open(&expecting("a")).unwrap_err().to_string();
         assert!(lost.contains("the store is empty, expected is a (expectedStoreId)"), "{lost}");
-        assert!(!folder.exists(), "nothing is written where something else is expected");
-        let own = Identity::open(&config(&folder, "C1", "G1", 0)).unwrap();
+        assert!(!store_dir.exists(), "nothing is written where something else is expected");
+        let own = Identity::open(&config(&store_dir, "C1", "G1", 0)).unwrap();
         let other = Identity::open(&expecting("a")).unwrap_err().to_string();
         assert!(other.contains(&format!("this is store {}, expected is a", own.store_id)), "{other}");
         assert_eq!(Identity::open(&expecting(&own.store_id)).unwrap(), own);
     }
 
     #[test]
-    fn a_folder_of_a_later_version_is_refused_and_left_as_it_is() {
+    fn store_of_newer_format_is_rejected_and_left_unchanged() {
         let dir = tempfile::tempdir().unwrap();
         let config = config(dir.path(), "C1", "G1", 0);
         Identity::open(&config).unwrap();

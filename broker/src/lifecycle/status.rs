@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use client::admin_status::{AdminStatus, Follower, Role, StoreState};
+use client::admin_status::{AdminStatus, Role, SlaveStatus, StoreState};
 
 use crate::broker::Broker;
-use crate::member::Phase;
+use crate::lifecycle::Phase;
 use crate::role::{
     self,
     slave::{SlaveLink, lag_time},
@@ -13,10 +13,10 @@ use crate::role::{
 use crate::settings::config::Config;
 
 /// Returns a member's status. The caller fills in readiness and the revision of the live settings.
-pub fn of(phase: &Phase, config: &Config) -> AdminStatus {
+pub fn build(phase: &Phase, config: &Config) -> AdminStatus {
     let (state, store_id) = match phase {
         Phase::Waiting => (StoreState::Recovering, None),
-        Phase::Held { state, store_id } => (*state, store_id.clone()),
+        Phase::Blocked { state, store_id } => (*state, store_id.clone()),
         Phase::Recovering { store_id } => (StoreState::Recovering, Some(store_id.clone())),
         Phase::Serving(broker) => (StoreState::Ok, Some(broker.identity.store_id.clone())),
     };
@@ -63,23 +63,23 @@ fn add_broker(status: &mut AdminStatus, broker: &Broker) {
     status.registered_at = broker.known.name_servers();
     status.broker_id = broker.terms.id();
     status.role = Role::Slave;
-    match broker.terms.role() {
-        role::Role::Following(link) => add_link(status, broker, link),
-        role::Role::Leading(leader) => {
+    match broker.role.current() {
+        role::Role::Slave(link) => add_link(status, broker, link),
+        role::Role::Master(master) => {
             status.role = Role::Master;
             status.in_sync = true;
-            status.followers = leader.followers().into_iter().map(follower).collect();
+            status.followers = master.slaves().into_iter().map(slave_status).collect();
         }
-        role::Role::Waiting => {}
+        role::Role::Idle => {}
     }
     if let Some(failover) = &broker.failover {
-        status.epoch = Some(broker.terms.mandate().epoch);
-        status.in_sync = status.role == Role::Master || failover.standing().borrow().ready.is_ok();
+        status.epoch = Some(broker.role.grant().epoch);
+        status.in_sync = status.role == Role::Master || failover.replica_state().borrow().ready.is_ok();
     }
 }
 
-fn follower(follower: replication::FollowerStatus) -> Follower {
-    Follower { address: follower.addr.to_string(), lag_bytes: follower.lag_bytes, in_sync: follower.in_sync }
+fn slave_status(slave: replication::SlaveStatus) -> SlaveStatus {
+    SlaveStatus { address: slave.addr.to_string(), lag_bytes: slave.lag_bytes, in_sync: slave.in_sync }
 }
 
 fn add_link(status: &mut AdminStatus, broker: &Broker, link: &SlaveLink) {
@@ -87,10 +87,10 @@ fn add_link(status: &mut AdminStatus, broker: &Broker, link: &SlaveLink) {
     if link.joins() == 0 {
         return;
     }
-    let following = link.following().state(Instant::now());
-    let lag_bytes = following.master_end.saturating_sub(broker.store.written());
-    let lag = if lag_bytes == 0 { Duration::ZERO } else { lag_time(&following, broker.boot_ms) };
-    status.master_end = Some(following.master_end);
+    let replication = link.progress().state(Instant::now());
+    let lag_bytes = replication.master_end.saturating_sub(broker.store.written());
+    let lag = if lag_bytes == 0 { Duration::ZERO } else { lag_time(&replication, broker.boot_ms) };
+    status.master_end = Some(replication.master_end);
     status.lag_bytes = Some(lag_bytes);
     status.lag_millis = Some(lag.as_millis() as u64);
 }
@@ -107,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_digest_is_of_what_holds() {
+    fn digest_covers_only_effective_settings() {
         let pairs = |text: &str| daemon::config::parse(text).unwrap();
         assert_eq!(digest(pairs("a=1\nb=2\na=3")), digest(pairs("b=2\na=3")));
         assert_ne!(digest(pairs("a=1")), digest(pairs("a=2")));

@@ -24,10 +24,10 @@ pub fn change(
     broker: &Broker,
     request: &AckMessage<'_>,
     to: &ChangeInvisibleTime,
-) -> Result<ChangeInvisibleTimeReply, Refusal> {
-    update(broker, request, |share, offset, popped_ms| {
-        let lease = share.change(offset, popped_ms, now_ms(), to.invisible_time, to.suspend)?;
-        let (pop_time, invisible_time) = (lease.popped_ms, lease.until_ms - lease.popped_ms);
+) -> Result<ChangeInvisibleTimeReply, ResponseError> {
+    update(context, request, |queue_state, offset, popped_ms| {
+        let inflight = queue_state.change(offset, popped_ms, now_ms(), to.invisible_time, to.suspend)?;
+        let (pop_time, invisible_time) = (inflight.popped_ms, inflight.until_ms - inflight.popped_ms);
         Ok(ChangeInvisibleTimeReply { pop_time, invisible_time, revive_qid: ORDERLY })
     })
 }
@@ -37,10 +37,10 @@ pub fn change(
 fn update<T>(
     broker: &Broker,
     request: &AckMessage<'_>,
-    work: impl FnOnce(&mut Share, u64, i64) -> Result<T, Void>,
-) -> Result<T, Refusal> {
-    let (name, shown) = (request.lite_topic.as_deref().unwrap_or_default(), request.offset);
-    let config = checks::bound_group(broker, &request.consumer_group, &request.topic)?;
+    work: impl FnOnce(&mut QueueState, u64, i64) -> Result<T, InvalidHandle>,
+) -> Result<T, ResponseError> {
+    let (name, client_offset) = (request.lite_topic.as_deref().unwrap_or_default(), request.offset);
+    let config = checks::bound_group(context, &request.consumer_group, &request.topic)?;
     if request.queue_id != 0 {
         return Err(checks::invalid(format!(
             "queueId[{}] is illegal, a lite topic has only queue 0",
@@ -48,28 +48,32 @@ fn update<T>(
         )));
     }
     let handle = Handle::parse(&request.extra_info)
-        .ok_or_else(|| checks::invalid("extraInfo is not a receipt handle"))?;
-    let refuse = |code, why| Refusal::new(code, format!("offset {shown} of lite topic [{name}] {why}"));
-    with_state(broker, |State { directory, groups }| {
-        let topic = directory.get(&broker.store, &request.topic, name);
-        let topic = topic.filter(|topic| (0..topic.shown(topic.slot.next())).contains(&shown));
-        let topic = topic.ok_or_else(|| refuse(ResponseCode::NO_MESSAGE, "does not exist"))?;
+        .ok_or_else(|| ResponseError::invalid("extraInfo is not a receipt handle"))?;
+    let reject = |code, reason| {
+        ResponseError::new(code, format!("offset {client_offset} of lite topic [{name}] {reason}"))
+    };
+    with_state(context, |State { directory, groups }| {
+        let topic = directory.get(&context.store, &request.topic, name);
+        let topic =
+            topic.filter(|topic| (0..topic.client_offset(topic.slot.next())).contains(&client_offset));
+        let topic = topic.ok_or_else(|| reject(ResponseCode::NO_MESSAGE, "does not exist"))?;
         let group = groups.get(&config);
-        let mut idle = Share::new(offsets::position(broker, &config.group_name, topic));
-        let share = group.shares.get_mut(name).unwrap_or(&mut idle);
-        let visible_at = |share: &Share| share.leases().map(|(_, lease)| lease.until_ms).max();
-        let before = visible_at(share);
-        let answer = work(share, topic.base + shown as u64, handle.popped_ms);
-        let answer = answer
-            .map_err(|_| refuse(ResponseCode::MESSAGE_ILLEGAL, "is not in flight under this handle"))?;
-        offsets::commit(broker, &config.group_name, topic, share.committed());
-        let after = visible_at(share);
+        let mut idle = QueueState::new(offsets::position(context, &config.group_name, topic));
+        let queue_state = group.queue_states.get_mut(name).unwrap_or(&mut idle);
+        let visible_at =
+            |queue_state: &QueueState| queue_state.invisible().map(|(_, inflight)| inflight.until_ms).max();
+        let before = visible_at(queue_state);
+        let response = work(queue_state, topic.base + client_offset as u64, handle.popped_ms);
+        let response = response
+            .map_err(|_| reject(ResponseCode::MESSAGE_ILLEGAL, "is not in flight under this handle"))?;
+        offsets::commit(context, &config.group_name, topic, queue_state.committed());
+        let after = visible_at(queue_state);
         if after.is_none() {
-            group.shares.remove(name);
+            group.queue_states.remove(name);
         }
         if after < before {
             group.on_available(name);
         }
-        Ok(answer)
+        Ok(response)
     })
 }

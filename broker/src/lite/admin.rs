@@ -27,18 +27,18 @@ pub fn broker_info(broker: &Broker) -> Result<BrokerLiteInfo, Refusal> {
     let topic_meta =
         parents.map(|(name, config)| (name, config.lite_expiration_minutes().unwrap_or(NONE))).collect();
     let (group_meta, topics, mut offset_table_size) =
-        (groups_by_parent(broker), broker.store.topics().len(), 0);
-    broker.offsets.visit(|_, _| offset_table_size += 1);
-    with_state(broker, |State { directory, groups }| {
+        (groups_by_parent(context), context.store.topics().len(), 0);
+    context.offsets.visit(|_, _| offset_table_size += 1);
+    with_state(context, |State { directory, groups }| {
         Ok(BrokerLiteInfo {
             cq_table_size: (topics + directory.len()) as i64,
             current_lmq_num: directory.len() as i64,
             event_map_size: groups.sum(|group| group.clients.len()) as i64,
             group_meta,
             lite_subscription_count: groups.sum(|group| group.subscriptions.len()) as i64,
-            max_lmq_num: broker.config.max_lite_topics as i64,
+            max_lmq_num: context.config.max_lite_topics as i64,
             offset_table_size,
-            order_info_count: groups.sum(|group| group.shares.len()) as i64,
+            order_info_count: groups.sum(|group| group.queue_states.len()) as i64,
             store_type: "default".to_owned(),
             topic_meta,
         })
@@ -59,8 +59,8 @@ pub fn parent_info(broker: &Broker, r: &TopicName<'_>) -> Result<ParentTopicInfo
 /// Returns the offsets and the subscribers of a lite topic.
 pub fn topic_info(broker: &Broker, r: GetLiteTopicInfo) -> Result<LiteTopicInfo, Refusal> {
     let GetLiteTopicInfo { parent_topic, lite_topic } = r;
-    checks::parent(broker, &parent_topic)?;
-    with_state(broker, |State { directory, groups }| {
+    checks::parent(context, &parent_topic)?;
+    with_state(context, |State { directory, groups }| {
         let mut subscriber = Vec::new();
         for (name, group) in groups.by_name.iter().filter(|(_, group)| group.binding.parent == parent_topic) {
             let clients = group.subscribers(&lite_topic).into_iter();
@@ -68,10 +68,10 @@ pub fn topic_info(broker: &Broker, r: GetLiteTopicInfo) -> Result<LiteTopicInfo,
                 .extend(clients.map(|id| ClientGroup { client_id: id.to_string(), group: name.clone() }));
         }
         subscriber.truncate(MAX_LISTED as usize);
-        let offsets = directory.get(&broker.store, &parent_topic, &lite_topic).map(|topic| TopicOffset {
+        let offsets = directory.get(&context.store, &parent_topic, &lite_topic).map(|topic| TopicOffset {
             last_update_timestamp: topic.last_ms,
-            max_offset: topic.shown(topic.slot.next()),
-            min_offset: topic.shown(topic.first()),
+            max_offset: topic.client_offset(topic.slot.next()),
+            min_offset: topic.client_offset(topic.first()),
         });
         // A broker serves whatever was sent to it, however producers spread their lite topics.
         let (sharding_to_broker, topic_offset) = (offsets.is_some(), offsets.unwrap_or_default());
@@ -104,31 +104,31 @@ pub fn client_info(broker: &Broker, r: GetLiteClientInfo) -> Result<LiteClientIn
 pub fn group_info(broker: &Broker, r: GetLiteGroupInfo) -> Result<LiteGroupInfo, Refusal> {
     let (config, parent_topic) = checks::group(broker, &r.group)?;
     let lite_topic = r.lite_topic.filter(|name| !name.is_empty());
-    let lags = lag::of(broker, &config, lite_topic.as_deref())?;
-    let mut behind = Vec::new();
-    for lag in lags.iter().filter(|lag| lag.is_followed && lag.messages > 0) {
-        behind.push(LiteLag {
-            earliest_unconsumed_timestamp: store_time(broker, &lag.topic, lag.position)?,
+    let lags = lag::of(context, &config, lite_topic.as_deref())?;
+    let mut lagging = Vec::new();
+    for lag in lags.iter().filter(|lag| lag.is_consumed && lag.messages > 0) {
+        lagging.push(LiteLag {
+            earliest_unconsumed_timestamp: store_time(context, &lag.topic, lag.position)?,
             lag_count: lag.messages as i64,
             lite_topic: lag.name.to_string(),
         });
     }
     let top =
         |sorted: &[LiteLag]| sorted.iter().take(r.top_k.clamp(0, MAX_LISTED) as usize).cloned().collect();
-    behind.sort_by_key(|lag| Reverse(lag.lag_count));
-    let lag_count_top_k = top(&behind);
-    behind.sort_by_key(|lag| lag.earliest_unconsumed_timestamp);
-    let one = lags.first().filter(|lag| lite_topic.is_some() && lag.is_followed);
+    lagging.sort_by_key(|lag| Reverse(lag.lag_count));
+    let lag_count_top_k = top(&lagging);
+    lagging.sort_by_key(|lag| lag.earliest_unconsumed_timestamp);
+    let one = lags.first().filter(|lag| lite_topic.is_some() && lag.is_consumed);
     let is_unknown = lite_topic.is_some() && lags.is_empty();
     Ok(LiteGroupInfo {
-        earliest_unconsumed_timestamp: behind
+        earliest_unconsumed_timestamp: lagging
             .first()
             .map_or(NONE.into(), |lag| lag.earliest_unconsumed_timestamp),
         group: r.group,
         lag_count_top_k,
-        lag_timestamp_top_k: top(&behind),
+        lag_timestamp_top_k: top(&lagging),
         lite_topic,
-        lite_topic_offset_wrapper: one.map(|lag| offsets_of(broker, lag)).transpose()?,
+        lite_topic_offset_wrapper: one.map(|lag| offsets_of(context, lag)).transpose()?,
         parent_topic,
         total_lag_count: if is_unknown { NONE.into() } else { lag::total(&lags) as i64 },
         unread_count: lags.iter().map(|lag| lag.messages as i64).sum(),
@@ -140,7 +140,7 @@ pub fn trigger_dispatch(broker: &Broker, r: &GroupName<'_>) -> Result<Answer, Re
     let (config, _) = checks::group(broker, &r.group)?;
     with_state(broker, |state| {
         state.groups.get(&config).wake_all();
-        Ok(Answer::done())
+        Ok(HandlerResult::success())
     })
 }
 
@@ -150,7 +150,7 @@ fn offsets_of(broker: &Broker, lag: &Lag) -> Result<OffsetWrapper, Refusal> {
         broker_offset: consumer_offset + lag.messages as i64,
         consumer_offset,
         last_timestamp: if consumer_offset > 0 {
-            store_time(broker, &lag.topic, lag.position - 1)?
+            store_time(context, &lag.topic, lag.position - 1)?
         } else {
             0
         },
@@ -164,7 +164,7 @@ fn store_time(broker: &Broker, topic: &LiteTopic, offset: u64) -> Result<i64, Re
 
 fn groups_by_parent(broker: &Broker) -> BTreeMap<String, BTreeSet<String>> {
     let mut parents: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for (name, config) in broker.groups.all().0 {
+    for (name, config) in context.groups.all().0 {
         if let Some(parent) = config.lite_parent() {
             parents.entry(parent.to_owned()).or_default().insert(name);
         }

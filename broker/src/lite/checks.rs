@@ -41,11 +41,11 @@ pub(super) fn group(broker: &Broker, group: &str) -> Result<(Arc<SubscriptionGro
 
 /// Returns a group that consumes the lite topics of this parent.
 pub(super) fn bound_group(
-    broker: &Broker,
+    catalog: &Catalog,
     name: &str,
     topic: &str,
-) -> Result<Arc<SubscriptionGroupConfig>, Refusal> {
-    match group(broker, name)? {
+) -> Result<Arc<SubscriptionGroupConfig>, ResponseError> {
+    match group(catalog, name)? {
         (config, parent) if parent == topic => Ok(config),
         (_, parent) => Err(invalid(format!(
             "Subscription [{name}]-[{topic}] not match. Its lite.bind.topic is [{parent}]."
@@ -61,7 +61,7 @@ pub(super) fn name(name: &str) -> Result<(), String> {
     Err(format!("lite topic [{name:.MAX_TOPIC$}] is illegal: use 1 to {MAX_TOPIC} letters, digits, - and _"))
 }
 
-pub(super) fn id(field: &str, id: &str) -> Result<(), Refusal> {
+pub(super) fn id(field: &str, id: &str) -> Result<(), ResponseError> {
     match id.len() {
         1..=MAX_ID => Ok(()),
         bytes => Err(invalid(format!("{field} has {bytes} bytes, allowed are 1 to {MAX_ID}"))),

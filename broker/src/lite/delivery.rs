@@ -23,7 +23,7 @@ pub(super) struct Batch {
     name: Name,
     topic: LiteTopic,
     /// The POP state at the time the offsets were chosen.
-    share: Share,
+    queue_state: QueueState,
     offsets: Vec<u64>,
     /// Records of the leading offsets that fit the response. `None` for a message that retention has removed.
     records: Vec<Option<Vec<u8>>>,
@@ -40,43 +40,45 @@ pub(super) struct Blocked {
 
 /// Chooses the offsets to read, and reports what blocks the other lite topics.
 pub(super) fn choose(
-    broker: &Broker,
+    catalog: &Catalog,
     directory: &Directory,
     group: &mut Group,
     request: &PopLiteMessage,
-    taker: &Taker<'_>,
+    params: &PopParams<'_>,
 ) -> (Vec<Batch>, Blocked) {
     let (mut batches, mut blocked, mut done) = (Vec::new(), Blocked::default(), Vec::new());
     let Some(client) = group.clients.get_mut(request.client_id.as_str()) else { return (batches, blocked) };
-    client.popped_ms = taker.now_ms;
-    let mut room = request.max_msg_num as usize;
-    for name in group.in_turn(&request.client_id) {
-        if room == 0 {
+    client.popped_ms = params.now_ms;
+    let mut remaining = request.max_msg_num as usize;
+    for name in group.round_robin(&request.client_id) {
+        if remaining == 0 {
             break;
         }
-        if let Some(until_ms) = group.shares.get(name).and_then(|share| invisible_until(share, taker)) {
+        if let Some(until_ms) =
+            group.queue_states.get(name).and_then(|queue_state| invisible_until(queue_state, params))
+        {
             blocked.until_ms = Some(blocked.until_ms.map_or(until_ms, |other| other.min(until_ms)));
             continue;
         }
-        let Some(topic) = directory.get(&broker.store, &request.topic, name) else {
+        let Some(topic) = directory.get(&catalog.store, &request.topic, name) else {
             done.push(name.clone());
             continue;
         };
-        let share = share_of(broker, group, request, name, topic);
-        let offer = share.offer(taker, room);
-        let fresh = (share.next()..topic.confirmed()).take(offer.fresh);
-        let offsets: Vec<u64> = offer.again.into_iter().chain(fresh).collect();
+        let queue_state = queue_state_of(catalog, group, request, name, topic);
+        let offer = queue_state.offer(params, remaining);
+        let fresh = (queue_state.next()..topic.confirmed()).take(offer.max_new);
+        let offsets: Vec<u64> = offer.redeliver.into_iter().chain(fresh).collect();
         if !offsets.is_empty() {
-            room -= offsets.len();
+            remaining -= offsets.len();
             batches.push(Batch {
                 name: name.clone(),
                 topic: topic.clone(),
-                share,
+                queue_state,
                 offsets,
                 records: Vec::new(),
             });
-        } else if share.next() < topic.slot.next() {
-            blocked.unconfirmed.push((topic.slot.clone(), share.next()));
+        } else if queue_state.next() < topic.slot.next() {
+            blocked.unconfirmed.push((topic.slot.clone(), queue_state.next()));
         } else {
             done.push(name.clone());
         }
@@ -94,19 +96,19 @@ pub(super) fn choose(
 ///
 /// # Errors
 /// The first message cannot be read. A later read error only shortens the response.
-pub(super) fn read(broker: &Broker, batches: &mut [Batch]) -> Result<(), Refusal> {
-    let (mut bytes, most) = (0, broker.config.max_pull_bytes.min(MAX_FRAME / 2));
+pub(super) fn read(catalog: &Catalog, batches: &mut [Batch]) -> Result<(), ResponseError> {
+    let (mut bytes, max_bytes) = (0, catalog.config.max_pull_bytes.min(MAX_FRAME / 2));
     for batch in batches {
         for offset in &batch.offsets {
-            let record = match read_message(broker, &batch.topic, *offset) {
-                Err(refusal) if bytes > 0 => {
-                    warn!(lite_topic = &*batch.name, "pop: {}", refusal.remark);
+            let record = match read_message(catalog, &batch.topic, *offset) {
+                Err(error) if bytes > 0 => {
+                    warn!(lite_topic = &*batch.name, "pop: {}", error.remark);
                     return Ok(());
                 }
                 read => read?,
             };
             let size = record.as_ref().map_or(0, Vec::len);
-            if bytes > 0 && bytes + size > most {
+            if bytes > 0 && bytes + size > max_bytes {
                 return Ok(());
             }
             bytes += size;
@@ -117,20 +119,20 @@ pub(super) fn read(broker: &Broker, batches: &mut [Batch]) -> Result<(), Refusal
 }
 
 /// Marks the messages that were read as in flight. Returns their records and their numbers of earlier deliveries.
-pub(super) fn hand_out(
-    broker: &Broker,
+pub(super) fn mark_in_flight(
+    catalog: &Catalog,
     directory: &Directory,
     group: &mut Group,
     request: &PopLiteMessage,
-    taker: &Taker<'_>,
+    params: &PopParams<'_>,
     batches: Vec<Batch>,
 ) -> (Vec<u8>, Vec<i32>) {
     let (mut body, mut attempts) = (Vec::new(), Vec::new());
-    for Batch { name, topic, mut share, offsets, records } in batches {
+    for Batch { name, topic, mut queue_state, offsets, records } in batches {
         let is_same = |now: &LiteTopic| (now.slot.uid, now.base) == (topic.slot.uid, topic.base);
-        let is_unchanged = directory.get(&broker.store, &request.topic, &name).is_some_and(is_same)
+        let is_unchanged = directory.get(&catalog.store, &request.topic, &name).is_some_and(is_same)
             && group.is_subscribed(&request.client_id, &name)
-            && share_of(broker, group, request, &name, &topic) == share;
+            && queue_state_of(catalog, group, request, &name, &topic) == queue_state;
         let Some(last) = offsets[..records.len()].last().filter(|_| is_unchanged) else { continue };
         let mut found = Vec::new();
         for (offset, record) in offsets.iter().zip(records) {
@@ -139,45 +141,45 @@ pub(super) fn hand_out(
                     found.push(*offset);
                     body.extend(record);
                 }
-                None => share.settle(*offset),
+                None => queue_state.complete(*offset),
             }
         }
-        attempts.extend(share.hand_out(taker, &found, last + 1));
-        offsets::commit(broker, &request.consumer_group, &topic, share.committed());
+        attempts.extend(queue_state.mark_in_flight(params, &found, last + 1));
+        offsets::commit(catalog, &request.consumer_group, &topic, queue_state.committed());
         group.inbox(&request.client_id).last = name.clone();
-        match share.in_flight() {
-            0 => group.shares.remove(&name),
-            _ => group.shares.insert(name, share),
+        match queue_state.in_flight() {
+            0 => group.queue_states.remove(&name),
+            _ => group.queue_states.insert(name, queue_state),
         };
     }
     if let Some(client) = group.clients.get_mut(request.client_id.as_str()).filter(|_| !body.is_empty()) {
-        client.consumed_ms = taker.now_ms;
+        client.consumed_ms = params.now_ms;
     }
     (body, attempts)
 }
 
-fn invisible_until(share: &Share, taker: &Taker<'_>) -> Option<i64> {
-    let until_ms = share.leases().map(|(_, lease)| lease.until_ms).max()?;
-    (until_ms > taker.now_ms && !share.is_repeated_by(taker)).then_some(until_ms)
+fn invisible_until(queue_state: &QueueState, params: &PopParams<'_>) -> Option<i64> {
+    let until_ms = queue_state.invisible().map(|(_, inflight)| inflight.until_ms).max()?;
+    (until_ms > params.now_ms && !queue_state.is_repeated_by(params)).then_some(until_ms)
 }
 
-fn share_of(
-    broker: &Broker,
+fn queue_state_of(
+    catalog: &Catalog,
     group: &Group,
     request: &PopLiteMessage,
     name: &str,
     topic: &LiteTopic,
-) -> Share {
-    let idle = || Share::new(offsets::position(broker, &request.consumer_group, topic));
-    let mut share = group.shares.get(name).cloned().unwrap_or_else(idle);
-    share.skip_to(topic.first());
-    share
+) -> QueueState {
+    let idle = || QueueState::new(offsets::position(catalog, &request.consumer_group, topic));
+    let mut queue_state = group.queue_states.get(name).cloned().unwrap_or_else(idle);
+    queue_state.skip_to(topic.first());
+    queue_state
 }
 
-fn read_message(broker: &Broker, topic: &LiteTopic, offset: u64) -> Result<Option<Vec<u8>>, Refusal> {
-    let Some((pointer, _)) = pointer::read(&broker.store, &topic.slot, offset)? else { return Ok(None) };
-    pointer::with_record(&broker.store, pointer.at, |record| {
-        encode(record, &pointer.name, topic.shown(offset))
+fn read_message(catalog: &Catalog, topic: &LiteTopic, offset: u64) -> Result<Option<Vec<u8>>, ResponseError> {
+    let Some((pointer, _)) = pointer::read(&catalog.store, &topic.slot, offset)? else { return Ok(None) };
+    pointer::with_record(&catalog.store, pointer.at, |record| {
+        encode(record, &pointer.name, topic.client_offset(offset))
     })
 }
 

@@ -19,7 +19,7 @@ use crate::refusal::Refusal;
 use crate::writes::append::{Appended, append};
 
 pub(super) struct Directory {
-    term: Term,
+    generation: RoleGeneration,
     parents: HashMap<String, HashMap<Name, LiteTopic>>,
     /// Slots from this one on were never used.
     slots: u32,
@@ -38,7 +38,7 @@ pub(super) struct LiteTopic {
 }
 
 /// The target lite topics of a send, including new ones.
-pub(super) type Places<'a> = HashMap<&'a str, LiteTopic>;
+pub(super) type Assignments<'a> = HashMap<&'a str, LiteTopic>;
 
 impl LiteTopic {
     /// Returns the first offset that retention has not removed.
@@ -52,12 +52,12 @@ impl LiteTopic {
     }
 
     /// Converts a slot offset to the offset that clients see.
-    pub fn shown(&self, offset: u64) -> i64 {
+    pub fn client_offset(&self, offset: u64) -> i64 {
         offset.saturating_sub(self.base) as i64
     }
 
     /// Returns whether all its messages were deleted, by retention or with the parent topic.
-    pub fn is_gone(&self, store: &Store, parent: &str) -> bool {
+    pub fn is_deleted(&self, store: &Store, parent: &str) -> bool {
         self.last_physical < store.begin() || store.is_dropped(parent, self.last_physical)
     }
 }
@@ -67,10 +67,10 @@ impl Directory {
     pub fn load(broker: &Broker) -> Result<Directory, Refusal> {
         let queues = broker.queues_of(LITE_TOPIC);
         let slots = queues.last().map_or(0, |slot| slot.id + 1);
-        let (term, free) = (broker.store.term(), (0..slots).collect());
-        let mut directory = Directory { term, parents: HashMap::new(), slots, free };
+        let (generation, free) = (replica.store.role_generation(), (0..slots).collect());
+        let mut directory = Directory { generation, parents: HashMap::new(), slots, free };
         for slot in queues {
-            let last = pointer::read(&broker.store, &slot, slot.next().saturating_sub(1))?;
+            let last = pointer::read(&replica.store, &slot, slot.next().saturating_sub(1))?;
             if let Some((Pointer { parent, name, base, at }, last_ms)) = last {
                 directory.put(&parent, &name, LiteTopic { slot, base, last_ms, last_physical: at });
             }
@@ -89,7 +89,7 @@ impl Directory {
 
     /// Returns a lite topic, unless all its messages were deleted.
     pub fn get(&self, store: &Store, parent: &str, name: &str) -> Option<&LiteTopic> {
-        self.find(parent, name).filter(|topic| !topic.is_gone(store, parent))
+        self.find(parent, name).filter(|topic| !topic.is_deleted(store, parent))
     }
 
     /// Returns a lite topic, even if its messages were deleted and only its slot remains to be freed.
@@ -103,23 +103,23 @@ impl Directory {
     }
 
     /// Chooses slots for the names that have none. They stay free until [`Directory::append`] has stored a pointer.
-    pub fn place<'a>(
+    pub fn assign_slots<'a>(
         &self,
-        broker: &Broker,
+        replica: &Replica,
         parent: &str,
         names: &BTreeSet<&'a str>,
-    ) -> Result<Places<'a>, Refusal> {
-        let most = broker.config.max_lite_topics;
-        let mut free = self.free.iter().copied().chain(self.slots..).take(most.saturating_sub(self.len()));
+    ) -> Result<Assignments<'a>, ResponseError> {
+        let limit = replica.config.max_lite_topics;
+        let mut free = self.free.iter().copied().chain(self.slots..).take(limit.saturating_sub(self.len()));
         let place = |name: &&'a str| {
             if let Some(topic) = self.find(parent, name) {
                 return Ok((*name, topic.clone()));
             }
-            let slot = free.next().and_then(|id| broker.store.queue_or_create(LITE_TOPIC, id)).ok_or_else(|| {
+            let slot = free.next().and_then(|id| replica.store.queue_or_create(LITE_TOPIC, id)).ok_or_else(|| {
                 let remark = format!(
-                    "lite topic [{name}] not created: this broker holds at most {most}; raise maxLmqConsumeQueueNum, or set lite.topic.expiration on [{parent}]"
+                    "lite topic [{name}] not created: this broker holds at most {limit}; raise maxLmqConsumeQueueNum, or set lite.topic.expiration on [{parent}]"
                 );
-                Refusal::new(ResponseCode::LMQ_QUOTA_EXCEEDED, remark)
+                ResponseError::new(ResponseCode::LMQ_QUOTA_EXCEEDED, remark)
             })?;
             Ok((*name, LiteTopic { base: slot.next(), slot, last_ms: 0, last_physical: 0 }))
         };
@@ -129,21 +129,21 @@ impl Directory {
     /// Appends a pointer for each message, given by lite topic and physical offset.
     pub fn append(
         &mut self,
-        broker: &Broker,
+        replica: &Replica,
         parent: &str,
-        places: &Places<'_>,
+        assignments: &Assignments<'_>,
         messages: &[(&str, u64)],
-        begun: Instant,
+        received_at: Instant,
     ) -> Appended {
         let mut batch = self.batch();
         for &(name, at) in messages {
-            let LiteTopic { slot, base, .. } = &places[name];
+            let LiteTopic { slot, base, .. } = &assignments[name];
             let pointer = Pointer { parent: parent.to_owned(), name: name.to_owned(), base: *base, at };
-            pointer::push(broker, &mut batch, slot, Some(&pointer));
+            pointer::push(replica, &mut batch, slot, Some(&pointer));
         }
-        let (appended, last_ms) = (append(broker, &mut batch, begun), now_ms());
+        let (appended, last_ms) = (append(replica, &mut batch, received_at), now_ms());
         for &(name, last_physical) in &messages[..appended.stored] {
-            self.put(parent, name, LiteTopic { last_ms, last_physical, ..places[name].clone() });
+            self.put(parent, name, LiteTopic { last_ms, last_physical, ..assignments[name].clone() });
         }
         appended
     }
@@ -152,8 +152,8 @@ impl Directory {
     pub fn end(&mut self, broker: &Broker, parent: &str, names: &[Name]) -> Result<(), Refusal> {
         let mut batch = self.batch();
         let Some(topics) = self.parents.get_mut(parent).filter(|_| !names.is_empty()) else { return Ok(()) };
-        names.iter().for_each(|name| pointer::push(broker, &mut batch, &topics[name].slot, None));
-        let Appended { stored, failure, .. } = append(broker, &mut batch, Instant::now());
+        names.iter().for_each(|name| pointer::push(replica, &mut batch, &topics[name].slot, None));
+        let Appended { stored, failure, .. } = append(replica, &mut batch, Instant::now());
         self.free
             .extend(names[..stored].iter().filter_map(|name| topics.remove(name)).map(|topic| topic.slot.id));
         broker.lite.ended.fetch_add(stored as u64, Relaxed);

@@ -26,7 +26,7 @@ pub async fn run(broker: Arc<Broker>) {
             if let Err(refusal) = expired.and_then(|()| blocking(|| measure(&broker)))
                 && broker.terms.leads()
             {
-                warn!("lite topics not swept, trying again: {}", refusal.remark);
+                warn!("lite topic sweep failed, retrying: {}", error.remark);
             }
         }
         tokio::time::sleep(INTERVAL).await;
@@ -40,15 +40,15 @@ pub fn expire(broker: &Broker, now_ms: i64) -> Result<(), Refusal> {
         state
             .groups
             .by_name
-            .retain(|name, _| broker.groups.get(name).is_some_and(|g| g.lite_parent().is_some()));
+            .retain(|name, _| context.groups.get(name).is_some_and(|g| g.lite_parent().is_some()));
         for group in state.groups.by_name.values_mut() {
             // Timestamps from a clock that was ahead would keep messages invisible and idle clients registered for too
             // long.
-            group.shares.values_mut().for_each(|share| share.correct_times(now_ms));
+            group.queue_states.values_mut().for_each(|queue_state| queue_state.correct_times(now_ms));
             group.clients.values_mut().for_each(|client| client.renewed_ms = client.renewed_ms.min(now_ms));
             group.expire(since_ms);
         }
-        state.directory.parents().iter().try_for_each(|parent| expire_topics(broker, state, parent, now_ms))
+        state.directory.parents().iter().try_for_each(|parent| expire_topics(context, state, parent, now_ms))
     })
 }
 
@@ -56,26 +56,26 @@ fn expire_topics(broker: &Broker, state: &mut State, parent: &str, now_ms: i64) 
     let minutes = broker.topics.get(parent).and_then(|config| config.lite_expiration_minutes());
     let since_ms =
         minutes.map_or(i64::MIN, |minutes| now_ms - i64::from(minutes.max(MIN_EXPIRATION_MINUTES)) * 60_000);
-    let is_over = |topic: &LiteTopic| topic.last_ms < since_ms || topic.is_gone(&broker.store, parent);
-    let over: Vec<Name> = state
+    let is_expired = |topic: &LiteTopic| topic.last_ms < since_ms || topic.is_deleted(&context.store, parent);
+    let expired: Vec<Name> = state
         .directory
         .of(parent)
-        .filter(|(_, topic)| is_over(topic))
+        .filter(|(_, topic)| is_expired(topic))
         .map(|(name, _)| name.clone())
         .collect();
-    state.end(broker, parent, &over)
+    state.end(context, parent, &expired)
 }
 
 fn measure(broker: &Broker) -> Result<(), Refusal> {
     let mut lags = BTreeMap::new();
-    if with_state(broker, |state| Ok(state.directory.len() > 0))? {
-        for (name, config) in broker.groups.all().0.into_iter().filter(|(_, g)| g.lite_parent().is_some()) {
-            lags.insert(name, lag::total(&lag::of(broker, &config, None)?));
+    if with_state(context, |state| Ok(state.directory.len() > 0))? {
+        for (name, config) in context.groups.all().0.into_iter().filter(|(_, g)| g.lite_parent().is_some()) {
+            lags.insert(name, lag::total(&lag::of(context, &config, None)?));
         }
     }
-    let mut published = broker.lite.lags.lock();
+    let mut published = context.lite.lags.lock();
     // Checked under the lock, so that nothing is published after `Lite::end_generation`.
-    if broker.terms.leads() {
+    if context.role.is_master() {
         *published = lags;
     }
     Ok(())

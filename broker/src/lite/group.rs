@@ -14,7 +14,7 @@ use crate::owed::Ticket;
 use crate::pop::share::Share;
 
 /// Key of the single inbox that all clients of a wildcard group share.
-const EVERYBODY: &str = "*";
+const ALL_CLIENTS: &str = "*";
 
 #[derive(Default)]
 pub(super) struct Groups {
@@ -27,7 +27,7 @@ pub(super) struct Group {
     pub clients: HashMap<Name, Client>,
     pub subscriptions: Subscriptions,
     /// POP state of each lite topic that has messages in flight.
-    pub shares: HashMap<Name, Share>,
+    pub queue_states: HashMap<Name, QueueState>,
     /// Keyed by client id.
     inboxes: HashMap<Name, Inbox>,
 }
@@ -57,7 +57,7 @@ pub(super) struct Inbox {
     /// The lite topic that was served last.
     pub last: Name,
     /// Suspended pops, by connection and token.
-    pub parked: BTreeMap<(u64, u64), Ticket>,
+    pub suspended: BTreeMap<(u64, u64), WakeHandle>,
 }
 
 impl Binding {
@@ -101,7 +101,7 @@ impl Group {
 
     pub fn subscribers(&self, topic: &str) -> Vec<Name> {
         match self.binding.wildcard && !self.clients.is_empty() {
-            true => vec![EVERYBODY.into()],
+            true => vec![ALL_CLIENTS.into()],
             false => self.subscriptions.subscribers(topic).to_vec(),
         }
     }
@@ -112,7 +112,7 @@ impl Group {
     }
 
     /// Returns the pending lite topics of a client, starting after the one that was served last.
-    pub fn in_turn(&self, client: &str) -> impl Iterator<Item = &Name> {
+    pub fn round_robin(&self, client: &str) -> impl Iterator<Item = &Name> {
         self.inboxes.get(self.inbox_name(client)).into_iter().flat_map(|Inbox { pending, last, .. }| {
             let after = pending.range::<Name, _>((Excluded(last), Unbounded));
             after.chain(pending.range::<Name, _>((Unbounded, Included(last))))
@@ -127,7 +127,7 @@ impl Group {
     }
 
     pub fn on_ended(&mut self, topic: &str) {
-        self.shares.remove(topic);
+        self.queue_states.remove(topic);
         for client in self.subscribers(topic) {
             self.inbox(&client).pending.remove(topic);
         }
@@ -141,14 +141,14 @@ impl Group {
 
     /// Removes clients that have not renewed their subscriptions since `since_ms`.
     pub fn expire(&mut self, since_ms: i64) {
-        let silent: Vec<_> = self.clients.extract_if(|_, client| client.renewed_ms < since_ms).collect();
-        for (client, _) in silent {
+        let expired: Vec<_> = self.clients.extract_if(|_, client| client.renewed_ms < since_ms).collect();
+        for (client, _) in expired {
             let topics: Vec<Name> = self.subscriptions.of(&client).cloned().collect();
             topics.iter().for_each(|topic| self.unsubscribe(&client, topic));
         }
         let has_clients = !self.clients.is_empty();
         self.inboxes
-            .retain(|_, inbox| (has_clients && !inbox.pending.is_empty()) || !inbox.parked.is_empty());
+            .retain(|_, inbox| (has_clients && !inbox.pending.is_empty()) || !inbox.suspended.is_empty());
     }
 
     pub fn wake_all(&mut self) {
@@ -156,7 +156,7 @@ impl Group {
     }
 
     fn inbox_name<'a>(&self, client: &'a str) -> &'a str {
-        if self.binding.wildcard { EVERYBODY } else { client }
+        if self.binding.wildcard { ALL_CLIENTS } else { client }
     }
 }
 
@@ -167,7 +167,7 @@ impl Inbox {
     }
 
     pub fn wake(&mut self) {
-        std::mem::take(&mut self.parked).values().for_each(Ticket::call);
+        std::mem::take(&mut self.suspended).values().for_each(WakeHandle::wake);
     }
 }
 

@@ -14,7 +14,7 @@ pub(super) struct Lag {
     pub position: u64,
     pub messages: u64,
     /// Whether the group subscribes to the lite topic or has consumed from it.
-    pub is_followed: bool,
+    pub is_consumed: bool,
 }
 
 /// Returns the lag of a group in one lite topic of its parent, or in each.
@@ -22,16 +22,16 @@ pub(super) fn of(
     broker: &Broker,
     config: &SubscriptionGroupConfig,
     only: Option<&str>,
-) -> Result<Vec<Lag>, Refusal> {
+) -> Result<Vec<Lag>, ResponseError> {
     let parent = config.lite_parent().unwrap_or_default();
-    let mut lags: Vec<Lag> = with_state(broker, |State { directory, groups }| {
+    let mut lags: Vec<Lag> = with_state(context, |State { directory, groups }| {
         let group = groups.get(config);
         let whole = |(name, topic): (&Name, &LiteTopic)| Lag {
             name: name.clone(),
             topic: topic.clone(),
             position: topic.base,
             messages: topic.slot.next() - topic.base,
-            is_followed: group.binding.wildcard || !group.subscriptions.subscribers(name).is_empty(),
+            is_consumed: group.binding.wildcard || !group.subscriptions.subscribers(name).is_empty(),
         };
         Ok(directory
             .of(parent)
@@ -40,10 +40,10 @@ pub(super) fn of(
             .collect())
     })?;
     // Runs outside the lock, so that sends are not blocked.
-    lags.retain(|lag| !lag.topic.is_gone(&broker.store, parent));
+    lags.retain(|lag| !lag.topic.is_deleted(&context.store, parent));
     for lag in &mut lags {
-        let committed = offsets::committed(broker, &config.group_name, &lag.topic);
-        lag.is_followed |= committed.is_some();
+        let committed = offsets::committed(context, &config.group_name, &lag.topic);
+        lag.is_consumed |= committed.is_some();
         lag.position = committed.unwrap_or(0).max(lag.topic.first());
         lag.messages = lag.messages.saturating_sub(lag.position - lag.topic.base);
     }
@@ -52,5 +52,5 @@ pub(super) fn of(
 
 /// Returns the total lag in the lite topics that the group subscribes to or has consumed from.
 pub(super) fn total(lags: &[Lag]) -> u64 {
-    lags.iter().filter(|lag| lag.is_followed).map(|lag| lag.messages).sum()
+    lags.iter().filter(|lag| lag.is_consumed).map(|lag| lag.messages).sum()
 }

@@ -14,12 +14,12 @@ pub fn register(metrics: &Metrics, broker: &Arc<Broker>) {
         let broker = broker.clone();
         metrics.gauge(name, help, move || broker.lite.lock().as_ref().map_or(0, read) as f64);
     };
-    gauge("gantry_broker_lite_topics", "Lite topics, against maxLmqConsumeQueueNum.", |state| {
+    gauge("gantry_broker_lite_topics", "Lite topics, limited by maxLmqConsumeQueueNum.", |state| {
         state.directory.len()
     });
     gauge(
         "gantry_broker_lite_subscriptions",
-        "Subscriptions to lite topics, against maxLiteSubscriptionCount.",
+        "Subscriptions to lite topics, limited by maxLiteSubscriptionCount.",
         |state| state.groups.sum(|group| group.subscriptions.len()),
     );
     let b = broker.clone();

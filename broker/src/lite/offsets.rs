@@ -11,18 +11,18 @@ use crate::broker::Broker;
 const SLOTS_PER_KEY: u32 = 32;
 
 /// Returns what a group has committed, if that is past the lite topic's start.
-pub(super) fn committed(broker: &Broker, group: &str, topic: &LiteTopic) -> Option<u64> {
-    let offset = broker.offsets.get(group, &key_topic(topic), topic.slot.id as i32)?;
+pub(super) fn committed(catalog: &Catalog, group: &str, topic: &LiteTopic) -> Option<u64> {
+    let offset = catalog.offsets.get(group, &key_topic(topic), topic.slot.id as i32)?;
     u64::try_from(offset).ok().filter(|offset| *offset > topic.base)
 }
 
 /// Returns the first offset that a group has not acknowledged.
-pub(super) fn position(broker: &Broker, group: &str, topic: &LiteTopic) -> u64 {
-    committed(broker, group, topic).unwrap_or(0).max(topic.first())
+pub(super) fn position(catalog: &Catalog, group: &str, topic: &LiteTopic) -> u64 {
+    committed(catalog, group, topic).unwrap_or(0).max(topic.first())
 }
 
-pub(super) fn commit(broker: &Broker, group: &str, topic: &LiteTopic, offset: u64) {
-    broker.offsets.set(group, &key_topic(topic), topic.slot.id as i32, offset as i64);
+pub(super) fn commit(catalog: &Catalog, group: &str, topic: &LiteTopic, offset: u64) {
+    catalog.offsets.set(group, &key_topic(topic), topic.slot.id as i32, offset as i64);
 }
 
 fn key_topic(topic: &LiteTopic) -> String {

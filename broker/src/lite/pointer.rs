@@ -26,7 +26,7 @@ pub(super) struct Pointer {
 }
 
 /// Adds a pointer record to a batch, or an end marker if `pointer` is `None`.
-pub(super) fn push(broker: &Broker, batch: &mut Batch, slot: &Arc<Queue>, pointer: Option<&Pointer>) {
+pub(super) fn push(replica: &Replica, batch: &mut Batch, slot: &Arc<Queue>, pointer: Option<&Pointer>) {
     let body = serde_json::to_vec(&pointer).expect("plain data always has a json text");
     let host = broker.address();
     let record = NewRecord {
@@ -45,7 +45,7 @@ pub(super) fn read(store: &Store, slot: &Queue, offset: u64) -> Result<Option<(P
     let Some(entry) = entries.pop().filter(|entry| entry.queue_offset == offset) else { return Ok(None) };
     let decode = |record: &Record<'_>| match serde_json::from_slice::<Option<Pointer>>(record.body) {
         Ok(pointer) => Ok(pointer.map(|pointer| (pointer, record.store_timestamp))),
-        Err(e) => Err(Refusal::failed(format!("read offset {offset} of {slot:?}: {e}"))),
+        Err(e) => Err(ResponseError::failed(format!("read offset {offset} of {slot:?}: {e}"))),
     };
     with_record(store, entry.physical, decode)?.unwrap_or(Ok(None))
 }
@@ -54,14 +54,14 @@ pub(super) fn read(store: &Store, slot: &Queue, offset: u64) -> Result<Option<(P
 pub(super) fn with_record<T>(
     store: &Store,
     at: u64,
-    look: impl FnOnce(&Record<'_>) -> T,
-) -> Result<Option<T>, Refusal> {
+    f: impl FnOnce(&Record<'_>) -> T,
+) -> Result<Option<T>, ResponseError> {
     let bytes = match store.read_record(at) {
         Err(ReadError::Outside { begin, .. }) if at < begin => return Ok(None),
         read => read?,
     };
     match message::decode(&bytes, bytes.len()) {
-        Decoded::Record(record) => Ok(Some(look(&record))),
-        _ => Err(Refusal::failed(format!("read at {at}: no record begins here"))),
+        Decoded::Record(record) => Ok(Some(f(&record))),
+        _ => Err(ResponseError::failed(format!("read at {at}: no record begins here"))),
     }
 }

@@ -26,7 +26,7 @@ use crate::refusal::Refusal;
 const MAX_POLL_MS: i64 = 600_000;
 
 /// Validates a pop and returns a long poll that completes as soon as messages are available.
-pub fn pop(mut request: PopLiteMessage) -> Result<Answer, Refusal> {
+pub fn pop(mut request: PopLiteMessage) -> Result<HandlerResult, ResponseError> {
     if !(1..=MAX_MESSAGES).contains(&request.max_msg_num) {
         return Err(checks::invalid(format!(
             "maxMsgNum {} is not between 1 and {MAX_MESSAGES}",
@@ -41,20 +41,20 @@ pub fn pop(mut request: PopLiteMessage) -> Result<Answer, Refusal> {
 
 struct Pop {
     request: PopLiteMessage,
-    parked: Option<Parked>,
+    suspension: Option<Suspension>,
     /// Whether the last attempt to suspend it was within the limit.
-    found_room: bool,
+    is_admitted: bool,
 }
 
 /// The wake-up sources of a suspended pop, other than its inbox.
-struct Parked {
-    ticket: Ticket,
+struct Suspension {
+    wake_handle: WakeHandle,
     slots: Vec<Arc<Queue>>,
     timers: JoinSet<()>,
 }
 
-impl Waits for Pop {
-    fn patience(&self) -> Duration {
+impl LongPoll for Pop {
+    fn timeout(&self) -> Duration {
         Duration::from_millis(self.request.poll_time.clamp(0, MAX_POLL_MS) as u64)
     }
 
@@ -63,15 +63,15 @@ impl Waits for Pop {
     }
 
     /// Only stores the wake handle. The next poll registers it with whatever blocks the pop.
-    fn park(&mut self, broker: &Broker, ticket: Ticket) -> bool {
-        self.leave(broker);
-        self.parked = Some(Parked { ticket, slots: Vec::new(), timers: JoinSet::new() });
-        self.found_room = broker.lite.parked.fetch_add(1, Relaxed) < broker.config.max_parked_pulls;
-        self.found_room
+    fn register(&mut self, broker: &Broker, wake_handle: WakeHandle) -> bool {
+        self.unregister(broker);
+        self.suspension = Some(Suspension { wake_handle, slots: Vec::new(), timers: JoinSet::new() });
+        self.is_admitted = broker.lite.suspended.fetch_add(1, Relaxed) < broker.config.max_suspended_pulls;
+        self.is_admitted
     }
 
-    fn unpark(&mut self, broker: &Broker, _: &Ticket) {
-        self.leave(broker);
+    fn unregister(&mut self, broker: &Broker, _: &WakeHandle) {
+        self.unregister(broker);
     }
 
     fn give_up(mut self: Box<Self>, broker: &Broker) -> Result<Answer, Refusal> {
@@ -79,11 +79,11 @@ impl Waits for Pop {
         if let Some(answer) = self.take(broker)? {
             return Ok(answer);
         }
-        let has_waited = self.found_room || self.patience().is_zero();
+        let has_waited = self.is_admitted || self.timeout().is_zero();
         let mut reply = Reply::default();
         reply.code = if has_waited { ResponseCode::POLLING_TIMEOUT } else { ResponseCode::POLLING_FULL };
         reply.set_ext(self.fields(now_ms(), &[]));
-        Ok(Answer::Now(reply))
+        Ok(HandlerResult::Ready(reply))
     }
 }
 
@@ -96,7 +96,7 @@ impl Pop {
             orderly: true,
             attempt_id: request.attempt_id.as_deref(),
         };
-        let (mut batches, blocked) = with_state(broker, |state| {
+        let (mut batches, blocked) = with_state(context, |state| {
             let group = state.groups.get(&config);
             if let Some(Parked { ticket, .. }) = &self.parked {
                 group
@@ -104,46 +104,46 @@ impl Pop {
                     .parked
                     .insert((ticket.connection, ticket.token), ticket.clone());
             }
-            Ok(delivery::choose(broker, &state.directory, group, request, &taker))
+            Ok(delivery::choose(context, &state.directory, group, request, &params))
         })?;
         if batches.is_empty() {
-            if let Some(parked) = &mut self.parked {
-                parked.wait_for(broker, blocked);
+            if let Some(suspension) = &mut self.suspension {
+                suspension.wait_for(context, blocked);
             }
             return Ok(None);
         }
-        blocking(|| delivery::read(broker, &mut batches))?;
-        let (body, attempts) = with_state(broker, |state| {
-            Ok(delivery::hand_out(
-                broker,
+        blocking(|| delivery::read(context, &mut batches))?;
+        let (body, attempts) = with_state(context, |state| {
+            Ok(delivery::mark_in_flight(
+                context,
                 &state.directory,
                 state.groups.get(&config),
                 request,
-                &taker,
+                &params,
                 batches,
             ))
         })?;
         if attempts.is_empty() {
             // Another pop or retention took the messages first. Poll again: other lite topics may have some.
-            self.parked.iter().for_each(|parked| parked.ticket.call());
+            self.suspension.iter().for_each(|suspension| suspension.wake_handle.wake());
             return Ok(None);
         }
-        broker.rates.found.fetch_add(1, Relaxed);
-        broker.rates.got.fetch_add(attempts.len() as u64, Relaxed);
-        Ok(Some(Answer::fields_and_bytes(self.fields(taker.now_ms, &attempts), body)))
+        context.rates.found.fetch_add(1, Relaxed);
+        context.rates.got.fetch_add(attempts.len() as u64, Relaxed);
+        Ok(Some(HandlerResult::fields_and_bytes(self.fields(params.now_ms, &attempts), body)))
     }
 
     /// Checks permissions and configuration. Runs on every poll, because they may change while the pop is suspended.
-    fn check(&self, broker: &Broker) -> Result<Arc<SubscriptionGroupConfig>, Refusal> {
+    fn check(&self, catalog: &Catalog) -> Result<Arc<SubscriptionGroupConfig>, ResponseError> {
         let PopLiteMessage { topic, consumer_group, .. } = &self.request;
         let forbidden = |remark| Err(Refusal::new(ResponseCode::NO_PERMISSION, remark));
         if broker.is_stopping() {
             return Err(Refusal::new(ResponseCode::SERVICE_NOT_AVAILABLE, "the broker is shutting down"));
         }
-        if !broker.live.may_read() {
-            return forbidden(format!("the broker[{}] pop message is forbidden", broker.address().ip()));
+        if !catalog.live.may_read() {
+            return forbidden(format!("the broker[{}] pop message is forbidden", catalog.address().ip()));
         }
-        if !perm::is_readable(checks::parent(broker, topic)?.perm) {
+        if !perm::is_readable(checks::parent(catalog, topic)?.perm) {
             return forbidden(format!("the topic [{topic}] peeking message is forbidden"));
         }
         let config = checks::bound_group(broker, consumer_group, topic)?;
@@ -167,10 +167,10 @@ impl Pop {
     }
 
     /// Removes the wake handle from all wake-up sources.
-    fn leave(&mut self, broker: &Broker) {
-        let Some(Parked { ticket, slots, .. }) = self.parked.take() else { return };
-        broker.lite.parked.fetch_sub(1, Relaxed);
-        slots.iter().for_each(|slot| broker.waiting.unpark(slot, &ticket));
+    fn unregister(&mut self, broker: &Broker) {
+        let Some(Suspension { wake_handle, slots, .. }) = self.suspension.take() else { return };
+        broker.lite.suspended.fetch_sub(1, Relaxed);
+        slots.iter().for_each(|slot| broker.suspended_pulls.unregister(slot, &wake_handle));
         if let Some(state) = &mut *broker.lite.lock()
             && let Some(group) = state.groups.by_name.get_mut(&self.request.consumer_group)
         {
@@ -179,22 +179,22 @@ impl Pop {
     }
 }
 
-impl Parked {
-    fn wait_for(&mut self, broker: &Broker, blocked: Blocked) {
-        self.slots.drain(..).for_each(|slot| broker.waiting.unpark(&slot, &self.ticket));
+impl Suspension {
+    fn wait_for(&mut self, catalog: &Catalog, blocked: Blocked) {
+        self.slots.drain(..).for_each(|slot| catalog.suspended_pulls.unregister(&slot, &self.wake_handle));
         for (slot, offset) in blocked.unconfirmed {
-            broker.waiting.watch(&slot, self.ticket.clone(), TagFilter::All);
+            catalog.suspended_pulls.watch(&slot, self.wake_handle.clone(), TagFilter::All);
             if slot.bounds().1 > offset {
-                self.ticket.call();
+                self.wake_handle.wake();
             }
             self.slots.push(slot);
         }
         if let Some(until_ms) = blocked.until_ms {
-            let (ticket, wait_ms) =
-                (self.ticket.clone(), until_ms.saturating_sub(now_ms()).clamp(0, MAX_POLL_MS));
+            let (wake_handle, wait_ms) =
+                (self.wake_handle.clone(), until_ms.saturating_sub(now_ms()).clamp(0, MAX_POLL_MS));
             self.timers.spawn(async move {
                 tokio::time::sleep(Duration::from_millis(wait_ms as u64)).await;
-                ticket.call();
+                wake_handle.wake();
             });
         }
     }

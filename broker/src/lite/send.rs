@@ -32,15 +32,15 @@ pub fn send(
     address: SocketAddr,
     peer: &Peer,
     frame: &FrameView<'_>,
-) -> Result<Answer, Refusal> {
-    let (begun, mut batch) = (Instant::now(), Batch::default());
-    batch.prepare_in(broker.store.term());
+) -> Result<HandlerResult, ResponseError> {
+    let (received_at, mut batch) = (Instant::now(), Batch::default());
+    batch.set_role_generation(broker.store.role_generation());
     let request = SendMessage::decode(RequestCode(frame.header.code), &frame.header.ext)?;
     let send =
         send_message::prepare(broker, address, peer, frame, &mut LastTopic::admitting_lite(), &mut batch);
-    let send = send.map_err(|hindrance| match hindrance {
-        Hindrance::Refused(refusal) => refusal,
-        Hindrance::NoTopic | Hindrance::Lite => refusal_of(None),
+    let send = send.map_err(|send_error| match send_error {
+        SendError::Rejected(error) => error,
+        SendError::NoTopic | SendError::Lite => append_error(None),
     })?;
     let names = lite_topics(broker, &request, frame.body)
         .map_err(|remark| Refusal::new(ResponseCode::MESSAGE_ILLEGAL, remark))?;
@@ -76,9 +76,12 @@ fn lite_topic<'a>(broker: &Broker, text: &'a str) -> Result<Option<&'a str>, Str
     if properties::reserved(text).transaction || properties::entries(text).any(delays) {
         return Err(format!("a message for lite topic [{name}] cannot be delayed or part of a transaction"));
     }
-    let most = MAX_PROPERTIES.saturating_sub(ADDED_PROPERTIES + broker.more_properties.len());
-    if text.len() > most {
-        return Err(format!("message properties length {} is more than {most} for a lite topic", text.len()));
+    let limit = MAX_PROPERTIES.saturating_sub(ADDED_PROPERTIES + broker.extra_properties.len());
+    if text.len() > limit {
+        return Err(format!(
+            "message properties length {} is more than {limit} for a lite topic",
+            text.len()
+        ));
     }
     Ok(Some(name))
 }
@@ -89,32 +92,32 @@ fn store(
     parent: &str,
     names: &[Option<&str>],
     batch: &mut Batch,
-    begun: Instant,
-) -> Result<(Vec<Stored>, Option<Promise>), Refusal> {
+    received_at: Instant,
+) -> Result<(Vec<Stored>, Option<AckCondition>), ResponseError> {
     let distinct: BTreeSet<&str> = names.iter().flatten().copied().collect();
     // End deleted lite topics first, so that a new message does not restore the messages of a deleted parent.
-    let is_gone = |name: &&str| {
-        state.directory.find(parent, name).is_some_and(|topic| topic.is_gone(&broker.store, parent))
+    let is_deleted = |name: &&str| {
+        state.directory.find(parent, name).is_some_and(|topic| topic.is_deleted(&context.store, parent))
     };
-    let gone: Vec<Name> = distinct.iter().copied().filter(is_gone).map(Name::from).collect();
-    state.end(broker, parent, &gone)?;
-    let places = state.directory.place(broker, parent, &distinct)?;
+    let deleted: Vec<Name> = distinct.iter().copied().filter(is_deleted).map(Name::from).collect();
+    state.end(context, parent, &deleted)?;
+    let assignments = state.directory.assign_slots(context, parent, &distinct)?;
 
-    let appended = append(broker, batch, begun);
+    let appended = append(context, batch, received_at);
     let stored: Option<Vec<Stored>> = (0..batch.len()).map(|number| batch.stored(number)).collect();
-    let stored = stored.ok_or_else(|| refusal_of(appended.failure.as_ref()))?;
+    let stored = stored.ok_or_else(|| append_error(appended.failure.as_ref()))?;
     let messages: Vec<_> =
         names.iter().zip(&stored).filter_map(|(name, at)| Some(((*name)?, at.physical))).collect();
     if messages.is_empty() {
-        return Ok((stored, appended.promise));
+        return Ok((stored, appended.ack_condition));
     }
 
-    let pointers = state.directory.append(broker, parent, &places, &messages, begun);
+    let pointers = state.directory.append(context, parent, &assignments, &messages, received_at);
     for group in state.groups.of_parent(parent) {
         distinct.iter().for_each(|name| group.on_available(name));
     }
     if pointers.stored < messages.len() {
-        return Err(refusal_of(pointers.failure.as_ref()));
+        return Err(append_error(pointers.failure.as_ref()));
     }
-    Ok((stored, pointers.promise))
+    Ok((stored, pointers.ack_condition))
 }

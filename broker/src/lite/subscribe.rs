@@ -36,16 +36,16 @@ pub fn control(broker: &Broker, peer: &Peer, body: &LiteSubscriptionCtl) -> Resu
             let group = groups.get(&config);
             apply(directory, group, peer, entry, action, &change);
             for (name, option) in decide_seeks(&config, entry, &change) {
-                seek(broker, directory, group, entry, name, option);
+                seek(context, directory, group, entry, name, option);
             }
             Ok(())
         })?;
     }
-    Ok(Answer::done())
+    Ok(HandlerResult::success())
 }
 
-fn illegal(remark: &str) -> Refusal {
-    Refusal::new(ResponseCode::ILLEGAL_OPERATION, remark)
+fn illegal(remark: &str) -> ResponseError {
+    ResponseError::new(ResponseCode::ILLEGAL_OPERATION, remark)
 }
 
 /// Validates an entry and returns the change it causes.
@@ -55,7 +55,7 @@ fn admit(
     config: &SubscriptionGroupConfig,
     entry: &LiteSubscription,
     action: LiteAction,
-) -> Result<Change, Refusal> {
+) -> Result<Change, ResponseError> {
     let group = groups.get(config);
     let names = match (group.binding.wildcard, action) {
         (true, LiteAction::PartialAdd) => {
@@ -68,12 +68,12 @@ fn admit(
     };
     let change = group.subscriptions.decide(&entry.client_id, action, names, group.binding.exclusive);
     let joins = action != LiteAction::CompleteRemove && !group.clients.contains_key(entry.client_id.as_str());
-    let most = broker.config.max_lite_subscriptions;
-    if groups.sum(|group| group.subscriptions.len()) + change.growth() > most
-        || groups.sum(|group| group.clients.len()) + usize::from(joins) > most
+    let limit = context.config.max_lite_subscriptions;
+    if groups.sum(|group| group.subscriptions.len()) + change.growth() > limit
+        || groups.sum(|group| group.clients.len()) + usize::from(joins) > limit
     {
-        let remark = format!("lite subscription quota exceeded {most}; raise maxLiteSubscriptionCount");
-        return Err(Refusal::new(ResponseCode::LITE_SUBSCRIPTION_QUOTA_EXCEEDED, remark));
+        let remark = format!("lite subscription quota exceeded {limit}; raise maxLiteSubscriptionCount");
+        return Err(ResponseError::new(ResponseCode::LITE_SUBSCRIPTION_QUOTA_EXCEEDED, remark));
     }
     Ok(change)
 }
@@ -97,9 +97,9 @@ fn apply(
     }
     let client = group.clients.entry(id.clone()).or_default();
     (client.mailbox, client.renewed_ms) = (peer.mailbox.clone(), now_ms());
-    for (rival, name) in &change.evicted {
-        group.unsubscribe(rival, name);
-        notify(group, &entry.group, rival, name);
+    for (other_client, name) in &change.evicted {
+        group.unsubscribe(other_client, name);
+        notify(group, &entry.group, other_client, name);
     }
     change.denied.iter().for_each(|name| notify(group, &entry.group, &id, name));
     change.added.iter().for_each(|name| group.subscriptions.add(&id, name));
@@ -153,18 +153,18 @@ fn seek(
     name: &str,
     option: &OffsetOption,
 ) {
-    let Some(topic) = directory.get(&broker.store, &entry.topic, name) else { return };
+    let Some(topic) = directory.get(&context.store, &entry.topic, name) else { return };
     let wanted = match (option.kind, option.value.max(0) as u64) {
         (Some(OffsetKind::Policy), 1) => 0,
         (Some(OffsetKind::Policy), 2) => u64::MAX,
         (Some(OffsetKind::Offset), offset) => topic.base.saturating_add(offset),
         (Some(OffsetKind::TailN), count) => {
-            offsets::position(broker, &entry.group, topic).saturating_sub(count)
+            offsets::position(context, &entry.group, topic).saturating_sub(count)
         }
         // RocketMQ ignores a timestamp too.
         (Some(OffsetKind::Policy | OffsetKind::Timestamp) | None, _) => return,
     };
-    offsets::commit(broker, &entry.group, topic, wanted.max(topic.first()).min(topic.confirmed()));
-    group.shares.remove(name);
+    offsets::commit(context, &entry.group, topic, wanted.max(topic.first()).min(topic.confirmed()));
+    group.queue_states.remove(name);
     group.on_available(name);
 }

@@ -58,19 +58,22 @@ impl Subscriptions {
         exclusive: bool,
     ) -> Change {
         let named = names.iter().map(|name| Name::from(name.as_str()));
-        let (kept, new): (Vec<Name>, Vec<Name>) = named.partition(|name| self.has(client, name));
-        let rivals = |name: &Name| if exclusive { self.subscribers(name) } else { &[] };
+        let (existing, new): (Vec<Name>, Vec<Name>) = named.partition(|name| self.has(client, name));
+        let competitors = |name: &Name| if exclusive { self.subscribers(name) } else { &[] };
         let mut change = Change::default();
         match action {
             LiteAction::PartialAdd => {
                 for name in &new {
-                    change.evicted.extend(rivals(name).iter().map(|rival| (rival.clone(), name.clone())));
+                    change
+                        .evicted
+                        .extend(competitors(name).iter().map(|other| (other.clone(), name.clone())));
                 }
                 change.added = new;
             }
-            LiteAction::PartialRemove => change.removed = kept,
+            LiteAction::PartialRemove => change.removed = existing,
             LiteAction::CompleteAdd => {
-                (change.added, change.denied) = new.into_iter().partition(|name| rivals(name).is_empty());
+                (change.added, change.denied) =
+                    new.into_iter().partition(|name| competitors(name).is_empty());
                 change.removed = self.of(client).filter(|name| !names.contains(&***name)).cloned().collect();
             }
             LiteAction::CompleteRemove => change.removed = self.of(client).cloned().collect(),

@@ -24,17 +24,17 @@ use crate::tables::offsets;
 /// # Errors
 /// Disk I/O failed. A master must not start with tables that lag its log.
 pub fn recover(broker: &Broker) -> io::Result<()> {
-    match broker.terms.role() {
-        Role::Leading(_) => prepare_to_lead(broker),
-        Role::Following(link) if mark(broker).is_some() => {
-            if let Err(e) = take_over(broker, Some(link)).and_then(|()| broker.persist_offsets()) {
-                warn!("changes of the tables are not taken over yet, trying on: {e}");
+    match broker.role.current() {
+        Role::Master(_) => prepare_as_master(broker),
+        Role::Slave(link) if applied_offset(broker).is_some() => {
+            if let Err(e) = apply_records(broker, Some(link)).and_then(|()| broker.persist_offsets()) {
+                warn!("cannot apply table changes yet, retrying: {e}");
             }
             Ok(())
         }
-        Role::Following(_) | Role::Waiting => {
+        Role::Slave(_) | Role::Idle => {
             replay_offsets(broker)?;
-            prepare_to_follow(broker)
+            prepare_as_slave(broker)
         }
     }
 }
@@ -75,15 +75,15 @@ fn replay_offsets(broker: &Broker) -> io::Result<()> {
 ///
 /// # Errors
 /// Disk I/O failed. The broker must not be the master with tables that lag its log.
-pub fn prepare_to_lead(broker: &Broker) -> io::Result<()> {
-    if mark(broker).is_some() {
-        take_over(broker, None)?;
+pub fn prepare_as_master(broker: &Broker) -> io::Result<()> {
+    if applied_offset(broker).is_some() {
+        apply_records(broker, None)?;
         broker.offsets.remove_key(&offsets::key(METADATA_TOPIC, METADATA_GROUP));
-    } else if broker.terms.link().taken.is_empty() {
+    } else if broker.role.link().local_offsets.is_empty() {
         return Ok(());
     }
     // There is no master left to send locally committed offsets to.
-    forget_taken(broker, |_, _| true)?;
+    drop_local_commits(broker, |_, _| true)?;
     broker.persist_offsets()
 }
 
@@ -92,11 +92,11 @@ pub fn prepare_to_lead(broker: &Broker) -> io::Result<()> {
 ///
 /// # Errors
 /// Disk I/O failed.
-pub fn prepare_to_follow(broker: &Broker) -> io::Result<()> {
-    if mark(broker).is_some() {
+pub fn prepare_as_slave(broker: &Broker) -> io::Result<()> {
+    if applied_offset(broker).is_some() {
         return Ok(());
     }
-    note(broker, broker.store.queue(METADATA_TOPIC, 0).map_or(0, |queue| queue.next()));
+    set_applied_offset(broker, broker.store.queue(METADATA_TOPIC, 0).map_or(0, |queue| queue.next()));
     broker.persist_offsets()
 }
 
@@ -119,7 +119,7 @@ pub fn changes_tables_from(broker: &Broker, physical: u64) -> bool {
 }
 
 /// Returns the queue offset of the next record to apply, or `None` if this broker was not a slave.
-fn mark(broker: &Broker) -> Option<i64> {
+fn applied_offset(broker: &Broker) -> Option<i64> {
     broker.offsets.get(METADATA_GROUP, METADATA_TOPIC, 0)
 }
 
@@ -127,50 +127,50 @@ fn mark(broker: &Broker) -> Option<i64> {
 ///
 /// # Errors
 /// Disk I/O failed. The next call resumes at the record that failed.
-pub fn take_over_rest(broker: &Broker, link: &SlaveLink) -> io::Result<()> {
-    take_over(broker, Some(link))
+pub fn apply_pending(broker: &Broker, link: &SlaveLink) -> io::Result<()> {
+    apply_records(broker, Some(link))
 }
 
-fn take_over(broker: &Broker, link: Option<&SlaveLink>) -> io::Result<()> {
-    let mut cursor = Cursor::new(METADATA_TOPIC, 0, mark(broker).unwrap_or(0).max(0) as u64);
+fn apply_records(broker: &Broker, link: Option<&SlaveLink>) -> io::Result<()> {
+    let mut cursor = Cursor::new(METADATA_TOPIC, 0, applied_offset(broker).unwrap_or(0).max(0) as u64);
     // Records deleted by retention are covered by the periodic table sync.
     cursor.read(&broker.store, |entry| {
-        take_over_record(broker, link, entry)?;
-        note(broker, entry.queue_offset + 1);
+        apply_record(broker, link, entry)?;
+        set_applied_offset(broker, entry.queue_offset + 1);
         Ok(())
     })?;
-    note(broker, cursor.next());
+    set_applied_offset(broker, cursor.next());
     Ok(())
 }
 
-fn note(broker: &Broker, next: u64) {
+fn set_applied_offset(broker: &Broker, next: u64) {
     broker.offsets.set(METADATA_GROUP, METADATA_TOPIC, 0, next as i64);
 }
 
-fn take_over_record(broker: &Broker, link: Option<&SlaveLink>, entry: &Entry) -> io::Result<()> {
+fn apply_record(broker: &Broker, link: Option<&SlaveLink>, entry: &Entry) -> io::Result<()> {
     if link.is_some_and(|link| link.applied.is_in_tables(entry.physical)) {
         return Ok(());
     }
     let decoded = read(broker, entry).unwrap_or_else(|e| {
-        warn!("a change of the tables cannot be read; the master's tables are fetched instead: {e}");
+        warn!("cannot read a metadata record, fetching the master's tables instead: {e}");
         link.inspect(|link| link.applied.set_current(false));
         Decoded::default()
     });
     if let (Some(unknown), Some(link)) = (decoded.unknown, link)
         && link.applied.is_first_unknown()
     {
-        warn!("the master tells of changes that this version does not know, a newer one would: {unknown}");
+        warn!("skipping metadata changes that this version does not support, upgrade this broker: {unknown}");
     }
     if let Some(link) = link {
         decoded.changes.iter().for_each(|change| link.applied.count(change));
     }
-    put_together(broker, &decoded.changes)?;
+    put_batched(broker, &decoded.changes)?;
     decoded.changes.into_iter().try_for_each(|change| apply(broker, change))
 }
 
 /// Stores the topics or groups at the start of a record in one write; [`apply`] then finds them unchanged. With one
 /// fsync each, the slave would not report for seconds and its master would be replaced.
-fn put_together(broker: &Broker, changes: &[Change]) -> io::Result<()> {
+fn put_batched(broker: &Broker, changes: &[Change]) -> io::Result<()> {
     let topics = changes.iter().map_while(|change| match change {
         Change::PutTopic(topic) if !broker.topics.is_system(&topic.topic_name) => Some(topic),
         _ => None,
@@ -203,7 +203,7 @@ fn apply(broker: &Broker, change: Change) -> io::Result<()> {
         Change::DeleteGroup { group, clean_offset } => {
             broker.groups.remove(&group, now_ms())?;
             if clean_offset {
-                forget_taken(broker, |_, g| g == group)?;
+                drop_local_commits(broker, |_, g| g == group)?;
                 broker.offsets.remove_group(&group);
             }
         }
@@ -211,7 +211,7 @@ fn apply(broker: &Broker, change: Change) -> io::Result<()> {
         Change::Offsets { key, queues: None } => remove_offsets(broker, &key),
         Change::ResetOffsets { key, queues } => {
             // The reset overrides offsets that clients committed on this slave earlier.
-            forget_taken(broker, |topic, group| offsets::key(topic, group) == key)?;
+            drop_local_commits(broker, |topic, group| offsets::key(topic, group) == key)?;
             broker.offsets.reset(&key, &queues);
             broker.wake_pulls(&key, &queues);
         }
@@ -250,30 +250,30 @@ pub fn drop_messages(broker: &Broker, topic: &str, end: u64) -> io::Result<()> {
     let queues = broker.queues_of(topic);
     if broker.store.drop_topic_at(topic, end)? {
         wake_removed(broker, &queues);
-        forget_taken(broker, |t, _| t == topic)?;
+        drop_local_commits(broker, |t, _| t == topic)?;
         broker.offsets.remove_topic(topic);
     }
     Ok(())
 }
 
 fn wake_removed(broker: &Broker, queues: &[Arc<Queue>]) {
-    queues.iter().filter(|queue| queue.is_removed()).for_each(|queue| broker.waiting.wake_all(queue));
+    queues.iter().filter(|queue| queue.is_removed()).for_each(|queue| broker.suspended_pulls.wake_all(queue));
 }
 
 /// Applies the master's offsets, except where a client has committed a later one on this slave.
 pub fn put_offsets(broker: &Broker, key: &str, queues: &offsets::Queues) {
-    broker.terms.link().taken.take_over(key, queues, |newer| broker.offsets.put(key, newer));
+    broker.role.link().local_offsets.merge_from_master(key, queues, |newer| broker.offsets.put(key, newer));
 }
 
 /// Removes offsets that the master removed, unless a client has committed on this slave since.
 pub fn remove_offsets(broker: &Broker, key: &str) {
-    broker.terms.link().taken.take_over_none(key, || broker.offsets.remove_key(key));
+    broker.role.link().local_offsets.remove_unless_local(key, || broker.offsets.remove_key(key));
 }
 
 /// Drops locally committed offsets that were to be sent to the master, so that a recreated topic or group does not
 /// inherit them.
-fn forget_taken(broker: &Broker, is_gone: impl Fn(&str, &str) -> bool) -> io::Result<()> {
-    broker.terms.link().taken.remove(is_gone)
+fn drop_local_commits(broker: &Broker, is_deleted: impl Fn(&str, &str) -> bool) -> io::Result<()> {
+    broker.role.link().local_offsets.remove(is_deleted)
 }
 
 #[cfg(test)]
@@ -284,31 +284,31 @@ mod tests {
     use crate::test_slave;
 
     #[test]
-    fn a_slave_starts_though_its_disk_does_not_take_what_its_log_tells() {
+    fn slave_starts_when_metadata_changes_cannot_be_persisted() {
         let dir = tempfile::tempdir().unwrap();
         let disk = MemoryDisk::new(1 << 30);
-        let broker = test_slave::open(dir.path(), &disk);
+        let broker = slave::open(dir.path(), &disk);
         recover(&broker).unwrap();
-        broker.metadata.switch_on(&broker.offsets);
-        let tell = |changes: &mut Vec<Change>| {
+        broker.metadata.enable(&broker.offsets);
+        let mutate = |changes: &mut Vec<Change>| {
             changes.push(Change::PutGroup(crate::tables::groups::new_group("G")));
             Ok(())
         };
-        broker.metadata.change(&broker, tell).unwrap();
+        broker.metadata.change(&broker, mutate).unwrap();
         broker.store.close();
         drop(broker);
         // An empty file on which fsync fails.
         let groups = dir.path().join("config/groups.jsonl");
         std::fs::remove_file(&groups).unwrap();
         std::os::unix::fs::symlink("/dev/null", &groups).unwrap();
-        let broker = test_slave::open(dir.path(), &disk);
+        let broker = slave::open(dir.path(), &disk);
         recover(&broker).unwrap();
-        assert!(take_over_rest(&broker, broker.terms.link()).is_err(), "it does not follow");
+        assert!(apply_pending(&broker, broker.role.link()).is_err(), "it must not replicate yet");
         broker.store.close();
         drop(broker);
         std::fs::remove_file(&groups).unwrap();
-        let broker = test_slave::open(dir.path(), &disk);
+        let broker = slave::open(dir.path(), &disk);
         recover(&broker).unwrap();
-        assert!(broker.groups.get("G").is_some(), "nothing was passed over");
+        assert!(broker.groups.get("G").is_some(), "nothing was skipped");
     }
 }

@@ -9,73 +9,73 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use protocol::message::NewRecord;
 use protocol::names::METADATA_TOPIC;
-use store::{AppendError, Batch, Store, Term};
+use store::{AppendError, Batch, RoleGeneration, Store};
 
 use super::{Change, encode};
 use crate::broker::Broker;
 use crate::clock::now_ms;
 use crate::tables::offsets::Offsets;
-use crate::writes::acks::Promise;
+use crate::writes::acks::AckCondition;
 use crate::writes::append::{Appended, append};
 use crate::writes::progress;
 
 /// Serializes table changes and logs them for slaves.
 pub struct MetadataLog {
     /// Whether changes are logged. Modified only under the lock.
-    on: AtomicBool,
+    enabled: AtomicBool,
     /// Set once this broker is no longer the master. Modified only under the lock.
-    over: AtomicBool,
+    ended: AtomicBool,
     /// Role generation and log end after the last change: a slave that has replicated up to there has the change.
     /// Changes from earlier generations count as made at the start of this one.
-    last: Mutex<(Term, u64)>,
+    last: Mutex<(RoleGeneration, u64)>,
     /// Changes that were made but could not be logged yet. They block further changes. This lock covers all tables: a
     /// change is applied, persisted and logged before the next one starts.
-    owed: Mutex<Vec<Change>>,
+    unlogged: Mutex<Vec<Change>>,
 }
 
 impl MetadataLog {
     /// Creates a log that is disabled.
     pub fn new(store: &Store) -> MetadataLog {
         MetadataLog {
-            on: AtomicBool::new(false),
-            over: AtomicBool::new(false),
-            last: Mutex::new((store.term(), store.written())),
-            owed: Mutex::default(),
+            enabled: AtomicBool::new(false),
+            ended: AtomicBool::new(false),
+            last: Mutex::new((store.role_generation(), store.written())),
+            unlogged: Mutex::default(),
         }
     }
 
     /// Enables logging until the role generation ends. Every change that completes after the call is logged. Returns
     /// whether logging was disabled before.
-    pub fn switch_on(&self, offsets: &Offsets) -> bool {
-        let _one = self.owed.lock();
-        !self.over.load(Ordering::SeqCst) && self.turn_on(offsets)
+    pub fn enable(&self, offsets: &Offsets) -> bool {
+        let _guard = self.unlogged.lock();
+        !self.ended.load(Ordering::SeqCst) && self.enable_locked(offsets)
     }
 
     /// Enables logging and returns whether it was disabled. The caller must hold the lock.
-    fn turn_on(&self, offsets: &Offsets) -> bool {
-        offsets.note_changes();
-        !self.on.swap(true, Ordering::SeqCst)
+    fn enable_locked(&self, offsets: &Offsets) -> bool {
+        offsets.track_changes();
+        !self.enabled.swap(true, Ordering::SeqCst)
     }
 
     /// Disables logging and rejects further changes when this broker stops being the master. Call it before
     /// [`Store::end_role_generation`]. Returns whether the tables hold changes that never reached the log.
-    pub fn end_term(&self) -> bool {
-        let mut owed = self.owed.lock();
-        self.over.store(true, Ordering::SeqCst);
-        self.on.store(false, Ordering::SeqCst);
-        !std::mem::take(&mut *owed).is_empty()
+    pub fn end_generation(&self) -> bool {
+        let mut unlogged = self.unlogged.lock();
+        self.ended.store(true, Ordering::SeqCst);
+        self.enabled.store(false, Ordering::SeqCst);
+        !std::mem::take(&mut *unlogged).is_empty()
     }
 
     /// Accepts changes again when this broker becomes the master. Joining slaves fetch its current tables.
-    pub fn begin_term(&self, store: &Store) {
-        let _one = self.owed.lock();
-        *self.last.lock() = (store.term(), store.written());
-        self.over.store(false, Ordering::SeqCst);
+    pub fn begin_generation(&self, store: &Store) {
+        let _guard = self.unlogged.lock();
+        *self.last.lock() = (store.role_generation(), store.written());
+        self.ended.store(false, Ordering::SeqCst);
     }
 
     /// Returns whether changes are being logged.
-    pub fn is_on(&self) -> bool {
-        self.on.load(Ordering::SeqCst)
+    pub fn is_enabled(&self) -> bool {
+        self.enabled.load(Ordering::SeqCst)
     }
 
     /// Runs `mutate`, which modifies the tables and lists its changes, then logs the changes. May block on disk I/O.
@@ -85,65 +85,65 @@ impl MetadataLog {
     /// run while the log is known to reject appends.
     pub fn change<T>(
         &self,
-        broker: &Broker,
-        make: impl FnOnce(&mut Vec<Change>) -> io::Result<T>,
+        catalog: &Catalog,
+        mutate: impl FnOnce(&mut Vec<Change>) -> io::Result<T>,
     ) -> io::Result<T> {
-        let mut owed = self.owed.lock();
-        if self.over.load(Ordering::SeqCst) {
-            return Err(io::Error::other("this broker is the master no more, ask the new one"));
+        let mut unlogged = self.unlogged.lock();
+        if self.ended.load(Ordering::SeqCst) {
+            return Err(io::Error::other("this broker is no longer the master, retry on the new one"));
         }
-        if !self.is_on() && broker.live.load().required_acks() > 1 {
-            self.turn_on(&broker.offsets);
+        if !self.is_enabled() && catalog.live.load().required_acks() > 1 {
+            self.enable_locked(&catalog.offsets);
         }
-        let on = self.is_on();
-        if on {
-            self.settle(broker, &mut owed)?;
+        let is_enabled = self.is_enabled();
+        if is_enabled {
+            self.append_unlogged(catalog, &mut unlogged)?;
         }
         let mut changes = Vec::new();
-        let made = make(&mut changes);
-        if !on || changes.is_empty() {
-            return made;
+        let result = mutate(&mut changes);
+        if !is_enabled || changes.is_empty() {
+            return result;
         }
-        *owed = changes;
-        let told = self.settle(broker, &mut owed);
-        made.and_then(|made| told.map(|()| made))
+        *unlogged = changes;
+        let logged = self.append_unlogged(catalog, &mut unlogged);
+        result.and_then(|result| logged.map(|()| result))
     }
 
     /// Returns the condition for acknowledging the last change: as many replicas as a send needs. No flush is required,
     /// because the tables are already durable. `None` if there is nothing to wait for.
-    pub fn promise(&self, broker: &Broker) -> Option<Promise> {
-        let (term, end) = *self.last.lock();
-        let promise = progress::promise(broker, term, end, Instant::now())?;
-        promise.copies.is_some().then_some(Promise { flush: None, ..promise })
+    pub fn ack_condition(&self, catalog: &Catalog) -> Option<AckCondition> {
+        let (generation, end) = *self.last.lock();
+        let condition = progress::ack_condition(catalog, generation, end, Instant::now())?;
+        condition.replication.is_some().then_some(AckCondition { flush: None, ..condition })
     }
 
     /// Logs the offsets that changed since the last call. After a failure, the next call retries them.
-    pub fn tell_offsets(&self, broker: &Broker) -> io::Result<()> {
-        let mut owed = self.owed.lock();
-        if !self.is_on() {
+    pub fn log_offsets(&self, catalog: &Catalog) -> io::Result<()> {
+        let mut unlogged = self.unlogged.lock();
+        if !self.is_enabled() {
             return Ok(());
         }
-        self.settle(broker, &mut owed)?;
-        let changed = broker.offsets.take_changed();
+        self.append_unlogged(catalog, &mut unlogged)?;
+        let changed = catalog.offsets.take_changed();
         let changes =
             changed.iter().map(|(key, queues)| Change::Offsets { key: key.clone(), queues: queues.clone() });
-        self.append(broker, changes.collect())
-            .inspect_err(|_| broker.offsets.give_back_changed(changed.into_iter().map(|(key, _)| key)))
+        self.append(catalog, changes.collect())
+            .inspect_err(|_| catalog.offsets.restore_changed(changed.into_iter().map(|(key, _)| key)))
     }
 
     /// Appends the changes that are not logged yet. Fails on a full disk even if there are none.
-    fn settle(&self, broker: &Broker, owed: &mut Vec<Change>) -> io::Result<()> {
-        if broker.store.is_full() {
+    fn append_unlogged(&self, catalog: &Catalog, unlogged: &mut Vec<Change>) -> io::Result<()> {
+        if catalog.store.is_full() {
             return Err(io::Error::new(
                 io::ErrorKind::StorageFull,
-                "disk full: slaves cannot be told of changes",
+                "disk full: changes cannot be replicated to slaves",
             ));
         }
-        if owed.is_empty() {
+        if unlogged.is_empty() {
             return Ok(());
         }
-        self.append(broker, owed.clone())?;
-        owed.clear();
+        self.append(catalog, unlogged.clone())?;
+        unlogged.clear();
         Ok(())
     }
 
@@ -166,8 +166,8 @@ impl MetadataLog {
         if batch.is_empty() {
             return Ok(());
         }
-        let Appended { failure, .. } = append(broker, &mut batch, Instant::now());
-        *self.last.lock() = (batch.term(), broker.store.written());
+        let Appended { failure, .. } = append(catalog, &mut batch, Instant::now());
+        *self.last.lock() = (batch.role_generation(), catalog.store.written());
         match failure {
             None => Ok(()),
             Some(e @ AppendError::Full(_)) => Err(io::Error::new(io::ErrorKind::StorageFull, e.to_string())),
@@ -191,15 +191,15 @@ mod tests {
     fn master() -> (FaultyDisk, Arc<Broker>, tempfile::TempDir) {
         let dir = tempfile::tempdir().unwrap();
         let disk = FaultyDisk::new(Arc::new(MemoryDisk::new(1 << 30)));
-        let broker = test_broker::open(dir.path(), Arc::new(disk.clone()), &[]);
+        let broker = broker::open(dir.path(), Arc::new(disk.clone()), &[]);
         (disk, broker, dir)
     }
 
-    fn change<T>(broker: &Broker, make: impl FnOnce(&mut Vec<Change>) -> io::Result<T>) -> io::Result<T> {
-        broker.metadata.change(broker, make)
+    fn change<T>(broker: &Broker, mutate: impl FnOnce(&mut Vec<Change>) -> io::Result<T>) -> io::Result<T> {
+        broker.metadata.change(broker, mutate)
     }
 
-    fn told(broker: &Broker) -> Vec<Change> {
+    fn logged_changes(broker: &Broker) -> Vec<Change> {
         let Some(queue) = broker.store.queue(METADATA_TOPIC, 0) else { return Vec::new() };
         let mut entries = Vec::new();
         while queue.next() > entries.len() as u64 {
@@ -223,57 +223,57 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_written_before_a_slave_has_come_nor_when_nothing_changes() {
+    fn nothing_is_logged_before_a_slave_joins_or_without_changes() {
         let (_, broker, _dir) = master();
         let (log, offsets) = (&broker.metadata, &broker.offsets);
-        let make = |n: u64| {
+        let mutate = |n: u64| {
             move |changes: &mut Vec<Change>| {
                 changes.push(deletion(n));
                 Ok(n)
             }
         };
-        assert_eq!(change(&broker, make(1)).unwrap(), 1);
+        assert_eq!(change(&broker, mutate(1)).unwrap(), 1);
         offsets.set("G", "T", 0, 5);
-        log.tell_offsets(&broker).unwrap();
-        assert_eq!(told(&broker), []);
-        assert!(log.switch_on(offsets) && !log.switch_on(offsets));
-        change(&broker, make(2)).unwrap();
+        log.log_offsets(&broker).unwrap();
+        assert_eq!(logged_changes(&broker), []);
+        assert!(log.enable(offsets) && !log.enable(offsets));
+        change(&broker, mutate(2)).unwrap();
         change(&broker, |_| Ok(())).unwrap();
-        log.tell_offsets(&broker).unwrap();
+        log.log_offsets(&broker).unwrap();
         offsets.set("G", "U", 0, 6);
-        log.tell_offsets(&broker).unwrap();
-        log.tell_offsets(&broker).unwrap();
-        assert_eq!(told(&broker), [deletion(2), offset("U@G", 6)]);
+        log.log_offsets(&broker).unwrap();
+        log.log_offsets(&broker).unwrap();
+        assert_eq!(logged_changes(&broker), [deletion(2), offset("U@G", 6)]);
         let failed = change(&broker, |changes| {
             changes.push(deletion(3));
             io::Result::<()>::Err(io::ErrorKind::NotFound.into())
         });
         assert_eq!(failed.unwrap_err().kind(), io::ErrorKind::NotFound);
-        assert_eq!(told(&broker).last(), Some(&deletion(3)), "half a change is told too");
+        assert_eq!(logged_changes(&broker).last(), Some(&deletion(3)), "a partial change is logged too");
     }
 
     #[test]
-    fn changes_are_told_in_the_order_in_which_they_are_made() {
+    fn changes_are_logged_in_order() {
         let (_, broker, _dir) = master();
-        broker.metadata.switch_on(&broker.offsets);
+        broker.metadata.enable(&broker.offsets);
         let next = std::sync::atomic::AtomicU64::new(0);
-        let make = |changes: &mut Vec<Change>| {
+        let mutate = |changes: &mut Vec<Change>| {
             changes.push(deletion(next.fetch_add(1, Ordering::SeqCst)));
             Ok(())
         };
         std::thread::scope(|scope| {
             for _ in 0..4 {
-                scope.spawn(|| (0..500).for_each(|_| change(&broker, make).unwrap()));
+                scope.spawn(|| (0..500).for_each(|_| change(&broker, mutate).unwrap()));
             }
         });
-        assert_eq!(told(&broker), (0..2000).map(deletion).collect::<Vec<_>>());
+        assert_eq!(logged_changes(&broker), (0..2000).map(deletion).collect::<Vec<_>>());
     }
 
     #[test]
-    fn on_a_full_disk_nothing_is_changed_and_what_was_is_told_first_later() {
+    fn full_disk_blocks_changes_and_unlogged_ones_are_appended_first() {
         let (disk, broker, _dir) = master();
         let (log, offsets) = (&broker.metadata, &broker.offsets);
-        log.switch_on(offsets);
+        log.enable(offsets);
         disk.begin(Fault::NoSpace);
         let e = change(&broker, |changes| {
             changes.push(deletion(1));
@@ -285,14 +285,14 @@ mod tests {
             .unwrap_err();
         assert_eq!(e.kind(), io::ErrorKind::StorageFull, "{e}");
         offsets.set("G", "T", 0, 5);
-        assert!(log.tell_offsets(&broker).is_err());
+        assert!(log.log_offsets(&broker).is_err());
         disk.heal();
         change(&broker, |changes| {
             changes.push(deletion(2));
             Ok(())
         })
         .unwrap();
-        log.tell_offsets(&broker).unwrap();
-        assert_eq!(told(&broker), [deletion(1), deletion(2), offset("T@G", 5)]);
+        log.log_offsets(&broker).unwrap();
+        assert_eq!(logged_changes(&broker), [deletion(1), deletion(2), offset("T@G", 5)]);
     }
 }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 /// Windows of the rates in seconds, as in Java.
-const SPANS: [u64; 3] = [10, 60, 600];
+const WINDOWS: [u64; 3] = [10, 60, 600];
 
 /// Counters since startup, and the periodic samples from which rates are computed.
 #[derive(Default)]
@@ -51,7 +51,7 @@ impl Rates {
         drop(days);
         let mut samples = self.samples.lock();
         samples.push_back(Sample { at: now, totals: self.totals() });
-        let oldest = Duration::from_secs(SPANS[2] + SPANS[0]);
+        let oldest = Duration::from_secs(WINDOWS[2] + WINDOWS[0]);
         while samples.front().is_some_and(|s| now.duration_since(s.at) > oldest) {
             samples.pop_front();
         }
@@ -62,7 +62,7 @@ impl Rates {
     }
 
     /// Returns the totals of stored and delivered messages at the start of today and of yesterday.
-    pub fn mornings(&self) -> [[u64; 2]; 2] {
+    pub fn day_start_totals(&self) -> [[u64; 2]; 2] {
         let days = self.days.lock();
         [days.today, days.yesterday]
     }
@@ -72,8 +72,8 @@ impl Rates {
         let samples = self.samples.lock();
         let totals = self.totals();
         let mut rates = [[0.0; 3]; 4];
-        for (s, span) in SPANS.into_iter().enumerate() {
-            let since = now.checked_sub(Duration::from_secs(span));
+        for (s, window) in WINDOWS.into_iter().enumerate() {
+            let since = now.checked_sub(Duration::from_secs(window));
             let Some(from) =
                 samples.iter().rev().find(|x| since.is_some_and(|t| x.at <= t)).or(samples.front())
             else {
@@ -118,10 +118,10 @@ mod tests {
         rates.sample(now, 5 * day + 7);
         rates.put.store(10, Ordering::Relaxed);
         rates.sample(now, 6 * day - 1);
-        assert_eq!(rates.mornings(), [[0, 0], [0, 0]]);
+        assert_eq!(rates.day_start_totals(), [[0, 0], [0, 0]]);
         rates.sample(now, 6 * day);
         rates.got.store(4, Ordering::Relaxed);
         rates.sample(now, 7 * day + 1);
-        assert_eq!(rates.mornings(), [[10, 4], [10, 0]]);
+        assert_eq!(rates.day_start_totals(), [[10, 4], [10, 0]]);
     }
 }

@@ -16,9 +16,9 @@ use crate::tables::offsets;
 /// Maximum number of keys with a history. A key has one if it had traffic within the last day.
 const MAX_HISTORIES: usize = 20_000;
 /// Number of messages sampled to estimate the bytes that passed through a queue.
-const LOOKED_AT: u64 = 64;
+const SIZE_SAMPLE: u64 = 64;
 /// Interval and number of retained samples for the minute, hour and day windows, as in Java.
-const SPANS: [(Duration, usize); 3] =
+const WINDOWS: [(Duration, usize); 3] =
     [(Duration::ZERO, 7), (Duration::from_secs(600), 7), (Duration::from_secs(3600), 25)];
 
 /// Traffic statistics of a broker.
@@ -26,14 +26,14 @@ const SPANS: [(Duration, usize); 3] =
 pub struct Stats {
     inner: Mutex<Inner>,
     /// By consumer group.
-    taken: Mutex<HashMap<String, Taken>>,
+    consume_counts: Mutex<HashMap<String, ConsumeCounts>>,
     /// Messages sent back since the last sample, by `topic@group`.
     sent_back: Mutex<HashMap<String, u64>>,
 }
 
 /// Consumption results of a group since startup, counting every attempt.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Taken {
+pub struct ConsumeCounts {
     /// Messages consumed, successfully or not.
     pub consumed: u64,
     /// Messages that consumers failed to process.
@@ -42,19 +42,19 @@ pub struct Taken {
 
 #[derive(Default)]
 struct Inner {
-    last_look: Option<Instant>,
-    topics: HashMap<Arc<str>, Followed>,
+    last_sample: Option<Instant>,
+    topics: HashMap<Arc<str>, Series>,
     /// By `topic@group`.
-    groups: HashMap<String, Followed>,
+    groups: HashMap<String, Series>,
     /// By `topic@group`.
-    sent_back: HashMap<String, Followed>,
-    put: Followed,
-    got: Followed,
+    sent_back: HashMap<String, Series>,
+    put: Series,
+    got: Series,
 }
 
 /// Traffic of a topic or a group since startup.
 #[derive(Default)]
-struct Followed {
+struct Series {
     /// Offset of each queue at the last sample.
     offsets: BTreeMap<u32, u64>,
     totals: Totals,
@@ -69,18 +69,18 @@ struct Totals {
 
 impl Stats {
     /// Samples all queues and consumer offsets. Call it every 10 s. The first sample only sets the baseline.
-    pub fn look(&self, broker: &Broker, now: Instant) {
+    pub fn sample(&self, catalog: &Catalog, now: Instant) {
         let mut inner = self.inner.lock();
         let inner = &mut *inner;
-        let last_look = inner.last_look.replace(now);
-        let since = last_look.unwrap_or(now);
-        let topics = broker.store.topics();
-        let mut histories =
+        let last_sample = inner.last_sample.replace(now);
+        let since = last_sample.unwrap_or(now);
+        let topics = catalog.store.topics();
+        let mut history_count =
             inner.topics.values().chain(inner.groups.values()).filter(|f| f.history.is_some()).count();
         for (topic, _) in &topics {
-            let followed = inner.topics.entry(topic.clone()).or_default();
-            let mut moved = Totals::default();
-            for queue in broker.store.queues_of(topic) {
+            let series = inner.topics.entry(topic.clone()).or_default();
+            let mut traffic = Totals::default();
+            for queue in catalog.store.queues_of(topic) {
                 let (id, next) = (queue.id, queue.next());
                 let before = followed.offsets.insert(id, next).unwrap_or(0);
                 if last_look.is_some() {
@@ -88,11 +88,11 @@ impl Stats {
                     moved += moved_in(&broker.store, topic, id, if next < before { 0 } else { before }, next);
                 }
             }
-            followed.on_moved(moved, since, now, &mut histories);
+            series.add_traffic(traffic, since, now, &mut history_count);
         }
         let existing: HashSet<&str> = topics.iter().map(|(topic, _)| &**topic).collect();
         inner.topics.retain(|topic, _| existing.contains(&**topic));
-        for (key, steps) in steps_of_groups(broker, &mut inner.groups) {
+        for (key, consumed_ranges) in sample_consumer_offsets(catalog, &mut inner.groups) {
             let (topic, group) = key.rsplit_once('@').unwrap_or_default();
             self.on_consumed(group, steps.iter().map(|(_, from, to)| to - from).sum());
             let moved = steps.into_iter().map(|(id, from, to)| moved_in(&broker.store, topic, id, from, to));
@@ -104,25 +104,25 @@ impl Stats {
                 followed.on_moved(moved, since, now, &mut histories);
             }
         }
-        for (followed, counter) in [(&mut inner.put, &broker.rates.put), (&mut inner.got, &broker.rates.got)]
+        for (series, counter) in [(&mut inner.put, &catalog.rates.put), (&mut inner.got, &catalog.rates.got)]
         {
-            let messages = counter.load(Ordering::Relaxed) - followed.totals.messages;
-            followed.on_moved(Totals { messages, bytes: 0 }, since, now, &mut 0);
+            let messages = counter.load(Ordering::Relaxed) - series.totals.messages;
+            series.add_traffic(Totals { messages, bytes: 0 }, since, now, &mut 0);
         }
         let sent_back = std::mem::take(&mut *self.sent_back.lock());
-        follow_counts(&mut inner.sent_back, &sent_back, since, now);
-        self.taken.lock().retain(|group, _| broker.groups.get(group).is_some());
+        add_counts(&mut inner.sent_back, &sent_back, since, now);
+        self.consume_counts.lock().retain(|group, _| catalog.groups.get(group).is_some());
     }
 
     fn on_consumed(&self, group: &str, messages: u64) {
         if messages > 0 {
-            self.taken.lock().entry(group.to_owned()).or_default().consumed += messages;
+            self.consume_counts.lock().entry(group.to_owned()).or_default().consumed += messages;
         }
     }
 
     /// Counts a failed delivery. The group must exist.
     pub fn on_failed(&self, group: &str) {
-        self.taken.lock().entry(group.to_owned()).or_default().failed += 1;
+        self.consume_counts.lock().entry(group.to_owned()).or_default().failed += 1;
     }
 
     /// Counts a message that a consumer sent back. `topic` is its original topic.
@@ -139,27 +139,27 @@ impl Stats {
     }
 
     /// Returns the consumption results of a group. The consumed count is as of the last sample.
-    pub fn taken(&self, group: &str) -> Taken {
-        self.taken.lock().get(group).copied().unwrap_or_default()
+    pub fn consume_counts(&self, group: &str) -> ConsumeCounts {
+        self.consume_counts.lock().get(group).copied().unwrap_or_default()
     }
 
     /// Returns the topics with this prefix that received messages within the last hour, sorted and without the prefix.
-    pub fn came_within_an_hour(&self, prefix: &str) -> Vec<String> {
+    pub fn active_within_an_hour(&self, prefix: &str) -> Vec<String> {
         let inner = self.inner.lock();
-        let came = inner.topics.iter().filter_map(|(topic, followed)| {
+        let active = inner.topics.iter().filter_map(|(topic, series)| {
             let rest = topic.strip_prefix(prefix)?;
-            let [_, hour, _] = followed.history.as_ref()?.items(|totals| totals.messages);
+            let [_, hour, _] = series.history.as_ref()?.items(|totals| totals.messages);
             (hour.sum > 0).then(|| rest.to_owned())
         });
-        let mut came: Vec<String> = came.collect();
-        came.sort();
-        came
+        let mut active: Vec<String> = active.collect();
+        active.sort();
+        active
     }
 
     /// Returns a statistic by Java's name and key. `None` if it is unsupported or had no traffic within a day.
     pub fn get(&self, cluster: &str, name: &str, key: &str) -> Option<BrokerStatsData> {
         let inner = self.inner.lock();
-        let (followed, value): (_, fn(Totals) -> u64) = match name {
+        let (series, value): (_, fn(Totals) -> u64) = match name {
             "TOPIC_PUT_NUMS" => (inner.topics.get(key), |t| t.messages),
             "TOPIC_PUT_SIZE" => (inner.topics.get(key), |t| t.bytes),
             "GROUP_GET_NUMS" => (inner.groups.get(key), |t| t.messages),
@@ -169,69 +169,72 @@ impl Stats {
             "BROKER_GET_NUMS" if key == cluster => (Some(&inner.got), |t| t.messages),
             _ => return None,
         };
-        let history = followed?.history.as_ref()?;
+        let history = series?.history.as_ref()?;
         let [stats_minute, stats_hour, stats_day] = history.items(value);
         Some(BrokerStatsData { stats_day, stats_hour, stats_minute })
     }
 }
 
 /// Adds the counts since the last sample, and removes keys that have been idle for a day.
-fn follow_counts(
-    all: &mut HashMap<String, Followed>,
+fn add_counts(
+    all: &mut HashMap<String, Series>,
     counts: &HashMap<String, u64>,
     since: Instant,
     now: Instant,
 ) {
-    let mut histories = all.len();
+    let mut history_count = all.len();
     for key in counts.keys() {
         all.entry(key.clone()).or_default();
     }
-    all.retain(|key, followed| {
+    all.retain(|key, series| {
         let messages = counts.get(key).copied().unwrap_or(0);
-        followed.on_moved(Totals { messages, bytes: 0 }, since, now, &mut histories);
-        followed.history.is_some()
+        series.add_traffic(Totals { messages, bytes: 0 }, since, now, &mut history_count);
+        series.history.is_some()
     });
 }
 
 /// An offset range consumed in a queue: queue id, start, end.
-type Step = (u32, u64, u64);
+type ConsumedRange = (u32, u64, u64);
 
-/// Notes how far groups are now, and returns what they went through since the last look. Where a group was not seen
-/// before, nobody knows where it began.
-fn steps_of_groups(broker: &Broker, groups: &mut HashMap<String, Followed>) -> Vec<(String, Vec<Step>)> {
-    let mut steps = Vec::new();
+/// Records the current consumer offsets and returns the ranges consumed since the last sample. An offset seen for the
+/// first time yields no range, because its start is unknown.
+fn sample_consumer_offsets(
+    catalog: &Catalog,
+    groups: &mut HashMap<String, Series>,
+) -> Vec<(String, Vec<ConsumedRange>)> {
+    let mut consumed_ranges = Vec::new();
     let mut existing = HashSet::new();
-    broker.offsets.visit(|key, queues| {
+    catalog.offsets.visit(|key, queues| {
         if !groups.contains_key(key) {
-            groups.insert(key.to_owned(), Followed::default());
+            groups.insert(key.to_owned(), Series::default());
         }
-        let Some(followed) = groups.get_mut(key) else { return };
-        let mut moved = Vec::new();
+        let Some(series) = groups.get_mut(key) else { return };
+        let mut traffic = Vec::new();
         for (id, offset) in queues {
             let (id, to) = (*id as u32, (*offset).max(0) as u64);
-            if let Some(from) = followed.offsets.insert(id, to).filter(|from| *from < to) {
-                moved.push((id, from, to));
+            if let Some(from) = series.offsets.insert(id, to).filter(|from| *from < to) {
+                traffic.push((id, from, to));
             }
         }
         existing.insert(key.to_owned());
-        if !moved.is_empty() || followed.history.is_some() {
-            steps.push((key.to_owned(), moved));
+        if !traffic.is_empty() || series.history.is_some() {
+            consumed_ranges.push((key.to_owned(), traffic));
         }
     });
     groups.retain(|key, _| existing.contains(key));
-    steps
+    consumed_ranges
 }
 
 /// Returns the traffic between two offsets of a queue. Bytes are extrapolated from the last messages of the range.
-fn moved_in(store: &Store, topic: &str, id: u32, from: u64, to: u64) -> Totals {
+fn traffic_between(store: &Store, topic: &str, id: u32, from: u64, to: u64) -> Totals {
     let messages = to - from;
     let mut last = Vec::new();
     if messages > 0
         && let Some(queue) = store.queue(topic, id)
     {
-        let looked_at = messages.min(LOOKED_AT);
+        let sampled = messages.min(SIZE_SAMPLE);
         // An estimate is not worth a disk read.
-        let _ = queue.entries(to - looked_at, looked_at as usize, false, &mut last);
+        let _ = queue.entries(to - sampled, sampled as usize, false, &mut last);
     }
     let bytes: u64 = last.iter().map(|entry| u64::from(entry.size)).sum();
     Totals { messages, bytes: (bytes * messages).checked_div(last.len() as u64).unwrap_or(0) }
@@ -244,19 +247,19 @@ impl std::ops::AddAssign for Totals {
     }
 }
 
-impl Followed {
+impl Series {
     /// Adds the traffic, possibly zero, since the previous sample at `since`.
-    fn on_moved(&mut self, moved: Totals, since: Instant, now: Instant, histories: &mut usize) {
+    fn add_traffic(&mut self, traffic: Totals, since: Instant, now: Instant, history_count: &mut usize) {
         if self.history.is_none() {
-            if moved == Totals::default() || *histories >= MAX_HISTORIES {
+            if traffic == Totals::default() || *history_count >= MAX_HISTORIES {
                 return;
             }
-            *histories += 1;
+            *history_count += 1;
             self.history = Some(Box::new(History::new(since, self.totals)));
         }
-        self.totals += moved;
+        self.totals += traffic;
         if let Some(history) = &mut self.history {
-            history.note(now, self.totals);
+            history.record(now, self.totals);
             if history.is_idle() {
                 self.history = None;
             }
@@ -267,39 +270,39 @@ impl Followed {
 /// Past totals for the minute, hour and day windows.
 struct History {
     now: (Instant, Totals),
-    marks: [VecDeque<(Instant, Totals)>; 3],
+    samples: [VecDeque<(Instant, Totals)>; 3],
 }
 
 impl History {
     fn new(at: Instant, totals: Totals) -> History {
-        History { now: (at, totals), marks: std::array::from_fn(|_| VecDeque::from([(at, totals)])) }
+        History { now: (at, totals), samples: std::array::from_fn(|_| VecDeque::from([(at, totals)])) }
     }
 
-    fn note(&mut self, at: Instant, totals: Totals) {
+    fn record(&mut self, at: Instant, totals: Totals) {
         self.now = (at, totals);
-        for (marks, (every, most)) in self.marks.iter_mut().zip(SPANS) {
-            if marks.back().is_none_or(|(last, _)| at.duration_since(*last) >= every) {
-                marks.push_back((at, totals));
+        for (samples, (every, max_samples)) in self.samples.iter_mut().zip(WINDOWS) {
+            if samples.back().is_none_or(|(last, _)| at.duration_since(*last) >= every) {
+                samples.push_back((at, totals));
             }
-            while marks.len() > most {
-                marks.pop_front();
+            while samples.len() > max_samples {
+                samples.pop_front();
             }
         }
     }
 
     /// Returns whether there was no traffic for a day.
     fn is_idle(&self) -> bool {
-        let [.., day] = &self.marks;
-        day.len() == SPANS[2].1 && day.front().is_some_and(|(_, totals)| *totals == self.now.1)
+        let [.., day] = &self.samples;
+        day.len() == WINDOWS[2].1 && day.front().is_some_and(|(_, totals)| *totals == self.now.1)
     }
 
     /// Returns the traffic in each of the three windows, as far back as samples exist.
     fn items(&self, value: fn(Totals) -> u64) -> [BrokerStatsItem; 3] {
         let (now, totals) = self.now;
-        std::array::from_fn(|span| {
-            let (begun, before) = self.marks[span].front().copied().unwrap_or(self.now);
+        std::array::from_fn(|window| {
+            let (window_start, before) = self.samples[window].front().copied().unwrap_or(self.now);
             let (sum, messages) = (value(totals) - value(before), totals.messages - before.messages);
-            let seconds = now.duration_since(begun).as_secs_f64();
+            let seconds = now.duration_since(window_start).as_secs_f64();
             let per = |by: f64| if by > 0.0 { sum as f64 / by } else { 0.0 };
             BrokerStatsItem { avgpt: per(messages as f64), sum: sum as i64, tps: per(seconds) }
         })
@@ -325,9 +328,9 @@ mod tests {
     }
 
     #[test]
-    fn what_moved_is_told_over_a_minute_an_hour_and_a_day() {
+    fn traffic_is_reported_per_minute_hour_and_day() {
         let dir = tempfile::tempdir().unwrap();
-        let broker = test_broker::open(dir.path(), Arc::new(MemoryDisk::new(64 << 20)), &[]);
+        let broker = broker::open(dir.path(), Arc::new(MemoryDisk::new(64 << 20)), &[]);
         let (stats, start) = (Stats::default(), Instant::now());
         let sums = |name: &str, key: &str| {
             let data = stats.get("C", name, key)?;
@@ -336,35 +339,39 @@ mod tests {
         put(&broker, "Old", 3);
         broker.groups.get_or_create("G", 1).unwrap();
         broker.offsets.set("G", "Old", 0, 1);
-        stats.look(&broker, start);
+        stats.sample(&broker, start);
         put(&broker, "New", 25);
         broker.offsets.set("G", "Old", 0, 3);
         broker.offsets.set("H", "New", 0, 20);
         let second = |n| start + Duration::from_secs(n);
-        stats.look(&broker, second(10));
+        stats.sample(&broker, second(10));
         assert_eq!(sums("TOPIC_PUT_NUMS", "Old"), None, "from before the start");
         assert_eq!(sums("TOPIC_PUT_NUMS", "New"), Some([25; 3]));
         let record = i64::from(broker.store.queue("New", 0).unwrap().last_entry(true).unwrap().unwrap().size);
         assert_eq!(sums("TOPIC_PUT_SIZE", "New"), Some([25 * record; 3]));
         assert_eq!(sums("GROUP_GET_NUMS", "Old@G"), Some([2; 3]));
-        assert_eq!(sums("GROUP_GET_NUMS", "New@H"), None, "nobody knows where it began");
+        assert_eq!(sums("GROUP_GET_NUMS", "New@H"), None, "the start offset is unknown");
         assert_eq!(sums("BROKER_PUT_NUMS", "C"), Some([28; 3]));
         assert_eq!(sums("BROKER_PUT_NUMS", "other"), None);
         stats.on_failed("G");
-        assert_eq!(stats.taken("G"), Taken { consumed: 2, failed: 1 });
-        assert_eq!(stats.came_within_an_hour("Ne"), ["w"]);
+        assert_eq!(stats.consume_counts("G"), ConsumeCounts { consumed: 2, failed: 1 });
+        assert_eq!(stats.active_within_an_hour("Ne"), ["w"]);
         assert_eq!(sums("NO_SUCH_STATS", "New"), None);
         let minute = stats.get("C", "TOPIC_PUT_NUMS", "New").unwrap().stats_minute;
         assert_eq!((minute.tps, minute.avgpt), (2.5, 1.0));
-        (2..=8).for_each(|n| stats.look(&broker, second(n * 10)));
+        (2..=8).for_each(|n| stats.sample(&broker, second(n * 10)));
         assert_eq!(sums("TOPIC_PUT_NUMS", "New"), Some([0, 25, 25]));
-        (1..=8).for_each(|n| stats.look(&broker, second(80 + n * 600)));
+        (1..=8).for_each(|n| stats.sample(&broker, second(80 + n * 600)));
         assert_eq!(sums("TOPIC_PUT_NUMS", "New"), Some([0, 0, 25]));
-        assert_eq!(stats.came_within_an_hour("Ne"), [""; 0]);
+        assert_eq!(stats.active_within_an_hour("Ne"), [""; 0]);
         broker.groups.remove("G", 2).unwrap();
-        stats.look(&broker, second(5001));
-        assert_eq!(stats.taken("G"), Taken::default(), "of a group that is gone nothing is kept");
-        (1..=25).for_each(|n| stats.look(&broker, second(5000 + n * 3600)));
-        assert_eq!(sums("TOPIC_PUT_NUMS", "New"), None, "quiet for a day");
+        stats.sample(&broker, second(5001));
+        assert_eq!(
+            stats.consume_counts("G"),
+            ConsumeCounts::default(),
+            "counts of a deleted group are removed"
+        );
+        (1..=25).for_each(|n| stats.sample(&broker, second(5000 + n * 3600)));
+        assert_eq!(sums("TOPIC_PUT_NUMS", "New"), None, "idle for a day");
     }
 }

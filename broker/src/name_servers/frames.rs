@@ -29,14 +29,14 @@ const VERSION_STEP: i64 = 8;
 pub(super) struct Frames {
     pub snapshot: Snapshot,
     ranges: Vec<Range<usize>>,
-    understands_parts: bool,
+    supports_parts: bool,
     is_changed: bool,
 }
 
 impl Frames {
     /// Splits a snapshot into frames. `is_changed` means that the name server may hold other values for these topics.
-    pub fn new(snapshot: Snapshot, understands_parts: bool, is_changed: bool) -> Frames {
-        let limit = if understands_parts { SMALL_FRAME } else { LARGE_FRAME };
+    pub fn new(snapshot: Snapshot, supports_parts: bool, is_changed: bool) -> Frames {
+        let limit = if supports_parts { SMALL_FRAME } else { LARGE_FRAME };
         let (mut ranges, mut start, mut bytes) = (Vec::new(), 0, 0);
         for (at, size) in snapshot.topics.iter().map(|topic| size(topic)).enumerate() {
             if bytes + size > limit && at > start {
@@ -46,7 +46,7 @@ impl Frames {
             bytes += size;
         }
         ranges.push(start..snapshot.topics.len());
-        Frames { snapshot, ranges, understands_parts, is_changed }
+        Frames { snapshot, ranges, supports_parts, is_changed }
     }
 
     pub fn count(&self) -> usize {
@@ -62,7 +62,7 @@ impl Frames {
                 let from = if frame == 0 { Some(String::new()) } else { name(range.start) };
                 Some(Part { from, to: name(range.end), deleted: Vec::new() })
             }
-            Some(deleted) if frame == 0 && self.understands_parts => {
+            Some(deleted) if frame == 0 && self.supports_parts => {
                 Some(Part { deleted: deleted.clone(), ..Part::default() })
             }
             Some(_) => Some(Part::default()),
@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     /// Three topics, of which two fit a small frame.
-    fn frames(understands_parts: bool, is_changed: bool) -> Vec<(String, Option<Part>, i64)> {
+    fn frames(supports_parts: bool, is_changed: bool) -> Vec<(String, Option<Part>, i64)> {
         let attributes = std::collections::BTreeMap::from([("k".to_owned(), "v".repeat(SMALL_FRAME / 3))]);
         let topic = |name: &str| TopicConfig {
             topic_name: name.into(),
@@ -108,7 +108,7 @@ mod tests {
         let version = DataVersion { timestamp: 100, ..DataVersion::default() };
         let frames = Frames::new(
             Snapshot { generation: 1, version, topics, deleted: None },
-            understands_parts,
+            supports_parts,
             is_changed,
         );
         let describe = |body: RegisterBrokerBody| {

@@ -7,47 +7,47 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// A registration failure that lasts this long is logged as a warning.
-pub(super) const PATIENCE: Duration = Duration::from_secs(60);
+pub(super) const WARN_AFTER: Duration = Duration::from_secs(60);
 
 /// A state change to log.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Line {
+pub(super) enum LogEvent {
     /// INFO: first successful registration.
     Registered,
     /// INFO: registration succeeded after a failure.
     RegisteredAgain,
     /// INFO: registration failed.
-    NotYet,
+    Failed,
     /// WARN: registration has been failing for [`WARN_AFTER`].
-    Trouble,
+    StillFailing,
 }
 
 /// Tracks the registration state, so that each change is logged once.
 #[derive(Debug, Default)]
-pub(super) struct Voice {
-    knew: bool,
+pub(super) struct StateLogger {
+    was_registered: bool,
     /// Start of the current failure, and whether a warning was logged for it.
-    down: Option<(Instant, bool)>,
+    failing: Option<(Instant, bool)>,
 }
 
-impl Voice {
-    pub(super) fn on_registered(&mut self) -> Option<Line> {
-        let was_down = self.down.take().is_some();
-        match std::mem::replace(&mut self.knew, true) {
-            false => Some(Line::Registered),
-            true => was_down.then_some(Line::RegisteredAgain),
+impl StateLogger {
+    pub(super) fn on_registered(&mut self) -> Option<LogEvent> {
+        let was_failing = self.failing.take().is_some();
+        match std::mem::replace(&mut self.was_registered, true) {
+            false => Some(LogEvent::Registered),
+            true => was_failing.then_some(LogEvent::RegisteredAgain),
         }
     }
 
-    pub(super) fn on_failed(&mut self, now: Instant) -> Option<Line> {
-        match &mut self.down {
+    pub(super) fn on_failed(&mut self, now: Instant) -> Option<LogEvent> {
+        match &mut self.failing {
             None => {
-                self.down = Some((now, false));
-                Some(Line::NotYet)
+                self.failing = Some((now, false));
+                Some(LogEvent::Failed)
             }
-            Some((since, told @ false)) if now.saturating_duration_since(*since) >= PATIENCE => {
-                *told = true;
-                Some(Line::Trouble)
+            Some((since, warned @ false)) if now.saturating_duration_since(*since) >= WARN_AFTER => {
+                *warned = true;
+                Some(LogEvent::StillFailing)
             }
             Some(_) => None,
         }
@@ -59,18 +59,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_state_is_told_once_and_trouble_when_it_lasts() {
-        let (mut voice, start) = (Voice::default(), Instant::now());
+    fn state_changes_are_logged_once_and_persistent_failures_warn() {
+        let (mut logger, start) = (StateLogger::default(), Instant::now());
         let after = |seconds| start + Duration::from_secs(seconds);
-        assert_eq!(voice.on_failed(after(0)), Some(Line::NotYet));
-        assert_eq!(voice.on_failed(after(1)), None);
-        assert_eq!(voice.on_failed(after(59)), None);
-        assert_eq!(voice.on_failed(after(60)), Some(Line::Trouble));
-        assert_eq!(voice.on_failed(after(200)), None);
-        assert_eq!(voice.on_registered(), Some(Line::Registered));
-        assert_eq!(voice.on_registered(), None);
-        assert_eq!(voice.on_failed(after(300)), Some(Line::NotYet), "patience begins anew");
-        assert_eq!(voice.on_failed(after(301)), None);
-        assert_eq!(voice.on_registered(), Some(Line::RegisteredAgain));
+        assert_eq!(logger.on_failed(after(0)), Some(LogEvent::Failed));
+        assert_eq!(logger.on_failed(after(1)), None);
+        assert_eq!(logger.on_failed(after(59)), None);
+        assert_eq!(logger.on_failed(after(60)), Some(LogEvent::StillFailing));
+        assert_eq!(logger.on_failed(after(200)), None);
+        assert_eq!(logger.on_registered(), Some(LogEvent::Registered));
+        assert_eq!(logger.on_registered(), None);
+        assert_eq!(logger.on_failed(after(300)), Some(LogEvent::Failed), "the warning timer restarts");
+        assert_eq!(logger.on_failed(after(301)), None);
+        assert_eq!(logger.on_registered(), Some(LogEvent::RegisteredAgain));
     }
 }

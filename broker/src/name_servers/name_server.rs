@@ -22,22 +22,22 @@ use crate::clock::blocking;
 use crate::role::slave::Addresses;
 
 /// Delay before retrying an unreachable name server. Short, because a starting cluster waits for the registration.
-const RETRY: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// Cap on the exponential backoff for a name server that is reachable but fails registrations. Each attempt sends all
 /// topics.
-const SLOWEST_RETRY: Duration = Duration::from_secs(8);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(8);
 /// Connect timeout. Short, because the name may soon resolve to another address.
-const CONNECT: Duration = Duration::from_secs(2);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Whether the broker should stay registered at a name server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Stay {
+pub(super) enum Membership {
     /// The name server is in the configured list.
-    Member,
+    Listed,
     /// It was removed from the list, but clients may still query it. Registrations continue while it is reachable.
-    Lingers,
+    Lingering,
     /// The broker must unregister from it.
-    Leaves,
+    Leaving,
 }
 
 /// A status report from a name server's task.
@@ -45,21 +45,21 @@ pub(super) struct Report {
     pub(super) name: String,
     /// Id of the reporting task.
     pub(super) number: u64,
-    pub(super) news: News,
+    pub(super) event: Event,
 }
 
-pub(super) enum News {
+pub(super) enum Event {
     /// A registration succeeded.
-    Knows {
+    Registered {
         /// Addresses of this broker's master, if the name server knows one.
         master: Option<Addresses>,
         /// Generation of the topic table that was registered.
         generation: u64,
     },
     /// The broker is not registered there.
-    DoesNot,
+    NotRegistered,
     /// The task ended: it unregistered, or a lingering name server became unreachable.
-    Left,
+    Stopped,
 }
 
 /// State of the registration task for one name server.
@@ -72,7 +72,7 @@ pub(super) struct NameServer {
     pub(super) registrations: Arc<Registrations>,
     /// Signals that a registration is due. The value increases with each `registerNameServerPeriod`.
     pub(super) rounds: watch::Receiver<u64>,
-    pub(super) stay: watch::Receiver<Stay>,
+    pub(super) membership: watch::Receiver<Membership>,
     pub(super) reports: mpsc::Sender<Report>,
 }
 
@@ -80,9 +80,9 @@ pub(super) struct NameServer {
 struct Connected {
     client: Client,
     /// The broker address last sent on this connection.
-    told: Option<String>,
+    sent_address: Option<String>,
     /// Whether any registration has succeeded on this connection.
-    knows: bool,
+    is_registered: bool,
     /// The last registration that completed.
     last: Option<Sent>,
 }
@@ -93,7 +93,7 @@ struct Sent {
     period: u64,
     generation: u64,
     version: DataVersion,
-    understands_parts: bool,
+    supports_parts: bool,
     /// Whether only changes are sent. A name server that does not support parts may be configured to delete the topics
     /// that a registration omits, so it gets all topics every time, unless they need several frames anyway.
     is_incremental: bool,
@@ -102,52 +102,53 @@ struct Sent {
 impl NameServer {
     /// Keeps the broker registered until it must leave, then unregisters.
     pub(super) async fn serve(mut self) {
-        let (mut connected, mut stay) = (None, self.stay.clone());
+        let (mut connected, mut membership) = (None, self.membership.clone());
         tokio::select! {
             // Unregistering takes priority over another registration.
             biased;
-            _ = stay.wait_for(|stay| *stay == Stay::Leaves) => {}
-            () = self.keep_informed(&mut connected) => {}
+            _ = membership.wait_for(|membership| *membership == Membership::Leaving) => {}
+            () = self.keep_registered(&mut connected) => {}
         }
         if let Some(connected) = connected {
-            self.leave(&connected).await;
+            self.unregister(&connected).await;
         }
-        self.report(News::Left).await;
+        self.report(Event::Stopped).await;
     }
 
-    async fn keep_informed(&mut self, slot: &mut Option<Connected>) {
-        let (mut resolver, mut voice, mut in_vain) = (Resolver::new(&self.name), Voice::default(), 0);
+    async fn keep_registered(&mut self, slot: &mut Option<Connected>) {
+        let (mut resolver, mut logger, mut failures) = (Resolver::new(&self.name), StateLogger::default(), 0);
         loop {
-            let Err(why) = self.inform(slot, &mut resolver, &mut voice).await;
-            let was_there_in_vain = slot.take().is_some_and(|connected| !connected.knows);
-            in_vain = if was_there_in_vain { u32::saturating_add(in_vain, 1) } else { 0 };
-            if *self.stay.borrow() != Stay::Member {
+            let Err(error) = self.register_loop(slot, &mut resolver, &mut logger).await;
+            let was_rejected = slot.take().is_some_and(|connected| !connected.is_registered);
+            failures = if was_rejected { u32::saturating_add(failures, 1) } else { 0 };
+            if *self.membership.borrow() != Membership::Listed {
                 return;
             }
             let name_server = &self.name;
-            match voice.on_failed(Instant::now()) {
-                Some(Line::Trouble) => warn!(name_server, "still not registered, trying on: {why}"),
-                Some(_) => info!(name_server, "not registered, trying on: {why}"),
+            match logger.on_failed(Instant::now()) {
+                Some(LogEvent::StillFailing) => warn!(name_server, "still not registered, retrying: {error}"),
+                Some(_) => info!(name_server, "not registered, retrying: {error}"),
                 None => {}
             }
-            self.report(News::DoesNot).await;
-            sleep(retry_after(in_vain)).await;
+            self.report(Event::NotRegistered).await;
+            sleep(retry_after(failures)).await;
         }
     }
 
     /// Connects and registers in every round, until an error occurs.
-    async fn inform(
+    async fn register_loop(
         &mut self,
         slot: &mut Option<Connected>,
         resolver: &mut Resolver,
-        voice: &mut Voice,
+        logger: &mut StateLogger,
     ) -> Result<std::convert::Infallible, String> {
         // Another cluster knows neither the members' certificate nor the inner user.
         let options =
             if self.external { ClientOptions::default() } else { self.registrations.broker.client_options() };
         let (client, peer) = connect(&options, resolver).await?;
-        let connected = slot.insert(Connected { client, told: None, knows: false, last: None });
-        let elsewhere = || format!("its name does not lead to {peer} any more");
+        let connected =
+            slot.insert(Connected { client, sent_address: None, is_registered: false, last: None });
+        let moved = || format!("its name no longer resolves to {peer}");
         loop {
             let period = *self.rounds.borrow_and_update();
             let registration = match self.external {
@@ -166,28 +167,28 @@ impl NameServer {
                 false => None,
             };
             let (registered, generation) = tokio::select! {
-                told = connected.tell(broker, &registration, period, self.external) => told?,
-                () = resolver.moved_from(peer) => return Err(elsewhere()),
+                result = connected.update_registration(broker, &registration, period, self.external) => result?,
+                () = resolver.moved_from(peer) => return Err(moved()),
             };
             drop(outdated);
-            connected.knows = true;
-            match voice.on_registered() {
-                Some(Line::Registered) => info!(name_server = self.name, %peer, "registered"),
+            connected.is_registered = true;
+            match logger.on_registered() {
+                Some(LogEvent::Registered) => info!(name_server = self.name, %peer, "registered"),
                 Some(_) => info!(name_server = self.name, %peer, "registered again"),
                 None => {}
             }
-            self.report(News::Knows { master: master(broker, registered), generation }).await;
+            self.report(Event::Registered { master: master(broker, registered), generation }).await;
             tokio::select! {
                 Ok(()) = self.rounds.changed() => {}
                 () = connected.client.outdated() => {}
                 () = connected.client.lost() => return Err(format!("the connection to {peer} is lost")),
-                () = resolver.moved_from(peer) => return Err(elsewhere()),
+                () = resolver.moved_from(peer) => return Err(moved()),
             }
         }
     }
 
-    async fn leave(&self, connected: &Connected) {
-        let Some(address) = &connected.told else { return };
+    async fn unregister(&self, connected: &Connected) {
+        let Some(address) = &connected.sent_address else { return };
         let identity = identity(&self.registrations.broker, address);
         // If this fails, the name server drops the registration when the connection closes.
         match namesrv::unregister_broker(&connected.client, &identity).await {
@@ -196,16 +197,16 @@ impl NameServer {
         }
     }
 
-    async fn report(&self, news: News) {
+    async fn report(&self, event: Event) {
         // The receiver is dropped at shutdown.
-        let _ = self.reports.send(Report { name: self.name.clone(), number: self.number, news }).await;
+        let _ = self.reports.send(Report { name: self.name.clone(), number: self.number, event }).await;
     }
 }
 
 impl Connected {
     /// Registers the broker and unregisters its previous address, if that changed. Returns the name server's response
     /// and the topic generation that it now has.
-    async fn tell(
+    async fn update_registration(
         &mut self,
         broker: &Broker,
         registration: &Registration,
@@ -214,7 +215,7 @@ impl Connected {
     ) -> Result<(Registered, u64), String> {
         let address = &registration.scope.address;
         // Record the address first: a cancelled request may still take effect.
-        let before = self.told.replace(address.clone());
+        let before = self.sent_address.replace(address.clone());
         let registered = self.register(broker, registration, period).await?;
         if let Some(before) = before.filter(|before| before != address) {
             // Unregister the old address last, so that the broker never drops out of the routes.
@@ -238,14 +239,14 @@ impl Connected {
     ) -> Result<(Registered, u64), String> {
         let (header, scope) = (registration.header(&broker.config), &registration.scope);
         let last = self.last.take();
-        let understands_parts = last.as_ref().is_some_and(|last| last.understands_parts);
+        let supports_parts = last.as_ref().is_some_and(|last| last.supports_parts);
         let last = last.filter(|last| last.scope == *scope);
         let since = last.as_ref().filter(|last| last.is_incremental && last.period == period);
         let frames = blocking(|| {
             let changes = since.and_then(|last| broker.topics.changes_since(last.generation));
             let snapshot = decide_topics(changes.unwrap_or_else(|| broker.topics.snapshot()), scope);
             let is_changed = last.as_ref().is_none_or(|last| last.version != snapshot.version);
-            Frames::new(snapshot, understands_parts, is_changed)
+            Frames::new(snapshot, supports_parts, is_changed)
         });
         let (is_full, mut registered) = (frames.snapshot.deleted.is_none(), Registered::default());
         for frame in 0..frames.count() {
@@ -257,45 +258,44 @@ impl Connected {
                 return Err("it has dropped the earlier registration".to_owned());
             }
         }
-        let (understands_parts, generation) =
-            (registered.was_registered.is_some(), frames.snapshot.generation);
+        let (supports_parts, generation) = (registered.was_registered.is_some(), frames.snapshot.generation);
         self.last = Some(Sent {
             scope: scope.clone(),
             period,
             generation,
             version: frames.snapshot.version,
-            understands_parts,
-            is_incremental: understands_parts || !is_full || frames.count() > 1,
+            supports_parts,
+            is_incremental: supports_parts || !is_full || frames.count() > 1,
         });
         Ok((registered, generation))
     }
 }
 
 /// Returns the retry delay after this many consecutive connections on which no registration succeeded.
-fn retry_after(in_vain: u32) -> Duration {
-    SLOWEST_RETRY.min(RETRY.saturating_mul(1 << in_vain.saturating_sub(1).min(10)))
+fn retry_after(failures: u32) -> Duration {
+    MAX_RETRY_DELAY.min(RETRY_DELAY.saturating_mul(1 << failures.saturating_sub(1).min(10)))
 }
 
 /// Connects to the first reachable address of the name server.
 async fn connect(options: &ClientOptions, resolver: &mut Resolver) -> Result<(Client, SocketAddr), String> {
-    let mut why = String::new();
+    let mut error = String::new();
     for peer in resolver.resolve().await.map_err(|e| e.to_string())? {
         match connect_to(options, peer).await {
             Ok(client) => return Ok((client, peer)),
-            Err(e) => why = e,
+            Err(e) => error = e,
         }
     }
-    Err(why)
+    Err(error)
 }
 
 async fn connect_to(options: &ClientOptions, peer: SocketAddr) -> Result<Client, String> {
-    let options = ClientOptions { connect_timeout: CONNECT, ..options.clone() };
+    let options = ClientOptions { connect_timeout: CONNECT_TIMEOUT, ..options.clone() };
     Client::connect(&peer.to_string(), options).await.map_err(|e| e.to_string())
 }
 
 /// Extracts the master's addresses from a registration response, if this broker is a slave.
 fn master(broker: &Broker, registered: Registered) -> Option<Addresses> {
-    let address = registered.master_addr.filter(|address| !broker.terms.leads() && !address.is_empty())?;
+    let address = registered.master_addr.filter(|address| !broker.role.is_master() && !address.is_empty())?;
     Some(Addresses { address, ha_address: registered.ha_server_addr.filter(|ha| !ha.is_empty()) })
 }
 
@@ -304,8 +304,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_that_is_not_there_is_looked_for_often_and_one_that_refuses_is_asked_less_and_less() {
-        let seconds = |in_vain| retry_after(in_vain).as_secs_f64();
+    fn retry_delay_grows_only_while_registrations_are_rejected() {
+        let seconds = |failures| retry_after(failures).as_secs_f64();
         assert_eq!([0, 1, 2, 3, 4, 5, 6, u32::MAX].map(seconds), [0.5, 0.5, 1.0, 2.0, 4.0, 8.0, 8.0, 8.0]);
     }
 }

@@ -16,27 +16,27 @@ const PATIENCE: Duration = Duration::from_secs(1);
 
 /// Registration progress at each name server, and the requests that wait for it.
 #[derive(Default)]
-pub struct Known {
+pub struct RegistrationState {
     inner: Mutex<Inner>,
 }
 
 #[derive(Default)]
 struct Inner {
     /// Registered topic generation of each configured name server whose last registration succeeded.
-    told: BTreeMap<String, u64>,
+    generations: BTreeMap<String, u64>,
     /// Keyed by connection id and request id: the awaited generation and the handle to wake.
-    waiting: BTreeMap<(u64, u64), (u64, Ticket)>,
+    waiting: BTreeMap<(u64, u64), (u64, WakeHandle)>,
 }
 
-impl Known {
+impl RegistrationState {
     /// Returns the name servers at which the broker is registered.
     pub fn name_servers(&self) -> Vec<String> {
-        self.inner.lock().told.keys().cloned().collect()
+        self.inner.lock().generations.keys().cloned().collect()
     }
 
     /// Records that a name server accepted a registration with this topic generation.
-    pub(super) fn on_told(&self, name_server: &str, generation: u64) {
-        self.change(|told| _ = told.insert(name_server.to_owned(), generation));
+    pub(super) fn on_registered(&self, name_server: &str, generation: u64) {
+        self.change(|generations| _ = generations.insert(name_server.to_owned(), generation));
     }
 
     /// Stops waiting for a name server that lost the registration or was removed from the list.
@@ -46,12 +46,12 @@ impl Known {
 
     fn change(&self, change: impl FnOnce(&mut BTreeMap<String, u64>)) {
         let mut inner = self.inner.lock();
-        change(&mut inner.told);
-        let everywhere = inner.everywhere();
-        let called: Vec<_> =
-            inner.waiting.extract_if(.., |_, (generation, _)| *generation <= everywhere).collect();
+        change(&mut inner.generations);
+        let min_generation = inner.min_generation();
+        let ready: Vec<_> =
+            inner.waiting.extract_if(.., |_, (generation, _)| *generation <= min_generation).collect();
         drop(inner);
-        called.iter().for_each(|(_, (_, ticket))| ticket.call());
+        ready.iter().for_each(|(_, (_, waker))| waker.wake());
     }
 
     /// Says whether all that know the broker know topics of this generation.
@@ -114,24 +114,24 @@ mod tests {
     use remoting::Mailbox;
 
     #[test]
-    fn whoever_waits_is_called_when_the_last_name_server_that_is_there_knows() {
-        let known = Known::default();
-        assert!(known.covers(5), "nobody is asked, nobody is waited for");
-        known.on_told("a", 5);
-        known.on_told("b", 4);
-        assert!(known.covers(4) && !known.covers(5));
+    fn waiter_is_woken_when_all_reachable_name_servers_have_the_generation() {
+        let state = RegistrationState::default();
+        assert!(state.covers(5), "no wait without name servers");
+        state.on_registered("a", 5);
+        state.on_registered("b", 4);
+        assert!(state.covers(4) && !state.covers(5));
         let wait = |token, generation| {
-            let ticket = Ticket::new(1, token, Arc::<Mailbox>::default());
-            known.inner.lock().waiting.insert((1, token), (generation, ticket));
+            let waker = WakeHandle::new(1, token, Arc::<Mailbox>::default());
+            state.inner.lock().waiting.insert((1, token), (generation, waker));
         };
-        let waiting = || known.inner.lock().waiting.keys().map(|(_, token)| *token).collect::<Vec<_>>();
+        let waiting = || state.inner.lock().waiting.keys().map(|(_, token)| *token).collect::<Vec<_>>();
         wait(1, 5);
         wait(2, 6);
-        known.on_told("a", 6);
-        assert_eq!(waiting(), [1, 2], "b does not know");
-        known.on_told("b", 5);
+        state.on_registered("a", 6);
+        assert_eq!(waiting(), [1, 2], "b is behind");
+        state.on_registered("b", 5);
         assert_eq!(waiting(), [2]);
-        known.on_lost("b");
-        assert_eq!((waiting(), known.name_servers()), (vec![], vec!["a".to_owned()]));
+        state.on_lost("b");
+        assert_eq!((waiting(), state.name_servers()), (vec![], vec!["a".to_owned()]));
     }
 }

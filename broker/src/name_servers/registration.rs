@@ -67,7 +67,7 @@ pub(super) fn identity<'a>(broker: &'a Broker, address: &'a str) -> BrokerIdenti
         broker_name: Cow::Borrowed(&config.name),
         broker_addr: Cow::Borrowed(address),
         cluster_name: Cow::Borrowed(&config.cluster),
-        broker_id: broker.terms.id(),
+        broker_id: broker.role.id(),
     }
 }
 
@@ -109,13 +109,7 @@ impl Registrations {
         // claims id 0 with the new epoch.
         let epoch = self.broker.failover.is_some().then(|| self.broker.store.epochs().promised as i64);
         Registration {
-            scope: Scope {
-                id: self.broker.terms.id(),
-                address,
-                permission: permission & mask,
-                opened,
-                epoch,
-            },
+            scope: Scope { id: self.broker.role.id(), address, permission: permission & mask, opened, epoch },
             ha_address: self.broker.ha_address(),
             listeners: None,
             administrators: None,
@@ -155,19 +149,22 @@ mod tests {
 
     use super::*;
 
-    fn told(permission: i32, opened: bool) -> (Vec<(String, i32)>, DataVersion) {
+    fn registered_topics(permission: i32, opened: bool) -> (Vec<(String, i32)>, DataVersion) {
         let topic = |name: &str, perm| {
             Arc::new(TopicConfig { topic_name: name.to_owned(), perm, ..TopicConfig::default() })
         };
         let version = DataVersion { counter: 3, state_version: 2, timestamp: 1_000 };
         let topics = vec![topic("inherited", 7), topic("read", 4), topic("write", 2)];
         let all = Snapshot { generation: 1, version, topics, deleted: None };
-        let told = decide_topics(all, &Scope { permission, opened, ..Scope::default() });
-        (told.topics.iter().map(|topic| (topic.topic_name.clone(), topic.perm)).collect(), told.version)
+        let registered = decide_topics(all, &Scope { permission, opened, ..Scope::default() });
+        (
+            registered.topics.iter().map(|topic| (topic.topic_name.clone(), topic.perm)).collect(),
+            registered.version,
+        )
     }
 
     #[test]
-    fn topics_are_told_with_the_permission_of_the_broker_and_a_version_of_their_own() {
+    fn broker_permission_restricts_topics_and_changes_their_version() {
         let perms =
             |a, b, c| vec![("inherited".to_owned(), a), ("read".to_owned(), b), ("write".to_owned(), c)];
         for (permission, opened, wanted, timestamp) in [
@@ -177,17 +174,17 @@ mod tests {
             (0, false, vec![], 994),
         ] {
             let version = DataVersion { counter: 3, state_version: 2, timestamp };
-            assert_eq!(told(permission, opened), (wanted, version), "{permission}, {opened}");
+            assert_eq!(registered_topics(permission, opened), (wanted, version), "{permission}, {opened}");
         }
     }
 
     #[test]
-    fn the_inside_address_is_the_one_to_register_with_and_the_others_are_named() {
+    fn internal_listener_is_the_registered_address_and_others_are_listed() {
         let read = |text: &str| addresses(&ListenerAddresses::parse(text).unwrap(), "10.0.0.1:10911");
         assert_eq!(read(""), ("10.0.0.1:10911".to_owned(), None));
         assert_eq!(read("internal=10.9.9.9:10911"), ("10.9.9.9:10911".to_owned(), None));
-        let (inside, outside) = ("10.9.9.9:10911".to_owned(), "mq.example.com:20911".to_owned());
+        let (internal, external) = ("10.9.9.9:10911".to_owned(), "mq.example.com:20911".to_owned());
         let both = read("internal=10.9.9.9:10911,external=mq.example.com:20911");
-        assert_eq!(both, (inside, Some(format!("external={outside}"))));
+        assert_eq!(both, (internal, Some(format!("external={external}"))));
     }
 }

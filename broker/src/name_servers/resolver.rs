@@ -9,11 +9,11 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until, timeout};
 
 /// Interval between lookups while the name server is healthy.
-pub(super) const AGAIN: Duration = Duration::from_secs(5);
+pub(super) const LOOKUP_INTERVAL: Duration = Duration::from_secs(5);
 /// Timeout of a lookup. A slower one continues in the background, and no second one is started meanwhile.
-const LONGEST: Duration = Duration::from_secs(2);
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum addresses tried per name.
-const MOST: usize = 8;
+const MAX_ADDRESSES: usize = 8;
 
 /// Resolves a `host:port` repeatedly.
 pub(super) struct Resolver {
@@ -34,11 +34,14 @@ impl Resolver {
         }
         let name = &self.name;
         let lookup = self.pending.get_or_insert_with(|| tokio::spawn(look_up(name.clone())));
-        let looked_up = timeout(LONGEST, lookup).await.map_err(|_| {
-            io::Error::new(io::ErrorKind::TimedOut, format!("look up {name}: no answer within {LONGEST:?}"))
+        let looked_up = timeout(LOOKUP_TIMEOUT, lookup).await.map_err(|_| {
+            io::Error::new(
+                io::ErrorKind::TimedOut,
+                format!("look up {name}: no response within {LOOKUP_TIMEOUT:?}"),
+            )
         })?;
         self.pending = None;
-        self.next = Instant::now() + AGAIN;
+        self.next = Instant::now() + LOOKUP_INTERVAL;
         let fail = |source: io::Error| io::Error::new(source.kind(), format!("look up {name}: {source}"));
         looked_up.map_err(io::Error::other).flatten().map_err(fail)
     }
@@ -50,14 +53,14 @@ impl Resolver {
             sleep_until(self.next).await;
             match self.resolve().await {
                 Ok(now) if !now.contains(&address) => return,
-                Ok(_) | Err(_) => self.next = Instant::now() + AGAIN,
+                Ok(_) | Err(_) => self.next = Instant::now() + LOOKUP_INTERVAL,
             }
         }
     }
 }
 
 async fn look_up(name: String) -> io::Result<Vec<SocketAddr>> {
-    let found: Vec<_> = lookup_host(name).await?.take(MOST).collect();
+    let found: Vec<_> = lookup_host(name).await?.take(MAX_ADDRESSES).collect();
     match found.is_empty() {
         true => Err(io::Error::new(io::ErrorKind::NotFound, "the name has no address")),
         false => Ok(found),
@@ -69,7 +72,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn an_address_leads_to_itself_and_a_name_to_all_of_its_addresses() {
+    async fn ip_address_resolves_to_itself_and_name_to_all_its_addresses() {
         let fixed: SocketAddr = "10.1.2.3:9876".parse().unwrap();
         assert_eq!(Resolver::new("10.1.2.3:9876").resolve().await.unwrap(), [fixed]);
         let here = Resolver::new("localhost:9876").resolve().await.unwrap();
@@ -80,14 +83,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_name_that_does_not_resolve_is_told_by_its_name() {
+    async fn lookup_error_contains_the_name() {
         let mut resolver = Resolver::new("no-such-name.invalid:9876");
         let error = resolver.resolve().await.unwrap_err().to_string();
         assert!(error.starts_with("look up no-such-name.invalid:9876: "), "{error}");
     }
 
     #[tokio::test]
-    async fn a_name_that_leads_elsewhere_has_moved() {
+    async fn address_change_is_detected() {
         let mut resolver = Resolver::new("localhost:9876");
         let elsewhere = "192.0.2.1:9876".parse().unwrap();
         timeout(Duration::from_secs(10), resolver.moved_from(elsewhere)).await.expect("it has moved");

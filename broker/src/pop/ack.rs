@@ -24,8 +24,8 @@ pub fn ack(broker: &Broker, r: &AckMessage<'_>, now_ms: i64) -> Result<(), Refus
     let (handle, subscription) = find(broker, r)?;
     match settle(broker, &subscription, r.queue_id as u32, r.offset as u64, handle.popped_ms) {
         Ok(()) => Ok(()),
-        Err(Void::Done) if !handle.is_expired(now_ms) => Ok(()),
-        Err(_) => Err(void(r)),
+        Err(InvalidHandle::Done) if !handle.is_expired(now_ms) => Ok(()),
+        Err(_) => Err(not_in_flight(r)),
     }
 }
 
@@ -33,19 +33,19 @@ pub fn ack(broker: &Broker, r: &AckMessage<'_>, now_ms: i64) -> Result<(), Refus
 pub fn ack_batch(broker: &Broker, batch: &BatchAcks) -> Result<(), Refusal> {
     let (shares, mut room) = (broker.pop.shares(broker)?, MAX_BATCH);
     if batch.acks.is_empty() {
-        return Err(Refusal::new(ResponseCode::NO_MESSAGE, "the batch has no acknowledgements"));
+        return Err(ResponseError::new(ResponseCode::NO_MESSAGE, "the batch has no acknowledgements"));
     }
     for ack in &batch.acks {
-        let Some((source, offsets)) = Source::parse(&ack.source).zip(ack.offsets(room)) else {
+        let Some((source, offsets)) = Source::parse(&ack.source).zip(ack.offsets(remaining)) else {
             let remark =
                 format!("a batch needs r of 0, 1 or 2, b in Base64, and at most {MAX_BATCH} messages");
             return Err(Refusal::new(ResponseCode::MESSAGE_ILLEGAL, remark));
         };
-        room -= offsets.len();
+        remaining -= offsets.len();
         let group = &ack.consumer_group;
-        let Some(subscription) = shares.get(&source.topic(&ack.topic, group), group) else { continue };
+        let Some(subscription) = pop_state.get(&source.topic(&ack.topic, group), group) else { continue };
         for offset in offsets {
-            let _ = settle(broker, &subscription, ack.queue_id as u32, offset, ack.pop_time);
+            let _ = ack_offset(context, &subscription, ack.queue_id as u32, offset, ack.pop_time);
         }
     }
     Ok(())
@@ -57,16 +57,17 @@ pub fn change(
     r: &AckMessage<'_>,
     to: &ChangeInvisibleTime,
     now_ms: i64,
-) -> Result<ChangeInvisibleTimeReply, Refusal> {
-    let (handle, subscription) = find(broker, r)?;
+) -> Result<ChangeInvisibleTimeReply, ResponseError> {
+    let (handle, subscription) = find(context, r)?;
     let mut state = subscription.lock();
-    let slot = state.slots.get_mut(&(r.queue_id as u32)).ok_or_else(|| void(r))?;
-    let changed = slot.share.change(r.offset as u64, handle.popped_ms, now_ms, to.invisible_time, to.suspend);
-    let lease = changed.map_err(|_| void(r))?;
-    slot.due_ms = slot.due_ms.min(lease.until_ms);
-    let invisible_time = lease.until_ms - lease.popped_ms;
+    let slot = state.slots.get_mut(&(r.queue_id as u32)).ok_or_else(|| not_in_flight(r))?;
+    let changed =
+        slot.queue_state.change(r.offset as u64, handle.popped_ms, now_ms, to.invisible_time, to.suspend);
+    let inflight = changed.map_err(|_| not_in_flight(r))?;
+    slot.due_ms = slot.due_ms.min(inflight.until_ms);
+    let invisible_time = inflight.until_ms - inflight.popped_ms;
     Ok(ChangeInvisibleTimeReply {
-        pop_time: lease.popped_ms,
+        pop_time: inflight.popped_ms,
         invisible_time,
         revive_qid: handle.revive_queue,
     })
@@ -74,11 +75,11 @@ pub fn change(
 
 /// Builds the response to a change of invisible time. Java's client reads the fields before the code, so an error
 /// response has them too.
-pub fn answer_change(changed: Result<ChangeInvisibleTimeReply, Refusal>) -> Answer {
+pub fn change_response(changed: Result<ChangeInvisibleTimeReply, ResponseError>) -> HandlerResult {
     let mut reply = Reply::default();
-    let fields = changed.map_err(|refusal| reply.refuse(refusal.code, refusal.remark)).unwrap_or_default();
+    let fields = changed.map_err(|error| reply.set_error(error.code, error.remark)).unwrap_or_default();
     reply.set_ext(fields);
-    Answer::Now(reply)
+    HandlerResult::Ready(reply)
 }
 
 fn find<'r>(broker: &Broker, r: &'r AckMessage<'_>) -> Result<(Handle<'r>, Arc<Subscription>), Refusal> {
@@ -90,8 +91,8 @@ fn find<'r>(broker: &Broker, r: &'r AckMessage<'_>) -> Result<(Handle<'r>, Arc<S
     if !(0..topic.read_queue_nums).contains(&r.queue_id) {
         return Err(illegal(illegal_queue(&topic, r.queue_id)));
     }
-    let subscription = broker.pop.shares(broker)?.get(&topic.topic_name, &r.consumer_group);
-    Ok((handle, subscription.ok_or_else(|| void(r))?))
+    let subscription = context.pop.state(context)?.get(&topic.topic_name, &r.consumer_group);
+    Ok((handle, subscription.ok_or_else(|| not_in_flight(r))?))
 }
 
 fn settle(
@@ -100,20 +101,20 @@ fn settle(
     queue: u32,
     offset: u64,
     popped_ms: i64,
-) -> Result<(), Void> {
+) -> Result<(), InvalidHandle> {
     let mut state = subscription.lock();
-    let share = &mut state.slots.get_mut(&queue).ok_or(Void::Superseded)?.share;
-    let was_full = share.in_flight() >= broker.config.pop.in_flight_per_queue;
-    let lease = share.ack(offset, popped_ms)?;
-    if was_full || (lease.orderly && share.leases().next().is_none()) {
-        broker.pop.polling.wake(subscription.origin(), &subscription.group);
+    let queue_state = &mut state.slots.get_mut(&queue).ok_or(InvalidHandle::Superseded)?.queue_state;
+    let was_full = queue_state.in_flight() >= context.config.pop.in_flight_per_queue;
+    let inflight = queue_state.ack(offset, popped_ms)?;
+    if was_full || (inflight.orderly && queue_state.invisible().next().is_none()) {
+        context.pop.polling.wake(subscription.origin(), &subscription.group);
     }
     Ok(())
 }
 
-fn void(r: &AckMessage<'_>) -> Refusal {
+fn not_in_flight(r: &AckMessage<'_>) -> ResponseError {
     let AckMessage { topic, queue_id, offset, .. } = r;
     let remark =
         format!("offset {offset} of queue {queue_id} of topic[{topic}] is not in flight under this handle");
-    Refusal::new(ResponseCode::NO_MESSAGE, remark)
+    ResponseError::new(ResponseCode::NO_MESSAGE, remark)
 }

@@ -20,7 +20,7 @@ use crate::owed::{Answer, Held, Ticket, Waits};
 use crate::refusal::Refusal;
 
 /// Total timeout for the name server lookup. Clients wait 3 s.
-const PATIENCE: Duration = Duration::from_secs(2);
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Answers once a name server has said which queues the topic has.
 pub fn query(request: QueryAssignment) -> Answer {
@@ -33,41 +33,41 @@ struct Query {
     lookup: JoinSet<()>,
 }
 
-impl Waits for Query {
-    fn patience(&self) -> Duration {
-        PATIENCE
+impl LongPoll for Query {
+    fn timeout(&self) -> Duration {
+        LOOKUP_TIMEOUT
     }
 
-    fn look(&mut self, broker: &Broker) -> Option<Result<Answer, Refusal>> {
+    fn poll(&mut self, broker: &Broker) -> Option<Result<HandlerResult, ResponseError>> {
         let assigned = self.queues.get()?.as_ref().and_then(|queues| assign(broker, &self.request, queues));
-        Some(Ok(assigned.map_or_else(unknown, |assigned| Answer::body(&assigned))))
+        Some(Ok(assigned.map_or_else(unknown, |assigned| HandlerResult::body(&assigned))))
     }
 
-    fn park(&mut self, broker: &Broker, ticket: Ticket) -> bool {
+    fn register(&mut self, broker: &Broker, wake_handle: WakeHandle) -> bool {
         let connections =
             broker.pop.name_servers.get_or_init(|| Connections::new(broker.client_options())).clone();
         let servers = broker.live.load().name_servers.clone();
         let (topic, queues) = (self.request.topic.clone(), self.queues.clone());
         self.lookup.spawn(async move {
             let _ = queues.set(readable_queues(&connections, &servers, &topic).await);
-            ticket.call();
+            wake_handle.wake();
         });
         true
     }
 
-    fn unpark(&mut self, _: &Broker, _: &Ticket) {
+    fn unregister(&mut self, _: &Broker, _: &WakeHandle) {
         self.lookup.abort_all();
     }
 
-    fn give_up(self: Box<Self>, _: &Broker) -> Result<Answer, Refusal> {
+    fn on_timeout(self: Box<Self>, _: &Broker) -> Result<HandlerResult, ResponseError> {
         Ok(unknown())
     }
 }
 
 /// Returns a response without assignments, so that the client keeps its queues. After an error response it would never
 /// query a broker again.
-fn unknown() -> Answer {
-    Answer::bytes(b"{}".to_vec())
+fn unknown() -> HandlerResult {
+    HandlerResult::bytes(b"{}".to_vec())
 }
 
 /// Returns the queues of a topic, sorted, from the first name server that knows it.
@@ -78,7 +78,7 @@ async fn readable_queues(
 ) -> Option<Vec<MessageQueue>> {
     for server in servers {
         let route = async { namesrv::topic_route(&connections.to(server).await.ok()?, topic).await.ok() };
-        let Ok(Some(route)) = tokio::time::timeout(PATIENCE / servers.len() as u32, route).await else {
+        let Ok(Some(route)) = tokio::time::timeout(LOOKUP_TIMEOUT / servers.len() as u32, route).await else {
             continue;
         };
         let mut queues = Vec::new();
@@ -144,7 +144,7 @@ fn decide(
 mod tests {
     use super::*;
     use MessageRequestMode::{Pop, Pull};
-    use daemon::tls::{self, Authorities, Identity, MemberSides, Mode, Policy, Port, Tls};
+    use daemon::tls::{self, Authorities, Identity, MemberTls, Mode, Policy, Port, Tls};
     use protocol::bodies::route::{QueueData, TopicRouteData};
     use protocol::json::JsonBody;
     use remoting::handler::{Handler, HandlerService, Reply, Request};
@@ -166,7 +166,7 @@ mod tests {
         let issued = authority.issue(&[tls::MEMBER_NAME]);
         let identity = Identity::from_pem(issued.certificate.as_bytes(), issued.key.as_bytes()).unwrap();
         let trusted = Authorities::from_pem(authority.pem().as_bytes()).unwrap();
-        let members = Some(MemberSides::new(&identity, &trusted));
+        let members = Some(MemberTls::new(&identity, &trusted));
         let tls = Tls::new(Policy {
             mode: Mode::Enforcing,
             internal: Mode::Enforcing,
@@ -191,7 +191,7 @@ mod tests {
         let mut broker = crate::test_broker::open(dir.path(), disk, &[("namesrvAddr", &addr)]);
         Arc::get_mut(&mut broker).unwrap().tls = tls;
         let mut query = Query { request: Default::default(), queues: Arc::default(), lookup: JoinSet::new() };
-        query.park(&broker, Ticket::of_task(Arc::default()));
+        query.register(&broker, WakeHandle::for_task(Arc::default()));
         query.lookup.join_all().await;
         assert_eq!(query.queues.get().unwrap().as_ref().map(Vec::len), Some(2));
     }

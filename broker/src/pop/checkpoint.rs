@@ -17,7 +17,7 @@ use std::io;
 use protocol::message::{self, Decoded, NewRecord};
 use protocol::names::PROGRESS_TOPIC;
 use serde::{Deserialize, Serialize};
-use store::{Entry, Store, Term};
+use store::{Entry, RoleGeneration, Store};
 
 use super::share::{Delta, Share};
 use crate::broker::Broker;
@@ -28,11 +28,11 @@ const QUEUE: u32 = 4;
 const FIRST: u8 = 1;
 const LAST: u8 = 2;
 /// Bytes of JSON per record, chosen so that a record fits the smallest segment.
-const PIECE: usize = 32 << 10;
+const CHUNK_BYTES: usize = 32 << 10;
 /// A new snapshot is written when the deltas exceed the size of the last snapshot by this many bytes.
-const SLACK: usize = 64 << 10;
+const SNAPSHOT_SLACK_BYTES: usize = 64 << 10;
 /// A new snapshot is written when the log has grown by this many bytes, so that retention does not delete the only one.
-const DISTANCE: u64 = 256 << 20;
+const MAX_SNAPSHOT_DISTANCE: u64 = 256 << 20;
 
 /// Topic, group, queue.
 pub type Key = (String, String, u32);
@@ -55,13 +55,13 @@ pub struct Journal {
     /// Physical offset of that snapshot. `None` when deltas cannot build on it, for example after a failed write.
     base_physical: Option<u64>,
     /// Bytes of deltas that may be written before the next snapshot.
-    room: usize,
+    delta_budget: usize,
 }
 
 impl Journal {
     /// Loads the POP state from the last checkpoint. It is empty if retention has deleted the snapshot. Blocks on disk
     /// I/O.
-    pub fn open(store: &Store) -> io::Result<(Journal, BTreeMap<Key, Share>)> {
+    pub fn open(store: &Store) -> io::Result<(Journal, BTreeMap<Key, QueueState>)> {
         let Some(queue) = store.queue(PROGRESS_TOPIC, QUEUE) else { return Ok(Default::default()) };
         let Some(last) = queue.last_entry(true)? else { return Ok(Default::default()) };
         let (base, ..) = read(store, &last)?;
@@ -70,7 +70,7 @@ impl Journal {
         if entries.first().is_none_or(|first| first.queue_offset != base) {
             return Ok(Default::default());
         }
-        let (mut shares, mut text) = (BTreeMap::new(), Vec::new());
+        let (mut states, mut text) = (BTreeMap::new(), Vec::new());
         for entry in entries {
             let (_, flags, piece) = read(store, &entry)?;
             if flags & FIRST != 0 {
@@ -80,20 +80,26 @@ impl Journal {
             if flags & LAST != 0 {
                 let mut rows: Vec<Row> = serde_json::from_slice(&text)?;
                 rows.retain(|((topic, ..), _)| !store.is_dropped(topic, entry.physical));
-                rows.into_iter().for_each(|row| replay(&mut shares, row));
+                rows.into_iter().for_each(|row| replay(&mut states, row));
             }
         }
-        Ok((Journal { base: Some(base), ..Journal::default() }, shares))
+        Ok((Journal { base: Some(base), ..Journal::default() }, states))
     }
 
     /// Returns whether the next checkpoint must be a snapshot.
     pub fn needs_snapshot(&self, store: &Store) -> bool {
-        let is_far = |at: u64| at < store.begin() || store.written() > at + DISTANCE;
-        self.room == 0 || self.base_physical.is_none_or(is_far)
+        let is_far = |at: u64| at < store.begin() || store.written() > at + MAX_SNAPSHOT_DISTANCE;
+        self.delta_budget == 0 || self.base_physical.is_none_or(is_far)
     }
 
     /// Appends a checkpoint.
-    pub fn write(&mut self, broker: &Broker, term: Term, rows: &[Row], is_snapshot: bool) -> io::Result<()> {
+    pub fn write(
+        &mut self,
+        replica: &Replica,
+        generation: RoleGeneration,
+        rows: &[Row],
+        is_snapshot: bool,
+    ) -> io::Result<()> {
         let base_physical = self.base_physical.take();
         let queue = broker.store.queue_or_create(PROGRESS_TOPIC, QUEUE);
         let queue = queue.ok_or_else(|| io::Error::other("no queue for checkpoints"))?;
@@ -116,8 +122,16 @@ impl Journal {
             })?;
         }
         *self = match is_snapshot {
-            true => Journal { base: Some(first), base_physical: Some(physical), room: text.len() + SLACK },
-            false => Journal { base: self.base, base_physical, room: self.room.saturating_sub(text.len()) },
+            true => Journal {
+                base: Some(first),
+                base_physical: Some(physical),
+                delta_budget: text.len() + SNAPSHOT_SLACK_BYTES,
+            },
+            false => Journal {
+                base: self.base,
+                base_physical,
+                delta_budget: self.delta_budget.saturating_sub(text.len()),
+            },
         };
         Ok(())
     }
@@ -136,10 +150,10 @@ fn read(store: &Store, entry: &Entry) -> io::Result<(u64, u8, Vec<u8>)> {
     Err(io::Error::other(format!("the record at {} is damaged", entry.physical)))
 }
 
-fn replay(shares: &mut BTreeMap<Key, Share>, (key, change): Row) {
-    match (change, shares.remove(&key)) {
-        (Change::Whole(delta), _) => shares.entry(key).or_default().apply(delta),
-        (Change::Part(delta), Some(share)) => shares.entry(key).or_insert(share).apply(delta),
+fn replay(states: &mut BTreeMap<Key, QueueState>, (key, change): Row) {
+    match (change, states.remove(&key)) {
+        (Change::Whole(delta), _) => states.entry(key).or_default().apply(delta),
+        (Change::Part(delta), Some(state)) => states.entry(key).or_insert(state).apply(delta),
         (Change::Part(_), None) | (Change::Gone, _) => {}
     }
 }

@@ -33,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_queue_starves_unless_priority_says_so() {
+    fn no_queue_starves_except_under_strict_priority() {
         let order = |turn, percent| decide_order("01234".chars().collect(), vec!['r'], turn, percent);
         let firsts = |percent| (0..12).map(|turn| order(turn, percent)[0]).collect::<String>();
         assert_eq!([0, 50, 100].map(firsts), ["0123r4012r34", "04142434r444", "444444444444"]);

@@ -41,7 +41,7 @@ pub fn set(broker: &Broker, mode: SetMessageRequestMode) -> Result<(), Refusal> 
         changes.push(Change::PutRequestMode(mode));
         Ok(())
     };
-    blocking(|| broker.metadata.change(broker, make)).map_err(Refusal::failed)
+    blocking(|| catalog.metadata.change(catalog, apply)).map_err(ResponseError::failed)
 }
 
 /// The modes that were set, under `topic@group`.
@@ -52,8 +52,8 @@ pub struct RequestModes {
 
 impl RequestModes {
     /// Loads the table from a directory.
-    pub fn load(folder: &Path) -> Result<RequestModes, LoadError> {
-        let (journal, table) = Journal::open(&folder.join("request-modes.jsonl"))?;
+    pub fn load(dir: &Path) -> Result<RequestModes, LoadError> {
+        let (journal, table) = Journal::open(&dir.join("request-modes.jsonl"))?;
         Ok(RequestModes { table: RwLock::new(table), journal: Mutex::new(journal) })
     }
 

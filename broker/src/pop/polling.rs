@@ -177,50 +177,49 @@ impl Polling {
 
 /// A suspended pop or notification.
 struct Poll {
-    ask: Ask,
-    spot: Spot,
-    patience: Duration,
+    request: PopRequest,
+    registration: WaitPosition,
+    timeout: Duration,
     /// [`Pass::open`] at the last poll.
     open: Vec<Arc<Queue>>,
     /// Set while it is the head: its wake handle and the queues it watches.
-    watch: Option<(Ticket, Vec<Arc<Queue>>)>,
-    is_turned_away: bool,
+    watch: Option<(WakeHandle, Vec<Arc<Queue>>)>,
+    is_rejected: bool,
 }
 
 impl Poll {
     /// Returns whether to respond. A notification cannot advance past filtered messages, so after a long run of them it
     /// reports a message and lets a pop skip them.
     fn is_satisfied(&self, pass: &Pass) -> bool {
-        pass.haul.messages > 0 || (!self.ask.takes && pass.is_cut_short)
+        pass.response.messages > 0 || (!self.request.is_pop && pass.is_partial)
     }
 
-    fn answer(&self, pass: Pass) -> Answer {
-        if !self.ask.takes {
-            return Answer::fields(NotificationReply {
+    fn to_response(&self, pass: Pass) -> HandlerResult {
+        if !self.request.is_pop {
+            return HandlerResult::fields(NotificationReply {
                 has_msg: self.is_satisfied(&pass),
-                polling_full: self.is_turned_away,
+                polling_full: self.is_rejected,
             });
         }
-        let code =
-            if self.is_turned_away { ResponseCode::POLLING_FULL } else { ResponseCode::POLLING_TIMEOUT };
-        Answer::Now(pass.haul.into_reply(code))
+        let code = if self.is_rejected { ResponseCode::POLLING_FULL } else { ResponseCode::POLLING_TIMEOUT };
+        HandlerResult::Ready(pass.response.into_reply(code))
     }
 
     fn unwatch(&mut self, broker: &Broker) {
-        if let Some((ticket, queues)) = self.watch.take() {
-            queues.iter().for_each(|queue| broker.waiting.unpark(queue, &ticket));
+        if let Some((wake_handle, queues)) = self.watch.take() {
+            queues.iter().for_each(|queue| broker.suspended_pulls.unregister(queue, &wake_handle));
         }
     }
 
     fn leave(&mut self, broker: &Broker) {
         self.unwatch(broker);
-        broker.pop.polling.leave(&mut self.spot);
+        broker.pop.polling.leave(&mut self.registration);
     }
 }
 
-impl Waits for Poll {
-    fn patience(&self) -> Duration {
-        self.patience
+impl LongPoll for Poll {
+    fn timeout(&self) -> Duration {
+        self.timeout
     }
 
     fn look(&mut self, broker: &Broker) -> Option<Result<Answer, Refusal>> {
@@ -229,37 +228,38 @@ impl Waits for Poll {
             Some(Ok(pass)) if !self.is_satisfied(&pass) => pass,
             last => {
                 self.leave(broker);
-                return Some(last.transpose().map(|pass| self.answer(pass.unwrap_or_default())));
+                return Some(last.transpose().map(|pass| self.to_response(pass.unwrap_or_default())));
             }
         };
         self.open = pass.open;
         self.open.sort_unstable_by_key(|queue| queue.uid);
-        if let Some((ticket, watched)) = &self.watch
-            && (pass.is_cut_short || watched.iter().map(|q| q.uid).ne(self.open.iter().map(|q| q.uid)))
+        if let Some((wake_handle, watched)) = &self.watch
+            && (pass.is_partial || watched.iter().map(|q| q.uid).ne(self.open.iter().map(|q| q.uid)))
         {
-            ticket.call();
+            wake_handle.wake();
         }
         None
     }
 
-    fn park(&mut self, broker: &Broker, ticket: Ticket) -> bool {
+    fn register(&mut self, broker: &Broker, wake_handle: WakeHandle) -> bool {
         self.unwatch(broker);
-        let is_head = broker.pop.polling.join(&mut self.spot, ticket.clone(), &broker.config.pop);
+        let is_head =
+            broker.pop.polling.join(&mut self.registration, wake_handle.clone(), &broker.config.pop);
         if is_head == Some(true) {
             for queue in &self.open {
-                broker.waiting.watch(queue, ticket.clone(), self.ask.selector.tags.clone());
+                broker.suspended_pulls.watch(queue, wake_handle.clone(), self.request.selector.tags.clone());
             }
-            self.watch = Some((ticket, std::mem::take(&mut self.open)));
+            self.watch = Some((wake_handle, std::mem::take(&mut self.open)));
         }
-        self.is_turned_away = is_head.is_none();
+        self.is_rejected = is_head.is_none();
         is_head.is_some()
     }
 
-    fn unpark(&mut self, broker: &Broker, _: &Ticket) {
+    fn unregister(&mut self, broker: &Broker, _: &WakeHandle) {
         self.leave(broker);
     }
 
-    fn give_up(mut self: Box<Self>, broker: &Broker) -> Result<Answer, Refusal> {
-        self.look(broker).unwrap_or_else(|| Ok(self.answer(Pass::default())))
+    fn on_timeout(mut self: Box<Self>, broker: &Broker) -> Result<HandlerResult, ResponseError> {
+        self.poll(broker).unwrap_or_else(|| Ok(self.to_response(Pass::default())))
     }
 }

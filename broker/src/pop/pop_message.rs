@@ -32,7 +32,7 @@ const MAX_ATTEMPT_ID: usize = 256;
 const MAX_BYTES: usize = 8 << 20;
 
 /// A validated pop, peek or notification request.
-pub struct Ask {
+pub struct PopRequest {
     pub(super) topic: String,
     pub(super) group: String,
     /// `None` means any queue.
@@ -40,8 +40,8 @@ pub struct Ask {
     pub(super) selector: Selector,
     pub(super) orderly: bool,
     /// False for a peek or a notification, which change no state.
-    pub(super) takes: bool,
-    most: usize,
+    pub(super) is_pop: bool,
+    max_messages: usize,
     invisible_ms: i64,
     from_first: bool,
     attempt_id: Option<String>,
@@ -51,16 +51,16 @@ pub struct Ask {
 #[derive(Default)]
 pub struct Pass {
     /// The messages found.
-    pub haul: Haul,
+    pub response: PopResponse,
     /// The queues from which this request could take a new message.
     pub(super) open: Vec<Arc<Queue>>,
     /// Whether the filter had to stop before the end of a queue.
-    pub(super) is_cut_short: bool,
+    pub(super) is_partial: bool,
     is_full: bool,
 }
 
 /// A queue of a subscription.
-type Place = (Arc<Subscription>, u32);
+type QueueRef = (Arc<Subscription>, u32);
 
 /// Answers with what a pop would get.
 pub fn peek(broker: &Broker, r: &PeekMessage<'_>, now_ms: i64) -> Result<Answer, Refusal> {
@@ -80,14 +80,14 @@ impl Ask {
         if let Some(id) = r.attempt_id.as_ref().filter(|id| id.len() > MAX_ATTEMPT_ID) {
             return Err(invalid(format!("attemptId has {} bytes, the limit is {MAX_ATTEMPT_ID}", id.len())));
         }
-        Ok(Ask {
+        Ok(PopRequest {
             topic: r.topic.to_string(),
             group: r.consumer_group.to_string(),
             queue_id: u32::try_from(r.queue_id).ok(),
             selector: selector::read(broker, r.exp_type.as_deref(), r.exp.as_deref().unwrap_or(""))?,
             orderly: r.order,
-            takes: true,
-            most: r.max_msg_nums.max(1) as usize,
+            is_pop: true,
+            max_messages: r.max_msg_nums.max(1) as usize,
             invisible_ms: r.invisible_time.max(0),
             from_first: r.init_mode == POP_FROM_FIRST || Source::of(&r.topic) != Source::Topic,
             attempt_id: r.attempt_id.as_deref().filter(|id| !id.is_empty()).map(str::to_owned),
@@ -111,7 +111,7 @@ impl Ask {
             order: r.order,
             attempt_id: r.attempt_id,
         };
-        Ok(Ask { takes: false, ..Ask::to_take(broker, &pop)? })
+        Ok(PopRequest { is_pop: false, ..PopRequest::from_pop(context, &pop)? })
     }
 
     /// Goes over the queues once. Everything is checked each time: it may have changed while the request waited.
@@ -119,26 +119,27 @@ impl Ask {
         let shares = broker.pop.shares(broker)?;
         let (topic, group) = (self.check_topic(broker)?, self.check_group(broker)?);
         let attempt_id = self.attempt_id.as_deref();
-        let taker = Taker { now_ms, invisible_ms: self.invisible_ms, orderly: self.orderly, attempt_id };
-        let own = self.subscription(broker, &shares, &topic)?;
-        let mut pass = Pass { haul: Haul::new(&taker), ..Pass::default() };
+        let params = PopParams { now_ms, invisible_ms: self.invisible_ms, orderly: self.orderly, attempt_id };
+        let own = self.subscription(context, &pop_state, &topic)?;
+        let mut pass = Pass { response: PopResponse::new(&params), ..Pass::default() };
         let mut failure = None;
-        for (subscription, id) in self.places(broker, &shares, &own, (&topic, &group), &taker)? {
+        for (subscription, id) in self.queue_refs(context, &pop_state, &own, (&topic, &group), &params)? {
             let mut state = subscription.lock();
             let Some(slot) = state.slots.get_mut(&id) else { continue };
             if !pass.is_full {
                 // An unreadable queue must not block the messages of the others.
-                failure = self.visit(broker, &shares, &group, slot, &taker, &mut pass).err().or(failure);
+                failure = self.visit(context, &pop_state, &group, slot, &params, &mut pass).err().or(failure);
             }
-            pass.haul.fields.rest_num += slot.queue.bounds().1.saturating_sub(slot.share.next()) as i64;
+            pass.response.fields.rest_num +=
+                slot.queue.bounds().1.saturating_sub(slot.queue_state.next()) as i64;
         }
-        if pass.haul.messages == 0 {
+        if pass.response.messages == 0 {
             return failure.map_or(Ok(pass), Err);
         }
-        if self.takes {
+        if self.is_pop {
             own.lock().turn += 1;
-            broker.rates.found.fetch_add(1, Relaxed);
-            broker.rates.got.fetch_add(pass.haul.messages as u64, Relaxed);
+            context.rates.found.fetch_add(1, Relaxed);
+            context.rates.got.fetch_add(pass.response.messages as u64, Relaxed);
         }
         Ok(pass)
     }
@@ -147,7 +148,7 @@ impl Ask {
         if !broker.live.may_read() {
             return Err(forbidden(format!("the broker[{}] pop message is forbidden", broker.address().ip())));
         }
-        let (name, topic) = (&self.topic, find_topic(broker, &self.topic)?);
+        let (name, topic) = (&self.topic, find_topic(catalog, &self.topic)?);
         if !perm::is_readable(topic.perm) {
             return Err(forbidden(format!("the topic[{name}] peeking message is forbidden")));
         }
@@ -172,48 +173,51 @@ impl Ask {
     /// temporary one if none exists.
     fn subscription(
         &self,
-        broker: &Broker,
-        shares: &Shares,
+        catalog: &Catalog,
+        pop_state: &PopState,
         topic: &TopicConfig,
-    ) -> Result<Arc<Subscription>, Refusal> {
+    ) -> Result<Arc<Subscription>, ResponseError> {
         let (name, group) = (&topic.topic_name, &self.group);
-        let subscription = match self.takes {
-            true => shares.get_or_create(name, group),
-            false => shares.get(name, group).unwrap_or_else(|| Arc::new(Subscription::new(name, group))),
+        let subscription = match self.is_pop {
+            true => pop_state.get_or_create(name, group),
+            false => pop_state.get(name, group).unwrap_or_else(|| Arc::new(Subscription::new(name, group))),
         };
         let from_first = self.from_first || *name != self.topic;
-        if subscription.fill(broker, topic.read_queue_nums as u32, from_first).map_err(Refusal::failed)? {
-            // Deciding again after a crash would start later, and skip what came in between.
-            blocking(|| shares.save_early(broker, &subscription));
+        if subscription
+            .fill(catalog, topic.read_queue_nums as u32, from_first)
+            .map_err(ResponseError::failed)?
+        {
+            // Persist the start offsets: choosing them again after a crash would skip the messages sent in between.
+            blocking(|| pop_state.save_early(catalog, &subscription));
         }
         Ok(subscription)
     }
 
     /// Returns the queues to visit, in order.
-    fn places(
+    fn queue_refs(
         &self,
-        broker: &Broker,
-        shares: &Shares,
+        catalog: &Catalog,
+        pop_state: &PopState,
         own: &Arc<Subscription>,
         (topic, group): (&TopicConfig, &SubscriptionGroupConfig),
-        taker: &Taker<'_>,
-    ) -> Result<Vec<Place>, Refusal> {
+        params: &PopParams<'_>,
+    ) -> Result<Vec<QueueRef>, ResponseError> {
         let ids = self.queue_id.map_or(0..topic.read_queue_nums as u32, |id| id..id + 1);
         let queues = ids.map(|id| (own.clone(), id)).collect();
         if self.orderly {
             let state = own.lock();
-            let mut places: Vec<Place> = decide_order(queues, Vec::new(), state.turn, 0);
-            places.sort_by_key(|(_, id)| {
-                !state.slots.get(id).is_some_and(|slot| slot.share.is_repeated_by(taker))
+            let mut queue_refs: Vec<QueueRef> = decide_order(queues, Vec::new(), state.turn, 0);
+            queue_refs.sort_by_key(|(_, id)| {
+                !state.slots.get(id).is_some_and(|slot| slot.queue_state.is_repeated_by(params))
             });
-            return Ok(places);
+            return Ok(queue_refs);
         }
         let mut retries = Vec::new();
         for name in Source::RETRIES.map(|source| source.topic(&self.topic, &self.group)) {
             if let Some(retry) =
-                broker.topics.get(&name).filter(|t| name != self.topic && perm::is_readable(t.perm))
+                catalog.topics.get(&name).filter(|t| name != self.topic && perm::is_readable(t.perm))
             {
-                let subscription = self.subscription(broker, shares, &retry)?;
+                let subscription = self.subscription(catalog, pop_state, &retry)?;
                 retries.extend((0..retry.read_queue_nums as u32).map(|id| (subscription.clone(), id)));
             }
         }
@@ -227,42 +231,44 @@ impl Ask {
         shares: &Shares,
         group: &Arc<SubscriptionGroupConfig>,
         slot: &mut Slot,
-        taker: &Taker<'_>,
+        params: &PopParams<'_>,
         pass: &mut Pass,
-    ) -> Result<(), Refusal> {
-        let (limits, (min, max)) = (&broker.config.pop, slot.queue.bounds());
-        broker.pop.counters.dropped.fetch_add(slot.share.skip_to(min) as u64, Relaxed);
-        let Offer { again, fresh } = slot.share.offer(taker, self.most - pass.haul.messages);
-        let fresh = fresh
-            .min(limits.in_flight_per_queue.saturating_sub(slot.share.in_flight()))
-            .min(limits.in_flight.saturating_sub(shares.in_flight()));
-        let (mut entries, mut next) = (entries_at(&slot.queue, again)?, slot.share.next());
-        if fresh > 0 {
+    ) -> Result<(), ResponseError> {
+        let (limits, (min, max)) = (&context.config.pop, slot.queue.bounds());
+        context.pop.counters.dropped.fetch_add(slot.queue_state.skip_to(min) as u64, Relaxed);
+        let Offer { redeliver, max_new } =
+            slot.queue_state.offer(params, self.max_messages - pass.response.messages);
+        let max_new = max_new
+            .min(limits.in_flight_per_queue.saturating_sub(slot.queue_state.in_flight()))
+            .min(limits.in_flight.saturating_sub(pop_state.in_flight()));
+        let (mut entries, mut next) = (entries_at(&slot.queue, redeliver)?, slot.queue_state.next());
+        if max_new > 0 {
             pass.open.push(slot.queue.clone());
         }
-        if fresh > 0 && next < max {
-            let chosen = pull_message::choose(broker, group, &slot.queue, &self.selector, next..max, fresh);
-            let (chosen, behind) = chosen.map_err(Refusal::failed)?;
+        if max_new > 0 && next < max {
+            let chosen =
+                pull_message::choose(context, group, &slot.queue, &self.selector, next..max, max_new);
+            let (chosen, scanned_end) = chosen.map_err(ResponseError::failed)?;
             entries.extend(chosen);
-            next = behind;
-            pass.is_cut_short |= next < max;
+            next = scanned_end;
+            pass.is_partial |= next < max;
         }
         let fitting = fitting(&entries, pass.haul.body.len(), broker.config.max_pull_bytes.min(MAX_BYTES));
         let mut bytes = Vec::new();
-        let mut found = read(broker, &entries[..fitting], &mut bytes)?;
+        let mut found = read(context, &entries[..fitting], &mut bytes)?;
         if let Some(left) = entries.get(found.len()) {
-            (next, pass.is_full, pass.is_cut_short) = (left.queue_offset, true, true);
+            (next, pass.is_full, pass.is_partial) = (left.queue_offset, true, true);
         }
         found.retain(|(record, _)| record.topic == self.topic || is_retry_of(record, &self.group));
         let mut attempts = vec![0; found.len()];
-        if self.takes {
+        if self.is_pop {
             let offsets: Vec<u64> = found.iter().map(|(record, _)| record.queue_offset as u64).collect();
-            attempts = slot.share.hand_out(taker, &offsets, next);
-            slot.due_ms = slot.due_ms.min(taker.now_ms.saturating_add(taker.invisible_ms));
-            shares.on_handed_out(offsets.len());
+            attempts = slot.queue_state.mark_in_flight(params, &offsets, next);
+            slot.due_ms = slot.due_ms.min(params.now_ms.saturating_add(params.invisible_ms));
+            pop_state.on_delivered(offsets.len());
         }
-        pass.haul.add(&broker.config.name, &self.topic, &found, &attempts);
-        pass.is_full |= pass.haul.messages >= self.most;
+        pass.response.add(&context.config.name, &self.topic, &found, &attempts);
+        pass.is_full |= pass.response.messages >= self.max_messages;
         Ok(())
     }
 }
@@ -291,12 +297,12 @@ pub(super) fn fitting(entries: &[Entry], mut used: usize, limit: usize) -> usize
 pub(super) fn entries_at(
     queue: &Queue,
     offsets: impl IntoIterator<Item = u64>,
-) -> Result<Vec<Entry>, Refusal> {
+) -> Result<Vec<Entry>, ResponseError> {
     let entry = |offset| {
         let mut one = Vec::new();
-        pull_message::fetch(queue, offset..offset + 1, 1, &mut one).map_err(Refusal::failed)?;
+        pull_message::fetch(queue, offset..offset + 1, 1, &mut one).map_err(ResponseError::failed)?;
         let missing =
-            || Refusal::failed(format!("queue {} of {} has no offset {offset}", queue.id, queue.topic));
+            || ResponseError::failed(format!("queue {} of {} has no offset {offset}", queue.id, queue.topic));
         one.pop().filter(|entry| entry.queue_offset == offset).ok_or_else(missing)
     };
     offsets.into_iter().map(entry).collect()
@@ -304,20 +310,20 @@ pub(super) fn entries_at(
 
 /// Reads the records of these entries into an empty buffer, up to the first damaged one.
 pub(super) fn read<'b>(
-    broker: &Broker,
+    replica: &Replica,
     entries: &[Entry],
     bytes: &'b mut Vec<u8>,
-) -> Result<Vec<Found<'b>>, Refusal> {
+) -> Result<Vec<RawRecord<'b>>, ResponseError> {
     if entries.is_empty() {
         return Ok(Vec::new());
     }
-    let entries = &entries[..pull_message::read_records(broker, entries, bytes)?];
+    let entries = &entries[..pull_message::read_records(replica, entries, bytes)?];
     let mut rest = &bytes[..];
     let decode = |entry: &Entry| {
         let one = rest.split_off(..entry.size as usize).unwrap_or_default();
         match message::decode(one, one.len()) {
             Decoded::Record(record) => Ok((record, one)),
-            _ => Err(Refusal::failed(format!("the record at {} is damaged", entry.physical))),
+            _ => Err(ResponseError::failed(format!("the record at {} is damaged", entry.physical))),
         }
     };
     entries.iter().map(decode).collect()

@@ -8,22 +8,22 @@ use store::time::is_future;
 
 /// One group's progress in one queue.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Share {
+pub struct QueueState {
     next: u64,
-    leases: BTreeMap<u64, Lease>,
+    unacked: BTreeMap<u64, InFlight>,
     /// Expired messages that are delivered again from this queue, not from a retry topic.
-    returned: BTreeSet<u64>,
+    requeued: BTreeSet<u64>,
     /// Attempt id of the orderly pop that got the last batch.
     attempt_id: Option<String>,
     /// `next` at the last [`QueueState::take_delta`], and the offsets below it that have changed since.
     saved_next: u64,
-    touched: BTreeSet<u64>,
+    dirty: BTreeSet<u64>,
 }
 
 /// A message that was delivered and is not acknowledged yet.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Lease {
+pub struct InFlight {
     /// Pop time in the only valid receipt handle, in ms since the Unix epoch.
     #[serde(rename = "p")]
     pub popped_ms: i64,
@@ -53,7 +53,7 @@ pub struct Lease {
 
 /// The parameters of a pop that affect the POP state.
 #[derive(Debug, Clone, Copy)]
-pub struct Taker<'a> {
+pub struct PopParams<'a> {
     /// The pop time.
     pub now_ms: i64,
     /// How long its messages stay invisible.
@@ -68,14 +68,14 @@ pub struct Taker<'a> {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Offer {
     /// Offsets to redeliver. They come first.
-    pub again: Vec<u64>,
+    pub redeliver: Vec<u64>,
     /// Maximum number of new messages, starting at [`QueueState::next`].
-    pub fresh: usize,
+    pub max_new: usize,
 }
 
 /// Why a receipt handle is not valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Void {
+pub enum InvalidHandle {
     /// The message was acknowledged, or has moved to the retry topic.
     Done,
     /// The message is in flight under another handle, or a reset or a crash has undone this delivery.
@@ -89,27 +89,27 @@ pub struct Delta {
     next: u64,
     /// `None` for a message that is done.
     #[serde(skip_serializing_if = "is_default")]
-    leases: Vec<(u64, Option<Lease>)>,
+    leases: Vec<(u64, Option<InFlight>)>,
     #[serde(skip_serializing_if = "is_default")]
     attempt_id: Option<String>,
 }
 
-impl Lease {
+impl InFlight {
     /// Returns the number of earlier attempts that the next delivery will report.
     pub fn attempts_after(&self) -> i32 {
         self.attempts.saturating_add((!self.suspended).into())
     }
 }
 
-impl Share {
+impl QueueState {
     /// Starts at an offset.
-    pub fn new(next: u64) -> Share {
-        Share { next, saved_next: next, ..Share::default() }
+    pub fn new(next: u64) -> QueueState {
+        QueueState { next, saved_next: next, ..QueueState::default() }
     }
 
     /// Starts with messages in flight, all below `next`.
-    pub fn with_leases(next: u64, leases: BTreeMap<u64, Lease>) -> Share {
-        Share { leases, ..Share::new(next) }
+    pub fn with_unacked(next: u64, unacked: BTreeMap<u64, InFlight>) -> QueueState {
+        QueueState { unacked, ..QueueState::new(next) }
     }
 
     /// Returns the first offset that was never delivered.
@@ -119,72 +119,81 @@ impl Share {
 
     /// Returns the ordinary consumer offset: everything below it is done.
     pub fn committed(&self) -> u64 {
-        self.leases.keys().next().copied().unwrap_or(self.next)
+        self.unacked.keys().next().copied().unwrap_or(self.next)
     }
 
     /// Returns how many messages are in flight.
     pub fn in_flight(&self) -> usize {
-        self.leases.len()
+        self.unacked.len()
     }
 
-    /// Returns the leases by offset, without those that were given back or acknowledged.
-    pub fn leases(&self) -> impl Iterator<Item = (u64, Lease)> {
-        let held =
-            self.leases.iter().filter(|(offset, lease)| !lease.acked && !self.returned.contains(offset));
-        held.map(|(offset, lease)| (*offset, *lease))
+    /// Returns the in-flight messages by offset, except those that were requeued or acknowledged.
+    pub fn invisible(&self) -> impl Iterator<Item = (u64, InFlight)> {
+        let active = self
+            .unacked
+            .iter()
+            .filter(|(offset, inflight)| !inflight.acked && !self.requeued.contains(offset));
+        active.map(|(offset, inflight)| (*offset, *inflight))
     }
 
     /// Returns whether a pop is a retry of the one whose batch is in flight.
-    pub fn is_repeated_by(&self, taker: &Taker<'_>) -> bool {
-        let is_same = taker.attempt_id.is_some() && taker.attempt_id == self.attempt_id.as_deref();
-        taker.orderly && is_same && !self.leases.is_empty()
+    pub fn is_repeated_by(&self, params: &PopParams<'_>) -> bool {
+        let is_same = params.attempt_id.is_some() && params.attempt_id == self.attempt_id.as_deref();
+        params.orderly && is_same && !self.unacked.is_empty()
     }
 
-    /// Decides what a pop of up to `most` messages may take.
-    pub fn offer(&self, taker: &Taker<'_>, most: usize) -> Offer {
-        let unfinished = || self.leases.keys().copied().take(most).collect();
-        let again: Vec<u64> = match taker.orderly {
-            false => self.returned.iter().copied().take(most).collect(),
-            true if self.is_repeated_by(taker) => return Offer { again: unfinished(), fresh: 0 },
-            true if self.leases.values().any(|lease| !lease.acked && lease.until_ms > taker.now_ms) => {
+    /// Returns what a pop of up to `max_messages` may take.
+    pub fn offer(&self, params: &PopParams<'_>, max_messages: usize) -> Offer {
+        let unfinished = || self.unacked.keys().copied().take(max_messages).collect();
+        let redeliver: Vec<u64> = match params.orderly {
+            false => self.requeued.iter().copied().take(max_messages).collect(),
+            true if self.is_repeated_by(params) => return Offer { redeliver: unfinished(), max_new: 0 },
+            true if self
+                .unacked
+                .values()
+                .any(|inflight| !inflight.acked && inflight.until_ms > params.now_ms) =>
+            {
                 return Offer::default();
             }
             true => unfinished(),
         };
-        Offer { fresh: most - again.len(), again }
+        Offer { max_new: max_messages - redeliver.len(), redeliver }
     }
 
     /// Marks `offsets` as in flight and advances to `next`. Messages that a filter skipped count as done. Returns the
     /// number of earlier attempts of each message.
-    pub fn hand_out(&mut self, taker: &Taker<'_>, offsets: &[u64], next: u64) -> Vec<i32> {
-        let is_repeated = self.is_repeated_by(taker);
+    pub fn mark_in_flight(&mut self, params: &PopParams<'_>, offsets: &[u64], next: u64) -> Vec<i32> {
+        let is_repeated = self.is_repeated_by(params);
         self.next = self.next.max(next);
         if !offsets.is_empty() {
-            self.attempt_id = taker.attempt_id.filter(|_| taker.orderly).map(str::to_owned);
-            if taker.orderly {
+            self.attempt_id = params.attempt_id.filter(|_| params.orderly).map(str::to_owned);
+            if params.orderly {
                 self.undo_early_acks();
             }
         }
-        let (popped_ms, orderly) = (taker.now_ms, taker.orderly);
-        let until_ms = popped_ms.saturating_add(taker.invisible_ms.max(1));
-        let lease = |offset: &u64| {
-            let count = |old: &Lease| if is_repeated { old.attempts } else { old.attempts_after() };
-            let attempts = self.leases.get(offset).map_or(0, count);
-            self.set(*offset, Some(Lease { popped_ms, until_ms, attempts, orderly, ..Lease::default() }));
+        let (popped_ms, orderly) = (params.now_ms, params.orderly);
+        let until_ms = popped_ms.saturating_add(params.invisible_ms.max(1));
+        let inflight = |offset: &u64| {
+            let count = |old: &InFlight| if is_repeated { old.attempts } else { old.attempts_after() };
+            let attempts = self.unacked.get(offset).map_or(0, count);
+            self.set(
+                *offset,
+                Some(InFlight { popped_ms, until_ms, attempts, orderly, ..InFlight::default() }),
+            );
             attempts
         };
-        offsets.iter().map(lease).collect()
+        offsets.iter().map(inflight).collect()
     }
 
     /// Acknowledges the delivery with this pop time and returns its in-flight entry.
-    pub fn ack(&mut self, offset: u64, popped_ms: i64) -> Result<Lease, Void> {
-        let lease = self.find(offset, popped_ms)?;
-        if lease.orderly && offset > self.committed() {
-            self.set(offset, Some(Lease { acked: true, ..lease }));
+    pub fn ack(&mut self, offset: u64, popped_ms: i64) -> Result<InFlight, InvalidHandle> {
+        let inflight = self.find(offset, popped_ms)?;
+        if inflight.orderly && offset > self.committed() {
+            self.set(offset, Some(InFlight { acked: true, ..inflight }));
         } else {
-            self.settle(offset);
+            self.complete(offset);
         }
-        Ok(lease)
+        Ok(inflight)
     }
 
     /// Sets the invisible time, counted from `now_ms`, and returns the updated entry. As in Java, this invalidates the
@@ -196,111 +205,112 @@ impl Share {
         now_ms: i64,
         invisible_ms: i64,
         suspended: bool,
-    ) -> Result<Lease, Void> {
+    ) -> Result<InFlight, InvalidHandle> {
         let old = self.find(offset, popped_ms)?;
         let popped_ms = if old.orderly { popped_ms } else { now_ms.max(popped_ms + 1) };
         let until_ms = now_ms.max(popped_ms).saturating_add(invisible_ms).max(popped_ms + 1);
         let from_ms = (now_ms > popped_ms).then_some(now_ms);
-        let lease = Lease { popped_ms, until_ms, from_ms, changed: true, suspended, ..old };
-        self.set(offset, Some(lease));
-        Ok(lease)
+        let inflight = InFlight { popped_ms, until_ms, from_ms, changed: true, suspended, ..old };
+        self.set(offset, Some(inflight));
+        Ok(inflight)
     }
 
     /// Restarts invisible times that began in the future because of a wrong clock. The handles stay valid.
     pub fn correct_times(&mut self, now_ms: i64) {
-        for (offset, lease) in &mut self.leases {
-            let from_ms = lease.from_ms.unwrap_or(lease.popped_ms);
+        for (offset, inflight) in &mut self.unacked {
+            let from_ms = inflight.from_ms.unwrap_or(inflight.popped_ms);
             if is_future(from_ms, now_ms) {
-                (lease.until_ms, lease.from_ms) = (lease.until_ms - (from_ms - now_ms), Some(now_ms));
-                self.touched.extend((*offset < self.saved_next).then_some(*offset));
+                (inflight.until_ms, inflight.from_ms) =
+                    (inflight.until_ms - (from_ms - now_ms), Some(now_ms));
+                self.dirty.extend((*offset < self.saved_next).then_some(*offset));
             }
         }
     }
 
     /// Counts a message as done.
-    pub fn settle(&mut self, offset: u64) {
+    pub fn complete(&mut self, offset: u64) {
         self.set(offset, None);
-        while let Some((&first, Lease { acked: true, .. })) = self.leases.first_key_value() {
+        while let Some((&first, InFlight { acked: true, .. })) = self.unacked.first_key_value() {
             self.set(first, None);
         }
     }
 
     /// Makes an expired message available again from this queue.
-    pub fn give_back(&mut self, offset: u64) {
-        if self.leases.get(&offset).is_some_and(|lease| !lease.acked) {
-            self.returned.insert(offset);
+    pub fn requeue(&mut self, offset: u64) {
+        if self.unacked.get(&offset).is_some_and(|inflight| !inflight.acked) {
+            self.requeued.insert(offset);
         }
     }
 
     /// Counts everything below an offset as done. Returns how many of those messages were in flight.
     pub fn skip_to(&mut self, offset: u64) -> usize {
         let passed: Vec<u64> = self
-            .leases
+            .unacked
             .range(..offset)
-            .filter(|(_, lease)| !lease.acked)
+            .filter(|(_, inflight)| !inflight.acked)
             .map(|(offset, _)| *offset)
             .collect();
-        passed.iter().for_each(|offset| self.settle(*offset));
+        passed.iter().for_each(|offset| self.complete(*offset));
         self.next = self.next.max(offset);
         passed.len()
     }
 
     /// Returns what has changed since this or [`QueueState::take_snapshot`] was last called.
     pub fn take_delta(&mut self) -> Option<Delta> {
-        (self.next != self.saved_next || !self.touched.is_empty()).then(|| self.take_from(self.saved_next))
+        (self.next != self.saved_next || !self.dirty.is_empty()).then(|| self.take_from(self.saved_next))
     }
 
     /// Returns a delta that rebuilds this state from an empty one.
-    pub fn take_whole(&mut self) -> Delta {
-        self.touched.clear();
+    pub fn take_snapshot(&mut self) -> Delta {
+        self.dirty.clear();
         self.take_from(0)
     }
 
     /// Replays a delta.
     pub fn apply(&mut self, delta: Delta) {
-        delta.leases.into_iter().for_each(|(offset, lease)| self.set(offset, lease));
+        delta.leases.into_iter().for_each(|(offset, inflight)| self.set(offset, inflight));
         (self.next, self.saved_next, self.attempt_id) = (delta.next, delta.next, delta.attempt_id);
-        self.touched.clear();
+        self.dirty.clear();
     }
 
     /// Requeues messages that were acknowledged out of order, because an earlier message is redelivered and they must
     /// follow it.
     fn undo_early_acks(&mut self) {
-        let early = self.leases.iter().filter(|(_, lease)| lease.acked);
-        for (offset, lease) in Vec::from_iter(early.map(|(offset, lease)| (*offset, *lease))) {
+        let early = self.unacked.iter().filter(|(_, inflight)| inflight.acked);
+        for (offset, inflight) in Vec::from_iter(early.map(|(offset, inflight)| (*offset, *inflight))) {
             self.set(
                 offset,
-                Some(Lease { acked: false, until_ms: lease.popped_ms + 1, from_ms: None, ..lease }),
+                Some(InFlight { acked: false, until_ms: inflight.popped_ms + 1, from_ms: None, ..inflight }),
             );
-            self.give_back(offset);
+            self.requeue(offset);
         }
     }
 
     fn take_from(&mut self, from: u64) -> Delta {
         self.saved_next = self.next;
-        let new = self.leases.range(from..).map(|(offset, _)| *offset);
-        let offsets = std::mem::take(&mut self.touched).into_iter().chain(new);
-        let leases = offsets.map(|offset| (offset, self.leases.get(&offset).copied())).collect();
+        let new = self.unacked.range(from..).map(|(offset, _)| *offset);
+        let offsets = std::mem::take(&mut self.dirty).into_iter().chain(new);
+        let leases = offsets.map(|offset| (offset, self.unacked.get(&offset).copied())).collect();
         Delta { next: self.next, leases, attempt_id: self.attempt_id.clone() }
     }
 
-    fn find(&self, offset: u64, popped_ms: i64) -> Result<Lease, Void> {
-        match self.leases.get(&offset) {
-            Some(lease) if lease.acked => Err(Void::Done),
-            Some(lease) if lease.popped_ms == popped_ms => Ok(*lease),
-            None if offset < self.next => Err(Void::Done),
-            _ => Err(Void::Superseded),
+    fn find(&self, offset: u64, popped_ms: i64) -> Result<InFlight, InvalidHandle> {
+        match self.unacked.get(&offset) {
+            Some(inflight) if inflight.acked => Err(InvalidHandle::Done),
+            Some(inflight) if inflight.popped_ms == popped_ms => Ok(*inflight),
+            None if offset < self.next => Err(InvalidHandle::Done),
+            _ => Err(InvalidHandle::Superseded),
         }
     }
 
-    fn set(&mut self, offset: u64, lease: Option<Lease>) {
-        match lease {
-            Some(lease) => self.leases.insert(offset, lease),
-            None => self.leases.remove(&offset),
+    fn set(&mut self, offset: u64, inflight: Option<InFlight>) {
+        match inflight {
+            Some(inflight) => self.unacked.insert(offset, inflight),
+            None => self.unacked.remove(&offset),
         };
-        self.returned.remove(&offset);
+        self.requeued.remove(&offset);
         if offset < self.saved_next {
-            self.touched.insert(offset);
+            self.dirty.insert(offset);
         }
     }
 }

@@ -12,28 +12,28 @@ use super::share::Taker;
 
 /// A pop response under construction.
 #[derive(Debug, Default)]
-pub struct Haul {
+pub struct PopResponse {
     pub fields: PopMessageReply,
     pub body: Vec<u8>,
     pub messages: usize,
 }
 
 /// A record, and its bytes.
-pub type Found<'a> = (Record<'a>, &'a [u8]);
+pub type RawRecord<'a> = (Record<'a>, &'a [u8]);
 
-impl Haul {
-    pub(super) fn new(taker: &Taker<'_>) -> Haul {
+impl PopResponse {
+    pub(super) fn new(params: &PopParams<'_>) -> PopResponse {
         let fields = PopMessageReply {
-            pop_time: taker.now_ms,
-            invisible_time: taker.invisible_ms,
-            revive_qid: if taker.orderly { ORDERLY } else { 0 },
+            pop_time: params.now_ms,
+            invisible_time: params.invisible_ms,
+            revive_qid: if params.orderly { ORDERLY } else { 0 },
             ..PopMessageReply::default()
         };
-        Haul { fields, ..Haul::default() }
+        PopResponse { fields, ..PopResponse::default() }
     }
 
     /// Adds messages of one queue, each with its number of earlier deliveries. `topic` is the requested topic.
-    pub(super) fn add(&mut self, broker_name: &str, topic: &str, found: &[Found<'_>], attempts: &[i32]) {
+    pub(super) fn add(&mut self, broker_name: &str, topic: &str, found: &[RawRecord<'_>], attempts: &[i32]) {
         let Some((first, _)) = found.first() else { return };
         let handle = Handle {
             start_offset: first.queue_offset as u64,
@@ -47,14 +47,14 @@ impl Haul {
         };
         let (source, queue) = (handle.source as u8, handle.queue_id);
         let offsets: Vec<String> = found.iter().map(|(record, _)| record.queue_offset.to_string()).collect();
-        list(&mut self.fields.start_offset_info, format!("{source} {queue} {}", handle.start_offset));
-        list(&mut self.fields.msg_offset_info, format!("{source} {queue} {}", offsets.join(",")));
+        append_entry(&mut self.fields.start_offset_info, format!("{source} {queue} {}", handle.start_offset));
+        append_entry(&mut self.fields.msg_offset_info, format!("{source} {queue} {}", offsets.join(",")));
         if handle.revive_queue == ORDERLY {
             let counts = &mut self.fields.order_count_info;
             for (offset, attempts) in offsets.iter().zip(attempts).filter(|(_, attempts)| **attempts > 0) {
-                list(counts, format!("{source} qo{queue}%{offset} {attempts}"));
+                append_entry(counts, format!("{source} qo{queue}%{offset} {attempts}"));
             }
-            list(counts, format!("{source} {queue} {}", attempts.iter().min().unwrap_or(&0)));
+            append_entry(counts, format!("{source} {queue} {}", attempts.iter().min().unwrap_or(&0)));
         }
         for (one, attempts) in found.iter().zip(attempts) {
             self.push(topic, one, *attempts, Handle { queue_offset: one.0.queue_offset as u64, ..handle });
@@ -62,7 +62,7 @@ impl Haul {
     }
 
     /// Adds one message. A retry is returned under the requested topic, so it must carry its own handle.
-    fn push(&mut self, topic: &str, (record, bytes): &Found<'_>, attempts: i32, handle: Handle<'_>) {
+    fn push(&mut self, topic: &str, (record, bytes): &RawRecord<'_>, attempts: i32, handle: Handle<'_>) {
         self.messages += 1;
         // Clients prefer a receipt handle in the record, and one that a producer sent in a batch would acknowledge
         // another message.
@@ -87,10 +87,10 @@ impl Haul {
     }
 
     /// Builds the reply. `empty_code` is its code if there are no messages.
-    pub(super) fn into_reply(self, otherwise: ResponseCode) -> Reply {
+    pub(super) fn into_reply(self, empty_code: ResponseCode) -> Reply {
         let mut reply = Reply::default();
         if self.messages == 0 {
-            reply.refuse(otherwise, "NO_MESSAGE_IN_QUEUE");
+            reply.set_error(empty_code, "NO_MESSAGE_IN_QUEUE");
         }
         reply.body = self.body;
         reply.set_ext(self.fields);
@@ -112,7 +112,7 @@ pub fn after_attempts<'a>(record: &Record<'a>, attempts: i32) -> NewRecord<'a> {
     }
 }
 
-fn list(field: &mut Option<String>, entry: String) {
+fn append_entry(field: &mut Option<String>, entry: String) {
     match field {
         Some(text) => text.extend([";", &entry]),
         None => *field = Some(entry),

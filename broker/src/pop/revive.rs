@@ -9,7 +9,7 @@ use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::message::{NewRecord, Record, SYS_TRANSACTION};
 use protocol::names::{MAX_RETRY_TOPIC, RETRY_PREFIX, dlq_topic};
-use protocol::pop::{Source, readings};
+use protocol::pop::{Source, possible_origins};
 use protocol::properties::{self, MAX_PROPERTIES, names};
 use store::Batch;
 
@@ -30,7 +30,7 @@ const MAX_BYTES: usize = 1 << 20;
 const GRACE_RETRIES: i32 = 2;
 /// When a queue is above half its in-flight limit, a message that its consumer postponed for longer than this becomes a
 /// timer message.
-const LONG_MS: i64 = 60_000;
+const POSTPONE_THRESHOLD_MS: i64 = 60_000;
 /// Interval between checks of all in-flight messages for future timestamps. A clock jump also triggers one.
 const CHECK_TIMES_MS: i64 = 10_000;
 
@@ -38,49 +38,49 @@ const CHECK_TIMES_MS: i64 = 10_000;
 pub fn round(broker: &Broker, shares: &Shares, now_ms: i64) -> bool {
     let mut is_behind = false;
     let period = now_ms / CHECK_TIMES_MS;
-    let checks_times = shares.times_checked.swap(period, Relaxed) != period;
-    for subscription in shares.all() {
-        let reviver = Reviver { broker, shares, subscription: &subscription, now_ms };
+    let checks_times = pop_state.times_checked.swap(period, Relaxed) != period;
+    for subscription in pop_state.all() {
+        let reviver = Reviver { context, pop_state, subscription: &subscription, now_ms };
         let mut moved = 0;
         for slot in subscription.lock().slots.values_mut() {
             if checks_times {
-                slot.share.correct_times(now_ms);
+                slot.queue_state.correct_times(now_ms);
                 slot.due_ms = 0;
             }
             moved += reviver.revive(slot);
-            is_behind |= slot.due_ms <= now_ms;
+            has_more |= slot.due_ms <= now_ms;
         }
         if moved > 0 {
             // Without a checkpoint, a crash would copy them again.
-            shares.save_early(broker, &subscription);
-            broker.pop.polling.wake(subscription.origin(), &subscription.group);
+            pop_state.save_early(context, &subscription);
+            context.pop.polling.wake(subscription.origin(), &subscription.group);
         }
     }
-    let limit = broker.config.pop.in_flight;
-    if shares.recount() >= limit && shares.in_flight() < limit {
-        broker.pop.polling.wake_all();
+    let limit = context.config.pop.in_flight;
+    if pop_state.recount() >= limit && pop_state.in_flight() < limit {
+        context.pop.polling.wake_all();
     }
-    is_behind
+    has_more
 }
 
 /// Returns the POP retry topics to delete with a group or a topic, except those whose name another group also uses.
-pub fn retry_topics(broker: &Broker, goes: impl Fn(&str, &str) -> bool) -> Vec<String> {
-    let is_its = |name: &&str| {
-        owners(broker, name).map(|(group, topic)| goes(group, topic)).eq([true])
-            && !is_for_pulls(broker, name)
+pub fn retry_topics(catalog: &Catalog, is_deleted: impl Fn(&str, &str) -> bool) -> Vec<String> {
+    let is_exclusive = |name: &&str| {
+        owners(catalog, name).map(|(group, topic)| is_deleted(group, topic)).eq([true])
+            && !is_for_pulls(catalog, name)
     };
-    broker.store.topics().iter().map(|(name, _)| &**name).filter(is_its).map(str::to_owned).collect()
+    catalog.store.topics().iter().map(|(name, _)| &**name).filter(is_exclusive).map(str::to_owned).collect()
 }
 
 /// Returns each existing group and topic whose pop retry topic has this name.
-pub fn owners<'n>(broker: &Broker, name: &'n str) -> impl Iterator<Item = (&'n str, &'n str)> {
-    readings(name)
-        .filter(|(group, topic)| broker.groups.get(group).is_some() && broker.topics.get(topic).is_some())
+pub fn owners<'n>(catalog: &Catalog, name: &'n str) -> impl Iterator<Item = (&'n str, &'n str)> {
+    possible_origins(name)
+        .filter(|(group, topic)| catalog.groups.get(group).is_some() && catalog.topics.get(topic).is_some())
 }
 
 /// Returns whether a POP retry topic has the name of another group's ordinary retry topic.
-fn is_for_pulls(broker: &Broker, topic: &str) -> bool {
-    topic.strip_prefix(RETRY_PREFIX).is_some_and(|group| broker.groups.get(group).is_some())
+fn is_for_pulls(catalog: &Catalog, topic: &str) -> bool {
+    topic.strip_prefix(RETRY_PREFIX).is_some_and(|group| catalog.groups.get(group).is_some())
 }
 
 struct Reviver<'a> {
@@ -93,54 +93,63 @@ struct Reviver<'a> {
 impl Reviver<'_> {
     /// Revives the messages of one queue, whose POP state is in `slot`. Returns how many were copied or requeued.
     fn revive(&self, slot: &mut Slot) -> usize {
-        let (counters, now_ms) = (&self.broker.pop.counters, self.now_ms);
-        let is_crowded = slot.share.in_flight() > self.broker.config.pop.in_flight_per_queue / 2;
-        if slot.due_ms > now_ms && !is_crowded {
+        let (counters, now_ms) = (&self.context.pop.counters, self.now_ms);
+        let is_near_limit = slot.queue_state.in_flight() > self.context.config.pop.in_flight_per_queue / 2;
+        if slot.due_ms > now_ms && !is_near_limit {
             return 0;
         }
-        counters.dropped.fetch_add(slot.share.skip_to(slot.queue.bounds().0) as u64, Relaxed);
-        // Failing consumers back off for hours, and their messages would fill the share.
-        let is_put_off = |lease: &Lease| {
-            is_crowded && lease.changed && !lease.orderly && lease.until_ms > now_ms + LONG_MS
+        counters.dropped.fetch_add(slot.queue_state.skip_to(slot.queue.bounds().0) as u64, Relaxed);
+        // Failing consumers back off for hours, and their messages would use up the in-flight limit. `changed` means
+        // that the consumer has changed the invisible time.
+        let is_postponed = |inflight: &InFlight| {
+            is_near_limit
+                && inflight.changed
+                && !inflight.orderly
+                && inflight.until_ms > now_ms + POSTPONE_THRESHOLD_MS
         };
-        let expired = slot.share.leases().filter(|(_, lease)| lease.until_ms <= now_ms);
-        let put_off = slot.share.leases().filter(|(_, lease)| is_put_off(lease));
-        let due: Vec<(u64, Lease)> = expired.chain(put_off).take(MAX_MESSAGES).collect();
+        let expired = slot.queue_state.invisible().filter(|(_, inflight)| inflight.until_ms <= now_ms);
+        let postponed = slot.queue_state.invisible().filter(|(_, inflight)| is_postponed(inflight));
+        let due: Vec<(u64, InFlight)> = expired.chain(postponed).take(MAX_MESSAGES).collect();
         let copied = self.copy(slot, &due).unwrap_or_else(|| vec![false; due.len()]);
         let mut moved = 0;
-        for ((offset, lease), is_copied) in due.iter().zip(copied) {
+        for ((offset, inflight), is_copied) in due.iter().zip(copied) {
             match is_copied {
-                true => slot.share.settle(*offset),
-                false if lease.until_ms <= now_ms => slot.share.give_back(*offset),
+                true => slot.queue_state.complete(*offset),
+                false if inflight.until_ms <= now_ms => slot.queue_state.requeue(*offset),
                 false => continue,
             }
             moved += 1;
-            self.broker.stats.on_failed(&self.subscription.group);
+            self.context.stats.on_failed(&self.subscription.group);
         }
         counters.revived.fetch_add(moved as u64, Relaxed);
-        slot.due_ms = slot.share.leases().map(|(_, lease)| lease.until_ms).min().unwrap_or(i64::MAX);
+        slot.due_ms =
+            slot.queue_state.invisible().map(|(_, inflight)| inflight.until_ms).min().unwrap_or(i64::MAX);
         moved
     }
 
-    /// Appends copies of as many as fit a batch, and says of each of those whether it is stored. `None` if none can be.
-    fn copy(&self, slot: &Slot, due: &[(u64, Lease)]) -> Option<Vec<bool>> {
-        let broker = self.broker;
-        if slot.queue.is_removed() || broker.store.is_full() || due.iter().all(|(_, lease)| lease.orderly) {
+    /// Appends copies of the messages that fit one batch and returns, for each, whether it was stored. `None` if none
+    /// can be copied.
+    fn copy(&self, slot: &Slot, due: &[(u64, InFlight)]) -> Option<Vec<bool>> {
+        let context = self.context;
+        if slot.queue.is_removed()
+            || context.store.is_full()
+            || due.iter().all(|(_, inflight)| inflight.orderly)
+        {
             return None;
         }
-        let group = broker.groups.get(&self.subscription.group)?;
+        let group = context.groups.get(&self.subscription.group)?;
         let mut entries = entries_at(&slot.queue, due.iter().map(|(offset, _)| *offset)).ok()?;
         entries.truncate(fitting(&entries, 0, MAX_BYTES));
         let (mut bytes, mut batch) = (Vec::new(), Batch::default());
-        batch.prepare_in(self.shares.term);
-        let records = read(broker, &entries, &mut bytes).ok()?;
+        batch.set_role_generation(self.pop_state.generation);
+        let records = read(context, &entries, &mut bytes).ok()?;
         let pushed = records
             .iter()
             .zip(due)
-            .map(|((record, _), (_, lease))| self.push(&group, record, lease, &mut batch));
+            .map(|((record, _), (_, inflight))| self.push(&group, record, inflight, &mut batch));
         let numbers: Vec<Option<usize>> = pushed.collect();
         if !batch.is_empty() {
-            append::append(broker, &mut batch, Instant::now());
+            append::append(context, &mut batch, Instant::now());
         }
         Some(numbers.into_iter().map(|number| number.is_some_and(|n| batch.stored(n).is_some())).collect())
     }
@@ -150,39 +159,40 @@ impl Reviver<'_> {
         &self,
         group: &SubscriptionGroupConfig,
         record: &Record<'_>,
-        lease: &Lease,
+        inflight: &InFlight,
         batch: &mut Batch,
     ) -> Option<usize> {
-        let copy = after_attempts(record, lease.attempts_after());
-        let (topic, properties) =
-            match copy.reconsume_times > group.retry_max_times.saturating_add(GRACE_RETRIES) {
-                true => {
-                    let tried = retry::tried_again(&Record { topic: self.subscription.origin(), ..*record });
-                    (dlq_topic(&group.group_name), retry::given_up(&tried))
-                }
-                false => (self.retry_topic(), retry_properties(record, lease, &group.group_name)),
-            };
-        if lease.orderly || properties.len() > MAX_PROPERTIES || !self.prepare(&topic) {
+        let copy = after_attempts(record, inflight.attempts_after());
+        let (topic, properties) = match copy.reconsume_times
+            > group.retry_max_times.saturating_add(GRACE_RETRIES)
+        {
+            true => {
+                let tried = retry::retry_properties(&Record { topic: self.subscription.origin(), ..*record });
+                (dlq_topic(&group.group_name), retry::dead_letter_properties(&tried))
+            }
+            false => (self.retry_topic(), retry_properties(record, inflight, &group.group_name)),
+        };
+        if inflight.orderly || properties.len() > MAX_PROPERTIES || !self.ensure_topic(&topic) {
             return None;
         }
         let copy = NewRecord {
             topic: &topic,
             queue_id: 0,
             sys_flag: record.sys_flag & !SYS_TRANSACTION,
-            store_host: self.broker.address(),
+            store_host: self.context.address(),
             properties: &properties,
             ..copy
         };
-        if lease.until_ms > self.now_ms {
-            return self.broker.timers.park(self.broker, batch, &copy, lease.until_ms).ok();
+        if inflight.until_ms > self.now_ms {
+            return self.context.timers.schedule(self.context, batch, &copy, inflight.until_ms).ok();
         }
-        Some(append::push(batch, self.broker.store.queue_or_create(&topic, 0)?, &copy))
+        Some(append::push(batch, self.context.store.queue_or_create(&topic, 0)?, &copy))
     }
 
     fn retry_topic(&self) -> String {
         let Subscription { topic, group, .. } = self.subscription;
         let [v1, v2] = Source::RETRIES.map(|source| source.topic(topic, group));
-        if self.broker.config.pop.retry_topic_v2 || is_for_pulls(self.broker, &v1) { v2 } else { v1 }
+        if self.context.config.pop.retry_topic_v2 || is_for_pulls(self.context, &v1) { v2 } else { v1 }
     }
 
     /// Makes a topic if it is missing, and says whether copies can go there.
@@ -199,14 +209,14 @@ impl Reviver<'_> {
         };
         let is_usable = |topic: &TopicConfig| perm::is_writeable(topic.perm) && topic.read_queue_nums > 0;
         name.len() <= MAX_RETRY_TOPIC
-            && self.broker.topics.get(name).or_else(create).is_some_and(|topic| is_usable(&topic))
+            && self.context.topics.get(name).or_else(create).is_some_and(|topic| is_usable(&topic))
     }
 }
 
-fn retry_properties(record: &Record<'_>, lease: &Lease, group: &str) -> String {
+fn retry_properties(record: &Record<'_>, inflight: &InFlight, group: &str) -> String {
     let mut text = properties::with(record.properties, names::ORIGIN_GROUP, group);
     if properties::get(&text, names::FIRST_POP_TIME).is_none() {
-        properties::push(&mut text, names::FIRST_POP_TIME, &lease.popped_ms.to_string());
+        properties::push(&mut text, names::FIRST_POP_TIME, &inflight.popped_ms.to_string());
     }
     text
 }

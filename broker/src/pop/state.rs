@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering::Relaxed};
 
 use parking_lot::{Mutex, RwLock};
-use store::Term;
+use store::RoleGeneration;
 use tracing::warn;
 
 use super::checkpoint::{Journal, Row};
@@ -15,8 +15,8 @@ use crate::broker::Broker;
 use crate::tables::offsets;
 
 /// The POP state of a master.
-pub struct Shares {
-    pub(super) term: Term,
+pub struct PopState {
+    pub(super) generation: RoleGeneration,
     /// Keyed by `topic@group`.
     subscriptions: RwLock<BTreeMap<String, Arc<Subscription>>>,
     journal: Mutex<Journal>,
@@ -46,11 +46,11 @@ pub enum Scope<'a> {
 }
 
 impl Scope<'_> {
-    fn covers(self, one: &Subscription) -> bool {
+    fn covers(self, subscription: &Subscription) -> bool {
         match self {
-            Scope::Topic(topic) => one.topic == topic,
-            Scope::Group(group) => one.group == group,
-            Scope::Queues(key, _) => key.rsplit_once('@') == Some((&one.topic, &one.group)),
+            Scope::Topic(topic) => subscription.topic == topic,
+            Scope::Group(group) => subscription.group == group,
+            Scope::Queues(key, _) => key.rsplit_once('@') == Some((&subscription.topic, &subscription.group)),
         }
     }
 
@@ -59,76 +59,82 @@ impl Scope<'_> {
     }
 }
 
-impl Shares {
+impl PopState {
     /// Loads the state from the last checkpoint. Without one, groups start at their consumer offsets, which skips no
     /// message.
-    pub(super) fn load(broker: &Broker, term: Term) -> Shares {
-        let (journal, saved) = Journal::open(&broker.store).unwrap_or_else(|e| {
-            warn!("the checkpoint of popped messages cannot be read, groups go on at their consumer offsets: {e}");
+    pub(super) fn load(catalog: &Catalog, generation: RoleGeneration) -> PopState {
+        let (journal, saved) = Journal::open(&catalog.store).unwrap_or_else(|e| {
+            warn!("cannot read the POP checkpoint, groups resume at their consumer offsets: {e}");
             Default::default()
         });
-        let shares = Shares {
-            term,
+        let pop_state = PopState {
+            generation,
             subscriptions: RwLock::default(),
             journal: Mutex::new(journal),
             in_flight: 0.into(),
             times_checked: 0.into(),
         };
-        for ((topic, group, id), mut share) in saved {
+        for ((topic, group, id), mut queue_state) in saved {
             let Some(queue) =
-                broker.topics.get(&topic).and_then(|_| broker.store.queue_or_create(&topic, id))
+                catalog.topics.get(&topic).and_then(|_| catalog.store.queue_or_create(&topic, id))
             else {
                 continue;
             };
-            let published = broker.offsets.get(&group, &topic, id as i32);
-            share.skip_to(start_at(&queue, published));
-            shares.on_handed_out(share.in_flight());
-            shares.get_or_create(&topic, &group).lock().slots.insert(id, Slot::new(queue, share, published));
+            let published = catalog.offsets.get(&group, &topic, id as i32);
+            queue_state.skip_to(start_at(&queue, published));
+            pop_state.on_delivered(queue_state.in_flight());
+            pop_state
+                .get_or_create(&topic, &group)
+                .lock()
+                .slots
+                .insert(id, Slot::new(queue, queue_state, published));
         }
-        shares
+        pop_state
     }
 
     /// Advances consumer offsets and writes a checkpoint of the changes. May block on disk I/O.
-    pub fn save(&self, broker: &Broker) -> io::Result<()> {
-        let (mut journal, safe) = (self.journal.lock(), safe_offset(broker));
-        if self.is_empty() || self.term != broker.store.term() {
+    pub fn save(&self, catalog: &Catalog) -> io::Result<()> {
+        let (mut journal, safe) = (self.journal.lock(), safe_offset(catalog));
+        if self.is_empty() || self.generation != catalog.store.role_generation() {
             return Ok(());
         }
-        self.all().iter().for_each(|subscription| subscription.publish(broker, safe));
-        self.write(broker, &mut journal, self.all())?;
+        self.all().iter().for_each(|subscription| subscription.publish(catalog, safe));
+        self.write(catalog, &mut journal, self.all())?;
         // A subscription without other references cannot be locked, so this does not block.
         self.subscriptions.write().retain(|_, one| Arc::strong_count(one) > 1 || !one.lock().is_empty());
         Ok(())
     }
 
-    pub(super) fn positions(&self, broker: &Broker, topic: &str, group: &str) -> BTreeMap<u32, Position> {
+    pub(super) fn positions(&self, catalog: &Catalog, topic: &str, group: &str) -> BTreeMap<u32, Position> {
         let Some(subscription) = self.get(topic, group) else { return BTreeMap::new() };
-        let position =
-            |slot: &Slot| Position { next: slot.share.next(), in_flight: slot.share.in_flight() as u64 };
-        subscription.reconciled(broker).slots.iter().map(|(id, slot)| (*id, position(slot))).collect()
+        let position = |slot: &Slot| Position {
+            next: slot.queue_state.next(),
+            in_flight: slot.queue_state.in_flight() as u64,
+        };
+        subscription.reconciled(catalog).slots.iter().map(|(id, slot)| (*id, position(slot))).collect()
     }
 
     /// Checkpoints one subscription immediately. After a failure, the next [`PopState::save`] retries or reports it.
-    pub(super) fn save_early(&self, broker: &Broker, subscription: &Arc<Subscription>) {
-        let _ = self.write(broker, &mut self.journal.lock(), vec![subscription.clone()]);
+    pub(super) fn save_early(&self, catalog: &Catalog, subscription: &Arc<Subscription>) {
+        let _ = self.write(catalog, &mut self.journal.lock(), vec![subscription.clone()]);
     }
 
     /// See [`super::Pop::reset_with`]. A concurrent pop may recreate state from the old offset. While the journal is
     /// locked that state reaches neither the log nor the offset table; afterwards it disagrees with the table and is
     /// dropped.
-    pub(super) fn forgetting<T>(
+    pub(super) fn reset_with<T>(
         &self,
         broker: &Broker,
         scope: Scope<'_>,
         change: impl FnOnce(io::Result<()>) -> T,
     ) -> T {
         let mut journal = self.journal.lock();
-        let mut touched = self.all();
-        touched.retain(|one| scope.covers(one));
-        for one in &touched {
-            one.lock().drop_where(|id, _| scope.covers_queue(id));
+        let mut affected = self.all();
+        affected.retain(|subscription| scope.covers(subscription));
+        for subscription in &affected {
+            subscription.lock().drop_where(|id, _| scope.covers_queue(id));
         }
-        if touched.is_empty() {
+        if affected.is_empty() {
             return change(Ok(()));
         }
         let changed =
@@ -139,17 +145,18 @@ impl Shares {
 
     fn write(
         &self,
-        broker: &Broker,
+        catalog: &Catalog,
         journal: &mut Journal,
         changed: Vec<Arc<Subscription>>,
     ) -> io::Result<()> {
-        let is_snapshot = journal.needs_snapshot(&broker.store);
+        let is_snapshot = journal.needs_snapshot(&catalog.store);
         let listed = if is_snapshot { self.all() } else { changed };
-        let rows: Vec<Row> = listed.iter().flat_map(|one| one.take_rows(broker, is_snapshot)).collect();
+        let rows: Vec<Row> =
+            listed.iter().flat_map(|subscription| subscription.take_rows(catalog, is_snapshot)).collect();
         if rows.is_empty() && !is_snapshot {
             return Ok(());
         }
-        journal.write(broker, self.term, &rows, is_snapshot)
+        journal.write(catalog, self.generation, &rows, is_snapshot)
     }
 
     pub(super) fn get(&self, topic: &str, group: &str) -> Option<Arc<Subscription>> {
@@ -176,7 +183,7 @@ impl Shares {
         self.in_flight.load(Relaxed)
     }
 
-    pub(super) fn on_handed_out(&self, messages: usize) {
+    pub(super) fn on_delivered(&self, messages: usize) {
         self.in_flight.fetch_add(messages, Relaxed);
     }
 
@@ -184,16 +191,16 @@ impl Shares {
     /// pops can have seen.
     pub(super) fn recount(&self) -> usize {
         let before = self.in_flight();
-        let counted: usize = self.all().iter().map(|one| one.lock().in_flight()).sum();
+        let counted: usize = self.all().iter().map(|subscription| subscription.lock().in_flight()).sum();
         self.in_flight.fetch_add(counted.wrapping_sub(before), Relaxed)
     }
 }
 
 /// Returns the physical offset up to which the log survives a power loss, and also a failover if sends wait for slaves.
-fn safe_offset(broker: &Broker) -> u64 {
-    let own = broker.store.flushed_offset().min(broker.store.confirmed());
-    match broker.live.load().required_acks() {
+fn safe_offset(catalog: &Catalog) -> u64 {
+    let own = catalog.store.flushed_offset().min(catalog.store.confirmed());
+    match catalog.live.load().required_acks() {
         0 | 1 => own,
-        _ => own.min(*broker.terms.leader().replicated().borrow()),
+        _ => own.min(*catalog.role.master().replicated().borrow()),
     }
 }

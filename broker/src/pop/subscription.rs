@@ -21,7 +21,7 @@ use crate::tables::offsets::{self, Queues};
 
 /// How long to wait for the lock before yielding the worker thread. A task that holds it for longer than this is
 /// probably blocked on disk I/O.
-const SHORT_WAIT: Duration = Duration::from_millis(1);
+const FAST_LOCK_TIMEOUT: Duration = Duration::from_millis(1);
 
 /// One group on one topic, which may be a retry topic.
 pub struct Subscription {
@@ -37,13 +37,13 @@ pub struct State {
     /// Number of pops that returned messages. Determines the queue that the next pop starts at.
     pub turn: usize,
     /// Queues whose state was dropped since the last checkpoint.
-    gone: BTreeSet<u32>,
+    removed: BTreeSet<u32>,
 }
 
 /// A queue with its POP state and consumer offset bookkeeping.
 pub struct Slot {
     pub queue: Arc<Queue>,
-    pub share: Share,
+    pub queue_state: QueueState,
     /// There is nothing to revive before this time.
     pub due_ms: i64,
     /// The value last written to or read from the offset table.
@@ -54,24 +54,24 @@ pub struct Slot {
 }
 
 impl Slot {
-    pub fn new(queue: Arc<Queue>, share: Share, published: Option<i64>) -> Slot {
-        Slot { queue, share, due_ms: 0, published, pending: None, is_saved: false }
+    pub fn new(queue: Arc<Queue>, queue_state: QueueState, published: Option<i64>) -> Slot {
+        Slot { queue, queue_state, due_ms: 0, published, pending: None, is_saved: false }
     }
 }
 
 impl State {
     /// Drops the state of matching queues. The next checkpoint records the removal.
-    pub fn drop_where(&mut self, is_gone: impl Fn(u32, &Slot) -> bool) {
-        self.gone.extend(self.slots.extract_if(.., |id, slot| is_gone(*id, slot)).map(|(id, _)| id));
+    pub fn drop_where(&mut self, should_drop: impl Fn(u32, &Slot) -> bool) {
+        self.removed.extend(self.slots.extract_if(.., |id, slot| should_drop(*id, slot)).map(|(id, _)| id));
     }
 
     /// Returns whether it has no state, in memory or in the log.
     pub fn is_empty(&self) -> bool {
-        self.slots.is_empty() && self.gone.is_empty()
+        self.slots.is_empty() && self.removed.is_empty()
     }
 
     pub fn in_flight(&self) -> usize {
-        self.slots.values().map(|slot| slot.share.in_flight()).sum()
+        self.slots.values().map(|slot| slot.queue_state.in_flight()).sum()
     }
 }
 
@@ -81,13 +81,13 @@ impl Subscription {
     }
 
     pub fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.try_lock_for(SHORT_WAIT).unwrap_or_else(|| blocking(|| self.state.lock()))
+        self.state.try_lock_for(FAST_LOCK_TIMEOUT).unwrap_or_else(|| blocking(|| self.state.lock()))
     }
 
     /// Locks the state and drops queues that were deleted or whose consumer offset was changed externally.
-    pub fn reconciled(&self, broker: &Broker) -> MutexGuard<'_, State> {
+    pub fn reconciled(&self, catalog: &Catalog) -> MutexGuard<'_, State> {
         let mut state = self.lock();
-        let table = broker.offsets.of(&self.group, &self.topic);
+        let table = catalog.offsets.of(&self.group, &self.topic);
         state.drop_where(|id, slot| {
             slot.queue.is_removed() || table.get(&(id as i32)) != slot.published.as_ref()
         });
@@ -101,32 +101,32 @@ impl Subscription {
 
     /// Creates missing state for the first `queues` queues. Returns true if the group is new to the topic and starts
     /// near its end.
-    pub fn fill(&self, broker: &Broker, queues: u32, from_first: bool) -> io::Result<bool> {
-        let mut state = self.reconciled(broker);
+    pub fn fill(&self, catalog: &Catalog, queues: u32, from_first: bool) -> io::Result<bool> {
+        let mut state = self.reconciled(catalog);
         // Queues that are added later are read from their start, or the messages before the next pop would be skipped.
         let near_end =
-            !from_first && state.slots.is_empty() && broker.offsets.of(&self.group, &self.topic).is_empty();
+            !from_first && state.slots.is_empty() && catalog.offsets.of(&self.group, &self.topic).is_empty();
         let missing: Vec<u32> = (0..queues).filter(|id| !state.slots.contains_key(id)).collect();
         crate::tables::limits::check_offsets(
-            broker,
+            catalog,
             &self.group,
             &self.topic,
             missing.iter().map(|id| *id as i32),
         )
-        .map_err(|refusal| io::Error::other(refusal.remark))?;
-        for queue in missing.into_iter().filter_map(|id| broker.store.queue_or_create(&self.topic, id)) {
-            let published = broker.offsets.get(&self.group, &self.topic, queue.id as i32);
-            let start = if near_end { start_near_end(broker, &queue)? } else { start_at(&queue, published) };
-            state.slots.insert(queue.id, Slot::new(queue, Share::new(start), published));
+        .map_err(|error| io::Error::other(error.remark))?;
+        for queue in missing.into_iter().filter_map(|id| catalog.store.queue_or_create(&self.topic, id)) {
+            let published = catalog.offsets.get(&self.group, &self.topic, queue.id as i32);
+            let start = if near_end { start_near_end(catalog, &queue)? } else { start_at(&queue, published) };
+            state.slots.insert(queue.id, Slot::new(queue, QueueState::new(start), published));
         }
         Ok(near_end)
     }
 
     /// Advances the consumer offsets, given the physical offset up to which the log is durable.
-    pub fn publish(&self, broker: &Broker, safe: u64) {
-        let (mut state, mut moved) = (self.reconciled(broker), Queues::new());
+    pub fn publish(&self, catalog: &Catalog, safe: u64) {
+        let (mut state, mut moved) = (self.reconciled(catalog), Queues::new());
         for (id, slot) in &mut state.slots {
-            let now = (slot.share.committed() as i64, broker.store.written());
+            let now = (slot.queue_state.committed() as i64, catalog.store.written());
             let newest = [Some(now), slot.pending].into_iter().flatten().find(|(_, end)| *end <= safe);
             if let Some((offset, _)) = newest {
                 slot.pending = None;
@@ -137,20 +137,20 @@ impl Subscription {
             slot.pending.get_or_insert(now);
         }
         if !moved.is_empty() {
-            broker.offsets.put(&offsets::key(&self.topic, &self.group), moved);
+            catalog.offsets.put(&offsets::key(&self.topic, &self.group), moved);
         }
     }
 
     /// Returns this subscription's checkpoint rows and marks them as saved.
-    pub fn take_rows(&self, broker: &Broker, is_snapshot: bool) -> Vec<Row> {
-        let mut state = self.reconciled(broker);
+    pub fn take_rows(&self, catalog: &Catalog, is_snapshot: bool) -> Vec<Row> {
+        let mut state = self.reconciled(catalog);
         let key = |id| (self.topic.clone(), self.group.clone(), id);
         let mut rows: Vec<Row> =
-            std::mem::take(&mut state.gone).into_iter().map(|id| (key(id), Change::Gone)).collect();
+            std::mem::take(&mut state.removed).into_iter().map(|id| (key(id), Change::Gone)).collect();
         for (id, slot) in &mut state.slots {
             let change = match std::mem::replace(&mut slot.is_saved, true) && !is_snapshot {
-                true => slot.share.take_delta().map(Change::Part),
-                false => Some(Change::Whole(slot.share.take_whole())),
+                true => slot.queue_state.take_delta().map(Change::Part),
+                false => Some(Change::Whole(slot.queue_state.take_snapshot())),
             };
             rows.extend(change.map(|change| (key(*id), change)));
         }

@@ -28,7 +28,7 @@ pub fn is_revive_topic(topic: &str) -> bool {
 
 /// The body of a revive record: a pop (tag `ck`), or the acknowledgement of one message (`ack`) or several (`bAck`).
 #[derive(Deserialize)]
-struct Note {
+struct ReviveRecord {
     #[serde(rename = "t")]
     topic: String,
     #[serde(rename = "c")]
@@ -66,7 +66,7 @@ struct Delivery {
 
 /// The pops and acknowledgements of one group in one queue.
 #[derive(Default)]
-struct Notes {
+struct PopHistory {
     /// Popped messages, each with the time at which it becomes visible again.
     popped: BTreeMap<Delivery, i64>,
     acked: HashSet<Delivery>,
@@ -74,7 +74,7 @@ struct Notes {
 
 /// The revive records that Java had not processed.
 #[derive(Default)]
-pub struct ReviveLog(BTreeMap<Key, Notes>);
+pub struct ReviveLog(BTreeMap<Key, PopHistory>);
 
 impl ReviveLog {
     /// Adds a revive record. Order and duplicates do not matter.
@@ -82,24 +82,21 @@ impl ReviveLog {
         let Some(tag @ ("ck" | "ack" | "bAck")) = properties::get(record.properties, names::TAGS) else {
             return Ok(());
         };
-        let note: Note = serde_json::from_slice(record.body).map_err(|e| {
-            io::Error::other(format!(
-                "the note about a pop at {} cannot be read: {e}",
-                record.physical_offset
-            ))
+        let entry: ReviveRecord = serde_json::from_slice(record.body).map_err(|e| {
+            io::Error::other(format!("the revive record at {} cannot be read: {e}", record.physical_offset))
         })?;
-        let notes = self.0.entry((note.topic, note.group, note.queue)).or_default();
-        let delivery = |offset| Delivery { offset, popped_ms: note.popped_ms, start: note.start };
+        let history = self.0.entry((entry.topic, entry.group, entry.queue)).or_default();
+        let delivery = |offset| Delivery { offset, popped_ms: entry.popped_ms, start: entry.start };
         match tag {
-            "ack" => notes.acked.extend(u64::try_from(note.acked).map(delivery)),
-            "bAck" => notes.acked.extend(note.all_acked.into_iter().map(delivery)),
+            "ack" => history.acked.extend(u64::try_from(entry.acked).map(delivery)),
+            "bAck" => history.acked.extend(entry.all_acked.into_iter().map(delivery)),
             _ => {
-                for number in 0..note.count {
-                    let one = delivery(
-                        note.start + note.distances.get(usize::from(number)).unwrap_or(&number.into()),
+                for number in 0..entry.count {
+                    let pop = delivery(
+                        entry.start + entry.distances.get(usize::from(number)).unwrap_or(&number.into()),
                     );
-                    notes.popped.insert(one, note.popped_ms.saturating_add(note.invisible_ms.max(1)));
-                    notes.acked.extend((number < 32 && note.done >> number & 1 == 1).then_some(one));
+                    history.popped.insert(pop, entry.popped_ms.saturating_add(entry.invisible_ms.max(1)));
+                    history.acked.extend((number < 32 && entry.done >> number & 1 == 1).then_some(pop));
                 }
             }
         }
@@ -107,8 +104,8 @@ impl ReviveLog {
     }
 
     /// Adds the records in the revive topic and writes the first checkpoint. Returns the number of messages in flight.
-    pub fn adopt(mut self, broker: &Broker, position: &Position) -> io::Result<usize> {
-        let store = &broker.store;
+    pub fn import(mut self, catalog: &Catalog, position: &Position) -> io::Result<usize> {
+        let store = &catalog.store;
         for (topic, _) in store.topics().iter().filter(|(topic, _)| is_revive_topic(topic)) {
             for queue in broker.queues_of(topic) {
                 // Java commits the offset of the last processed record.
@@ -117,39 +114,39 @@ impl ReviveLog {
             }
         }
         let (mut delivered, mut rows, mut in_flight) = (Delivered::new(store), Vec::new(), 0);
-        for (key, notes) in self.0 {
+        for (key, history) in self.0 {
             let (topic, group, id) = &key;
-            let next = notes.next(position.offset(group, topic, *id), position.asked_ms);
+            let next = history.next(position.offset(group, topic, *id), position.asked_ms);
             let Some((queue, next)) = store.queue(topic, *id).zip(next) else { continue };
-            let mut leases = BTreeMap::new();
-            for (offset, lease) in notes.leases().filter(|(offset, _)| *offset < next) {
-                if !is_revived(store, &mut delivered, &key, &queue, offset, &lease)? {
-                    leases.insert(offset, lease);
+            let mut unacked = BTreeMap::new();
+            for (offset, inflight) in history.unacked().filter(|(offset, _)| *offset < next) {
+                if !is_revived(store, &mut delivered, &key, &queue, offset, &inflight)? {
+                    unacked.insert(offset, inflight);
                 }
             }
-            let mut share = Share::with_leases(next, leases);
-            in_flight += share.in_flight();
-            broker.offsets.set(group, topic, *id as i32, share.committed() as i64);
-            rows.push((key, Change::Whole(share.take_whole())));
+            let mut queue_state = QueueState::with_unacked(next, unacked);
+            in_flight += queue_state.in_flight();
+            catalog.offsets.set(group, topic, *id as i32, queue_state.committed() as i64);
+            rows.push((key, Change::Whole(queue_state.take_snapshot())));
         }
-        Journal::default().write(broker, store.term(), &rows, true).map(|()| in_flight)
+        Journal::default().write(catalog, store.role_generation(), &rows, true).map(|()| in_flight)
     }
 }
 
-impl Notes {
+impl PopHistory {
     /// Returns the first offset that was never delivered: the consumer offset, advanced over the contiguous pops made
     /// after it was queried. Earlier pops are ignored, because the offset may have been reset since.
-    fn next(&self, told: Option<u64>, asked_ms: i64) -> Option<u64> {
-        let from = told.or(self.popped.keys().next().map(|first| first.start))?;
-        let since = self.popped.keys().filter(|one| one.popped_ms >= asked_ms);
-        Some(since.fold(from, |next, one| if one.start <= next { next.max(one.offset + 1) } else { next }))
+    fn next(&self, committed: Option<u64>, queried_ms: i64) -> Option<u64> {
+        let from = committed.or(self.popped.keys().next().map(|first| first.start))?;
+        let since = self.popped.keys().filter(|pop| pop.popped_ms >= queried_ms);
+        Some(since.fold(from, |next, pop| if pop.start <= next { next.max(pop.offset + 1) } else { next }))
     }
 
     /// Returns the unacknowledged messages, ordered by offset and then by pop time.
-    fn leases(&self) -> impl Iterator<Item = (u64, Lease)> {
-        let open = self.popped.iter().filter(|(one, _)| !self.acked.contains(one));
-        open.map(|(one, until_ms)| {
-            (one.offset, Lease { popped_ms: one.popped_ms, until_ms: *until_ms, ..Lease::default() })
+    fn unacked(&self) -> impl Iterator<Item = (u64, InFlight)> {
+        let open = self.popped.iter().filter(|(pop, _)| !self.acked.contains(pop));
+        open.map(|(pop, until_ms)| {
+            (pop.offset, InFlight { popped_ms: pop.popped_ms, until_ms: *until_ms, ..InFlight::default() })
         })
     }
 }
@@ -161,13 +158,13 @@ fn is_revived(
     (topic, group, _): &Key,
     queue: &Queue,
     offset: u64,
-    lease: &Lease,
+    inflight: &InFlight,
 ) -> io::Result<bool> {
     let [v1, v2] = Source::RETRIES.map(|source| source.topic(origin(topic, group).unwrap_or(topic), group));
     let found = with_record(store, queue, offset, |record| {
         let copy = Record { reconsume_times: record.reconsume_times.saturating_add(1), ..*record };
-        Ok(delivered.is_in((&v1, 0), &copy, lease.until_ms)?
-            || delivered.is_in((&v2, 0), &copy, lease.until_ms)?)
+        Ok(delivered.is_in((&v1, 0), &copy, inflight.until_ms)?
+            || delivered.is_in((&v2, 0), &copy, inflight.until_ms)?)
     })?;
     Ok(found.unwrap_or(true))
 }
@@ -177,15 +174,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_offset_passes_only_messages_that_were_popped_behind_it() {
+    fn next_offset_advances_only_over_later_contiguous_pops() {
         // Offset, pop time, start of the pop. A filter skipped 6; there is no record of 8.
         let pops = [(3, 10, 3), (4, 10, 3), (5, 20, 5), (7, 20, 5), (9, 30, 9)];
         let popped =
             pops.map(|(offset, popped_ms, start)| (Delivery { offset, popped_ms, start }, 99)).into();
-        let notes = Notes { popped, ..Notes::default() };
-        assert_eq!(notes.next(Some(5), 15), Some(8));
-        assert_eq!(notes.next(Some(3), 40), Some(3), "reset after the pops");
-        assert_eq!(notes.next(None, 0), Some(8));
-        assert_eq!(Notes::default().next(None, 0), None);
+        let history = PopHistory { popped, ..PopHistory::default() };
+        assert_eq!(history.next(Some(5), 15), Some(8));
+        assert_eq!(history.next(Some(3), 40), Some(3), "reset after the pops");
+        assert_eq!(history.next(None, 0), Some(8));
+        assert_eq!(PopHistory::default().next(None, 0), None);
     }
 }

@@ -38,16 +38,16 @@ impl ByTag<'_> {
         let (mut candidates, mut complete) = (Vec::new(), true);
         for queue in &queues {
             complete &=
-                self.scan(&broker.store, queue, MAX_SCANNED / queues.len() as u64, &mut candidates)?;
+                self.scan(&replica.store, queue, MAX_SCANNED / queues.len() as u64, &mut candidates)?;
         }
         if candidates.is_empty() && !complete {
-            return Err(Refusal::failed(format!(
+            return Err(ResponseError::failed(format!(
                 "tag {} not found: a query scans at most {MAX_SCANNED} messages of topic {}; narrow the time range",
                 self.tag, self.topic
             )));
         }
         candidates.sort_unstable_by_key(|entry| Reverse(entry.physical));
-        let records = candidates.iter().filter_map(|entry| match broker.store.read_record(entry.physical) {
+        let records = candidates.iter().filter_map(|entry| match replica.store.read_record(entry.physical) {
             Ok(record) => self.has_tag(&record).then_some(Ok(record)),
             Err(ReadError::Outside { .. }) => None,
             Err(error) => Some(Err(error.into())),
@@ -62,7 +62,7 @@ impl ByTag<'_> {
         queue: &Queue,
         budget: u64,
         found: &mut Vec<Entry>,
-    ) -> Result<bool, Refusal> {
+    ) -> Result<bool, ResponseError> {
         let first = store.offset_at_or_after(queue, *self.times.start())?;
         let mut end =
             store.offset_at_or_after(queue, self.times.end().saturating_add(1))?.min(queue.bounds().1);
@@ -71,7 +71,7 @@ impl ByTag<'_> {
         let mut entries = Vec::new();
         while begin < end && found.len() < enough {
             let from = begin.max(end.saturating_sub(STEP));
-            queue.entries(from, (end - from) as usize, true, &mut entries).map_err(Refusal::failed)?;
+            queue.entries(from, (end - from) as usize, true, &mut entries).map_err(ResponseError::failed)?;
             // If retention has just removed `from`, the entries start later and reach beyond `end`.
             let matching =
                 entries.drain(..).rev().filter(|entry| entry.tags_code == code && entry.queue_offset < end);

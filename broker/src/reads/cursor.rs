@@ -55,14 +55,14 @@ impl Cursor {
                 self.next = entry.queue_offset + 1;
             }
             if entries.is_empty() {
-                return self.on_gone(&queue);
+                return self.on_missing(&queue);
             }
         }
         Ok(())
     }
 
     /// Handles a missing entry. That is expected if retention deleted it or the queue was removed.
-    fn on_gone(&self, queue: &Queue) -> io::Result<()> {
+    fn on_missing(&self, queue: &Queue) -> io::Result<()> {
         match queue.bounds().0 > self.next || queue.is_removed() {
             true => Ok(()),
             false => Err(io::Error::other(format!("no record at {} of {}", self.next, self.topic))),
@@ -70,43 +70,44 @@ impl Cursor {
     }
 
     /// Resolves when there is something to read. Safe to cancel.
-    pub async fn more(&self, broker: &Broker) {
-        more_in_any(broker, std::slice::from_ref(self)).await;
+    pub async fn wait_for_records(&self, replica: &Replica) {
+        wait_for_any(replica, std::slice::from_ref(self)).await;
     }
 }
 
 /// Resolves when one of the cursors has something to read. Safe to cancel.
-pub async fn more_in_any(broker: &Broker, cursors: &[Cursor]) {
-    let bell = Arc::new(Notify::new());
+pub async fn wait_for_any(replica: &Replica, cursors: &[Cursor]) {
+    let notify = Arc::new(Notify::new());
     loop {
-        let mut parked = Vec::with_capacity(cursors.len());
+        let mut registrations = Vec::with_capacity(cursors.len());
         for cursor in cursors {
-            let Some(queue) = broker.store.queue_or_create(cursor.topic, cursor.queue_id) else { continue };
-            let place = Parked { broker, queue, ticket: Ticket::of_task(bell.clone()) };
-            broker.waiting.park_task(&place.queue, place.ticket.clone());
-            // Something may have come between reading and parking.
-            if cursor.next < place.queue.next() {
+            let Some(queue) = replica.store.queue_or_create(cursor.topic, cursor.queue_id) else { continue };
+            let registration =
+                Registration { replica, queue, wake_handle: WakeHandle::for_task(notify.clone()) };
+            replica.suspended_pulls.suspend_task(&registration.queue, registration.wake_handle.clone());
+            // A record may have been appended between the read and the registration.
+            if cursor.next < registration.queue.next() {
                 return;
             }
-            parked.push(place);
+            registrations.push(registration);
         }
         // If a queue was removed, register again instead of waiting.
-        if parked.iter().all(|place| !place.queue.is_removed()) {
-            bell.notified().await;
+        if registrations.iter().all(|registration| !registration.queue.is_removed()) {
+            notify.notified().await;
         }
     }
 }
 
 /// A waiter on a queue. Unregisters on drop.
-struct Parked<'a> {
-    broker: &'a Broker,
+struct Registration<'a> {
+    replica: &'a Replica,
     queue: Arc<Queue>,
-    ticket: Ticket,
+    wake_handle: WakeHandle,
 }
 
-impl Drop for Parked<'_> {
+impl Drop for Registration<'_> {
     fn drop(&mut self) {
-        self.broker.waiting.unpark(&self.queue, &self.ticket);
+        self.replica.suspended_pulls.unregister(&self.queue, &self.wake_handle);
     }
 }
 
@@ -140,7 +141,7 @@ pub fn with_record<T>(
     store: &Store,
     queue: &Queue,
     offset: u64,
-    mut look: impl FnMut(&Record<'_>) -> io::Result<T>,
+    mut f: impl FnMut(&Record<'_>) -> io::Result<T>,
 ) -> io::Result<Option<T>> {
     let mut seen = None;
     each_record(store, queue, offset..offset + 1, |record| look(record).map(|result| seen = Some(result)))?;
@@ -171,35 +172,36 @@ mod tests {
 
     fn read(cursor: &mut Cursor, broker: &Broker) -> Vec<u64> {
         let mut read = Vec::new();
-        let note = |entry: &Entry| {
+        let collect = |entry: &Entry| {
             read.push(entry.queue_offset);
             Ok(())
         };
-        cursor.read(&broker.store, note).unwrap();
+        cursor.read(&broker.store, collect).unwrap();
         read
     }
 
     #[tokio::test]
     async fn a_cursor_reads_every_record_once_and_waits_for_the_next() {
         let dir = tempfile::tempdir().unwrap();
-        let broker = test_broker::open(dir.path(), Arc::new(MemoryDisk::new(64 << 20)), &[]);
+        let broker = broker::open(dir.path(), Arc::new(MemoryDisk::new(64 << 20)), &[]);
         let mut cursor = Cursor::new(METADATA_TOPIC, 0, 7);
         assert_eq!((read(&mut cursor, &broker), cursor.next()), (vec![], 0), "nothing is there yet");
         put(&broker, 150);
         assert_eq!(read(&mut cursor, &broker), (0..150).collect::<Vec<_>>());
         let waits = async |cursor: &Cursor| {
-            let more = tokio::time::timeout(Duration::from_millis(1), cursor.more(&broker));
-            more.await.is_err()
+            let wait_for_records =
+                tokio::time::timeout(Duration::from_millis(1), cursor.wait_for_records(&broker));
+            wait_for_records.await.is_err()
         };
         assert!(waits(&cursor).await);
-        assert_eq!(broker.waiting.parked(), 0, "given up, it has left its place");
-        let mut more = Box::pin(cursor.more(&broker));
-        assert!(is_pending(more.as_mut()).await);
+        assert_eq!(broker.suspended_pulls.suspended(), 0, "a cancelled wait unregisters");
+        let mut wait_for_records = Box::pin(cursor.wait_for_records(&broker));
+        assert!(is_pending(wait_for_records.as_mut()).await);
         put(&broker, 1);
-        tokio::time::timeout(Duration::from_secs(20), more).await.expect("it is woken");
+        tokio::time::timeout(Duration::from_secs(20), wait_for_records).await.expect("it is woken");
         let fails = cursor.read(&broker.store, |_| Err(io::ErrorKind::StorageFull.into()));
         assert_eq!(fails.unwrap_err().kind(), io::ErrorKind::StorageFull);
-        assert_eq!(read(&mut cursor, &broker), [150], "what failed comes again");
+        assert_eq!(read(&mut cursor, &broker), [150], "the failed entry is read again");
         assert!(waits(&cursor).await);
     }
 

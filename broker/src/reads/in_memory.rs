@@ -6,7 +6,7 @@ use crate::reads::memory;
 
 /// Percentage points that a slave subtracts from the ratio, as in Java, so that a consumer it redirects to the master
 /// is not sent straight back.
-const SLAVE_LESS: u8 = 10;
+const SLAVE_RATIO_MARGIN: u8 = 10;
 
 /// Returns how many bytes of the log's end count as being in memory.
 pub fn bytes(broker: &Broker) -> u64 {

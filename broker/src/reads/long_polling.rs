@@ -10,10 +10,10 @@ use crate::owed::Ticket;
 use crate::reads::tags::TagFilter;
 
 /// All suspended pulls of a broker.
-pub struct Waiting {
+pub struct SuspendedPulls {
     queues: Mutex<HashMap<u64, BTreeMap<Key, Waiter>>>,
-    parked: AtomicUsize,
-    most: usize,
+    suspended: AtomicUsize,
+    limit: usize,
 }
 
 /// The connection id, and the id of the request within that connection.
@@ -21,37 +21,37 @@ type Key = (u64, u64);
 
 struct Waiter {
     filter: TagFilter,
-    ticket: Ticket,
+    wake_handle: WakeHandle,
     /// Whether it counts towards the limit.
     counts: bool,
 }
 
-impl Waiting {
+impl SuspendedPulls {
     /// Creates an empty table for up to `limit` pulls.
-    pub fn new(most: usize) -> Waiting {
-        Waiting { queues: Mutex::default(), parked: AtomicUsize::new(0), most }
+    pub fn new(limit: usize) -> SuspendedPulls {
+        SuspendedPulls { queues: Mutex::default(), suspended: AtomicUsize::new(0), limit }
     }
 
     /// Registers a suspended pull, or returns false at the limit. The caller must then check the queue again: a message
     /// may have arrived in between.
-    pub fn park(&self, queue: &Queue, ticket: Ticket, filter: TagFilter) -> bool {
-        if self.parked.fetch_add(1, Ordering::Relaxed) >= self.most {
-            self.parked.fetch_sub(1, Ordering::Relaxed);
+    pub fn suspend(&self, queue: &Queue, wake_handle: WakeHandle, filter: TagFilter) -> bool {
+        if self.suspended.fetch_add(1, Ordering::Relaxed) >= self.limit {
+            self.suspended.fetch_sub(1, Ordering::Relaxed);
             return false;
         }
-        self.insert(queue, Waiter { filter, ticket, counts: true });
+        self.insert(queue, Waiter { filter, wake_handle, counts: true });
         true
     }
 
     /// Registers an internal task of the broker. There are few, so the limit does not apply.
-    pub fn park_task(&self, queue: &Queue, ticket: Ticket) {
-        self.parked.fetch_add(1, Ordering::Relaxed);
-        self.insert(queue, Waiter { filter: TagFilter::All, ticket, counts: true });
+    pub fn suspend_task(&self, queue: &Queue, wake_handle: WakeHandle) {
+        self.suspended.fetch_add(1, Ordering::Relaxed);
+        self.insert(queue, Waiter { filter: TagFilter::All, wake_handle, counts: true });
     }
 
     /// Registers a request that has its own limits and may watch several queues, such as a pop.
-    pub fn watch(&self, queue: &Queue, ticket: Ticket, filter: TagFilter) {
-        self.insert(queue, Waiter { filter, ticket, counts: false });
+    pub fn watch(&self, queue: &Queue, wake_handle: WakeHandle, filter: TagFilter) {
+        self.insert(queue, Waiter { filter, wake_handle, counts: false });
     }
 
     fn insert(&self, queue: &Queue, waiter: Waiter) {
@@ -72,18 +72,18 @@ impl Waiting {
         if queue.waiters.load(Ordering::SeqCst) == 0 {
             return;
         }
-        self.wake_those(queue, |w| w.filter.matches(tags_code));
+        self.wake_matching(queue, |w| w.filter.matches(tags_code));
     }
 
     /// Wakes all waiters of a queue, for example when it is deleted.
     pub fn wake_all(&self, queue: &Queue) {
-        self.wake_those(queue, |_| true);
+        self.wake_matching(queue, |_| true);
     }
 
-    fn wake_those(&self, queue: &Queue, wanted: impl Fn(&Waiter) -> bool) {
+    fn wake_matching(&self, queue: &Queue, wanted: impl Fn(&Waiter) -> bool) {
         let woken =
             self.take(queue, |waiters| waiters.extract_if(.., |_, w| wanted(w)).map(|(_, w)| w).collect());
-        woken.iter().for_each(|waiter| waiter.ticket.call());
+        woken.iter().for_each(|waiter| waiter.wake_handle.wake());
     }
 
     /// Removes and returns the waiters of a queue that `from` extracts, and updates the counters.
@@ -99,12 +99,12 @@ impl Waiting {
             queues.remove(&queue.uid);
         }
         queue.waiters.fetch_sub(taken.len(), Ordering::SeqCst);
-        self.parked.fetch_sub(taken.iter().filter(|waiter| waiter.counts).count(), Ordering::Relaxed);
+        self.suspended.fetch_sub(taken.iter().filter(|waiter| waiter.counts).count(), Ordering::Relaxed);
         taken
     }
 
     /// Returns the number of suspended pulls.
-    pub fn parked(&self) -> usize {
-        self.parked.load(Ordering::Relaxed)
+    pub fn suspended(&self) -> usize {
+        self.suspended.load(Ordering::Relaxed)
     }
 }

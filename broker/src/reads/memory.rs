@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn limits_are_looked_for_in_both_versions_up_to_the_root() {
+    fn limit_files_cover_cgroup_v1_and_v2_up_to_the_root() {
         let files = |own: &str| {
             let all = limit_files(own).into_iter();
             all.map(|file| file.display().to_string().replace("/sys/fs/cgroup", "")).collect::<Vec<_>>()

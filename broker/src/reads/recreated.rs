@@ -7,11 +7,11 @@ use std::sync::Arc;
 use store::Queue;
 
 /// Maximum number of tracked queues per connection.
-const MAX_REMEMBERED: usize = 16_384;
+const MAX_TRACKED: usize = 16_384;
 
 /// Tracks the queues that a connection pulls from.
 #[derive(Default)]
-pub struct Remade {
+pub struct RecreationDetector {
     /// By the queue's process-wide uid.
     pulled: HashMap<u64, Pulled>,
 }
@@ -22,21 +22,21 @@ struct Pulled {
     groups: Vec<String>,
 }
 
-impl Remade {
+impl RecreationDetector {
     /// Records a pull. Returns whether it is the group's first from this queue and the previous one was from an older
     /// queue of the same name. `was_deleted` returns whether the topic was ever deleted; if not, the queue was only
     /// rebuilt and offsets remain valid.
-    pub fn goes_on(&mut self, queue: &Queue, group: &str, was_deleted: impl FnOnce() -> bool) -> bool {
+    pub fn is_stale_pull(&mut self, queue: &Queue, group: &str, was_deleted: impl FnOnce() -> bool) -> bool {
         if self.pulled.get(&queue.uid).is_some_and(|pulled| pulled.groups.iter().any(|g| g == group)) {
             return false;
         }
-        let goes_on = was_deleted() && self.forget_old(queue, group);
-        if self.pulled.len() >= MAX_REMEMBERED {
+        let is_stale_pull = was_deleted() && self.forget_old(queue, group);
+        if self.pulled.len() >= MAX_TRACKED {
             self.pulled.clear();
         }
         let new = || Pulled { topic: queue.topic.clone(), id: queue.id, groups: Vec::new() };
         self.pulled.entry(queue.uid).or_insert_with(new).groups.push(group.to_owned());
-        goes_on
+        is_stale_pull
     }
 
     /// Removes the group from earlier queues of this name. Returns whether there were any.
@@ -61,19 +61,20 @@ mod tests {
     use store::{Store, StoreConfig};
 
     #[test]
-    fn each_group_is_told_once_that_its_queue_is_another_one() {
+    fn recreation_is_reported_once_per_group() {
         let config = StoreConfig { segment_bytes: 8 << 20, ..StoreConfig::new("/store") };
         let store = Store::open(config, Arc::new(MemoryDisk::new(64 << 20))).unwrap();
         let queue = |topic, id| store.queue_or_create(topic, id).unwrap();
-        let mut remade = Remade::default();
+        let mut detector = RecreationDetector::default();
         for (topic, id, group) in [("T", 0, "G"), ("T", 1, "G"), ("T", 0, "H"), ("U", 0, "G")] {
-            assert!(!remade.goes_on(&queue(topic, id), group, || true));
+            assert!(!detector.is_stale_pull(&queue(topic, id), group, || true));
         }
         store.delete_topic("T").unwrap();
-        let mut goes_on = |topic, id, group, deleted| remade.goes_on(&queue(topic, id), group, || deleted);
-        assert!(goes_on("T", 0, "G", true) && !goes_on("T", 0, "G", true));
-        assert!(goes_on("T", 0, "H", true), "the other group too");
-        assert!(!goes_on("T", 0, "New", true) && !goes_on("U", 0, "G", true));
-        assert!(!goes_on("T", 1, "G", false), "given up and filled again, as a slave does");
+        let mut is_stale_pull =
+            |topic, id, group, deleted| detector.is_stale_pull(&queue(topic, id), group, || deleted);
+        assert!(is_stale_pull("T", 0, "G", true) && !is_stale_pull("T", 0, "G", true));
+        assert!(is_stale_pull("T", 0, "H", true), "the other group too");
+        assert!(!is_stale_pull("T", 0, "New", true) && !is_stale_pull("U", 0, "G", true));
+        assert!(!is_stale_pull("T", 1, "G", false), "rebuilt without deletion, as on a slave");
     }
 }

@@ -13,7 +13,7 @@ use crate::broker::Broker;
 use crate::refusal::Refusal;
 
 /// Maximum number of cached expressions.
-const MOST: usize = 1_000;
+const MAX_CACHED: usize = 1_000;
 
 /// A consumer's message filter.
 #[derive(Debug, Clone)]
@@ -30,7 +30,7 @@ pub struct Selector {
 pub struct Expressions {
     compiled: Mutex<HashMap<Box<str>, Arc<Program>>>,
     /// Requests rejected since startup because of their expression.
-    pub refused: AtomicU64,
+    pub rejected: AtomicU64,
 }
 
 impl Expressions {
@@ -39,25 +39,29 @@ impl Expressions {
         if let Some(known) = self.compiled.lock().get(text) {
             return Ok(known.clone());
         }
-        let program = Arc::new(Program::compile(text).map_err(|why| {
-            self.refused.fetch_add(1, Ordering::Relaxed);
-            unreadable(why)
+        let program = Arc::new(Program::compile(text).map_err(|reason| {
+            self.rejected.fetch_add(1, Ordering::Relaxed);
+            parse_error(reason)
         })?);
-        let mut kept = self.compiled.lock();
-        if kept.len() >= MOST {
+        let mut cache = self.compiled.lock();
+        if cache.len() >= MAX_CACHED {
             // Expressions in use are recompiled on their next pull.
-            kept.clear();
+            cache.clear();
         }
-        kept.insert(text.into(), program.clone());
+        cache.insert(text.into(), program.clone());
         Ok(program)
     }
 }
 
-/// Reads an expression of a kind; none is tags.
-pub fn read(broker: &Broker, kind: Option<&str>, expression: &str) -> Result<Selector, Refusal> {
+/// Parses an expression of the given type. The default type is tags.
+pub fn read(
+    expressions: &Expressions,
+    kind: Option<&str>,
+    expression: &str,
+) -> Result<Selector, ResponseError> {
     match kind {
         None | Some("" | "TAG") => {
-            let tags = TagFilter::parse(expression).ok_or_else(|| unreadable("it names no tag"))?;
+            let tags = TagFilter::parse(expression).ok_or_else(|| parse_error("it names no tag"))?;
             Ok(Selector { tags, expression: None })
         }
         Some("SQL92") if broker.config.property_filter => {
@@ -71,7 +75,7 @@ pub fn read(broker: &Broker, kind: Option<&str>, expression: &str) -> Result<Sel
     }
 }
 
-fn unreadable(why: impl std::fmt::Display) -> Refusal {
-    let remark = format!("parse the consumer's subscription failed: {why}");
-    Refusal::new(ResponseCode::SUBSCRIPTION_PARSE_FAILED, remark)
+fn parse_error(reason: impl std::fmt::Display) -> ResponseError {
+    let remark = format!("parse the consumer's subscription failed: {reason}");
+    ResponseError::new(ResponseCode::SUBSCRIPTION_PARSE_FAILED, remark)
 }

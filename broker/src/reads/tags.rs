@@ -47,7 +47,7 @@ mod tests {
         assert!(ab.matches(tags_code(Some("A"))) && ab.matches(tags_code(Some("B"))) && !ab.matches(0));
         assert!(
             TagFilter::parse("Aa").unwrap().matches(tags_code(Some("BB"))),
-            "equal hashes pass; the client looks at the text"
+            "equal hashes pass; the client compares the tag"
         );
     }
 }

@@ -18,7 +18,7 @@ async fn addresses(broker: &Broker, connections: &Connections) -> Vec<String> {
     let assignment = broker.failover.as_ref().and_then(|failover| failover.assignment());
     let mut addresses: Vec<_> = assignment.iter().flat_map(|known| known.peers.values().cloned()).collect();
     if addresses.is_empty() {
-        addresses.extend(broker.terms.link().state().master_address.filter(|_| !broker.terms.leads()));
+        addresses.extend(broker.role.link().state().master_address.filter(|_| !broker.role.is_master()));
         addresses.extend(registered(broker, connections).await);
     }
     addresses.sort_unstable();

@@ -19,12 +19,12 @@ use crate::tables::persist::{self, Damage};
 
 const TABLES: [&str; 6] = ["topics", "groups", "offsets", "offsets-taken", "request-modes", "users"];
 /// How long the warning about a completed repair lasts.
-const REPAIR_SHOWN: Duration = Duration::from_secs(3600);
+const REPAIR_WARNING_DURATION: Duration = Duration::from_secs(3600);
 /// Grace period before missing segments are reported. Replicas delete an expired segment up to one retention check
 /// apart.
 const INCOMPLETE_AFTER: Duration = Duration::from_secs(15);
 /// Maximum ranges of unreadable messages listed in the warning.
-const MOST_NAMED: usize = 8;
+const MAX_LISTED: usize = 8;
 /// Maximum ranges of unreadable messages listed in the broker's log output.
 const MAX_LOGGED: usize = 1000;
 
@@ -72,10 +72,10 @@ impl Repairs {
                 Some(Damage::Lines) if !has_replicas => continue,
                 _ => error!(path = %path.display(), "the file of a table is damaged, incomplete or missing"),
             }
-            store.raise_doubt()?;
-            persist::salvage(&path, &repairs.aside(table))?;
+            store.mark_unclean()?;
+            persist::salvage(&path, &repairs.damaged_path(table))?;
         }
-        repairs.look_at_tables();
+        repairs.refresh_damaged_tables();
         Ok(repairs)
     }
 
@@ -93,46 +93,46 @@ impl Repairs {
     ///
     /// # Errors
     /// Disk I/O failed.
-    pub fn on_tables_copied(&self, broker: &Broker) -> io::Result<()> {
+    pub fn on_tables_copied(&self, catalog: &Catalog) -> io::Result<()> {
         let tables = self.damaged_tables();
         if !tables.is_empty() {
-            broker.persist_offsets()?;
+            catalog.persist_offsets()?;
             tables
                 .iter()
-                .filter(|table| self.aside(table).exists())
-                .try_for_each(|table| RealDisk.remove(&self.aside(table)))?;
+                .filter(|table| self.damaged_path(table).exists())
+                .try_for_each(|table| RealDisk.remove(&self.damaged_path(table)))?;
             info!(?tables, "damaged tables were copied from another replica");
-            self.look_at_tables();
+            self.refresh_damaged_tables();
             self.on_repaired(Instant::now());
         }
         Ok(())
     }
 
     /// Returns the warnings that need no disk I/O.
-    pub fn current(&self) -> Vec<String> {
+    pub fn cached_warnings(&self) -> Vec<String> {
         let state = self.state.lock();
         let tables = state.tables.iter().map(|table| {
             format!(
                 "TableDamaged: {table} may lack entries, and no other replica has supplied them; compare with {}, then remove that file",
-                self.aside(table).display()
+                self.damaged_path(table).display()
             )
         });
-        let repaired = state.repaired.filter(|at| at.elapsed() < REPAIR_SHOWN).map(|_| {
+        let repaired = state.repaired.filter(|at| at.elapsed() < REPAIR_WARNING_DURATION).map(|_| {
             "LogRepaired: damaged data was restored from another replica within the last hour; check the volume".to_owned()
         });
         state.log_damaged.clone().into_iter().chain(tables).chain(repaired).collect()
     }
 
     /// Returns the warnings that change slowly. Blocks on disk I/O.
-    pub fn lasting(&self, broker: &Broker) -> Vec<String> {
-        self.look_at_tables();
-        let lost = broker.store.lost_copies().last().map(|path| {
+    pub fn slow_warnings(&self, replica: &Replica) -> Vec<String> {
+        self.refresh_damaged_tables();
+        let lost = replica.store.lost_copies().last().map(|path| {
             format!(
-                "PossibleLoss: messages that may have been acknowledged were truncated from the log and are kept in {}; remove that file when they are dealt with",
+                "PossibleLoss: messages that may have been acknowledged were truncated from the log and are kept in {}; remove that file after recovering them",
                 path.display()
             )
         });
-        let lacks = matches!(broker.terms.role(), Role::Following(link) if link.master_begin() < broker.store.begin());
+        let lacks = matches!(replica.role.current(), Role::Slave(link) if link.master_begin() < replica.store.begin());
         let since = &mut self.state.lock().incomplete_since;
         *since = lacks.then(|| since.unwrap_or_else(Instant::now));
         let incomplete = since.filter(|since| since.elapsed() >= INCOMPLETE_AFTER).map(|_| {
@@ -146,32 +146,32 @@ impl Repairs {
     }
 
     /// Updates and logs the description of log damage that could not be repaired. Blocks on disk I/O.
-    pub(super) fn look_at_log(&self, store: &Store) {
+    pub(super) fn refresh_log_damage(&self, store: &Store) {
         let found = (store.damaged_without_copy(), store.first_hole());
         if self.state.lock().described == found {
             return;
         }
-        let words = (!found.0.is_empty() || found.1.is_some()).then(|| {
+        let message = (!found.0.is_empty() || found.1.is_some()).then(|| {
             let unreadable = store.unreadable(MAX_LOGGED);
-            let words = in_words(&unreadable, found.0.is_empty(), found.1.is_some());
-            error!("{words}");
+            let message = log_damage_warning(&unreadable, found.0.is_empty(), found.1.is_some());
+            error!("{message}");
             unreadable
                 .iter()
-                .skip(MOST_NAMED)
+                .skip(MAX_LISTED)
                 .for_each(|run| error!("LogDamaged: also unreadable: {}", describe(run)));
-            words
+            message
         });
         let mut state = self.state.lock();
-        (state.described, state.log_damaged) = (found, words);
+        (state.described, state.log_damaged) = (found, message);
     }
 
-    fn look_at_tables(&self) {
+    fn refresh_damaged_tables(&self) {
         let tables =
-            TABLES.into_iter().filter(|table| self.aside(table).exists()).map(str::to_owned).collect();
+            TABLES.into_iter().filter(|table| self.damaged_path(table).exists()).map(str::to_owned).collect();
         self.state.lock().tables = tables;
     }
 
-    fn aside(&self, table: &str) -> PathBuf {
+    fn damaged_path(&self, table: &str) -> PathBuf {
         self.directory.join(table).with_extension("damaged")
     }
 }
@@ -180,15 +180,14 @@ fn describe(run: &Unreadable) -> String {
     format!("{} queue {} offsets {} to {}", run.topic, run.queue, run.offsets.start, run.offsets.end - 1)
 }
 
-fn in_words(unreadable: &[Unreadable], is_repaired: bool, has_hole: bool) -> String {
-    let mut named: Vec<_> = unreadable.iter().take(MOST_NAMED).map(describe).collect();
-    named
-        .extend((unreadable.len() > MOST_NAMED).then(|| "and others that the broker's log names".to_owned()));
+fn log_damage_warning(unreadable: &[Unreadable], is_repaired: bool, has_hole: bool) -> String {
+    let mut named: Vec<_> = unreadable.iter().take(MAX_LISTED).map(describe).collect();
+    named.extend((unreadable.len() > MAX_LISTED).then(|| "and others listed in the broker's log".to_owned()));
     named.extend(has_hole.then(|| "possibly the first or last ones of any queue".to_owned()));
     let affected = if named.is_empty() { "none that is in a queue".to_owned() } else { named.join(", ") };
-    let what = match is_repaired {
+    let problem = match is_repaired {
         true => "a range of the log was repaired after this broker's start, restart the broker to index it",
         false => "no other replica has supplied a damaged range of the log",
     };
-    format!("LogDamaged: {what}; messages that cannot be read: {affected}")
+    format!("LogDamaged: {problem}; messages that cannot be read: {affected}")
 }

@@ -229,8 +229,8 @@ pub fn start(broker: &Arc<Broker>) -> JoinSet<()> {
 /// Lets consumers read up to a physical offset.
 pub(super) fn confirm(broker: &Broker, to: u64) {
     broker.store.confirm(to, &mut |queue, tags_code| match tags_code {
-        Some(tags_code) => broker.waiting.wake(queue, tags_code),
-        None => broker.waiting.wake_all(queue),
+        Some(tags_code) => broker.suspended_pulls.wake(queue, tags_code),
+        None => broker.suspended_pulls.wake_all(queue),
     });
 }
 

@@ -8,17 +8,17 @@ use parking_lot::Mutex;
 use protocol::requests::ExchangeHaInfo;
 use tracing::warn;
 
-use crate::member::identity::{Identity, member};
+use crate::lifecycle::identity::{Identity, member};
 
 /// Maximum distinct rejections that are logged, so that a peer cannot flood the log.
-const MAX_TOLD: usize = 64;
+const MAX_LOGGED: usize = 64;
 /// Maximum characters of a peer-supplied name in a message.
 const MAX_NAME: usize = 127;
 
 /// Checks joining slaves and remembers which rejections were logged.
 #[derive(Default)]
 pub struct Joins {
-    told: Mutex<BTreeSet<String>>,
+    logged: Mutex<BTreeSet<String>>,
 }
 
 impl Joins {
@@ -32,35 +32,35 @@ impl Joins {
         slave: &ExchangeHaInfo<'_>,
         from: SocketAddr,
     ) -> Result<(), String> {
-        let Err(why) = may_follow(master, slave) else { return Ok(()) };
-        let mut told = self.told.lock();
-        if told.len() < MAX_TOLD && told.insert(why.clone()) {
-            warn!(from = %from.ip(), "a slave may not join: {why}");
+        let Err(reason) = check_identity(master, slave) else { return Ok(()) };
+        let mut logged = self.logged.lock();
+        if logged.len() < MAX_LOGGED && logged.insert(reason.clone()) {
+            warn!(from = %from.ip(), "slave rejected: {reason}");
         }
-        drop(told);
-        Err(why)
+        drop(logged);
+        Err(reason)
     }
 }
 
-fn may_follow(master: &Identity, slave: &ExchangeHaInfo<'_>) -> Result<(), String> {
+fn check_identity(master: &Identity, slave: &ExchangeHaInfo<'_>) -> Result<(), String> {
     let (cluster, name) = (slave.cluster_name.as_deref(), slave.broker_name.as_deref());
     let id = slave.broker_id.unwrap_or(-1);
-    let both = format!(
+    let identities = format!(
         "the slave is {}, the master {}",
-        member(&in_words(cluster), &in_words(name), id),
+        member(&sanitize(cluster), &sanitize(name), id),
         member(&master.cluster, &master.broker_name, master.broker_id)
     );
     if cluster != Some(&master.cluster) || name != Some(&master.broker_name) {
         return Err(format!(
-            "{both}; set brokerClusterName and brokerName of the slave to its master's, or haMasterAddress and namesrvAddr to its own master's"
+            "{identities}; set brokerClusterName and brokerName of the slave to its master's, or haMasterAddress and namesrvAddr to its own master's"
         ));
     }
     if id <= 0 {
-        return Err(format!("{both}; brokerId of a slave is 1 or more"));
+        return Err(format!("{identities}; brokerId of a slave is 1 or more"));
     }
     if slave.store_id.as_deref() == Some(&master.store_id) {
         return Err(format!(
-            "{both}, and both stores have the id {}: one is a copy; remove store.json of the slave, or give it an empty folder",
+            "{identities}, and both stores have the id {}: one is a copy; remove store.json of the slave, or give it an empty directory",
             master.store_id
         ));
     }
@@ -68,7 +68,7 @@ fn may_follow(master: &Identity, slave: &ExchangeHaInfo<'_>) -> Result<(), Strin
 }
 
 /// Escapes and truncates a peer-supplied name for logging.
-fn in_words(name: Option<&str>) -> String {
+fn sanitize(name: Option<&str>) -> String {
     let shown = name.unwrap_or("?").escape_debug().take(MAX_NAME);
     shown.collect()
 }
@@ -88,9 +88,9 @@ mod tests {
     }
 
     #[test]
-    fn what_a_stranger_says_is_repeated_in_bounds() {
+    fn peer_supplied_names_are_sanitized_and_logging_is_bounded() {
         let joins = Joins::default();
-        for n in 0..10 * MAX_TOLD {
+        for n in 0..10 * MAX_LOGGED {
             let name = format!("{n}\n{}", "x".repeat(100_000));
             let slave = ExchangeHaInfo {
                 master_ha_address: None,
@@ -101,14 +101,17 @@ mod tests {
                 broker_id: Some(1),
                 store_id: None,
             };
-            let why = joins.check(&master(), &slave, "127.0.0.1:1".parse().unwrap()).unwrap_err();
-            assert!(why.len() < 500 && !why.contains('\n') && why.contains(&format!("group {n}")), "{why}");
+            let reason = joins.check(&master(), &slave, "127.0.0.1:1".parse().unwrap()).unwrap_err();
+            assert!(
+                reason.len() < 500 && !reason.contains('\n') && reason.contains(&format!("group {n}")),
+                "{reason}"
+            );
         }
-        assert_eq!(joins.told.lock().len(), MAX_TOLD);
+        assert_eq!(joins.logged.lock().len(), MAX_LOGGED);
     }
 
     #[test]
-    fn only_slaves_of_the_masters_group_may_join_and_others_hear_both_identities() {
+    fn only_slaves_of_the_same_group_join_and_rejections_name_both_identities() {
         let joins = Joins::default();
         let check = |cluster: &str, name: &str, id: i64, store: &str| {
             let slave = ExchangeHaInfo {
@@ -129,11 +132,11 @@ mod tests {
             ("C1", "G1", 0, "bb", "1 or more"),
             ("C1", "G1", 1, "aa", "store.json"),
         ] {
-            let why = check(cluster, name, id, store).unwrap_err();
-            let both = format!(
+            let reason = check(cluster, name, id, store).unwrap_err();
+            let identities = format!(
                 "the slave is cluster {cluster}, group {name} (member {id}), the master cluster C1, group G1 (member 0)"
             );
-            assert!(why.starts_with(&both) && why.contains(remedy), "{why}");
+            assert!(reason.starts_with(&identities) && reason.contains(remedy), "{reason}");
         }
     }
 }

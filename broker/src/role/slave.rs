@@ -29,7 +29,7 @@ use std::time::Duration;
 use client::Connections;
 use daemon::tls::Kind;
 use replication::wire::Hello;
-use replication::{FollowError, FollowerConfig, follow};
+use replication::{FollowError, SlaveConfig, follow};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -41,66 +41,66 @@ use crate::settings::live::FlushMode;
 use address::{Target, decide_target};
 use followed_log::SlaveLog;
 use join::{JoinError, Joined, join};
-use keep_up::keep_up;
-use voice::Voice;
+use logging::StateLogger;
+use poll_master::poll_loop;
 
 /// Timeout for connecting to the master's replication port.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Initial delay of the exponential backoff for an unavailable master.
-const FIRST_RETRY: Duration = Duration::from_millis(100);
+const MIN_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Maximum delay of that backoff.
-const LAST_RETRY: Duration = Duration::from_secs(1);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Initial backoff in controller mode. Short, because a new master is still being promoted when its slaves first
 /// connect, and writes wait for them.
-const FIRST_ELECTED_RETRY: Duration = Duration::from_millis(5);
+const MIN_ELECTED_RETRY_DELAY: Duration = Duration::from_millis(5);
 /// Retry delay for errors that an administrator must fix.
-const TROUBLE_RETRY: Duration = Duration::from_secs(5);
+const BLOCKED_RETRY_DELAY: Duration = Duration::from_secs(5);
 /// Number of failed attempts between name server queries, in case the master has moved.
-const ASK_EVERY: u32 = 5;
+const ATTEMPTS_PER_LOOKUP: u32 = 5;
 
 /// Reason why an attempt to replicate ended.
-enum Ended {
+enum EndReason {
     /// The master's address is unknown.
-    Nowhere,
+    NoMaster,
     /// The master is unreachable.
-    Away(String),
+    Unreachable(String),
     /// An established replication stream broke.
     Lost(String),
     /// An administrator must intervene. `kind` identifies the cause, so that it is logged once.
-    Trouble { kind: &'static str, why: String },
+    Blocked { kind: &'static str, reason: String },
     /// The master's address changed, or the link must be upgraded to TLS.
     Moved,
 }
 
-impl From<JoinError> for Ended {
-    fn from(e: JoinError) -> Ended {
+impl From<JoinError> for EndReason {
+    fn from(e: JoinError) -> EndReason {
         match e {
-            JoinError::Away(_) | JoinError::NotLeading => Ended::Away(e.to_string()),
-            JoinError::Refused { kind, why } => Ended::Trouble { kind, why },
-            JoinError::Disk { .. } => Ended::Trouble { kind: "disk", why: e.to_string() },
+            JoinError::Unreachable(_) | JoinError::NotMaster => EndReason::Unreachable(e.to_string()),
+            JoinError::Rejected { kind, reason } => EndReason::Blocked { kind, reason },
+            JoinError::Disk { .. } => EndReason::Blocked { kind: "disk", reason: e.to_string() },
         }
     }
 }
 
 /// Runs the slave role until `stop` becomes true.
 pub async fn run(broker: &Broker, link: &SlaveLink, mut stop: watch::Receiver<bool>) {
-    let mut life = Life {
+    let mut task = SlaveTask {
         broker,
         link,
         connections: Connections::new(broker.client_options()),
-        voice: Voice::default(),
-        in_vain: 0,
-        closed_at_once: 0,
+        logger: StateLogger::default(),
+        failed_attempts: 0,
+        immediate_closes: 0,
     };
     tokio::select! {
         _ = stop.wait_for(|stop| *stop) => {}
-        () = life.go_on() => {}
+        () = task.run() => {}
     }
     link.change(|state| state.connected = false);
 }
 
 /// Returns the master's address as currently known.
-fn target_of(broker: &Broker, link: &SlaveLink) -> Option<Target> {
+fn master_target(broker: &Broker, link: &SlaveLink) -> Option<Target> {
     if let Some(master) =
         broker.failover.as_ref().and_then(|failover| failover.assignment()?.group.master.clone())
     {
@@ -108,32 +108,36 @@ fn target_of(broker: &Broker, link: &SlaveLink) -> Option<Target> {
     }
     // A disk that was rolled back has lost its promised epoch and could replicate from a replaced master. So trust the
     // name servers only after the controllers have failed to respond.
-    if broker.failover.as_ref().is_some_and(|failover| !failover.has_asked()) {
+    if broker.failover.as_ref().is_some_and(|failover| !failover.has_contacted_controllers()) {
         return None;
     }
     let configured = broker.config.ha.master_address.as_deref().filter(|_| broker.failover.is_none());
     decide_target(configured, &link.state(), &broker.address().to_string())
 }
 
-fn follower_config(broker: &Broker, joined: &Joined) -> FollowerConfig {
-    let (ha, usual) = (&broker.config.ha, FollowerConfig::default());
+fn replication_config(broker: &Broker, joined: &Joined) -> SlaveConfig {
+    let (ha, defaults) = (&broker.config.ha, SlaveConfig::default());
     let epoch = joined.history.as_ref().and_then(|history| history.epochs.last());
     let Some((failover, epoch)) = broker.failover.as_ref().zip(epoch) else {
-        return FollowerConfig { heartbeat: ha.heartbeat, housekeeping: ha.housekeeping, ..usual };
+        return SlaveConfig { heartbeat: ha.heartbeat, housekeeping: ha.housekeeping, ..defaults };
     };
-    FollowerConfig {
+    SlaveConfig {
         heartbeat: ELECTED_HEARTBEAT,
         housekeeping: Duration::from_millis(failover.policy().election_timeout_ms),
-        hello: Some(Hello { member: failover.member, life: broker.terms.mandate().life, epoch: epoch.epoch }),
-        ..usual
+        hello: Some(Hello {
+            member: failover.member,
+            incarnation: broker.role.grant().incarnation,
+            epoch: epoch.epoch,
+        }),
+        ..defaults
     }
 }
 
 /// Marks this process as caught up once it has everything that the master had at the join, which includes all that
 /// earlier incarnations reported.
-async fn note_caught_up(broker: &Broker, joined: &Joined) -> Infallible {
+async fn mark_caught_up(broker: &Broker, joined: &Joined) -> Infallible {
     // Only an assignment from the controllers rules out a replaced master.
-    if let Some(failover) = broker.failover.as_ref().filter(|_| broker.terms.mandate().life > 0) {
+    if let Some(failover) = broker.failover.as_ref().filter(|_| broker.role.grant().incarnation > 0) {
         broker.store.reaches(joined.end).await;
         // With synchronous flush, a power loss does not count as an unclean shutdown, so the data must be on disk
         // first.
@@ -156,8 +160,8 @@ async fn moved(
     target: Option<&Target>,
 ) {
     loop {
-        match (target_of(broker, link), target) {
-            (Some(now), Some(before)) if now.is_at(before) => {}
+        match (master_target(broker, link), target) {
+            (Some(now), Some(before)) if now.is_same_master(before) => {}
             (None, None) => {}
             _ => return,
         }
@@ -168,7 +172,7 @@ async fn moved(
 }
 
 /// The master of one attempt to replicate, and the state that requests to it need.
-struct Life<'a> {
+struct MasterContext<'a> {
     broker: &'a Broker,
     link: &'a SlaveLink,
     connections: Connections,
@@ -183,14 +187,14 @@ impl Life<'_> {
     async fn go_on(&mut self) {
         loop {
             let mut changes = self.link.changes();
-            let target = target_of(self.broker, self.link);
+            let target = master_target(self.broker, self.link);
             let ended = match &target {
-                None => Ended::Nowhere,
-                Some(target) => self.follow_once(target).await,
+                None => EndReason::NoMaster,
+                Some(target) => self.replicate_once(target).await,
             };
             // Use new connections, to detect whether the master accepts TLS.
             self.connections = Connections::new(self.broker.client_options());
-            let lost = matches!(ended, Ended::Away(_) | Ended::Lost(_));
+            let lost = matches!(ended, EndReason::Unreachable(_) | EndReason::Lost(_));
             self.link.change(|state| (state.connected, state.lost) = (false, lost));
             let wait = self.on_ended(&ended, target.as_ref());
             tokio::select! {
@@ -209,8 +213,8 @@ impl Life<'_> {
         let tls = self.broker.tls.connector();
         let stream = match timeout(CONNECT_TIMEOUT, tls.connect_like(&joined.ha_address, joined.tls)).await {
             Ok(Ok(stream)) => stream,
-            Ok(Err(e)) => return Ended::Away(format!("connect to {}: {e}", joined.ha_address)),
-            Err(_) => return Ended::Away(format!("connect to {}: no answer", joined.ha_address)),
+            Ok(Err(e)) => return EndReason::Unreachable(format!("connect to {}: {e}", joined.ha_address)),
+            Err(_) => return EndReason::Unreachable(format!("connect to {}: timed out", joined.ha_address)),
         };
         // `tls.enable` does not apply to replication: only a member certificate can upgrade this link.
         let kind = if stream.kind() == Kind::Member { Kind::Member } else { Kind::Client };
@@ -221,16 +225,16 @@ impl Life<'_> {
             link: self.link,
             master: joined.kind,
             history: joined.history.as_ref(),
-            noted: 0.into(),
+            recorded_epoch: 0.into(),
         };
-        let config = follower_config(self.broker, &joined);
+        let config = replication_config(self.broker, &joined);
         // Stopping drops the future instead.
         let (_keep, stop) = watch::channel(false);
         let mut changes = self.link.changes();
         tokio::select! {
-            followed = follow(stream, &log, &config, self.link.following(), stop) => {
+            followed = follow(stream, &log, &config, self.link.progress(), stop) => {
                 let Err(e) = followed;
-                self.on_follow_error(e, received)
+                self.on_replication_error(e, received)
             }
             ended = keep_up(self.broker, self.link, &self.connections, target, &joined, &mut self.voice) => {
                 ended.into()
@@ -251,73 +255,74 @@ impl Life<'_> {
             // The broker id in routes may have changed with this role generation.
             self.broker.changed.notify_one();
         }
-        self.voice.on_joined(target, joined, self.broker.store.written());
+        self.logger.on_joined(target, joined, self.broker.store.written());
     }
 
     fn received(&self) -> u64 {
-        self.link.following().state(std::time::Instant::now()).received_bytes
+        self.link.progress().state(std::time::Instant::now()).received_bytes
     }
 
-    fn on_follow_error(&mut self, e: FollowError, received_before: u64) -> Ended {
+    fn on_replication_error(&mut self, e: FollowError, received_before: u64) -> EndReason {
         // A master that closes without reading what it was sent resets the connection.
         let closed = matches!(e, FollowError::Closed { .. } | FollowError::Io { .. });
         let at_once = closed && self.received() == received_before;
-        self.closed_at_once = if at_once { self.closed_at_once + 1 } else { 0 };
+        self.immediate_closes = if at_once { self.immediate_closes + 1 } else { 0 };
         match e {
-            FollowError::Closed { .. } | FollowError::Io { .. } if self.closed_at_once > 1 => {
-                Ended::Trouble { kind: voice::CLOSED, why: e.to_string() }
+            FollowError::Closed { .. } | FollowError::Io { .. } if self.immediate_closes > 1 => {
+                EndReason::Blocked { kind: logging::CLOSED, reason: e.to_string() }
             }
             FollowError::Io { .. }
             | FollowError::Closed { .. }
-            | FollowError::Silent(_)
-            | FollowError::Stopped => Ended::Lost(e.to_string()),
-            FollowError::Misplaced { .. } => Ended::Trouble { kind: "misplaced", why: e.to_string() },
-            FollowError::Malformed(_) => Ended::Trouble { kind: "malformed", why: e.to_string() },
-            FollowError::Append(store::AppendLogError::Malformed { .. }) => Ended::Trouble {
+            | FollowError::TimedOut(_)
+            | FollowError::Stopped => EndReason::Lost(e.to_string()),
+            FollowError::Misplaced { .. } => EndReason::Blocked { kind: "misplaced", reason: e.to_string() },
+            FollowError::Malformed(_) => EndReason::Blocked { kind: "malformed", reason: e.to_string() },
+            FollowError::Append(store::AppendLogError::Malformed { .. }) => EndReason::Blocked {
                 kind: "damaged",
-                why: format!(
-                    "{e}; if that stays, the master's log is damaged: have another member lead, and run gantry store check on its store"
+                reason: format!(
+                    "{e}; if this persists, the master's log is damaged: switch over to another member, and run gantry store check on the old master's store"
                 ),
             },
-            FollowError::Append(_) => Ended::Trouble { kind: "append", why: e.to_string() },
+            FollowError::Append(_) => EndReason::Blocked { kind: "append", reason: e.to_string() },
         }
     }
 
-    /// Tells people and probes; returns how long to wait before the next attempt.
-    fn on_ended(&mut self, ended: &Ended, target: Option<&Target>) -> Duration {
-        self.voice.on_ended(ended, target);
-        let first_retry = if self.broker.failover.is_some() { FIRST_ELECTED_RETRY } else { FIRST_RETRY };
+    /// Logs the result and updates readiness. Returns the delay before the next attempt.
+    fn on_ended(&mut self, ended: &EndReason, target: Option<&Target>) -> Duration {
+        self.logger.on_ended(ended, target);
+        let first_retry =
+            if self.broker.failover.is_some() { MIN_ELECTED_RETRY_DELAY } else { MIN_RETRY_DELAY };
         match ended {
             Ended::Trouble { why, .. } => {
                 self.link.counts().refusals.fetch_add(1, Relaxed);
                 self.link.change(|state| state.not_ready = Some(why.clone()));
                 TROUBLE_RETRY
             }
-            Ended::Moved => Duration::ZERO,
-            Ended::Nowhere => {
-                self.ask_name_servers();
-                TROUBLE_RETRY
+            EndReason::Moved => Duration::ZERO,
+            EndReason::NoMaster => {
+                self.query_name_servers();
+                BLOCKED_RETRY_DELAY
             }
-            Ended::Lost(_) => {
-                self.ask_name_servers();
+            EndReason::Lost(_) => {
+                self.query_name_servers();
                 first_retry
             }
-            Ended::Away(why) => {
-                self.in_vain = self.in_vain.saturating_add(1);
+            EndReason::Unreachable(reason) => {
+                self.failed_attempts = self.failed_attempts.saturating_add(1);
                 if self.link.joins() == 0 {
-                    let reason = format!("the master has not been reached yet: {why}");
+                    let reason = format!("the master has not been reached yet: {reason}");
                     self.link.change(|state| state.not_ready = Some(reason));
                 }
-                if self.in_vain.is_multiple_of(ASK_EVERY) {
-                    self.ask_name_servers();
+                if self.failed_attempts.is_multiple_of(ATTEMPTS_PER_LOOKUP) {
+                    self.query_name_servers();
                 }
-                LAST_RETRY.min(first_retry.saturating_mul(1 << self.in_vain.min(10)))
+                MAX_RETRY_DELAY.min(first_retry.saturating_mul(1 << self.failed_attempts.min(10)))
             }
         }
     }
 
     /// Triggers a registration, whose response names the current master.
-    fn ask_name_servers(&self) {
+    fn query_name_servers(&self) {
         self.broker.changed.notify_one();
     }
 }

@@ -8,16 +8,16 @@ use std::time::Duration;
 
 use daemon::addresses;
 use daemon::tls::Port;
-use replication::Leader;
-use store::Term;
+use replication::Master;
+use store::RoleGeneration;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tracing::{error, info, warn};
 
-use super::elected::promotion;
+use super::controller_mode::promotion;
 use super::slave;
-use super::terms::{Duty, Order, Role};
+use super::state::{Role, RoleRequest, TargetRole};
 use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::later::{delays, timers};
@@ -28,48 +28,48 @@ use crate::tables::fit;
 use crate::transactions::checks;
 
 /// Retry delay for a transition that failed with a disk error.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Runs the current role and each one requested later, until `stop` becomes true. A master first replicates the rest of
 /// its log.
 pub async fn run(broker: Arc<Broker>, port: Option<TcpListener>, mut stop: watch::Receiver<bool>) {
     let mut port = port.map(Arc::new);
-    let mut orders = broker.terms.orders();
+    let mut requests = broker.role.requests();
     loop {
         let (end, ended) = watch::channel(false);
-        let term = broker.store.term();
+        let generation = broker.store.role_generation();
         let until_next = async {
-            let next = next_order(&broker, &mut orders, &mut stop).await;
-            if let Role::Leading(leader) = broker.terms.role() {
+            let next = next_request(&broker, &mut requests, &mut stop).await;
+            if let Role::Master(replication) = broker.role.current() {
                 // A demoted master has no slaves left to drain to.
-                let is_deposed = next.is_some() && broker.failover.is_some();
-                broker.terms.lead_no_more();
-                if is_deposed { end_writes(&broker) } else { give_up(&broker, leader).await }
+                let is_demoted = next.is_some() && broker.failover.is_some();
+                broker.role.step_down();
+                if is_demoted { end_writes(&broker) } else { drain(&broker, replication).await }
             }
             end.send_replace(true);
             next
         };
-        let (next, ()) = tokio::join!(until_next, stream(&broker, term, port.as_ref(), ended));
-        if let Role::Leading(_) = broker.terms.role() {
+        let (next, ()) = tokio::join!(until_next, run_role(&broker, generation, port.as_ref(), ended));
+        if let Role::Master(_) = broker.role.current() {
             let members = broker.live.load().required_acks();
-            broker.terms.on_end(term, broker.store.flushed_offset(), members);
+            broker.role.on_end(generation, broker.store.flushed_offset(), members);
         }
-        let Some(mut order) = next else { return };
-        while let Err(e) = blocking(|| take_up(&broker, order)) {
-            warn!(duty = ?order.duty, "duty not taken up, trying on: {e}");
-            broker.terms.pause(order.duty);
+        let Some(mut request) = next else { return };
+        while let Err(e) = blocking(|| assume_role(&broker, request)) {
+            warn!(role = ?request.target_role, "role transition failed, retrying: {e}");
+            broker.role.pause(request.target_role);
             tokio::select! {
                 _ = stop.wait_for(|stop| *stop) => return,
-                () = sleep(RETRY) => order = *orders.borrow_and_update(),
+                () = sleep(RETRY_DELAY) => request = *requests.borrow_and_update(),
             }
         }
-        if order.duty == Duty::Lead && port.is_none() {
+        if request.target_role == TargetRole::Master && port.is_none() {
             port = open_port(&broker).await.map(Arc::new);
         }
-        info!(duty = ?order.duty, epoch = order.mandate.epoch, "role changed");
+        info!(role = ?request.target_role, epoch = request.grant.epoch, "role changed");
         // A demoted master stays in the routes until it has joined its successor. A client that refreshed its routes in
         // between would have no master for 30 s.
-        if broker.failover.is_none() || !matches!(order.duty, Duty::Follow { .. }) {
+        if broker.failover.is_none() || !matches!(request.target_role, TargetRole::Slave { .. }) {
             broker.changed.notify_one();
         }
     }
@@ -81,34 +81,34 @@ async fn open_port(broker: &Broker) -> Option<TcpListener> {
     addresses::listen(addr)
         .await
         .inspect_err(
-            |e| error!(%addr, "slaves cannot follow this master, its port for them (haListenPort): {e}"),
+            |e| error!(%addr, "cannot open the replication port (haListenPort), slaves cannot connect: {e}"),
         )
         .ok()
 }
 
 /// Waits for a request that differs from the role in effect. Returns `None` when the broker stops.
-async fn next_order(
+async fn next_request(
     broker: &Broker,
-    orders: &mut watch::Receiver<Order>,
+    requests: &mut watch::Receiver<RoleRequest>,
     stop: &mut watch::Receiver<bool>,
-) -> Option<Order> {
+) -> Option<RoleRequest> {
     loop {
-        let order = *orders.borrow_and_update();
-        if (order.duty, order.mandate) != (broker.terms.duty(), broker.terms.mandate()) {
-            return Some(order);
+        let request = *requests.borrow_and_update();
+        if (request.target_role, request.grant) != (broker.role.target_role(), broker.role.grant()) {
+            return Some(request);
         }
-        broker.terms.confirm(order);
+        broker.role.confirm(request);
         tokio::select! {
             _ = stop.wait_for(|stop| *stop) => return None,
-            Ok(()) = orders.changed() => {}
+            Ok(()) = requests.changed() => {}
         }
     }
 }
 
 /// Runs the current role's tasks until the role generation ends.
-async fn stream(
+async fn run_role(
     broker: &Arc<Broker>,
-    term: Term,
+    generation: RoleGeneration,
     port: Option<&Arc<TcpListener>>,
     ended: watch::Receiver<bool>,
 ) {
@@ -128,21 +128,21 @@ async fn stream(
                         .serve_with(port.clone(), broker.tls.acceptor(Port::Members), admits, ended)
                         .await
                 }
-                None => turn_away(None, ended).await,
+                None => reject_slaves(None, ended).await,
             }
             let _ = tokio::join!(delays, timers, checks, pops);
         }
-        (Role::Following(link), port) => {
-            tokio::join!(slave::run(broker, link, ended.clone()), turn_away(port, ended));
+        (Role::Slave(link), port) => {
+            tokio::join!(slave::run(broker, link, ended.clone()), reject_slaves(port, ended));
         }
-        (_, port) => turn_away(port, ended).await,
+        (_, port) => reject_slaves(port, ended).await,
     }
 }
 
 /// Accepts and immediately closes replication connections, so that slaves look for their master elsewhere without
 /// delay.
-async fn turn_away(port: Option<&Arc<TcpListener>>, mut ended: watch::Receiver<bool>) {
-    let turn_away = async {
+async fn reject_slaves(port: Option<&Arc<TcpListener>>, mut ended: watch::Receiver<bool>) {
+    let reject_slaves = async {
         let Some(port) = port else { return std::future::pending().await };
         loop {
             // Usually the process is out of file descriptors. Wait for some to be freed.
@@ -153,14 +153,14 @@ async fn turn_away(port: Option<&Arc<TcpListener>>, mut ended: watch::Receiver<b
     };
     tokio::select! {
         _ = ended.wait_for(|ended| *ended) => {}
-        () = turn_away => {}
+        () = reject_slaves => {}
     }
 }
 
 /// Stops writes and waits until the in-sync slaves have the whole log, so that pending writes can still be
 /// acknowledged.
-async fn give_up(broker: &Broker, leader: &Leader) {
-    broker.tell_offsets();
+async fn drain(broker: &Broker, replication: &Master) {
+    broker.replicate_offsets();
     end_writes(broker);
     if broker.store.stopped().borrow().is_some() {
         return;
@@ -171,10 +171,10 @@ async fn give_up(broker: &Broker, leader: &Leader) {
             broker.store.request_flush(written);
             let _ = broker.store.flushed().wait_for(|flushed| *flushed >= written).await;
         }
-        leader.drained().await;
+        replication.drained().await;
     };
     if timeout(broker.config.drain_timeout, last).await.is_err() {
-        for slave in leader.followers().iter().filter(|f| f.lag_bytes > 0) {
+        for slave in replication.slaves().iter().filter(|f| f.lag_bytes > 0) {
             warn!(slave = %slave.addr, lag_bytes = slave.lag_bytes, "stopped before a slave had the whole log (drainTimeoutMillis)");
         }
     }
@@ -182,36 +182,36 @@ async fn give_up(broker: &Broker, leader: &Leader) {
 
 fn end_writes(broker: &Broker) {
     blocking(|| {
-        broker.delays.end_term(broker);
-        broker.timers.end_term(broker);
-        broker.transactions.end_term(broker);
-        broker.pop.end_term(broker);
-        broker.lite.end_term();
-        if broker.metadata.end_term() {
-            broker.terms.link().applied.set_current(false);
+        broker.delays.end_generation(broker);
+        broker.timers.end_generation(broker);
+        broker.transactions.end_generation(broker);
+        broker.pop.end_generation(broker);
+        broker.lite.end_generation();
+        if broker.metadata.end_generation() {
+            broker.role.link().applied.set_current(false);
         }
     });
     // Makes appends fail that were validated earlier but are not stored yet.
-    broker.store.end_term();
+    broker.store.end_role_generation();
 }
 
 /// Prepares the tables for the requested role and starts its generation.
-fn take_up(broker: &Arc<Broker>, order: Order) -> io::Result<()> {
-    match order.duty {
-        Duty::Lead => {
-            apply::prepare_to_lead(broker)?;
+fn assume_role(broker: &Arc<Broker>, request: RoleRequest) -> io::Result<()> {
+    match request.target_role {
+        TargetRole::Master => {
+            apply::prepare_as_master(broker)?;
             // Count slaves as missing from now, not from the end of the last generation.
-            broker.terms.leader().begin_anew();
-            promotion::begin_epoch(broker, order.mandate.epoch)?;
-            broker.metadata.begin_term(&broker.store);
+            broker.role.master().reset();
+            promotion::begin_epoch(broker, request.grant.epoch)?;
+            broker.metadata.begin_generation(&broker.store);
             if broker.failover.is_some() {
-                broker.metadata.switch_on(&broker.offsets);
+                broker.metadata.enable(&broker.offsets);
             }
-            fit::fit_to_log(broker)?;
+            reconcile::reconcile_with_log(broker)?;
         }
-        Duty::Follow { .. } => apply::prepare_to_follow(broker)?,
-        Duty::Wait { .. } => {}
+        TargetRole::Slave { .. } => apply::prepare_as_slave(broker)?,
+        TargetRole::Idle { .. } => {}
     }
-    broker.terms.begin(order);
+    broker.role.begin(request);
     Ok(())
 }

@@ -9,7 +9,7 @@ use protocol::message::{self, Decoded, NewRecord};
 use protocol::names::PROGRESS_TOPIC;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use store::{Entry, Queue, Store, Term};
+use store::{Entry, Queue, RoleGeneration, Store};
 
 use crate::broker::Broker;
 use crate::clock::now_ms;
@@ -37,7 +37,7 @@ impl Progress for Delayed {
 
 /// A checkpoint record read from the log.
 #[derive(Debug, Default)]
-pub struct Noted<T> {
+pub struct Checkpoint<T> {
     /// The progress at the time of the checkpoint.
     pub progress: T,
     /// Physical offset of the record.
@@ -46,7 +46,7 @@ pub struct Noted<T> {
     pub end: u64,
 }
 
-impl<T> Noted<T> {
+impl<T> Checkpoint<T> {
     /// Clamps a checkpointed offset to the entries that precede the checkpoint. A member that replicated its log while
     /// the queue was empty numbers entries from 0 again.
     pub fn limit(&self, queue: &Queue, next: u64) -> io::Result<u64> {
@@ -54,7 +54,7 @@ impl<T> Noted<T> {
     }
 }
 
-impl Noted<Delayed> {
+impl Checkpoint<Delayed> {
     /// Returns the next offset of a level's queue.
     pub fn next(&self, queue: &Queue) -> io::Result<u64> {
         self.progress.next.get(&queue.id).map_or(Ok(0), |next| self.limit(queue, *next))
@@ -63,11 +63,11 @@ impl Noted<Delayed> {
 
 /// Reads the last checkpoint, or returns `None` if none was ever written. If retention has deleted it, the records it
 /// covered are deleted too, so the default progress is returned. Blocks on disk I/O.
-pub fn last<T: Progress>(store: &Store) -> io::Result<Option<Noted<T>>> {
+pub fn last<T: Progress>(store: &Store) -> io::Result<Option<Checkpoint<T>>> {
     let Some(queue) = store.queue(PROGRESS_TOPIC, T::QUEUE).filter(|queue| queue.next() > 0) else {
         return Ok(None);
     };
-    let Some(entry) = queue.last_entry(true)? else { return Ok(Some(Noted::default())) };
+    let Some(entry) = queue.last_entry(true)? else { return Ok(Some(Checkpoint::default())) };
     read(store, &entry).map(Some)
 }
 
@@ -81,17 +81,17 @@ pub fn last_up_to<T: Progress>(store: &Store, end: u64) -> io::Result<T> {
     last.pop().filter(is_within).map_or_else(|| Ok(T::default()), |entry| Ok(read(store, &entry)?.progress))
 }
 
-fn read<T: Progress>(store: &Store, entry: &Entry) -> io::Result<Noted<T>> {
+fn read<T: Progress>(store: &Store, entry: &Entry) -> io::Result<Checkpoint<T>> {
     let bytes = store.read_record(entry.physical).map_err(io::Error::other)?;
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else {
         return Err(io::ErrorKind::InvalidData.into());
     };
     let progress = serde_json::from_slice(record.body)?;
-    Ok(Noted { progress, at: entry.physical, end: entry.physical + u64::from(entry.size) })
+    Ok(Checkpoint { progress, at: entry.physical, end: entry.physical + u64::from(entry.size) })
 }
 
 /// Returns whether a checkpoint was ever written.
-pub fn is_begun<T: Progress>(store: &Store) -> bool {
+pub fn exists<T: Progress>(store: &Store) -> bool {
     store.queue(PROGRESS_TOPIC, T::QUEUE).is_some_and(|queue| queue.next() > 0)
 }
 
@@ -101,17 +101,17 @@ pub fn is_begun<T: Progress>(store: &Store) -> bool {
 /// # Errors
 /// `first` or the append fails.
 pub fn begin<T: Progress>(
-    broker: &Broker,
-    term: Term,
+    replica: &Replica,
+    generation: RoleGeneration,
     first: impl FnOnce() -> io::Result<T>,
 ) -> io::Result<()> {
-    let is_begun = || is_begun::<T>(&broker.store);
-    if is_begun() {
+    let exists = || exists::<T>(&replica.store);
+    if exists() {
         return Ok(());
     }
     // A second initial checkpoint could follow deliveries and mark them as not delivered.
-    let _one = broker.first_progress.lock();
-    if is_begun() { Ok(()) } else { write(broker, term, &first()?) }
+    let _guard = replica.first_checkpoint.lock();
+    if exists() { Ok(()) } else { write(replica, generation, &first()?) }
 }
 
 /// Writes a progress record. What it says was made must be in the log already.
@@ -135,20 +135,20 @@ pub fn write<T: Progress>(broker: &Broker, term: Term, progress: &T) -> io::Resu
 }
 
 /// Returns the physical offsets referenced by the records at or after `from`, sorted.
-pub fn named_since(store: &Store, from: u64) -> io::Result<Vec<u64>> {
-    let mut named = Vec::new();
+pub fn referenced_since(store: &Store, from: u64) -> io::Result<Vec<u64>> {
+    let mut referenced = Vec::new();
     store.records_from(from, &mut |record| {
         if let Ok(at @ 1..) = u64::try_from(record.prepared_transaction_offset) {
-            named.push(at);
+            referenced.push(at);
         }
     })?;
-    named.sort_unstable();
-    Ok(named)
+    referenced.sort_unstable();
+    Ok(referenced)
 }
 
 /// Returns the offset after the last referenced entry of a queue, searching from `next`.
-pub fn behind_last_named(queue: &Queue, mut next: u64, named: &[u64]) -> io::Result<u64> {
-    let Some(last) = named.last() else { return Ok(next) };
+pub fn after_last_referenced(queue: &Queue, mut next: u64, referenced: &[u64]) -> io::Result<u64> {
+    let Some(last) = referenced.last() else { return Ok(next) };
     let mut at = next;
     let mut entries = Vec::with_capacity(BLOCK);
     loop {
@@ -159,7 +159,7 @@ pub fn behind_last_named(queue: &Queue, mut next: u64, named: &[u64]) -> io::Res
                 return Ok(next);
             }
             at = entry.queue_offset + 1;
-            if named.binary_search(&entry.physical).is_ok() {
+            if referenced.binary_search(&entry.physical).is_ok() {
                 next = at;
             }
         }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use protocol::names::SCHEDULE_TOPIC;
-use store::Term;
+use store::RoleGeneration;
 use tokio::sync::watch;
 use tokio::task::yield_now;
 use tokio::time::sleep;
@@ -23,9 +23,9 @@ use crate::clock::{blocking, now_ms};
 use crate::reads::cursor::more_in_any;
 
 /// Delay before a failed operation is retried.
-pub(super) const RETRY: Duration = Duration::from_secs(1);
+pub(crate) const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Maximum sleep while messages are pending, so that log growth and clock jumps are noticed.
-const LONGEST_SLEEP: Duration = Duration::from_secs(1);
+const MAX_SLEEP: Duration = Duration::from_secs(1);
 
 /// All delayed messages.
 #[derive(Default)]
@@ -60,7 +60,7 @@ impl Delays {
         let made = self.progress(broker).unwrap_or_default().next;
         let waiting = |queue: Arc<store::Queue>| {
             let (begin, end) = queue.bounds();
-            let next = made.get(&queue.id).map_or(begin, |next| (*next).clamp(begin, end));
+            let next = delivered.get(&queue.id).map_or(begin, |next| (*next).clamp(begin, end));
             (end > 0).then_some((queue.id + 1, end - next))
         };
         broker.queues_of(SCHEDULE_TOPIC).into_iter().filter_map(waiting).collect()
@@ -79,9 +79,9 @@ impl Delays {
 
     /// Stops delivery and writes a final checkpoint when the broker stops being the master. Call it before
     /// [`store::Store::end_role_generation`], which would reject that write.
-    pub fn end_term(&self, broker: &Broker) {
-        if let Some(mut maker) = self.maker.lock().take() {
-            maker.end(broker);
+    pub fn end_generation(&self, replica: &Replica) {
+        if let Some(mut scheduler) = self.scheduler.lock().take() {
+            scheduler.end(replica);
         }
     }
 }
@@ -99,26 +99,26 @@ async fn make(broker: &Broker, term: Term) {
         if broker.store.term() != term {
             return;
         }
-        warn!("delayed messages wait, trying again: {e}");
-        sleep(RETRY).await;
+        warn!("cannot recover delayed messages, retrying: {e}");
+        sleep(RETRY_DELAY).await;
     }
     loop {
         let next = blocking(|| broker.delays.maker.lock().as_mut().and_then(|m| m.make(broker, now_ms())));
         let Some(next) = next else { return };
         tokio::select! {
-            () = until(next.at) => {}
-            () = more_in_any(broker, &next.idle) => {}
+            () = sleep_until_ms(next.at) => {}
+            () = wait_for_any(catalog, &next.idle) => {}
         }
     }
 }
 
 /// Sleeps until a wall-clock time, but at most [`MAX_SLEEP`]. Never completes for `None`.
-pub(super) async fn until(at_ms: Option<i64>) {
+pub(crate) async fn sleep_until_ms(at_ms: Option<i64>) {
     match at_ms.map(|at| u64::try_from(at - now_ms()).unwrap_or(0)) {
         None => pending().await,
         // Let other tasks use the thread and the log between batches.
         Some(0) => yield_now().await,
-        Some(ms) => sleep(Duration::from_millis(ms).min(LONGEST_SLEEP)).await,
+        Some(ms) => sleep(Duration::from_millis(ms).min(MAX_SLEEP)).await,
     }
 }
 
@@ -130,7 +130,7 @@ mod tests {
     use crate::test_broker;
 
     #[test]
-    fn progress_that_finishes_loading_after_the_term_has_ended_is_dropped() {
+    fn scheduler_loaded_after_its_generation_ended_is_dropped() {
         let dir = tempfile::tempdir().unwrap();
         let broker = test_broker::open(dir.path(), Arc::new(MemoryDisk::new(64 << 20)), &[]);
         let ended = broker.store.term();

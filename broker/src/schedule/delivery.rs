@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use protocol::message::{self, Decoded};
 use protocol::names::SCHEDULE_TOPIC;
-use store::{Batch, Queue, Store, Term};
+use store::{Batch, Queue, RoleGeneration, Store};
 use tracing::{info, warn};
 
 use super::delays::RETRY;
@@ -19,18 +19,18 @@ use crate::reads::cursor::Cursor;
 use crate::writes::append::append;
 
 /// Maximum number of messages delivered in one batch.
-pub(super) const MAX_BATCH: u64 = 1_000;
+pub(crate) const MAX_BATCH: u64 = 1_000;
 /// Maximum bytes in a batch, unless it has only one message.
-pub(super) const MAX_BATCH_BYTES: u64 = 1 << 20;
+pub(crate) const MAX_BATCH_BYTES: usize = 1 << 20;
 /// Minimum interval between checkpoints of changed progress, in ms.
-pub(super) const NOTE_AFTER: u64 = 1_000;
+pub(crate) const CHECKPOINT_INTERVAL_MS: u64 = 1_000;
 /// Log growth that forces a checkpoint while messages are pending. Bounds the log read during recovery.
-const NOTE_EVERY: u64 = 256 << 20;
+const CHECKPOINT_INTERVAL_BYTES: u64 = 256 << 20;
 /// Assumed maximum lateness of a Java master, in ms. Errs towards duplicates rather than loss.
-pub(super) const JAVA_LATE: i64 = 10_000;
+pub(crate) const JAVA_MAX_LATENESS_MS: i64 = 10_000;
 
 /// The queue and delivery position of one delay level.
-struct Line {
+struct Level {
     queue: Arc<Queue>,
     delay_ms: i64,
     next: u64,
@@ -43,22 +43,22 @@ struct Line {
 }
 
 /// Delivers the messages of all delay levels.
-pub struct Maker {
-    term: Term,
-    lines: Vec<Line>,
+pub struct DelayScheduler {
+    generation: RoleGeneration,
+    level_queues: Vec<Level>,
     batch: Batch,
     /// The last checkpoint, when it was written, and the end of the log at that time.
-    noted: Delayed,
-    noted_at: i64,
-    noted_end: u64,
+    checkpointed: Delayed,
+    checkpointed_at: i64,
+    checkpointed_end: u64,
     /// The time of the last round.
     last_ms: i64,
     /// Whether a failure was logged and delivery has not recovered since.
-    is_stuck: bool,
+    is_failing: bool,
 }
 
 /// When a scheduler must run next.
-pub struct Next {
+pub struct NextRun {
     /// In ms since the Unix epoch. `None` if nothing is pending.
     pub at: Option<i64>,
     /// Queues without pending messages. An append to one of them triggers an earlier run.
@@ -77,27 +77,27 @@ impl Maker {
         if old.iter().any(|queue| queue.next() > 0) {
             broker.delays.before_parking(broker, term)?;
         }
-        let noted = progress::last::<Delayed>(store)?.unwrap_or_default();
+        let checkpointed = checkpoint::last::<Delayed>(store)?.unwrap_or_default();
         // Levels that were removed from the configuration may still have messages.
         let count = old.last().map_or(0, |queue| queue.id + 1).max(levels.last());
-        let line = |queue: Arc<Queue>| {
-            let next = noted.next(&queue)?;
+        let level = |queue: Arc<Queue>| {
+            let next = checkpointed.next(&queue)?;
             let stored_by = (queue.next(), store.now_ms());
             Ok(Line { delay_ms: levels.delay_ms(queue.id + 1), queue, next, due: None, stored_by })
         };
         let queues = (0..count).filter_map(|id| store.queue_or_create(SCHEDULE_TOPIC, id));
-        let mut lines: Vec<Line> = queues.map(line).collect::<io::Result<_>>()?;
+        let mut level_queues: Vec<Level> = queues.map(level).collect::<io::Result<_>>()?;
         let mut first = None;
-        for line in &mut lines {
-            first = [first, line.first(store)?.map(|entry| entry.physical)].into_iter().flatten().min();
+        for level in &mut level_queues {
+            first = [first, level.first(store)?.map(|entry| entry.physical)].into_iter().flatten().min();
         }
         // Deliveries that the checkpoint does not cover come after both the checkpoint and the first pending record.
         if let Some(first) = first {
-            let named = progress::named_since(store, first.max(noted.at))?;
-            for line in &mut lines {
-                line.next = progress::behind_last_named(&line.queue, line.next, &named)?;
+            let referenced = checkpoint::referenced_since(store, first.max(checkpointed.at))?;
+            for level in &mut level_queues {
+                level.next = checkpoint::after_last_referenced(&level.queue, level.next, &referenced)?;
                 // The cached due time may belong to a message that is already delivered.
-                line.due = None;
+                level.due = None;
             }
         }
         let mut batch = Batch::that_frees_space();
@@ -110,83 +110,88 @@ impl Maker {
             noted_at: 0,
             noted_end: noted.end,
             last_ms: store.now_ms(),
-            is_stuck: false,
+            is_failing: false,
         })
     }
 
     /// Delivers one batch of due messages per level. Returns when to run next, or `None` if the role generation has
     /// ended. Blocks on disk I/O.
-    pub fn make(&mut self, broker: &Broker, now_ms: i64) -> Option<Next> {
+    pub fn deliver_due(&mut self, catalog: &Catalog, now_ms: i64) -> Option<NextRun> {
         let (mut at, mut failure) = (None, None);
-        let clock_ms = broker.store.now_ms();
+        let clock_ms = catalog.store.now_ms();
         // Forward jumps count too: a bound from a clock that was behind would make every message due.
         let has_jumped = crate::clock::has_jumped(std::mem::replace(&mut self.last_ms, clock_ms), clock_ms);
-        for line in &mut self.lines {
+        for level in &mut self.level_queues {
             if has_jumped {
-                (line.due, line.stored_by) = (None, (line.queue.next(), broker.store.now_ms()));
+                (level.due, level.stored_by) = (None, (level.queue.next(), catalog.store.now_ms()));
             }
-            match line.make(broker, &mut self.batch, now_ms) {
+            match level.deliver_due(catalog, &mut self.batch, now_ms) {
                 Ok(due) => at = [at, due].into_iter().flatten().min(),
                 Err(e) => failure = Some(e),
             }
         }
         let progress = self.progress();
-        let is_old = progress != self.noted;
-        let is_far = at.is_some() && broker.store.written() - self.noted_end >= NOTE_EVERY;
-        // Also when the clock has gone back.
-        let is_time = now_ms.abs_diff(self.noted_at) >= NOTE_AFTER;
-        if is_old && is_time || is_far {
-            self.noted_at = now_ms;
-            failure = self.note(broker, progress).err().or(failure);
+        let has_changed = progress != self.checkpointed;
+        let log_has_grown =
+            at.is_some() && catalog.store.written() - self.checkpointed_end >= CHECKPOINT_INTERVAL_BYTES;
+        // `abs_diff` also handles a clock that went back.
+        let interval_elapsed = now_ms.abs_diff(self.checkpointed_at) >= CHECKPOINT_INTERVAL_MS;
+        if has_changed && interval_elapsed || log_has_grown {
+            self.checkpointed_at = now_ms;
+            failure = self.write_checkpoint(catalog, progress).err().or(failure);
         }
-        if broker.store.term() != self.term {
+        if catalog.store.role_generation() != self.generation {
             return None;
         }
-        let again = failure.is_some().then_some(RETRY.as_millis() as u64);
-        let note = (self.progress() != self.noted).then_some(NOTE_AFTER);
-        let later = [again, note].into_iter().flatten().min().map(|after| now_ms + after as i64);
-        // After a failure nobody knows which queues are; all are looked at again soon.
-        let idle = self.lines.iter().filter(|line| failure.is_none() && line.due.is_none());
-        let idle = idle.map(|line| Cursor::new(SCHEDULE_TOPIC, line.queue.id, line.next)).collect();
-        self.tell(failure);
-        Some(Next { at: [at, later].into_iter().flatten().min(), idle })
+        let retry_in = failure.is_some().then_some(RETRY_DELAY.as_millis() as u64);
+        let write_checkpoint = (self.progress() != self.checkpointed).then_some(CHECKPOINT_INTERVAL_MS);
+        let later =
+            [retry_in, write_checkpoint].into_iter().flatten().min().map(|after| now_ms + after as i64);
+        // After a failure it is unknown which queues are idle. The retry checks all of them.
+        let idle = self.level_queues.iter().filter(|level| failure.is_none() && level.due.is_none());
+        let idle = idle.map(|level| Cursor::new(SCHEDULE_TOPIC, level.queue.id, level.next)).collect();
+        self.log_state_change(failure);
+        Some(NextRun { at: [at, later].into_iter().flatten().min(), idle })
     }
 
     /// Logs once when delivery starts failing and once when it recovers.
-    fn tell(&mut self, failure: Option<io::Error>) {
-        match (&failure, self.is_stuck) {
-            (Some(e), false) => warn!("delayed messages are late, trying on: {e}"),
-            (None, true) => info!("delayed messages come again"),
+    fn log_state_change(&mut self, failure: Option<io::Error>) {
+        match (&failure, self.is_failing) {
+            (Some(e), false) => warn!("cannot deliver delayed messages, retrying: {e}"),
+            (None, true) => info!("delivery of delayed messages resumed"),
             _ => {}
         }
-        self.is_stuck = failure.is_some();
+        self.is_failing = failure.is_some();
     }
 
     /// Returns the next offset of each level.
     pub fn progress(&self) -> Delayed {
-        let next = self.lines.iter().filter(|line| line.next > 0).map(|line| (line.queue.id, line.next));
+        let next =
+            self.level_queues.iter().filter(|level| level.next > 0).map(|level| (level.queue.id, level.next));
         Delayed { next: next.collect() }
     }
 
-    fn note(&mut self, broker: &Broker, progress: Delayed) -> io::Result<()> {
-        progress::write(broker, self.term, &progress)?;
-        self.noted = progress;
-        self.noted_end = broker.store.written();
+    fn write_checkpoint(&mut self, replica: &Replica, progress: Delayed) -> io::Result<()> {
+        checkpoint::write(replica, self.generation, &progress)?;
+        self.checkpointed = progress;
+        self.checkpointed_end = replica.store.written();
         Ok(())
     }
 
     /// Writes a final checkpoint, so that the next master need not scan the log.
-    pub fn end(&mut self, broker: &Broker) {
+    pub fn end(&mut self, replica: &Replica) {
         let progress = self.progress();
-        if progress != self.noted
-            && let Err(e) = self.note(broker, progress)
+        if progress != self.checkpointed
+            && let Err(e) = self.write_checkpoint(replica, progress)
         {
-            info!("not written down how far delayed messages are, the next start finds out: {e}");
+            info!(
+                "final checkpoint of delayed messages not written, progress will be recovered from the log: {e}"
+            );
         }
     }
 }
 
-impl Line {
+impl Level {
     /// Reads the next entry and updates `due`.
     fn first(&mut self, store: &Store) -> io::Result<Option<store::Entry>> {
         let mut first = Vec::with_capacity(1);
@@ -212,8 +217,8 @@ impl Line {
     }
 
     /// Delivers one batch if messages are due. Returns when the next message is due.
-    fn make(&mut self, broker: &Broker, batch: &mut Batch, now_ms: i64) -> io::Result<Option<i64>> {
-        let store = &broker.store;
+    fn deliver_due(&mut self, catalog: &Catalog, batch: &mut Batch, now_ms: i64) -> io::Result<Option<i64>> {
+        let store = &catalog.store;
         if self.due.is_none() {
             self.first(store)?;
         }
@@ -236,7 +241,7 @@ impl Line {
         let count = entries.iter().take_while(fits).count();
         let mut records = Vec::new();
         store.read_entries(&entries[..count], true, &mut records).map_err(io::Error::other)?;
-        let appended = self.append(broker, batch, &records, now_ms);
+        let appended = self.append(catalog, batch, &records, now_ms);
         self.first(store)?;
         appended.map(|()| self.due)
     }
@@ -244,7 +249,7 @@ impl Line {
     /// Appends the deliveries of due pending records, and advances past those that were delivered or dropped.
     fn append(
         &mut self,
-        broker: &Broker,
+        catalog: &Catalog,
         batch: &mut Batch,
         mut records: &[u8],
         now_ms: i64,
@@ -257,7 +262,7 @@ impl Line {
             && due <= now_ms
         {
             late_ms = late_ms.max(now_ms - due);
-            done.push((record.queue_offset as u64, made::push(broker, batch, &record, 0)));
+            done.push((record.queue_offset as u64, restore::push(catalog, batch, &record, 0)));
             records = &records[record.total_size..];
         }
         // After a wrong clock the first message is not always the latest.
@@ -288,21 +293,20 @@ pub fn first_progress(broker: &Broker) -> io::Result<Delayed> {
 }
 
 /// Returns the physical offset of the oldest pending record, if a Gantry master wrote it.
-pub fn first_of_ours(broker: &Broker) -> io::Result<Option<u64>> {
+pub fn oldest_gantry_record(replica: &Replica) -> io::Result<Option<u64>> {
     let mut firsts = Vec::new();
     broker.queues_of(SCHEDULE_TOPIC).iter().try_for_each(|queue| queue.entries(0, 1, true, &mut firsts))?;
     let Some(first) = firsts.iter().map(|entry| entry.physical).min() else { return Ok(None) };
-    let bytes = broker.store.read_record(first).map_err(io::Error::other)?;
-    let is_ours =
-        matches!(message::decode(&bytes, bytes.len()), Decoded::Record(record) if park::is_ours(&record));
+    let bytes = replica.store.read_record(first).map_err(io::Error::other)?;
+    let is_ours = matches!(message::decode(&bytes, bytes.len()), Decoded::Record(record) if pending::is_from_gantry(&record));
     Ok(is_ours.then_some(first))
 }
 
 /// Estimates the progress of the Java master that wrote this log. Java does not record deliveries in the log, so
 /// everything that was due shortly before the log's end counts as delivered. Empty without pending records.
-fn left_by_java(broker: &Broker) -> io::Result<Delayed> {
-    let (store, levels) = (&broker.store, &broker.config.delay_levels);
-    let end = store.last_store_time() - JAVA_LATE;
+fn java_progress(replica: &Replica) -> io::Result<Delayed> {
+    let (store, levels) = (&replica.store, &replica.config.delay_levels);
+    let end = store.last_store_time() - JAVA_MAX_LATENESS_MS;
     let mut next = std::collections::BTreeMap::new();
     for queue in broker.queues_of(SCHEDULE_TOPIC) {
         let stored_at = end - levels.delay_ms(queue.id + 1);
@@ -330,7 +334,7 @@ mod tests {
     const FAR: i64 = 1 << 50;
 
     fn open(dir: &Path) -> Arc<Broker> {
-        let broker = test_broker::open(dir, Arc::new(MemoryDisk::new(64 << 20)), &[]);
+        let broker = broker::open(dir, Arc::new(MemoryDisk::new(64 << 20)), &[]);
         broker.topics.put(topic(), 1).unwrap();
         broker
     }
@@ -339,15 +343,15 @@ mod tests {
         TopicConfig { topic_name: "T".to_owned(), ..TopicConfig::default() }
     }
 
-    fn park(broker: &Broker, level: u32, body: &str) {
-        let term = broker.store.term();
-        broker.delays.before_parking(broker, term).unwrap();
-        let parked = park::by_level("T", 0, "", level, &broker.config.delay_levels);
-        let queue = broker.store.queue_or_create(SCHEDULE_TOPIC, parked.queue_id).unwrap();
-        let record = NewRecord::of(SCHEDULE_TOPIC, parked.queue_id as i32, body.as_bytes());
+    fn store_pending(broker: &Broker, level: u32, body: &str) {
+        let generation = broker.store.role_generation();
+        broker.delays.ensure_checkpoint(broker, generation).unwrap();
+        let scheduled = pending::by_level("T", 0, "", level, &broker.config.delay_levels);
+        let queue = broker.store.queue_or_create(SCHEDULE_TOPIC, scheduled.queue_id).unwrap();
+        let record = NewRecord::of(SCHEDULE_TOPIC, scheduled.queue_id as i32, body.as_bytes());
         let mut batch = Batch::default();
-        batch.prepare_in(term);
-        append::push(&mut batch, queue, &NewRecord { properties: &parked.properties, ..record });
+        batch.set_role_generation(generation);
+        append::push(&mut batch, queue, &NewRecord { properties: &scheduled.properties, ..record });
         assert_eq!(append(broker, &mut batch, Instant::now()).stored, 1);
     }
 
@@ -365,60 +369,60 @@ mod tests {
     }
 
     #[test]
-    fn nothing_comes_early_and_each_level_keeps_its_order() {
+    fn messages_are_delivered_in_order_and_never_early() {
         let dir = tempfile::tempdir().unwrap();
         let broker = open(dir.path());
         let mut maker = Maker::go_on(&broker, broker.store.term()).unwrap();
         assert!(maker.make(&broker, now_ms()).unwrap().at.is_none(), "nothing waits");
         let before = now_ms();
         for (level, body) in [(2, "5s"), (1, "1s"), (1, "1s too"), (18, "2h")] {
-            park(&broker, level, body);
+            store_pending(&broker, level, body);
         }
-        let next = maker.make(&broker, before + 999).unwrap();
+        let next = scheduler.deliver_due(&broker, before + 999).unwrap();
         assert_eq!((bodies(&broker, "T", 0).len(), next.idle.len()), (0, 15));
         assert!(next.at.unwrap() >= before + 1000, "not before a second has passed since it was stored");
         let after = now_ms();
-        maker.make(&broker, after + 1000).unwrap();
+        scheduler.deliver_due(&broker, after + 1000).unwrap();
         assert_eq!(bodies(&broker, "T", 0), ["1s", "1s too"]);
-        maker.make(&broker, after + 5000).unwrap();
-        maker.make(&broker, before + 7_199_999).unwrap();
+        scheduler.deliver_due(&broker, after + 5000).unwrap();
+        scheduler.deliver_due(&broker, before + 7_199_999).unwrap();
         assert_eq!(bodies(&broker, "T", 0), ["1s", "1s too", "5s"]);
-        maker.make(&broker, after + 7_200_000).unwrap();
+        scheduler.deliver_due(&broker, after + 7_200_000).unwrap();
         assert_eq!(bodies(&broker, "T", 0), ["1s", "1s too", "5s", "2h"]);
     }
 
     #[test]
-    fn nothing_comes_early_after_a_restart_that_finds_others_made() {
+    fn recovery_after_uncheckpointed_delivery_delivers_nothing_early() {
         let dir = tempfile::tempdir().unwrap();
         let broker = open(dir.path());
         let mut maker = Maker::go_on(&broker, broker.store.term()).unwrap();
         // The second delivery follows the first too soon to be checkpointed.
         for (body, after) in [("first", 1_100), ("second", 1_200)] {
-            park(&broker, 1, body);
-            maker.make(&broker, now_ms() + after).unwrap();
+            store_pending(&broker, 1, body);
+            scheduler.deliver_due(&broker, now_ms() + after).unwrap();
         }
         let before = now_ms();
         park(&broker, 1, "third");
         let mut maker = Maker::go_on(&broker, broker.store.term()).unwrap();
         maker.make(&broker, before + 999).unwrap();
         assert_eq!(bodies(&broker, "T", 0), ["first", "second"]);
-        maker.make(&broker, now_ms() + 1_000).unwrap();
+        scheduler.deliver_due(&broker, now_ms() + 1_000).unwrap();
         assert_eq!(bodies(&broker, "T", 0), ["first", "second", "third"]);
     }
 
     #[test]
-    fn whoever_leads_next_makes_each_message_once_wherever_its_log_ends() {
+    fn new_master_delivers_each_message_once_for_any_log_prefix() {
         let dir = tempfile::tempdir().unwrap();
         let first = open(dir.path());
         let mut maker = Maker::go_on(&first, first.store.term()).unwrap();
         for round in 0..4 {
             for number in 0..3 {
-                park(&first, 1 + number % 2, &format!("{round}-{number}"));
+                store_pending(&first, 1 + number % 2, &format!("{round}-{number}"));
             }
             // Level 2 stays pending. Every other round writes a checkpoint.
-            maker.make(&first, now_ms() + if round == 2 { 0 } else { 1_500 }).unwrap();
+            scheduler.deliver_due(&first, now_ms() + if round == 2 { 0 } else { 1_500 }).unwrap();
             if round % 2 == 1 {
-                maker.end(&first);
+                scheduler.end(&first);
             }
         }
         let (mut log, mut ends) = (Vec::new(), vec![0]);
@@ -436,39 +440,40 @@ mod tests {
             maker.make(&next, FAR).unwrap();
             let made = bodies(&next, "T", 0);
             for level in 0..2 {
-                let parked = bodies(&next, SCHEDULE_TOPIC, level);
-                let of_level: Vec<_> = made.iter().filter(|body| parked.contains(body)).cloned().collect();
-                assert_eq!(of_level, parked, "level {} of a log cut at {end}", level + 1);
+                let scheduled = bodies(&next, SCHEDULE_TOPIC, level);
+                let of_level: Vec<_> =
+                    delivered.iter().filter(|body| scheduled.contains(body)).cloned().collect();
+                assert_eq!(of_level, scheduled, "level {} of a log cut at {end}", level + 1);
             }
         }
     }
 
     #[test]
-    fn a_new_topic_gets_nothing_that_waited_for_the_old_one() {
+    fn recreated_topic_gets_no_messages_scheduled_for_the_old_one() {
         let dir = tempfile::tempdir().unwrap();
         let broker = open(dir.path());
         let mut maker = Maker::go_on(&broker, broker.store.term()).unwrap();
         park(&broker, 1, "old");
         broker.store.delete_topic("T").unwrap();
-        park(&broker, 1, "new");
-        maker.make(&broker, FAR).unwrap();
+        store_pending(&broker, 1, "new");
+        scheduler.deliver_due(&broker, FAR).unwrap();
         assert_eq!(bodies(&broker, "T", 0), ["new"]);
         assert_eq!(broker.delays.dropped.load(Ordering::Relaxed), 1);
     }
 
     /// Stores a pending record as a Java master does, without a preceding checkpoint.
-    fn parked_elsewhere(broker: &Broker, level: u32, body: &str, at_ms: i64) {
-        let parked = park::by_level("T", 0, "", level, &broker.config.delay_levels);
-        let queue = broker.store.queue_or_create(SCHEDULE_TOPIC, parked.queue_id).unwrap();
-        let record = NewRecord::of(SCHEDULE_TOPIC, parked.queue_id as i32, body.as_bytes());
+    fn store_java_pending(broker: &Broker, level: u32, body: &str, at_ms: i64) {
+        let scheduled = pending::by_level("T", 0, "", level, &broker.config.delay_levels);
+        let queue = broker.store.queue_or_create(SCHEDULE_TOPIC, scheduled.queue_id).unwrap();
+        let record = NewRecord::of(SCHEDULE_TOPIC, scheduled.queue_id as i32, body.as_bytes());
         let mut batch = Batch::default();
-        let properties = &properties::without(&parked.properties, names::TIMER_MARK);
+        let properties = &properties::without(&scheduled.properties, names::TIMER_MARK);
         append::push(&mut batch, queue, &NewRecord { properties, ..record });
         broker.store.append(&mut batch, at_ms).unwrap();
     }
 
     #[test]
-    fn it_is_told_how_late_a_message_comes() {
+    fn lateness_is_recorded() {
         let dir = tempfile::tempdir().unwrap();
         let broker = open(dir.path());
         parked_elsewhere(&broker, 2, "x", 1_000);
@@ -482,12 +487,12 @@ mod tests {
     }
 
     #[test]
-    fn what_a_java_master_delivered_is_not_delivered_again() {
+    fn messages_delivered_by_a_java_master_are_not_redelivered() {
         let dir = tempfile::tempdir().unwrap();
         let broker = open(dir.path());
         // Level 4 is 30 s. No record shows which of these were delivered.
-        parked_elsewhere(&broker, 4, "delivered", 1_000);
-        parked_elsewhere(&broker, 4, "waits", 60_000);
+        store_java_pending(&broker, 4, "delivered", 1_000);
+        store_java_pending(&broker, 4, "waits", 60_000);
         for _ in 0..2 {
             let mut maker = Maker::go_on(&broker, broker.store.term()).unwrap();
             maker.make(&broker, FAR).unwrap();
@@ -503,29 +508,29 @@ mod tests {
         // By a year, which the store corrects, and by half a minute, which it keeps.
         for (ahead_ms, is_restarted) in [(31_536_000_000, false), (31_536_000_000, true), (30_000, false)] {
             let dir = tempfile::tempdir().unwrap();
-            let broker = test_broker::open_with_clock(dir.path(), || CLOCK_MS.get());
+            let broker = broker::open_with_clock(dir.path(), || CLOCK_MS.get());
             broker.topics.put(topic(), 1).unwrap();
             CLOCK_MS.set(NOW + ahead_ms);
             let mut maker = Maker::go_on(&broker, broker.store.term()).unwrap();
             let make_at = |maker: &mut Maker, now_ms| {
                 CLOCK_MS.set(now_ms);
                 // One call delivers one batch.
-                (0..2).for_each(|_| _ = maker.make(&broker, now_ms).unwrap());
+                (0..2).for_each(|_| _ = scheduler.deliver_due(&broker, now_ms).unwrap());
                 bodies(&broker, "T", 0).len()
             };
-            park(&broker, 1, "wrong");
-            assert_eq!(make_at(&mut maker, NOW + ahead_ms), 0);
+            store_pending(&broker, 1, "wrong");
+            assert_eq!(deliver_at(&mut scheduler, NOW + ahead_ms), 0);
             CLOCK_MS.set(NOW);
-            park(&broker, 1, "right");
+            store_pending(&broker, 1, "right");
             if is_restarted {
                 maker = Maker::go_on(&broker, broker.store.term()).unwrap();
             }
-            assert_eq!([300, 999, 1_300].map(|after| make_at(&mut maker, NOW + after)), [0, 0, 2]);
+            assert_eq!([300, 999, 1_300].map(|after| deliver_at(&mut scheduler, NOW + after)), [0, 0, 2]);
             if ahead_ms > 60_000 {
                 assert_eq!(broker.delays.late.longest_ms(NOW + 1_300), 300);
             }
-            park(&broker, 1, "later");
-            assert_eq!([1_300, 2_299, 2_300].map(|after| make_at(&mut maker, NOW + after)), [2, 2, 3]);
+            store_pending(&broker, 1, "later");
+            assert_eq!([1_300, 2_299, 2_300].map(|after| deliver_at(&mut scheduler, NOW + after)), [2, 2, 3]);
         }
     }
 
@@ -533,17 +538,17 @@ mod tests {
     fn a_start_with_a_clock_that_is_behind_delivers_nothing_early() {
         const NOW: i64 = 1_800_000_000_000;
         let dir = tempfile::tempdir().unwrap();
-        let broker = test_broker::open_with_clock(dir.path(), || CLOCK_MS.get());
+        let broker = broker::open_with_clock(dir.path(), || CLOCK_MS.get());
         broker.topics.put(topic(), 1).unwrap();
         CLOCK_MS.set(NOW);
-        park(&broker, 1, "x");
+        store_pending(&broker, 1, "x");
         CLOCK_MS.set(0);
         let mut maker = Maker::go_on(&broker, broker.store.term()).unwrap();
         let mut make_at = |now_ms| {
             CLOCK_MS.set(now_ms);
-            maker.make(&broker, now_ms).unwrap();
+            scheduler.deliver_due(&broker, now_ms).unwrap();
             bodies(&broker, "T", 0).len()
         };
-        assert_eq!([1, NOW + 999, NOW + 1_000].map(&mut make_at), [0, 0, 1]);
+        assert_eq!([1, NOW + 999, NOW + 1_000].map(&mut deliver_at), [0, 0, 1]);
     }
 }

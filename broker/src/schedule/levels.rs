@@ -5,7 +5,7 @@ use std::fmt;
 use protocol::bodies::subscription_group::CustomizedRetryPolicy;
 
 /// Maximum number of levels. Each has its own queue.
-const MOST: usize = 64;
+const MAX_LEVELS: usize = 64;
 /// Units and their milliseconds.
 const UNITS: [(char, i64); 4] = [('s', 1_000), ('m', 60_000), ('h', 3_600_000), ('d', 86_400_000)];
 
@@ -33,7 +33,7 @@ impl DelayLevels {
             Some(count * ms)
         };
         let delays: Vec<i64> = text.split_ascii_whitespace().map(delay).collect::<Option<_>>()?;
-        (1..=MOST).contains(&delays.len()).then_some(DelayLevels(delays))
+        (1..=MAX_LEVELS).contains(&delays.len()).then_some(DelayLevels(delays))
     }
 
     /// Returns the highest level.
@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn levels_are_read_as_people_write_them() {
+    fn levels_are_parsed_and_formatted() {
         let levels = DelayLevels::default();
         assert_eq!(levels.to_string(), "1s 5s 10s 30s 1m 2m 3m 4m 5m 6m 7m 8m 9m 10m 20m 30m 1h 2h");
         assert_eq!((levels.last(), DelayLevels::parse(&levels.to_string())), (18, Some(levels.clone())));

@@ -7,40 +7,46 @@ use protocol::properties::{self, names};
 use super::levels::DelayLevels;
 
 /// The `TIMER_MARK` of a record that is not derived from another.
-pub(super) const ORIGINAL: &str = "0";
+pub(crate) const ORIGINAL: &str = "0";
 
 /// The queue and properties of a pending record.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Parked {
+pub struct PendingRecord {
     /// Queue of `SCHEDULE_TOPIC_XXXX`.
     pub queue_id: u32,
     /// The message's properties, plus its target and delay level.
     pub properties: String,
 }
 
-/// Parks a message for a delay level; `level` is 1 or more.
-pub fn by_level(topic: &str, queue_id: u32, properties: &str, level: u32, levels: &DelayLevels) -> Parked {
+/// Builds the pending record for a delay level. `level` is 1 or more.
+pub fn by_level(
+    topic: &str,
+    queue_id: u32,
+    properties: &str,
+    level: u32,
+    levels: &DelayLevels,
+) -> PendingRecord {
     let level = level.clamp(1, levels.last());
-    let mut parked = without_delay(properties);
-    properties::push(&mut parked, names::TIMER_MARK, ORIGINAL);
-    properties::push(&mut parked, names::DELAY, &level.to_string());
-    properties::push(&mut parked, names::REAL_TOPIC, topic);
-    properties::push(&mut parked, names::REAL_QUEUE_ID, &queue_id.to_string());
-    Parked { queue_id: level - 1, properties: parked }
+    let mut pending_record = without_delay(properties);
+    properties::push(&mut pending_record, names::TIMER_MARK, ORIGINAL);
+    properties::push(&mut pending_record, names::DELAY, &level.to_string());
+    properties::push(&mut pending_record, names::REAL_TOPIC, topic);
+    properties::push(&mut pending_record, names::REAL_QUEUE_ID, &queue_id.to_string());
+    PendingRecord { queue_id: level - 1, properties: pending_record }
 }
 
 /// Returns the properties without those that scheduling uses.
 pub fn without_delay(properties: &str) -> String {
-    let ours = [names::DELAY, names::REAL_TOPIC, names::REAL_QUEUE_ID, names::TIMER_MARK];
-    let mut kept = String::with_capacity(properties.len() + 64);
-    for (name, value) in properties::entries(properties).filter(|(name, _)| !ours.contains(name)) {
-        properties::push(&mut kept, name, value);
+    let internal = [names::DELAY, names::REAL_TOPIC, names::REAL_QUEUE_ID, names::TIMER_MARK];
+    let mut remaining = String::with_capacity(properties.len() + 64);
+    for (name, value) in properties::entries(properties).filter(|(name, _)| !internal.contains(name)) {
+        properties::push(&mut remaining, name, value);
     }
-    kept
+    remaining
 }
 
 /// Returns whether a Gantry master wrote a pending record. Only then does the log show whether it was delivered.
-pub(super) fn is_ours(record: &Record<'_>) -> bool {
+pub(crate) fn is_from_gantry(record: &Record<'_>) -> bool {
     properties::get(record.properties, names::TIMER_MARK).is_some()
 }
 
@@ -55,7 +61,7 @@ pub fn target<'r>(record: &Record<'r>) -> Option<(&'r str, u32)> {
 ///
 /// # Errors
 /// The level is not a number. The error is the remark for the producer.
-pub fn wanted_level(properties: &str) -> Result<Option<u32>, String> {
+pub fn requested_level(properties: &str) -> Result<Option<u32>, String> {
     let level = properties::get(properties, names::DELAY).unwrap_or("0");
     match level.trim().parse::<i32>() {
         Err(_) => Err(format!("delay level {level} is not a number (DELAY)")),
@@ -69,23 +75,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_parked_message_says_where_it_belongs_and_how_long_it_waits() {
+    fn pending_record_stores_target_and_level() {
         let forged = "DELAY\u{1}99\u{2}REAL_TOPIC\u{1}forged\u{2}k\u{1}v";
-        let parked = by_level("Orders", 3, forged, 99, &DelayLevels::default());
+        let pending_record = by_level("Orders", 3, forged, 99, &DelayLevels::default());
         let properties =
             "k\u{1}v\u{2}TIMER_MARK\u{1}0\u{2}DELAY\u{1}18\u{2}REAL_TOPIC\u{1}Orders\u{2}REAL_QID\u{1}3\u{2}";
-        assert_eq!(parked, Parked { queue_id: 17, properties: properties.to_owned() });
-        assert_eq!(without_delay(&parked.properties), "k\u{1}v\u{2}");
+        assert_eq!(pending_record, PendingRecord { queue_id: 17, properties: properties.to_owned() });
+        assert_eq!(without_delay(&pending_record.properties), "k\u{1}v\u{2}");
     }
 
     #[test]
-    fn only_positive_levels_wait() {
-        let wanted =
-            |properties| wanted_level(properties).map_err(|e| e.split(' ').next().unwrap().to_owned());
-        assert_eq!(wanted("DELAY\u{1}3"), Ok(Some(3)));
-        assert_eq!(wanted("DELAY\u{1}3\u{2}TIMER_DELAY_SEC\u{1}9"), Ok(Some(3)));
-        assert_eq!([wanted("DELAY\u{1}0"), wanted("DELAY\u{1}-1")], [Ok(None), Ok(None)]);
-        assert_eq!(wanted("DELAY\u{1}soon"), Err("delay".to_owned()));
-        assert_eq!(wanted("DELAY\u{1}0\u{2}TIMER_DELIVER_MS\u{1}9"), Ok(None));
+    fn only_positive_levels_delay() {
+        let requested =
+            |properties| requested_level(properties).map_err(|e| e.split(' ').next().unwrap().to_owned());
+        assert_eq!(requested("DELAY\u{1}3"), Ok(Some(3)));
+        assert_eq!(requested("DELAY\u{1}3\u{2}TIMER_DELAY_SEC\u{1}9"), Ok(Some(3)));
+        assert_eq!([requested("DELAY\u{1}0"), requested("DELAY\u{1}-1")], [Ok(None), Ok(None)]);
+        assert_eq!(requested("DELAY\u{1}soon"), Err("delay".to_owned()));
+        assert_eq!(requested("DELAY\u{1}0\u{2}TIMER_DELIVER_MS\u{1}9"), Ok(None));
     }
 }

@@ -13,27 +13,28 @@ use crate::broker::Broker;
 use crate::transactions::verdicts::Settled;
 
 /// Updates the store's retention hold. Blocks on disk I/O.
-pub fn look(broker: &Broker) {
-    match first_waiting(broker) {
-        Ok(Some(at)) => broker.store.hold_from(at),
+pub fn update_hold(replica: &Replica) {
+    match first_pending(replica) {
+        Ok(Some(at)) => replica.store.hold_from(at),
         Ok(None) => {}
         Err(e) => {
             // Hold everything: no hold exists yet after startup.
-            broker.store.hold_from(0);
-            warn!("not known which messages still wait, nothing more of the log goes: {e}");
+            replica.store.hold_from(0);
+            warn!("cannot find the first pending message, retention is paused: {e}");
         }
     }
 }
 
 /// Returns the physical offset of the first pending record, or the end of the log if there is none. `None` while a
 /// checkpoint is not durable.
-fn first_waiting(broker: &Broker) -> io::Result<Option<u64>> {
-    let store = &broker.store;
+fn first_pending(replica: &Replica) -> io::Result<Option<u64>> {
+    let store = &replica.store;
     // Read first, so that records appended from here on come after it.
     let end = store.written();
-    let (delayed, settled) = (progress::last::<Delayed>(store)?, progress::last::<Settled>(store)?);
-    // Power loss could take what was made, and then what it was made from is needed again.
-    if !is_durable(broker, &delayed) || !is_durable(broker, &settled) {
+    let (delayed, transactions) =
+        (checkpoint::last::<Delayed>(store)?, checkpoint::last::<TransactionProgress>(store)?);
+    // A power loss could drop a delivery, and then its pending record is needed again.
+    if !is_durable(replica, &delayed) || !is_durable(replica, &transactions) {
         return Ok(None);
     }
     let mut first = timers::first_needed(broker)?.unwrap_or(end).min(end);
@@ -48,17 +49,17 @@ fn first_waiting(broker: &Broker) -> io::Result<Option<u64>> {
             look(&queue, noted.next(&queue)?)?;
         }
     }
-    if let (Some(noted), Some(queue)) = (settled, store.queue(HALF_TOPIC, 0)) {
-        look(&queue, noted.limit(&queue, noted.progress.from)?)?;
+    if let (Some(saved), Some(queue)) = (transactions, store.queue(HALF_TOPIC, 0)) {
+        include_queue(&queue, saved.limit(&queue, saved.progress.from)?)?;
     }
     if delayed.is_none() {
-        first = maker::first_of_ours(broker)?.unwrap_or(first).min(first);
+        first = delivery::oldest_gantry_record(replica)?.unwrap_or(first).min(first);
     }
     Ok(Some(first))
 }
 
-fn is_durable<T: Progress>(broker: &Broker, noted: &Option<Noted<T>>) -> bool {
-    noted.as_ref().is_none_or(|noted| noted.end <= broker.store.flushed_offset())
+fn is_durable<T: Progress>(replica: &Replica, saved: &Option<Checkpoint<T>>) -> bool {
+    saved.as_ref().is_none_or(|saved| saved.end <= replica.store.flushed_offset())
 }
 
 #[cfg(test)]
@@ -83,21 +84,21 @@ mod tests {
     }
 
     #[test]
-    fn the_log_stays_from_the_first_message_on_that_waits_until_its_delivery_is_durable() {
+    fn pending_record_is_retained_until_its_delivery_is_durable() {
         let dir = tempfile::tempdir().unwrap();
-        let broker = test_broker::open(dir.path(), Arc::new(MemoryDisk::new(64 << 20)), &[]);
-        let (store, term) = (&broker.store, broker.store.term());
+        let broker = broker::open(dir.path(), Arc::new(MemoryDisk::new(64 << 20)), &[]);
+        let (store, generation) = (&broker.store, broker.store.role_generation());
         put(&broker, "T");
-        assert_eq!(first_waiting(&broker).unwrap(), Some(store.written()), "nothing waits");
-        broker.delays.before_parking(&broker, term).unwrap();
-        let parked = store.written();
+        assert_eq!(first_pending(&broker).unwrap(), Some(store.written()), "nothing waits");
+        broker.delays.ensure_checkpoint(&broker, generation).unwrap();
+        let pending_at = store.written();
         put(&broker, SCHEDULE_TOPIC);
         put(&broker, "T");
         store.flush_now();
-        assert_eq!(first_waiting(&broker).unwrap(), Some(parked));
-        progress::write(&broker, term, &Delayed { next: BTreeMap::from([(0, 1)]) }).unwrap();
-        assert_eq!(first_waiting(&broker).unwrap(), None, "a power cut would take the delivery back");
+        assert_eq!(first_pending(&broker).unwrap(), Some(pending_at));
+        checkpoint::write(&broker, generation, &Delayed { next: BTreeMap::from([(0, 1)]) }).unwrap();
+        assert_eq!(first_pending(&broker).unwrap(), None, "a power loss would undo the delivery");
         store.flush_now();
-        assert_eq!(first_waiting(&broker).unwrap(), Some(store.written()));
+        assert_eq!(first_pending(&broker).unwrap(), Some(store.written()));
     }
 }

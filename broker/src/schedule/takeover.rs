@@ -12,22 +12,22 @@ use crate::takeover::delivered::Delivered;
 use crate::takeover::position::Position;
 
 /// Writes the checkpoint and returns the number of pending messages.
-pub fn adopt(broker: &Broker, position: &Position) -> io::Result<u64> {
-    let (store, mut progress, mut waiting) = (&broker.store, Delayed::default(), 0);
+pub fn import(replica: &Replica, position: &Position) -> io::Result<u64> {
+    let (store, mut progress, mut backlog) = (&replica.store, Delayed::default(), 0);
     let mut delivered = Delivered::new(store);
     for queue in broker.queues_of(SCHEDULE_TOPIC) {
         let level = queue.id + 1;
-        let told = position.delay_offsets.get(&(level as i32)).map_or(0, |next| (*next).max(0) as u64);
+        let reported = position.delay_offsets.get(&(level as i32)).map_or(0, |next| (*next).max(0) as u64);
         let (mut next, delay_ms) =
-            (told.clamp(queue.bounds().0, queue.next()), broker.config.delay_levels.delay_ms(level));
-        while with_record(store, &queue, next, |parked| {
-            delivered.has(parked, parked.store_timestamp + delay_ms)
+            (reported.clamp(queue.bounds().0, queue.next()), replica.config.delay_levels.delay_ms(level));
+        while with_record(store, &queue, next, |record| {
+            delivered.has(record, record.store_timestamp + delay_ms)
         })? == Some(true)
         {
             next += 1;
         }
-        waiting += queue.next() - next;
+        backlog += queue.next() - next;
         progress.next.insert(queue.id, next);
     }
-    progress::write(broker, store.term(), &progress).map(|()| waiting)
+    checkpoint::write(replica, store.role_generation(), &progress).map(|()| backlog)
 }

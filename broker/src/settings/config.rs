@@ -19,7 +19,7 @@ use crate::settings::live::{LiveSettings, is_address};
 
 /// Java broker settings for guarantees that Gantry does not provide. Users who enable one rely on it, so it is rejected
 /// instead of being reported as unknown.
-const PROMISES_NOT_KEPT: [(&str, &str); 1] = [(
+const UNSUPPORTED_SETTINGS: [(&str, &str); 1] = [(
     "enableDLegerCommitLog",
     "false: there is no DLedger; for failover, set enableControllerMode and controllerAddr",
 )];
@@ -346,35 +346,35 @@ impl Config {
         };
         for (key, allowed) in PROMISES_NOT_KEPT {
             if read.boolean(key, false) {
-                read.refuse(key, allowed);
+                read.reject(key, allowed);
             }
         }
         if config.live.elected && u32::try_from(config.id).is_err() {
-            read.refuse("brokerId", "the member's number in its group, from 0 on, with enableControllerMode");
+            read.reject("brokerId", "the member's number in its group, from 0 on, with enableControllerMode");
         }
         if !config.live.elected && config.live.is_slave() && config.id == 0 {
-            read.refuse("brokerId", "1 or more with brokerRole=SLAVE; 0 is the master's");
+            read.reject("brokerId", "1 or more with brokerRole=SLAVE; 0 is the master's");
         }
         if !config.live.is_slave() && config.id != 0 {
-            read.refuse("brokerId", "0 unless brokerRole=SLAVE");
+            read.reject("brokerId", "0 unless brokerRole=SLAVE");
         }
         if config.ha.listen_port == 0 {
             config.ha.listen_port = config.listen_port.wrapping_add(1);
         }
         if [0, config.listen_port, config.listen_port - 2].contains(&config.ha.listen_port) {
-            read.refuse(
+            read.reject(
                 "haListenPort",
                 "a port that is neither listenPort nor two below it; its default is listenPort plus 1",
             );
         }
         if config.admin_port > 0 && config.admin_token_file.is_none() {
-            read.refuse("adminTokenFile", "the path of a file with a token, with adminPort");
+            read.reject("adminTokenFile", "the path of a file with a token, with adminPort");
         }
         if config.ha.housekeeping <= config.ha.heartbeat {
-            read.refuse("haHousekeepingInterval", "more than haSendHeartbeatInterval");
+            read.reject("haHousekeepingInterval", "more than haSendHeartbeatInterval");
         }
         if config.max_record_bytes() as u64 + 8 > config.segment_bytes {
-            read.refuse("mappedFileSizeCommitLog", "maxMessageSize plus 64 KiB and 8 bytes at least");
+            read.reject("mappedFileSizeCommitLog", "maxMessageSize plus 64 KiB and 8 bytes at least");
         }
         config.unknown = read.finish()?;
         Ok(config)
@@ -402,13 +402,13 @@ impl Config {
     }
 
     /// Returns the settings for the master side of replication.
-    pub fn leader(&self) -> LeaderConfig {
-        LeaderConfig {
+    pub fn master_config(&self) -> MasterConfig {
+        MasterConfig {
             max_transfer_bytes: self.ha.transfer_bytes,
             elected: self.live.elected,
             heartbeat: if self.live.elected { ELECTED_HEARTBEAT } else { self.ha.heartbeat },
             housekeeping: self.ha.housekeeping,
-            max_followers: self.ha.max_connections,
+            max_slaves: self.ha.max_connections,
             max_lag: self.live.max_slave_lag,
             required_acks: self.live.required_acks(),
             catch_up_bytes_per_second: self.live.catch_up_bytes_per_second,
@@ -538,7 +538,7 @@ mod tests {
     }
 
     #[test]
-    fn every_wrong_setting_is_named_with_what_is_allowed() {
+    fn every_invalid_setting_is_reported_with_allowed_values() {
         let text = read(&[
             ("brokerRole", "SLAVE"),
             ("haMasterAddress", "master"),
@@ -568,10 +568,10 @@ mod tests {
     }
 
     #[test]
-    fn acl_1_and_dledger_are_refused_and_not_ignored() {
+    fn acl_1_and_dledger_are_rejected() {
         assert!(read(&[("aclEnable", "true")]).unwrap_err().to_string().contains("gantry access import"));
         assert_eq!(read(&[("authenticationEnabled", "true")]).unwrap().access.mode, access::Mode::Enforce);
-        for (key, _) in PROMISES_NOT_KEPT {
+        for (key, _) in UNSUPPORTED_SETTINGS {
             let error = read(&[(key, "true")]).unwrap_err().to_string();
             assert!(error.starts_with(&format!("{key}=true: allowed is false: there is no ")), "{error}");
             assert_eq!(read(&[(key, "false")]).unwrap().unknown, []);
@@ -579,7 +579,7 @@ mod tests {
     }
 
     #[test]
-    fn only_slaves_have_ids_of_slaves() {
+    fn only_slaves_have_nonzero_ids() {
         let slave = read(&[("brokerRole", "SLAVE"), ("brokerId", "2")]).unwrap();
         assert!(slave.live.is_slave());
         for role in ["ASYNC_MASTER", "SYNC_MASTER"] {
@@ -589,7 +589,7 @@ mod tests {
     }
 
     #[test]
-    fn defaults_are_the_references() {
+    fn defaults_match_java_rocketmq() {
         let c = read(&[("namesrvAddr", "a:1;b:2")]).unwrap();
         assert_eq!(c.live.name_servers, ["a:1", "b:2"]);
         assert_eq!((c.listen_port, c.default_queues, c.max_message_size), (10911, 8, 4 << 20));

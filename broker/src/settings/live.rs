@@ -33,10 +33,10 @@ pub enum ChangeError {
         value: String,
     },
     /// There is no such setting.
-    #[error("{what}; while the broker runs these can be changed: {}", live_keys())]
+    #[error("{message}; while the broker runs these can be changed: {}", live_keys())]
     Unknown {
         /// Names the key and, if there is one, a similar known key.
-        what: String,
+        message: String,
     },
     /// A value is invalid.
     #[error(transparent)]
@@ -66,7 +66,7 @@ impl fmt::Display for Change {
 
 /// Shared handle to the current live settings.
 pub struct Live {
-    now: ArcSwap<LiveSettings>,
+    current: ArcSwap<LiveSettings>,
     /// Copy of the current `brokerPermission`, because every message checks it.
     permission: AtomicI32,
     /// End of the write grace period, in ms since the Unix epoch. Until then, writes are accepted despite `permission`.
@@ -86,7 +86,7 @@ impl Live {
             permission: AtomicI32::new(settings.permission),
             grace_until: AtomicI64::new(0),
             write_grace,
-            now: ArcSwap::from_pointee(settings),
+            current: ArcSwap::from_pointee(settings),
             version: Mutex::new(version),
             changed: watch::Sender::new(()),
         }
@@ -99,7 +99,7 @@ impl Live {
 
     /// Returns the current settings. Has a small cost, so call it once per batch, not per message.
     pub fn load(&self) -> Guard<Arc<LiveSettings>> {
-        self.now.load()
+        self.current.load()
     }
 
     /// Returns whether the broker accepts messages. Lock-free; reads the clock only without write permission.
@@ -113,8 +113,8 @@ impl Live {
 
     /// Returns a master's effective permission, which includes write permission during the grace period.
     pub fn permission_in_effect(&self, now_ms: i64) -> i32 {
-        let told = self.permission.load(Ordering::Relaxed);
-        if self.may_write(|| now_ms) { told | perm::WRITE } else { told }
+        let configured = self.permission.load(Ordering::Relaxed);
+        if self.may_write(|| now_ms) { configured | perm::WRITE } else { configured }
     }
 
     /// Returns whether the broker serves reads. Lock-free.
@@ -135,16 +135,16 @@ impl Live {
     pub fn change(
         &self,
         config: &Config,
-        wanted: &[(String, String)],
+        updates: &[(String, String)],
         now_ms: i64,
         apply: impl FnOnce(&LiveSettings),
     ) -> Result<Vec<Change>, ChangeError> {
         let mut version = self.version.lock();
-        let before = self.now.load_full();
-        check_keys(config, &before, wanted)?;
+        let before = self.current.load_full();
+        check_keys(config, &before, updates)?;
         let mut pairs = config.to_properties();
         pairs.extend(before.to_properties().map(|(key, value)| (key.to_owned(), value)));
-        pairs.extend(wanted.iter().cloned());
+        pairs.extend(updates.iter().cloned());
         let after = Config::from_properties(&pairs)?.live;
         Ok(self.swap(&mut version, &before, after, now_ms, apply))
     }
@@ -160,7 +160,7 @@ impl Live {
         apply: impl FnOnce(&LiveSettings),
     ) -> Result<Vec<Change>, ChangeError> {
         let mut version = self.version.lock();
-        let before = self.now.load_full();
+        let before = self.current.load_full();
         if after.is_slave() != before.is_slave() {
             let role = after.to_properties().into_iter().find(|(key, _)| *key == "brokerRole");
             let (key, value) = role.unwrap_or_default();
@@ -192,31 +192,31 @@ impl Live {
         let may_lose_end = after.elected && after.flush == FlushMode::Async;
         if after.required_acks() > before.required_acks() || may_lose_end {
             apply(&after);
-            self.hold(before, after, now_ms);
+            self.publish(before, after, now_ms);
         } else {
-            self.hold(before, after.clone(), now_ms);
+            self.publish(before, after.clone(), now_ms);
             apply(&after);
         }
         self.changed.send_replace(());
         changes
     }
 
-    fn hold(&self, before: &LiveSettings, after: Arc<LiveSettings>, now_ms: i64) {
+    fn publish(&self, before: &LiveSettings, after: Arc<LiveSettings>, now_ms: i64) {
         if perm::is_writeable(before.permission) {
-            let reads_on = perm::is_readable(after.permission);
-            let grace = if reads_on { self.write_grace } else { Duration::ZERO };
+            let stays_readable = perm::is_readable(after.permission);
+            let grace = if stays_readable { self.write_grace } else { Duration::ZERO };
             let until = now_ms.saturating_add(i64::try_from(grace.as_millis()).unwrap_or(i64::MAX));
             self.grace_until.store(until, Ordering::Relaxed);
         } else if !perm::is_readable(after.permission) {
             self.grace_until.store(0, Ordering::Relaxed);
         }
         self.permission.store(after.permission, Ordering::Relaxed);
-        self.now.store(after);
+        self.current.store(after);
     }
 }
 
-fn check_keys(config: &Config, now: &LiveSettings, wanted: &[(String, String)]) -> Result<(), ChangeError> {
-    for (key, value) in wanted {
+fn check_keys(config: &Config, now: &LiveSettings, updates: &[(String, String)]) -> Result<(), ChangeError> {
+    for (key, value) in updates {
         let needs_restart = || ChangeError::NeedsRestart { key: key.clone(), value: value.clone() };
         if key == "brokerRole" && value.eq_ignore_ascii_case("SLAVE") != now.is_slave() {
             return Err(needs_restart());
@@ -229,8 +229,9 @@ fn check_keys(config: &Config, now: &LiveSettings, wanted: &[(String, String)]) 
         }
         // Parse the key to get a suggestion for a misspelling.
         let alone = Config::from_properties(&[(key.clone(), value.clone())])?;
-        let what = alone.unknown.first().map_or_else(|| format!("unknown setting {key}"), |u| u.to_string());
-        return Err(ChangeError::Unknown { what });
+        let message =
+            alone.unknown.first().map_or_else(|| format!("unknown setting {key}"), |u| u.to_string());
+        return Err(ChangeError::Unknown { message });
     }
     Ok(())
 }
@@ -244,9 +245,9 @@ mod tests {
     }
 
     fn change(live: &Live, config: &Config, text: &str) -> Result<String, String> {
-        let wanted = daemon::config::parse(text).unwrap();
+        let updates = daemon::config::parse(text).unwrap();
         let mut applied = false;
-        let changes = live.change(config, &wanted, 9, |_| applied = true).map_err(|e| e.to_string())?;
+        let changes = live.change(config, &updates, 9, |_| applied = true).map_err(|e| e.to_string())?;
         assert_eq!(applied, !changes.is_empty());
         Ok(changes.iter().map(Change::to_string).collect::<Vec<_>>().join("; "))
     }
@@ -262,7 +263,7 @@ mod tests {
             "brokerRole=SYNC_MASTER, was ASYNC_MASTER; inSyncReplicas=2, was 1; slaveTimeout=20, was 2000"
         );
         assert_eq!(live.load().required_acks(), 2);
-        assert_eq!(live.load().flush, FlushMode::Sync, "what was not named stays");
+        assert_eq!(live.load().flush, FlushMode::Sync, "other settings are unchanged");
         assert_eq!(change(&live, &config, "slaveTimeout=20").unwrap(), "", "nothing is different");
         change(&live, &config, "brokerRole=async_master").unwrap();
         assert_eq!((live.load().required_acks(), live.load().in_sync_replicas), (1, 2));
@@ -270,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_of_a_refused_change_holds() {
+    fn rejected_change_modifies_nothing() {
         let master = config("");
         let slave = config("brokerRole=SLAVE\nbrokerId=1");
         for (config, text, reason) in [
@@ -301,24 +302,24 @@ mod tests {
     }
 
     #[test]
-    fn senders_with_an_old_route_have_their_time_and_no_more() {
+    fn writes_are_accepted_only_during_the_grace_period() {
         let config = config("writeGraceMillis=10");
         let live = Live::new(config.live.clone(), config.write_grace, 0);
-        let tell = |permission: &str, now| {
-            let wanted = daemon::config::parse(&format!("brokerPermission={permission}")).unwrap();
-            live.change(&config, &wanted, now, |_| {}).unwrap();
+        let set_permission = |permission: &str, now| {
+            let updates = daemon::config::parse(&format!("brokerPermission={permission}")).unwrap();
+            live.change(&config, &updates, now, |_| {}).unwrap();
         };
         let in_effect = |now| live.permission_in_effect(now);
-        tell("4", 100);
+        set_permission("4", 100);
         assert_eq!((in_effect(109), in_effect(110)), (6, 4));
-        tell("6", 120);
+        set_permission("6", 120);
         assert_eq!(in_effect(1_000), 6);
-        tell("4", 1_000);
-        tell("0", 1_001);
-        assert_eq!(in_effect(1_002), 0, "one that is in no route takes nothing");
-        tell("4", 1_003);
-        assert_eq!(in_effect(1_004), 4, "it had nothing to lose");
+        set_permission("4", 1_000);
+        set_permission("0", 1_001);
+        assert_eq!(in_effect(1_002), 0, "permission 0 ends the grace period");
+        set_permission("4", 1_003);
+        assert_eq!(in_effect(1_004), 4, "no grace period without prior write permission");
         let restarted = Live::new(live.load().as_ref().clone(), config.write_grace, 1_005);
-        assert_eq!(restarted.permission_in_effect(1_005), 4, "a restart is no change");
+        assert_eq!(restarted.permission_in_effect(1_005), 4, "no grace period after a restart");
     }
 }

@@ -21,26 +21,26 @@ const POD_IP: &str = "{podIP}";
 
 /// The startup settings, over which live settings are layered.
 #[derive(Debug, Clone)]
-pub struct Basis {
+pub struct BaseConfig {
     /// The raw properties. Later entries take precedence.
     pub given: Vec<(String, String)>,
     /// The parsed properties. The role and live settings are provisional.
     pub config: Config,
 }
 
-impl Basis {
+impl BaseConfig {
     /// Parses the startup settings of a broker whose role arrives with its live settings. Until then, its id determines
     /// the role.
     ///
     /// # Errors
     /// Every invalid setting. The process should not start.
-    pub fn without_live(given: Vec<(String, String)>) -> Result<Basis, ConfigErrors> {
+    pub fn without_live(given: Vec<(String, String)>) -> Result<BaseConfig, ConfigErrors> {
         let mut provisional = given.clone();
         // Insert first, so that an explicit `brokerRole` takes precedence.
         if Reader::new(&given).text("brokerId", "0") != "0" {
             provisional.insert(0, ("brokerRole".to_owned(), "SLAVE".to_owned()));
         }
-        Ok(Basis { config: Config::from_properties(&provisional)?, given })
+        Ok(BaseConfig { config: Config::from_properties(&provisional)?, given })
     }
 }
 
@@ -63,19 +63,19 @@ pub enum Decision {
     /// The text is the current one, or has a lower revision.
     Ignored,
     /// The text is invalid for this reason. The current settings stay in effect.
-    Refused(String),
+    Rejected(String),
 }
 
 /// Validates a submitted text against the last accepted one. `store_id` is the id of the open store, if any.
-pub fn decide(basis: &Basis, last: Option<&LiveFile>, own_store: Option<&str>, text: &str) -> Decision {
+pub fn decide(base: &BaseConfig, last: Option<&LiveFile>, store_id: Option<&str>, text: &str) -> Decision {
     if last.is_some_and(|last| last.text == text) {
         return Decision::Ignored;
     }
     match parse(text) {
         Ok(parsed) if last.is_some_and(|last| parsed.revision < last.revision) => Decision::Ignored,
-        parsed => match parsed.and_then(|parsed| read(basis, own_store, parsed, text)) {
+        parsed => match parsed.and_then(|parsed| read(base, store_id, parsed, text)) {
             Ok(new) => Decision::New(Box::new(new)),
-            Err(why) => Decision::Refused(why),
+            Err(reason) => Decision::Rejected(reason),
         },
     }
 }
@@ -96,7 +96,7 @@ fn parse(text: &str) -> Result<Parsed, String> {
     Ok(Parsed { revision, pairs })
 }
 
-fn read(basis: &Basis, own_store: Option<&str>, parsed: Parsed, text: &str) -> Result<LiveFile, String> {
+fn read(base: &BaseConfig, store_id: Option<&str>, parsed: Parsed, text: &str) -> Result<LiveFile, String> {
     let Parsed { revision, mut pairs } = parsed;
     if let Some((key, _)) = pairs.iter().find(|(key, _)| daemon::tls::is_key(key)) {
         return Err(format!("{key}: TLS is changed in the file of tls.config.file"));
@@ -104,20 +104,20 @@ fn read(basis: &Basis, own_store: Option<&str>, parsed: Parsed, text: &str) -> R
     if let Some((key, _)) = pairs.iter().find(|(key, _)| daemon::access::Settings::is_key(key)) {
         return Err(format!("{key}: access control is changed in aclFile, innerUserFile and superUserFile"));
     }
-    if let Some((key, value)) = pairs.iter().find(|(key, _)| is_of_the_start(basis, key)) {
+    if let Some((key, value)) = pairs.iter().find(|(key, _)| needs_restart(base, key)) {
         return Err(format!(
             "{key}={value}: cannot be changed while the broker runs; put it into the file of --config and restart"
         ));
     }
     for (_, value) in &mut pairs {
-        if let Some(ip) = basis.config.pod_ip.filter(|_| value.contains(POD_IP)) {
+        if let Some(ip) = base.config.pod_ip.filter(|_| value.contains(POD_IP)) {
             // Bracket IPv6 addresses, because a port follows.
             *value = value.replace(POD_IP, &uri_host(ip));
         }
     }
-    let all: Vec<_> = basis.given.iter().cloned().chain(pairs).collect();
-    let config = Config::from_properties(&all).map_err(|e| in_words(&e))?;
-    match (own_store, &config.live.expected_store_id) {
+    let all: Vec<_> = base.given.iter().cloned().chain(pairs).collect();
+    let config = Config::from_properties(&all).map_err(|e| describe_errors(&e))?;
+    match (store_id, &config.live.expected_store_id) {
         (Some(own), Some(expected)) if own != expected => Err(format!(
             "expectedStoreId={expected}: this broker runs with store {own}; restart it to check again"
         )),
@@ -132,12 +132,12 @@ fn uri_host(ip: IpAddr) -> String {
     }
 }
 
-fn is_of_the_start(basis: &Basis, key: &str) -> bool {
-    !LiveSettings::KEYS.contains(&key) && basis.config.to_properties().iter().any(|(known, _)| known == key)
+fn needs_restart(base: &BaseConfig, key: &str) -> bool {
+    !LiveSettings::KEYS.contains(&key) && base.config.to_properties().iter().any(|(known, _)| known == key)
 }
 
 /// Lists each invalid setting with its allowed values. Omits where to correct them, which only the sender knows.
-fn in_words(errors: &ConfigErrors) -> String {
+fn describe_errors(errors: &ConfigErrors) -> String {
     let problem = |p: &config::Problem| match &p.value {
         Some(value) => format!("{}={value}: allowed is {}", p.key, p.allowed),
         None => format!("{} is missing: allowed is {}", p.key, p.allowed),
@@ -146,15 +146,15 @@ fn in_words(errors: &ConfigErrors) -> String {
 }
 
 /// Returns the unknown keys in a text, which may come from a newer operator.
-pub fn unknown<'f>(basis: &'f Basis, file: &'f LiveFile) -> impl Iterator<Item = &'f UnknownKey> {
-    file.config.unknown.iter().filter(|unknown| !basis.config.unknown.contains(unknown))
+pub fn unknown<'f>(base: &'f BaseConfig, file: &'f LiveFile) -> impl Iterator<Item = &'f UnknownKey> {
+    file.config.unknown.iter().filter(|unknown| !base.config.unknown.contains(unknown))
 }
 
 /// Returns the text saved in the store directory, if any.
 ///
 /// # Errors
 /// Disk I/O failed.
-pub fn find(store_dir: &Path) -> io::Result<Option<String>> {
+pub fn load(store_dir: &Path) -> io::Result<Option<String>> {
     match std::fs::read_to_string(path(store_dir)) {
         Ok(text) => Ok(Some(text)),
         Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -167,7 +167,7 @@ pub fn find(store_dir: &Path) -> io::Result<Option<String>> {
 ///
 /// # Errors
 /// Disk I/O failed.
-pub fn keep(store_dir: &Path, text: &str) -> io::Result<()> {
+pub fn save(store_dir: &Path, text: &str) -> io::Result<()> {
     disk::replace(&RealDisk, &path(store_dir), text.as_bytes())
 }
 
@@ -179,21 +179,21 @@ fn path(store_dir: &Path) -> PathBuf {
 mod tests {
     use super::*;
 
-    fn basis(text: &str) -> Basis {
-        Basis::without_live(config::parse(text).unwrap()).unwrap()
+    fn base(text: &str) -> BaseConfig {
+        BaseConfig::without_live(config::parse(text).unwrap()).unwrap()
     }
 
-    fn taken(basis: &Basis, text: &str) -> LiveFile {
-        match decide(basis, None, None, text) {
+    fn accepted(base: &BaseConfig, text: &str) -> LiveFile {
+        match decide(base, None, None, text) {
             Decision::New(file) => *file,
             other => panic!("{other:?}"),
         }
     }
 
     #[test]
-    fn a_text_is_new_ignored_or_refused() {
-        let basis = basis("brokerId=0\nlistenPort=12000");
-        let last = taken(&basis, "slaveTimeout=5\nconfigRevision=7");
+    fn text_is_accepted_ignored_or_rejected() {
+        let base_config = base("brokerId=0\nlistenPort=12000");
+        let last = accepted(&base_config, "slaveTimeout=5\nconfigRevision=7");
         for (text, want) in [
             ("slaveTimeout=5\nconfigRevision=7", "ignored"),
             ("slaveTimeout=9\nconfigRevision=6", "ignored"),
@@ -233,9 +233,9 @@ mod tests {
                 "refused listeners=internal={podIP}:10911: allowed is name=host:port, at most 8",
             ),
         ] {
-            let got = match decide(&basis, Some(&last), Some("a"), text) {
+            let got = match decide(&base_config, Some(&last), Some("a"), text) {
                 Decision::Ignored => "ignored".to_owned(),
-                Decision::Refused(why) => format!("refused {why}"),
+                Decision::Rejected(reason) => format!("refused {reason}"),
                 Decision::New(file) => {
                     format!("new {} {}", file.revision, file.config.live.slave_timeout.as_millis())
                 }
@@ -245,44 +245,46 @@ mod tests {
     }
 
     #[test]
-    fn the_pods_own_address_is_filled_in() {
-        let file = taken(&basis("podIP=10.1.2.3"), "listeners=internal={podIP}:10911,external=mq:1");
+    fn pod_ip_placeholder_is_replaced() {
+        let file = accepted(&base("podIP=10.1.2.3"), "listeners=internal={podIP}:10911,external=mq:1");
         assert_eq!(file.config.live.listeners.to_string(), "external=mq:1,internal=10.1.2.3:10911");
-        let file = taken(&basis("podIP=fd00::5"), "listeners=internal={podIP}:10911");
+        let file = accepted(&base("podIP=fd00::5"), "listeners=internal={podIP}:10911");
         assert_eq!(file.config.live.listeners.to_string(), "internal=[fd00::5]:10911");
     }
 
     #[test]
-    fn what_a_text_does_not_name_is_as_at_the_start() {
-        let basis = basis("slaveTimeout=3\ninSyncReplicas=2");
-        let file = taken(&basis, "slaveTimeout=5");
+    fn omitted_settings_keep_their_startup_values() {
+        let base_config = base("slaveTimeout=3\ninSyncReplicas=2");
+        let file = accepted(&base_config, "slaveTimeout=5");
         let live = file.config.live;
         assert_eq!((live.slave_timeout.as_millis(), live.in_sync_replicas), (5, 2));
     }
 
     #[test]
-    fn a_member_with_an_id_of_a_slave_is_one_until_it_is_told() {
-        let basis = basis("brokerId=2\nhaMasterAddress=m:1");
-        assert!(basis.config.live.is_slave());
-        assert!(taken(&basis, "brokerRole=SLAVE").config.live.is_slave());
-        let Decision::Refused(why) = decide(&basis, None, None, "brokerRole=ASYNC_MASTER") else { panic!() };
-        assert_eq!(why, "brokerId=2: allowed is 0 unless brokerRole=SLAVE");
+    fn nonzero_id_implies_slave_until_live_settings_arrive() {
+        let base_config = base("brokerId=2\nhaMasterAddress=m:1");
+        assert!(base_config.config.live.is_slave());
+        assert!(accepted(&base_config, "brokerRole=SLAVE").config.live.is_slave());
+        let Decision::Rejected(reason) = decide(&base_config, None, None, "brokerRole=ASYNC_MASTER") else {
+            panic!()
+        };
+        assert_eq!(reason, "brokerId=2: allowed is 0 unless brokerRole=SLAVE");
     }
 
     #[test]
-    fn keys_of_a_newer_sender_are_told() {
-        let basis = basis("old=1");
-        let file = taken(&basis, "slaveTimeou=5");
-        let told: Vec<String> = unknown(&basis, &file).map(ToString::to_string).collect();
-        assert_eq!(told, ["unknown setting slaveTimeou, did you mean slaveTimeout?"]);
+    fn unknown_keys_are_reported() {
+        let base_config = base("old=1");
+        let file = accepted(&base_config, "slaveTimeou=5");
+        let reported: Vec<String> = unknown(&base_config, &file).map(ToString::to_string).collect();
+        assert_eq!(reported, ["unknown setting slaveTimeou, did you mean slaveTimeout?"]);
     }
 
     #[test]
-    fn what_was_kept_is_found_again() {
+    fn saved_text_is_loaded_again() {
         let dir = tempfile::tempdir().unwrap();
-        assert_eq!(find(dir.path()).unwrap(), None);
-        keep(dir.path(), "configRevision=1\n").unwrap();
-        keep(dir.path(), "configRevision=2\n").unwrap();
-        assert_eq!(find(dir.path()).unwrap().as_deref(), Some("configRevision=2\n"));
+        assert_eq!(load(dir.path()).unwrap(), None);
+        save(dir.path(), "configRevision=1\n").unwrap();
+        save(dir.path(), "configRevision=2\n").unwrap();
+        assert_eq!(load(dir.path()).unwrap().as_deref(), Some("configRevision=2\n"));
     }
 }

@@ -9,12 +9,12 @@ use std::time::Duration;
 use tokio::io::AsyncReadExt;
 use tracing::warn;
 
-use crate::member::Member;
+use crate::lifecycle::Member;
 
 /// Interval between reads of the file.
-pub const POLL: Duration = Duration::from_secs(1);
+pub const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum size of the file in bytes.
-const MAX_FILE: u64 = daemon::admin::MAX_CONFIG as u64;
+const MAX_FILE: u64 = daemon::admin::MAX_CONFIG_SIZE as u64;
 
 /// Watcher of a live settings file.
 pub struct LiveWatch {
@@ -34,21 +34,21 @@ impl LiveWatch {
     /// Polls the file until the future is dropped.
     pub async fn run(mut self, member: Arc<Member>) {
         loop {
-            tokio::time::sleep(POLL).await;
-            self.look(&member).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
+            self.poll(&member).await;
         }
     }
 
     /// Reads the file and submits its text if it changed.
-    pub async fn look(&mut self, member: &Arc<Member>) {
+    pub async fn poll(&mut self, member: &Arc<Member>) {
         let text = match self.read().await {
             Ok(text) => text.filter(|text| self.seen.as_ref() != Some(text)),
             Err(e) => {
-                let why = e.to_string();
-                if self.unreadable.as_ref() != Some(&why) {
-                    warn!(file = %self.file.display(), "live file not read, trying on: {why}");
+                let reason = e.to_string();
+                if self.unreadable.as_ref() != Some(&reason) {
+                    warn!(file = %self.file.display(), "cannot read the live settings file, retrying: {reason}");
                 }
-                self.unreadable = Some(why);
+                self.unreadable = Some(reason);
                 return;
             }
         };
@@ -58,9 +58,9 @@ impl LiveWatch {
         let work = move || {
             if let Some(text) = text {
                 // The member logs a rejection itself.
-                let _ = member.offer(&text, &from);
+                let _ = member.submit(&text, &from);
             }
-            member.keep_on();
+            member.retry_save();
         };
         // Fails only on a panic, which is already reported.
         let _ = tokio::task::spawn_blocking(work).await;

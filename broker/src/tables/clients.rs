@@ -48,13 +48,13 @@ struct Consumers {
 
 /// Result of sending a request to a producer group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Asked {
+pub enum SendOutcome {
     /// The request was queued for a member.
-    Heard,
+    Sent,
     /// The send queues of all members are full.
     Busy,
     /// The group has no connected members.
-    Nobody,
+    NoMembers,
     /// No member is authorized to receive the request.
     Forbidden,
 }
@@ -67,7 +67,7 @@ struct Member {
     language: &'static str,
     version: i32,
     mailbox: Arc<Mailbox>,
-    seen: Instant,
+    last_seen: Instant,
 }
 
 impl Member {
@@ -99,23 +99,24 @@ impl Clients {
             language: language_name(header.language),
             version: header.version,
             mailbox: peer.mailbox.clone(),
-            seen: now,
+            last_seen: now,
         };
         let mut inner = self.inner.lock();
         let inner = &mut *inner;
         let mut changed = false;
         for consumer in &data.consumer_data_set {
-            let (group_changed, unknown) = inner.consumer(peer.id, consumer, data.without_sub, member());
+            let (group_changed, unknown) =
+                inner.register_consumer(peer.id, consumer, data.without_sub, member());
             changed |= group_changed || unknown;
             if group_changed
                 && consumer.message_model == MessageModel::Clustering
                 && notify(&consumer.group_name)
             {
-                inner.tell_members(&consumer.group_name);
+                inner.notify_members(&consumer.group_name);
             }
         }
         for producer in &data.producer_data_set {
-            inner.producer(peer.id, &producer.group_name, member());
+            inner.register_producer(peer.id, &producer.group_name, member());
         }
         changed
     }
@@ -157,15 +158,15 @@ impl Clients {
     /// Removes clients whose last heartbeat is older than `after`, and closes their connections.
     pub fn expire(&self, now: Instant, after: Duration, notify: impl Fn(&str) -> bool) {
         let inner = self.inner.lock();
-        let silent = |m: &Member| now.duration_since(m.seen) > after;
-        let mut gone: Vec<(u64, Arc<Mailbox>)> = Vec::new();
+        let silent = |m: &Member| now.duration_since(m.last_seen) > after;
+        let mut expired: Vec<(u64, Arc<Mailbox>)> = Vec::new();
         let consumers = inner.consumers.values().flat_map(|c| &c.members);
         let producers = inner.producers.values().flatten();
         for (id, m) in consumers.chain(producers).filter(|(_, m)| silent(m)) {
-            gone.push((*id, m.mailbox.clone()));
+            expired.push((*id, m.mailbox.clone()));
         }
         drop(inner);
-        for (id, mailbox) in gone {
+        for (id, mailbox) in expired {
             self.closed(id, &notify);
             mailbox.close();
         }
@@ -205,9 +206,9 @@ impl Clients {
             let [direct, proxied] = all.map(|table| table.consumers.get(group));
             let c = direct.or(proxied)?;
             // One client may be connected to several proxies.
-            let behind = proxied.into_iter().flat_map(|c| c.members.values());
-            let behind: BTreeMap<_, _> = behind.map(|member| (&member.client_id, member)).collect();
-            let members = direct.into_iter().flat_map(|c| c.members.values()).chain(behind.into_values());
+            let via_proxy = proxied.into_iter().flat_map(|c| c.members.values());
+            let via_proxy: BTreeMap<_, _> = via_proxy.map(|member| (&member.client_id, member)).collect();
+            let members = direct.into_iter().flat_map(|c| c.members.values()).chain(via_proxy.into_values());
             Some(ConsumerConnection {
                 connection_set: members.map(Member::connection).collect(),
                 consume_from_where: c.from_where,
@@ -234,7 +235,7 @@ impl Clients {
         let info = |member: &Member| ProducerInfo {
             client_id: member.client_id.clone(),
             language: member.language.to_owned(),
-            last_update_timestamp: now_ms - now.duration_since(member.seen).as_millis() as i64,
+            last_update_timestamp: now_ms - now.duration_since(member.last_seen).as_millis() as i64,
             remote_ip: member.addr.clone(),
             version: member.version,
         };
@@ -248,28 +249,37 @@ impl Clients {
 
     /// Sends a request to one member of a producer group. Members are chosen round-robin by `turn`, skipping those with
     /// a full send queue. Only connections that pass `is_allowed` are considered.
-    pub fn ask_producer(
+    pub fn send_to_producer(
         &self,
         group: &str,
         turn: usize,
-        may: impl Fn(u64) -> bool,
+        is_allowed: impl Fn(u64) -> bool,
         encode: impl Fn(&mut Vec<u8>),
-    ) -> Asked {
+    ) -> SendOutcome {
         let inner = self.inner.lock();
         let Some(members) = inner.producers.get(group).filter(|members| !members.is_empty()) else {
-            return Asked::Nobody;
+            return SendOutcome::NoMembers;
         };
-        let members: Vec<_> = members.values().filter(|member| may(member.peer)).collect();
+        let members: Vec<_> = members.values().filter(|member| is_allowed(member.peer)).collect();
         if members.is_empty() {
-            return Asked::Forbidden;
+            return SendOutcome::Forbidden;
         }
         let mut from_turn = members.iter().cycle().skip(turn % members.len()).take(members.len());
-        if from_turn.any(|member| member.mailbox.send(&encode)) { Asked::Heard } else { Asked::Busy }
+        if from_turn.any(|member| member.mailbox.send(&encode)) {
+            SendOutcome::Sent
+        } else {
+            SendOutcome::Busy
+        }
     }
 
-    /// Sends a request to one member of a consumer group. Returns its connection; `None` when it is not there, or so slow
-    /// that it takes nothing.
-    pub fn ask_consumer(&self, group: &str, client: &str, encode: impl FnOnce(&mut Vec<u8>)) -> Option<u64> {
+    /// Sends a request to one member of a consumer group and returns its connection id. `None` if it is not connected
+    /// or its send queue is full.
+    pub fn send_to_consumer(
+        &self,
+        group: &str,
+        client: &str,
+        encode: impl FnOnce(&mut Vec<u8>),
+    ) -> Option<u64> {
         self.with_all(|all| {
             let member = all.iter().find_map(|table| table.member(group, client))?;
             member.mailbox.send(encode).then_some(member.peer)
@@ -307,7 +317,7 @@ impl Clients {
 
 impl Inner {
     /// Registers a consumer. Returns whether the group changed, and whether the subscription is unknown.
-    fn consumer(
+    fn register_consumer(
         &mut self,
         connection: u64,
         data: &ConsumerData,
@@ -345,7 +355,7 @@ impl Inner {
         consumers.iter().for_each(|g| self.remove_consumer(g, connection, &notify));
     }
 
-    fn producer(&mut self, connection: u64, group: &str, member: Member) {
+    fn register_producer(&mut self, connection: u64, group: &str, member: Member) {
         self.producers.entry(group.to_owned()).or_default().insert(connection, member);
         self.of_connection.entry(connection).or_default().1.insert(group.to_owned());
     }
@@ -368,16 +378,16 @@ impl Inner {
         if c.members.remove(&connection).is_none() {
             return;
         }
-        let tell = c.message_model == MessageModel::Clustering && notify(group);
+        let should_notify = c.message_model == MessageModel::Clustering && notify(group);
         if c.members.is_empty() {
             self.consumers.remove(group);
-        } else if tell {
-            self.tell_members(group);
+        } else if should_notify {
+            self.notify_members(group);
         }
     }
 
     /// Sends NOTIFY_CONSUMER_IDS_CHANGED to every member, so that they rebalance immediately.
-    fn tell_members(&self, group: &str) {
+    fn notify_members(&self, group: &str) {
         let Some(c) = self.consumers.get(group) else { return };
         let header = ConsumerGroupHeader { consumer_group: group.into() };
         for member in c.members.values() {
@@ -449,7 +459,7 @@ mod tests {
     }
 
     #[test]
-    fn joining_changing_and_leaving_are_noticed_and_repeating_is_not() {
+    fn heartbeat_reports_a_change_only_when_members_or_subscriptions_change() {
         let (clients, now) = (Clients::default(), Instant::now());
         let (a, b) = (peer(1), peer(2));
         assert!(beat(&clients, &a, "a", &[("T", "*")], now));
@@ -463,7 +473,7 @@ mod tests {
         clients.closed(1, |_| true);
         assert_eq!(clients.consumer_ids("G"), ["b"]);
         clients.unregister(&b, Some("P"), Some("G"), |_| true);
-        assert!(clients.inner.lock().of_connection.is_empty(), "who left every group is not remembered");
+        assert!(clients.inner.lock().of_connection.is_empty(), "a connection without groups is removed");
         assert!(clients.consumer_connection("G").is_none() && clients.producer_connection("P").is_none());
         assert_eq!(clients.count(), (0, 0));
     }

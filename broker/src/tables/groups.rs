@@ -21,8 +21,8 @@ pub struct Groups {
 
 impl Groups {
     /// Loads the table from a directory and adds the system groups.
-    pub fn load(folder: &Path, now_ms: i64) -> Result<Groups, LoadError> {
-        let (journal, stored) = Journal::open::<SubscriptionGroupConfig>(&folder.join("groups.jsonl"))?;
+    pub fn load(dir: &Path, now_ms: i64) -> Result<Groups, LoadError> {
+        let (journal, stored) = Journal::open::<SubscriptionGroupConfig>(&dir.join("groups.jsonl"))?;
         let mut table: HashMap<_, _> = stored.into_iter().map(|(k, v)| (k, Arc::new(v))).collect();
         for name in names::SYSTEM_GROUPS {
             table.entry(name.to_owned()).or_insert_with(|| Arc::new(new_group(name)));
@@ -94,7 +94,7 @@ impl Groups {
         let mut journal = self.journal.lock();
         match self.get(group) {
             Some(existing) => Ok((existing, false)),
-            None => self.insert(&mut journal, new_group(group), now_ms).map(|made| (made, true)),
+            None => self.insert(&mut journal, new_group(group), now_ms).map(|created| (created, true)),
         }
     }
 

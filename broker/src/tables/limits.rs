@@ -5,7 +5,7 @@ use crate::broker::Broker;
 use crate::refusal::Refusal;
 
 /// Usage, in percent of a limit, from which a warning is raised.
-const NEAR_PERCENT: usize = 80;
+const WARNING_THRESHOLD_PERCENT: usize = 80;
 
 /// A table with a limit.
 #[derive(Debug, Clone, Copy)]
@@ -19,37 +19,44 @@ pub enum Table {
 }
 
 struct Usage {
-    entries: &'static str,
+    entry_kind: &'static str,
     setting: &'static str,
     used: usize,
     limit: usize,
 }
 
 impl Table {
-    /// Checks that there is room for `more` entries, which are to be created for `name`.
+    /// Checks that `additional` new entries fit within the limit. `name` describes them in the error.
     ///
     /// # Errors
-    /// There is not; the remark names the setting.
-    pub fn check_room(self, broker: &Broker, name: &str, more: usize) -> Result<(), Refusal> {
-        let Usage { entries, setting, used, limit } = self.usage(broker);
-        if more == 0 || used + more <= limit {
+    /// The limit would be exceeded. The remark names the setting.
+    pub fn check_capacity(
+        self,
+        catalog: &Catalog,
+        name: &str,
+        additional: usize,
+    ) -> Result<(), ResponseError> {
+        let Usage { entry_kind, setting, used, limit } = self.usage(catalog);
+        if additional == 0 || used + additional <= limit {
             return Ok(());
         }
-        Err(Refusal::failed(format!(
-            "no room for {name}: this broker has {used} {entries} and {setting}={limit}; delete unused ones or raise {setting}"
+        Err(ResponseError::failed(format!(
+            "no room for {name}: this broker has {used} {entry_kind} and {setting}={limit}; delete unused ones or raise {setting}"
         )))
     }
 
-    fn usage(self, broker: &Broker) -> Usage {
-        let config = &broker.config;
-        let (entries, setting, used, limit) = match self {
-            Table::Topics => ("topics", "maxTopics", broker.topics.len(), config.max_topics),
-            Table::Groups => ("consumer groups", "maxConsumerGroups", broker.groups.len(), config.max_groups),
+    fn usage(self, catalog: &Catalog) -> Usage {
+        let config = &catalog.config;
+        let (entry_kind, setting, used, limit) = match self {
+            Table::Topics => ("topics", "maxTopics", catalog.topics.len(), config.max_topics),
+            Table::Groups => {
+                ("consumer groups", "maxConsumerGroups", catalog.groups.len(), config.max_groups)
+            }
             Table::Offsets => {
-                ("consumer offsets", "maxConsumerOffsets", broker.offsets.count(), config.max_offsets)
+                ("consumer offsets", "maxConsumerOffsets", catalog.offsets.count(), config.max_offsets)
             }
         };
-        Usage { entries, setting, used, limit }
+        Usage { entry_kind, setting, used, limit }
     }
 }
 
@@ -58,27 +65,27 @@ impl Table {
 /// # Errors
 /// `maxConsumerOffsets` would be exceeded.
 pub fn check_offsets(
-    broker: &Broker,
+    catalog: &Catalog,
     group: &str,
     topic: &str,
     queues: impl ExactSizeIterator<Item = i32>,
-) -> Result<(), Refusal> {
-    if broker.offsets.count() + queues.len() <= broker.config.max_offsets {
+) -> Result<(), ResponseError> {
+    if catalog.offsets.count() + queues.len() <= catalog.config.max_offsets {
         return Ok(());
     }
-    let missing = queues.filter(|queue| broker.offsets.get(group, topic, *queue).is_none()).count();
-    Table::Offsets.check_room(broker, &format!("offsets of group[{group}] on topic[{topic}]"), missing)
+    let missing = queues.filter(|queue| catalog.offsets.get(group, topic, *queue).is_none()).count();
+    Table::Offsets.check_capacity(catalog, &format!("offsets of group[{group}] on topic[{topic}]"), missing)
 }
 
 /// Returns the `TableNearLimit` warning if any table is near its limit. It contains no counts, because each change of
 /// the text makes the operator write a status update.
-pub fn attention(broker: &Broker) -> Option<String> {
-    let usage = [Table::Topics, Table::Groups, Table::Offsets].map(|table| table.usage(broker));
-    let near = usage.iter().filter(|usage| usage.used * 100 >= usage.limit * NEAR_PERCENT);
+pub fn warning(catalog: &Catalog) -> Option<String> {
+    let usage = [Table::Topics, Table::Groups, Table::Offsets].map(|table| table.usage(catalog));
+    let near = usage.iter().filter(|usage| usage.used * 100 >= usage.limit * WARNING_THRESHOLD_PERCENT);
     let near: Vec<_> = near.map(|Usage { setting, limit, .. }| format!("{setting}={limit}")).collect();
     (!near.is_empty()).then(|| {
         format!(
-            "TableNearLimit: at least {NEAR_PERCENT} % of {} is used, delete unused topics and groups or raise the limit",
+            "TableNearLimit: at least {WARNING_THRESHOLD_PERCENT} % of {} is used, delete unused topics and groups or raise the limit",
             near.join(" and ")
         )
     })
@@ -96,15 +103,15 @@ mod tests {
     use crate::test_broker;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-    async fn a_full_table_refuses_new_entries_and_still_changes_old_ones() {
+    async fn full_table_rejects_new_entries_but_allows_updates() {
         let dir = tempfile::tempdir().unwrap();
         let limits = ["maxTopics", "maxConsumerGroups", "maxConsumerOffsets"].map(|key| (key, "100"));
-        let broker = test_broker::open(dir.path(), Arc::new(MemoryDisk::new(1 << 30)), &limits);
+        let broker = broker::open(dir.path(), Arc::new(MemoryDisk::new(1 << 30)), &limits);
         let reasons = || {
             broker.attention.look(&broker, 0);
             broker.attention.found().join("; ")
         };
-        let refused = |result: Result<(), Refusal>, setting: &str| {
+        let assert_rejected = |result: Result<(), ResponseError>, setting: &str| {
             assert!(result.unwrap_err().remark.contains(&format!("{setting}=100")), "{setting}");
         };
 
@@ -113,25 +120,25 @@ mod tests {
         broker.commit_offset("G", "T", 79, 1).unwrap();
         assert!(reasons().starts_with("TableNearLimit: at least 80 % of maxConsumerOffsets=100 is"));
         let queues = |count| (0..count).map(|queue| (queue, 2)).collect();
-        refused(broker.reset_offsets("G", "T", &queues(101)), "maxConsumerOffsets");
+        assert_rejected(broker.reset_offsets("G", "T", &queues(101)), "maxConsumerOffsets");
         broker.reset_offsets("G", "T", &queues(100)).unwrap();
-        refused(broker.commit_offset("H", "T", 0, 1), "maxConsumerOffsets");
+        assert_rejected(broker.commit_offset("H", "T", 0, 1), "maxConsumerOffsets");
         broker.commit_offset("G", "T", 0, 2).unwrap();
         broker.offsets.remove_topic("T");
         broker.commit_offset("H", "T", 0, 1).unwrap();
 
         let topic = |n: usize| TopicConfig { topic_name: format!("T{n}"), ..TopicConfig::default() };
         broker.topics.put_all((broker.topics.len()..99).map(topic).collect(), 1).unwrap();
-        refused(broker.put_topics(vec![topic(99), topic(100)]), "maxTopics");
-        refused(broker.put_topic_if_absent(topic(100)).map(drop), "maxTopics");
+        assert_rejected(broker.put_topics(vec![topic(99), topic(100)]), "maxTopics");
+        assert_rejected(broker.put_topic_if_absent(topic(100)).map(drop), "maxTopics");
         broker.put_topic(TopicConfig { perm: 4, ..topic(99) }).unwrap();
         assert_eq!(broker.put_topic_if_absent(topic(99)).unwrap().perm, 4);
 
         let group = |n: usize| new_group(&format!("G{n}"));
         broker.groups.put_all((broker.groups.len()..100).map(group).collect(), 1).unwrap();
-        refused(broker.put_group(group(100)), "maxConsumerGroups");
+        assert_rejected(broker.put_group(group(100)), "maxConsumerGroups");
         broker.change_settings(&[("autoCreateSubscriptionGroup".into(), "true".into())]).unwrap();
-        refused(broker.group_or_create("G100").map(drop), "maxConsumerGroups");
+        assert_rejected(broker.group_or_create("G100").map(drop), "maxConsumerGroups");
         broker.edit_group("G99", |group| group.retry_max_times = 1).unwrap();
         assert!(reasons().contains("maxTopics=100 and maxConsumerGroups=100 is"));
     }

@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_queue_is_held_by_one_client_until_it_unlocks_or_falls_silent() {
+    fn lock_is_exclusive_until_released_or_expired() {
         let locks = QueueLocks::default();
         let queue =
             || std::iter::once(MessageQueue { broker_name: "b".into(), queue_id: 0, topic: "T".into() });

@@ -34,7 +34,7 @@ struct Inner {
     /// Keys that changed since they were last persisted.
     dirty: BTreeSet<String>,
     /// Keys that changed since they were last logged for slaves. `None` while changes are not tracked.
-    untold: Option<BTreeSet<String>>,
+    unlogged: Option<BTreeSet<String>>,
     resets: Resets,
     version: DataVersion,
 }
@@ -62,8 +62,8 @@ impl Inner {
     }
 
     fn changed(&mut self, key: String) {
-        if let Some(untold) = &mut self.untold {
-            untold.insert(key.clone());
+        if let Some(unlogged) = &mut self.unlogged {
+            unlogged.insert(key.clone());
         }
         self.dirty.insert(key);
     }
@@ -76,8 +76,8 @@ pub fn key(topic: &str, group: &str) -> String {
 
 impl Offsets {
     /// Loads the table from a directory.
-    pub fn load(folder: &Path, now_ms: i64) -> Result<Offsets, LoadError> {
-        let (journal, table) = Journal::open::<Queues>(&folder.join("offsets.jsonl"))?;
+    pub fn load(dir: &Path, now_ms: i64) -> Result<Offsets, LoadError> {
+        let (journal, table) = Journal::open::<Queues>(&dir.join("offsets.jsonl"))?;
         let version = DataVersion { counter: 0, state_version: 0, timestamp: now_ms };
         let inner = Inner { table: table.into_iter().collect(), version, ..Inner::default() };
         Ok(Offsets {
@@ -121,8 +121,8 @@ impl Offsets {
     pub fn reset(&self, key: &str, queues: &Queues) {
         let mut inner = self.inner.lock();
         inner.put(key, queues.clone());
-        inner.resets.order(key, queues);
-        self.note_resets(&inner);
+        inner.resets.add(key, queues);
+        self.update_resetting(&inner);
     }
 
     /// Returns the offset to which a pull must be redirected because of a pending reset, if any.
@@ -131,16 +131,16 @@ impl Offsets {
             return None;
         }
         let mut inner = self.inner.lock();
-        let wished = inner.resets.on_pull(&key(topic, group), queue, offset);
-        self.note_resets(&inner);
-        wished
+        let target = inner.resets.on_pull(&key(topic, group), queue, offset);
+        self.update_resetting(&inner);
+        target
     }
 
     fn is_resetting(&self) -> bool {
         self.resetting.load(Ordering::Relaxed)
     }
 
-    fn note_resets(&self, inner: &Inner) {
+    fn update_resetting(&self, inner: &Inner) {
         self.resetting.store(!inner.resets.is_empty(), Ordering::Relaxed);
     }
 
@@ -176,14 +176,14 @@ impl Offsets {
             inner.resets.forget(&key);
             inner.changed(key);
         }
-        self.note_resets(&inner);
+        self.update_resetting(&inner);
     }
 
     /// Applies the master's offsets for a key. Queues that are not listed keep theirs.
     pub fn put(&self, key: &str, queues: Queues) {
         let mut inner = self.inner.lock();
-        inner.resets.on_told(key, &queues);
-        self.note_resets(&inner);
+        inner.resets.on_master_offsets(key, &queues);
+        self.update_resetting(&inner);
         inner.put(key, queues);
     }
 
@@ -192,7 +192,7 @@ impl Offsets {
         let mut inner = self.inner.lock();
         if inner.table.remove(key).is_some() {
             inner.resets.forget(key);
-            self.note_resets(&inner);
+            self.update_resetting(&inner);
             inner.changed(key.to_owned());
         }
     }
@@ -215,21 +215,21 @@ impl Offsets {
     // ---- replication to slaves ----
 
     /// Starts tracking changes for [`Offsets::take_changed`].
-    pub fn note_changes(&self) {
-        self.inner.lock().untold.get_or_insert_default();
+    pub fn track_changes(&self) {
+        self.inner.lock().unlogged.get_or_insert_default();
     }
 
     /// Returns the current offsets of the keys that changed since the last call. `None` marks a removed key.
     pub fn take_changed(&self) -> Vec<(String, Option<Queues>)> {
         let mut inner = self.inner.lock();
-        let Some(untold) = inner.untold.as_mut().map(std::mem::take) else { return Vec::new() };
-        inner.look_up(untold)
+        let Some(unlogged) = inner.unlogged.as_mut().map(std::mem::take) else { return Vec::new() };
+        inner.look_up(unlogged)
     }
 
     /// Marks keys as changed again, after logging them has failed.
-    pub fn give_back_changed(&self, keys: impl Iterator<Item = String>) {
-        if let Some(untold) = &mut self.inner.lock().untold {
-            untold.extend(keys);
+    pub fn restore_changed(&self, keys: impl Iterator<Item = String>) {
+        if let Some(unlogged) = &mut self.inner.lock().unlogged {
+            unlogged.extend(keys);
         }
     }
 
@@ -281,12 +281,12 @@ mod tests {
     }
 
     #[test]
-    fn what_changes_is_told_once_and_again_when_it_could_not_be_told() {
+    fn changes_are_returned_once_unless_restored() {
         let dir = tempfile::tempdir().unwrap();
         let offsets = Offsets::load(dir.path(), 1).unwrap();
         offsets.set("G", "T", 0, 5);
-        assert_eq!(offsets.take_changed(), [], "nobody wanted to know");
-        offsets.note_changes();
+        assert_eq!(offsets.take_changed(), [], "changes are not tracked yet");
+        offsets.track_changes();
         offsets.set("G", "T", 1, 6);
         offsets.set("G", "T", 1, 6);
         offsets.set("H", "T", 0, 7);
@@ -294,7 +294,7 @@ mod tests {
         let want = [("T@G".to_owned(), Some(Queues::from([(0, 5), (1, 6)]))), ("T@H".to_owned(), None)];
         assert_eq!(offsets.take_changed(), want);
         assert_eq!(offsets.take_changed(), []);
-        offsets.give_back_changed(["T@G".to_owned()].into_iter());
+        offsets.restore_changed(["T@G".to_owned()].into_iter());
         offsets.put("T@G", Queues::from([(1, 9)]));
         assert_eq!(offsets.take_changed(), [("T@G".to_owned(), Some(Queues::from([(0, 5), (1, 9)])))]);
         offsets.remove_key("T@G");
@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn the_version_moves_with_what_is_written() {
+    fn version_advances_only_when_changes_are_persisted() {
         let dir = tempfile::tempdir().unwrap();
         let offsets = Offsets::load(dir.path(), 1).unwrap();
         offsets.persist(2).unwrap();

@@ -27,7 +27,7 @@ pub struct Journal {
     end: Option<Marker>,
     lines: usize,
     /// Length of the complete lines. Anything beyond it is left over from a failed append.
-    good: u64,
+    valid_len: u64,
     crc: crc32fast::Hasher,
 }
 
@@ -52,7 +52,7 @@ pub enum LoadError {
     },
     /// The store directory belongs to another broker.
     #[error(transparent)]
-    Identity(#[from] crate::member::identity::IdentityError),
+    Identity(#[from] crate::lifecycle::identity::IdentityError),
     /// The access control files are invalid or unreadable.
     #[error("{0}")]
     Access(String),
@@ -76,13 +76,13 @@ impl Journal {
         let fail = |source| LoadError::Io { path: path.to_owned(), source };
         let text = disk::read_all(&RealDisk, path).map_err(fail)?.unwrap_or_default();
         // An unterminated last line was never acknowledged, and must be truncated before the next append.
-        let good = whole_lines(&text).len();
-        if good < text.len() {
+        let valid_len = whole_lines(&text).len();
+        if valid_len < text.len() {
             tracing::warn!(path = %path.display(), "last line was not complete");
         }
         let mut table = BTreeMap::new();
         let mut lines = 0;
-        for line in text[..good].split_inclusive(|b| *b == b'\n') {
+        for line in text[..valid_len].split_inclusive(|b| *b == b'\n') {
             lines += 1;
             match decode::<String, V>(line) {
                 Ok(Line { k, v: Some(v), .. }) => _ = table.insert(k, v),
@@ -96,12 +96,12 @@ impl Journal {
         // A killed process may have left lines that are not durable yet. If the disk fails, the next append reports it.
         let is_durable = file.sync().is_ok();
         let mut journal =
-            Journal { path: path.to_owned(), file, end, lines, good: 0, crc: Default::default() };
-        journal.cover(&text[..good]);
+            Journal { path: path.to_owned(), file, end, lines, valid_len: 0, crc: Default::default() };
+        journal.advance(&text[..valid_len]);
         if is_durable {
             journal.write_end();
         }
-        journal.cut().map_err(fail)?;
+        journal.truncate_partial().map_err(fail)?;
         // A broker must start even on a full disk, so a failed rewrite is left for later.
         if lines > table.len()
             && let Err(e) = journal.rewrite(&table)
@@ -125,33 +125,33 @@ impl Journal {
         if text.is_empty() {
             return Ok(());
         }
-        self.cut()?;
-        if let Err(e) = self.file.write_at(&text, self.good).and_then(|()| self.file.sync()) {
+        self.truncate_partial()?;
+        if let Err(e) = self.file.write_at(&text, self.valid_len).and_then(|()| self.file.sync()) {
             // If this fails too, the next append tries again before it writes.
-            let _ = self.cut();
+            let _ = self.truncate_partial();
             return Err(e);
         }
-        self.cover(&text);
+        self.advance(&text);
         self.write_end();
         self.lines += lines;
         Ok(())
     }
 
-    fn cover(&mut self, lines: &[u8]) {
-        self.good += lines.len() as u64;
+    fn advance(&mut self, lines: &[u8]) {
+        self.valid_len += lines.len() as u64;
         self.crc.update(lines);
     }
 
     fn write_end(&self) {
         if let Some(end) = &self.end {
             // A failure is harmless: the previous marker still describes a valid prefix.
-            let _ = end.write([self.good, self.crc.clone().finalize().into()]);
+            let _ = end.write([self.valid_len, self.crc.clone().finalize().into()]);
         }
     }
 
     /// Truncates what a failed append left behind, because a partial line would corrupt the next one.
-    fn cut(&self) -> io::Result<()> {
-        if self.file.len()? > self.good { self.file.set_len(self.good) } else { Ok(()) }
+    fn truncate_partial(&self) -> io::Result<()> {
+        if self.file.len()? > self.valid_len { self.file.set_len(self.valid_len) } else { Ok(()) }
     }
 
     /// Returns whether most lines are obsolete, so that [`Journal::rewrite`] is due.
@@ -165,12 +165,12 @@ impl Journal {
         for (k, v) in table {
             encode(k, Some(v), &mut text)?;
         }
-        self.end.as_ref().map_or(Ok(()), forget_end)?;
-        let file = disk::put_in_place(&RealDisk, &self.path, &text)?;
+        self.end.as_ref().map_or(Ok(()), reset_end)?;
+        let file = disk::replace_without_dir_sync(&RealDisk, &self.path, &text)?;
         // The old file is unlinked, so switch appends to the new one even if a later step fails.
-        (self.file, self.lines, self.good, self.crc) = (file, table.len(), 0, Default::default());
+        (self.file, self.lines, self.valid_len, self.crc) = (file, table.len(), 0, Default::default());
         let synced = sync_directory(&self.path);
-        self.cover(&text);
+        self.advance(&text);
         self.write_end();
         synced
     }
@@ -202,10 +202,10 @@ pub fn check(path: &Path) -> io::Result<Option<Damage>> {
 }
 
 /// Copies a damaged table's file to `backup` and keeps only the intact lines in the original. Durable on return.
-pub fn salvage(path: &Path, aside: &Path) -> io::Result<()> {
+pub fn salvage(path: &Path, backup: &Path) -> io::Result<()> {
     let text = disk::read_all(&RealDisk, path)?.unwrap_or_default();
-    disk::replace(&RealDisk, aside, &text)?;
-    forget_end(&Marker::open(&RealDisk, &end_path(path))?.0)?;
+    disk::replace(&RealDisk, backup, &text)?;
+    reset_end(&Marker::open(&RealDisk, &end_path(path))?.0)?;
     let lines = whole_lines(&text).split_inclusive(|b| *b == b'\n');
     let intact: Vec<_> = lines.filter(|line| decode::<IgnoredAny, IgnoredAny>(line).is_ok()).collect();
     disk::replace(&RealDisk, path, &intact.concat())
@@ -237,7 +237,7 @@ fn whole_lines(text: &[u8]) -> &[u8] {
 }
 
 /// Resets the end marker. Must precede replacing the table's file, which would otherwise look like damage.
-fn forget_end(end: &Marker) -> io::Result<()> {
+fn reset_end(end: &Marker) -> io::Result<()> {
     end.write([0, 0]).and_then(|()| end.sync())
 }
 
@@ -257,7 +257,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_line_of_a_key_wins_and_a_torn_line_is_cut() {
+    fn last_line_of_a_key_wins_and_torn_line_is_truncated() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("t.jsonl");
         let (mut journal, table) = Journal::open::<i32>(&path).unwrap();
@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn half_a_line_of_a_failed_append_does_not_spoil_what_comes_behind_it() {
+    fn partial_line_of_failed_append_does_not_corrupt_later_lines() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("t.jsonl");
         let (mut journal, _) = Journal::open::<i32>(&path).unwrap();
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_appended_after_a_rewrite_is_read_again() {
+    fn appends_after_a_rewrite_are_persisted() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("t.jsonl");
         let (mut journal, _) = Journal::open::<i32>(&path).unwrap();
@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_line_is_named_not_guessed() {
+    fn damaged_line_is_reported_with_its_number() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("t.jsonl");
         fs::write(&path, "{\"k\":\"a\",\"v\":1}\n#\n{\"k\":\"b\",\"v\":2}\n").unwrap();

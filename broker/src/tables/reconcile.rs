@@ -13,23 +13,23 @@ use crate::broker::Broker;
 ///
 /// # Errors
 /// Clamped offsets could not be persisted.
-pub fn fit_to_log(broker: &Broker) -> io::Result<()> {
+pub fn reconcile_with_log(broker: &Broker) -> io::Result<()> {
     // Skip this while a copy is awaited: slaves would overwrite their intact entries with the guessed ones.
     if !broker.repairs.awaits_copy_of("topics") {
         restore_topics(broker);
     }
-    if move_offsets_back(broker) == 0 {
+    if clamp_offsets(broker) == 0 {
         return Ok(());
     }
     // Log the offsets before the first message, or a slave could have the message together with the old offset that
     // skips it.
-    broker.tell_offsets();
+    broker.replicate_offsets();
     broker.persist_offsets()
 }
 
 /// Clamps offsets that are past the end of their queue, which would skip the next messages. Returns how many there
 /// were.
-fn move_offsets_back(broker: &Broker) -> usize {
+fn clamp_offsets(broker: &Broker) -> usize {
     let mut ahead = Vec::new();
     broker.offsets.visit(|key, queues| {
         let Some((topic, _)) = key.rsplit_once('@') else { return };
@@ -44,7 +44,7 @@ fn move_offsets_back(broker: &Broker) -> usize {
         let offsets = ahead.len();
         warn!(
             offsets,
-            "consumer offsets behind the end of their queues are moved back; the first is {key}, queue {queue}, to {end}"
+            "consumer offsets past the end of their queues are moved back; the first is {key}, queue {queue}, to {end}"
         );
     }
     ahead.iter().for_each(|(key, id, end)| broker.offsets.put(key, [(*id, *end)].into()));

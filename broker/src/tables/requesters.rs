@@ -45,7 +45,7 @@ struct Inner {
 
 impl Requesters {
     /// Records that a connection belongs to a client, unless there is stronger evidence that it belongs to another.
-    pub fn note(&self, peer: &Peer, client: &str, proof: Proof, user: Option<String>) {
+    pub fn record(&self, peer: &Peer, client: &str, proof: Proof, user: Option<String>) {
         let mut inner = self.0.lock();
         let proof = match inner.of_connection.get(&peer.id) {
             Some((id, had)) if id == client => proof.max(*had),

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, HashMap};
 use super::offsets::Queues;
 
 /// Maximum redirects per queue. One usually suffices; if a consumer ignores them all, the reset is dropped.
-const TELLINGS: u32 = 3;
+const MAX_REDIRECTS: u32 = 3;
 
 /// Pending resets, keyed by `topic@group`.
 #[derive(Debug, Default)]
@@ -20,7 +20,7 @@ pub struct Resets {
 #[derive(Debug)]
 struct Reset {
     offset: i64,
-    tellings: u32,
+    redirects_left: u32,
 }
 
 impl Resets {
@@ -29,21 +29,22 @@ impl Resets {
         self.table.is_empty()
     }
 
-    /// These queues are to be read on from here.
-    pub fn order(&mut self, key: &str, queues: &Queues) {
-        let new =
-            queues.iter().map(|(queue, offset)| (*queue, Reset { offset: *offset, tellings: TELLINGS }));
+    /// Adds pending resets of these queues to the given offsets.
+    pub fn add(&mut self, key: &str, queues: &Queues) {
+        let new = queues
+            .iter()
+            .map(|(queue, offset)| (*queue, Reset { offset: *offset, redirects_left: MAX_REDIRECTS }));
         self.table.entry(key.to_owned()).or_default().extend(new);
     }
 
     /// Returns the offset to which a pull must be redirected, if any. A pull from the reset offset completes the reset.
     pub fn on_pull(&mut self, key: &str, queue: i32, offset: i64) -> Option<i64> {
         let reset = self.table.get_mut(key)?.get_mut(&queue)?;
-        if reset.offset == offset || reset.tellings == 0 {
+        if reset.offset == offset || reset.redirects_left == 0 {
             self.end(key, |q, _| q == queue);
             return None;
         }
-        reset.tellings -= 1;
+        reset.redirects_left -= 1;
         Some(reset.offset)
     }
 
@@ -55,7 +56,7 @@ impl Resets {
 
     /// Completes resets on a slave when the master replicates a different offset, which it accepts only after the reset
     /// has taken effect.
-    pub fn on_told(&mut self, key: &str, queues: &Queues) {
+    pub fn on_master_offsets(&mut self, key: &str, queues: &Queues) {
         self.end(key, |queue, reset| queues.get(&queue).is_some_and(|offset| *offset != reset.offset));
     }
 
@@ -77,40 +78,43 @@ impl Resets {
 mod tests {
     use super::*;
 
-    fn ordered(queues: &[(i32, i64)]) -> Resets {
+    fn pending(queues: &[(i32, i64)]) -> Resets {
         let mut resets = Resets::default();
-        resets.order("T@G", &queues.iter().copied().collect());
+        resets.add("T@G", &queues.iter().copied().collect());
         resets
     }
 
     #[test]
-    fn a_consumer_is_told_where_to_go_on_and_what_it_committed_before_does_not_count() {
-        let mut resets = ordered(&[(0, 5), (1, 9)]);
-        assert!(resets.accepts("T@G", 2, 40) && resets.accepts("T@H", 0, 40), "others go on");
+    fn pull_is_redirected_and_stale_commits_are_ignored() {
+        let mut resets = pending(&[(0, 5), (1, 9)]);
+        assert!(
+            resets.accepts("T@G", 2, 40) && resets.accepts("T@H", 0, 40),
+            "other queues and groups are unaffected"
+        );
         assert!(!resets.accepts("T@G", 0, 40));
         assert_eq!(resets.on_pull("T@G", 0, 40), Some(5));
         // Clients before 5.0 commit their old offsets for another 10 s.
         assert!(!resets.accepts("T@G", 0, 40) && resets.accepts("T@G", 0, 5));
         assert_eq!(resets.on_pull("T@G", 0, 5), None);
-        assert!(resets.accepts("T@G", 0, 6), "it reads on from there");
+        assert!(resets.accepts("T@G", 0, 6), "the reset is complete");
         assert!(!resets.accepts("T@G", 1, 6), "the other queue waits for its consumer");
         assert_eq!(resets.on_pull("T@G", 1, 9), None);
         assert!(resets.is_empty());
     }
 
     #[test]
-    fn a_consumer_that_does_not_follow_is_let_go() {
-        let mut resets = ordered(&[(0, 5)]);
-        for _ in 0..TELLINGS {
+    fn reset_is_dropped_when_the_consumer_ignores_it() {
+        let mut resets = pending(&[(0, 5)]);
+        for _ in 0..MAX_REDIRECTS {
             assert_eq!(resets.on_pull("T@G", 0, 40), Some(5));
         }
         assert_eq!((resets.on_pull("T@G", 0, 40), resets.is_empty()), (None, true));
     }
 
     #[test]
-    fn a_slave_forgets_a_reset_when_the_group_has_moved_on() {
-        let mut resets = ordered(&[(0, 5), (1, 5)]);
-        resets.on_told("T@G", &Queues::from([(0, 5), (1, 7)]));
+    fn slave_drops_reset_when_master_reports_another_offset() {
+        let mut resets = pending(&[(0, 5), (1, 5)]);
+        resets.on_master_offsets("T@G", &Queues::from([(0, 5), (1, 7)]));
         assert_eq!((resets.on_pull("T@G", 1, 40), resets.on_pull("T@G", 0, 40)), (None, Some(5)));
         resets.forget("T@G");
         assert!(resets.is_empty());

@@ -37,7 +37,7 @@ struct Recent {
     /// Generation and topic, oldest first.
     changes: VecDeque<(u64, String)>,
     /// Changes of this generation and earlier ones may be missing.
-    forgotten: u64,
+    evicted_up_to: u64,
 }
 
 /// Persistent table of topics.
@@ -86,18 +86,18 @@ impl Topics {
     /// Loads the table from a directory and adds the system topics. Adds `initial` as an ordinary topic unless it
     /// exists.
     pub fn load(
-        folder: &Path,
+        dir: &Path,
         system: Vec<TopicConfig>,
-        first: Option<TopicConfig>,
+        initial: Option<TopicConfig>,
         now_ms: i64,
     ) -> Result<Topics, LoadError> {
-        let (journal, stored) = Journal::open::<TopicConfig>(&folder.join("topics.jsonl"))?;
+        let (journal, stored) = Journal::open::<TopicConfig>(&dir.join("topics.jsonl"))?;
         let names = system.iter().map(|t| t.topic_name.clone()).collect();
         let mut table: HashMap<_, _> = stored.into_iter().map(|(k, v)| (k, Arc::new(v))).collect();
         for topic in system {
             table.insert(topic.topic_name.clone(), Arc::new(topic));
         }
-        if let Some(topic) = first {
+        if let Some(topic) = initial {
             table.entry(topic.topic_name.clone()).or_insert_with(|| Arc::new(topic));
         }
         Ok(Topics {
@@ -150,7 +150,7 @@ impl Topics {
         let named = topics.into_iter().map(|topic| (topic.topic_name.clone(), Arc::new(topic)));
         self.table.write().extend(named);
         self.changed(names, now_ms);
-        self.tidy(&mut journal);
+        self.compact_if_stale(&mut journal);
         Ok(())
     }
 
@@ -172,7 +172,7 @@ impl Topics {
         let topic = Arc::new(topic);
         self.table.write().insert(topic.topic_name.clone(), topic.clone());
         self.changed([topic.topic_name.clone()], now_ms);
-        self.tidy(journal);
+        self.compact_if_stale(journal);
         Ok(topic)
     }
 
@@ -181,7 +181,7 @@ impl Topics {
         let mut journal = self.journal.lock();
         match self.get(&topic.topic_name) {
             Some(existing) => Ok((existing, false)),
-            None => self.insert(&mut journal, topic, now_ms).map(|made| (made, true)),
+            None => self.insert(&mut journal, topic, now_ms).map(|created| (created, true)),
         }
     }
 
@@ -204,7 +204,7 @@ impl Topics {
             self.changed([topic.to_owned()], now_ms);
             return Err(e);
         }
-        self.tidy(&mut journal);
+        self.compact_if_stale(&mut journal);
         Ok(true)
     }
 
@@ -220,13 +220,13 @@ impl Topics {
         let mut recent = self.recent.lock();
         for name in names {
             if recent.changes.len() == MAX_RECENT {
-                recent.forgotten = recent.changes.pop_front().map_or(0, |(generation, _)| generation);
+                recent.evicted_up_to = recent.changes.pop_front().map_or(0, |(generation, _)| generation);
             }
             recent.changes.push_back((generation, name));
         }
     }
 
-    fn tidy(&self, journal: &mut Journal) {
+    fn compact_if_stale(&self, journal: &mut Journal) {
         if journal.is_stale(self.table.read().len()) {
             let live: BTreeMap<_, _> =
                 self.all().0.into_iter().filter(|(k, _)| !self.system.contains(k)).collect();
@@ -255,7 +255,7 @@ impl Topics {
     /// Returns the changes after a generation, or `None` if the history does not reach back that far.
     pub fn changes_since(&self, since: u64) -> Option<Snapshot> {
         let (version, recent) = (self.version.lock(), self.recent.lock());
-        if since < recent.forgotten {
+        if since < recent.evicted_up_to {
             return None;
         }
         let later = recent.changes.iter().rev().take_while(|(generation, _)| *generation > since);
@@ -282,11 +282,11 @@ impl Topics {
 
 /// Returns the configuration of a topic that is auto-created from a template, or `None` if the template lacks the
 /// inherit permission.
-pub fn decide_auto_created(name: &str, template: &TopicConfig, wanted_queues: i32) -> Option<TopicConfig> {
+pub fn decide_auto_created(name: &str, template: &TopicConfig, requested_queues: i32) -> Option<TopicConfig> {
     if !perm::is_inherited(template.perm) {
         return None;
     }
-    let queues = wanted_queues.min(template.write_queue_nums).max(0);
+    let queues = requested_queues.min(template.write_queue_nums).max(0);
     Some(TopicConfig {
         topic_name: name.to_owned(),
         read_queue_nums: queues,
@@ -299,7 +299,7 @@ pub fn decide_auto_created(name: &str, template: &TopicConfig, wanted_queues: i3
 
 /// Returns the configuration of a group's retry topic.
 pub fn retry_topic_config(group: &str, queues: i32) -> TopicConfig {
-    read_and_written(names::retry_topic(group), queues)
+    read_write_topic(names::retry_topic(group), queues)
 }
 
 /// Returns the configuration of the topic to which clients write message traces.
@@ -309,7 +309,7 @@ pub fn trace_topic_config() -> TopicConfig {
 
 /// Returns the configuration of a group's dead-letter topic.
 pub fn dlq_topic_config(group: &str) -> TopicConfig {
-    read_and_written(names::dlq_topic(group), 1)
+    read_write_topic(names::dlq_topic(group), 1)
 }
 
 fn read_and_written(name: String, queues: i32) -> TopicConfig {
@@ -332,7 +332,7 @@ pub fn check_name(name: &str) -> Result<(), String> {
             "The specified topic contains illegal characters, allowing only ^[%|a-zA-Z0-9_-]+$ (found {c:?})"
         ));
     }
-    let longest = names::longest_topic(name);
+    let longest = names::max_topic_len(name);
     if name.len() > longest {
         return Err(format!("The specified topic is longer than topic max length {longest}."));
     }
@@ -383,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn recent_changes_are_listed_and_older_ones_are_known_to_be_forgotten() {
+    fn recent_changes_are_listed_until_evicted() {
         let dir = tempfile::tempdir().unwrap();
         let topics = Topics::load(dir.path(), Vec::new(), None, 1).unwrap();
         topics.put_all(vec![topic("A", 1), topic("B", 1), topic("C", 1)], 2).unwrap();
@@ -401,10 +401,10 @@ mod tests {
     }
 
     #[test]
-    fn an_automatic_topic_takes_the_smaller_queue_number_and_no_inheritance() {
+    fn auto_created_topic_has_smaller_queue_count_and_no_inherit_permission() {
         let template = TopicConfig { perm: 7, ..topic("TBW102", 8) };
-        let made = decide_auto_created("N", &template, 4).unwrap();
-        assert_eq!((made.read_queue_nums, made.write_queue_nums, made.perm), (4, 4, 6));
+        let created = decide_auto_created("N", &template, 4).unwrap();
+        assert_eq!((created.read_queue_nums, created.write_queue_nums, created.perm), (4, 4, 6));
         assert_eq!(decide_auto_created("N", &template, 16).unwrap().read_queue_nums, 8);
         assert_eq!(decide_auto_created("N", &TopicConfig { perm: 6, ..template }, 4), None);
     }

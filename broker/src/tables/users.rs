@@ -34,13 +34,13 @@ pub struct Users {
     journal: Mutex<Journal>,
     bytes: AtomicUsize,
     locked: AtomicUsize,
-    waiting: Mutex<Vec<Ticket>>,
+    waiting: Mutex<Vec<WakeHandle>>,
 }
 
 impl Users {
     /// Loads the table from a directory and passes the users to the authorizer.
-    pub fn load(folder: &Path, cluster: &str, access: Arc<Access>) -> Result<Users, LoadError> {
-        let (journal, table) = Journal::open(&folder.join("users.jsonl"))?;
+    pub fn load(dir: &Path, cluster: &str, access: Arc<Access>) -> Result<Users, LoadError> {
+        let (journal, table) = Journal::open(&dir.join("users.jsonl"))?;
         let users = Users {
             access,
             cluster: cluster.to_owned(),
@@ -80,16 +80,16 @@ impl Users {
     ///
     /// # Errors
     /// A size limit would be exceeded. The message includes the remedy.
-    pub fn check_room(&self, user: &StoredUser) -> Result<(), String> {
+    pub fn check_capacity(&self, user: &StoredUser) -> Result<(), String> {
         let (table, name, bytes) = (self.table.read(), &user.name, size(user));
         if bytes > MAX_CONFIG {
             return Err(format!(
-                "the rights of {name} take more than {MAX_CONFIG} bytes; use prefixes, as in Topic:orders-*"
+                "the ACL of {name} takes more than {MAX_CONFIG} bytes; use prefixes, as in Topic:orders-*"
             ));
         }
         if self.bytes.load(Ordering::Relaxed) + bytes > MAX_TABLE + table.get(name).map_or(0, size) {
             return Err(format!(
-                "all users and rights would take more than {MAX_TABLE} bytes; delete some first"
+                "all users and ACLs would take more than {MAX_TABLE} bytes; delete some first"
             ));
         }
         let administrator = |user: &StoredUser| user.as_administrator(&self.cluster).as_ref().map(size);
@@ -97,7 +97,7 @@ impl Users {
             || table.values().filter(|other| other.name != *name).filter_map(administrator).sum::<usize>();
         if administrator(user).is_some_and(|own| own + others() > MAX_ADMINISTRATORS) {
             return Err(format!(
-                "users with rights on the cluster would take more than {MAX_ADMINISTRATORS} bytes; give Topic:* and Group:* instead of *"
+                "users with permissions on the cluster would take more than {MAX_ADMINISTRATORS} bytes; give Topic:* and Group:* instead of *"
             ));
         }
         Ok(())
@@ -116,10 +116,10 @@ impl Users {
         }
         journal.append([(name, new.as_ref())].into_iter())?;
         if let Some(user) = &new {
-            self.access.gate.put_account(user.account(&keys));
+            self.access.authorizer.put_account(user.account(&keys));
             self.table.write().insert(name.to_owned(), user.clone());
         } else {
-            self.access.gate.remove_account(name);
+            self.access.authorizer.remove_account(name);
             self.table.write().remove(name);
         }
         self.bytes.fetch_add(new.as_ref().map_or(0, size), Ordering::Relaxed);
@@ -147,17 +147,15 @@ impl Users {
         // A new key may unseal passwords that were locked.
         self.publish();
         written
-            .inspect_err(|e| {
-                warn!("passwords are not sealed anew yet, keep the inner user's old secret: {e}")
-            })
+            .inspect_err(|e| warn!("passwords are not resealed yet, keep the inner user's old secret: {e}"))
             .is_ok()
     }
 
     /// Registers a handle to wake at the next change. Returns false if too many are waiting.
-    pub fn park(&self, ticket: Ticket) -> bool {
+    pub fn register(&self, waker: WakeHandle) -> bool {
         let mut waiting = self.waiting.lock();
         let has_room = waiting.len() < MAX_WAITING;
-        waiting.extend(has_room.then_some(ticket));
+        waiting.extend(has_room.then_some(waker));
         has_room
     }
 
@@ -181,7 +179,7 @@ impl Users {
 
     fn publish(&self) {
         let keys = self.access.keys();
-        self.access.gate.set_accounts(self.table.read().values().map(|user| user.account(&keys)));
+        self.access.authorizer.set_accounts(self.table.read().values().map(|user| user.account(&keys)));
         self.bytes.store(self.table.read().values().map(size).sum(), Ordering::Relaxed);
         self.count_locked(&keys);
         self.wake();
@@ -198,7 +196,7 @@ impl Users {
     }
 
     fn wake(&self) {
-        std::mem::take(&mut *self.waiting.lock()).iter().for_each(Ticket::call);
+        std::mem::take(&mut *self.waiting.lock()).iter().for_each(WakeHandle::wake);
     }
 }
 

@@ -35,9 +35,9 @@ impl Fingerprint {
 
     /// Returns a fingerprint that includes the target queue, for comparing pending records: one message may be sent to
     /// two queues.
-    pub fn with_target(parked: &Record<'_>) -> Option<Fingerprint> {
-        let (plain, mut hasher) = (Fingerprint::of(parked)?, DefaultHasher::new());
-        (plain.hash, park::target(parked)).hash(&mut hasher);
+    pub fn with_target(pending: &Record<'_>) -> Option<Fingerprint> {
+        let (plain, mut hasher) = (Fingerprint::of(pending)?, DefaultHasher::new());
+        (plain.hash, pending::target(pending)).hash(&mut hasher);
         Some(Fingerprint { hash: hasher.finish(), ..plain })
     }
 }
@@ -57,8 +57,8 @@ impl<'s> Delivered<'s> {
     }
 
     /// Returns whether a pending record that was due at `due_ms` has reached its target queue.
-    pub fn has(&mut self, parked: &Record<'_>, due_ms: i64) -> io::Result<bool> {
-        park::target(parked).map_or(Ok(false), |target| self.is_in(target, parked, due_ms))
+    pub fn has(&mut self, pending: &Record<'_>, due_ms: i64) -> io::Result<bool> {
+        pending::target(pending).map_or(Ok(false), |target| self.is_in(target, pending, due_ms))
     }
 
     /// Returns whether a queue has received a copy of a record since `due_ms`.

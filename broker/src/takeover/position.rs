@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use store::disk::real::RealDisk;
 use store::disk::{self, Disk};
 
-use crate::later::levels::DelayLevels;
+use crate::schedule::levels::DelayLevels;
 use crate::settings::config::Config;
 use crate::tables::offsets::{self, Queues};
 
@@ -64,9 +64,9 @@ impl Position {
                  this broker follow it as a slave again"
             ));
         }
-        let (theirs, ours) = (DelayLevels::parse(self.settings.get(LEVELS)?)?, &config.delay_levels);
-        (theirs != *ours)
-            .then(|| format!("{LEVELS} is \"{ours}\" here; set it to the Java master's \"{theirs}\""))
+        let (remote, local) = (DelayLevels::parse(self.settings.get(LEVELS)?)?, &config.delay_levels);
+        (remote != *local)
+            .then(|| format!("{LEVELS} is \"{local}\" here; set it to the Java master's \"{remote}\""))
     }
 
     /// Returns whether the last master of this store was a Java broker.

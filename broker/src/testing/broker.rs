@@ -23,7 +23,7 @@ pub fn open_with_clock(dir: &Path, clock: fn() -> i64) -> Arc<Broker> {
 fn open_with(dir: &Path, disk: Arc<dyn Disk>, settings: &[(&str, &str)], clock: fn() -> i64) -> Arc<Broker> {
     let usual = [("storePathRootDir", dir.to_str().unwrap()), ("mappedFileSizeCommitLog", "16MiB")];
     let settings: Vec<_> =
-        usual.iter().chain(settings).map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
+        defaults.iter().chain(settings).map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
     let config = Config::from_properties(&settings).unwrap();
     let store = Store::open(StoreConfig { clock, ..config.store() }, disk).unwrap();
     Arc::new(Broker::new(config, store, "127.0.0.1:1".parse().unwrap(), crate::metrics::requests()).unwrap())

@@ -13,12 +13,12 @@ use crate::test_broker;
 
 /// Opens a slave.
 pub fn open(dir: &Path, disk: &MemoryDisk) -> Arc<Broker> {
-    test_broker::open(dir, Arc::new(disk.clone()), &[("brokerRole", "SLAVE"), ("brokerId", "1")])
+    broker::open(dir, Arc::new(disk.clone()), &[("brokerRole", "SLAVE"), ("brokerId", "1")])
 }
 
 /// Opens a master.
 pub fn open_master(dir: &Path, disk: &MemoryDisk) -> Arc<Broker> {
-    test_broker::open(dir, Arc::new(disk.clone()), &[])
+    broker::open(dir, Arc::new(disk.clone()), &[])
 }
 
 /// Starts a fake master that responds through `master`, and connects to it. It stops when the returned sender is

@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::queue::Timer;
-use crate::later::progress::Progress;
+use crate::schedule::checkpoint::Progress;
 
 /// The set of timers that are done. Uses physical offsets, which are the same on every member.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

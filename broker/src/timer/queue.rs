@@ -59,7 +59,7 @@ impl TimerQueue {
 
     /// Returns the first offset whose record is at or after a physical offset.
     pub fn offset_from(&self, physical: u64) -> io::Result<u64> {
-        crate::later::progress::partition_point(&self.queue, |entry| entry.physical < physical)
+        crate::schedule::checkpoint::partition_point(&self.queue, |entry| entry.physical < physical)
     }
 
     /// Returns the timers in a range of offsets.
@@ -94,8 +94,8 @@ impl TimerQueue {
     }
 
     /// Calls `f` with the record of a timer.
-    pub fn with_record<T>(&self, timer: Timer, look: impl FnOnce(&Record<'_>) -> T) -> io::Result<T> {
-        Ok(look(&self.records(&[timer], &mut Vec::new())?[0]))
+    pub fn with_record<T>(&self, timer: Timer, f: impl FnOnce(&Record<'_>) -> T) -> io::Result<T> {
+        Ok(f(&self.records(&[timer], &mut Vec::new())?[0]))
     }
 
     /// Returns a record for each timer, read into `bytes`.

@@ -11,13 +11,13 @@ use protocol::timer::RecallHandle;
 use crate::later::park::ORIGINAL;
 
 /// Property bytes that a pending record reserves for what copies and deliveries add.
-const ROOM: usize = 100;
+const RESERVED_PROPERTY_BYTES: usize = 100;
 
 /// Returns the requested delivery time in ms since the Unix epoch, or `None` for immediate delivery.
 ///
 /// # Errors
 /// The timer properties are invalid. The error is the remark for the producer.
-pub fn wanted_time(properties: &str, now_ms: i64, max_delay: Duration) -> Result<Option<i64>, String> {
+pub fn requested_time(properties: &str, now_ms: i64, max_delay: Duration) -> Result<Option<i64>, String> {
     let get = |name| properties::get(properties, name);
     // In Java's order of precedence: property name, base time, unit.
     let forms = [
@@ -25,9 +25,9 @@ pub fn wanted_time(properties: &str, now_ms: i64, max_delay: Duration) -> Result
         (names::TIMER_DELAY_MS, now_ms, 1),
         (names::TIMER_DELIVER_MS, 0, 1),
     ];
-    let asked = forms.into_iter().find_map(|form| Some((form, get(form.0)?)));
+    let requested = forms.into_iter().find_map(|form| Some((form, get(form.0)?)));
     // As in Java, a delivered timer message that is sent again is not delayed again.
-    let (Some(((name, from_ms, unit_ms), text)), None) = (asked, get(names::TIMER_OUT_MS)) else {
+    let (Some(((name, from_ms, unit_ms), text)), None) = (requested, get(names::TIMER_OUT_MS)) else {
         return Ok(None);
     };
     if get(names::TIMER_DEL_UNIQKEY).is_some() {
@@ -47,7 +47,7 @@ pub fn wanted_time(properties: &str, now_ms: i64, max_delay: Duration) -> Result
 }
 
 /// Returns the properties of a timer's pending record.
-pub(super) fn parked(record: &NewRecord<'_>, due_ms: i64) -> Result<String, String> {
+pub(super) fn pending_properties(record: &NewRecord<'_>, due_ms: i64) -> Result<String, String> {
     let given = properties::entries(record.properties).chain(properties::entries(record.more_properties));
     let stale = [names::DELAY, names::TIMER_DEL_UNIQKEY, names::TIMER_ROLL_TIMES];
     with_target(given.filter(|(name, _)| !stale.contains(name)), record.topic, record.queue_id, due_ms)
@@ -68,18 +68,18 @@ fn with_target<'p>(
     due_ms: i64,
 ) -> Result<String, String> {
     let (queue_id, due_ms) = (queue_id.to_string(), due_ms.to_string());
-    let ours = [
+    let internal = [
         (names::REAL_TOPIC, topic),
         (names::REAL_QUEUE_ID, &queue_id),
         (names::TIMER_OUT_MS, &due_ms),
         (names::TIMER_MARK, ORIGINAL),
     ];
     let mut text = String::with_capacity(256);
-    for (name, value) in given.filter(|(name, _)| ours.iter().all(|(own, _)| own != name)) {
+    for (name, value) in given.filter(|(name, _)| internal.iter().all(|(own, _)| own != name)) {
         properties::push(&mut text, name, value);
     }
-    ours.iter().for_each(|(name, value)| properties::push(&mut text, name, value));
-    let (len, max) = (text.len(), MAX_PROPERTIES - ROOM);
+    internal.iter().for_each(|(name, value)| properties::push(&mut text, name, value));
+    let (len, max) = (text.len(), MAX_PROPERTIES - RESERVED_PROPERTY_BYTES);
     if len > max { Err(format!("message properties length {len} is more than {max}")) } else { Ok(text) }
 }
 

@@ -138,9 +138,9 @@ impl Run {
 
 /// Removes the files that are not runs of `span` offsets of the queue, and writes one that is missing. Returns whether
 /// it wrote one.
-pub fn keep(queue: &TimerQueue, span: u64) -> io::Result<bool> {
+pub fn maintain(queue: &TimerQueue, span: u64) -> io::Result<bool> {
     let (disk, dir, offsets) = (queue.store.disk(), queue.store.timers_dir(), queue.offsets());
-    let mut others: BTreeSet<String> = store::disk::list_if_there(disk, &dir)?.into_iter().collect();
+    let mut others: BTreeSet<String> = store::disk::list_if_exists(disk, &dir)?.into_iter().collect();
     let wanted = (offsets.start / span..offsets.end / span).map(|number| number * span..(number + 1) * span);
     let missing: Vec<_> = wanted.filter(|offsets| !others.remove(&name(offsets))).collect();
     others.iter().try_for_each(|name| disk.remove(&dir.join(name)))?;

@@ -10,7 +10,7 @@ use protocol::codes::ResponseCode;
 use protocol::message::{NewRecord, Record};
 use protocol::names::TIMER_TOPIC;
 use protocol::timer::RecallHandle;
-use store::{Batch, Term};
+use store::{Batch, RoleGeneration};
 
 use super::frontier::Frontier;
 use super::index::Index;
@@ -29,11 +29,11 @@ use crate::writes::append::{Appended, append};
 
 /// Log growth that forces a checkpoint while timers are pending. Bounds the log that the next master reads before it
 /// delivers.
-const NOTE_EVERY: u64 = 64 << 20;
+const CHECKPOINT_INTERVAL_BYTES: u64 = 64 << 20;
 
 /// Delivers the timers of one role generation.
 pub struct Scheduler {
-    term: Term,
+    generation: RoleGeneration,
     queue: TimerQueue,
     frontier: Frontier,
     index: Index,
@@ -45,9 +45,9 @@ pub struct Scheduler {
     swept: u64,
     swept_at_ms: i64,
     /// The last checkpoint, when it was written, and the end of the log at that time.
-    noted: Frontier,
-    noted_at_ms: i64,
-    noted_end: u64,
+    checkpointed: Frontier,
+    checkpointed_at_ms: i64,
+    checkpointed_end: u64,
 }
 
 impl Scheduler {
@@ -55,15 +55,15 @@ impl Scheduler {
     pub fn resume(broker: &Broker, term: Term) -> io::Result<Scheduler> {
         let queue = TimerQueue::of(&broker.store);
         if !queue.offsets().is_empty() {
-            recover::begin(broker, term)?;
+            recover::begin(replica, generation)?;
         }
-        let noted = progress::last::<Frontier>(&broker.store)?.unwrap_or_default();
-        let frontier = recover::replay(&queue, noted.progress.clone(), noted.at)?;
+        let checkpointed = checkpoint::last::<Frontier>(&replica.store)?.unwrap_or_default();
+        let frontier = recover::replay(&queue, checkpointed.progress.clone(), checkpointed.at)?;
         let from = queue.offset_from(frontier.from)?;
         let mut batch = Batch::that_frees_space();
         batch.prepare_in(term);
         Ok(Scheduler {
-            term,
+            generation,
             queue,
             frontier,
             index: Index::new(from, broker.config.timers.entries_in_memory),
@@ -72,69 +72,71 @@ impl Scheduler {
             recalls: None,
             swept: from,
             swept_at_ms: 0,
-            noted: noted.progress,
-            noted_at_ms: 0,
-            noted_end: noted.end,
+            checkpointed: checkpointed.progress,
+            checkpointed_at_ms: 0,
+            checkpointed_end: checkpointed.end,
         })
     }
 
     /// Delivers one batch and copies one forward, as needed. Returns when to run next.
-    pub fn work(&mut self, broker: &Broker, now_ms: i64) -> io::Result<Next> {
-        let at_once = Next { at: Some(now_ms), idle: Vec::new() };
+    pub fn work(&mut self, catalog: &Catalog, now_ms: i64) -> io::Result<NextRun> {
+        let immediately = NextRun { at: Some(now_ms), idle: Vec::new() };
         // Nothing is delivered before every recall is known.
         if !self.index.catch_up(&self.queue, &self.frontier)? {
-            return Ok(at_once);
+            return Ok(immediately);
         }
-        self.deliver(broker, now_ms)?;
-        self.tally.count(&self.queue, &self.frontier, self.index.end)?;
-        self.tally.sample(&self.queue, broker.config.timers.max_pending_percent, now_ms);
+        self.deliver(catalog, now_ms)?;
+        self.stats.count(&self.queue, &self.frontier, self.index.end)?;
+        self.stats.sample(&self.queue, catalog.config.timers.max_pending_percent, now_ms);
         // `abs_diff` also handles a clock that went back.
-        let is_time = |last_ms: i64| now_ms.abs_diff(last_ms) >= NOTE_AFTER;
-        if is_time(self.swept_at_ms) && self.sweep(broker, now_ms)? {
+        let interval_elapsed = |last_ms: i64| now_ms.abs_diff(last_ms) >= CHECKPOINT_INTERVAL_MS;
+        if interval_elapsed(self.swept_at_ms) && self.sweep(catalog, now_ms)? {
             self.swept_at_ms = now_ms;
         }
-        if self.frontier != self.noted && is_time(self.noted_at_ms) || self.to_replay() >= NOTE_EVERY {
-            self.noted_at_ms = now_ms;
-            self.note(broker)?;
+        if self.frontier != self.checkpointed && interval_elapsed(self.checkpointed_at_ms)
+            || self.to_replay() >= CHECKPOINT_INTERVAL_BYTES
+        {
+            self.checkpointed_at_ms = now_ms;
+            self.write_checkpoint(catalog)?;
         }
         let next_due_ms = self.index.next_due_ms();
-        self.tally.status.done_before_ms = Some(next_due_ms.unwrap_or(now_ms).min(now_ms));
-        if is_time(self.swept_at_ms) || self.tally.status.counted < self.index.end {
-            return Ok(at_once);
+        self.stats.status.done_before_ms = Some(next_due_ms.unwrap_or(now_ms).min(now_ms));
+        if interval_elapsed(self.swept_at_ms) || self.stats.status.counted < self.index.end {
+            return Ok(immediately);
         }
-        let upkeep = (self.index.end > 0).then_some(now_ms + NOTE_AFTER as i64);
-        let at = next_due_ms.into_iter().chain(upkeep).min();
-        Ok(Next { at, idle: vec![Cursor::new(TIMER_TOPIC, 0, self.index.end)] })
+        let maintenance_at = (self.index.end > 0).then_some(now_ms + CHECKPOINT_INTERVAL_MS as i64);
+        let at = next_due_ms.into_iter().chain(maintenance_at).min();
+        Ok(NextRun { at, idle: vec![Cursor::new(TIMER_TOPIC, 0, self.index.end)] })
     }
 
     pub fn status(&self) -> Status {
-        self.tally.status
+        self.stats.status
     }
 
     /// Appends a recall, unless its message may have been delivered.
     pub fn recall(
         &mut self,
-        broker: &Broker,
+        replica: &Replica,
         handle: &RecallHandle,
         now_ms: i64,
-    ) -> Result<Option<Promise>, Refusal> {
-        let invalid = |why| {
-            Err(Refusal::new(
+    ) -> Result<Option<AckCondition>, ResponseError> {
+        let invalid = |reason| {
+            Err(ResponseError::new(
                 ResponseCode::ILLEGAL_OPERATION,
-                format!("recall failed, timestamp invalid: {why}"),
+                format!("recall failed, timestamp invalid: {reason}"),
             ))
         };
         if handle.due_ms <= now_ms
             || self.frontier.has_reached(handle.due_ms)
-                && !self.is_pending(handle).map_err(Refusal::failed)?
+                && !self.is_pending(handle).map_err(ResponseError::failed)?
         {
-            return invalid("the message's time has come");
+            return invalid("the message is already due");
         }
         // The setting may have been higher when the message was sent.
         if handle.due_ms - now_ms
-            > broker.config.timers.max_delay.max(TimerConfig::LONGEST).as_millis() as i64
+            > replica.config.timers.max_delay.max(TimerConfig::MAX_DELAY).as_millis() as i64
         {
-            return invalid("no message waits that long");
+            return invalid("it exceeds the maximum delay");
         }
         let (properties, address) = (record::recall(handle).map_err(illegal)?, broker.address());
         recover::begin(broker, self.term).map_err(Refusal::failed)?;
@@ -146,15 +148,19 @@ impl Scheduler {
             ..NewRecord::of(TIMER_TOPIC, 0, b"0")
         };
         let mut batch = Batch::default();
-        batch.prepare_in(self.term);
+        batch.set_role_generation(self.generation);
         self.queue.push(&mut batch, &recall);
-        let Appended { promise, failure, stored } = append(broker, &mut batch, Instant::now());
-        if stored == 1 { Ok(promise) } else { Err(refusal_of(failure.as_ref())) }
+        let Appended { ack_condition, failure, stored } = append(replica, &mut batch, Instant::now());
+        if stored == 1 { Ok(ack_condition) } else { Err(append_error(failure.as_ref())) }
     }
 
-    /// Writes down how far it came, so that the next one reads nothing but that.
-    pub fn end(mut self, broker: &Broker) -> io::Result<()> {
-        if self.frontier != self.noted || self.to_replay() > 0 { self.note(broker) } else { Ok(()) }
+    /// Writes a final checkpoint, so that the next master need not scan the log.
+    pub fn end(mut self, replica: &Replica) -> io::Result<()> {
+        if self.frontier != self.checkpointed || self.to_replay() > 0 {
+            self.write_checkpoint(replica)
+        } else {
+            Ok(())
+        }
     }
 
     /// Returns whether a message is still pending although the frontier has passed its time, because it was sent after
@@ -173,8 +179,8 @@ impl Scheduler {
         Ok(false)
     }
 
-    fn deliver(&mut self, broker: &Broker, now_ms: i64) -> io::Result<()> {
-        let due = self.index.due(&broker.store, &self.frontier, now_ms, MAX_BATCH as usize)?;
+    fn deliver(&mut self, catalog: &Catalog, now_ms: i64) -> io::Result<()> {
+        let due = self.index.due(&catalog.store, &self.frontier, now_ms, MAX_BATCH as usize)?;
         let due = one_batch(&due);
         let (Some(first), Some(last)) = (due.first(), due.last()) else {
             self.recalls = None;
@@ -186,9 +192,9 @@ impl Scheduler {
         for (timer, source) in messages.iter().zip(self.queue.records(&messages, &mut bytes)?) {
             if self.is_recalled(timer, &source)? {
                 recalled += 1;
-            } else if !is_orphan(broker, &source) {
+            } else if !is_orphan(catalog, &source) {
                 let properties = record::delivered(&source, self.index.seen);
-                made::push(broker, &mut self.batch, &Record { properties: &properties, ..source }, 0);
+                restore::push(catalog, &mut self.batch, &Record { properties: &properties, ..source }, 0);
             }
         }
         let made = self.append(broker)?;
@@ -215,15 +221,15 @@ impl Scheduler {
 
     /// Advances [`Frontier::from`] over timers that are done and over those that it copies out of expiring segments.
     /// Returns true when it cannot advance further.
-    fn sweep(&mut self, broker: &Broker, now_ms: i64) -> io::Result<bool> {
-        let (expiring, end) = (broker.store.expiring_end(now_ms), self.index.end.min(self.swept + CHUNK));
+    fn sweep(&mut self, replica: &Replica, now_ms: i64) -> io::Result<bool> {
+        let (expiring, end) = (replica.store.expiring_end(now_ms), self.index.end.min(self.swept + CHUNK));
         let timers = self.queue.read(self.swept..end)?;
         let pending: Vec<Timer> =
             timers.iter().filter(|timer| self.frontier.is_pending(timer)).copied().collect();
         let must_move = |timer: &Timer| timer.physical < expiring && timer.due_ms() > now_ms;
         let moving = one_batch(&pending[..pending.iter().take_while(|timer| must_move(timer)).count()]);
         if !moving.is_empty() {
-            self.carry(broker, moving)?;
+            self.copy_forward(replica, moving)?;
         }
         let staying = pending.get(moving.len());
         self.swept = staying.map_or(end, |timer| timer.queue_offset);
@@ -235,20 +241,20 @@ impl Scheduler {
     }
 
     /// Copies timers to the end of the queue.
-    fn carry(&mut self, broker: &Broker, timers: &[Timer]) -> io::Result<()> {
+    fn copy_forward(&mut self, replica: &Replica, timers: &[Timer]) -> io::Result<()> {
         // A copy marks everything before its source as done, including applied recalls. Only a checkpoint marks their
         // messages as done; without it, recalled messages later in the log would be delivered after a crash.
-        if self.frontier.steps != self.noted.steps {
-            self.note(broker)?;
+        if self.frontier.steps != self.checkpointed.steps {
+            self.write_checkpoint(replica)?;
         }
         let (mut bytes, mut dropped) = (Vec::new(), 0);
         for (timer, source) in timers.iter().zip(self.queue.records(timers, &mut bytes)?) {
-            if is_orphan(broker, &source) {
+            if is_orphan(replica, &source) {
                 dropped += u64::from(!timer.is_recall());
                 continue;
             }
             let properties = record::copied(&source, self.index.seen);
-            self.queue.push(&mut self.batch, &record::copy(&source, &properties, broker.address()));
+            self.queue.push(&mut self.batch, &record::copy(&source, &properties, replica.address()));
         }
         broker.timers.carried.fetch_add(self.append(broker)?, Relaxed);
         broker.delays.dropped.fetch_add(dropped, Relaxed);
@@ -257,11 +263,11 @@ impl Scheduler {
     }
 
     /// Appends the batch and returns how many records were stored. The others belong to concurrently deleted topics.
-    fn append(&mut self, broker: &Broker) -> io::Result<u64> {
+    fn append(&mut self, replica: &Replica) -> io::Result<u64> {
         if self.batch.is_empty() {
             return Ok(0);
         }
-        let Appended { failure, stored, .. } = append(broker, &mut self.batch, Instant::now());
+        let Appended { failure, stored, .. } = append(replica, &mut self.batch, Instant::now());
         self.batch.clear();
         failure.map_or(Ok(stored as u64), |e| Err(io::Error::other(e)))
     }
@@ -269,18 +275,18 @@ impl Scheduler {
     fn remove(&mut self, timers: &[Timer]) {
         for timer in timers {
             self.index.remove(timer);
-            self.tally.remove(timer);
+            self.stats.remove(timer);
         }
     }
 
     /// Returns how many bytes of log the next master would have to read, at most.
     fn to_replay(&self) -> u64 {
-        if self.swept < self.index.end { self.queue.store.written() - self.noted_end } else { 0 }
+        if self.swept < self.index.end { self.queue.store.written() - self.checkpointed_end } else { 0 }
     }
 
-    fn note(&mut self, broker: &Broker) -> io::Result<()> {
-        progress::write(broker, self.term, &self.frontier)?;
-        (self.noted, self.noted_end) = (self.frontier.clone(), broker.store.written());
+    fn write_checkpoint(&mut self, replica: &Replica) -> io::Result<()> {
+        checkpoint::write(replica, self.generation, &self.frontier)?;
+        (self.checkpointed, self.checkpointed_end) = (self.frontier.clone(), replica.store.written());
         Ok(())
     }
 }
@@ -296,11 +302,11 @@ fn one_batch(timers: &[Timer]) -> &[Timer] {
 }
 
 /// Returns whether the topic of a pending record was deleted after the message was sent.
-fn is_orphan(broker: &Broker, parked: &Record<'_>) -> bool {
+fn is_orphan(replica: &Replica, pending_record: &Record<'_>) -> bool {
     // Use the source's offset for a copy: the topic may have been deleted while it was being copied.
-    let sent_at = match parked.prepared_transaction_offset {
-        0 => parked.physical_offset,
+    let sent_at = match pending_record.prepared_transaction_offset {
+        0 => pending_record.physical_offset,
         source => source,
     };
-    park::target(parked).is_none_or(|(topic, _)| broker.store.is_dropped(topic, sent_at as u64))
+    pending::target(pending_record).is_none_or(|(topic, _)| replica.store.is_dropped(topic, sent_at as u64))
 }

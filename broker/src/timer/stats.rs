@@ -11,18 +11,22 @@ use super::queue::{CHUNK, Timer, TimerQueue};
 const SAMPLE_MS: u64 = 10_000;
 
 /// Timer statistics since this broker last became the master.
-pub struct Tally {
+pub struct TimerStats {
     pub status: Status,
     /// When the last sample was taken, and where the queue ended then.
-    sampled: (i64, u64),
+    last_sample: (i64, u64),
     /// Records completed since the last sample.
-    done: u64,
+    completed: u64,
 }
 
-impl Tally {
-    /// Begins at an offset of the queue.
-    pub fn new(from: u64) -> Tally {
-        Tally { status: Status { counted: from, ..Status::default() }, sampled: (0, u64::MAX), done: 0 }
+impl TimerStats {
+    /// Starts counting at a queue offset.
+    pub fn new(from: u64) -> TimerStats {
+        TimerStats {
+            status: Status { counted: from, ..Status::default() },
+            last_sample: (0, u64::MAX),
+            completed: 0,
+        }
     }
 
     /// Counts one more chunk, up to the offset `end`. Skips the timers that `frontier` marks as completed.
@@ -39,7 +43,7 @@ impl Tally {
 
     /// Accounts for a timer that was delivered, recalled, dropped or copied forward.
     pub fn remove(&mut self, timer: &Timer) {
-        self.done += 1;
+        self.completed += 1;
         if timer.queue_offset < self.status.counted {
             self.status.pending -= u64::from(!timer.is_recall());
             self.status.pending_bytes -= u64::from(timer.size);
@@ -48,14 +52,14 @@ impl Tally {
 
     /// Updates the rates and the byte limit once per sampling interval.
     pub fn sample(&mut self, queue: &TimerQueue, max_percent: u64, now_ms: i64) {
-        let elapsed_ms = now_ms.abs_diff(self.sampled.0);
+        let elapsed_ms = now_ms.abs_diff(self.last_sample.0);
         if elapsed_ms < SAMPLE_MS {
             return;
         }
         let (end, rate) = (queue.offsets().end, |count: u64| count as f64 * 1e3 / elapsed_ms as f64);
-        self.status.enqueue_rate = rate(end.saturating_sub(self.sampled.1));
-        self.status.dequeue_rate = rate(self.done);
-        (self.sampled, self.done) = ((now_ms, end), 0);
+        self.status.enqueue_rate = rate(end.saturating_sub(self.last_sample.1));
+        self.status.dequeue_rate = rate(self.completed);
+        (self.last_sample, self.completed) = ((now_ms, end), 0);
         // The store logs a failure to read the disk size.
         if let Ok(space) = queue.store.space() {
             self.status.max_pending_bytes = Some(space.total / 100 * max_percent);

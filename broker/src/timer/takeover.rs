@@ -17,45 +17,45 @@ use crate::later::{park, progress};
 use crate::pop::adopt::is_revive_topic;
 use crate::takeover::delivered::{Delivered, Fingerprint};
 use crate::takeover::position::Position;
-use crate::writes::append::append_own;
+use crate::writes::append::append_internal;
 
 /// Writes the checkpoint and returns the number of pending timers. Timers for the revive topic go to `on_pop`.
-pub fn adopt(
-    broker: &Broker,
+pub fn import(
+    replica: &Replica,
     position: &Position,
     on_pop: &mut dyn FnMut(&Record<'_>) -> io::Result<()>,
 ) -> io::Result<usize> {
-    let (store, queue, mut frontier) = (&broker.store, TimerQueue::of(&broker.store), Frontier::default());
+    let (store, queue, mut frontier) = (&replica.store, TimerQueue::of(&replica.store), Frontier::default());
     let seen = queue.first_from(position.timer_offset)?.map_or(store.written(), |timer| timer.physical);
     let last_done = Timer { code: position.timer_read_ms * 2 - 1, physical: u64::MAX, ..Timer::default() };
     frontier.pass(&last_done, seen);
 
     let (mut delivered, mut rolls, mut pending) = (Delivered::new(store), Rolls::default(), Vec::new());
-    let mut last_spent = None;
+    let mut last_obsolete = None;
     // Backwards, so that a roll is known before its source.
     for from in Vec::from_iter(queue.offsets().step_by(CHUNK as usize)).into_iter().rev() {
         for timer in
             queue.read(from..from + CHUNK)?.into_iter().rev().filter(|timer| frontier.is_pending(timer))
         {
-            let is_spent = queue.with_record(timer, |parked| match park::target(parked) {
-                Some((topic, _)) if is_revive_topic(topic) => on_pop(parked).map(|()| true),
-                _ => Ok(rolls.supersede(parked) || delivered.has(parked, timer.due_ms())?),
+            let is_obsolete = queue.with_record(timer, |pending_record| match pending::target(pending_record) {
+                Some((topic, _)) if is_revive_topic(topic) => on_pop(pending_record).map(|()| true),
+                _ => Ok(rolls.supersede(pending_record) || delivered.has(pending_record, timer.due_ms())?),
             })??;
-            match is_spent {
-                true => last_spent = last_spent.or(Some(timer.physical)),
+            match is_obsolete {
+                true => last_obsolete = last_obsolete.or(Some(timer.physical)),
                 false => pending.push(timer),
             }
         }
     }
-    frontier.from = last_spent.map_or(0, |physical| physical + 1);
+    frontier.from = last_obsolete.map_or(0, |physical| physical + 1);
     for timer in pending.iter().rev().take_while(|timer| timer.physical < frontier.from) {
-        append_own(broker, store.term(), |batch| {
+        append_internal(replica, store.role_generation(), |batch| {
             queue.with_record(*timer, |source| {
-                queue.push(batch, &record::copy(source, &record::copied(source, seen), broker.address()));
+                queue.push(batch, &record::copy(source, &record::copied(source, seen), replica.address()));
             })
         })?;
     }
-    progress::write(broker, store.term(), &frontier).map(|()| pending.len())
+    checkpoint::write(replica, store.role_generation(), &frontier).map(|()| pending.len())
 }
 
 /// How often each timer was rolled, as of its newest record.
@@ -63,10 +63,11 @@ pub fn adopt(
 struct Rolls(HashMap<Fingerprint, u32>);
 
 impl Rolls {
-    /// Notes a record, and says whether a later roll of it was noted before.
-    fn supersede(&mut self, parked: &Record<'_>) -> bool {
-        let Some(timer) = Fingerprint::with_target(parked) else { return false };
-        match properties::get(parked.properties, names::TIMER_ROLL_TIMES).and_then(|n| n.parse().ok()) {
+    /// Registers a record, and returns whether a later roll of it was already registered.
+    fn supersede(&mut self, pending_record: &Record<'_>) -> bool {
+        let Some(timer) = Fingerprint::with_target(pending_record) else { return false };
+        match properties::get(pending_record.properties, names::TIMER_ROLL_TIMES).and_then(|n| n.parse().ok())
+        {
             Some(times) => *self.0.entry(timer).or_insert(times) > times,
             None => self.0.contains_key(&timer),
         }

@@ -11,7 +11,7 @@ use protocol::header::Serialization;
 use protocol::message::{self, Decoded, NewRecord, Record};
 use protocol::properties::{self, names};
 use protocol::requests::CheckTransactionState;
-use store::Term;
+use store::RoleGeneration;
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tracing::warn;
@@ -24,13 +24,13 @@ use crate::later::park;
 use crate::tables::clients::Asked;
 
 /// Interval for reading new half messages while transactions are open.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Checks are sent in this many batches per second.
-const PORTIONS: usize = 10;
+const BATCHES_PER_SECOND: usize = 10;
 /// Pause between two batches of checks.
-const PORTION: Duration = Duration::from_millis(1_000 / PORTIONS as u64);
+const BATCH_INTERVAL: Duration = Duration::from_millis(1_000 / BATCHES_PER_SECOND as u64);
 /// A round ends after this many consecutive batches in which no check could be sent.
-const MAX_IN_VAIN: usize = 2 * PORTIONS;
+const MAX_STALLED_BATCHES: usize = 2 * BATCHES_PER_SECOND;
 
 /// Does it until the term ends.
 pub async fn run(broker: Arc<Broker>, term: Term, mut ended: watch::Receiver<bool>) {
@@ -45,37 +45,38 @@ async fn check(broker: &Broker, term: Term) {
         if broker.store.term() != term {
             return;
         }
-        warn!("transactions wait, trying again: {e}");
-        sleep(LOOK).await;
+        warn!("cannot load open transactions, retrying: {e}");
+        sleep(POLL_INTERVAL).await;
     }
-    let interval = broker.config.transactions.check_interval;
-    let next_round = || broker.transactions.next_round.store(now_ms() + interval.as_millis() as i64, Relaxed);
+    let interval = context.config.transactions.check_interval;
+    let next_round =
+        || context.transactions.next_round.store(now_ms() + interval.as_millis() as i64, Relaxed);
     next_round();
     let mut last_round = Instant::now();
     let mut turn = 0;
-    let mut is_stuck = false;
-    while let Some(looked) = blocking(|| broker.transactions.look(broker, now_ms())) {
-        match looked {
+    let mut is_failing = false;
+    while let Some(polled) = blocking(|| context.transactions.poll(context, now_ms())) {
+        match polled {
             Ok(Some(halves)) => {
-                halves.more(broker).await;
+                halves.wait_for_records(context).await;
                 continue;
             }
-            Ok(None) => is_stuck = false,
+            Ok(None) => is_failing = false,
             // Logged only once. Sends report the error too.
-            Err(e) if !is_stuck => {
-                warn!("transactions are looked at later: {e}");
-                is_stuck = true;
+            Err(e) if !is_failing => {
+                warn!("cannot update open transactions, retrying: {e}");
+                is_failing = true;
             }
             Err(_) => {}
         }
-        sleep(LOOK.min(interval)).await;
+        sleep(POLL_INTERVAL.min(interval)).await;
         if last_round.elapsed() >= interval {
-            let mut round = Round::begin(broker, now_ms(), turn);
-            while blocking(|| round.ask_some(broker)) {
-                sleep(PORTION).await;
+            let mut round = Round::begin(context, now_ms(), turn);
+            while blocking(|| round.send_batch(context)) {
+                sleep(BATCH_INTERVAL).await;
             }
             turn = round.turn;
-            blocking(|| round.end(broker));
+            blocking(|| round.end(context));
             // Count from the end of the round, so that the last producer checked gets a full interval to respond.
             last_round = Instant::now();
             next_round();
@@ -86,17 +87,17 @@ async fn check(broker: &Broker, term: Term) {
 /// One round of checks for all due half messages, sent in batches.
 pub struct Round {
     now_ms: i64,
-    patience: Patience,
+    limits: CheckLimits,
     /// Physical offsets of the half messages still to check.
-    ask: VecDeque<u64>,
+    to_check: VecDeque<u64>,
     /// Half messages to discard at the end of the round.
-    give_up: Vec<u64>,
+    to_discard: Vec<u64>,
     /// Producer groups that received a check.
-    heard: HashSet<Arc<str>>,
+    reached: HashSet<Arc<str>>,
     /// Producer groups for which at least one check could not be sent.
     missed: HashSet<Arc<str>>,
     /// Consecutive batches in which no check could be sent.
-    in_vain: usize,
+    stalled_batches: usize,
     /// Counts checks, for round-robin over the producers of a group.
     turn: usize,
 }
@@ -118,9 +119,9 @@ impl Round {
         let most = (broker.config.transactions.check_rate / PORTIONS).max(1);
         let (mut sent, mut postponed) = (0, Vec::new());
         // Once a group is busy or offline, its other half messages need not be read.
-        let mut passed_over: HashMap<Arc<str>, Asked> = HashMap::new();
-        while sent < most
-            && let Some(physical) = self.ask.pop_front()
+        let mut skipped: HashMap<Arc<str>, SendOutcome> = HashMap::new();
+        while sent < batch_size
+            && let Some(physical) = self.to_check.pop_front()
         {
             // A verdict may have come meanwhile.
             let Some(group) = broker.transactions.group_of(physical) else { continue };
@@ -129,24 +130,24 @@ impl Round {
             match asked {
                 Asked::Heard => {
                     (sent, self.turn) = (sent + 1, self.turn.wrapping_add(1));
-                    self.heard.insert(group);
+                    self.reached.insert(group);
                     continue;
                 }
                 // The group's producers may have permission for other topics. The half message was read, so it counts
                 // towards the rate.
-                Asked::Forbidden => {
+                SendOutcome::Forbidden => {
                     sent += 1;
                     self.missed.insert(group);
                     continue;
                 }
-                Asked::Busy => postponed.push(physical),
-                Asked::Nobody => _ = self.missed.insert(group.clone()),
+                SendOutcome::Busy => postponed.push(physical),
+                SendOutcome::NoMembers => _ = self.missed.insert(group.clone()),
             }
-            passed_over.insert(group, asked);
+            skipped.insert(group, outcome);
         }
-        postponed.into_iter().rev().for_each(|physical| self.ask.push_front(physical));
-        self.in_vain = if sent == 0 { self.in_vain + 1 } else { 0 };
-        !self.ask.is_empty() && self.in_vain < MAX_IN_VAIN
+        postponed.into_iter().rev().for_each(|physical| self.to_check.push_front(physical));
+        self.stalled_batches = if sent == 0 { self.stalled_batches + 1 } else { 0 };
+        !self.to_check.is_empty() && self.stalled_batches < MAX_STALLED_BATCHES
     }
 
     /// Counts the round, and gives up what was asked about often enough.
@@ -156,11 +157,11 @@ impl Round {
         self.heard.retain(|group| !self.missed.contains(group));
         broker.transactions.on_asked(self.heard, self.now_ms, self.patience);
         let mut failure = None;
-        for physical in self.give_up {
-            failure = broker.transactions.settle(broker, physical, Verdict::GiveUp).err().or(failure);
+        for physical in self.to_discard {
+            failure = context.transactions.resolve(context, physical, Resolution::Discard).err().or(failure);
         }
         if let Some(e) = failure {
-            warn!("transactions that nobody decides about stay open, trying again: {e}");
+            warn!("cannot discard unresolved transactions, retrying: {e}");
         }
     }
 }
@@ -171,14 +172,14 @@ pub(super) fn ask(broker: &Broker, group: &str, physical: u64, turn: usize) -> O
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return None };
     let half = as_sent(&record)?;
     let id = properties::get(record.properties, names::UNIQ_KEY);
-    let question = CheckTransactionState {
+    let request = CheckTransactionState {
         topic: record.topic.into(),
         tran_state_table_offset: record.queue_offset,
         commit_log_offset: record.physical_offset,
         msg_id: id.map(Into::into),
         transaction_id: id.map(Into::into),
         offset_msg_id: record.offset_msg_id().into(),
-        broker_name: broker.config.name.as_str().into(),
+        broker_name: context.config.name.as_str().into(),
     };
     let head = CommandHead::request(Serialization::Json, RequestCode::CHECK_TRANSACTION_STATE.0, 0).oneway();
     let (topic, _) = park::target(&record)?;
@@ -222,7 +223,7 @@ mod tests {
     /// producer's mailbox.
     fn open_with_halves(dir: &std::path::Path) -> (Arc<Broker>, Arc<Mailbox>) {
         let (broker, mailbox) = (open(dir), Arc::<Mailbox>::default());
-        broker.transactions.begin_term(&broker, broker.store.term()).unwrap();
+        broker.transactions.begin_generation(&broker, broker.store.role_generation()).unwrap();
         (0..HALVES).for_each(|_| put_half(&broker, &"x".repeat(60_000)));
         let addr = "127.0.0.1:1".parse().unwrap();
         let peer = Peer::new(1, addr, addr, mailbox.clone());
@@ -241,32 +242,32 @@ mod tests {
             read();
         }
         read();
-        round.end(broker);
+        round.end(context);
     }
 
     #[test]
-    fn a_producer_that_has_much_to_read_is_asked_about_every_half_once_a_round() {
+    fn busy_producer_gets_one_check_per_half_message_and_round() {
         let dir = tempfile::tempdir().unwrap();
         let (broker, mailbox) = open_with_halves(dir.path());
-        let mut questions = 0;
-        hold_round(&broker, 0, || {
-            let (mut came, mut tokens) = (Vec::new(), Vec::new());
-            mailbox.take(&mut came, &mut tokens);
-            let mut rest = &came[..];
+        let mut requests = 0;
+        run_round(&broker, 0, || {
+            let (mut received, mut tokens) = (Vec::new(), Vec::new());
+            mailbox.take(&mut received, &mut tokens);
+            let mut rest = &received[..];
             while let Frame::Frame(_, used) = frame::decode(rest) {
-                questions += 1;
+                requests += 1;
                 rest = &rest[used..];
             }
         });
-        assert_eq!(questions, HALVES);
+        assert_eq!(requests, HALVES);
     }
 
     #[test]
-    fn no_half_is_given_up_because_its_producer_was_asked_about_others() {
+    fn unchecked_half_messages_are_not_discarded() {
         let dir = tempfile::tempdir().unwrap();
         let (broker, _mailbox) = open_with_halves(dir.path());
         let checks = broker.config.transactions.check_max as i64;
-        (0..checks + 2).for_each(|round| hold_round(&broker, round, || ()));
+        (0..checks + 2).for_each(|round| run_round(&broker, round, || ()));
         assert_eq!(broker.transactions.open(), HALVES);
     }
 }

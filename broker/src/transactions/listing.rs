@@ -24,25 +24,25 @@ pub fn list(broker: &Broker, r: &GetOpenTransactions<'_>) -> Result<OpenTransact
     let interval_ms = settings.check_interval.as_millis() as i64;
     let check = |half: &Half| next_check(half.due, next_round, interval_ms);
     let is_wanted = |half: &Half| r.producer_group.as_deref().is_none_or(|group| *half.group == *group);
-    let most = usize::try_from(r.max_num).unwrap_or(0).min(MAX_LISTED);
-    let (mut groups, listed) = broker.transactions.with_open(broker, |open| {
-        let listed = open.halves_from(from).filter(|(_, half)| is_wanted(half)).take(most);
-        let listed: Vec<_> = listed.map(|(at, half)| (at, half.clone(), open.asked(half))).collect();
+    let limit = usize::try_from(r.max_num).unwrap_or(0).min(MAX_LISTED);
+    let (mut groups, listed) = context.transactions.with_open(context, |open| {
+        let listed = open.halves_from(from).filter(|(_, half)| is_wanted(half)).take(limit);
+        let listed: Vec<_> = listed.map(|(at, half)| (at, half.clone(), open.check_count(half))).collect();
         (count(open, check), listed)
     })?;
     for (group, counted) in &mut groups {
-        let connected = broker.clients.producer_connection(group);
+        let connected = context.clients.producer_connection(group);
         counted.producers = connected.map_or(0, |connected| connected.connection_set.len() as i64);
     }
-    let one = |(physical, half, asked): (u64, Half, usize)| OpenTransaction {
-        asked: asked as i64,
+    let describe = |(physical, half, check_count): (u64, Half, usize)| OpenTransaction {
+        asked: check_count as i64,
         next_check: check(&half),
         physical_offset: physical as i64,
         producer_group: half.group.to_string(),
         stored_at: half.stored_at,
-        ..read(broker, physical)
+        ..read(context, physical)
     };
-    let halves = listed.into_iter().map(one).collect();
+    let halves = listed.into_iter().map(describe).collect();
     Ok(OpenTransactions { check_max: settings.check_max as i64, groups, halves })
 }
 
@@ -50,7 +50,7 @@ fn count(open: &Open, check: impl Fn(&Half) -> i64) -> BTreeMap<String, OpenTran
     let mut groups: BTreeMap<&str, OpenTransactionsOfGroup> = BTreeMap::new();
     for (_, half) in open.halves_from(0) {
         let oldest = || OpenTransactionsOfGroup {
-            asked: open.asked(half) as i64,
+            asked: open.check_count(half) as i64,
             next_check: check(half),
             stored_at: half.stored_at,
             ..Default::default()
@@ -61,13 +61,13 @@ fn count(open: &Open, check: impl Fn(&Half) -> i64) -> BTreeMap<String, OpenTran
 }
 
 /// Returns the fields that only the half message's record has. They stay empty if it cannot be read.
-fn read(broker: &Broker, physical: u64) -> OpenTransaction {
-    let bytes = broker.store.read_record(physical).unwrap_or_default();
+fn read(replica: &Replica, physical: u64) -> OpenTransaction {
+    let bytes = replica.store.read_record(physical).unwrap_or_default();
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Default::default() };
     OpenTransaction {
         msg_id: properties::get(record.properties, names::UNIQ_KEY).unwrap_or_default().to_owned(),
         offset_msg_id: record.offset_msg_id(),
-        topic: park::target(&record).map_or("", |(topic, _)| topic).to_owned(),
+        topic: pending::target(&record).map_or("", |(topic, _)| topic).to_owned(),
         ..Default::default()
     }
 }

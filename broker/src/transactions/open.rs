@@ -35,11 +35,11 @@ impl Half {
 
 /// Limits after which an unresolved half message is discarded.
 #[derive(Debug, Clone, Copy)]
-pub struct Patience {
+pub struct CheckLimits {
     /// Maximum number of checks per message.
-    pub checks: usize,
+    pub max_checks: usize,
     /// Age in ms after which rounds count towards the limit even if no producer was connected.
-    pub longest_ms: i64,
+    pub max_age_ms: i64,
 }
 
 /// Returns the time of the first round at or after `due`.
@@ -50,11 +50,11 @@ pub fn next_check(due: i64, next_round: i64, interval_ms: i64) -> i64 {
 
 /// The work of one round of checks.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Round {
+pub struct RoundPlan {
     /// Physical offsets of the half messages to check, in order.
-    pub ask: Vec<u64>,
+    pub to_check: Vec<u64>,
     /// Physical offsets of the half messages to discard.
-    pub give_up: Vec<u64>,
+    pub to_discard: Vec<u64>,
 }
 
 /// All unresolved half messages, by physical offset.
@@ -62,7 +62,7 @@ pub struct Round {
 pub struct Open {
     halves: BTreeMap<u64, Half>,
     /// Half messages whose resolution is being written, each with the end of the log when that began.
-    settling: BTreeMap<u64, (Half, u64)>,
+    resolving: BTreeMap<u64, (Half, u64)>,
     /// Times of each group's most recent rounds, up to the check limit.
     rounds: HashMap<Arc<str>, Vec<i64>>,
 }
@@ -83,7 +83,7 @@ impl Open {
     /// half message.
     pub fn correct_times(&mut self, now_ms: i64) {
         self.rounds.values_mut().for_each(|times| times.retain(|at| *at <= now_ms));
-        let halves = self.halves.values_mut().chain(self.settling.values_mut().map(|(half, _)| half));
+        let halves = self.halves.values_mut().chain(self.resolving.values_mut().map(|(half, _)| half));
         halves.for_each(|half| half.correct_times(now_ms));
     }
 
@@ -109,7 +109,7 @@ impl Open {
 
     /// Returns the number of open transactions, including those being resolved.
     pub fn len(&self) -> usize {
-        self.halves.len() + self.settling.len()
+        self.halves.len() + self.resolving.len()
     }
 
     /// Returns whether no transaction is open.
@@ -128,12 +128,12 @@ impl Open {
     }
 
     /// Returns the number of checks of a half message.
-    pub fn asked(&self, half: &Half) -> usize {
+    pub fn check_count(&self, half: &Half) -> usize {
         count_checks(&self.rounds, half)
     }
 
     /// Resets the checks of a half message as if it had just become due. Returns whether it is open.
-    pub fn begin_anew(&mut self, physical: u64, now_ms: i64) -> bool {
+    pub fn restart_checks(&mut self, physical: u64, now_ms: i64) -> bool {
         // Add 1, so that a round in this same millisecond does not count.
         self.halves.get_mut(&physical).map(|half| (half.due, half.attempts) = (now_ms + 1, 0)).is_some()
     }
@@ -142,55 +142,55 @@ impl Open {
     /// find it. Must be followed by [`Open::finish_resolving`] or [`Open::put_back`].
     pub fn take(&mut self, physical: u64, end: u64) -> Option<Half> {
         let half = self.halves.remove(&physical)?;
-        self.settling.insert(physical, (half.clone(), end));
+        self.resolving.insert(physical, (half.clone(), end));
         Some(half)
     }
 
     /// Returns the lowest physical offset at which a resolution may be being written.
-    pub fn settling_from(&self) -> Option<u64> {
-        self.settling.values().map(|(_, end)| *end).min()
+    pub fn resolving_from(&self) -> Option<u64> {
+        self.resolving.values().map(|(_, end)| *end).min()
     }
 
     /// Removes a claimed half message once its resolution is in the log.
-    pub fn settled(&mut self, physical: u64) {
-        self.settling.remove(&physical);
+    pub fn finish_resolving(&mut self, physical: u64) {
+        self.resolving.remove(&physical);
     }
 
     /// Reopens a claimed half message whose resolution could not be written.
     pub fn put_back(&mut self, physical: u64) {
-        self.halves.extend(self.settling.remove(&physical).map(|(half, _)| (physical, half)));
+        self.halves.extend(self.resolving.remove(&physical).map(|(half, _)| (physical, half)));
     }
 
     /// Returns the queue offset of the oldest half message whose resolution is not in the log.
     pub fn oldest(&self) -> Option<u64> {
         let first = self.halves.first_key_value().map(|(_, half)| half.offset);
-        let first_settling = self.settling.first_key_value().map(|(_, (half, _))| half.offset);
-        [first, first_settling].into_iter().flatten().min()
+        let first_resolving = self.resolving.first_key_value().map(|(_, (half, _))| half.offset);
+        [first, first_resolving].into_iter().flatten().min()
     }
 
     /// Decides which half messages to check and which to discard.
-    pub fn plan_round(&mut self, now_ms: i64, patience: Patience) -> Round {
-        let mut round = Round::default();
+    pub fn plan_round(&mut self, now_ms: i64, limits: CheckLimits) -> RoundPlan {
+        let mut round = RoundPlan::default();
         for (physical, half) in self.halves.iter_mut().filter(|(_, half)| half.due <= now_ms) {
             // Age alone is not enough, because the clock may be wrong.
             let is_abandoned =
-                now_ms - half.stored_at > patience.longest_ms && half.attempts >= patience.checks;
-            let is_over = is_abandoned || count_checks(&self.rounds, half) >= patience.checks;
+                now_ms - half.stored_at > limits.max_age_ms && half.attempts >= limits.max_checks;
+            let should_discard = is_abandoned || count_checks(&self.rounds, half) >= limits.max_checks;
             half.attempts += 1;
-            if is_over { round.give_up.push(*physical) } else { round.ask.push(*physical) }
+            if should_discard { round.to_discard.push(*physical) } else { round.to_check.push(*physical) }
         }
         round
     }
 
     /// Records a round for the groups that received their checks, and drops groups without open transactions.
-    pub fn on_asked(&mut self, groups: impl Iterator<Item = Arc<str>>, now_ms: i64, patience: Patience) {
+    pub fn on_checked(&mut self, groups: impl Iterator<Item = Arc<str>>, now_ms: i64, limits: CheckLimits) {
         for group in groups {
             let times = self.rounds.entry(group).or_default();
             times.push(now_ms);
-            let old = times.len().saturating_sub(patience.checks);
+            let old = times.len().saturating_sub(limits.max_checks);
             times.drain(..old);
         }
-        let halves = self.halves.values().chain(self.settling.values().map(|(half, _)| half));
+        let halves = self.halves.values().chain(self.resolving.values().map(|(half, _)| half));
         let groups: std::collections::HashSet<_> = halves.map(|half| half.group.clone()).collect();
         self.rounds.retain(|group, _| groups.contains(group));
     }
@@ -204,80 +204,83 @@ fn count_checks(rounds: &HashMap<Arc<str>, Vec<i64>>, half: &Half) -> usize {
 mod tests {
     use super::*;
 
-    const PATIENCE: Patience = Patience { checks: 2, longest_ms: 1000 };
+    const LIMITS: CheckLimits = CheckLimits { max_checks: 2, max_age_ms: 1000 };
 
     fn half(offset: u64, due: i64, group: &str) -> Half {
         Half { offset, stored_at: 0, due, group: group.into(), attempts: 0, corrected_ms: 0 }
     }
 
-    fn ask(physical: &[u64]) -> Round {
-        Round { ask: physical.to_vec(), give_up: vec![] }
+    fn checking(physical: &[u64]) -> RoundPlan {
+        RoundPlan { to_check: physical.to_vec(), to_discard: vec![] }
     }
 
     #[test]
-    fn a_half_is_asked_about_when_due_as_often_as_allowed_and_never_given_up_unasked() {
+    fn half_message_is_checked_when_due_and_discarded_only_after_checks() {
         let mut open = Open::default();
         open.insert(10, half(0, 6, "P"));
         open.insert(20, half(1, 36, "P"));
-        assert_eq!(open.plan_round(5, PATIENCE), ask(&[]));
-        assert_eq!(open.plan_round(6, PATIENCE), ask(&[10]));
+        assert_eq!(open.plan_round(5, LIMITS), checking(&[]));
+        assert_eq!(open.plan_round(6, LIMITS), checking(&[10]));
         // No producer of the group was connected, so the round does not count.
-        open.on_asked(std::iter::empty(), 6, PATIENCE);
+        open.on_checked(std::iter::empty(), 6, LIMITS);
         for now in [30, 60] {
-            open.on_asked(["P".into()].into_iter(), now, PATIENCE);
+            open.on_checked(["P".into()].into_iter(), now, LIMITS);
         }
-        assert_eq!(open.plan_round(61, PATIENCE), Round { ask: vec![20], give_up: vec![10] });
+        assert_eq!(open.plan_round(61, LIMITS), RoundPlan { to_check: vec![20], to_discard: vec![10] });
         let again = Open::with_rounds(&open.rounds());
         assert_eq!(again.rounds(), open.rounds());
-        assert_eq!(open.plan_round(62, PATIENCE).ask, [20]);
-        assert_eq!(open.plan_round(1001, PATIENCE).give_up, [10, 20], "nothing stays for ever");
+        assert_eq!(open.plan_round(62, LIMITS).to_check, [20]);
+        assert_eq!(open.plan_round(1001, LIMITS).to_discard, [10, 20], "nothing stays for ever");
     }
 
     #[test]
-    fn a_half_that_begins_anew_is_asked_about_as_often_as_a_new_one() {
+    fn restarted_checks_count_from_zero() {
         let mut open = Open::default();
         open.insert(10, half(0, 6, "P"));
         for now in [30, 60] {
-            open.on_asked(["P".into()].into_iter(), now, PATIENCE);
+            open.on_checked(["P".into()].into_iter(), now, LIMITS);
         }
-        assert_eq!(open.plan_round(61, PATIENCE).give_up, [10]);
-        assert!(open.begin_anew(10, 60) && !open.begin_anew(11, 60));
-        assert_eq!(open.plan_round(61, PATIENCE), ask(&[10]));
+        assert_eq!(open.plan_round(61, LIMITS).to_discard, [10]);
+        assert!(open.restart_checks(10, 60) && !open.restart_checks(11, 60));
+        assert_eq!(open.plan_round(61, LIMITS), checking(&[10]));
     }
 
     #[test]
-    fn a_half_is_asked_about_in_the_first_round_when_it_is_due() {
+    fn next_check_is_the_first_round_after_the_due_time() {
         let cases = [(5, 100), (100, 100), (101, 130), (130, 130), (131, 160), (i64::MAX, i64::MAX)];
         assert_eq!(cases.map(|(due, _)| next_check(due, 100, 30)), cases.map(|(_, at)| at));
     }
 
     #[test]
-    fn a_second_verdict_finds_nothing_unless_the_first_could_not_be_written() {
+    fn second_resolution_succeeds_only_if_the_first_failed() {
         let mut open = Open::default();
         open.insert(10, half(3, 6, "P"));
         assert!(open.take(10, 70).is_some() && open.take(10, 80).is_none());
         assert_eq!(
-            (open.oldest(), open.plan_round(6, PATIENCE)),
-            (Some(3), ask(&[])),
-            "still needed, not asked for"
+            (open.oldest(), open.plan_round(6, LIMITS)),
+            (Some(3), checking(&[])),
+            "still needed, not checked"
         );
-        assert_eq!(open.settling_from(), Some(70));
+        assert_eq!(open.resolving_from(), Some(70));
         open.put_back(10);
         assert!(open.take(10, 90).is_some());
-        open.settled(10);
-        assert_eq!((open.oldest(), open.len(), open.settling_from()), (None, 0, None));
+        open.finish_resolving(10);
+        assert_eq!((open.oldest(), open.len(), open.resolving_from()), (None, 0, None));
     }
 
     #[test]
-    fn a_clock_that_jumps_ahead_gives_up_nothing_before_the_usual_number_of_rounds() {
+    fn forward_clock_jump_discards_nothing_early() {
         let mut open = Open::default();
         open.insert(10, half(0, 6, "P"));
-        let rounds = [0, 1, 2].map(|round| open.plan_round(1_000_000 + round, PATIENCE));
-        assert_eq!(rounds, [ask(&[10]), ask(&[10]), Round { ask: vec![], give_up: vec![10] }]);
+        let rounds = [0, 1, 2].map(|round| open.plan_round(1_000_000 + round, LIMITS));
+        assert_eq!(
+            rounds,
+            [checking(&[10]), checking(&[10]), RoundPlan { to_check: vec![], to_discard: vec![10] }]
+        );
     }
 
     #[test]
-    fn a_clock_that_was_behind_for_a_while_makes_no_half_older() {
+    fn temporary_backward_clock_jump_does_not_age_half_messages() {
         let mut open = Open::default();
         open.insert(10, half(0, 6, "P"));
         [-1_000_000, 3].into_iter().for_each(|now_ms| open.correct_times(now_ms));

@@ -15,7 +15,7 @@ use protocol::names::{CHECK_MAX_TIME_TOPIC, HALF_READER, HALF_TOPIC, OP_HALF_TOP
 use protocol::properties::{self, names};
 use protocol::requests::EndTransaction;
 use serde::{Deserialize, Serialize};
-use store::{Batch, Store, Term};
+use store::{Batch, RoleGeneration, Store};
 
 use super::half;
 use super::open::{Half, Open, Patience, Round};
@@ -31,13 +31,13 @@ use crate::writes::append::{self, Appended, append};
 /// Maximum number of open transactions. Further half messages are rejected as busy.
 const MAX_OPEN: usize = 1_000_000;
 /// Minimum interval between checkpoints of changed progress, in ms.
-const NOTE_AFTER: u64 = 1_000;
+const CHECKPOINT_INTERVAL_MS: u64 = 1_000;
 /// Log growth that forces a checkpoint while a transaction is open. Bounds the log read during recovery.
-const NOTE_EVERY: u64 = 256 << 20;
+const CHECKPOINT_INTERVAL_BYTES: u64 = 256 << 20;
 
 /// The checkpoint of transactions.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Settled {
+pub struct TransactionProgress {
     /// All half messages before this queue offset are resolved.
     pub from: u64,
     /// Times of the recent check rounds of each producer group with open transactions.
@@ -47,19 +47,19 @@ pub struct Settled {
     pub settling_from: Option<u64>,
 }
 
-impl Progress for Settled {
+impl Progress for TransactionProgress {
     const QUEUE: u32 = 1;
 }
 
 /// The outcome of a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
+pub enum Resolution {
     /// Consumers get the message.
     Commit,
     /// The producer cancelled the message.
     RollBack,
     /// No producer resolved it. The message is moved to a system topic for administrators to inspect.
-    GiveUp,
+    Discard,
 }
 
 /// State and counters of transactional messages.
@@ -74,23 +74,23 @@ pub struct Transactions {
     /// Transactions rolled back since startup.
     pub rolled_back: AtomicU64,
     /// Transactions discarded since startup.
-    pub given_up: AtomicU64,
+    pub discarded: AtomicU64,
     /// Time of the next check round, in ms since the Unix epoch.
     pub(super) next_round: AtomicI64,
 }
 
 /// The open transactions of one role generation.
 struct Halves {
-    term: Term,
+    generation: RoleGeneration,
     open: Open,
     /// Queue offset of the first half message not read yet.
     next: u64,
     /// Queue offsets of resolved half messages whose op record is not written yet.
     unlisted: Vec<u64>,
-    noted: Settled,
+    checkpointed: TransactionProgress,
     /// When the last checkpoint was written, in ms since the Unix epoch.
-    noted_at: i64,
-    noted_end: u64,
+    checkpointed_at: i64,
+    checkpointed_end: u64,
     /// The clock at the last read of the half queue, for detecting jumps.
     clock_ms: i64,
 }
@@ -98,14 +98,14 @@ struct Halves {
 impl Transactions {
     /// Enforces the limit on open transactions and writes the initial checkpoint if needed. Call it before storing a
     /// half message.
-    pub fn before_half(&self, broker: &Broker, term: Term) -> Result<(), Refusal> {
+    pub fn admit_half(&self, catalog: &Catalog, generation: RoleGeneration) -> Result<(), ResponseError> {
         if self.open() >= MAX_OPEN {
             return Err(Refusal::new(
                 ResponseCode::SYSTEM_BUSY,
                 format!("{MAX_OPEN} transactions wait for their producers already"),
             ));
         }
-        begin(broker, term).map_err(Refusal::failed)
+        begin(catalog, generation).map_err(ResponseError::failed)
     }
 
     /// Returns the number of open transactions.
@@ -114,23 +114,23 @@ impl Transactions {
     }
 
     /// Returns the age of the oldest open transaction, or zero if there is none.
-    pub fn longest_open(&self, now_ms: i64) -> Duration {
+    pub fn oldest_open_age(&self, now_ms: i64) -> Duration {
         let halves = self.halves.lock();
         let oldest = halves.as_ref().and_then(|halves| halves.open.first());
         Duration::from_millis(oldest.map_or(0, |(_, half)| (now_ms - half.stored_at).max(0) as u64))
     }
 
     /// Loads the open transactions from the log, once per role generation and only on a master. Blocks on disk I/O.
-    pub fn begin_term(&self, broker: &Broker, term: Term) -> io::Result<()> {
+    pub fn begin_generation(&self, catalog: &Catalog, generation: RoleGeneration) -> io::Result<()> {
         let _loading = self.loading.lock();
-        let is_loaded = self.halves.lock().as_ref().is_some_and(|halves| halves.term == term);
-        if is_loaded || !broker.leads_in(term) {
+        let is_loaded = self.halves.lock().as_ref().is_some_and(|halves| halves.generation == generation);
+        if is_loaded || !catalog.is_master_in(generation) {
             return Ok(());
         }
-        let loaded = Halves::go_on(broker, term)?;
+        let loaded = Halves::recover(catalog, generation)?;
         let mut halves = self.halves.lock();
         // Checked under the lock, so that nothing is installed after `end_generation`.
-        if broker.leads_in(term) {
+        if catalog.is_master_in(generation) {
             *halves = Some(loaded);
         }
         Ok(())
@@ -138,65 +138,72 @@ impl Transactions {
 
     /// Writes a final checkpoint and drops the state when the broker stops being the master. Call it before
     /// [`Store::end_role_generation`], which would reject that write.
-    pub fn end_term(&self, broker: &Broker) {
+    pub fn end_generation(&self, catalog: &Catalog) {
         if let Some(mut halves) = self.halves.lock().take()
-            && let Err(e) = halves.note(broker, now_ms())
+            && let Err(e) = halves.write_checkpoint(catalog, now_ms())
         {
-            tracing::info!("not written down which transactions are open, the next start finds out: {e}");
+            tracing::info!(
+                "final checkpoint of transactions not written, they will be recovered from the log: {e}"
+            );
         }
     }
 
-    /// Carries out what a producer says about its half message. A verdict that comes a second time changes nothing.
-    pub fn end(&self, broker: &Broker, r: &EndTransaction<'_>) -> Result<Option<Promise>, Refusal> {
-        let verdict = match r.commit_or_rollback & SYS_TRANSACTION {
-            SYS_COMMITTED => Verdict::Commit,
-            SYS_TRANSACTION => Verdict::RollBack,
+    /// Applies a producer's commit or rollback. A duplicate changes nothing.
+    pub fn end(
+        &self,
+        catalog: &Catalog,
+        r: &EndTransaction<'_>,
+    ) -> Result<Option<AckCondition>, ResponseError> {
+        let resolution = match r.commit_or_rollback & SYS_TRANSACTION {
+            SYS_COMMITTED => Resolution::Commit,
+            SYS_TRANSACTION => Resolution::RollBack,
             // Unknown state: the next round checks again.
             _ => return Ok(None),
         };
         let physical = r.commit_log_offset as u64;
-        self.with_open(broker, |open| {
+        self.with_open(catalog, |open| {
             let half = open.get(physical).ok_or_else(|| not_open(physical))?;
             if *half.group != *r.producer_group {
-                return Err(Refusal::failed("The producer group wrong"));
+                return Err(ResponseError::failed("The producer group wrong"));
             }
             if half.offset as i64 != r.tran_state_table_offset {
-                return Err(Refusal::failed("The transaction state table offset wrong"));
+                return Err(ResponseError::failed("The transaction state table offset wrong"));
             }
             Ok(())
         })??;
         // If a failover lost the end of the log, another half message may be at this offset.
-        let bytes = broker.store.read_record(physical).map_err(Refusal::failed)?;
+        let bytes = catalog.store.read_record(physical).map_err(ResponseError::failed)?;
         let ids = [r.msg_id.as_deref(), r.transaction_id.as_deref()];
-        if !matches!(message::decode(&bytes, bytes.len()), Decoded::Record(half) if half.is_meant(&ids)) {
-            return Err(Refusal::failed(format!("The transaction at {physical} is another one")));
+        if !matches!(message::decode(&bytes, bytes.len()), Decoded::Record(half) if half.matches_ids(&ids)) {
+            return Err(ResponseError::failed(format!("The transaction at {physical} is another one")));
         }
-        self.settle(broker, physical, verdict).map_err(Refusal::failed)
+        self.resolve(catalog, physical, resolution).map_err(ResponseError::failed)
     }
 
     /// Writes a resolution, unless the half message already has one.
-    pub(super) fn settle(
+    pub(super) fn resolve(
         &self,
-        broker: &Broker,
+        catalog: &Catalog,
         physical: u64,
-        verdict: Verdict,
-    ) -> io::Result<Option<Promise>> {
-        let end = broker.store.written();
-        let taken = self.halves.lock().as_mut().and_then(|h| Some((h.term, h.open.take(physical, end)?)));
-        let Some((term, half)) = taken else { return Ok(None) };
-        let written = write(broker, term, physical, half.offset, verdict);
+        resolution: Resolution,
+    ) -> io::Result<Option<AckCondition>> {
+        let end = catalog.store.written();
+        let taken =
+            self.halves.lock().as_mut().and_then(|h| Some((h.generation, h.open.take(physical, end)?)));
+        let Some((generation, half)) = taken else { return Ok(None) };
+        let written = write(catalog, generation, physical, half.offset, resolution);
         if written.is_ok() {
-            self.counter(verdict).fetch_add(1, Ordering::Relaxed);
+            self.counter(resolution).fetch_add(1, Ordering::Relaxed);
         }
         let mut halves = self.halves.lock();
-        let Some(halves) = halves.as_mut().filter(|halves| halves.term == term) else {
-            return written.map(|w| w.promise);
+        let Some(halves) = halves.as_mut().filter(|halves| halves.generation == generation) else {
+            return written.map(|w| w.ack_condition);
         };
         match written {
-            Ok(Written { promise, is_listed }) => {
-                halves.open.settled(physical);
+            Ok(Written { ack_condition, is_listed }) => {
+                halves.open.finish_resolving(physical);
                 halves.unlisted.extend((!is_listed).then_some(half.offset));
-                Ok(promise)
+                Ok(ack_condition)
             }
             Err(e) => {
                 halves.open.put_back(physical);
@@ -205,45 +212,45 @@ impl Transactions {
         }
     }
 
-    fn counter(&self, verdict: Verdict) -> &AtomicU64 {
-        match verdict {
-            Verdict::Commit => &self.committed,
-            Verdict::RollBack => &self.rolled_back,
-            Verdict::GiveUp => &self.given_up,
+    fn counter(&self, resolution: Resolution) -> &AtomicU64 {
+        match resolution {
+            Resolution::Commit => &self.committed,
+            Resolution::RollBack => &self.rolled_back,
+            Resolution::Discard => &self.discarded,
         }
     }
 
     /// Reads new half messages and writes a checkpoint if one is due. Returns a cursor to wait on when idle, or `None`
     /// if the role generation has ended.
-    pub fn look(&self, broker: &Broker, now_ms: i64) -> Option<io::Result<Option<Cursor>>> {
+    pub fn poll(&self, catalog: &Catalog, now_ms: i64) -> Option<io::Result<Option<Cursor>>> {
         let mut halves = self.halves.lock();
-        let halves = halves.as_mut().filter(|halves| halves.term == broker.store.term())?;
-        Some(halves.look(broker, now_ms))
+        let halves = halves.as_mut().filter(|halves| halves.generation == catalog.store.role_generation())?;
+        Some(halves.poll(catalog, now_ms))
     }
 
     /// Decides which half messages to check and which to discard.
-    pub(super) fn plan_round(&self, now_ms: i64, patience: Patience) -> Round {
-        self.halves.lock().as_mut().map(|halves| halves.open.plan_round(now_ms, patience)).unwrap_or_default()
+    pub(super) fn plan_round(&self, now_ms: i64, limits: CheckLimits) -> RoundPlan {
+        self.halves.lock().as_mut().map(|halves| halves.open.plan_round(now_ms, limits)).unwrap_or_default()
     }
 
     /// Records which producer groups received their checks.
-    pub(super) fn on_asked(&self, groups: HashSet<Arc<str>>, now_ms: i64, patience: Patience) {
+    pub(super) fn on_checked(&self, groups: HashSet<Arc<str>>, now_ms: i64, limits: CheckLimits) {
         if let Some(halves) = &mut *self.halves.lock() {
-            halves.open.on_asked(groups.into_iter(), now_ms, patience);
+            halves.open.on_checked(groups.into_iter(), now_ms, limits);
         }
     }
 
     /// Runs `act` on the up-to-date set of open transactions. May block on disk I/O.
     pub(super) fn with_open<T>(
         &self,
-        broker: &Broker,
+        catalog: &Catalog,
         act: impl FnOnce(&mut Open) -> T,
-    ) -> Result<T, Refusal> {
+    ) -> Result<T, ResponseError> {
         // A new master serves requests before its check task has started.
-        self.begin_term(broker, broker.store.term()).map_err(Refusal::failed)?;
+        self.begin_generation(catalog, catalog.store.role_generation()).map_err(ResponseError::failed)?;
         let mut halves = self.halves.lock();
-        let halves = halves.as_mut().ok_or_else(Refusal::master_no_more)?;
-        halves.catch_up(broker).map_err(Refusal::failed)?;
+        let halves = halves.as_mut().ok_or_else(ResponseError::no_longer_master)?;
+        halves.catch_up(catalog).map_err(ResponseError::failed)?;
         Ok(act(&mut halves.open))
     }
 
@@ -254,67 +261,67 @@ impl Transactions {
 }
 
 /// Returns the error for a half message that is not open.
-pub(super) fn not_open(physical: u64) -> Refusal {
-    Refusal::failed(format!("no transaction is open at {physical}: it has a verdict"))
+pub(super) fn not_open(physical: u64) -> ResponseError {
+    ResponseError::failed(format!("no transaction is open at {physical}: it is already resolved"))
 }
 
 /// Ensures that a checkpoint precedes all half messages. For a Java master's log it starts at that master's committed
 /// offset.
-fn begin(broker: &Broker, term: Term) -> io::Result<()> {
-    progress::begin(broker, term, || {
-        let from = broker.offsets.get(HALF_READER, HALF_TOPIC, 0).unwrap_or(0).max(0) as u64;
-        Ok(Settled { from, ..Settled::default() })
+fn begin(catalog: &Catalog, generation: RoleGeneration) -> io::Result<()> {
+    checkpoint::begin(catalog, generation, || {
+        let from = catalog.offsets.get(HALF_READER, HALF_TOPIC, 0).unwrap_or(0).max(0) as u64;
+        Ok(TransactionProgress { from, ..TransactionProgress::default() })
     })
 }
 
 impl Halves {
-    fn go_on(broker: &Broker, term: Term) -> io::Result<Halves> {
-        let store = &broker.store;
+    fn recover(catalog: &Catalog, generation: RoleGeneration) -> io::Result<Halves> {
+        let store = &catalog.store;
         if store.queue(HALF_TOPIC, 0).is_some_and(|queue| queue.next() > 0) {
-            begin(broker, term)?;
+            begin(catalog, generation)?;
         }
-        let noted = progress::last::<Settled>(store)?.unwrap_or_default();
+        let checkpointed = checkpoint::last::<TransactionProgress>(store)?.unwrap_or_default();
         let mut halves = Halves {
-            term,
-            open: Open::with_rounds(&noted.progress.rounds),
+            generation,
+            open: Open::with_rounds(&checkpointed.progress.rounds),
             next: store
                 .queue(HALF_TOPIC, 0)
-                .map_or(Ok(0), |queue| noted.limit(&queue, noted.progress.from))?,
+                .map_or(Ok(0), |queue| checkpointed.limit(&queue, checkpointed.progress.from))?,
             unlisted: Vec::new(),
-            noted: noted.progress,
-            noted_at: 0,
-            noted_end: noted.end,
+            checkpointed: checkpointed.progress,
+            checkpointed_at: 0,
+            checkpointed_end: checkpointed.end,
             // Forces a time correction, because the previous master's clock may have been wrong.
             clock_ms: i64::MAX,
         };
-        halves.catch_up(broker)?;
+        halves.catch_up(catalog)?;
         let Some((first, _)) = halves.open.first() else { return Ok(halves) };
         let listed = listed_since(store, first)?;
         halves.open.retain(|half| !listed.contains(&half.offset));
         // Find transactions that were committed but whose op record was not written.
-        let unlisted = halves.noted.settling_from.unwrap_or(noted.at);
-        for physical in progress::named_since(store, first.max(unlisted))? {
+        let unlisted = halves.checkpointed.settling_from.unwrap_or(checkpointed.at);
+        for physical in checkpoint::referenced_since(store, first.max(unlisted))? {
             halves.unlisted.extend(halves.open.remove(physical).map(|half| half.offset));
         }
         Ok(halves)
     }
 
     /// Reads the half messages appended since the last call.
-    fn catch_up(&mut self, broker: &Broker) -> io::Result<()> {
-        let Some(queue) = broker.store.queue(HALF_TOPIC, 0) else { return Ok(()) };
-        let (end, now_ms) = (queue.next(), broker.store.now_ms());
+    fn catch_up(&mut self, replica: &Replica) -> io::Result<()> {
+        let Some(queue) = replica.store.queue(HALF_TOPIC, 0) else { return Ok(()) };
+        let (end, now_ms) = (queue.next(), replica.store.now_ms());
         if has_jumped(std::mem::replace(&mut self.clock_ms, now_ms), now_ms) {
             self.open.correct_times(now_ms);
         }
-        let usual = broker.config.transactions.timeout.as_millis() as i64;
+        let default_ms = replica.config.transactions.timeout.as_millis() as i64;
         let mut last: Option<Arc<str>> = None;
-        each_record(&broker.store, &queue, self.next..end, |record| {
+        each_record(&replica.store, &queue, self.next..end, |record| {
             let name = properties::get(record.properties, names::PRODUCER_GROUP).unwrap_or("");
             // Usually the same group as the previous record, so reuse the allocation.
             let group = last.take().filter(|group| **group == *name).unwrap_or_else(|| name.into());
             last = Some(group.clone());
             let (offset, stored_at) = (record.queue_offset as u64, record.store_timestamp);
-            let due = stored_at.saturating_add(half::patience_ms(record.properties, usual));
+            let due = stored_at.saturating_add(half::check_delay_ms(record.properties, default_ms));
             let mut half = Half { offset, stored_at, due, group, attempts: 0, corrected_ms: 0 };
             half.correct_times(now_ms);
             self.open.insert(record.physical_offset as u64, half);
@@ -323,41 +330,45 @@ impl Halves {
         })
     }
 
-    fn look(&mut self, broker: &Broker, now_ms: i64) -> io::Result<Option<Cursor>> {
-        self.catch_up(broker)?;
-        let is_far = broker.store.written().saturating_sub(self.noted_end) >= NOTE_EVERY;
-        let is_old = self.progress() != self.noted;
-        // Also when the clock has gone back.
-        let is_time = now_ms.abs_diff(self.noted_at) >= NOTE_AFTER;
-        if is_old && is_time || !self.open.is_empty() && is_far {
-            self.note(broker, now_ms)?;
+    fn poll(&mut self, catalog: &Catalog, now_ms: i64) -> io::Result<Option<Cursor>> {
+        self.catch_up(catalog)?;
+        let log_has_grown =
+            catalog.store.written().saturating_sub(self.checkpointed_end) >= CHECKPOINT_INTERVAL_BYTES;
+        let has_changed = self.progress() != self.checkpointed;
+        // `abs_diff` also handles a clock that went back.
+        let interval_elapsed = now_ms.abs_diff(self.checkpointed_at) >= CHECKPOINT_INTERVAL_MS;
+        if has_changed && interval_elapsed || !self.open.is_empty() && log_has_grown {
+            self.write_checkpoint(catalog, now_ms)?;
         }
-        let is_idle = self.open.is_empty() && self.unlisted.is_empty() && self.progress() == self.noted;
+        let is_idle =
+            self.open.is_empty() && self.unlisted.is_empty() && self.progress() == self.checkpointed;
         Ok(is_idle.then(|| Cursor::new(HALF_TOPIC, 0, self.next)))
     }
 
-    fn progress(&self) -> Settled {
-        Settled {
+    fn progress(&self) -> TransactionProgress {
+        TransactionProgress {
             from: self.open.oldest().unwrap_or(self.next),
             rounds: self.open.rounds(),
-            settling_from: self.open.settling_from(),
+            settling_from: self.open.resolving_from(),
         }
     }
 
     /// Writes the missing op records, then a checkpoint that relies on them.
-    fn note(&mut self, broker: &Broker, now_ms: i64) -> io::Result<()> {
+    fn write_checkpoint(&mut self, catalog: &Catalog, now_ms: i64) -> io::Result<()> {
         if !self.unlisted.is_empty() {
-            append::append_own(broker, self.term, |batch| list(broker, batch, &self.unlisted))?;
+            append::append_internal(catalog, self.generation, |batch| {
+                push_op_record(catalog, batch, &self.unlisted)
+            })?;
             self.unlisted.clear();
         }
         let progress = self.progress();
-        if progress != self.noted || !self.open.is_empty() {
-            progress::write(broker, self.term, &progress)?;
-            self.noted_end = broker.store.written();
+        if progress != self.checkpointed || !self.open.is_empty() {
+            checkpoint::write(catalog, self.generation, &progress)?;
+            self.checkpointed_end = catalog.store.written();
         }
         // Java slaves resume from this offset, and tools derive the half message backlog from it.
-        broker.offsets.set(HALF_READER, HALF_TOPIC, 0, progress.from as i64);
-        (self.noted, self.noted_at) = (progress, now_ms);
+        catalog.offsets.set(HALF_READER, HALF_TOPIC, 0, progress.from as i64);
+        (self.checkpointed, self.checkpointed_at) = (progress, now_ms);
         Ok(())
     }
 }
@@ -366,9 +377,9 @@ impl Halves {
 pub(super) fn listed_since(store: &Store, physical: u64) -> io::Result<HashSet<u64>> {
     let mut listed = HashSet::new();
     if let Some(queue) = store.queue(OP_HALF_TOPIC, 0) {
-        let from = progress::partition_point(&queue, |entry| entry.physical < physical)?;
+        let from = checkpoint::partition_point(&queue, |entry| entry.physical < physical)?;
         each_record(store, &queue, from..queue.next(), |record| {
-            listed.extend(half::read_settled(record.body));
+            listed.extend(half::decode_resolved(record.body));
             Ok(())
         })?;
     }
@@ -377,7 +388,7 @@ pub(super) fn listed_since(store: &Store, physical: u64) -> io::Result<HashSet<u
 
 /// A resolution that is in the log.
 struct Written {
-    promise: Option<Promise>,
+    ack_condition: Option<AckCondition>,
     /// Whether its op record was stored too.
     is_listed: bool,
 }
@@ -395,19 +406,19 @@ fn write(broker: &Broker, term: Term, physical: u64, offset: u64, verdict: Verdi
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else {
         return Err(io::ErrorKind::InvalidData.into());
     };
-    match verdict {
+    match resolution {
         // Nothing is delivered if the topic was deleted.
-        Verdict::Commit => _ = made::push(broker, &mut batch, &record, SYS_COMMITTED),
-        Verdict::RollBack => {}
-        Verdict::GiveUp => push_given_up(broker, &mut batch, &record)?,
+        Resolution::Commit => _ = restore::push(catalog, &mut batch, &record, SYS_COMMITTED),
+        Resolution::RollBack => {}
+        Resolution::Discard => push_discarded(catalog, &mut batch, &record)?,
     }
-    list(broker, &mut batch, &[offset])?;
-    let Appended { promise, failure, .. } = append(broker, &mut batch, Instant::now());
+    push_op_record(catalog, &mut batch, &[offset])?;
+    let Appended { ack_condition, failure, .. } = append(catalog, &mut batch, Instant::now());
     let is_stored = |number: usize| batch.stored(number).is_some() || batch.queue(number).is_removed();
     if !is_stored(0) {
         return Err(failure.map_or_else(|| io::ErrorKind::NotFound.into(), io::Error::other));
     }
-    Ok(Written { promise, is_listed: batch.stored(batch.len() - 1).is_some() })
+    Ok(Written { ack_condition, is_listed: batch.stored(batch.len() - 1).is_some() })
 }
 
 /// Puts into the batch that halves have a verdict, as Java writes it.
@@ -453,7 +464,7 @@ fn push_given_up(broker: &Broker, batch: &mut Batch, record: &Record<'_>) -> io:
         properties: record.properties,
         ..NewRecord::of(CHECK_MAX_TIME_TOPIC, 0, record.body)
     };
-    append::push(batch, queue, &kept);
+    append::push(batch, queue, &copy);
     Ok(())
 }
 
@@ -470,14 +481,14 @@ pub(super) mod tests {
     const ROLL_BACK: i32 = SYS_TRANSACTION;
 
     pub fn open(dir: &Path) -> Arc<Broker> {
-        let broker = test_broker::open(dir, Arc::new(MemoryDisk::new(64 << 20)), &[]);
+        let broker = broker::open(dir, Arc::new(MemoryDisk::new(64 << 20)), &[]);
         broker.topics.put(TopicConfig { topic_name: "T".to_owned(), ..TopicConfig::default() }, 1).unwrap();
         broker
     }
 
     pub fn put_half(broker: &Broker, body: &str) {
-        let term = broker.store.term();
-        broker.transactions.before_half(broker, term).unwrap();
+        let generation = broker.store.role_generation();
+        broker.transactions.admit_half(broker, generation).unwrap();
         let properties = half::properties("T", 0, "TRAN_MSG\u{1}true\u{2}PGROUP\u{1}P\u{2}");
         let queue = broker.store.queue_or_create(HALF_TOPIC, 0).unwrap();
         let record = NewRecord { properties: &properties, ..NewRecord::of(HALF_TOPIC, 0, body.as_bytes()) };
@@ -487,14 +498,14 @@ pub(super) mod tests {
     }
 
     /// Ends every transaction as `resolution` specifies, and returns how many requests were accepted.
-    fn end_all(broker: &Broker, verdict: impl Fn(usize) -> i32) -> usize {
+    fn end_all(broker: &Broker, resolution: impl Fn(usize) -> i32) -> usize {
         let mut taken = 0;
         for (number, (entry, _)) in records(broker, HALF_TOPIC).into_iter().enumerate() {
             let end = EndTransaction {
                 producer_group: "P".into(),
                 tran_state_table_offset: entry.queue_offset as i64,
                 commit_log_offset: entry.physical as i64,
-                commit_or_rollback: verdict(number),
+                commit_or_rollback: resolution(number),
                 msg_id: None,
                 transaction_id: None,
             };
@@ -506,7 +517,7 @@ pub(super) mod tests {
     /// Drops the state in memory, as a kill does, and loads it from the log.
     fn reload(broker: &Broker) {
         *broker.transactions.halves.lock() = None;
-        broker.transactions.begin_term(broker, broker.store.term()).unwrap();
+        broker.transactions.begin_generation(broker, broker.store.role_generation()).unwrap();
     }
 
     fn records(broker: &Broker, topic: &str) -> Vec<(store::Entry, String)> {
@@ -528,16 +539,23 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn each_half_gets_one_verdict_wherever_the_log_of_a_new_master_ends() {
+    fn each_half_message_is_resolved_once_for_any_log_prefix() {
         let dir = tempfile::tempdir().unwrap();
         let first = open(dir.path());
-        first.transactions.begin_term(&first, first.store.term()).unwrap();
+        first.transactions.begin_generation(&first, first.store.role_generation()).unwrap();
         let decided = |number: usize| [COMMIT, ROLL_BACK, 0][number % 3];
         for round in 0..3 {
             (0..3).for_each(|number| put_half(&first, &format!("{}", round * 3 + number)));
             end_all(&first, decided);
             if round == 1 {
-                first.transactions.halves.lock().as_mut().unwrap().note(&first, now_ms()).unwrap();
+                first
+                    .transactions
+                    .halves
+                    .lock()
+                    .as_mut()
+                    .unwrap()
+                    .write_checkpoint(&first, now_ms())
+                    .unwrap();
             }
         }
         assert_eq!(bodies(&first, "T"), ["0", "3", "6"]);
@@ -553,7 +571,7 @@ pub(super) mod tests {
         for end in ends {
             let next = open(dir.path());
             next.store.append_log(0, &log[..end], &mut |_, _| ()).unwrap();
-            next.transactions.begin_term(&next, next.store.term()).unwrap();
+            next.transactions.begin_generation(&next, next.store.role_generation()).unwrap();
             // Producers repeat their earlier decisions.
             end_all(&next, decided);
             let halves = records(&next, HALF_TOPIC).len();
@@ -566,30 +584,30 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn only_a_verdict_that_is_in_the_log_counts_and_until_then_the_half_is_open() {
+    fn transaction_stays_open_until_its_resolution_is_in_the_log() {
         let dir = tempfile::tempdir().unwrap();
         let broker = open(dir.path());
         let transactions = &broker.transactions;
-        transactions.begin_term(&broker, broker.store.term()).unwrap();
+        transactions.begin_generation(&broker, broker.store.role_generation()).unwrap();
         put_half(&broker, "x");
         let physical = records(&broker, HALF_TOPIC)[0].0.physical;
         transactions.halves.lock().as_mut().unwrap().catch_up(&broker).unwrap();
-        assert!(transactions.longest_open(now_ms() + 60_000) >= Duration::from_secs(60));
-        broker.store.end_term();
-        assert!(transactions.settle(&broker, physical, Verdict::GiveUp).is_err());
-        assert_eq!((transactions.given_up.load(Ordering::Relaxed), transactions.open()), (0, 1));
-        transactions.begin_term(&broker, broker.store.term()).unwrap();
-        transactions.settle(&broker, physical, Verdict::GiveUp).unwrap();
-        assert_eq!((transactions.given_up.load(Ordering::Relaxed), transactions.open()), (1, 0));
-        assert_eq!(transactions.longest_open(now_ms()), Duration::ZERO);
+        assert!(transactions.oldest_open_age(now_ms() + 60_000) >= Duration::from_secs(60));
+        broker.store.end_role_generation();
+        assert!(transactions.resolve(&broker, physical, Resolution::Discard).is_err());
+        assert_eq!((transactions.discarded.load(Ordering::Relaxed), transactions.open()), (0, 1));
+        transactions.begin_generation(&broker, broker.store.role_generation()).unwrap();
+        transactions.resolve(&broker, physical, Resolution::Discard).unwrap();
+        assert_eq!((transactions.discarded.load(Ordering::Relaxed), transactions.open()), (1, 0));
+        assert_eq!(transactions.oldest_open_age(now_ms()), Duration::ZERO);
     }
 
     #[test]
-    fn what_was_committed_while_progress_was_written_down_is_not_committed_again() {
+    fn commit_concurrent_with_a_checkpoint_is_not_repeated() {
         let dir = tempfile::tempdir().unwrap();
         let broker = open(dir.path());
-        let term = broker.store.term();
-        broker.transactions.begin_term(&broker, term).unwrap();
+        let generation = broker.store.role_generation();
+        broker.transactions.begin_generation(&broker, generation).unwrap();
         ["stays open", "paid"].iter().for_each(|body| put_half(&broker, body));
         let physical = records(&broker, HALF_TOPIC)[1].0.physical;
         {
@@ -603,7 +621,7 @@ pub(super) mod tests {
             let mut batch = new_batch(term);
             made::push(&broker, &mut batch, &half, SYS_COMMITTED).unwrap();
             assert_eq!(append(&broker, &mut batch, Instant::now()).stored, 1);
-            halves.note(&broker, 1).unwrap();
+            halves.write_checkpoint(&broker, 1).unwrap();
         }
         reload(&broker);
         assert_eq!(broker.transactions.open(), 1, "as after a kill");
@@ -619,26 +637,26 @@ pub(super) mod tests {
         // The task starts while the second transaction is being ended. Loading again would reopen it.
         let physical = records(&broker, HALF_TOPIC)[1].0.physical;
         broker.transactions.with_open(&broker, |open| open.take(physical, 0)).unwrap().unwrap();
-        broker.transactions.begin_term(&broker, broker.store.term()).unwrap();
+        broker.transactions.begin_generation(&broker, broker.store.role_generation()).unwrap();
         assert_eq!(end_all(&broker, |_| COMMIT), 0);
     }
 
     #[test]
-    fn transactions_are_not_loaded_for_a_term_that_has_ended() {
+    fn transactions_are_not_loaded_for_an_ended_generation() {
         let dir = tempfile::tempdir().unwrap();
         let broker = open(dir.path());
-        let term = broker.store.term();
+        let generation = broker.store.role_generation();
         put_half(&broker, "x");
-        broker.store.end_term();
-        broker.transactions.begin_term(&broker, term).unwrap();
+        broker.store.end_role_generation();
+        broker.transactions.begin_generation(&broker, generation).unwrap();
         assert_eq!(broker.transactions.open(), 0);
     }
 
     #[test]
-    fn a_verdict_of_another_group_or_about_another_message_is_refused() {
+    fn resolution_with_wrong_group_or_offset_is_rejected() {
         let dir = tempfile::tempdir().unwrap();
         let broker = open(dir.path());
-        broker.transactions.begin_term(&broker, broker.store.term()).unwrap();
+        broker.transactions.begin_generation(&broker, broker.store.role_generation()).unwrap();
         put_half(&broker, "x");
         let (entry, _) = records(&broker, HALF_TOPIC).remove(0);
         let end = |group: &'static str, offset, physical| {
@@ -665,32 +683,32 @@ pub(super) mod tests {
     fn halves_and_rounds_from_a_clock_that_was_ahead_neither_delay_checks_nor_replace_them() {
         const NOW: i64 = 1_800_000_000_000;
         const AHEAD: i64 = NOW + 31_536_000_000;
-        let patience = Patience { checks: 1, longest_ms: i64::MAX };
+        let limits = CheckLimits { max_checks: 1, max_age_ms: i64::MAX };
         for is_restarted in [false, true] {
             let dir = tempfile::tempdir().unwrap();
-            let broker = test_broker::open_with_clock(dir.path(), || CLOCK_MS.get());
+            let broker = broker::open_with_clock(dir.path(), || CLOCK_MS.get());
             broker
                 .topics
                 .put(TopicConfig { topic_name: "T".to_owned(), ..TopicConfig::default() }, 1)
                 .unwrap();
-            let (transactions, term) = (&broker.transactions, broker.store.term());
+            let (transactions, generation) = (&broker.transactions, broker.store.role_generation());
             CLOCK_MS.set(AHEAD);
-            transactions.begin_term(&broker, term).unwrap();
+            transactions.begin_generation(&broker, generation).unwrap();
             ["open", "rolled back"].iter().for_each(|body| put_half(&broker, body));
-            transactions.look(&broker, AHEAD).unwrap().unwrap();
-            transactions.on_asked(["P".into()].into(), AHEAD, patience);
-            transactions.look(&broker, AHEAD + 1_000).unwrap().unwrap();
+            transactions.poll(&broker, AHEAD).unwrap().unwrap();
+            transactions.on_checked(["P".into()].into(), AHEAD, limits);
+            transactions.poll(&broker, AHEAD + 1_000).unwrap().unwrap();
             CLOCK_MS.set(NOW);
             transactions
-                .settle(&broker, records(&broker, HALF_TOPIC)[1].0.physical, Verdict::RollBack)
+                .resolve(&broker, records(&broker, HALF_TOPIC)[1].0.physical, Resolution::RollBack)
                 .unwrap();
             put_half(&broker, "new");
             if is_restarted {
                 reload(&broker);
             }
-            transactions.look(&broker, NOW).unwrap().unwrap();
-            let plan = |after| transactions.plan_round(NOW + after, patience);
-            let counts = [5_999, 6_000].map(plan).map(|round| (round.ask.len(), round.give_up.len()));
+            transactions.poll(&broker, NOW).unwrap().unwrap();
+            let plan = |after| transactions.plan_round(NOW + after, limits);
+            let counts = [5_999, 6_000].map(plan).map(|round| (round.to_check.len(), round.to_discard.len()));
             assert_eq!(counts, [(0, 0), (2, 0)], "restarted: {is_restarted}");
         }
     }

@@ -30,21 +30,21 @@ pub fn resume(broker: &Broker, r: &ResumeCheckHalfMessage<'_>) -> Result<Option<
         Refusal::new(ResponseCode::INVALID_PARAMETER, remark)
     };
     let physical = r.physical_offset().and_then(|at| u64::try_from(at).ok()).ok_or_else(no_id)?;
-    let missing = || Refusal::failed(format!("can not find message by the offset, {physical}"));
-    let bytes = broker.store.read_record(physical).map_err(|_| missing())?;
+    let missing = || ResponseError::failed(format!("can not find message by the offset, {physical}"));
+    let bytes = context.store.read_record(physical).map_err(|_| missing())?;
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Err(missing()) };
-    let (physical, promise) = match record.topic {
+    let (physical, ack_condition) = match record.topic {
         HALF_TOPIC => (physical, None),
         CHECK_MAX_TIME_TOPIC => put_back(broker, &record)?,
         topic => return Err(Refusal::failed(format!("message {id} of topic {topic} is no half message"))),
     };
-    if !broker.transactions.with_open(broker, |open| open.begin_anew(physical, now_ms()))? {
+    if !context.transactions.with_open(context, |open| open.restart_checks(physical, now_ms()))? {
         return Err(not_open(physical));
     }
-    if let Some(group) = broker.transactions.group_of(physical) {
-        checks::ask(broker, &group, physical, 0);
+    if let Some(group) = context.transactions.group_of(physical) {
+        checks::send_check(context, &group, physical, 0);
     }
-    Ok(promise)
+    Ok(ack_condition)
 }
 
 /// Stores the half message of a transaction that was given up once more. Returns where it is.
@@ -72,9 +72,9 @@ fn put_back(broker: &Broker, given_up: &Record<'_>) -> Result<(u64, Option<Promi
         ..NewRecord::of(HALF_TOPIC, 0, given_up.body)
     };
     append::push(&mut batch, queue, &record);
-    let Appended { promise, failure, .. } = append(broker, &mut batch, Instant::now());
+    let Appended { ack_condition, failure, .. } = append(context, &mut batch, Instant::now());
     match (batch.stored(0), failure) {
-        (Some(stored), _) => Ok((stored.physical, promise)),
-        (None, failure) => Err(refusal_of(failure.as_ref())),
+        (Some(stored), _) => Ok((stored.physical, ack_condition)),
+        (None, failure) => Err(append_error(failure.as_ref())),
     }
 }

@@ -13,37 +13,42 @@ use crate::later::progress;
 use crate::reads::cursor::{each_record, with_record};
 use crate::takeover::delivered::{Delivered, Fingerprint};
 use crate::takeover::position::Position;
-use crate::writes::append::append_own;
+use crate::writes::append::append_internal;
 
 /// Number of offsets per op record.
 const PER_RECORD: usize = 1_000;
 
 /// Writes the checkpoint and returns the number of open transactions.
-pub fn adopt(broker: &Broker, position: &Position) -> io::Result<usize> {
-    let store = &broker.store;
+pub fn import(replica: &Replica, position: &Position) -> io::Result<usize> {
+    let store = &replica.store;
     let Some(queue) = store.queue(HALF_TOPIC, 0) else { return Ok(0) };
     let from = position.offset(HALF_READER, HALF_TOPIC, 0).unwrap_or(0).clamp(queue.bounds().0, queue.next());
     let first = with_record(store, &queue, from, |half| Ok(half.physical_offset as u64))?.unwrap_or(u64::MAX);
     // An op record resolves only the copy that it lists, because those from an interrupted takeover look like Java's.
     // So a transaction whose rollback referred to an older copy is checked again.
     let listed = listed_since(store, first)?;
-    let (mut delivered, mut newest, mut spent, mut open) =
+    let (mut delivered, mut newest, mut obsolete, mut open) =
         (Delivered::new(store), HashMap::new(), Vec::new(), HashSet::new());
     each_record(store, &queue, from..queue.next(), |half| {
         let offset = half.queue_offset as u64;
         let older = Fingerprint::with_target(half).and_then(|transaction| newest.insert(transaction, offset));
-        spent.extend(older.filter(|older| open.remove(older)));
+        obsolete.extend(older.filter(|older| open.remove(older)));
         if listed.contains(&offset) {
             return Ok(());
         }
         match delivered.has(half, half.store_timestamp)? {
-            true => spent.push(offset),
+            true => obsolete.push(offset),
             false => _ = open.insert(offset),
         }
         Ok(())
     })?;
-    spent
-        .chunks(PER_RECORD)
-        .try_for_each(|offsets| append_own(broker, store.term(), |batch| list(broker, batch, offsets)))?;
-    progress::write(broker, store.term(), &Settled { from, ..Settled::default() }).map(|()| open.len())
+    obsolete.chunks(PER_RECORD).try_for_each(|offsets| {
+        append_internal(replica, store.role_generation(), |batch| push_op_record(replica, batch, offsets))
+    })?;
+    checkpoint::write(
+        replica,
+        store.role_generation(),
+        &TransactionProgress { from, ..TransactionProgress::default() },
+    )
+    .map(|()| open.len())
 }

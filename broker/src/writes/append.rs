@@ -9,17 +9,17 @@ use std::time::Instant;
 use protocol::message::NewRecord;
 use protocol::properties;
 use store::index::keys;
-use store::{AppendError, Batch, Queue, Term};
+use store::{AppendError, Batch, Queue, RoleGeneration};
 
-use crate::broker::Broker;
-use crate::writes::acks::Promise;
+use crate::replica::Replica;
+use crate::writes::acks::AckCondition;
 use crate::writes::progress;
 
 /// Result of appending a batch.
 #[derive(Debug)]
 pub struct Appended {
     /// What the response must wait for. `None` if it can be sent immediately.
-    pub promise: Option<Promise>,
+    pub ack_condition: Option<AckCondition>,
     /// The error that prevented storing the whole batch; [`Batch::stored`] shows which records were stored. Records of
     /// a deleted queue are skipped without an error.
     pub failure: Option<AppendError>,
@@ -46,18 +46,18 @@ pub fn append_own(
     let mut batch = Batch::that_frees_space();
     batch.prepare_in(term);
     fill(&mut batch)?;
-    append(broker, &mut batch, Instant::now()).failure.map_or(Ok(()), |e| Err(io::Error::other(e)))
+    append(replica, &mut batch, Instant::now()).failure.map_or(Ok(()), |e| Err(io::Error::other(e)))
 }
 
 /// Appends a batch in one write. `received_at` is the arrival time of its first record. The caller must capture the
 /// role generation before checking that the broker is the master; see [`Batch::set_role_generation`].
-pub fn append(broker: &Broker, batch: &mut Batch, begun: Instant) -> Appended {
-    let appended = broker.store.append(batch, broker.store.now_ms());
-    let confirmer = broker.terms.leader().confirmer();
+pub fn append(replica: &Replica, batch: &mut Batch, received_at: Instant) -> Appended {
+    let appended = replica.store.append(batch, replica.store.now_ms());
+    let confirmer = replica.role.master().confirmer();
     let numbers = (0..batch.len()).filter(|number| batch.stored(*number).is_some());
     let stored = match confirmer {
         None => numbers
-            .inspect(|number| broker.waiting.wake(batch.queue(*number), batch.tags_code(*number)))
+            .inspect(|number| replica.suspended_pulls.wake(batch.queue(*number), batch.tags_code(*number)))
             .count(),
         // In controller mode, pulls are woken when the data is confirmed.
         Some(confirmer) => {
@@ -65,8 +65,12 @@ pub fn append(broker: &Broker, batch: &mut Batch, begun: Instant) -> Appended {
             numbers.count()
         }
     };
-    broker.rates.put.fetch_add(stored as u64, Ordering::Relaxed);
-    // The whole batch is covered by its end; so is whatever a failure left of it.
-    let end = *appended.as_ref().unwrap_or(&broker.store.written());
-    Appended { promise: progress::promise(broker, batch.term(), end, begun), failure: appended.err(), stored }
+    replica.rates.put.fetch_add(stored as u64, Ordering::Relaxed);
+    // One condition on the end offset covers the whole batch, or the part that was stored before a failure.
+    let end = *appended.as_ref().unwrap_or(&replica.store.written());
+    Appended {
+        ack_condition: progress::ack_condition(replica, batch.role_generation(), end, received_at),
+        failure: appended.err(),
+        stored,
+    }
 }

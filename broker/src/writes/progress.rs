@@ -3,41 +3,51 @@
 
 use std::time::Instant;
 
-use store::Term;
+use store::RoleGeneration;
 use tokio::sync::watch;
 
-use crate::broker::Broker;
-use crate::writes::acks::{Promise, Reached, StoredBatch};
+use crate::replica::Replica;
+use crate::writes::acks::{AckCondition, StoredBatch, Watermarks};
 
-/// Returns what the senders of a batch that was just stored are promised; `None` when it is kept already.
-pub fn promise(broker: &Broker, term: Term, end: u64, begun: Instant) -> Option<Promise> {
-    let settings = broker.live.load();
-    let leader = (settings.required_acks() > 1).then(|| broker.terms.leader());
-    let slaves_missing_since = leader.and_then(|leader| leader.missing_since());
-    Promise::new(&settings, StoredBatch { term, end, begun, slaves_missing_since })
+/// Returns the acknowledgement condition of a batch that was just stored, or `None` if there is nothing to wait for.
+pub fn ack_condition(
+    replica: &Replica,
+    generation: RoleGeneration,
+    end: u64,
+    received_at: Instant,
+) -> Option<AckCondition> {
+    let settings = replica.live.load();
+    let master = (settings.required_acks() > 1).then(|| replica.role.master());
+    let slaves_missing_since = master.and_then(|master| master.missing_since());
+    AckCondition::new(&settings, StoredBatch { generation, end, received_at, slaves_missing_since })
 }
 
 /// Returns a function that yields the current watermarks for a condition.
-pub fn reached<'a>(
-    broker: &'a Broker,
+pub fn watermarks<'a>(
+    replica: &'a Replica,
     flushed: &mut watch::Receiver<u64>,
     replicated: &mut watch::Receiver<u64>,
-) -> impl Fn(&Promise) -> Reached + 'a {
+) -> impl Fn(&AckCondition) -> Watermarks + 'a {
     let flushed = *flushed.borrow_and_update();
-    let members = || broker.live.load().required_acks();
+    let members = || replica.live.load().required_acks();
     let before = members();
     let replicated = *replicated.borrow_and_update();
-    // While the settings say so many, before and after, the offset read in between was of so many members at least.
-    let of = [before, members()];
-    move |promise| {
-        let replicated = match promise.copies {
-            // Promised under other settings: the members are counted again.
-            Some(copies) if of != [copies.members; 2] => broker.terms.leader().confirmed_by(copies.members),
+    // If the setting is the same before and after the read, the offset holds for at least that many members.
+    let required = [before, members()];
+    move |condition| {
+        let replicated = match condition.replication {
+            // The condition was created under other settings, so compute the offset for its replica count.
+            Some(copies) if required != [copies.members; 2] => {
+                replica.role.master().confirmed_by(copies.members)
+            }
             _ => replicated,
         };
-        // Last: while the term of the promise lasts, all of that was about its log.
-        let ended =
-            if promise.term == broker.store.term() { None } else { broker.terms.reached_at_end(promise) };
-        ended.unwrap_or(Reached { flushed, replicated, over: false })
+        // Check this last: if the condition's generation is still current, the offsets above refer to its log.
+        let ended = if condition.generation == replica.store.role_generation() {
+            None
+        } else {
+            replica.role.final_watermarks(condition)
+        };
+        ended.unwrap_or(Watermarks { flushed, replicated, is_final: false })
     }
 }

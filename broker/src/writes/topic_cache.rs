@@ -9,7 +9,7 @@ use store::Queue;
 
 /// The broker-wide cache. Callers pass the topic table's `generation`, read before the topic was checked.
 #[derive(Default)]
-pub struct Sendable(RwLock<Table>);
+pub struct WritableQueues(RwLock<Table>);
 
 #[derive(Default)]
 struct Table {
@@ -29,7 +29,7 @@ pub struct Recent {
 #[derive(Default)]
 struct Queues(Vec<Weak<Queue>>);
 
-impl Sendable {
+impl WritableQueues {
     /// Returns a queue that was admitted in this generation and has not been removed.
     #[inline]
     pub fn get(&self, recent: &mut Recent, generation: u64, topic: &str, id: u32) -> Option<Arc<Queue>> {

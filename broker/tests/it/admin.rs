@@ -29,7 +29,7 @@ async fn start(settings: &[(&str, &str)]) -> (TempDir, Unflushed, Wire) {
     let broker =
         Unflushed::start(dir.path(), &[&[("flushDiskType", "ASYNC_FLUSH")], settings].concat()).await;
     let mut wire = broker.connect().await;
-    wire.make_topic("T", "2", "6").await;
+    wire.create_topic("T", "2", "6").await;
     (dir, broker, wire)
 }
 
@@ -40,27 +40,30 @@ fn store_at(store: &Store, time: i64, queue: u32, tag: &str, body: &str) {
     store.append(&mut batch, time).unwrap();
 }
 
-async fn ask<T: JsonBody>(wire: &mut Wire, code: RequestCode, fields: &[(&str, &str)]) -> T {
-    let answer = wire.call(code, fields, b"").await;
-    assert_eq!(answer.code, ResponseCode::SUCCESS, "{code}: {}", answer.remark);
-    T::decode(&answer.body).unwrap()
+async fn query<T: JsonBody>(wire: &mut Wire, code: RequestCode, fields: &[(&str, &str)]) -> T {
+    let response = wire.call(code, fields, b"").await;
+    assert_eq!(response.code, ResponseCode::SUCCESS, "{code}: {}", response.remark);
+    T::decode(&response.body).unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_request_code_is_answered_and_every_refusal_has_words() {
+async fn every_request_code_gets_a_response_and_every_error_has_a_remark() {
     let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let master = Member::start(dirs[0].path(), &[]).await;
-    let slave = Member::follow(dirs[1].path(), &[], &master).await;
+    let slave = Member::start_slave(dirs[1].path(), &[], &master).await;
     let lacking = |code| matches!(code, 50..=54 | 354 | 355 | 513 | 902 | 903 | 2001..=2004 | 5001);
     for member in [&master, &slave] {
         let mut wire = member.connect().await;
         let ranges = [0..1_100, 2_000..2_020, 3_000..3_020, 5_000..5_020, 200_000..200_200];
         for code in ranges.into_iter().flatten().chain(RequestCode::ALL.iter().map(|code| code.0)) {
-            let answer = wire.call(RequestCode(code), &[], b"").await;
-            assert!(answer.code == ResponseCode::SUCCESS || !answer.remark.is_empty(), "{code}: {answer:?}");
+            let response = wire.call(RequestCode(code), &[], b"").await;
+            assert!(
+                response.code == ResponseCode::SUCCESS || !response.remark.is_empty(),
+                "{code}: {response:?}"
+            );
             if lacking(code) {
-                assert_eq!(answer.code, ResponseCode::REQUEST_CODE_NOT_SUPPORTED, "{code}");
-                assert!(answer.remark.contains("not supported: "), "no reason: {}", answer.remark);
+                assert_eq!(response.code, ResponseCode::REQUEST_CODE_NOT_SUPPORTED, "{code}");
+                assert!(response.remark.contains("not supported: "), "no reason: {}", response.remark);
             }
         }
     }
@@ -83,15 +86,15 @@ async fn a_silent_consumer_does_not_hide_the_offsets_of_the_others() {
             format!(r#"{{"messageQueueTable":{{{{"brokerName":"b","queueId":0,"topic":"T"}}:{offset}}}}}"#);
         consumer.reply(ResponseCode::SUCCESS, body.as_bytes()).await;
     }
-    let table = ConsumerStatus::decode(&tool.answer().await.body).unwrap().consumer_table;
+    let table = ConsumerStatus::decode(&tool.response().await.body).unwrap().consumer_table;
     let offsets: Vec<(&str, i64)> =
         table.iter().map(|(id, queues)| (&**id, queues.0.values().sum())).collect();
     assert_eq!(offsets, [("a", 5), ("b", 7)]);
-    tool.nothing_is_due().await;
+    tool.assert_no_response().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn cleaning_removes_only_expired_segments_in_which_nothing_waits() {
+async fn cleanup_removes_only_expired_segments_without_pending_messages() {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as i64;
     let other_hour = format!("{:02}", (now / 3_600_000 + 12) % 24);
     let settings =
@@ -117,14 +120,14 @@ async fn cleaning_removes_only_expired_segments_in_which_nothing_waits() {
 async fn a_forbidden_topic_stays_forbidden_on_slaves_after_an_edit_and_after_a_restart() {
     let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let master = Member::start(dirs[0].path(), &[]).await;
-    let slave = Member::follow(dirs[1].path(), &[], &master).await;
+    let slave = Member::start_slave(dirs[1].path(), &[], &master).await;
     let mut wire = master.connect().await;
     wire.put("T", "x", "").await;
     wire.put("U", "x", "").await;
-    slave.level_with(&master).await;
+    slave.wait_caught_up(&master).await;
     let (code, readable) =
         (RequestCode::UPDATE_AND_GET_GROUP_FORBIDDEN, |to| [G_ON_T[0], G_ON_T[1], ("readable", to)]);
-    assert!(!ask::<GroupForbidden>(&mut wire, code, &readable("false")).await.readable);
+    assert!(!query::<GroupForbidden>(&mut wire, code, &readable("false")).await.readable);
     wire.call(
         RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP,
         &[],
@@ -143,10 +146,10 @@ async fn a_forbidden_topic_stays_forbidden_on_slaves_after_an_edit_and_after_a_r
     assert_eq!(wire.pull("T", "0", "*", "0").await.remark, "the consumer group[G] is forbidden for topic[T]");
     assert_eq!(wire.pull("U", "0", "*", "0").await.messages().len(), 1);
     let mut as_java: SubscriptionGroupWrapper =
-        ask(&mut wire, RequestCode::GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &[]).await;
+        query(&mut wire, RequestCode::GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &[]).await;
     as_java.subscription_group_table.values_mut().for_each(|group| group.forbidden_topics.clear());
     assert_eq!(as_java.into_groups(), master.broker.groups.all().0);
-    assert!(ask::<GroupForbidden>(&mut wire, code, &readable("true")).await.readable);
+    assert!(query::<GroupForbidden>(&mut wire, code, &readable("true")).await.readable);
     assert_eq!(wire.pull("T", "0", "*", "0").await.messages().len(), 1);
 }
 
@@ -180,7 +183,7 @@ async fn times_entries_and_the_slowest_group_are_reported_per_queue() {
     [10, 20, 30].into_iter().for_each(|time| store_at(&broker.store, time, 0, "", "x"));
     broker.broker.offsets.set("G", "T", 0, 2);
     broker.broker.offsets.set("H", "T", 0, 3);
-    let spans: ConsumeTimeSpans = ask(&mut wire, RequestCode::QUERY_CONSUME_TIME_SPAN, &G_ON_T).await;
+    let spans: ConsumeTimeSpans = query(&mut wire, RequestCode::QUERY_CONSUME_TIME_SPAN, &G_ON_T).await;
     let spans = spans.consume_time_span_set.iter();
     let times: Vec<_> =
         spans.map(|s| (s.min_time_stamp, s.consume_time_stamp, s.max_time_stamp, s.delay_time > 0)).collect();
@@ -188,13 +191,14 @@ async fn times_entries_and_the_slowest_group_are_reported_per_queue() {
     for (index, count, want) in [("1", "9", 2), ("0", "1", 1), ("3", "1", 0), ("-1", "9", 0), ("0", "-1", 0)]
     {
         let fields = [("topic", "T"), ("queueId", "0"), ("index", index), ("count", count)];
-        let entries: QueueEntries = ask(&mut wire, RequestCode::QUERY_CONSUME_QUEUE, &fields).await;
+        let entries: QueueEntries = query(&mut wire, RequestCode::QUERY_CONSUME_QUEUE, &fields).await;
         assert_eq!(entries.queue_data.len(), want, "{count} from {index}");
     }
     for (compared, left_out, want) in [("G", "G", i64::MAX), ("H", "G", 3), ("H", "", 2)] {
         let fields = [("topic", "T"), ("compareGroup", compared), ("filterGroups", left_out)];
-        let answer: CorrectionOffsets = ask(&mut wire, RequestCode::QUERY_CORRECTION_OFFSET, &fields).await;
-        assert_eq!(answer.correction_offsets, BTreeMap::from([(0, want)]));
+        let response: CorrectionOffsets =
+            query(&mut wire, RequestCode::QUERY_CORRECTION_OFFSET, &fields).await;
+        assert_eq!(response.correction_offsets, BTreeMap::from([(0, want)]));
     }
 }
 
@@ -203,7 +207,7 @@ async fn the_rates_of_sends_consumption_and_retries_agree_with_the_traffic() {
     let (_dir, running, mut wire) = start(&[]).await;
     let (broker, begun) = (&running.broker, Instant::now());
     broker.offsets.set("G", "T", 0, 0);
-    broker.stats.look(broker, begun);
+    broker.stats.sample(broker, begun);
     let first = broker.store.written().to_string();
     (0..20).for_each(|_| store_at(&broker.store, 1, 0, "", "x"));
     broker.offsets.set("G", "T", 0, 10);
@@ -213,10 +217,11 @@ async fn the_rates_of_sends_consumption_and_retries_agree_with_the_traffic() {
         b"",
     )
     .await;
-    broker.stats.look(broker, begun + Duration::from_secs(10));
-    let topic: TopicStatsTable = ask(&mut wire, RequestCode::GET_TOPIC_STATS_INFO, &G_ON_T).await;
-    let group: ConsumeStats = ask(&mut wire, RequestCode::GET_CONSUME_STATS, &[("consumerGroup", "G")]).await;
+    broker.stats.sample(broker, begun + Duration::from_secs(10));
+    let topic: TopicStatsTable = query(&mut wire, RequestCode::GET_TOPIC_STATS_INFO, &G_ON_T).await;
+    let group: ConsumeStats =
+        query(&mut wire, RequestCode::GET_CONSUME_STATS, &[("consumerGroup", "G")]).await;
     let fields = [("statsName", "SNDBCK_PUT_NUMS"), ("statsKey", "T@G")];
-    let back: BrokerStatsData = ask(&mut wire, RequestCode::VIEW_BROKER_STATS_DATA, &fields).await;
+    let back: BrokerStatsData = query(&mut wire, RequestCode::VIEW_BROKER_STATS_DATA, &fields).await;
     assert_eq!([topic.topic_put_tps, group.consume_tps, back.stats_minute.tps], [2.0, 1.0, 0.1]);
 }

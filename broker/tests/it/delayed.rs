@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use broker::role::Duty;
+use broker::role::TargetRole;
 use daemon::metrics::Metrics;
 use protocol::bodies::offsets::DelayOffsetSerializeWrapper;
 use protocol::codes::{RequestCode, ResponseCode};
@@ -18,26 +18,26 @@ const LEVELS: (&str, &str) = ("messageDelayLevel", "0s 1h 0s 0s 0s");
 
 /// A message as a consumer gets it.
 #[derive(Debug)]
-struct Got {
+struct Received {
     physical: String,
     tries: i32,
     body: String,
     properties: String,
 }
 
-impl Got {
+impl Received {
     fn property(&self, name: &str) -> &str {
         properties::get(&self.properties, name).unwrap_or("")
     }
 }
 
 /// Pulls the message at an offset of queue 0, and waits until it is there.
-async fn get(wire: &mut Wire, topic: &str, offset: &str) -> Got {
-    let answer = wire.pull(topic, offset, "*", "20000").await;
-    let Decoded::Record(record) = message::decode(&answer.body, answer.body.len()) else {
-        panic!("{answer:?}")
+async fn get(wire: &mut Wire, topic: &str, offset: &str) -> Received {
+    let response = wire.pull(topic, offset, "*", "20000").await;
+    let Decoded::Record(record) = message::decode(&response.body, response.body.len()) else {
+        panic!("{response:?}")
     };
-    Got {
+    Received {
         physical: record.physical_offset.to_string(),
         tries: record.reconsume_times,
         body: String::from_utf8(record.body.to_vec()).unwrap(),
@@ -46,22 +46,23 @@ async fn get(wire: &mut Wire, topic: &str, offset: &str) -> Got {
 }
 
 /// Sends a message back for group G.
-async fn send_back(wire: &mut Wire, physical: &str, level: &str, most: &str) -> Answer {
-    let fields = [("offset", physical), ("group", "G"), ("delayLevel", level), ("maxReconsumeTimes", most)];
+async fn send_back(wire: &mut Wire, physical: &str, level: &str, max_retries: &str) -> Response {
+    let fields =
+        [("offset", physical), ("group", "G"), ("delayLevel", level), ("maxReconsumeTimes", max_retries)];
     wire.call(RequestCode::CONSUMER_SEND_MSG_BACK, &fields, b"").await
 }
 
 async fn max_offset(wire: &mut Wire, topic: &str) -> String {
-    let asked = [("topic", topic), ("queueId", "0")];
-    wire.call(RequestCode::GET_MAX_OFFSET, &asked, b"").await.field("offset").to_owned()
+    let fields = [("topic", topic), ("queueId", "0")];
+    wire.call(RequestCode::GET_MAX_OFFSET, &fields, b"").await.field("offset").to_owned()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_delayed_message_comes_when_its_time_has_and_outlives_a_restart() {
+async fn delayed_message_is_delivered_when_due_and_survives_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[LEVELS]).await;
     let mut wire = broker.connect().await;
-    wire.make_topic("T", "2", "6").await;
+    wire.create_topic("T", "2", "6").await;
     let sent = wire.put("T", "waits", "DELAY\u{1}2\u{2}k\u{1}v\u{2}").await;
     assert_eq!((sent.code, sent.field("queueId")), (ResponseCode::SUCCESS, "0"), "{sent:?}");
     wire.put("T", "comes", "DELAY\u{1}1\u{2}").await;
@@ -74,21 +75,21 @@ async fn a_delayed_message_comes_when_its_time_has_and_outlives_a_restart() {
     let late = get(&mut wire, "T", "1").await;
     assert_eq!((late.body.as_str(), late.property("k")), ("waits", "v"));
     assert_eq!(max_offset(&mut wire, "T").await, "2");
-    let made = wire.call(RequestCode::GET_ALL_DELAY_OFFSET, &[], b"").await;
-    let made = DelayOffsetSerializeWrapper::decode(&made.body).unwrap();
-    assert_eq!(made.offset_table, [(1, 1), (2, 1)].into());
+    let offsets = wire.call(RequestCode::GET_ALL_DELAY_OFFSET, &[], b"").await;
+    let offsets = DelayOffsetSerializeWrapper::decode(&offsets.body).unwrap();
+    assert_eq!(offsets.offset_table, [(1, 1), (2, 1)].into());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_a_consumer_fails_on_comes_again_and_ends_among_the_dead_letters() {
+async fn failed_message_is_retried_and_then_dead_lettered() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[LEVELS]).await;
     let mut wire = broker.connect().await;
     let id = wire.put("T", "hard", "UNIQ_KEY\u{1}u\u{2}").await.field("msgId").to_owned();
     let mut got = get(&mut wire, "T", "0").await;
     for (tries, offset) in [(1, "0"), (2, "1")] {
-        let answer = send_back(&mut wire, &got.physical, "0", "2").await;
-        assert_eq!(answer.code, ResponseCode::SUCCESS, "{answer:?}");
+        let response = send_back(&mut wire, &got.physical, "0", "2").await;
+        assert_eq!(response.code, ResponseCode::SUCCESS, "{response:?}");
         got = get(&mut wire, "%RETRY%G", offset).await;
         assert_eq!((got.tries, got.body.as_str()), (tries, "hard"));
         assert_eq!((got.property("RETRY_TOPIC"), got.property("ORIGIN_MESSAGE_ID")), ("T", id.as_str()));
@@ -109,7 +110,7 @@ async fn a_consumer_may_send_to_its_retry_topic_itself_unless_it_takes_messages_
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[LEVELS]).await;
     let mut wire = broker.connect().await;
-    wire.make_topic("T", "1", "6").await;
+    wire.create_topic("T", "1", "6").await;
     let tried = "RETRY_TOPIC\u{1}T\u{2}DELAY\u{1}3\u{2}";
     assert_eq!(wire.put("%RETRY%G", "again", tried).await.code, ResponseCode::SUCCESS);
     assert_eq!(get(&mut wire, "%RETRY%G", "0").await.body, "again");
@@ -127,7 +128,7 @@ async fn a_consumer_may_send_to_its_retry_topic_itself_unless_it_takes_messages_
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn metrics_tell_what_waits_and_what_consumers_failed_on() {
+async fn metrics_report_delayed_retried_and_dead_lettered_messages() {
     let dir = tempfile::tempdir().unwrap();
     let member = Member::start(dir.path(), &[LEVELS]).await;
     let (broker, metrics, begun) = (&member.broker, Metrics::new(), Instant::now());
@@ -158,11 +159,11 @@ async fn metrics_tell_what_waits_and_what_consumers_failed_on() {
     };
     commit(&mut wire, "T", "0").await;
     commit(&mut wire, "%RETRY%G", "0").await;
-    broker.stats.look(broker, begun);
+    broker.stats.sample(broker, begun);
     send_back(&mut wire, &again.physical, "-1", "16").await;
     commit(&mut wire, "T", "1").await;
     commit(&mut wire, "%RETRY%G", "1").await;
-    broker.stats.look(broker, begun + Duration::from_secs(10));
+    broker.stats.sample(broker, begun + Duration::from_secs(10));
     shows(&[
         "dead_letters{group=\"G\"} 1.0",
         "failed_messages_total{group=\"G\"} 2.0",
@@ -184,17 +185,17 @@ async fn metrics_tell_what_waits_and_what_consumers_failed_on() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_new_master_delivers_what_waited_at_the_old_one() {
+async fn new_master_delivers_the_old_masters_delayed_messages() {
     let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let first = Member::start(dirs[0].path(), &[LEVELS]).await;
-    let second = Member::follow(dirs[1].path(), &[("messageDelayLevel", "0s")], &first).await;
+    let second = Member::start_slave(dirs[1].path(), &[("messageDelayLevel", "0s")], &first).await;
     let mut wire = first.connect().await;
     wire.put("T", "comes", "DELAY\u{1}1\u{2}").await;
     wire.put("T", "waits", "DELAY\u{1}2\u{2}").await;
     assert_eq!(get(&mut wire, "T", "0").await.body, "comes");
-    second.level_with(&first).await;
-    soon("the master has handed over", first.broker.switch(Duty::Wait { id: 1 })).await;
-    soon("the slave leads", second.broker.switch(Duty::Lead)).await;
+    second.wait_caught_up(&first).await;
+    with_deadline("the master has handed over", first.broker.switch(TargetRole::Idle { id: 1 })).await;
+    with_deadline("the slave leads", second.broker.switch(TargetRole::Master)).await;
     let mut wire = second.connect().await;
     assert_eq!(get(&mut wire, "T", "1").await.body, "waits");
     assert_eq!(max_offset(&mut wire, "T").await, "2", "once each");

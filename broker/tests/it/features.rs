@@ -43,55 +43,55 @@ mod timers;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use life::Life;
+use simulation::Simulation;
 
 /// Default number of runs, which takes a few seconds.
-const USUAL_SEEDS: u64 = 300;
+const DEFAULT_SEEDS: u64 = 300;
 const STEPS: usize = 80;
 
 #[test]
-fn whatever_happens_to_brokers_all_that_waits_comes_once_and_no_verdict_flips() {
-    live_many(USUAL_SEEDS, |life| {
-        (0..STEPS).for_each(|_| life.step());
-        life.settle();
+fn random_faults_deliver_pending_messages_once_and_keep_transaction_outcomes() {
+    run_seeds(DEFAULT_SEEDS, |simulation| {
+        (0..STEPS).for_each(|_| simulation.step());
+        simulation.settle();
     });
 }
 
 #[test]
-fn whatever_happens_to_brokers_timers_come_once_and_on_time_unless_recalled() {
-    live_many(USUAL_SEEDS / 3, |life| {
-        (0..2 * STEPS).for_each(|_| life.step_with_timers());
-        life.settle_with_timers();
+fn random_faults_deliver_timers_once_and_on_time_unless_recalled() {
+    run_seeds(DEFAULT_SEEDS / 3, |simulation| {
+        (0..2 * STEPS).for_each(|_| simulation.step_with_timers());
+        simulation.settle_with_timers();
     });
 }
 
-fn live_many(usual_seeds: u64, story: fn(&mut Life)) {
+fn run_seeds(default_seeds: u64, scenario: fn(&mut Simulation)) {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     if let Some(seed) = number("FEATURES_SEED") {
-        return live(seed, story, true);
+        return run_seed(seed, scenario, true);
     }
-    let (next, seeds) = (AtomicU64::new(0), number("FEATURES_SEEDS").unwrap_or(usual_seeds));
-    let lane = || {
+    let (next, seeds) = (AtomicU64::new(0), number("FEATURES_SEEDS").unwrap_or(default_seeds));
+    let worker = || {
         let seeds =
             std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed)).take_while(|seed| *seed < seeds);
-        seeds.filter(|seed| catch_unwind(|| live(*seed, story, false)).is_err()).collect::<Vec<_>>()
+        seeds.filter(|seed| catch_unwind(|| run_seed(*seed, scenario, false)).is_err()).collect::<Vec<_>>()
     };
-    let lanes = std::thread::available_parallelism().map_or(1, usize::from);
+    let workers = std::thread::available_parallelism().map_or(1, usize::from);
     let mut failed: Vec<u64> = std::thread::scope(|scope| {
-        let lanes: Vec<_> = (0..lanes).map(|_| scope.spawn(lane)).collect();
-        lanes.into_iter().flat_map(|lane| lane.join().unwrap()).collect()
+        let workers: Vec<_> = (0..workers).map(|_| scope.spawn(worker)).collect();
+        workers.into_iter().flat_map(|worker| worker.join().unwrap()).collect()
     });
     failed.sort_unstable();
     assert!(failed.is_empty(), "{} of {seeds}, replay with FEATURES_SEED=<seed>: {failed:?}", failed.len());
 }
 
-fn live(seed: u64, story: fn(&mut Life), is_told: bool) {
-    let mut life = Life::begin(seed);
-    let lived = catch_unwind(AssertUnwindSafe(|| story(&mut life)));
-    if is_told {
-        println!("seed {seed}:\n  {}", life.trace.join("\n  "));
+fn run_seed(seed: u64, scenario: fn(&mut Simulation), print_trace: bool) {
+    let mut simulation = Simulation::begin(seed);
+    let result = catch_unwind(AssertUnwindSafe(|| scenario(&mut simulation)));
+    if print_trace {
+        println!("seed {seed}:\n  {}", simulation.trace.join("\n  "));
     }
-    if let Err(panic) = lived {
+    if let Err(panic) = result {
         std::panic::resume_unwind(panic);
     }
 }

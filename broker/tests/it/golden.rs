@@ -37,12 +37,12 @@ fn binary_frame(opaque: i32, fields: &[(&str, &str)], body: &[u8]) -> Vec<u8> {
     bytes
 }
 
-async fn raw_answer(wire: &mut Wire) -> Vec<u8> {
+async fn raw_response(wire: &mut Wire) -> Vec<u8> {
     let mut bytes = vec![0; 4];
-    soon("length", wire.stream.read_exact(&mut bytes)).await.unwrap();
+    with_deadline("length", wire.stream.read_exact(&mut bytes)).await.unwrap();
     let length = u32::from_be_bytes(bytes[..].try_into().unwrap()) as usize;
     bytes.resize(4 + length, 0);
-    soon("frame", wire.stream.read_exact(&mut bytes[4..])).await.unwrap();
+    with_deadline("frame", wire.stream.read_exact(&mut bytes[4..])).await.unwrap();
     bytes
 }
 
@@ -75,7 +75,7 @@ fn record(offset: i64, physical: i64, born_port: u16, store_port: u16, store_tim
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn answers_have_the_protocols_bytes_in_both_encodings() {
+async fn responses_have_the_exact_bytes_in_both_encodings() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[]).await;
     let port = broker.addr.port();
@@ -95,7 +95,7 @@ async fn answers_have_the_protocols_bytes_in_both_encodings() {
             ("queueOffset", &offset_text),
             ("transactionId", UNIQ_KEY),
         ];
-        assert_frame(&raw_answer(&mut wire).await, serialization, 1, &sent, b"");
+        assert_frame(&raw_response(&mut wire).await, serialization, 1, &sent, b"");
 
         wire.send(RequestCode::PULL_MESSAGE, &pull_fields("T", &offset_text, "*", "0"), b"").await;
         let next = (offset + 1).to_string();
@@ -105,11 +105,11 @@ async fn answers_have_the_protocols_bytes_in_both_encodings() {
             ("minOffset", "0"),
             ("maxOffset", &*next),
         ];
-        let answer = raw_answer(&mut wire).await;
-        let body = &answer[answer.len() - size as usize..];
+        let response = raw_response(&mut wire).await;
+        let body = &response[response.len() - size as usize..];
         let message::Decoded::Record(r) = message::decode(body, body.len()) else { panic!("no record") };
         let record = record(offset, physical, born_port, port, r.store_timestamp);
-        assert_frame(&answer, serialization, 2, &pulled, &record);
+        assert_frame(&response, serialization, 2, &pulled, &record);
     }
 }
 

@@ -71,7 +71,7 @@ async fn no_field_or_body_of_any_request_harms_the_broker() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[]).await;
     let mut wire = broker.connect().await;
-    wire.make_topic("T", "4", "6").await;
+    wire.create_topic("T", "4", "6").await;
     wire.put("T", "x", "").await;
     let deep = "[".repeat(100_000);
     let bodies: [&[u8]; 6] = [
@@ -111,7 +111,7 @@ async fn no_field_or_body_of_any_request_harms_the_broker() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_not_served_is_refused_by_name() {
+async fn unsupported_requests_are_rejected_by_name() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[]).await;
     let mut wire = broker.connect().await;
@@ -127,19 +127,22 @@ async fn what_is_not_served_is_refused_by_name() {
     ] {
         for serialization in [Serialization::Json, Serialization::Binary] {
             wire.serialization = serialization;
-            let answer = wire.call(code, &[], b"").await;
-            assert_eq!((answer.code, &*answer.remark), (ResponseCode::REQUEST_CODE_NOT_SUPPORTED, remark));
+            let response = wire.call(code, &[], b"").await;
+            assert_eq!(
+                (response.code, &*response.remark),
+                (ResponseCode::REQUEST_CODE_NOT_SUPPORTED, remark)
+            );
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_heartbeat_too_large_to_remember_is_refused() {
+async fn oversized_heartbeat_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[]).await;
     let mut wire = broker.connect().await;
     let groups: Vec<_> = (0..50_000).map(|i| format!("{{\"groupName\":\"producer-number-{i}\"}}")).collect();
     let body = format!("{{\"clientID\":\"c\",\"producerDataSet\":[{}]}}", groups.join(","));
-    let answer = wire.call(RequestCode::HEART_BEAT, &[], body.as_bytes()).await;
-    assert_eq!(answer.code, ResponseCode::INVALID_PARAMETER);
+    let response = wire.call(RequestCode::HEART_BEAT, &[], body.as_bytes()).await;
+    assert_eq!(response.code, ResponseCode::INVALID_PARAMETER);
 }

@@ -25,47 +25,47 @@ struct JavaMaster {
     /// First report of each slave that connected.
     reports: Arc<Mutex<Vec<u64>>>,
     /// Extra fields to add to the `EXCHANGE_BROKER_HA_INFO` response.
-    says: Arc<Mutex<Vec<(&'static str, &'static str)>>>,
+    extra_fields: Arc<Mutex<Vec<(&'static str, &'static str)>>>,
     _tasks: JoinSet<()>,
 }
 
 impl JavaMaster {
-    async fn before(master: &Member) -> JavaMaster {
+    async fn in_front_of(master: &Member) -> JavaMaster {
         let (clients, slaves) = (
             TcpListener::bind("127.0.0.1:0").await.unwrap(),
             TcpListener::bind("127.0.0.1:0").await.unwrap(),
         );
         let (addr, ha) = (clients.local_addr().unwrap(), slaves.local_addr().unwrap());
-        let (behind, store) = (master.addr, master.broker.store.clone());
-        let (reports, says) = (Arc::<Mutex<Vec<u64>>>::default(), Arc::<Mutex<Vec<_>>>::default());
-        let (noted, said) = (reports.clone(), says.clone());
+        let (upstream, store) = (master.addr, master.broker.store.clone());
+        let (reports, extra_fields) = (Arc::<Mutex<Vec<u64>>>::default(), Arc::<Mutex<Vec<_>>>::default());
+        let (shared_reports, shared_fields) = (reports.clone(), extra_fields.clone());
         let mut tasks = JoinSet::new();
         tasks.spawn(async move {
             let mut connections = JoinSet::new();
             loop {
                 let (stream, _) = clients.accept().await.unwrap();
-                connections.spawn(answer_requests(stream, behind, addr, ha, said.clone()));
+                connections.spawn(serve_requests(stream, upstream, addr, ha, shared_fields.clone()));
             }
         });
         tasks.spawn(async move {
             let mut connections = JoinSet::new();
             loop {
                 let (stream, _) = slaves.accept().await.unwrap();
-                connections.spawn(send_log(stream, store.clone(), noted.clone()));
+                connections.spawn(send_log(stream, store.clone(), shared_reports.clone()));
             }
         });
-        JavaMaster { addr, ha, reports, says, _tasks: tasks }
+        JavaMaster { addr, ha, reports, extra_fields, _tasks: tasks }
     }
 }
 
-async fn answer_requests(
+async fn serve_requests(
     mut stream: TcpStream,
-    behind: SocketAddr,
+    upstream: SocketAddr,
     addr: SocketAddr,
     ha: SocketAddr,
-    says: Arc<Mutex<Vec<(&'static str, &'static str)>>>,
+    extra_fields: Arc<Mutex<Vec<(&'static str, &'static str)>>>,
 ) {
-    let mut master = Wire::connect(behind, Serialization::Json).await;
+    let mut master = Wire::connect(upstream, Serialization::Json).await;
     let mut input = Vec::new();
     while let Ok(1..) = stream.read_buf(&mut input).await {
         while let Decoded::Frame(request, used) = frame::decode(&input) {
@@ -78,18 +78,18 @@ async fn answer_requests(
                 let (addr, ha) = (addr.to_string(), ha.to_string());
                 let mut fields = vec![("masterHaAddress", &*ha), ("masterAddress", &*addr)];
                 fields.push(("masterFlushOffset", "0"));
-                fields.extend(says.lock().iter());
+                fields.extend(extra_fields.lock().iter());
                 frame::encode(
                     &mut out,
-                    &CommandHead::answer(&request.header, 0, None),
+                    &CommandHead::response(&request.header, 0, None),
                     &Fields(&fields),
                     b"{}",
                 );
             } else {
-                let answer = master.call(code, &fields, request.body).await;
-                let fields: Vec<_> = answer.fields.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
-                let head = CommandHead::answer(&request.header, answer.code.0, Some(&answer.remark));
-                frame::encode(&mut out, &head, &Fields(&fields), &answer.body);
+                let response = master.call(code, &fields, request.body).await;
+                let fields: Vec<_> = response.fields.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
+                let head = CommandHead::response(&request.header, response.code.0, Some(&response.remark));
+                frame::encode(&mut out, &head, &Fields(&fields), &response.body);
             }
             stream.write_all(&out).await.unwrap();
             input.drain(..used);
@@ -131,7 +131,7 @@ async fn fill(wire: &mut Wire, messages: usize) {
 
 async fn slave_of(java: &JavaMaster, dir: &tempfile::TempDir) -> Member {
     let slave = Member::start(dir.path(), &[&member::SLAVE[..], &SMALL].concat()).await;
-    slave.told(java.addr, java.ha);
+    slave.set_master(java.addr, java.ha);
     slave
 }
 
@@ -144,26 +144,26 @@ async fn an_empty_slave_of_a_java_master_gets_the_whole_log_and_the_tables() {
     let (m, s) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let master = Member::start(m.path(), &SMALL).await;
     let mut wire = master.connect().await;
-    wire.make_topic("T", "3", "6").await;
+    wire.create_topic("T", "3", "6").await;
     fill(&mut wire, 300).await;
     let offset = [("consumerGroup", "G"), ("topic", "T"), ("queueId", "0"), ("commitOffset", "7")];
     wire.call(RequestCode::UPDATE_CONSUMER_OFFSET, &offset, b"").await;
-    let java = JavaMaster::before(&master).await;
+    let java = JavaMaster::in_front_of(&master).await;
     let slave = slave_of(&java, &s).await;
-    slave.level_with(&master).await;
+    slave.wait_caught_up(&master).await;
     let first = master.broker.store.read_record(0).unwrap().len() as u64;
     assert_eq!(*java.reports.lock(), [first], "to 0 a Java master sends its last file only");
     assert_eq!((messages(&slave), slave.broker.store.begin()), ((0, 300), 0));
     assert_eq!(slave.broker.topics.get("T").unwrap().read_queue_nums, 3);
     assert_eq!(slave.broker.offsets.get("G", "T", 0), Some(7));
-    assert!(!master.broker.metadata.is_on() && master.broker.store.queue(METADATA_TOPIC, 0).is_none());
+    assert!(!master.broker.metadata.is_enabled() && master.broker.store.queue(METADATA_TOPIC, 0).is_none());
     fill(&mut wire, 10).await;
     slave.has_log_up_to(master.broker.store.written()).await;
     // After a restart, the slave resumes from its log end.
     slave.stop().await;
     fill(&mut wire, 10).await;
     let slave = slave_of(&java, &s).await;
-    slave.level_with(&master).await;
+    slave.wait_caught_up(&master).await;
     assert_eq!((messages(&slave), java.reports.lock().len()), ((0, 320), 2));
     slave.stop().await;
     drop((java, wire));
@@ -171,7 +171,7 @@ async fn an_empty_slave_of_a_java_master_gets_the_whole_log_and_the_tables() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_empty_slave_begins_where_a_java_masters_retention_has_come_to() {
+async fn empty_slave_starts_at_a_java_masters_first_retained_segment() {
     let (m, s) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let master = Member::start(m.path(), &SMALL).await;
     let mut wire = master.connect().await;
@@ -182,9 +182,9 @@ async fn an_empty_slave_begins_where_a_java_masters_retention_has_come_to() {
     let master = Member::start(m.path(), &SMALL).await;
     let begin = master.broker.store.begin();
     assert_eq!(begin, 128 << 10);
-    let java = JavaMaster::before(&master).await;
+    let java = JavaMaster::in_front_of(&master).await;
     let slave = slave_of(&java, &s).await;
-    slave.level_with(&master).await;
+    slave.wait_caught_up(&master).await;
     assert_eq!((java.reports.lock().clone(), slave.broker.store.begin()), (vec![begin], begin));
     assert_eq!(messages(&slave), messages(&master));
     slave.stop().await;
@@ -196,7 +196,7 @@ async fn an_empty_slave_begins_where_a_java_masters_retention_has_come_to() {
 async fn a_slave_of_a_java_master_that_has_nothing_yet_gets_its_first_message() {
     let (m, s) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let master = Member::start(m.path(), &SMALL).await;
-    let java = JavaMaster::before(&master).await;
+    let java = JavaMaster::in_front_of(&master).await;
     let slave = slave_of(&java, &s).await;
     slave.link_until("connected", |m| m.link().state().connected).await;
     let mut wire = master.connect().await;
@@ -209,20 +209,20 @@ async fn a_slave_of_a_java_master_that_has_nothing_yet_gets_its_first_message() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_slave_does_not_follow_a_master_that_says_it_is_of_another_group() {
+async fn slave_does_not_replicate_from_a_master_of_another_group() {
     let (m, s) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let master = Member::start(m.path(), &SMALL).await;
     fill(&mut master.connect().await, 3).await;
-    let java = JavaMaster::before(&master).await;
-    java.says.lock().extend([("clusterName", "C"), ("brokerName", "other")]);
+    let java = JavaMaster::in_front_of(&master).await;
+    java.extra_fields.lock().extend([("clusterName", "C"), ("brokerName", "other")]);
     let slave = slave_of(&java, &s).await;
-    slave.link_until("refused", |m| m.link().refusals() > 0).await;
-    let why = slave.link().readiness().unwrap_err();
+    slave.link_until("refused", |m| m.link().rejections() > 0).await;
+    let reason = slave.link().readiness().unwrap_err();
     let both = format!(
         "this slave is cluster C, group b (member 1), the master at {} cluster C, group other (member 0)",
         java.addr
     );
-    assert!(why.starts_with(&both), "{why}");
+    assert!(reason.starts_with(&both), "{reason}");
     assert_eq!((slave.broker.store.written(), java.reports.lock().len()), (0, 0));
     slave.stop().await;
     drop(java);

@@ -23,14 +23,14 @@ type Pairs<'a> = &'a [(&'a str, &'a str)];
 
 const MINUTE: i64 = 60_000;
 /// Longer than any test, ms.
-const LONG: &str = "600000";
+const LONG_MS: &str = "600000";
 const WILDCARD: Pairs = &[("lite.sub.wildcard", "true")];
 
 fn attributes(first: (&str, &str), more: Pairs) -> BTreeMap<String, String> {
     [first].iter().chain(more).map(|(key, value)| (key.to_string(), value.to_string())).collect()
 }
 
-fn make_parent(member: &Member, more: Pairs) {
+fn create_parent(member: &Member, more: Pairs) {
     let attributes = attributes(("message.type", "LITE"), more);
     member
         .broker
@@ -38,7 +38,7 @@ fn make_parent(member: &Member, more: Pairs) {
         .unwrap();
 }
 
-fn make_group(member: &Member, more: Pairs) {
+fn create_group(member: &Member, more: Pairs) {
     let attributes = attributes(("lite.bind.topic", "T"), more);
     member
         .broker
@@ -50,8 +50,8 @@ fn make_group(member: &Member, more: Pairs) {
 async fn start(settings: Pairs<'_>, group: Pairs<'_>) -> (TempDir, Member, Client) {
     let dir = tempfile::tempdir().unwrap();
     let member = Member::start(dir.path(), settings).await;
-    make_parent(&member, &[]);
-    make_group(&member, group);
+    create_parent(&member, &[]);
+    create_group(&member, group);
     let client = Client::of(&member, "c").await;
     (dir, member, client)
 }
@@ -69,10 +69,10 @@ struct Popped {
     text: String,
 }
 
-fn popped(answer: &Answer) -> Vec<Popped> {
-    assert!([ResponseCode::SUCCESS, ResponseCode::POLLING_TIMEOUT].contains(&answer.code), "{answer:?}");
+fn popped(response: &Response) -> Vec<Popped> {
+    assert!([ResponseCode::SUCCESS, ResponseCode::POLLING_TIMEOUT].contains(&response.code), "{response:?}");
     let (mut rest, mut all, mut counts) =
-        (&answer.body[..], Vec::new(), answer.field("orderCountInfo").split(';'));
+        (&response.body[..], Vec::new(), response.field("orderCountInfo").split(';'));
     while let message::Decoded::Record(record) = message::decode(rest, rest.len()) {
         let get = |key| properties::get(record.properties, key).unwrap().to_owned();
         let (name, offset) = (get("__LITE_TOPIC"), get("INNER_MULTI_QUEUE_OFFSET"));
@@ -80,7 +80,7 @@ fn popped(answer: &Answer) -> Vec<Popped> {
         let again = "+".repeat(counts.next().unwrap().parse().unwrap());
         let text = format!("{name} {offset} {}{again}", String::from_utf8_lossy(record.body).trim());
         let handle =
-            format!("0 {} {} 999 0 b 0 {offset}", answer.field("popTime"), answer.field("invisibleTime"));
+            format!("0 {} {} 999 0 b 0 {offset}", response.field("popTime"), response.field("invisibleTime"));
         all.push(Popped { name, offset, handle, text });
         rest = &rest[record.total_size..];
     }
@@ -102,8 +102,8 @@ impl Client {
 
     async fn send(&mut self, messages: Pairs<'_>) {
         for (name, body) in messages {
-            let answer = self.wire.put("T", body, &lite(name)).await;
-            assert_eq!(answer.code, ResponseCode::SUCCESS, "{}", answer.remark);
+            let response = self.wire.put("T", body, &lite(name)).await;
+            assert_eq!(response.code, ResponseCode::SUCCESS, "{}", response.remark);
         }
     }
 
@@ -127,12 +127,12 @@ impl Client {
         self.wire.call(RequestCode::LITE_SUBSCRIPTION_CTL, &[], body.as_bytes()).await.code
     }
 
-    async fn does(&mut self, action: &str, names: &[&str]) {
+    async fn control_ok(&mut self, action: &str, names: &[&str]) {
         assert_eq!(self.control(action, names, Value::Null).await, ResponseCode::SUCCESS);
     }
 
     async fn subscribe(&mut self, names: &[&str]) {
-        self.does("COMPLETE_ADD", names).await;
+        self.control_ok("COMPLETE_ADD", names).await;
     }
 
     async fn begin_pop(&mut self, changed: Pairs<'_>) {
@@ -141,7 +141,7 @@ impl Client {
             ("consumerGroup", "G"),
             ("topic", "T"),
             ("maxMsgNum", "32"),
-            ("invisibleTime", LONG),
+            ("invisibleTime", LONG_MS),
             ("pollTime", "0"),
             ("attemptId", ""),
         ];
@@ -154,16 +154,16 @@ impl Client {
         self.popped().await
     }
 
-    async fn park(&mut self) {
-        self.begin_pop(&[("pollTime", LONG)]).await;
-        self.wire.nothing_is_due().await;
+    async fn suspend_pop(&mut self) {
+        self.begin_pop(&[("pollTime", LONG_MS)]).await;
+        self.wire.assert_no_response().await;
     }
 
     async fn popped(&mut self) -> Vec<Popped> {
-        popped(&self.wire.answer().await)
+        popped(&self.wire.response().await)
     }
 
-    async fn about(&mut self, code: RequestCode, m: &Popped, more: Pairs<'_>) -> ResponseCode {
+    async fn call_with_handle(&mut self, code: RequestCode, m: &Popped, more: Pairs<'_>) -> ResponseCode {
         let fields = [
             ("consumerGroup", "G"),
             ("topic", "T"),
@@ -177,7 +177,10 @@ impl Client {
 
     async fn ack(&mut self, messages: &[Popped]) {
         for message in messages {
-            assert_eq!(self.about(RequestCode::ACK_MESSAGE, message, &[]).await, ResponseCode::SUCCESS);
+            assert_eq!(
+                self.call_with_handle(RequestCode::ACK_MESSAGE, message, &[]).await,
+                ResponseCode::SUCCESS
+            );
         }
     }
 
@@ -195,7 +198,7 @@ impl Client {
         }
     }
 
-    async fn ask<T: JsonBody>(&mut self, code: RequestCode, fields: Pairs<'_>) -> T {
+    async fn query<T: JsonBody>(&mut self, code: RequestCode, fields: Pairs<'_>) -> T {
         T::decode(&self.wire.call(code, fields, b"").await.body).unwrap()
     }
 }
@@ -232,27 +235,30 @@ async fn each_lite_topic_has_one_batch_in_flight_and_they_take_turns() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_parked_pop_is_woken_by_a_subscription_an_ack_a_message_and_the_end_of_invisibility() {
+async fn suspended_pop_is_woken_by_subscription_ack_message_and_invisible_time() {
     let (_dir, member, mut c) = start(&[], &[]).await;
     let mut other = Client::of(&member, "c").await;
     other.send(&[("a", "p")]).await;
-    c.park().await;
+    c.suspend_pop().await;
     other.subscribe(&["a", "b"]).await;
     let first = c.popped().await;
     other.send(&[("a", "q")]).await;
-    c.park().await;
+    c.suspend_pop().await;
     other.ack(&first).await;
     assert_eq!(texts(&c.popped().await), "a 1 q");
-    c.park().await;
+    c.suspend_pop().await;
     other.send(&[("b", "r")]).await;
     let mut last = c.popped().await;
     for (suspend, expected) in [("true", "b 0 r"), ("false", "b 0 r+")] {
-        c.park().await;
+        c.suspend_pop().await;
         let change = [("invisibleTime", "200"), ("suspend", suspend)];
-        other.about(RequestCode::CHANGE_MESSAGE_INVISIBLETIME, &last[0], &change).await;
+        other.call_with_handle(RequestCode::CHANGE_MESSAGE_INVISIBLETIME, &last[0], &change).await;
         let old = std::mem::replace(&mut last, c.popped().await);
         assert_eq!(texts(&last), expected);
-        assert_eq!(c.about(RequestCode::ACK_MESSAGE, &old[0], &[]).await, ResponseCode::MESSAGE_ILLEGAL);
+        assert_eq!(
+            c.call_with_handle(RequestCode::ACK_MESSAGE, &old[0], &[]).await,
+            ResponseCode::MESSAGE_ILLEGAL
+        );
     }
 }
 
@@ -260,45 +266,45 @@ async fn a_parked_pop_is_woken_by_a_subscription_an_ack_a_message_and_the_end_of
 async fn a_message_is_popped_only_when_it_is_confirmed() {
     let (_dir, member, mut c) = start(&[], &[]).await;
     let broker = &member.broker;
-    let confirm = || broker.store.confirm(u64::MAX, &mut |queue, _| broker.waiting.wake_all(queue));
+    let confirm = || broker.store.confirm(u64::MAX, &mut |queue, _| broker.suspended_pulls.wake_all(queue));
     confirm();
     c.subscribe(&["a"]).await;
     c.send(&[("a", "p")]).await;
-    c.park().await;
+    c.suspend_pop().await;
     confirm();
     assert_eq!(texts(&c.popped().await), "a 0 p");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_send_is_answered_only_when_a_slave_has_its_pointer() {
+async fn send_is_acknowledged_only_when_a_slave_has_its_pointer() {
     let settings = [("brokerRole", "SYNC_MASTER"), ("inSyncReplicas", "2"), ("slaveTimeout", "60000")];
     let (_dir, member, mut c) = start(&settings, &[]).await;
     let store = &member.broker.store;
-    let mut slave = follower::Follower::connect(member.ha, 0).await;
+    let mut slave = mock_slave::MockSlave::connect(member.ha, 0).await;
     c.wire.send(RequestCode::SEND_MESSAGE_V2, &message_fields("T", "0", &lite("a")), b"p").await;
-    c.wire.nothing_is_due().await;
+    c.wire.assert_no_response().await;
     slave.receive(store.written()).await;
     let message = store.queue("T", 0).unwrap().last_entry(true).unwrap().unwrap();
     let end = message.physical + u64::from(message.size);
     slave.acknowledge(&member.broker, end).await;
-    c.wire.nothing_is_due().await;
+    c.wire.assert_no_response().await;
     slave.report(store.written()).await;
-    assert_eq!(c.wire.answer().await.code, ResponseCode::SUCCESS);
+    assert_eq!(c.wire.response().await.code, ResponseCode::SUCCESS);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn competing_clients_get_each_message_once_and_in_order() {
     const MESSAGES: usize = 200;
     let (_dir, member, mut producer) = start(&[], WILDCARD).await;
-    let (tell, mut told) = tokio::sync::mpsc::unbounded_channel();
+    let (sender, mut receiver) = tokio::sync::mpsc::unbounded_channel();
     let mut consumers = tokio::task::JoinSet::<()>::new();
     for id in ["x", "y", "z"] {
-        let (mut c, tell) = (Client::of(&member, id).await, tell.clone());
+        let (mut c, sender) = (Client::of(&member, id).await, sender.clone());
         c.subscribe(&[]).await;
         consumers.spawn(async move {
             loop {
-                let batch = c.pop(&[("pollTime", LONG), ("maxMsgNum", "3")]).await;
-                batch.iter().for_each(|message| tell.send(message.text.clone()).unwrap());
+                let batch = c.pop(&[("pollTime", LONG_MS), ("maxMsgNum", "3")]).await;
+                batch.iter().for_each(|message| sender.send(message.text.clone()).unwrap());
                 c.ack(&batch).await;
             }
         });
@@ -309,7 +315,7 @@ async fn competing_clients_get_each_message_once_and_in_order() {
         sent.push(format!("{} {} {n}", ["a", "b"][n % 2], n / 2));
     }
     while got.len() < MESSAGES {
-        got.extend(soon("a message", told.recv()).await);
+        got.extend(with_deadline("a message", receiver.recv()).await);
     }
     consumers.shutdown().await;
     [&mut sent, &mut got].into_iter().for_each(|all| all.sort_by_key(|text| text.starts_with('b')));
@@ -320,11 +326,11 @@ async fn competing_clients_get_each_message_once_and_in_order() {
 async fn the_newest_subscriber_of_an_exclusive_group_keeps_the_lite_topic() {
     let group = [("lite.sub.model", "Exclusive"), ("lite.sub.reset.offset.exclusive", "true")];
     let (_dir, member, mut old) = start(&[], &group).await;
-    old.does("PARTIAL_ADD", &["a"]).await;
+    old.control_ok("PARTIAL_ADD", &["a"]).await;
     old.send(&[("a", "p")]).await;
     assert_eq!(old.drain().await, "a 0 p");
     let mut new = Client::of(&member, "new").await;
-    new.does("PARTIAL_ADD", &["a"]).await;
+    new.control_ok("PARTIAL_ADD", &["a"]).await;
     let notice = old.wire.request(RequestCode::NOTIFY_UNSUBSCRIBE_LITE).await;
     assert_eq!(
         BTreeMap::from_iter(notice),
@@ -351,10 +357,10 @@ async fn subscriptions_choose_their_offset_are_replaced_and_lapse() {
         c.control("PARTIAL_ADD", &["a"], json!({"type": kind, "value": value})).await;
         assert_eq!(c.drain().await, expected, "{kind} {value}");
     }
-    c.does("PARTIAL_REMOVE", &["a"]).await;
+    c.control_ok("PARTIAL_REMOVE", &["a"]).await;
     assert_eq!(c.drain().await, "");
     c.subscribe(&["a"]).await;
-    c.does("COMPLETE_REMOVE", &[]).await;
+    c.control_ok("COMPLETE_REMOVE", &[]).await;
     assert_eq!(c.drain().await, "");
     c.subscribe(&["a"]).await;
     expire(&member.broker, now_ms() + 4 * MINUTE).unwrap();
@@ -366,7 +372,7 @@ async fn subscriptions_choose_their_offset_are_replaced_and_lapse() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn after_a_kill_and_a_stop_everything_from_the_first_unacknowledged_message_comes_again() {
+async fn after_a_restart_delivery_resumes_at_the_first_unacknowledged_message() {
     let (dir, member, mut c) = start(&[], WILDCARD).await;
     c.subscribe(&[]).await;
     c.send(&[("a", "p"), ("a", "q"), ("a", "r")]).await;
@@ -388,28 +394,28 @@ async fn after_a_kill_and_a_stop_everything_from_the_first_unacknowledged_messag
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_promoted_slave_goes_on_where_its_master_was_and_so_does_the_master_afterwards() {
+async fn lite_offsets_survive_a_switchover_and_a_switch_back() {
     let (_dir, first, _) = start(&[], WILDCARD).await;
     let dir = tempfile::tempdir().unwrap();
-    let second = Member::follow(dir.path(), &[], &first).await;
+    let second = Member::start_slave(dir.path(), &[], &first).await;
     for (n, (from, to)) in [(&first, &second), (&second, &first)].into_iter().enumerate() {
-        to.level_with(from).await;
+        to.wait_caught_up(from).await;
         let (mut old, mut new) = (Client::of(from, "c").await, Client::of(to, "c").await);
         assert_eq!(new.control("COMPLETE_ADD", &[], Value::Null).await, ResponseCode::SLAVE_NOT_AVAILABLE);
         let name = n.to_string();
         old.subscribe(&[]).await;
         old.send(&[(&name, "acknowledged"), (&name, "in flight")]).await;
         let batch = old.pop(&[]).await;
-        to.level_with(from).await;
+        to.wait_caught_up(from).await;
         old.ack(&batch[..1]).await;
-        from.broker.tell_offsets();
-        to.level_with(from).await;
-        old.park().await;
-        soon("it leads no more", from.broker.switch(Duty::Wait { id: 1 })).await;
-        assert_eq!(old.wire.answer().await.code, ResponseCode::SERVICE_NOT_AVAILABLE);
-        soon("the slave leads", to.broker.switch(Duty::Lead)).await;
-        soon("the master follows", from.broker.switch(Duty::Follow { id: 1 })).await;
-        from.told(to.addr, to.ha);
+        from.broker.replicate_offsets();
+        to.wait_caught_up(from).await;
+        old.suspend_pop().await;
+        with_deadline("the master steps down", from.broker.switch(TargetRole::Idle { id: 1 })).await;
+        assert_eq!(old.wire.response().await.code, ResponseCode::SERVICE_NOT_AVAILABLE);
+        with_deadline("the slave leads", to.broker.switch(TargetRole::Master)).await;
+        with_deadline("the master follows", from.broker.switch(TargetRole::Slave { id: 1 })).await;
+        from.set_master(to.addr, to.ha);
         new.subscribe(&[]).await;
         new.send(&[(&name, "new")]).await;
         assert_eq!(new.drain().await, format!("{n} 1 in flight, {n} 2 new"));
@@ -417,26 +423,26 @@ async fn a_promoted_slave_goes_on_where_its_master_was_and_so_does_the_master_af
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_log_cut_before_any_record_keeps_whole_sends_and_old_offsets_skip_nothing_new() {
+async fn truncation_at_any_record_keeps_whole_sends_and_skips_no_new_message() {
     let (_dir, member, mut c) = start(&[], WILDCARD).await;
     let (broker, sends) = (&member.broker, [("a", "p"), ("b", "q"), ("a", "r")]);
     c.send(&sends).await;
     c.subscribe(&[]).await;
     c.drain().await;
     let mut starts = Vec::new();
-    let mut note = |record: &message::Record<'_>| {
+    let mut on_record = |record: &message::Record<'_>| {
         starts.extend(
             ["T", protocol::names::LITE_TOPIC]
                 .contains(&record.topic)
                 .then_some(record.physical_offset as u64),
         );
     };
-    broker.store.records_from(0, &mut note).unwrap();
+    broker.store.records_from(0, &mut on_record).unwrap();
     assert_eq!(starts.len(), 6);
     for (records, at) in starts.into_iter().enumerate().rev() {
-        soon("it waits", broker.switch(Duty::Wait { id: 1 })).await;
-        broker.store.cut(at).unwrap();
-        soon("it leads", broker.switch(Duty::Lead)).await;
+        with_deadline("it waits", broker.switch(TargetRole::Idle { id: 1 })).await;
+        broker.store.truncate(at).unwrap();
+        with_deadline("it leads", broker.switch(TargetRole::Master)).await;
         c.send(&[("b", "new"), ("a", "new")]).await;
         c.subscribe(&[]).await;
         let kept = |name| sends[..records / 2].iter().filter(|send| send.0 == name).count();
@@ -445,7 +451,7 @@ async fn a_log_cut_before_any_record_keeps_whole_sends_and_old_offsets_skip_noth
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_expired_lite_topic_stays_ended_and_leaves_nothing_to_the_next_in_its_slot() {
+async fn expired_lite_topic_stays_deleted_and_its_slot_is_reused_clean() {
     let settings = [("maxLmqConsumeQueueNum", "1")];
     let (_dir, member, mut c) = start(&settings, WILDCARD).await;
     c.send(&[("a", "p"), ("a", "q")]).await;
@@ -470,18 +476,18 @@ async fn an_expired_lite_topic_stays_ended_and_leaves_nothing_to_the_next_in_its
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_deleted_parent_takes_its_lite_topics_along_and_a_deleted_group_its_offsets() {
+async fn deleting_a_parent_deletes_its_lite_topics_and_deleting_a_group_its_offsets() {
     let (_dir, member, mut c) = start(&[], WILDCARD).await;
     c.send(&[("a", "old"), ("b", "old")]).await;
     member.broker.delete_topic("T").unwrap();
-    make_parent(&member, &[]);
+    create_parent(&member, &[]);
     c.send(&[("a", "p"), ("a", "q")]).await;
     let (member, mut c) = restart(member, &[]).await;
     let batch = c.pop(&[]).await;
     assert_eq!(texts(&batch), "a 0 p, a 1 q");
     c.ack(&batch[..1]).await;
-    member.broker.delete_group("G", OffsetsToo::No).unwrap();
-    make_group(&member, WILDCARD);
+    member.broker.delete_group("G", DeleteOffsets::No).unwrap();
+    create_group(&member, WILDCARD);
     c.subscribe(&[]).await;
     assert_eq!(c.drain().await, "a 0 p, a 1 q");
 }
@@ -504,7 +510,7 @@ async fn retention_takes_messages_and_frees_slots_even_where_a_pointer_outlives_
     c.send(&[("a", "kept")]).await;
     let at_four_in_ten_days = (now_ms() / (1440 * MINUTE) + 10) * 1440 * MINUTE + 240 * MINUTE;
     until("the first segment is removed", || {
-        store.look_after_space(at_four_in_ten_days);
+        store.enforce_retention(at_four_in_ten_days);
         store.begin() == SEGMENT
     })
     .await;
@@ -515,7 +521,7 @@ async fn retention_takes_messages_and_frees_slots_even_where_a_pointer_outlives_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_over_a_bound_or_cannot_be_served_is_refused() {
+async fn requests_over_a_limit_or_unsupported_are_rejected() {
     let settings = [
         ("maxLiteSubscriptionCount", "2"),
         ("maxParkedPulls", "1"),
@@ -530,10 +536,10 @@ async fn what_is_over_a_bound_or_cannot_be_served_is_refused() {
         lite("a") + "TRAN_MSG\u{1}true\u{2}PGROUP\u{1}P",
         lite("a") + &long,
     ] {
-        let answer = c.wire.put("T", "x", &text).await;
+        let response = c.wire.put("T", "x", &text).await;
         assert!(
-            answer.code == ResponseCode::MESSAGE_ILLEGAL && answer.remark.contains("lite topic"),
-            "{answer:?}"
+            response.code == ResponseCode::MESSAGE_ILLEGAL && response.remark.contains("lite topic"),
+            "{response:?}"
         );
     }
     c.subscribe(&["x", "y"]).await;
@@ -544,9 +550,9 @@ async fn what_is_over_a_bound_or_cannot_be_served_is_refused() {
     );
     c.send(&[("a", &format!("{:5000}", "p")), ("b", "q")]).await;
     assert_eq!([texts(&c.pop(&[]).await), texts(&c.pop(&[]).await)], ["a 0 p", "b 0 q"]);
-    c.park().await;
+    c.suspend_pop().await;
     for (field, code) in [
-        (("pollTime", LONG), 209),
+        (("pollTime", LONG_MS), 209),
         (("maxMsgNum", "33"), 29),
         (("topic", "none"), 17),
         (("topic", "TBW102"), 29),
@@ -554,13 +560,13 @@ async fn what_is_over_a_bound_or_cannot_be_served_is_refused() {
         (("consumerGroup", "TOOLS_CONSUMER"), 29),
     ] {
         c.begin_pop(&[field]).await;
-        assert_eq!(c.wire.answer().await.code.0, code, "{field:?}");
+        assert_eq!(c.wire.response().await.code.0, code, "{field:?}");
     }
     let fields = [pull_fields("T", "0", "*", "0"), vec![("liteTopic", "a"), ("timestamp", "0")]].concat();
     for code in [RequestCode::PULL_MESSAGE, RequestCode::SEARCH_OFFSET_BY_TIMESTAMP] {
         assert_eq!(c.wire.call(code, &fields, b"").await.code, ResponseCode::REQUEST_CODE_NOT_SUPPORTED);
     }
-    make_group(&member, WILDCARD);
+    create_group(&member, WILDCARD);
     assert_eq!(c.control("PARTIAL_ADD", &["a"], Value::Null).await, ResponseCode::ILLEGAL_OPERATION);
 }
 
@@ -579,20 +585,20 @@ async fn tools_see_lite_topics_subscribers_and_lag() {
         ("topK", "1"),
         ("liteTopic", "a"),
     ];
-    let all: BrokerLiteInfo = c.ask(RequestCode::GET_BROKER_LITE_INFO, &[]).await;
+    let all: BrokerLiteInfo = c.query(RequestCode::GET_BROKER_LITE_INFO, &[]).await;
     assert_eq!(
         (all.current_lmq_num, all.lite_subscription_count, all.order_info_count, all.topic_meta["T"]),
         (3, 2, 1, -1)
     );
-    let parent: ParentTopicInfo = c.ask(RequestCode::GET_PARENT_TOPIC_INFO, &fields).await;
+    let parent: ParentTopicInfo = c.query(RequestCode::GET_PARENT_TOPIC_INFO, &fields).await;
     assert_eq!((parent.lite_topic_count, parent.groups), (3, ["G".to_owned()].into()));
-    let topic: LiteTopicInfo = c.ask(RequestCode::GET_LITE_TOPIC_INFO, &fields).await;
+    let topic: LiteTopicInfo = c.query(RequestCode::GET_LITE_TOPIC_INFO, &fields).await;
     assert_eq!((topic.topic_offset.max_offset, &*topic.subscriber[0].client_id), (2, "c"));
-    let client: LiteClientInfo = c.ask(RequestCode::GET_LITE_CLIENT_INFO, &fields).await;
+    let client: LiteClientInfo = c.query(RequestCode::GET_LITE_CLIENT_INFO, &fields).await;
     assert_eq!(client.lite_topic_set, ["%LMQ%$T$a", "%LMQ%$T$b"]);
-    let one: LiteGroupInfo = c.ask(RequestCode::GET_LITE_GROUP_INFO, &fields).await;
+    let one: LiteGroupInfo = c.query(RequestCode::GET_LITE_GROUP_INFO, &fields).await;
     assert_eq!(one.lite_topic_offset_wrapper.map(|at| (at.consumer_offset, at.broker_offset)), Some((1, 2)));
-    let group: LiteGroupInfo = c.ask(RequestCode::GET_LITE_GROUP_INFO, &fields[..5]).await;
+    let group: LiteGroupInfo = c.query(RequestCode::GET_LITE_GROUP_INFO, &fields[..5]).await;
     let top: Vec<_> = group.lag_count_top_k.iter().map(|lag| (&*lag.lite_topic, lag.lag_count)).collect();
     assert_eq!((group.total_lag_count, group.unread_count, top), (3, 4, vec![("b", 2)]));
 }
@@ -619,7 +625,7 @@ async fn a_broker_holds_as_many_lite_topics_as_it_is_set_to() {
     }
     show("with a message each");
     for some in names.chunks(256) {
-        c.does("PARTIAL_ADD", some).await;
+        c.control_ok("PARTIAL_ADD", some).await;
     }
     show("subscribed");
     let (_member, mut c) = restart(member, &settings).await;

@@ -6,7 +6,7 @@ use std::path::Path;
 use client::admin_status::{AdminStatus, Role, StoreState};
 use protocol::codes::{RequestCode, ResponseCode};
 
-use crate::support::operated::{Operated, write_live};
+use crate::support::managed::{ManagedBroker, write_live};
 use crate::support::*;
 
 const SLAVE: [(&str, &str); 1] = [("brokerId", "1")];
@@ -14,27 +14,27 @@ const SLAVE: [(&str, &str); 1] = [("brokerId", "1")];
 /// Disables the write grace period for senders with stale routes, in tests that do not cover it.
 const NO_GRACE: (&str, &str) = ("writeGraceMillis", "0");
 
-async fn ready(dir: &Path, text: &str) -> Operated {
-    let broker = Operated::start(dir, &[NO_GRACE]).await;
+async fn ready(dir: &Path, text: &str) -> ManagedBroker {
+    let broker = ManagedBroker::start(dir, &[NO_GRACE]).await;
     broker.write_live(text);
     broker.ready().await;
     broker
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_broker_without_live_settings_waits_for_them_and_says_so() {
+async fn broker_without_live_settings_waits_and_reports_why() {
     let dir = tempfile::tempdir().unwrap();
-    let broker = Operated::start(dir.path(), &[]).await;
+    let broker = ManagedBroker::start(dir.path(), &[]).await;
     let status = broker.status_until("a reason", |status| status.reason.contains("is not there")).await;
     assert_eq!((status.ready, status.state, status.store_id), (false, StoreState::Recovering, None));
     assert_eq!(broker.probe("/startupz").await.0, 200);
     assert_eq!(broker.probe("/livez").await.0, 200);
-    let (code, why) = broker.probe("/readyz").await;
+    let (code, reason) = broker.probe("/readyz").await;
     assert!(
-        code == 503 && why.contains("waiting for live settings: ") && why.contains("live.properties"),
-        "{why}"
+        code == 503 && reason.contains("waiting for live settings: ") && reason.contains("live.properties"),
+        "{reason}"
     );
-    assert!(!dir.path().join("store").exists(), "nobody knows yet whether it may have it");
+    assert!(!dir.path().join("store").exists(), "no store is created before the expected store id is known");
     // An invalid file is reported too.
     broker.write_live("slaveTimeout=0");
     let words = "waiting for live settings: slaveTimeout=0: allowed is 1 to";
@@ -83,40 +83,40 @@ async fn permission_is_taken_and_given_while_the_broker_runs() {
         let revision = broker.status().await.config_revision + 1;
         let pushed = broker.push(&format!("brokerPermission={permission}\nconfigRevision={revision}")).await;
         assert_eq!(pushed.0, 200, "{}", pushed.1);
-        let refused = |answer: &Answer, what: &str| {
-            answer.code == ResponseCode::NO_PERMISSION
-                && answer.remark == format!("the broker[127.0.0.1] {what} message is forbidden")
+        let is_rejected = |response: &Response, what: &str| {
+            response.code == ResponseCode::NO_PERMISSION
+                && response.remark == format!("the broker[127.0.0.1] {what} message is forbidden")
         };
         let sent = wire.put("T", "two", "").await;
         let pulled = wire.pull("T", "0", "*", "0").await;
         assert_eq!(
-            (sent.code == ResponseCode::SUCCESS, refused(&sent, "sending")),
+            (sent.code == ResponseCode::SUCCESS, is_rejected(&sent, "sending")),
             (sends, !sends),
             "{sent:?}"
         );
         assert_eq!(
-            (pulled.code == ResponseCode::SUCCESS, refused(&pulled, "pulling")),
+            (pulled.code == ResponseCode::SUCCESS, is_rejected(&pulled, "pulling")),
             (pulls, !pulls),
             "{pulled:?}"
         );
         assert_eq!(broker.status().await.permission.to_string(), permission);
     }
-    let found = consumer.answer().await;
+    let found = consumer.response().await;
     assert_eq!((found.opaque, found.messages()), (waiting, vec![(1, "two".to_owned())]));
     broker.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_master_that_is_to_be_read_only_takes_what_old_routes_bring_and_says_so() {
+async fn master_becoming_read_only_accepts_sends_during_the_grace_period() {
     let dir = tempfile::tempdir().unwrap();
-    let broker = Operated::start(dir.path(), &[]).await;
+    let broker = ManagedBroker::start(dir.path(), &[]).await;
     broker.write_live("configRevision=1");
     broker.ready().await;
     let mut wire = broker.connect().await;
     assert_eq!(broker.push("brokerPermission=4\nconfigRevision=2").await.0, 200);
     assert_eq!(wire.put("T", "one", "").await.code, ResponseCode::SUCCESS);
     let status = broker.status().await;
-    assert_eq!((status.config_revision, status.permission), (2, 6), "it may not go yet");
+    assert_eq!((status.config_revision, status.permission), (2, 6), "still writable during the grace period");
     assert_eq!(broker.push("brokerPermission=0\nconfigRevision=3").await.0, 200);
     assert_eq!(wire.put("T", "two", "").await.code, ResponseCode::NO_PERMISSION);
     assert_eq!(broker.status().await.permission, 0);
@@ -124,7 +124,7 @@ async fn a_master_that_is_to_be_read_only_takes_what_old_routes_bring_and_says_s
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn settings_of_the_file_hold_within_moments_and_a_bad_file_changes_nothing() {
+async fn file_settings_apply_promptly_and_an_invalid_file_changes_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let broker = ready(dir.path(), "brokerRole=ASYNC_MASTER\nconfigRevision=1").await;
     let mut wire = broker.connect().await;
@@ -137,15 +137,15 @@ async fn settings_of_the_file_hold_within_moments_and_a_bad_file_changes_nothing
     assert_eq!(wire.put("T", "two", "").await.code, ResponseCode::FLUSH_SLAVE_TIMEOUT);
     assert_eq!(wire.put("U", "one", "").await.code, ResponseCode::TOPIC_NOT_EXIST);
     broker.write_live("brokerRole=ASYNC_MASTER\ninSyncReplicas=9\nconfigRevision=3");
-    let status = broker.status_until("a refusal", |status| !status.reason.is_empty()).await;
+    let status = broker.status_until("a validation error", |status| !status.reason.is_empty()).await;
     assert_eq!(
         (status.ready, status.config_revision, status.reason.as_str()),
-        (true, 2, "live settings refused: inSyncReplicas=9: allowed is 1 to 5")
+        (true, 2, "live settings rejected: inSyncReplicas=9: allowed is 1 to 5")
     );
     assert_eq!(
         wire.put("T", "three", "").await.code,
         ResponseCode::FLUSH_SLAVE_TIMEOUT,
-        "the last good ones hold"
+        "the last valid settings stay in effect"
     );
     broker.write_live("brokerRole=ASYNC_MASTER\nconfigRevision=3");
     broker.status_until("revision 3", |status| status.config_revision == 3 && status.reason.is_empty()).await;
@@ -153,7 +153,7 @@ async fn settings_of_the_file_hold_within_moments_and_a_bad_file_changes_nothing
     assert_eq!(
         wire.put("U", "one", "").await.code,
         ResponseCode::SUCCESS,
-        "what it does not name is the default"
+        "omitted settings return to their defaults"
     );
     broker.stop().await;
 }
@@ -188,48 +188,48 @@ async fn a_restart_with_an_older_file_does_not_go_back() {
     assert_eq!(broker.push("brokerPermission=4\nconfigRevision=5").await.0, 200);
     let late = broker.push("brokerPermission=6\nconfigRevision=4").await;
     assert_eq!(late, (200, "{\"revision\":5}".to_owned()), "it has newer ones");
-    let (code, why) = broker.push("brokerPermission=5\nconfigRevision=6").await;
-    assert_eq!((code, why.as_str()), (400, "brokerPermission=5: allowed is 6 or 4 or 0"));
-    let (code, why) = broker.push("listenPort=1200\nconfigRevision=6").await;
+    let (code, reason) = broker.push("brokerPermission=5\nconfigRevision=6").await;
+    assert_eq!((code, reason.as_str()), (400, "brokerPermission=5: allowed is 6 or 4 or 0"));
+    let (code, reason) = broker.push("listenPort=1200\nconfigRevision=6").await;
     assert!(
-        code == 400 && why.starts_with("listenPort=1200: cannot be changed while the broker runs"),
-        "{why}"
+        code == 400 && reason.starts_with("listenPort=1200: cannot be changed while the broker runs"),
+        "{reason}"
     );
     broker.stop().await;
-    let broker = Operated::start(dir.path(), &[]).await;
+    let broker = ManagedBroker::start(dir.path(), &[]).await;
     let status = broker.ready().await;
     assert_eq!((status.config_revision, status.permission), (5, 4));
     broker.stop().await;
     // Also works without the file, because the settings are persisted in the store.
     fs::remove_file(dir.path().join("live.properties")).unwrap();
-    let broker = Operated::start(dir.path(), &[]).await;
+    let broker = ManagedBroker::start(dir.path(), &[]).await;
     assert_eq!(broker.ready().await.config_revision, 5);
     broker.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn settings_that_cannot_be_kept_hold_all_the_same_and_are_kept_later() {
+async fn settings_that_cannot_be_persisted_apply_and_are_persisted_later() {
     let dir = tempfile::tempdir().unwrap();
     let broker = ready(dir.path(), "configRevision=1").await;
-    let kept = || fs::read_to_string(dir.path().join("store/live.properties")).unwrap();
-    assert_eq!(kept(), "configRevision=1");
+    let persisted = || fs::read_to_string(dir.path().join("store/live.properties")).unwrap();
+    assert_eq!(persisted(), "configRevision=1");
     // A directory blocks the path of the temporary file.
-    let in_the_way = dir.path().join("store/live.tmp");
-    fs::create_dir(&in_the_way).unwrap();
+    let blocking_dir = dir.path().join("store/live.tmp");
+    fs::create_dir(&blocking_dir).unwrap();
     assert_eq!(broker.push("brokerPermission=4\nconfigRevision=5").await.0, 200);
     let status = broker.status().await;
-    assert_eq!((status.config_revision, status.permission, kept().as_str()), (5, 4, "configRevision=1"));
-    fs::remove_dir(in_the_way).unwrap();
-    until("they are kept", || kept() == "brokerPermission=4\nconfigRevision=5").await;
+    assert_eq!((status.config_revision, status.permission, persisted().as_str()), (5, 4, "configRevision=1"));
+    fs::remove_dir(blocking_dir).unwrap();
+    until("the settings are persisted", || persisted() == "brokerPermission=4\nconfigRevision=5").await;
     broker.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_empty_store_where_another_is_expected_is_held_until_it_may_be_taken() {
+async fn empty_store_blocks_startup_while_another_store_id_is_expected() {
     let dir = tempfile::tempdir().unwrap();
     let store = dir.path().join("store");
     fs::create_dir(&store).unwrap();
-    let broker = Operated::start(dir.path(), &[]).await;
+    let broker = ManagedBroker::start(dir.path(), &[]).await;
     broker.write_live("expectedStoreId=gone\nconfigRevision=1");
     let status = broker.status_until("it is held", |status| status.state == StoreState::VolumeLost).await;
     assert_eq!((status.ready, status.store_id.as_deref(), status.log_end), (false, None, None));
@@ -237,8 +237,8 @@ async fn an_empty_store_where_another_is_expected_is_held_until_it_may_be_taken(
         status.reason.starts_with("VolumeLost: ") && status.reason.contains("expected is gone"),
         "{status:?}"
     );
-    let (code, why) = broker.probe("/readyz").await;
-    assert_eq!((code, &why), (503, &status.reason));
+    let (code, reason) = broker.probe("/readyz").await;
+    assert_eq!((code, &reason), (503, &status.reason));
     assert_eq!(broker.probe("/livez").await.0, 200);
     assert_eq!(fs::read_dir(&store).unwrap().count(), 0, "nothing was written");
     // Requests get no response until the store is open.
@@ -247,17 +247,17 @@ async fn an_empty_store_where_another_is_expected_is_held_until_it_may_be_taken(
     assert_eq!(broker.push("configRevision=2").await.0, 200);
     let status = broker.ready().await;
     assert!(status.store_id.is_some(), "{status:?}");
-    assert_eq!(wire.answer().await.opaque, opaque);
+    assert_eq!(wire.response().await.opaque, opaque);
     // Its own store id may be set as the expected one. Any other id is rejected while it runs.
     let own = status.store_id.unwrap();
     assert_eq!(broker.push(&format!("expectedStoreId={own}\nconfigRevision=3")).await.0, 200);
-    let (code, why) = broker.push("expectedStoreId=gone\nconfigRevision=4").await;
-    assert!(code == 400 && why.contains(&format!("this broker runs with store {own}")), "{why}");
+    let (code, reason) = broker.push("expectedStoreId=gone\nconfigRevision=4").await;
+    assert!(code == 400 && reason.contains(&format!("this broker runs with store {own}")), "{reason}");
     broker.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_store_of_another_member_is_held_and_left_alone() {
+async fn store_of_another_member_blocks_startup_and_is_not_modified() {
     let (one, two) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let master = ready(one.path(), "configRevision=1").await;
     let of_master = master.status().await.store_id.unwrap();
@@ -267,9 +267,9 @@ async fn a_store_of_another_member_is_held_and_left_alone() {
     move_store(one.path(), two.path());
     let text = fs::read_to_string(two.path().join("store/live.properties")).unwrap();
     write_live(two.path(), "brokerRole=SLAVE\nconfigRevision=9");
-    let slave = Operated::start(two.path(), &SLAVE).await;
-    let held = |status: &AdminStatus| status.state == StoreState::StoreIdentityMismatch;
-    let status = slave.status_until("it is held", held).await;
+    let slave = ManagedBroker::start(two.path(), &SLAVE).await;
+    let is_blocked = |status: &AdminStatus| status.state == StoreState::StoreIdentityMismatch;
+    let status = slave.status_until("it is held", is_blocked).await;
     assert_eq!(
         (status.ready, status.role, status.store_id.as_deref()),
         (false, Role::Slave, Some(&*of_master))
@@ -281,8 +281,8 @@ async fn a_store_of_another_member_is_held_and_left_alone() {
     // Back, but another store of the same member is expected.
     move_store(two.path(), one.path());
     write_live(one.path(), "expectedStoreId=other\nconfigRevision=2");
-    let master = Operated::start(one.path(), &[]).await;
-    let status = master.status_until("it is held", held).await;
+    let master = ManagedBroker::start(one.path(), &[]).await;
+    let status = master.status_until("it is held", is_blocked).await;
     assert!(status.reason.contains(&format!("this is store {of_master}, expected is other")), "{status:?}");
     // Once its own store id is the expected one, startup continues without a restart.
     master.write_live(&format!("expectedStoreId={of_master}\nconfigRevision=3"));
@@ -291,7 +291,7 @@ async fn a_store_of_another_member_is_held_and_left_alone() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn without_a_live_file_a_store_that_is_not_the_right_one_ends_the_start() {
+async fn without_a_live_file_a_wrong_store_fails_startup() {
     let dir = tempfile::tempdir().unwrap();
     let broker = ready(dir.path(), "configRevision=1").await;
     broker.stop().await;
@@ -301,13 +301,13 @@ async fn without_a_live_file_a_store_that_is_not_the_right_one_ends_the_start() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn damaged_settings_in_the_store_keep_no_broker_from_starting_with_those_of_its_file() {
+async fn damaged_persisted_settings_are_replaced_by_those_of_the_file() {
     let dir = tempfile::tempdir().unwrap();
     ready(dir.path(), "configRevision=1").await.stop().await;
-    let kept = dir.path().join("store/live.properties");
-    fs::write(&kept, b"\xff\xfe").unwrap();
-    let broker = Operated::start(dir.path(), &[]).await;
+    let persisted = dir.path().join("store/live.properties");
+    fs::write(&persisted, b"\xff\xfe").unwrap();
+    let broker = ManagedBroker::start(dir.path(), &[]).await;
     assert_eq!(broker.ready().await.config_revision, 1);
     broker.stop().await;
-    assert_eq!(fs::read_to_string(&kept).unwrap(), "configRevision=1");
+    assert_eq!(fs::read_to_string(&persisted).unwrap(), "configRevision=1");
 }

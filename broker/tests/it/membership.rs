@@ -21,11 +21,11 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 
-use crate::support::{Unflushed, message_fields, soon, until};
+use crate::support::{Unflushed, message_fields, until, with_deadline};
 
 /// A request that the mock name server received.
 #[derive(Debug, PartialEq)]
-enum Heard {
+enum Received {
     Registered { address: String, listeners: Option<String>, topics: BTreeMap<String, i32> },
     Unregistered(String),
 }
@@ -33,8 +33,8 @@ enum Heard {
 /// A mock name server that records every request and responds with success.
 struct NameServer {
     addr: String,
-    heard: mpsc::UnboundedReceiver<Heard>,
-    kick: watch::Sender<()>,
+    received: mpsc::UnboundedReceiver<Received>,
+    disconnect: watch::Sender<()>,
     /// When set, requests are recorded but get no response.
     hangs: Arc<AtomicBool>,
 }
@@ -43,52 +43,57 @@ impl NameServer {
     async fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let addr = listener.local_addr().unwrap().to_string();
-        let (hear, heard) = mpsc::unbounded_channel();
-        let (kick, kicked) = watch::channel(());
+        let (received_tx, received) = mpsc::unbounded_channel();
+        let (disconnect, disconnected) = watch::channel(());
         let hangs = Arc::<AtomicBool>::default();
         let silent = hangs.clone();
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                tokio::spawn(answer_all(stream, hear.clone(), kicked.clone(), silent.clone()));
+                tokio::spawn(serve_connection(
+                    stream,
+                    received_tx.clone(),
+                    disconnected.clone(),
+                    silent.clone(),
+                ));
             }
         });
-        Self { addr, heard, kick, hangs }
+        Self { addr, received, disconnect, hangs }
     }
 
-    async fn next(&mut self) -> Heard {
-        soon("the name server hears of the broker", self.heard.recv()).await.unwrap()
+    async fn next(&mut self) -> Received {
+        with_deadline("the name server hears of the broker", self.received.recv()).await.unwrap()
     }
 
     /// Returns the next registration, whatever its topics.
     async fn registered(&mut self) -> (String, Option<String>, BTreeMap<String, i32>) {
         match self.next().await {
-            Heard::Registered { address, listeners, topics } => (address, listeners, topics),
+            Received::Registered { address, listeners, topics } => (address, listeners, topics),
             other => panic!("{other:?}"),
         }
     }
 
     /// Returns the address in the next unregistration, skipping registrations.
-    async fn left(&mut self) -> String {
+    async fn unregistered(&mut self) -> String {
         loop {
-            if let Heard::Unregistered(address) = self.next().await {
+            if let Received::Unregistered(address) = self.next().await {
                 return address;
             }
         }
     }
 }
 
-async fn answer_all(
+async fn serve_connection(
     mut stream: TcpStream,
-    hear: mpsc::UnboundedSender<Heard>,
-    mut kicked: watch::Receiver<()>,
+    received_tx: mpsc::UnboundedSender<Received>,
+    mut disconnected: watch::Receiver<()>,
     hangs: Arc<AtomicBool>,
 ) {
-    kicked.mark_unchanged();
+    disconnected.mark_unchanged();
     let mut bytes = Vec::new();
     loop {
         let read = tokio::select! {
             read = stream.read_buf(&mut bytes) => read,
-            _ = kicked.changed() => return,
+            _ = disconnected.changed() => return,
         };
         if !matches!(read, Ok(1..)) {
             return;
@@ -96,7 +101,7 @@ async fn answer_all(
         while let Decoded::Frame(request, used) = frame::decode(&bytes) {
             let field = |name: &str| request.header.ext.get(name).map(|value| value.into_owned());
             let address = field("brokerAddr").unwrap();
-            let heard = match RequestCode(request.header.code) {
+            let received = match RequestCode(request.header.code) {
                 RequestCode::REGISTER_BROKER => {
                     assert_eq!(
                         field("enableActingMaster").as_deref(),
@@ -106,24 +111,24 @@ async fn answer_all(
                     let body = RegisterBrokerBody::decode(request.body).unwrap();
                     let topics = body.topic_config_serialize_wrapper.topic_config_table;
                     let perms = topics.into_iter().map(|(name, topic)| (name, topic.perm));
-                    Heard::Registered {
+                    Received::Registered {
                         address,
                         listeners: field("gantryListeners"),
                         topics: perms.collect(),
                     }
                 }
-                RequestCode::UNREGISTER_BROKER => Heard::Unregistered(address),
+                RequestCode::UNREGISTER_BROKER => Received::Unregistered(address),
                 other => panic!("{other:?}"),
             };
-            let mut answer = Vec::new();
-            let head = CommandHead::answer(&request.header, ResponseCode::SUCCESS.0, None);
-            frame::encode(&mut answer, &head, &NoFields, b"");
+            let mut response = Vec::new();
+            let head = CommandHead::response(&request.header, ResponseCode::SUCCESS.0, None);
+            frame::encode(&mut response, &head, &NoFields, b"");
             bytes.drain(..used);
-            hear.send(heard).unwrap();
+            received_tx.send(received).unwrap();
             if hangs.load(Relaxed) {
                 continue;
             }
-            if stream.write_all(&answer).await.is_err() {
+            if stream.write_all(&response).await.is_err() {
                 return;
             }
         }
@@ -162,7 +167,7 @@ impl Member {
 
     async fn stop(self) {
         self.shutdown.trigger();
-        soon("it leaves", self.task).await.unwrap();
+        with_deadline("it leaves", self.task).await.unwrap();
     }
 }
 
@@ -178,22 +183,22 @@ async fn name_servers_come_and_go_without_a_restart() {
     member.set("namesrvAddr", &format!("{};{}", one.addr, two.addr));
     assert_eq!(two.registered().await.0, member.address);
     one.registered().await;
-    until("both know it", || member.broker.known.name_servers().len() == 2).await;
+    until("both know it", || member.broker.registrations.name_servers().len() == 2).await;
 
     member.set("namesrvAddr", &two.addr);
-    assert_eq!(one.left().await, member.address);
+    assert_eq!(one.unregistered().await, member.address);
     two.registered().await;
-    assert_eq!(member.broker.known.name_servers(), [two.addr.clone()]);
+    assert_eq!(member.broker.registrations.name_servers(), [two.addr.clone()]);
 
     member.set("namesrvAddr", &format!("{};{}", one.addr, two.addr));
     one.registered().await;
     let address = member.address.clone();
     member.stop().await;
-    assert_eq!(one.left().await, address);
+    assert_eq!(one.unregistered().await, address);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_name_server_that_clients_may_still_ask_is_informed_after_it_has_gone_from_the_list() {
+async fn removed_name_server_keeps_getting_updates_while_it_lingers() {
     let (mut old, mut new) = (NameServer::start().await, NameServer::start().await);
     let hour = Duration::from_secs(3_600);
     let member = Member::start_lingering(&[("namesrvAddr", &old.addr)], hour).await;
@@ -201,25 +206,25 @@ async fn a_name_server_that_clients_may_still_ask_is_informed_after_it_has_gone_
     member.set("namesrvAddr", &new.addr);
     old.registered().await;
     new.registered().await;
-    until("it counts no more", || member.broker.known.name_servers() == [new.addr.clone()]).await;
+    until("it counts no more", || member.broker.registrations.name_servers() == [new.addr.clone()]).await;
     member.set("brokerPermission", "4");
     assert_eq!((old.registered().await.2["TBW102"], new.registered().await.2["TBW102"]), (4, 4));
 
     // A removed name server that disconnects is not reconnected until it is listed again.
-    old.kick.send_replace(());
+    old.disconnect.send_replace(());
     member.set("brokerPermission", "6");
     new.registered().await;
     member.set("namesrvAddr", &format!("{};{}", new.addr, old.addr));
     assert_eq!(old.registered().await.2["TBW102"], 7);
-    until("it counts again", || member.broker.known.name_servers().len() == 2).await;
+    until("it counts again", || member.broker.registrations.name_servers().len() == 2).await;
     let address = member.address.clone();
     member.set("namesrvAddr", &new.addr);
     member.stop().await;
-    assert_eq!(old.left().await, address, "at the latest when the broker stops");
+    assert_eq!(old.unregistered().await, address, "at the latest when the broker stops");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn addresses_and_permission_are_told_at_once_and_the_routes_are_never_without_the_broker() {
+async fn address_and_permission_changes_are_registered_without_a_route_gap() {
     let mut name_server = NameServer::start().await;
     let member = Member::start(&[
         ("namesrvAddr", &name_server.addr),
@@ -244,74 +249,78 @@ async fn addresses_and_permission_are_told_at_once_and_the_routes_are_never_with
     member.set("listeners", "internal=10.0.0.2:10911");
     let (address, listeners, _) = name_server.registered().await;
     assert_eq!((address.as_str(), listeners), ("10.0.0.2:10911", None));
-    assert_eq!(name_server.next().await, Heard::Unregistered(inside), "only when the new one is there");
+    assert_eq!(name_server.next().await, Received::Unregistered(inside), "only when the new one is there");
     member.stop().await;
-    assert_eq!(name_server.next().await, Heard::Unregistered("10.0.0.2:10911".to_owned()));
+    assert_eq!(name_server.next().await, Received::Unregistered("10.0.0.2:10911".to_owned()));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_name_server_that_comes_late_or_again_is_told_soon_and_keeps_nothing_from_others() {
+async fn late_or_restarted_name_server_is_registered_soon_and_blocks_no_others() {
     let mut name_server = NameServer::start().await;
     let late = testkit::ports::reserve().to_string();
     let servers = format!("no-such-name.invalid:9876;{late};{}", name_server.addr);
     let member = Member::start(&[("namesrvAddr", &servers)]).await;
     name_server.registered().await;
-    name_server.kick.send_replace(());
+    name_server.disconnect.send_replace(());
     name_server.registered().await;
 
     let listener = TcpListener::bind(&late).await.unwrap();
-    let (stream, _) = soon("it comes, long before the next period", listener.accept()).await.unwrap();
-    let (hear, mut heard) = mpsc::unbounded_channel();
-    let (_kick, kicked) = watch::channel(());
-    tokio::spawn(answer_all(stream, hear, kicked, Arc::default()));
-    assert!(matches!(soon("it is told", heard.recv()).await, Some(Heard::Registered { .. })));
-    until("the two that are there know it", || member.broker.known.name_servers().len() == 2).await;
+    let (stream, _) =
+        with_deadline("it comes, long before the next period", listener.accept()).await.unwrap();
+    let (received_tx, mut received) = mpsc::unbounded_channel();
+    let (_kick, disconnected) = watch::channel(());
+    tokio::spawn(serve_connection(stream, received_tx, disconnected, Arc::default()));
+    assert!(matches!(
+        with_deadline("it gets a registration", received.recv()).await,
+        Some(Received::Registered { .. })
+    ));
+    until("the two that are there know it", || member.broker.registrations.name_servers().len() == 2).await;
     member.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_has_a_topic_made_or_changed_is_answered_when_the_name_servers_know_it() {
+async fn topic_change_is_acknowledged_after_name_servers_know_it() {
     let mut name_server = NameServer::start().await;
     let member = Member::start(&[("namesrvAddr", &name_server.addr)]).await;
-    until("it is known", || !member.broker.known.name_servers().is_empty()).await;
+    until("it is known", || !member.broker.registrations.name_servers().is_empty()).await;
     let mut wire = member.rest.connect().await;
-    let mut heard_of = |topic: &str| {
+    let mut is_registered_topic = |topic: &str| {
         let mut last = None;
-        while let Ok(Heard::Registered { topics, .. }) = name_server.heard.try_recv() {
+        while let Ok(Received::Registered { topics, .. }) = name_server.received.try_recv() {
             last = Some(topics);
         }
         last.unwrap_or_default().contains_key(topic)
     };
     for n in 0..5 {
-        let (made, sent) = (format!("Made{n}"), format!("Sent{n}"));
-        assert_eq!(wire.make_topic(&made, "1", "6").await.code, ResponseCode::SUCCESS);
-        assert!(heard_of(&made), "{made}");
-        let answer = wire.put(&sent, "x", "WAIT\u{1}false\u{2}").await;
-        assert_eq!((answer.code, answer.field("queueOffset")), (ResponseCode::SUCCESS, "0"));
-        assert!(heard_of(&sent), "{sent}");
-        wire.call(RequestCode::DELETE_TOPIC_IN_BROKER, &[("topic", &made)], b"").await;
-        assert!(!heard_of(&made), "{made}, deleted");
+        let (created, sent) = (format!("Made{n}"), format!("Sent{n}"));
+        assert_eq!(wire.create_topic(&created, "1", "6").await.code, ResponseCode::SUCCESS);
+        assert!(is_registered_topic(&created), "{created}");
+        let response = wire.put(&sent, "x", "WAIT\u{1}false\u{2}").await;
+        assert_eq!((response.code, response.field("queueOffset")), (ResponseCode::SUCCESS, "0"));
+        assert!(is_registered_topic(&sent), "{sent}");
+        wire.call(RequestCode::DELETE_TOPIC_IN_BROKER, &[("topic", &created)], b"").await;
+        assert!(!is_registered_topic(&created), "{created}, deleted");
     }
     member.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_name_server_that_hangs_holds_up_a_new_topic_for_a_moment_and_nobody_else() {
+async fn hanging_name_server_briefly_delays_only_the_topic_creation() {
     let name_server = NameServer::start().await;
     let member = Member::start(&[("namesrvAddr", &name_server.addr)]).await;
-    until("it is known", || !member.broker.known.name_servers().is_empty()).await;
+    until("it is known", || !member.broker.registrations.name_servers().is_empty()).await;
     let mut wire = member.rest.connect().await;
-    wire.make_topic("Old", "1", "6").await;
+    wire.create_topic("Old", "1", "6").await;
     name_server.hangs.store(true, Relaxed);
     let send = RequestCode::SEND_MESSAGE_V2;
     let first = wire.send(send, &message_fields("New", "0", "WAIT\u{1}false\u{2}"), b"x").await;
     let others = ["New", "Old"].map(|topic| message_fields(topic, "0", "WAIT\u{1}false\u{2}"));
     for fields in others {
-        let answer = wire.call(send, &fields, b"x").await;
-        assert_eq!(answer.code, ResponseCode::SUCCESS, "it does not wait: {answer:?}");
+        let response = wire.call(send, &fields, b"x").await;
+        assert_eq!(response.code, ResponseCode::SUCCESS, "it does not wait: {response:?}");
     }
-    let answer = wire.answer().await;
-    assert_eq!((answer.opaque, answer.code), (first, ResponseCode::SUCCESS));
+    let response = wire.response().await;
+    assert_eq!((response.opaque, response.code), (first, ResponseCode::SUCCESS));
     member.stop().await;
 }
 
@@ -323,26 +332,29 @@ async fn an_external_name_server_gets_one_listeners_address_and_a_permission_of_
     member.set("listeners", "out=mq:1");
     let (address, listeners, topics) = external.registered().await;
     assert_eq!((address.as_str(), listeners, topics["TBW102"]), ("mq:1", None, 4));
-    until("it knows the broker", || member.broker.known.name_servers().len() == 1).await;
+    until("it knows the broker", || member.broker.registrations.name_servers().len() == 1).await;
     assert!(!*member.registered.borrow(), "only the cluster's own name servers make it ready");
     member.set("namesrvAddr", &own.addr);
     assert_eq!(own.registered().await.2["TBW102"], 7);
 
     for (key, value, wanted) in [("externalPermission", "6", 7), ("brokerPermission", "4", 4)] {
         member.set(key, value);
-        soon("the route changes", async { while external.registered().await.2["TBW102"] != wanted {} }).await;
+        with_deadline("the route changes", async {
+            while external.registered().await.2["TBW102"] != wanted {}
+        })
+        .await;
     }
     member.set("listeners", "out=mq:2");
-    assert_eq!(external.left().await, "mq:1");
+    assert_eq!(external.unregistered().await, "mq:1");
     assert_eq!(external.registered().await.0, "mq:2", "RocketMQ 4 has dropped both");
     member.set("externalNamesrvAddr", "");
-    assert_eq!(external.left().await, "mq:2");
+    assert_eq!(external.unregistered().await, "mq:2");
     member.stop().await;
 }
 
 /// Remembers the topics and the deletions of each registration.
 struct Recorder {
-    heard: mpsc::UnboundedSender<(Vec<String>, Vec<String>)>,
+    received: mpsc::UnboundedSender<(Vec<String>, Vec<String>)>,
     understands_parts: bool,
     knows: AtomicBool,
 }
@@ -353,7 +365,7 @@ impl Handler for Recorder {
         let was_registered = self.understands_parts.then(|| self.knows.swap(true, Relaxed));
         reply.set_ext(RegisterBrokerReply { ha_server_addr: None, master_addr: None, was_registered });
         let topics = body.topic_config_serialize_wrapper.topic_config_table.into_keys().collect();
-        let _ = self.heard.send((topics, body.gantry_part.unwrap_or_default().deleted));
+        let _ = self.received.send((topics, body.gantry_part.unwrap_or_default().deleted));
     }
 }
 
@@ -364,8 +376,8 @@ async fn recorded(understands_parts: bool) -> (Member, String, Arc<Recorder>, Re
     let member = Member::start(&[("registerNameServerPeriod", "60000")]).await;
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let addr = listener.local_addr().unwrap().to_string();
-    let (heard, registrations) = mpsc::unbounded_channel();
-    let recorder = Arc::new(Recorder { heard, understands_parts, knows: AtomicBool::new(false) });
+    let (received, registrations) = mpsc::unbounded_channel();
+    let recorder = Arc::new(Recorder { received, understands_parts, knows: AtomicBool::new(false) });
     let (service, stop) = (Arc::new(HandlerService(recorder.clone())), member.rest.stop.subscribe());
     tokio::spawn(remoting::serve(listener, service, remoting::Limits::default(), Arc::default(), stop));
     (member, addr, recorder, registrations)
@@ -389,31 +401,31 @@ async fn next(registrations: &mut Registrations) -> (Vec<String>, Vec<String>) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_changes_are_registered_until_the_name_server_forgets_or_every_topic_is_concerned() {
-    let (member, addr, recorder, mut heard) = recorded(true).await;
+    let (member, addr, recorder, mut received) = recorded(true).await;
     member.set("namesrvAddr", &addr);
-    let all = next(&mut heard).await.0.len();
+    let all = next(&mut received).await.0.len();
     member.broker.put_topic(topic("A")).unwrap();
-    assert_eq!(next(&mut heard).await, (vec!["A".to_owned()], vec![]));
+    assert_eq!(next(&mut received).await, (vec!["A".to_owned()], vec![]));
     member.broker.delete_topic("A").unwrap();
-    assert_eq!(next(&mut heard).await, (vec![], vec!["A".to_owned()]));
+    assert_eq!(next(&mut received).await, (vec![], vec!["A".to_owned()]));
     member.set("brokerPermission", "4");
-    assert_eq!(next(&mut heard).await.0.len(), all);
+    assert_eq!(next(&mut received).await.0.len(), all);
     recorder.knows.store(false, Relaxed);
     member.broker.put_topic(topic("B")).unwrap();
-    while next(&mut heard).await.0.len() != all + 1 {}
+    while next(&mut received).await.0.len() != all + 1 {}
     member.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn topics_that_exceed_a_frame_reach_any_name_server_and_are_not_sent_again_with_each_change() {
-    let (member, addr, _, mut heard) = recorded(false).await;
+    let (member, addr, _, mut received) = recorded(false).await;
     let attributes = BTreeMap::from([("padding".to_owned(), "x".repeat(30_000))]);
     let large = |n| TopicConfig { attributes: attributes.clone(), ..topic(&format!("T{n}")) };
     member.broker.topics.put_all((0..570).map(large).collect(), 1).unwrap();
     member.set("namesrvAddr", &addr);
-    let registered = [next(&mut heard).await.0, next(&mut heard).await.0].concat();
+    let registered = [next(&mut received).await.0, next(&mut received).await.0].concat();
     assert_eq!(registered, Vec::from_iter(member.broker.topics.all().0.into_keys()));
     member.broker.put_topic(topic("A")).unwrap();
-    assert_eq!(next(&mut heard).await.0, ["A"]);
+    assert_eq!(next(&mut received).await.0, ["A"]);
     member.stop().await;
 }

@@ -8,7 +8,7 @@ async fn started(n: usize) -> (tempfile::TempDir, Running, Wire) {
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[]).await;
     let mut wire = broker.connect().await;
-    wire.make_topic("T", "4", "6").await;
+    wire.create_topic("T", "4", "6").await;
     for i in 0..n {
         let tag = if i % 2 == 0 { "TAGS\u{1}even\u{2}" } else { "TAGS\u{1}odd\u{2}" };
         wire.put("T", &i.to_string(), tag).await;
@@ -17,7 +17,7 @@ async fn started(n: usize) -> (tempfile::TempDir, Running, Wire) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_pull_says_where_to_go_on() {
+async fn every_pull_returns_the_next_offset() {
     use ResponseCode as R;
     let (_dir, _broker, mut wire) = started(5).await;
     for (offset, code, next) in [
@@ -28,10 +28,10 @@ async fn every_pull_says_where_to_go_on() {
         ("-1", R::PULL_OFFSET_MOVED, "0"),
         ("-9223372036854775808", R::PULL_OFFSET_MOVED, "0"),
     ] {
-        let answer = wire.pull("T", offset, "*", "0").await;
-        assert_eq!((answer.code, answer.field("nextBeginOffset")), (code, next), "{offset}");
-        assert_eq!((answer.field("minOffset"), answer.field("maxOffset")), ("0", "5"), "{offset}");
-        assert_eq!(answer.field("suggestWhichBrokerId"), "0", "{offset}");
+        let response = wire.pull("T", offset, "*", "0").await;
+        assert_eq!((response.code, response.field("nextBeginOffset")), (code, next), "{offset}");
+        assert_eq!((response.field("minOffset"), response.field("maxOffset")), ("0", "5"), "{offset}");
+        assert_eq!(response.field("suggestWhichBrokerId"), "0", "{offset}");
     }
 }
 
@@ -47,7 +47,7 @@ async fn only_messages_with_the_wanted_tags_come_and_the_others_are_passed_over(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_answer_stays_within_the_messages_and_bytes_asked_for() {
+async fn response_respects_the_requested_message_and_byte_limits() {
     let (_dir, _broker, mut wire) = started(5).await;
     let two = with(pull_fields("T", "0", "*", "0"), "maxMsgNums", "2");
     assert_eq!(wire.call(RequestCode::PULL_MESSAGE, &two, b"").await.messages().len(), 2);
@@ -65,16 +65,16 @@ async fn an_answer_stays_within_the_messages_and_bytes_asked_for() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_may_not_be_pulled_is_refused_with_its_code() {
+async fn invalid_pulls_are_rejected_with_their_codes() {
     use ResponseCode as R;
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[("autoCreateSubscriptionGroup", "false")]).await;
     let mut wire = broker.connect().await;
-    wire.make_topic("T", "2", "6").await;
-    wire.make_topic("WriteOnly", "2", "2").await;
-    let answer = wire.pull("T", "0", "*", "0").await;
-    assert_eq!(answer.code, R::SUBSCRIPTION_GROUP_NOT_EXIST);
-    assert!(answer.remark.starts_with("subscription group [G] does not exist, "), "{}", answer.remark);
+    wire.create_topic("T", "2", "6").await;
+    wire.create_topic("WriteOnly", "2", "2").await;
+    let response = wire.pull("T", "0", "*", "0").await;
+    assert_eq!(response.code, R::SUBSCRIPTION_GROUP_NOT_EXIST);
+    assert!(response.remark.starts_with("subscription group [G] does not exist, "), "{}", response.remark);
     for group in [&br#"{"groupName":"G"}"#[..], br#"{"groupName":"Closed","consumeEnable":false}"#] {
         wire.call(RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &[], group).await;
     }
@@ -97,14 +97,14 @@ async fn what_may_not_be_pulled_is_refused_with_its_code() {
         (with(pull("T"), "queueOffset", "1e3"), R::SYSTEM_ERROR, "the custom field <queueOffset> is null"),
     ];
     for (fields, code, remark) in cases {
-        let answer = wire.call(RequestCode::PULL_MESSAGE, &fields, b"").await;
-        assert_eq!(answer.code, code, "{remark}: {answer:?}");
-        assert!(answer.remark.contains(remark), "{} has {remark}", answer.remark);
+        let response = wire.call(RequestCode::PULL_MESSAGE, &fields, b"").await;
+        assert_eq!(response.code, code, "{remark}: {response:?}");
+        assert!(response.remark.contains(remark), "{} has {remark}", response.remark);
     }
     let mut sql = pull("T");
     sql.push(("expressionType", "XPATH"));
-    let answer = wire.call(RequestCode::PULL_MESSAGE, &sql, b"").await;
-    assert_eq!(answer.remark, "The broker does not support consumer to filter message by XPATH");
+    let response = wire.call(RequestCode::PULL_MESSAGE, &sql, b"").await;
+    assert_eq!(response.remark, "The broker does not support consumer to filter message by XPATH");
 }
 
 /// Returns the fields of a pull with an SQL92 filter.
@@ -123,75 +123,76 @@ async fn an_expression_chooses_messages_by_their_properties() {
     }
     let (mut found, mut next) = (Vec::new(), "0".to_owned());
     while next != "100" {
-        let answer = wire
+        let response = wire
             .call(RequestCode::PULL_MESSAGE, &by_expression(&next, "a BETWEEN 41 AND 43", "0"), b"")
             .await;
-        found.extend(answer.messages().into_iter().map(|(_, body)| body));
-        next = answer.field("nextBeginOffset").to_owned();
+        found.extend(response.messages().into_iter().map(|(_, body)| body));
+        next = response.field("nextBeginOffset").to_owned();
     }
     assert_eq!(found, ["41", "42", "43"]);
     wire.send(RequestCode::PULL_MESSAGE, &by_expression("100", "a > 500", "20000"), b"").await;
     other.put("T", "not this one", "a\u{1}499\u{2}").await;
     other.put("T", "this one", "a\u{1}501\u{2}").await;
-    assert_eq!(wire.answer().await.messages(), [(101, "this one".to_owned())]);
-    let refused = wire.call(RequestCode::PULL_MESSAGE, &by_expression("0", "a >", "0"), b"").await;
-    assert_eq!(refused.code, ResponseCode::SUBSCRIPTION_PARSE_FAILED);
-    assert!(refused.remark.ends_with("character 4: expected a property, a value or (, found the end"));
+    assert_eq!(wire.response().await.messages(), [(101, "this one".to_owned())]);
+    let error_response = wire.call(RequestCode::PULL_MESSAGE, &by_expression("0", "a >", "0"), b"").await;
+    assert_eq!(error_response.code, ResponseCode::SUBSCRIPTION_PARSE_FAILED);
+    assert!(error_response.remark.ends_with("character 4: expected a property, a value or (, found the end"));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_held_pull_is_answered_by_the_first_message_it_wants() {
+async fn suspended_pull_completes_with_the_first_matching_message() {
     let (_dir, broker, mut wire) = started(1).await;
     let mut other = broker.connect().await;
     // Longer than the test's deadline, so that a timeout cannot cause the response.
     for wait in ["600000", "9223372036854775807"] {
         let end = wire.pull("T", "0", "*", "0").await.field("maxOffset").to_owned();
-        let held = wire.send(RequestCode::PULL_MESSAGE, &pull_fields("T", &end, "wanted", wait), b"").await;
+        let suspended =
+            wire.send(RequestCode::PULL_MESSAGE, &pull_fields("T", &end, "wanted", wait), b"").await;
         // The connection serves other requests while the pull is suspended.
         assert_eq!(wire.put("T", "no", "TAGS\u{1}other\u{2}").await.code, ResponseCode::SUCCESS);
         other.put("T", "yes", "TAGS\u{1}wanted\u{2}").await;
-        let answer = wire.answer().await;
-        assert_eq!((answer.opaque, answer.code), (held, ResponseCode::SUCCESS));
-        assert_eq!(answer.messages().iter().map(|(_, b)| &**b).collect::<Vec<_>>(), ["yes"]);
+        let response = wire.response().await;
+        assert_eq!((response.opaque, response.code), (suspended, ResponseCode::SUCCESS));
+        assert_eq!(response.messages().iter().map(|(_, b)| &**b).collect::<Vec<_>>(), ["yes"]);
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_held_pull_ends_when_its_time_is_over() {
+async fn suspended_pull_times_out() {
     let (_dir, _broker, mut wire) = started(1).await;
     let nothing = wire.pull("T", "1", "*", "50").await;
     assert_eq!((nothing.code, nothing.field("nextBeginOffset")), (ResponseCode::PULL_NOT_FOUND, "1"));
     // In one write with the send, or the pull could expire before the message is stored.
-    let held = wire.queue(RequestCode::PULL_MESSAGE, &pull_fields("T", "1", "wanted", "50"), b"", false);
+    let suspended = wire.queue(RequestCode::PULL_MESSAGE, &pull_fields("T", "1", "wanted", "50"), b"", false);
     wire.oneway(RequestCode::SEND_MESSAGE_V2, &message_fields("T", "0", "TAGS\u{1}other\u{2}"), b"x").await;
-    let passed = wire.answer().await;
-    assert_eq!(passed.opaque, held);
+    let passed = wire.response().await;
+    assert_eq!(passed.opaque, suspended);
     assert_eq!((passed.code, passed.field("nextBeginOffset")), (ResponseCode::PULL_RETRY_IMMEDIATELY, "2"));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_stopping_broker_answers_the_pulls_it_held() {
+async fn stopping_broker_responds_to_suspended_pulls() {
     let (_dir, broker, mut wire) = started(0).await;
-    let held = wire.send(RequestCode::PULL_MESSAGE, &pull_fields("T", "0", "*", "600000"), b"").await;
+    let suspended = wire.send(RequestCode::PULL_MESSAGE, &pull_fields("T", "0", "*", "600000"), b"").await;
     wire.put("Other", "x", "").await;
-    broker.ask_to_stop();
-    let answer = wire.answer().await;
-    assert_eq!((answer.opaque, answer.code), (held, ResponseCode::PULL_NOT_FOUND));
+    broker.request_stop();
+    let response = wire.response().await;
+    assert_eq!((response.opaque, response.code), (suspended, ResponseCode::PULL_NOT_FOUND));
     broker.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_pull_held_at_a_topic_that_is_deleted_hears_so() {
+async fn suspended_pull_fails_when_its_topic_is_deleted() {
     let (_dir, broker, mut wire) = started(0).await;
-    let held = wire.send(RequestCode::PULL_MESSAGE, &pull_fields("T", "0", "*", "600000"), b"").await;
+    let suspended = wire.send(RequestCode::PULL_MESSAGE, &pull_fields("T", "0", "*", "600000"), b"").await;
     wire.put("Other", "x", "").await;
     broker.connect().await.call(RequestCode::DELETE_TOPIC_IN_BROKER, &[("topic", "T")], b"").await;
-    let answer = wire.answer().await;
-    assert_eq!((answer.opaque, answer.code), (held, ResponseCode::TOPIC_NOT_EXIST));
+    let response = wire.response().await;
+    assert_eq!((response.opaque, response.code), (suspended, ResponseCode::TOPIC_NOT_EXIST));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_offset_a_pull_brings_is_stored_unless_it_is_none() {
+async fn commit_offset_of_a_pull_is_stored_unless_negative() {
     let (_dir, _broker, mut wire) = started(3).await;
     let query = [("consumerGroup", "G"), ("topic", "T"), ("queueId", "0")];
     for (commit, want) in [("2", "2"), ("-7", "2")] {
@@ -203,7 +204,7 @@ async fn the_offset_a_pull_brings_is_stored_unless_it_is_none() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_consumer_skips_nothing_of_a_topic_that_was_made_again_while_it_ran() {
+async fn consumer_skips_nothing_of_a_recreated_topic() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[]).await;
     let (mut wire, mut consumer) = (broker.connect().await, broker.connect().await);
@@ -216,7 +217,7 @@ async fn a_consumer_skips_nothing_of_a_topic_that_was_made_again_while_it_ran() 
         let waiting =
             consumer.send(RequestCode::PULL_MESSAGE, &pull_fields("T", "2", "*", "60000"), b"").await;
         wire.call(RequestCode::DELETE_TOPIC_IN_BROKER, &[("topic", "T")], b"").await;
-        let gone = consumer.answer().await;
+        let gone = consumer.response().await;
         assert_eq!((gone.opaque, gone.code), (waiting, ResponseCode::TOPIC_NOT_EXIST));
         for _ in 0..messages {
             wire.put("T", "new", "").await;

@@ -3,7 +3,7 @@
 use protocol::codes::{RequestCode, ResponseCode};
 use testkit::wait::asynchronous::until_within;
 
-use crate::support::follower::Follower;
+use crate::support::mock_slave::MockSlave;
 use crate::support::*;
 
 /// Settings for a master that waits for one slave but not for the flush.
@@ -30,10 +30,10 @@ async fn send(broker: &Unflushed, wire: &mut Wire) -> i32 {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_send_is_answered_only_when_a_slave_has_reported_it() {
+async fn send_is_acknowledged_only_after_a_slave_reports_it() {
     let (_dir, broker) = start(&[]).await;
     let mut wire = broker.connect().await;
-    let mut slave = Follower::connect(broker.ha, 0).await;
+    let mut slave = MockSlave::connect(broker.ha, 0).await;
     let waiting = send(&broker, &mut wire).await;
     // A send with `WAIT=false` gets its response immediately, as do all other requests.
     let no_wait = wire.put("T", "y", "WAIT\u{1}false\u{2}").await;
@@ -42,11 +42,11 @@ async fn a_send_is_answered_only_when_a_slave_has_reported_it() {
     let end = broker.store.queue("T", 0).unwrap().last_entry(true).unwrap().unwrap().physical;
     slave.receive(broker.store.written()).await;
     slave.acknowledge(&broker.broker, end - 1).await;
-    wire.nothing_is_due().await;
+    wire.assert_no_response().await;
     assert_eq!(broker.waiting_for_slaves(), 1);
     slave.report(end).await;
-    let answer = wire.answer().await;
-    assert_eq!((answer.opaque, answer.code), (waiting, ResponseCode::SUCCESS));
+    let response = wire.response().await;
+    assert_eq!((response.opaque, response.code), (waiting, ResponseCode::SUCCESS));
     assert_eq!(broker.waiting_for_slaves(), 0);
 }
 
@@ -54,7 +54,7 @@ async fn a_send_is_answered_only_when_a_slave_has_reported_it() {
 async fn an_acknowledgement_may_take_two_slaves() {
     let (_dir, broker) = start(&[("inSyncReplicas", "3")]).await;
     let mut wire = broker.connect().await;
-    let mut slaves = [Follower::connect(broker.ha, 0).await, Follower::connect(broker.ha, 0).await];
+    let mut slaves = [MockSlave::connect(broker.ha, 0).await, MockSlave::connect(broker.ha, 0).await];
     for slave in &mut slaves {
         // Registers both slaves before any send: of two connections from one host, the older one counts only through
         // its later reports.
@@ -64,24 +64,24 @@ async fn an_acknowledgement_may_take_two_slaves() {
     let end = broker.store.written();
     slaves[1].receive(end).await;
     slaves[1].acknowledge(&broker.broker, end).await;
-    wire.nothing_is_due().await;
+    wire.assert_no_response().await;
     slaves[0].receive(end).await;
     slaves[0].report(end).await;
-    assert_eq!(wire.answer().await.opaque, waiting);
+    assert_eq!(wire.response().await.opaque, waiting);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_slave_that_takes_too_long_is_told_as_such() {
+async fn slow_slave_is_reported_as_flush_slave_timeout() {
     let (_dir, broker) = start(&[("slaveTimeout", "20")]).await;
-    let mut slave = Follower::connect(broker.ha, 0).await;
+    let mut slave = MockSlave::connect(broker.ha, 0).await;
     slave.acknowledge(&broker.broker, 0).await;
-    let answer = broker.connect().await.put("T", "x", "").await;
-    assert_eq!(answer.code, ResponseCode::FLUSH_SLAVE_TIMEOUT);
-    assert_eq!((answer.field("queueOffset"), answer.field("msgId").len()), ("0", 32), "it is stored");
+    let response = broker.connect().await.put("T", "x", "").await;
+    assert_eq!(response.code, ResponseCode::FLUSH_SLAVE_TIMEOUT);
+    assert_eq!((response.field("queueOffset"), response.field("msgId").len()), ("0", 32), "it is stored");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn slaves_that_have_been_missing_for_long_are_waited_for_no_more() {
+async fn sends_stop_waiting_for_slaves_that_are_long_absent() {
     let (_dir, broker) = start(&[("slaveTimeout", "1000")]).await;
     let mut wire = broker.connect().await;
     let first = wire.put("T", "x", "").await;
@@ -90,39 +90,39 @@ async fn slaves_that_have_been_missing_for_long_are_waited_for_no_more() {
         // If the send waited, the pull after it would get its response first.
         let sent = send(&broker, &mut wire).await;
         wire.send(RequestCode::PULL_MESSAGE, &pull_fields("T", "0", "*", "0"), b"").await;
-        let (first, _pulled) = (wire.answer().await, wire.answer().await);
+        let (first, _pulled) = (wire.response().await, wire.response().await);
         assert_eq!((first.opaque, first.code), (sent, ResponseCode::FLUSH_SLAVE_TIMEOUT));
     }
     wire.set("slaveTimeout=60000").await;
     // Once a slave is connected, sends wait for it again.
-    let mut slave = Follower::connect(broker.ha, broker.store.written()).await;
+    let mut slave = MockSlave::connect(broker.ha, broker.store.written()).await;
     slave.acknowledge(&broker.broker, broker.store.written()).await;
     let waiting = send(&broker, &mut wire).await;
     slave.report(broker.store.written()).await;
-    let answer = wire.answer().await;
-    assert_eq!((answer.opaque, answer.code), (waiting, ResponseCode::SUCCESS));
+    let response = wire.response().await;
+    assert_eq!((response.opaque, response.code), (waiting, ResponseCode::SUCCESS));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn with_both_asked_for_an_answer_waits_for_flush_and_slave() {
+async fn sync_flush_with_double_write_waits_for_both() {
     let both = [("flushDiskType", "SYNC_FLUSH"), ("syncFlushTimeout", "60000")];
     let (_dir, broker) = start(&both).await;
     let mut wire = broker.connect().await;
-    let mut slave = Follower::connect(broker.ha, 0).await;
+    let mut slave = MockSlave::connect(broker.ha, 0).await;
     let first = send(&broker, &mut wire).await;
     slave.acknowledge_all(&broker).await;
-    wire.nothing_is_due().await;
+    wire.assert_no_response().await;
     broker.store.flush_now();
-    assert_eq!(wire.answer().await.opaque, first);
+    assert_eq!(wire.response().await.opaque, first);
     let second = send(&broker, &mut wire).await;
     broker.store.flush_now();
-    wire.nothing_is_due().await;
+    wire.assert_no_response().await;
     slave.acknowledge_all(&broker).await;
-    assert_eq!(wire.answer().await.opaque, second);
+    assert_eq!(wire.response().await.opaque, second);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_code_tells_what_was_late_and_of_both_the_slave() {
+async fn response_code_names_the_timeout_and_slave_timeout_takes_precedence() {
     use ResponseCode as R;
     for (flushed, copied, flush_ms, slave_ms, code) in [
         (false, true, "20", "60000", R::FLUSH_DISK_TIMEOUT),
@@ -134,7 +134,7 @@ async fn the_code_tells_what_was_late_and_of_both_the_slave() {
             [("flushDiskType", "SYNC_FLUSH"), ("syncFlushTimeout", flush_ms), ("slaveTimeout", slave_ms)];
         let (_dir, broker) = start(&settings).await;
         let mut wire = broker.connect().await;
-        let mut slave = Follower::connect(broker.ha, 0).await;
+        let mut slave = MockSlave::connect(broker.ha, 0).await;
         slave.acknowledge(&broker.broker, 0).await;
         send(&broker, &mut wire).await;
         if flushed {
@@ -143,34 +143,38 @@ async fn the_code_tells_what_was_late_and_of_both_the_slave() {
         if copied {
             slave.acknowledge_all(&broker).await;
         }
-        let answer = wire.answer().await;
-        assert_eq!(answer.code, code, "flushed {flushed}, copied {copied}");
-        assert_eq!(answer.field("queueOffset"), "0", "it is stored");
+        let response = wire.response().await;
+        assert_eq!(response.code, code, "flushed {flushed}, copied {copied}");
+        assert_eq!(response.field("queueOffset"), "0", "it is stored");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_was_promised_holds_when_the_mode_changes() {
+async fn pending_send_keeps_its_ack_condition_when_the_mode_changes() {
     let (_dir, broker) = start(&[]).await;
     let mut wire = broker.connect().await;
-    let mut slave = Follower::connect(broker.ha, 0).await;
+    let mut slave = MockSlave::connect(broker.ha, 0).await;
     let waiting = send(&broker, &mut wire).await;
     assert_eq!(wire.set("brokerRole=ASYNC_MASTER").await.code, ResponseCode::SUCCESS);
-    assert_eq!(wire.put("T", "y", "").await.code, ResponseCode::SUCCESS, "nobody is waited for now");
-    wire.nothing_is_due().await;
+    assert_eq!(
+        wire.put("T", "y", "").await.code,
+        ResponseCode::SUCCESS,
+        "an asynchronous master does not wait"
+    );
+    wire.assert_no_response().await;
     assert_eq!(broker.waiting_for_slaves(), 1);
     // After switching back, a new send waits behind the one that is already pending.
     wire.set("brokerRole=SYNC_MASTER").await;
     let later = send(&broker, &mut wire).await;
     slave.acknowledge_all(&broker).await;
-    assert_eq!((wire.answer().await.opaque, wire.answer().await.opaque), (waiting, later));
+    assert_eq!((wire.response().await.opaque, wire.response().await.opaque), (waiting, later));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_send_is_answered_with_fewer_copies_than_it_was_promised() {
+async fn send_requires_the_replica_count_in_effect_when_it_was_stored() {
     let (_dir, broker) = start(&[("inSyncReplicas", "3")]).await;
     let mut wire = broker.connect().await;
-    let mut slaves = [Follower::connect(broker.ha, 0).await, Follower::connect(broker.ha, 0).await];
+    let mut slaves = [MockSlave::connect(broker.ha, 0).await, MockSlave::connect(broker.ha, 0).await];
     for slave in &mut slaves {
         // Registers both slaves before any send: of two connections from one host, the older one counts only through
         // its later reports.
@@ -180,22 +184,22 @@ async fn no_send_is_answered_with_fewer_copies_than_it_was_promised() {
     wire.set("inSyncReplicas=2").await;
     let two = send(&broker, &mut wire).await;
     slaves[0].acknowledge_all(&broker).await;
-    assert_eq!(wire.answer().await.opaque, two, "one slave is enough for what came later");
-    wire.nothing_is_due().await;
+    assert_eq!(wire.response().await.opaque, two, "one slave is enough for what came later");
+    wire.assert_no_response().await;
     // The offset replicated to two members does not change here, so the report alone must complete the send.
     slaves[1].acknowledge_all(&broker).await;
-    assert_eq!(wire.answer().await.opaque, three);
+    assert_eq!(wire.response().await.opaque, three);
     let two = send(&broker, &mut wire).await;
     wire.set("inSyncReplicas=3").await;
     slaves[1].acknowledge_all(&broker).await;
-    assert_eq!(wire.answer().await.opaque, two, "it was promised no third copy");
+    assert_eq!(wire.response().await.opaque, two, "the send required only two copies");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_send_that_waits_hears_of_its_copies_after_somebody_else_has_asked_for_more() {
+async fn pending_send_completes_after_in_sync_replicas_is_raised() {
     let (_dir, broker) = start(&[]).await;
     let (mut wire, mut admin) = (broker.connect().await, broker.connect().await);
-    let mut slaves = [Follower::connect(broker.ha, 0).await, Follower::connect(broker.ha, 0).await];
+    let mut slaves = [MockSlave::connect(broker.ha, 0).await, MockSlave::connect(broker.ha, 0).await];
     for slave in &mut slaves {
         slave.acknowledge(&broker.broker, 0).await;
     }
@@ -203,13 +207,13 @@ async fn a_send_that_waits_hears_of_its_copies_after_somebody_else_has_asked_for
     for slave in &mut slaves {
         slave.acknowledge_all(&broker).await;
     }
-    assert_eq!(wire.answer().await.opaque, first);
+    assert_eq!(wire.response().await.opaque, first);
     let two = send(&broker, &mut wire).await;
-    wire.nothing_is_due().await;
+    wire.assert_no_response().await;
     // The offset replicated to three members stays unchanged, because the second slave sends no more reports.
     admin.set("inSyncReplicas=3").await;
     slaves[0].acknowledge_all(&broker).await;
-    assert_eq!(wire.answer().await.opaque, two);
+    assert_eq!(wire.response().await.opaque, two);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -217,25 +221,25 @@ async fn a_later_send_does_not_wait_for_the_slaves_of_an_earlier_one() {
     let settings = [("flushDiskType", "SYNC_FLUSH"), ("syncFlushTimeout", "60000")];
     let (_dir, broker) = start(&settings).await;
     let mut wire = broker.connect().await;
-    let mut slave = Follower::connect(broker.ha, 0).await;
+    let mut slave = MockSlave::connect(broker.ha, 0).await;
     let slow = send(&broker, &mut wire).await;
     wire.set("brokerRole=ASYNC_MASTER\nsyncFlushTimeout=20").await;
     let late = send(&broker, &mut wire).await;
-    let answer = wire.answer().await;
-    assert_eq!((answer.opaque, answer.code), (late, ResponseCode::FLUSH_DISK_TIMEOUT), "in its own time");
+    let response = wire.response().await;
+    assert_eq!((response.opaque, response.code), (late, ResponseCode::FLUSH_DISK_TIMEOUT), "in its own time");
     wire.set("syncFlushTimeout=60000").await;
     let flushed = send(&broker, &mut wire).await;
     broker.store.flush_now();
-    assert_eq!(wire.answer().await.opaque, flushed);
+    assert_eq!(wire.response().await.opaque, flushed);
     slave.acknowledge_all(&broker).await;
-    assert_eq!(wire.answer().await.opaque, slow);
+    assert_eq!(wire.response().await.opaque, slow);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_connection_that_goes_leaves_nothing_waiting() {
+async fn closed_connection_leaves_no_pending_sends() {
     let (_dir, broker) = start(&[]).await;
     let mut wire = broker.connect().await;
-    let _slave = Follower::connect(broker.ha, 0).await;
+    let _slave = MockSlave::connect(broker.ha, 0).await;
     send(&broker, &mut wire).await;
     until("it waits", || broker.waiting_for_slaves() == 1).await;
     drop(wire);
@@ -243,10 +247,10 @@ async fn a_connection_that_goes_leaves_nothing_waiting() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn everybody_can_see_how_far_slaves_are() {
+async fn ha_status_shows_slave_progress() {
     let (_dir, broker) = start(&[]).await;
     let mut wire = broker.connect().await;
-    let mut slave = Follower::connect(broker.ha, 0).await;
+    let mut slave = MockSlave::connect(broker.ha, 0).await;
     // A slave is in sync only after it has caught up once.
     slave.acknowledge(&broker.broker, 0).await;
     wire.put("T", "x", "WAIT\u{1}false\u{2}").await;
@@ -272,12 +276,12 @@ async fn everybody_can_see_how_far_slaves_are() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn metrics_tell_how_far_slaves_are() {
+async fn metrics_show_slave_progress() {
     let (_dir, broker) = start(&[]).await;
     let metrics = daemon::metrics::Metrics::new();
     broker::metrics::register(&metrics, &broker.broker, &Default::default());
     let mut wire = broker.connect().await;
-    let mut slave = Follower::connect(broker.ha, 0).await;
+    let mut slave = MockSlave::connect(broker.ha, 0).await;
     // A slave is in sync only after the master has seen it at the end of the log.
     slave.acknowledge(&broker.broker, 0).await;
     send(&broker, &mut wire).await;
@@ -287,15 +291,15 @@ async fn metrics_tell_how_far_slaves_are() {
     // A send is in the log, and may be on a slave, before it counts as waiting.
     until("it waits", || metrics.encode().contains("\ngantry_broker_sends_waiting_for_slaves 1.0")).await;
     let text = metrics.encode();
-    let follower = format!("{{follower=\"{}\"}}", slave.stream.local_addr().unwrap());
+    let replica = format!("{{follower=\"{}\"}}", slave.stream.local_addr().unwrap());
     for line in [
         "gantry_broker_followers 1.0".to_owned(),
         format!("gantry_broker_log_replicated_bytes {}.0", end - 1),
         "gantry_broker_sends_waiting_for_slaves 1.0".to_owned(),
-        format!("gantry_broker_follower_acked_bytes{follower} {}.0", end - 1),
-        format!("gantry_broker_follower_lag_bytes{follower} 1.0"),
-        format!("gantry_broker_follower_in_sync{follower} 1.0"),
-        format!("gantry_broker_follower_lag_seconds{follower} "),
+        format!("gantry_broker_follower_acked_bytes{replica} {}.0", end - 1),
+        format!("gantry_broker_follower_lag_bytes{replica} 1.0"),
+        format!("gantry_broker_follower_in_sync{replica} 1.0"),
+        format!("gantry_broker_follower_lag_seconds{replica} "),
     ] {
         assert!(text.contains(&format!("\n{line}")), "{line} in {text}");
     }
@@ -303,11 +307,11 @@ async fn metrics_tell_how_far_slaves_are() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_stopping_master_lets_its_slaves_have_the_last_of_the_log() {
+async fn stopping_master_sends_the_rest_of_its_log_to_slaves() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[]).await;
     let mut wire = broker.connect().await;
-    let mut slave = Follower::connect(broker.ha, 0).await;
+    let mut slave = MockSlave::connect(broker.ha, 0).await;
     // The master waits only for slaves that are in sync, so it must have seen this one before the first send.
     let is_known = async || {
         let status = wire.call(RequestCode::GET_BROKER_HA_STATUS, &[], b"").await;
@@ -320,7 +324,7 @@ async fn a_stopping_master_lets_its_slaves_have_the_last_of_the_log() {
         wire.put("T", &body, "").await;
     }
     let end: u64 = runtime(&mut wire, "commitLogMaxOffset").await;
-    broker.ask_to_stop();
+    broker.request_stop();
     while wire.next().await.is_some() {}
     slave.receive(end).await;
     slave.report(end).await;
@@ -332,24 +336,24 @@ async fn a_stopping_master_does_not_wait_for_ever() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[("drainTimeoutMillis", "20")]).await;
     let mut wire = broker.connect().await;
-    let slave = Follower::connect(broker.ha, 0).await;
+    let slave = MockSlave::connect(broker.ha, 0).await;
     wire.put("T", "x", "").await;
     broker.stop().await;
     drop(slave);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn whoever_waits_for_slaves_when_the_master_stops_hears_that_they_are_late() {
+async fn pending_sends_get_a_slave_timeout_when_the_master_stops() {
     let dir = tempfile::tempdir().unwrap();
     let settings = [&DOUBLE_WRITE[..], &[("drainTimeoutMillis", "20")]].concat();
     let broker = Running::start(dir.path(), &settings).await;
     let mut wire = broker.connect().await;
-    let _slave = Follower::connect(broker.ha, 0).await;
+    let _slave = MockSlave::connect(broker.ha, 0).await;
     let waiting = wire.send(RequestCode::SEND_MESSAGE_V2, &message_fields("T", "0", ""), b"x").await;
     assert!(runtime(&mut wire, "commitLogMaxOffset").await > 0, "it is stored");
-    broker.ask_to_stop();
-    let answer = wire.answer().await;
-    assert_eq!((answer.opaque, answer.code), (waiting, ResponseCode::FLUSH_SLAVE_TIMEOUT));
+    broker.request_stop();
+    let response = wire.response().await;
+    assert_eq!((response.opaque, response.code), (waiting, ResponseCode::FLUSH_SLAVE_TIMEOUT));
     broker.stop().await;
 }
 
@@ -360,7 +364,7 @@ async fn runtime(wire: &mut Wire, key: &str) -> u64 {
     rest.split('"').next().unwrap().parse().unwrap()
 }
 
-impl Follower {
+impl MockSlave {
     async fn acknowledge_all(&mut self, broker: &Unflushed) {
         let end = broker.store.written();
         self.receive(end).await;
@@ -369,10 +373,10 @@ impl Follower {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_change_of_topics_or_groups_is_answered_only_when_a_slave_has_it() {
+async fn topic_or_group_change_is_acknowledged_only_when_a_slave_has_it() {
     let (_dir, broker) = start(&[]).await;
     let mut wire = broker.connect().await;
-    let mut slave = Follower::connect(broker.ha, 0).await;
+    let mut slave = MockSlave::connect(broker.ha, 0).await;
     slave.acknowledge(&broker.broker, 0).await;
     let topic = [("topic", "T"), ("readQueueNums", "1"), ("writeQueueNums", "1"), ("perm", "6")];
     let (named, group) = ([("topic", "T")], [("groupName", "G")]);
@@ -389,35 +393,43 @@ async fn a_change_of_topics_or_groups_is_answered_only_when_a_slave_has_it() {
     ];
     for (code, fields, body) in changes {
         let before = broker.store.written();
-        let asked = wire.send(code, fields, body).await;
+        let opaque = wire.send(code, fields, body).await;
         until("it is in the log", || broker.store.written() > before).await;
-        wire.nothing_is_due().await;
+        wire.assert_no_response().await;
         slave.acknowledge_all(&broker).await;
-        let answer = wire.answer().await;
-        assert_eq!((answer.opaque, answer.code), (asked, ResponseCode::SUCCESS), "{code:?}: {answer:?}");
+        let response = wire.response().await;
+        assert_eq!(
+            (response.opaque, response.code),
+            (opaque, ResponseCode::SUCCESS),
+            "{code:?}: {response:?}"
+        );
         assert!(wire.call(code, fields, body).await.code != ResponseCode::FLUSH_SLAVE_TIMEOUT, "{code:?}");
         slave.acknowledge_all(&broker).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_topic_that_no_slave_has_is_told_as_such_however_often_it_is_asked_for() {
+async fn unreplicated_topic_change_is_reported_on_every_retry() {
     let (_dir, broker) = start(&[("slaveTimeout", "20")]).await;
     let mut wire = broker.connect().await;
     let late = ResponseCode::FLUSH_SLAVE_TIMEOUT;
     for slave_is_there in [false, true] {
         let mut slave = None;
         if slave_is_there {
-            let mut follower = Follower::connect(broker.ha, 0).await;
-            follower.acknowledge(&broker.broker, 0).await;
-            slave = Some(follower);
+            let mut replica = MockSlave::connect(broker.ha, 0).await;
+            replica.acknowledge(&broker.broker, 0).await;
+            slave = Some(replica);
         }
         // Without a connected slave there is nothing to wait for, so the request succeeds and tools keep working.
         let expected = if slave_is_there { late } else { ResponseCode::SUCCESS };
         for _ in 0..2 {
-            let answer = wire.make_topic("T", "1", "6").await;
-            assert_eq!(answer.code, expected, "{answer:?}");
-            assert!(answer.remark.starts_with("done, but too few slaves have it yet"), "{}", answer.remark);
+            let response = wire.create_topic("T", "1", "6").await;
+            assert_eq!(response.code, expected, "{response:?}");
+            assert!(
+                response.remark.starts_with("done, but too few slaves have it yet"),
+                "{}",
+                response.remark
+            );
         }
         drop(slave);
     }

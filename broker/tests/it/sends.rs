@@ -14,7 +14,7 @@ fn batch(n: usize) -> Vec<u8> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_send_in_any_spelling_is_answered_with_where_it_went() {
+async fn send_in_any_header_version_returns_its_queue_and_offset() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[]).await;
     let mut wire = broker.connect().await;
@@ -36,7 +36,7 @@ async fn a_send_in_any_spelling_is_answered_with_where_it_went() {
     assert_eq!((first.field("MSG_REGION"), first.field("TRACE_ON")), ("DefaultRegion", "true"));
     let second = wire.call(RequestCode::SEND_MESSAGE_V2, &message_fields("T", "2", ""), b"b").await;
     assert_eq!(second.field("queueOffset"), "1");
-    assert_eq!(second.field("transactionId").len(), 32, "an id is made for who has none");
+    assert_eq!(second.field("transactionId").len(), 32, "an id is generated if the message has none");
     let any = wire.call(RequestCode::SEND_MESSAGE_V2, &message_fields("T", "-1", ""), b"c").await;
     assert_eq!(any.code, ResponseCode::SUCCESS);
 }
@@ -47,13 +47,13 @@ async fn a_batch_is_stored_whole_with_one_id_each_or_not_at_all() {
     let broker = Running::start(dir.path(), &[]).await;
     let mut wire = broker.connect().await;
     let fields = with(message_fields("T", "0", ""), "m", "true");
-    let answer = wire.call(RequestCode::SEND_BATCH_MESSAGE, &fields, &batch(3)).await;
-    assert_eq!((answer.code, answer.field("queueOffset")), (ResponseCode::SUCCESS, "0"));
-    assert_eq!(answer.field("msgId").split(',').filter(|id| id.len() == 32).count(), 3);
+    let response = wire.call(RequestCode::SEND_BATCH_MESSAGE, &fields, &batch(3)).await;
+    assert_eq!((response.code, response.field("queueOffset")), (ResponseCode::SUCCESS, "0"));
+    assert_eq!(response.field("msgId").split(',').filter(|id| id.len() == 32).count(), 3);
     let whole = batch(3);
     for bad in [&whole[..whole.len() - 1], b"", b"\0\0\0\0", &batch(30_001)] {
-        let answer = wire.call(RequestCode::SEND_BATCH_MESSAGE, &fields, bad).await;
-        assert_eq!(answer.code, ResponseCode::MESSAGE_ILLEGAL, "{} bytes", bad.len());
+        let response = wire.call(RequestCode::SEND_BATCH_MESSAGE, &fields, bad).await;
+        assert_eq!(response.code, ResponseCode::MESSAGE_ILLEGAL, "{} bytes", bad.len());
     }
     assert_eq!(wire.pull("T", "0", "*", "0").await.field("maxOffset"), "3");
     let many = wire.call(RequestCode::SEND_BATCH_MESSAGE, &fields, &batch(30_000)).await;
@@ -61,7 +61,7 @@ async fn a_batch_is_stored_whole_with_one_id_each_or_not_at_all() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_topic_is_made_by_its_first_message_only_where_that_is_allowed() {
+async fn first_send_creates_a_topic_only_if_auto_creation_is_enabled() {
     let (on, off) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let broker = Running::start(on.path(), &[]).await;
     let mut wire = broker.connect().await;
@@ -70,29 +70,29 @@ async fn a_topic_is_made_by_its_first_message_only_where_that_is_allowed() {
     let text = String::from_utf8(topic.body).unwrap();
     assert!(text.contains("\"readQueueNums\":4") && text.contains("\"perm\":6"), "{text}");
     for name in ["a b", "ä", &"x".repeat(128), " "] {
-        let answer = wire.put(name, "x", "").await;
-        assert_eq!(answer.code, ResponseCode::INVALID_PARAMETER, "{name}: {answer:?}");
+        let response = wire.put(name, "x", "").await;
+        assert_eq!(response.code, ResponseCode::INVALID_PARAMETER, "{name}: {response:?}");
     }
     for queues in ["0", "-1", "-2147483648"] {
         let fields = with(message_fields("Zero", "0", ""), "d", queues);
-        let answer = wire.call(RequestCode::SEND_MESSAGE_V2, &fields, b"x").await;
-        assert_eq!(answer.code, ResponseCode::TOPIC_NOT_EXIST);
+        let response = wire.call(RequestCode::SEND_MESSAGE_V2, &fields, b"x").await;
+        assert_eq!(response.code, ResponseCode::TOPIC_NOT_EXIST);
     }
     let broker = Running::start(off.path(), &[("autoCreateTopicEnable", "false")]).await;
-    let answer = broker.connect().await.put("New", "x", "").await;
-    assert_eq!(answer.code, ResponseCode::TOPIC_NOT_EXIST);
-    assert!(answer.remark.starts_with("topic[New] not exist, apply first please!"), "{}", answer.remark);
+    let response = broker.connect().await.put("New", "x", "").await;
+    assert_eq!(response.code, ResponseCode::TOPIC_NOT_EXIST);
+    assert!(response.remark.starts_with("topic[New] not exist, apply first please!"), "{}", response.remark);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_may_not_be_sent_is_refused_with_its_code() {
+async fn invalid_sends_are_rejected_with_their_codes() {
     use ResponseCode as R;
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[("maxMessageSize", "1KiB")]).await;
     let mut wire = broker.connect().await;
-    wire.make_topic("T", "2", "6").await;
-    wire.make_topic("ReadOnly", "2", "4").await;
-    wire.make_topic("Empty", "0", "6").await;
+    wire.create_topic("T", "2", "6").await;
+    wire.create_topic("ReadOnly", "2", "4").await;
+    wire.create_topic("Empty", "0", "6").await;
     let body = "x".repeat(1025);
     let long = format!("k\u{1}{}", "v".repeat(40_000));
     let plain = |topic, queue, properties| (message_fields(topic, queue, properties), "x");
@@ -121,15 +121,15 @@ async fn what_may_not_be_sent_is_refused_with_its_code() {
         ),
     ];
     for ((fields, body), code, remark) in cases {
-        let answer = wire.call(RequestCode::SEND_MESSAGE_V2, &fields, body.as_bytes()).await;
-        assert_eq!(answer.code, code, "{remark}: {answer:?}");
-        assert!(answer.remark.contains(remark), "{} has {remark}", answer.remark);
+        let response = wire.call(RequestCode::SEND_MESSAGE_V2, &fields, body.as_bytes()).await;
+        assert_eq!(response.code, code, "{remark}: {response:?}");
+        assert!(response.remark.contains(remark), "{} has {remark}", response.remark);
     }
     assert_eq!(wire.pull("T", "0", "*", "0").await.field("maxOffset"), "0", "nothing was stored");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_one_way_send_is_stored_or_refused_in_silence() {
+async fn oneway_requests_get_no_response() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[]).await;
     let mut wire = broker.connect().await;
@@ -141,34 +141,36 @@ async fn a_one_way_send_is_stored_or_refused_in_silence() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn pipelined_sends_are_answered_once_each_and_keep_their_order() {
+async fn pipelined_sends_get_one_response_each_and_keep_their_order() {
     let dir = tempfile::tempdir().unwrap();
     let broker =
         Running::start(dir.path(), &[("flushDiskType", "SYNC_FLUSH"), ("syncFlushTimeout", "60000")]).await;
     let mut wire = broker.connect().await;
-    let mut asked = Vec::new();
+    let mut opaques = Vec::new();
     for i in 0..500 {
         let queue = if i % 5 == 4 { "99" } else { "0" };
-        asked.push(wire.send(RequestCode::SEND_MESSAGE_V2, &message_fields("T", queue, ""), b"x").await);
+        opaques.push(wire.send(RequestCode::SEND_MESSAGE_V2, &message_fields("T", queue, ""), b"x").await);
     }
-    let mut answers = Vec::new();
-    for _ in &asked {
-        answers.push(wire.answer().await);
+    let mut responses = Vec::new();
+    for _ in &opaques {
+        responses.push(wire.response().await);
     }
-    answers.sort_by_key(|a| a.opaque);
-    assert!(answers.iter().map(|a| a.opaque).eq(asked.iter().copied()));
-    let stored =
-        answers.iter().filter(|a| a.code == ResponseCode::SUCCESS).map(|a| a.field("queueOffset").to_owned());
+    responses.sort_by_key(|a| a.opaque);
+    assert!(responses.iter().map(|a| a.opaque).eq(opaques.iter().copied()));
+    let stored = responses
+        .iter()
+        .filter(|a| a.code == ResponseCode::SUCCESS)
+        .map(|a| a.field("queueOffset").to_owned());
     assert!(stored.eq((0..400).map(|i| i.to_string())));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_change_of_a_topic_holds_at_once_for_queues_that_were_sent_to() {
+async fn topic_change_applies_immediately_to_connections_that_sent_to_it() {
     use ResponseCode as R;
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[("autoCreateTopicEnable", "false")]).await;
     let (mut steady, mut roaming) = (broker.connect().await, broker.connect().await);
-    steady.make_topic("Other", "2", "6").await;
+    steady.create_topic("Other", "2", "6").await;
     let send = async |wire: &mut Wire, topic| {
         wire.call(RequestCode::SEND_MESSAGE_V2, &message_fields(topic, "1", ""), b"x").await
     };
@@ -183,14 +185,14 @@ async fn a_change_of_a_topic_holds_at_once_for_queues_that_were_sent_to() {
     ];
     for (change, expected) in changes {
         match change {
-            Some((queues, perm)) => steady.make_topic("T", queues, perm).await,
+            Some((queues, perm)) => steady.create_topic("T", queues, perm).await,
             None => steady.call(RequestCode::DELETE_TOPIC_IN_BROKER, &[("topic", "T")], b"").await,
         };
         for n in 0..6 {
-            let answer = send(if n % 2 == 0 { &mut steady } else { &mut roaming }, "T").await;
+            let response = send(if n % 2 == 0 { &mut steady } else { &mut roaming }, "T").await;
             let offset =
-                (answer.code == R::SUCCESS).then(|| answer.field("queueOffset").parse::<u64>().unwrap());
-            assert_eq!(offset.ok_or(answer.code), expected.map(|first| first + n), "{change:?}");
+                (response.code == R::SUCCESS).then(|| response.field("queueOffset").parse::<u64>().unwrap());
+            assert_eq!(offset.ok_or(response.code), expected.map(|first| first + n), "{change:?}");
             assert_eq!(send(&mut roaming, "Other").await.code, R::SUCCESS);
         }
     }

@@ -31,24 +31,24 @@ fn replicate(broker: &Unflushed, body: &str) {
     let record = NewRecord::of("T", 0, body.as_bytes());
     batch.push(broker.store.queue_or_create("T", 0).unwrap(), &record, 0, std::iter::empty());
     broker.store.append(&mut batch, 1).unwrap();
-    broker.broker.waiting.wake(batch.queue(0), batch.tags_code(0));
+    broker.broker.suspended_pulls.wake(batch.queue(0), batch.tags_code(0));
 }
 
 fn link(broker: &Unflushed) -> &SlaveLink {
-    broker.broker.terms.link()
+    broker.broker.role.link()
 }
 
-fn master_comes(broker: &Unflushed) {
+fn register_master(broker: &Unflushed) {
     link(broker).on_registered(Some(Addresses { address: "m:1".into(), ha_address: None }));
 }
 
-fn master_goes(broker: &Unflushed) {
+fn unregister_master(broker: &Unflushed) {
     link(broker).on_registered(None);
 }
 
 /// Returns a pull response's code, next offset and suggested broker id.
-fn told(answer: &Answer) -> (ResponseCode, &str, &str) {
-    (answer.code, answer.field("nextBeginOffset"), answer.field("suggestWhichBrokerId"))
+fn pull_outcome(response: &Response) -> (ResponseCode, &str, &str) {
+    (response.code, response.field("nextBeginOffset"), response.field("suggestWhichBrokerId"))
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -64,8 +64,8 @@ async fn a_slave_takes_no_messages_and_no_changes_of_its_tables() {
         RequestCode::SEND_REPLY_MESSAGE,
         RequestCode::SEND_REPLY_MESSAGE_V2,
     ] {
-        let answer = wire.call(code, &message_fields("T", "0", ""), b"x").await;
-        assert_eq!((answer.code, &*answer.remark), (ResponseCode::SYSTEM_BUSY, busy), "{code:?}");
+        let response = wire.call(code, &message_fields("T", "0", ""), b"x").await;
+        assert_eq!((response.code, &*response.remark), (ResponseCode::SYSTEM_BUSY, busy), "{code:?}");
     }
     for code in [
         RequestCode::UPDATE_AND_CREATE_TOPIC,
@@ -74,9 +74,12 @@ async fn a_slave_takes_no_messages_and_no_changes_of_its_tables() {
         RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST,
         RequestCode::DELETE_SUBSCRIPTIONGROUP,
     ] {
-        let answer = wire.call(code, &[("topic", "T"), ("groupName", "G")], b"{}").await;
-        assert_eq!(answer.code, ResponseCode::SYSTEM_ERROR, "{code:?}");
-        assert!(answer.remark.starts_with("Can't modify topic or subscription group from slave"), "{code:?}");
+        let response = wire.call(code, &[("topic", "T"), ("groupName", "G")], b"{}").await;
+        assert_eq!(response.code, ResponseCode::SYSTEM_ERROR, "{code:?}");
+        assert!(
+            response.remark.starts_with("Can't modify topic or subscription group from slave"),
+            "{code:?}"
+        );
     }
     let deletion = wire.call(RequestCode::DELETE_TOPIC_IN_BROKER, &[("topic", "T")], b"").await;
     assert_eq!(deletion.code, ResponseCode::SUCCESS, "Apache's tools ask slaves too");
@@ -108,9 +111,9 @@ async fn a_slave_serves_offsets_and_locks() {
 async fn a_slave_serves_pulls_only_when_it_may() {
     let (_dir, broker) = start(&[]).await;
     let mut wire = broker.connect().await;
-    let refused = wire.pull("T", "0", "*", "0").await;
-    assert_eq!(refused.code, ResponseCode::SYSTEM_BUSY);
-    assert!(refused.remark.starts_with("[REJECTREQUEST]"), "{}", refused.remark);
+    let error_response = wire.pull("T", "0", "*", "0").await;
+    assert_eq!(error_response.code, ResponseCode::SYSTEM_BUSY);
+    assert!(error_response.remark.starts_with("[REJECTREQUEST]"), "{}", error_response.remark);
     wire.set("slaveReadEnable=true").await;
     assert_eq!(wire.pull("T", "0", "*", "0").await.messages().len(), 3);
     wire.set("slaveReadEnable=false").await;
@@ -118,81 +121,104 @@ async fn a_slave_serves_pulls_only_when_it_may() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn with_the_master_gone_consumers_stay_and_keep_their_offsets() {
+async fn without_a_master_consumers_stay_on_the_slave_and_keep_their_offsets() {
     let (_dir, broker) = start(&[("slaveReadEnable", "true")]).await;
     let mut wire = broker.connect().await;
     let found = wire.pull("T", "1", "*", "0").await;
-    assert_eq!(told(&found), (ResponseCode::SUCCESS, "3", SLAVE));
-    assert_eq!(told(&wire.pull("T", "3", "*", "0").await), (ResponseCode::PULL_NOT_FOUND, "3", SLAVE));
-    // The master had more: that offset is no mistake of the client's.
-    assert_eq!(told(&wire.pull("T", "5", "*", "0").await), (ResponseCode::PULL_NOT_FOUND, "5", SLAVE));
-    assert_eq!(told(&wire.pull("T", "5", "*", "20").await), (ResponseCode::PULL_NOT_FOUND, "5", SLAVE));
-    // Held until the message comes that was asked for.
-    let held = wire.send(RequestCode::PULL_MESSAGE, &pull_fields("T", "4", "*", "60000"), b"").await;
-    until("it is held", || broker.broker.waiting.parked() == 1).await;
+    assert_eq!(pull_outcome(&found), (ResponseCode::SUCCESS, "3", SLAVE));
+    assert_eq!(
+        pull_outcome(&wire.pull("T", "3", "*", "0").await),
+        (ResponseCode::PULL_NOT_FOUND, "3", SLAVE)
+    );
+    // The master had more messages, so this offset is valid and must not be corrected.
+    assert_eq!(
+        pull_outcome(&wire.pull("T", "5", "*", "0").await),
+        (ResponseCode::PULL_NOT_FOUND, "5", SLAVE)
+    );
+    assert_eq!(
+        pull_outcome(&wire.pull("T", "5", "*", "20").await),
+        (ResponseCode::PULL_NOT_FOUND, "5", SLAVE)
+    );
+    // The pull stays suspended until the requested message arrives.
+    let suspended = wire.send(RequestCode::PULL_MESSAGE, &pull_fields("T", "4", "*", "60000"), b"").await;
+    until("the pull is suspended", || broker.broker.suspended_pulls.suspended() == 1).await;
     replicate(&broker, "d");
-    until("it is held again", || broker.broker.waiting.parked() == 1).await;
-    wire.nothing_is_due().await;
+    until("the pull is suspended again", || broker.broker.suspended_pulls.suspended() == 1).await;
+    wire.assert_no_response().await;
     replicate(&broker, "e");
-    let answer = wire.answer().await;
-    assert_eq!((answer.opaque, answer.messages()), (held, vec![(4, "e".to_owned())]));
+    let response = wire.response().await;
+    assert_eq!((response.opaque, response.messages()), (suspended, vec![(4, "e".to_owned())]));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn with_a_master_there_whoever_finds_nothing_is_sent_to_it() {
+async fn empty_pull_is_redirected_to_a_live_master() {
     let (_dir, broker) = start(&[("slaveReadEnable", "true")]).await;
-    master_comes(&broker);
+    register_master(&broker);
     let mut wire = broker.connect().await;
-    assert_eq!(told(&wire.pull("T", "1", "*", "0").await), (ResponseCode::SUCCESS, "3", MASTER));
+    assert_eq!(pull_outcome(&wire.pull("T", "1", "*", "0").await), (ResponseCode::SUCCESS, "3", MASTER));
     for (offset, wait) in [("3", "0"), ("4", "60000"), ("1000", "60000"), ("-1", "0")] {
-        let answer = wire.pull("T", offset, "*", wait).await;
-        assert_eq!(told(&answer), (ResponseCode::PULL_RETRY_IMMEDIATELY, offset, MASTER));
+        let response = wire.pull("T", offset, "*", wait).await;
+        assert_eq!(pull_outcome(&response), (ResponseCode::PULL_RETRY_IMMEDIATELY, offset, MASTER));
     }
     let filtered = wire.pull("T", "0", "other", "0").await;
-    assert_eq!(told(&filtered), (ResponseCode::PULL_RETRY_IMMEDIATELY, "3", MASTER), "looked through here");
+    assert_eq!(
+        pull_outcome(&filtered),
+        (ResponseCode::PULL_RETRY_IMMEDIATELY, "3", MASTER),
+        "looked through here"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_pull_that_does_not_get_to_the_master_is_not_tossed_to_and_fro() {
+async fn pull_that_cannot_reach_the_master_is_redirected_only_once() {
     let (_dir, broker) = start(&[("slaveReadEnable", "true")]).await;
-    master_comes(&broker);
+    register_master(&broker);
     let mut wire = broker.connect().await;
-    let away = (ResponseCode::PULL_RETRY_IMMEDIATELY, "3", MASTER);
-    assert_eq!(told(&wire.pull("T", "3", "*", "60000").await), away);
+    let redirect = (ResponseCode::PULL_RETRY_IMMEDIATELY, "3", MASTER);
+    assert_eq!(pull_outcome(&wire.pull("T", "3", "*", "60000").await), redirect);
     // The pull returns because the client's route has no master. This time it is suspended until a message arrives.
-    let held = wire.send(RequestCode::PULL_MESSAGE, &pull_fields("T", "3", "*", "60000"), b"").await;
-    until("it is held", || broker.broker.waiting.parked() == 1).await;
+    let suspended = wire.send(RequestCode::PULL_MESSAGE, &pull_fields("T", "3", "*", "60000"), b"").await;
+    until("the pull is suspended", || broker.broker.suspended_pulls.suspended() == 1).await;
     replicate(&broker, "d");
-    let answer = wire.answer().await;
-    assert_eq!((answer.opaque, answer.messages()), (held, vec![(3, "d".to_owned())]));
+    let response = wire.response().await;
+    assert_eq!((response.opaque, response.messages()), (suspended, vec![(3, "d".to_owned())]));
     // A pull at another offset is redirected again.
     assert_eq!(wire.pull("T", "4", "*", "60000").await.code, ResponseCode::PULL_RETRY_IMMEDIATELY);
-    let answer = wire.pull("T", "4", "*", "20").await;
-    assert_eq!(told(&answer), (ResponseCode::PULL_NOT_FOUND, "4", MASTER), "told once its time is over");
-    master_goes(&broker);
-    assert_eq!(told(&wire.pull("T", "4", "*", "0").await), (ResponseCode::PULL_NOT_FOUND, "4", SLAVE));
+    let response = wire.pull("T", "4", "*", "20").await;
+    assert_eq!(
+        pull_outcome(&response),
+        (ResponseCode::PULL_NOT_FOUND, "4", MASTER),
+        "redirected after the long poll times out"
+    );
+    unregister_master(&broker);
+    assert_eq!(
+        pull_outcome(&wire.pull("T", "4", "*", "0").await),
+        (ResponseCode::PULL_NOT_FOUND, "4", SLAVE)
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn whoever_waits_while_a_slave_starts_over_keeps_its_offset() {
+async fn suspended_pull_keeps_its_offset_when_a_slave_resets_its_log() {
     let (_dir, broker) = start(&[("slaveReadEnable", "true")]).await;
     let mut wire = broker.connect().await;
-    let held = wire.send(RequestCode::PULL_MESSAGE, &pull_fields("T", "3", "*", "60000"), b"").await;
-    until("it is held", || broker.broker.waiting.parked() == 1).await;
+    let suspended = wire.send(RequestCode::PULL_MESSAGE, &pull_fields("T", "3", "*", "60000"), b"").await;
+    until("the pull is suspended", || broker.broker.suspended_pulls.suspended() == 1).await;
     let queue = broker.store.queue("T", 0).unwrap();
-    broker.store.start_over(1 << 30).unwrap();
-    broker.broker.waiting.wake_all(&queue);
-    let answer = wire.answer().await;
-    assert_eq!((answer.opaque, told(&answer)), (held, (ResponseCode::PULL_NOT_FOUND, "3", SLAVE)));
+    broker.store.reset(1 << 30).unwrap();
+    broker.broker.suspended_pulls.wake_all(&queue);
+    let response = wire.response().await;
+    assert_eq!(
+        (response.opaque, pull_outcome(&response)),
+        (suspended, (ResponseCode::PULL_NOT_FOUND, "3", SLAVE))
+    );
     assert_eq!(wire.pull("T", "3", "*", "0").await.code, ResponseCode::PULL_NOT_FOUND);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn metrics_tell_how_far_behind_a_slave_is() {
+async fn metrics_show_slave_lag() {
     let (_dir, broker) = start(&[]).await;
     let metrics = daemon::metrics::Metrics::new();
     broker::metrics::register(&metrics, &broker.broker, &Default::default());
-    link(&broker).following().on_master_end(broker.store.written() + 7);
+    link(&broker).progress().on_master_end(broker.store.written() + 7);
     let text = metrics.encode();
     for line in [
         "gantry_broker_slave_connected 0.0",
@@ -218,6 +244,6 @@ async fn a_group_may_name_the_members_it_reads_from() {
     broker.broker.groups.put(group, 1).unwrap();
     let mut wire = broker.connect().await;
     assert_eq!(wire.pull("T", "0", "*", "0").await.field("suggestWhichBrokerId"), "5");
-    master_comes(&broker);
+    register_master(&broker);
     assert_eq!(wire.pull("T", "0", "*", "0").await.field("suggestWhichBrokerId"), MASTER);
 }

@@ -1,9 +1,9 @@
 //! Test helpers: brokers on free ports in their own directories, and a remoting protocol client. Every wait has a
 //! deadline.
 
-pub mod follower;
+pub mod managed;
 pub mod member;
-pub mod operated;
+pub mod mock_slave;
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -31,7 +31,7 @@ use tokio::task::JoinHandle;
 pub const DEADLINE: Duration = Duration::from_secs(20);
 
 /// Awaits a future, and panics after [`DEADLINE`].
-pub async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
+pub async fn with_deadline<T>(what: &str, future: impl Future<Output = T>) -> T {
     within(what, DEADLINE, future).await
 }
 
@@ -85,25 +85,25 @@ impl Running {
         Wire::connect(self.addr, Serialization::Json).await
     }
 
-    pub fn ask_to_stop(&self) {
+    pub fn request_stop(&self) {
         self.shutdown.trigger();
     }
 
     /// Waits until the broker exits without being asked to.
     pub async fn ended(self) -> Result<(), broker::RunError> {
-        soon("broker ends", self.task).await.unwrap()
+        with_deadline("broker ends", self.task).await.unwrap()
     }
 
     pub async fn stop(self) {
-        self.ask_to_stop();
-        soon("broker stops", self.task).await.unwrap().unwrap();
+        self.request_stop();
+        with_deadline("broker stops", self.task).await.unwrap().unwrap();
     }
 }
 
 /// Waits until the previous store in this directory releases its lock. Another thread may still be dropping it.
 pub async fn until_unlocked(dir: &Path) {
     let is_free = || std::fs::File::open(dir.join("lock")).ok().is_none_or(|file| file.try_lock().is_ok());
-    until("the folder is unlocked", is_free).await;
+    until("the directory is unlocked", is_free).await;
 }
 
 /// A broker whose store has no threads: nothing is flushed unless the test does it.
@@ -128,7 +128,7 @@ impl Unflushed {
         tokio::spawn(remoting::serve(listener, service, Limits::default(), Arc::default(), stopped.clone()));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let ha = listener.local_addr().unwrap();
-        if let Role::Leading(leader) = broker.terms.role() {
+        if let Role::Master(leader) = broker.role.current() {
             tokio::spawn(leader.clone().serve(listener.into(), stopped));
         }
         Unflushed { addr, ha, broker, store, stop }
@@ -146,7 +146,7 @@ impl Unflushed {
 
 /// A decoded response frame.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Answer {
+pub struct Response {
     pub opaque: i32,
     pub code: ResponseCode,
     pub remark: String,
@@ -154,7 +154,7 @@ pub struct Answer {
     pub body: Vec<u8>,
 }
 
-impl Answer {
+impl Response {
     pub fn field(&self, name: &str) -> &str {
         self.fields.iter().find(|(k, _)| k == name).map_or("", |(_, v)| v)
     }
@@ -172,8 +172,8 @@ impl Answer {
 }
 
 /// A frame received from the broker.
-pub enum Came {
-    Answer(Answer),
+pub enum Incoming {
+    Response(Response),
     Request(RequestCode, Vec<(String, String)>),
 }
 
@@ -182,7 +182,7 @@ pub struct Wire {
     pub stream: TcpStream,
     pub serialization: Serialization,
     /// Opaque id of the last request received from the broker.
-    pub asked: i32,
+    pub last_request_opaque: i32,
     buffer: Vec<u8>,
     queued: Vec<u8>,
     opaque: i32,
@@ -190,8 +190,15 @@ pub struct Wire {
 
 impl Wire {
     pub async fn connect(addr: SocketAddr, serialization: Serialization) -> Wire {
-        let stream = soon("connect", TcpStream::connect(addr)).await.unwrap();
-        Wire { stream, serialization, asked: 0, buffer: Vec::new(), queued: Vec::new(), opaque: 0 }
+        let stream = with_deadline("connect", TcpStream::connect(addr)).await.unwrap();
+        Wire {
+            stream,
+            serialization,
+            last_request_opaque: 0,
+            buffer: Vec::new(),
+            queued: Vec::new(),
+            opaque: 0,
+        }
     }
 
     /// Sends a request; returns its opaque id.
@@ -206,7 +213,7 @@ impl Wire {
 
     async fn write(&mut self, code: RequestCode, fields: &[(&str, &str)], body: &[u8], oneway: bool) -> i32 {
         let opaque = self.queue(code, fields, body, oneway);
-        soon("write", self.stream.write_all(&std::mem::take(&mut self.queued))).await.unwrap();
+        with_deadline("write", self.stream.write_all(&std::mem::take(&mut self.queued))).await.unwrap();
         opaque
     }
 
@@ -220,23 +227,23 @@ impl Wire {
     }
 
     /// Returns the next frame, `None` at the end of the connection.
-    pub async fn next(&mut self) -> Option<Came> {
+    pub async fn next(&mut self) -> Option<Incoming> {
         loop {
             if let Decoded::Frame(f, used) = frame::decode(&self.buffer) {
                 let mut fields = Vec::new();
                 f.header.ext.visit(|k, v| fields.push((k.to_owned(), v.into_owned())));
-                let came = if f.header.is_response() {
+                let incoming = if f.header.is_response() {
                     let remark = f.header.remark.as_deref().unwrap_or("").to_owned();
                     let (opaque, code) = (f.header.opaque, ResponseCode(f.header.code));
-                    Came::Answer(Answer { opaque, code, remark, fields, body: f.body.to_vec() })
+                    Incoming::Response(Response { opaque, code, remark, fields, body: f.body.to_vec() })
                 } else {
-                    self.asked = f.header.opaque;
-                    Came::Request(RequestCode(f.header.code), fields)
+                    self.last_request_opaque = f.header.opaque;
+                    Incoming::Request(RequestCode(f.header.code), fields)
                 };
                 self.buffer.drain(..used);
-                return Some(came);
+                return Some(incoming);
             }
-            match soon("a frame", self.stream.read_buf(&mut self.buffer)).await {
+            match with_deadline("a frame", self.stream.read_buf(&mut self.buffer)).await {
                 Ok(1..) => {}
                 _ => return None,
             }
@@ -244,29 +251,29 @@ impl Wire {
     }
 
     /// Returns the next response, skipping requests from the broker.
-    pub async fn answer(&mut self) -> Answer {
+    pub async fn response(&mut self) -> Response {
         loop {
             match self.next().await.expect("the connection is open") {
-                Came::Answer(answer) => return answer,
-                Came::Request(..) => {}
+                Incoming::Response(response) => return response,
+                Incoming::Request(..) => {}
             }
         }
     }
 
     /// Sends a request and returns the next response, asserting that it belongs to this request.
-    pub async fn call(&mut self, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) -> Answer {
+    pub async fn call(&mut self, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) -> Response {
         let opaque = self.send(code, fields, body).await;
-        let answer = self.answer().await;
-        assert_eq!(answer.opaque, opaque, "{code:?}: {answer:?}");
-        answer
+        let response = self.response().await;
+        assert_eq!(response.opaque, opaque, "{code:?}: {response:?}");
+        response
     }
 
     /// Returns the fields of the next request with this code, skipping all other frames.
     pub async fn request(&mut self, code: RequestCode) -> Vec<(String, String)> {
         loop {
             match self.next().await.expect("the connection is open") {
-                Came::Request(came, fields) if came == code => return fields,
-                Came::Request(..) | Came::Answer(_) => {}
+                Incoming::Request(incoming, fields) if incoming == code => return fields,
+                Incoming::Request(..) | Incoming::Response(_) => {}
             }
         }
     }
@@ -275,38 +282,38 @@ impl Wire {
     pub async fn reply(&mut self, code: ResponseCode, body: &[u8]) {
         let head = CommandHead {
             flag: protocol::header::FLAG_RESPONSE,
-            ..CommandHead::request(self.serialization, code.0, self.asked)
+            ..CommandHead::request(self.serialization, code.0, self.last_request_opaque)
         };
         let mut out = Vec::new();
         frame::encode(&mut out, &head, &Fields(&[]), body);
-        soon("write", self.stream.write_all(&out)).await.unwrap();
+        with_deadline("write", self.stream.write_all(&out)).await.unwrap();
     }
 
     /// Sends a message to queue 0.
-    pub async fn put(&mut self, topic: &str, body: &str, properties: &str) -> Answer {
+    pub async fn put(&mut self, topic: &str, body: &str, properties: &str) -> Response {
         self.call(RequestCode::SEND_MESSAGE_V2, &message_fields(topic, "0", properties), body.as_bytes())
             .await
     }
 
     /// Pulls from queue 0.
-    pub async fn pull(&mut self, topic: &str, offset: &str, tags: &str, wait_ms: &str) -> Answer {
+    pub async fn pull(&mut self, topic: &str, offset: &str, tags: &str, wait_ms: &str) -> Response {
         self.call(RequestCode::PULL_MESSAGE, &pull_fields(topic, offset, tags, wait_ms), b"").await
     }
 
     /// Changes live settings.
-    pub async fn set(&mut self, settings: &str) -> Answer {
+    pub async fn set(&mut self, settings: &str) -> Response {
         self.call(RequestCode::UPDATE_BROKER_CONFIG, &[], settings.as_bytes()).await
     }
 
     /// Asserts that no other response is ready. Uses two round trips, because a released response is written before the
     /// second one completes.
-    pub async fn nothing_is_due(&mut self) {
+    pub async fn assert_no_response(&mut self) {
         for _ in 0..2 {
             self.call(RequestCode::GET_MAX_OFFSET, &[("topic", "T"), ("queueId", "0")], b"").await;
         }
     }
 
-    pub async fn make_topic(&mut self, topic: &str, queues: &str, perm: &str) -> Answer {
+    pub async fn create_topic(&mut self, topic: &str, queues: &str, perm: &str) -> Response {
         let fields = [
             ("topic", topic),
             ("defaultTopic", "TBW102"),

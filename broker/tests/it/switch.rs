@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use broker::name_servers;
-use broker::role::Duty;
+use broker::role::TargetRole;
 use daemon::signals::Shutdown;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message;
@@ -24,14 +24,14 @@ const DOUBLE_WRITE: [(&str, &str); 3] =
     [("inSyncReplicas", "2"), ("slaveTimeout", "60000"), ("offsetReplicationInterval", "10")];
 const PRODUCERS: usize = 4;
 /// Number of messages acknowledged between two role changes.
-const BETWEEN: usize = 200;
+const MESSAGES_PER_PHASE: usize = 200;
 
 /// Starts a master and its slave.
 async fn pair(dirs: &[tempfile::TempDir; 2]) -> [Member; 2] {
     let first =
         Member::start(dirs[0].path(), &[&DOUBLE_WRITE[..], &[("brokerRole", "SYNC_MASTER")]].concat()).await;
-    let second = Member::follow(dirs[1].path(), &DOUBLE_WRITE, &first).await;
-    second.level_with(&first).await;
+    let second = Member::start_slave(dirs[1].path(), &DOUBLE_WRITE, &first).await;
+    second.wait_caught_up(&first).await;
     [first, second]
 }
 
@@ -40,16 +40,16 @@ fn dirs() -> [tempfile::TempDir; 2] {
 }
 
 /// Swaps the roles. The old master starts replicating once it learns the new master's address.
-async fn change_places(from: &Member, to: &Member) {
-    soon("the master has handed over", from.broker.switch(Duty::Wait { id: 1 })).await;
-    soon("the slave leads", to.broker.switch(Duty::Lead)).await;
-    soon("the master follows", from.broker.switch(Duty::Follow { id: 1 })).await;
+async fn swap_roles(from: &Member, to: &Member) {
+    with_deadline("the master has handed over", from.broker.switch(TargetRole::Idle { id: 1 })).await;
+    with_deadline("the slave leads", to.broker.switch(TargetRole::Master)).await;
+    with_deadline("the master follows", from.broker.switch(TargetRole::Slave { id: 1 })).await;
 }
 
 /// Swaps the roles and gives the old master the new master's address.
 async fn hand_over(from: &Member, to: &Member) {
-    change_places(from, to).await;
-    from.told(to.addr, to.ha);
+    swap_roles(from, to).await;
+    from.set_master(to.addr, to.ha);
 }
 
 /// A mock name server for one group. Maps each broker id to its client and replication addresses.
@@ -58,11 +58,14 @@ struct NameServer(Mutex<BTreeMap<i64, (String, String)>>);
 
 impl Handler for NameServer {
     fn handle(&self, _: &Peer, request: &Request<'_>, reply: &mut Reply) {
-        let Ok(told) = RegisterBroker::decode(&request.header.ext) else { return };
+        let Ok(registration) = RegisterBroker::decode(&request.header.ext) else { return };
         let mut group = self.0.lock().unwrap();
-        group.retain(|_, (address, _)| *address != told.broker_addr);
-        group.insert(told.broker_id, (told.broker_addr.into_owned(), told.ha_server_addr.into_owned()));
-        if let Some((master, ha)) = group.get(&0).filter(|_| told.broker_id != 0) {
+        group.retain(|_, (address, _)| *address != registration.broker_addr);
+        group.insert(
+            registration.broker_id,
+            (registration.broker_addr.into_owned(), registration.ha_server_addr.into_owned()),
+        );
+        if let Some((master, ha)) = group.get(&0).filter(|_| registration.broker_id != 0) {
             let (master_addr, ha_server_addr) = (Some(master.clone().into()), Some(ha.clone().into()));
             reply.set_ext(RegisterBrokerReply { ha_server_addr, master_addr, was_registered: None });
         }
@@ -95,21 +98,21 @@ async fn produce(
     let (mut sent, mut to) = (Vec::new(), 0);
     while !stop.load(Ordering::Relaxed) {
         let body = format!("{number}-{}", sent.len());
-        let answer = wires[to].put("T", &body, "").await;
-        match answer.code {
+        let response = wires[to].put("T", &body, "").await;
+        match response.code {
             ResponseCode::SUCCESS => {
                 sent.push(body);
                 acknowledged.fetch_add(1, Ordering::Relaxed);
             }
             ResponseCode::SERVICE_NOT_AVAILABLE | ResponseCode::SYSTEM_BUSY => to = 1 - to,
-            code => panic!("{code:?}: {}", answer.remark),
+            code => panic!("{code:?}: {}", response.remark),
         }
     }
     sent
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_master_becomes_a_slave_and_back_under_load_and_no_client_notices_but_by_refusals() {
+async fn role_swaps_under_load_keep_connections_and_acknowledged_messages() {
     let dirs = dirs();
     let members = pair(&dirs).await;
     let [first, second] = &members;
@@ -120,34 +123,34 @@ async fn a_master_becomes_a_slave_and_back_under_load_and_no_client_notices_but_
         producers.push(tokio::spawn(produce(number, wires, stop.clone(), acknowledged.clone())));
     }
     let mut reader = first.connect().await;
-    let go_on = async || {
-        let enough = acknowledged.load(Ordering::Relaxed) + BETWEEN;
-        soon("messages are acknowledged", async {
+    let wait_for_more = async || {
+        let enough = acknowledged.load(Ordering::Relaxed) + MESSAGES_PER_PHASE;
+        with_deadline("messages are acknowledged", async {
             while acknowledged.load(Ordering::Relaxed) < enough {
                 tokio::task::yield_now().await;
             }
         })
         .await;
     };
-    go_on().await;
+    wait_for_more().await;
     hand_over(first, second).await;
-    go_on().await;
-    first.level_with(second).await;
+    wait_for_more().await;
+    first.wait_caught_up(second).await;
     hand_over(second, first).await;
-    go_on().await;
-    second.level_with(first).await;
+    wait_for_more().await;
+    second.wait_caught_up(first).await;
     // A slave may reconnect while the roles change, but not afterwards. The test's clients cannot reconnect at all.
     let accepted = || members.each_ref().map(|member| member.stats.accepted.load(Ordering::Relaxed));
     let after_the_change = accepted();
     assert!(after_the_change.iter().all(|count| *count as usize <= PRODUCERS + 20), "{after_the_change:?}");
-    go_on().await;
+    wait_for_more().await;
     stop.store(true, Ordering::Relaxed);
 
     let mut sent = BTreeSet::new();
     for producer in producers {
-        sent.extend(soon("a producer ends", producer).await.unwrap());
+        sent.extend(with_deadline("a producer ends", producer).await.unwrap());
     }
-    second.level_with(first).await;
+    second.wait_caught_up(first).await;
     for member in &members {
         let stored: BTreeSet<String> = bodies(member, "T").into_iter().collect();
         let lost: Vec<_> = sent.difference(&stored).collect();
@@ -161,7 +164,7 @@ async fn a_master_becomes_a_slave_and_back_under_load_and_no_client_notices_but_
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn topics_and_offsets_are_those_of_whoever_leads() {
+async fn topics_and_offsets_follow_the_current_master() {
     let dirs = dirs();
     let [first, second] = pair(&dirs).await;
     let (mut to_first, mut to_second) = (first.connect().await, second.connect().await);
@@ -171,26 +174,26 @@ async fn topics_and_offsets_are_those_of_whoever_leads() {
     assert_eq!(to_first.put("T", "one", "").await.code, ResponseCode::SUCCESS);
     assert_eq!(to_first.call(code, &commit("1"), b"").await.code, ResponseCode::SUCCESS);
     hand_over(&first, &second).await;
-    assert_eq!(second.broker.offsets.get("G", "T", 0), Some(1), "the last word of the old master");
+    assert_eq!(second.broker.offsets.get("G", "T", 0), Some(1), "the old master's last commit");
 
-    assert_eq!(to_first.make_topic("New", "1", "6").await.code, ResponseCode::SYSTEM_ERROR, "a slave now");
-    assert_eq!(to_second.make_topic("New", "1", "6").await.code, ResponseCode::SUCCESS);
+    assert_eq!(to_first.create_topic("New", "1", "6").await.code, ResponseCode::SYSTEM_ERROR, "a slave now");
+    assert_eq!(to_second.create_topic("New", "1", "6").await.code, ResponseCode::SUCCESS);
     assert_eq!(to_second.call(code, &commit("2"), b"").await.code, ResponseCode::SUCCESS);
     assert_eq!(to_second.put("New", "two", "").await.code, ResponseCode::SUCCESS);
-    first.level_with(&second).await;
+    first.wait_caught_up(&second).await;
     assert!(first.broker.topics.get("New").is_some());
     until("the offset came", || first.broker.offsets.get("G", "T", 0) == Some(2)).await;
 
     hand_over(&second, &first).await;
     assert_eq!(to_first.put("New", "three", "").await.code, ResponseCode::SUCCESS);
-    second.level_with(&first).await;
+    second.wait_caught_up(&first).await;
     assert_eq!(bodies(&second, "New"), ["two", "three"]);
     second.stop().await;
     first.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn name_servers_hear_who_leads_and_the_old_master_hears_it_from_them() {
+async fn name_servers_learn_the_new_master_and_pass_it_to_the_old_one() {
     let (dirs, name_server) = (dirs(), Arc::<NameServer>::default());
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
@@ -210,13 +213,13 @@ async fn name_servers_hear_who_leads_and_the_old_master_hears_it_from_them() {
     let group =
         |master: &Member, slave: &Member| vec![(0, master.addr.to_string()), (1, slave.addr.to_string())];
     until("both are known", || known() == group(first, second)).await;
-    change_places(first, second).await;
+    swap_roles(first, second).await;
     until("the new master is known", || known() == group(second, first)).await;
     assert_eq!(second.connect().await.put("T", "x", "").await.code, ResponseCode::SUCCESS, "with its copy");
-    first.level_with(second).await;
+    first.wait_caught_up(second).await;
     shutdown.trigger();
     for ended in registering {
-        soon("it leaves the name server", ended).await.unwrap();
+        with_deadline("it leaves the name server", ended).await.unwrap();
     }
     let [first, second] = members;
     first.stop().await;
@@ -224,30 +227,30 @@ async fn name_servers_hear_who_leads_and_the_old_master_hears_it_from_them() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_message_that_no_slave_has_when_its_master_goes_is_to_be_sent_again() {
+async fn unreplicated_send_gets_a_retriable_error_when_the_master_steps_down() {
     let dir = tempfile::tempdir().unwrap();
     let settings =
         [&DOUBLE_WRITE[..], &[("brokerRole", "SYNC_MASTER"), ("drainTimeoutMillis", "20")]].concat();
     let master = Member::start(dir.path(), &settings).await;
-    let mut slave = Follower::connect(master.ha, 0).await;
+    let mut slave = MockSlave::connect(master.ha, 0).await;
     slave.acknowledge(&master.broker, 0).await;
     let mut wire = master.connect().await;
     let sent = wire.send(RequestCode::SEND_MESSAGE_V2, &message_fields("T", "0", ""), b"x").await;
     until("it is stored", || master.broker.store.written() > 0).await;
-    soon("it waits", master.broker.switch(Duty::Wait { id: 0 })).await;
-    let answer = wire.answer().await;
-    assert_eq!((answer.opaque, answer.code), (sent, ResponseCode::SERVICE_NOT_AVAILABLE));
-    assert!(answer.remark.contains("master no more"), "{}", answer.remark);
+    with_deadline("it waits", master.broker.switch(TargetRole::Idle { id: 0 })).await;
+    let response = wire.response().await;
+    assert_eq!((response.opaque, response.code), (sent, ResponseCode::SERVICE_NOT_AVAILABLE));
+    assert!(response.remark.contains("no longer the master"), "{}", response.remark);
     // With that code official clients of all versions try another broker.
     assert_eq!(wire.put("T", "y", "").await.code, ResponseCode::SERVICE_NOT_AVAILABLE);
     // The broker can become the master again, and the rejected sends do not affect later ones.
-    soon("it leads", master.broker.switch(Duty::Lead)).await;
-    let mut slave = Follower::connect(master.ha, 0).await;
+    with_deadline("it leads", master.broker.switch(TargetRole::Master)).await;
+    let mut slave = MockSlave::connect(master.ha, 0).await;
     let waiting = wire.send(RequestCode::SEND_MESSAGE_V2, &message_fields("T", "0", ""), b"z").await;
     until("it waits for the slave", || master.broker.waiting_for_slaves.load(Ordering::Relaxed) == 1).await;
     slave.receive(master.broker.store.written()).await;
     slave.report(slave.received).await;
-    let answer = wire.answer().await;
-    assert_eq!((answer.opaque, answer.code), (waiting, ResponseCode::SUCCESS));
+    let response = wire.response().await;
+    assert_eq!((response.opaque, response.code), (waiting, ResponseCode::SUCCESS));
     master.stop().await;
 }

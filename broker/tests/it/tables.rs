@@ -19,7 +19,7 @@ async fn a_list_of_topics_or_groups_is_one_write_on_master_and_slave() {
     let dirs = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
     let master = Unflushed::start(dirs[0].path(), &[]).await;
     let broker = &master.broker;
-    broker.metadata.switch_on(&broker.offsets);
+    broker.metadata.enable(&broker.offsets);
     let names = || (0..20).map(|n| format!("N{n}"));
     broker
         .put_topics(names().map(|topic_name| TopicConfig { topic_name, ..TopicConfig::default() }).collect())
@@ -30,12 +30,12 @@ async fn a_list_of_topics_or_groups_is_one_write_on_master_and_slave() {
     let config = config(dirs[1].path(), &[]);
     let other =
         broker::Broker::new(config, master.store.clone(), master.addr, broker::metrics::requests()).unwrap();
-    broker::metadata::apply::take_over_rest(&other, other.terms.link()).unwrap();
+    broker::metadata::apply::apply_pending(&other, other.role.link()).unwrap();
     assert_eq!((writes(&other), other.groups.all().0), ((1, 1), broker.groups.all().0));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_group_without_an_offset_begins_at_the_front_or_is_told_to_decide() {
+async fn group_without_an_offset_gets_zero_or_not_found() {
     use ResponseCode as R;
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[]).await;
@@ -52,15 +52,15 @@ async fn a_group_without_an_offset_begins_at_the_front_or_is_told_to_decide() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn offsets_are_kept_only_for_what_exists() {
+async fn offsets_are_stored_only_for_existing_groups_topics_and_queues() {
     use ResponseCode as R;
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[("autoCreateSubscriptionGroup", "false")]).await;
     let mut wire = broker.connect().await;
     wire.put("T", "x", "").await;
     let commit = RequestCode::UPDATE_CONSUMER_OFFSET;
-    let answer = wire.call(commit, &offset_fields("T", "0"), b"").await;
-    assert_eq!((answer.code, &*answer.remark), (R::SUBSCRIPTION_GROUP_NOT_EXIST, "Group G not exist!"));
+    let response = wire.call(commit, &offset_fields("T", "0"), b"").await;
+    assert_eq!((response.code, &*response.remark), (R::SUBSCRIPTION_GROUP_NOT_EXIST, "Group G not exist!"));
     broker.stop().await;
     // With automatic group creation, a commit also creates the group if its name is valid.
     let broker = Running::start(dir.path(), &[]).await;
@@ -86,7 +86,7 @@ async fn a_restart_keeps_messages_topics_groups_and_offsets() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[]).await;
     let mut wire = broker.connect().await;
-    wire.make_topic("Made", "3", "6").await;
+    wire.create_topic("Made", "3", "6").await;
     wire.put("T", "before", "").await;
     wire.pull("T", "0", "*", "0").await;
     wire.call(RequestCode::UPDATE_CONSUMER_OFFSET, &offset_fields("T", "0"), b"").await;
@@ -98,15 +98,15 @@ async fn a_restart_keeps_messages_topics_groups_and_offsets() {
     assert_eq!(wire.pull("T", "0", "*", "0").await.messages(), [(0, "before".to_owned())]);
     let offset = wire.call(RequestCode::QUERY_CONSUMER_OFFSET, &offset_fields("T", "0"), b"").await;
     assert_eq!(offset.field("offset"), "1", "kept, and moved back from 7 to the end of the queue");
-    let made = wire.call(RequestCode::GET_TOPIC_CONFIG, &[("topic", "Made")], b"").await;
-    assert!(String::from_utf8(made.body).unwrap().contains("\"readQueueNums\":3"));
+    let auto_created = wire.call(RequestCode::GET_TOPIC_CONFIG, &[("topic", "Made")], b"").await;
+    assert!(String::from_utf8(auto_created.body).unwrap().contains("\"readQueueNums\":3"));
     let kept = wire.call(RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, &[("group", "Kept")], b"").await;
     assert!(String::from_utf8(kept.body).unwrap().contains("\"retryMaxTimes\":3"));
     assert_eq!(wire.put("T", "after", "").await.field("queueOffset"), "1");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_topic_made_anew_has_nothing_of_the_deleted_one_even_after_a_restart() {
+async fn recreated_topic_has_no_old_data_even_after_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[]).await;
     let mut wire = broker.connect().await;
@@ -137,7 +137,7 @@ async fn a_topic_deleted_among_sends_is_gone_after_a_restart() {
     let mut admin = broker.connect().await;
     let topics: Vec<String> = (0..20).map(|i| format!("T{i}")).collect();
     for topic in &topics {
-        admin.make_topic(topic, "4", "6").await;
+        admin.create_topic(topic, "4", "6").await;
         let sent = Arc::new(AtomicUsize::new(0));
         let mut senders = tokio::task::JoinSet::new();
         for _ in 0..3 {
@@ -151,7 +151,7 @@ async fn a_topic_deleted_among_sends_is_gone_after_a_restart() {
         }
         until("all are sending", || sent.load(SeqCst) > 30).await;
         admin.call(RequestCode::DELETE_TOPIC_IN_BROKER, &[("topic", topic)], b"").await;
-        soon("senders stop", senders.join_all()).await;
+        with_deadline("senders stop", senders.join_all()).await;
     }
     broker.stop().await;
     let broker = Running::start(dir.path(), &settings).await;
@@ -169,27 +169,28 @@ async fn system_topics_are_neither_changed_nor_deleted() {
     let mut wire = broker.connect().await;
     for topic in ["TBW102", "SCHEDULE_TOPIC_XXXX", "DefaultCluster", "b", "rmq_sys_wheel_timer"] {
         let want = format!("The topic[{topic}] is conflict with system topic.");
-        let changed = wire.make_topic(topic, "1", "6").await;
+        let changed = wire.create_topic(topic, "1", "6").await;
         let deleted = wire.call(RequestCode::DELETE_TOPIC_IN_BROKER, &[("topic", topic)], b"").await;
-        for answer in [changed, deleted] {
-            assert_eq!((answer.code, answer.remark), (ResponseCode::INVALID_PARAMETER, want.clone()));
+        for response in [changed, deleted] {
+            assert_eq!((response.code, response.remark), (ResponseCode::INVALID_PARAMETER, want.clone()));
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn numbers_no_topic_or_group_can_have_are_refused() {
+async fn invalid_queue_counts_and_permissions_are_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[]).await;
     let mut wire = broker.connect().await;
     for queues in ["-1", "65536", "2147483647"] {
-        assert_eq!(wire.make_topic("T", queues, "6").await.code, ResponseCode::INVALID_PARAMETER);
+        assert_eq!(wire.create_topic("T", queues, "6").await.code, ResponseCode::INVALID_PARAMETER);
         // It is the number of queues of the group's retry topic.
         let group = format!("{{\"groupName\":\"G\",\"retryQueueNums\":{queues}}}");
-        let answer = wire.call(RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &[], group.as_bytes()).await;
-        assert_eq!(answer.code, ResponseCode::INVALID_PARAMETER, "{answer:?}");
+        let response =
+            wire.call(RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &[], group.as_bytes()).await;
+        assert_eq!(response.code, ResponseCode::INVALID_PARAMETER, "{response:?}");
     }
-    assert_eq!(wire.make_topic("T", "4", "16").await.code, ResponseCode::INVALID_PARAMETER);
+    assert_eq!(wire.create_topic("T", "4", "16").await.code, ResponseCode::INVALID_PARAMETER);
 }
 
 fn heartbeat(client: &str, tags: &str, version: u32) -> String {
@@ -201,7 +202,7 @@ fn heartbeat(client: &str, tags: &str, version: u32) -> String {
 /// Waits for NOTIFY_CONSUMER_IDS_CHANGED.
 async fn notified(wire: &mut Wire) {
     match wire.next().await {
-        Some(Came::Request(RequestCode::NOTIFY_CONSUMER_IDS_CHANGED, fields)) => {
+        Some(Incoming::Request(RequestCode::NOTIFY_CONSUMER_IDS_CHANGED, fields)) => {
             assert_eq!(fields, [("consumerGroup".to_owned(), "G".to_owned())]);
         }
         _ => panic!("no notification"),
@@ -209,7 +210,7 @@ async fn notified(wire: &mut Wire) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_group_whose_name_cannot_be_takes_none_of_its_clients_other_groups_along() {
+async fn invalid_group_name_does_not_affect_other_groups_of_a_heartbeat() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[]).await;
     let mut wire = broker.connect().await;
@@ -220,8 +221,8 @@ async fn a_group_whose_name_cannot_be_takes_none_of_its_clients_other_groups_alo
     let alive = wire.call(RequestCode::HEART_BEAT, &[], body.as_bytes()).await;
     assert_eq!(alive.code, ResponseCode::SUCCESS, "{}", alive.remark);
     for (group, is_there) in [(&*longest, true), (&*too_long, false), ("no group", false)] {
-        let asked = [("consumerGroup", group)];
-        let list = wire.call(RequestCode::GET_CONSUMER_LIST_BY_GROUP, &asked, b"").await;
+        let fields = [("consumerGroup", group)];
+        let list = wire.call(RequestCode::GET_CONSUMER_LIST_BY_GROUP, &fields, b"").await;
         assert_eq!(list.code == ResponseCode::SUCCESS, is_there, "{} letters", group.len());
     }
     // The retry topic exists even for the longest group name.
@@ -235,8 +236,11 @@ async fn members_of_a_group_see_each_other_come_and_go() {
     let broker = Running::start(dir.path(), &[]).await;
     let (mut a, mut b) = (broker.connect().await, broker.connect().await);
     let group = [("consumerGroup", "G")];
-    let nobody = a.call(RequestCode::GET_CONSUMER_LIST_BY_GROUP, &group, b"").await;
-    assert_eq!((nobody.code, &*nobody.remark), (ResponseCode::SYSTEM_ERROR, "no consumer for this group, G"));
+    let no_consumers = a.call(RequestCode::GET_CONSUMER_LIST_BY_GROUP, &group, b"").await;
+    assert_eq!(
+        (no_consumers.code, &*no_consumers.remark),
+        (ResponseCode::SYSTEM_ERROR, "no consumer for this group, G")
+    );
     let alive = a.call(RequestCode::HEART_BEAT, &[], heartbeat("a", "*", 1).as_bytes()).await;
     assert_eq!(alive.field("IS_SUPPORT_HEART_BEAT_V2"), "true");
     let list = a.call(RequestCode::GET_CONSUMER_LIST_BY_GROUP, &group, b"").await;
@@ -264,17 +268,17 @@ async fn a_queue_is_locked_by_one_client_and_only_if_it_exists() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[]).await;
     let mut wire = broker.connect().await;
-    wire.make_topic("T", "1", "6").await;
+    wire.create_topic("T", "1", "6").await;
     let queue = |id| format!(r#"{{"brokerName":"b","queueId":{id},"topic":"T"}}"#);
-    let ask = |client| {
+    let lock_body = |client| {
         let queues = [queue(0), queue(1), queue(-1)].join(",");
         format!(r#"{{"clientId":"{client}","consumerGroup":"G","mqSet":[{queues}]}}"#)
     };
-    let locked = wire.call(RequestCode::LOCK_BATCH_MQ, &[], ask("a").as_bytes()).await;
+    let locked = wire.call(RequestCode::LOCK_BATCH_MQ, &[], lock_body("a").as_bytes()).await;
     assert_eq!(String::from_utf8(locked.body).unwrap(), format!("{{\"lockOKMQSet\":[{}]}}", queue(0)));
-    let other = wire.call(RequestCode::LOCK_BATCH_MQ, &[], ask("c").as_bytes()).await;
+    let other = wire.call(RequestCode::LOCK_BATCH_MQ, &[], lock_body("c").as_bytes()).await;
     assert_eq!(other.body, br#"{"lockOKMQSet":[]}"#);
-    wire.call(RequestCode::UNLOCK_BATCH_MQ, &[], ask("a").as_bytes()).await;
-    let other = wire.call(RequestCode::LOCK_BATCH_MQ, &[], ask("c").as_bytes()).await;
+    wire.call(RequestCode::UNLOCK_BATCH_MQ, &[], lock_body("a").as_bytes()).await;
+    let other = wire.call(RequestCode::LOCK_BATCH_MQ, &[], lock_body("c").as_bytes()).await;
     assert_eq!(String::from_utf8(other.body).unwrap(), format!("{{\"lockOKMQSet\":[{}]}}", queue(0)));
 }

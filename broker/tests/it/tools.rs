@@ -74,15 +74,15 @@ async fn rocketmq_exporter_can_read_every_key_it_asks_for() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_moved_lately_is_told_by_javas_names() {
+async fn recent_traffic_is_reported_under_java_stat_names() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Unflushed::start(dir.path(), &[]).await;
     let (mut wire, begun) = (broker.connect().await, Instant::now());
-    broker.broker.stats.look(&broker.broker, begun);
+    broker.broker.stats.sample(&broker.broker, begun);
     for _ in 0..25 {
         wire.put("T", "x", NO_WAIT).await;
     }
-    broker.broker.stats.look(&broker.broker, begun + Duration::from_secs(10));
+    broker.broker.stats.sample(&broker.broker, begun + Duration::from_secs(10));
     for (name, key, sum) in [
         ("TOPIC_PUT_NUMS", "T", Some(25)),
         ("BROKER_PUT_NUMS", "DefaultCluster", Some(25)),
@@ -90,10 +90,10 @@ async fn what_moved_lately_is_told_by_javas_names() {
         ("NO_SUCH_STATS", "T", None),
     ] {
         let fields = [("statsName", name), ("statsKey", key)];
-        let answer = wire.call(RequestCode::VIEW_BROKER_STATS_DATA, &fields, b"").await;
+        let response = wire.call(RequestCode::VIEW_BROKER_STATS_DATA, &fields, b"").await;
         match sum {
             Some(sum) => {
-                let data = BrokerStatsData::decode(&answer.body).unwrap();
+                let data = BrokerStatsData::decode(&response.body).unwrap();
                 assert_eq!(
                     (data.stats_minute.sum, data.stats_minute.tps),
                     (sum, sum as f64 / 10.0),
@@ -102,19 +102,19 @@ async fn what_moved_lately_is_told_by_javas_names() {
             }
             None => {
                 let remark = format!("The stats <{name}> <{key}> not exist");
-                assert_eq!((answer.code, answer.remark), (ResponseCode::SYSTEM_ERROR, remark));
+                assert_eq!((response.code, response.remark), (ResponseCode::SYSTEM_ERROR, remark));
             }
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_backlog_of_a_group_is_told_for_the_topics_that_are_named() {
+async fn consume_stats_cover_the_requested_topics() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[]).await;
     let mut wire = broker.connect().await;
     for topic in ["A", "B", "C"] {
-        wire.make_topic(topic, "1", "6").await;
+        wire.create_topic(topic, "1", "6").await;
         let commit = [("consumerGroup", "G"), ("topic", topic), ("queueId", "0"), ("commitOffset", "0")];
         wire.call(RequestCode::UPDATE_CONSUMER_OFFSET, &commit, b"").await;
     }
@@ -127,8 +127,8 @@ async fn the_backlog_of_a_group_is_told_for_the_topics_that_are_named() {
         ("", "A;Gone", "A"),
     ] {
         let fields = [("consumerGroup", "G"), ("topic", topic), ("topicList", list)];
-        let answer = wire.call(RequestCode::GET_CONSUME_STATS, &fields, b"").await;
-        let stats = ConsumeStats::decode(&answer.body).unwrap();
+        let response = wire.call(RequestCode::GET_CONSUME_STATS, &fields, b"").await;
+        let stats = ConsumeStats::decode(&response.body).unwrap();
         let mut topics: Vec<_> = stats.offset_table.keys().map(|queue| queue.topic.clone()).collect();
         topics.sort();
         assert_eq!(topics.concat(), want, "{topic:?} {list:?}");
@@ -136,7 +136,7 @@ async fn the_backlog_of_a_group_is_told_for_the_topics_that_are_named() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn topics_made_by_clients_of_a_unit_are_marked() {
+async fn topics_created_in_unit_mode_are_flagged() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[]).await;
     let mut wire = broker.connect().await;
@@ -146,13 +146,13 @@ async fn topics_made_by_clients_of_a_unit_are_marked() {
     let beat = br#"{"clientID":"c","consumerDataSet":[{"groupName":"G","unitMode":true},{"groupName":"H"}]}"#;
     wire.call(RequestCode::HEART_BEAT, &[], beat).await;
     for (topic, flags) in [("Plain", 0), ("Unit", 1), ("%RETRY%G", 2), ("%RETRY%H", 0)] {
-        let answer = wire.call(RequestCode::GET_TOPIC_CONFIG, &[("topic", topic)], b"").await;
-        assert_eq!(TopicConfig::decode(&answer.body).unwrap().topic_sys_flag, flags, "{topic}");
+        let response = wire.call(RequestCode::GET_TOPIC_CONFIG, &[("topic", topic)], b"").await;
+        assert_eq!(TopicConfig::decode(&response.body).unwrap().topic_sys_flag, flags, "{topic}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_stored_message_says_where_it_was_stored_and_not_how_it_was_popped_before() {
+async fn stored_message_gets_broker_properties_and_loses_its_pop_handle() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[("regionId", "north")]).await;
     let mut wire = broker.connect().await;
@@ -165,7 +165,7 @@ async fn a_stored_message_says_where_it_was_stored_and_not_how_it_was_popped_bef
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_consumer_is_asked_what_it_does_on_behalf_of_a_tool() {
+async fn running_info_request_is_relayed_to_the_consumer() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[]).await;
     let (mut consumer, mut tool) = (broker.connect().await, broker.connect().await);
@@ -175,13 +175,13 @@ async fn a_consumer_is_asked_what_it_does_on_behalf_of_a_tool() {
     let of = |client| [("consumerGroup", "G"), ("clientId", client), ("jstackEnable", "false")];
     let offline = tool.call(code, &of("d"), b"").await;
     assert_eq!(offline.remark, "The Consumer <G> <d> not online");
-    for (answer, said) in [(ResponseCode::SUCCESS, "{\"mqTable\":{}}"), (ResponseCode::SYSTEM_ERROR, "")] {
-        let asked = tool.send(code, &of("c"), b"").await;
+    for (response, body) in [(ResponseCode::SUCCESS, "{\"mqTable\":{}}"), (ResponseCode::SYSTEM_ERROR, "")] {
+        let opaque = tool.send(code, &of("c"), b"").await;
         let fields = consumer.request(code).await;
         assert!(fields.contains(&("clientId".to_owned(), "c".to_owned())), "{fields:?}");
-        consumer.reply(answer, said.as_bytes()).await;
-        let passed = tool.answer().await;
-        assert_eq!((passed.opaque, passed.code, passed.body), (asked, answer, said.as_bytes().to_vec()));
+        consumer.reply(response, body.as_bytes()).await;
+        let passed = tool.response().await;
+        assert_eq!((passed.opaque, passed.code, passed.body), (opaque, response, body.as_bytes().to_vec()));
     }
     // A tool that disconnects before the response leaves no state behind.
     tool.send(code, &of("c"), b"").await;

@@ -16,20 +16,20 @@ const HALF: &str = "TRAN_MSG\u{1}true\u{2}PGROUP\u{1}P\u{2}UNIQ_KEY\u{1}u\u{2}";
 const PRODUCER: &[u8] = br#"{"clientID":"c","producerDataSet":[{"groupName":"P"}],"consumerDataSet":[]}"#;
 
 /// Commits or rolls back a half message.
-async fn end(wire: &mut Wire, half: [&str; 2], verdict: &str) -> Answer {
+async fn end(wire: &mut Wire, half: [&str; 2], resolution: &str) -> Response {
     let [offset, physical] = half;
     let fields = [
         ("producerGroup", "P"),
         ("tranStateTableOffset", offset),
         ("commitLogOffset", physical),
-        ("commitOrRollback", verdict),
+        ("commitOrRollback", resolution),
         ("msgId", "u"),
     ];
     wire.call(RequestCode::END_TRANSACTION, &fields, b"").await
 }
 
 /// Returns a half message's queue offset and physical offset from the send response.
-fn place(sent: &Answer) -> [String; 2] {
+fn half_offsets(sent: &Response) -> [String; 2] {
     assert_eq!(sent.code, ResponseCode::SUCCESS, "{sent:?}");
     let physical = i64::from_str_radix(&sent.field("msgId")[16..], 16).unwrap();
     [sent.field("queueOffset").to_owned(), physical.to_string()]
@@ -41,8 +41,8 @@ async fn a_message_is_there_when_its_transaction_is_committed_and_not_before() {
     let broker = Running::start(dir.path(), &[]).await;
     let mut wire = broker.connect().await;
     let fields = with(message_fields("T", "0", HALF), "f", "4");
-    let first = place(&wire.call(RequestCode::SEND_MESSAGE_V2, &fields, b"paid").await);
-    let second = place(&wire.put("T", "not paid", HALF).await);
+    let first = half_offsets(&wire.call(RequestCode::SEND_MESSAGE_V2, &fields, b"paid").await);
+    let second = half_offsets(&wire.put("T", "not paid", HALF).await);
     assert_eq!(wire.pull("T", "0", "*", "0").await.field("maxOffset"), "0");
     end(&mut wire, second.each_ref().map(String::as_str), "12").await;
     let ended = end(&mut wire, first.each_ref().map(String::as_str), "8").await;
@@ -54,24 +54,24 @@ async fn a_message_is_there_when_its_transaction_is_committed_and_not_before() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_producer_that_says_nothing_is_asked() {
+async fn silent_producer_gets_a_transaction_check() {
     let dir = tempfile::tempdir().unwrap();
-    let soon =
+    let fast_checks =
         [("transactionTimeOut", "1"), ("transactionCheckInterval", "50"), ("transactionCheckMax", "1000")];
-    let broker = Running::start(dir.path(), &soon).await;
+    let broker = Running::start(dir.path(), &fast_checks).await;
     let mut wire = broker.connect().await;
     wire.call(RequestCode::HEART_BEAT, &[], PRODUCER).await;
-    place(&wire.put("T", "paid", HALF).await);
-    let asked = wire.request(RequestCode::CHECK_TRANSACTION_STATE).await;
+    half_offsets(&wire.put("T", "paid", HALF).await);
+    let check = wire.request(RequestCode::CHECK_TRANSACTION_STATE).await;
     let field =
-        |name: &str| asked.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value.as_str());
+        |name: &str| check.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value.as_str());
     assert_eq!((field("transactionId"), field("msgId"), field("bname")), ("u", "u", "b"));
     end(&mut wire, [field("tranStateTableOffset"), field("commitLogOffset")], "8").await;
     assert_eq!(wire.pull("T", "0", "*", "20000").await.messages(), [(0, "paid".to_owned())]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn metrics_tell_how_transactions_end() {
+async fn metrics_count_transaction_outcomes() {
     let dir = tempfile::tempdir().unwrap();
     let member = Member::start(dir.path(), &[]).await;
     let metrics = Metrics::new();
@@ -79,11 +79,11 @@ async fn metrics_tell_how_transactions_end() {
     let mut wire = member.connect().await;
     let mut halves = Vec::new();
     for body in ["paid", "not paid", "nobody knows"] {
-        halves.push(place(&wire.put("T", body, HALF).await));
+        halves.push(half_offsets(&wire.put("T", body, HALF).await));
     }
     until("the halves are known", || member.broker.transactions.open() == 3).await;
-    for (half, verdict) in halves.iter().zip(["8", "12"]) {
-        end(&mut wire, half.each_ref().map(String::as_str), verdict).await;
+    for (half, resolution) in halves.iter().zip(["8", "12"]) {
+        end(&mut wire, half.each_ref().map(String::as_str), resolution).await;
     }
     let text = metrics.encode();
     for line in [
@@ -100,13 +100,13 @@ async fn metrics_tell_how_transactions_end() {
 }
 
 async fn open(wire: &mut Wire, fields: &[(&str, &str)]) -> OpenTransactions {
-    let answer = wire.call(RequestCode::GET_OPEN_TRANSACTIONS, fields, b"").await;
-    assert_eq!(answer.code, ResponseCode::SUCCESS, "{answer:?}");
-    OpenTransactions::decode(&answer.body).unwrap()
+    let response = wire.call(RequestCode::GET_OPEN_TRANSACTIONS, fields, b"").await;
+    assert_eq!(response.code, ResponseCode::SUCCESS, "{response:?}");
+    OpenTransactions::decode(&response.body).unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn whoever_looks_after_a_cluster_sees_what_is_open_and_has_its_producer_asked_at_once() {
+async fn admin_can_list_open_transactions_and_trigger_a_check() {
     let dir = tempfile::tempdir().unwrap();
     // Long enough that no periodic check runs during the test.
     let broker = Running::start(dir.path(), &[("transactionCheckInterval", "3600000")]).await;
@@ -130,31 +130,31 @@ async fn whoever_looks_after_a_cluster_sees_what_is_open_and_has_its_producer_as
     let resumed = wire.call(RequestCode::RESUME_CHECK_HALF_MESSAGE, &resume, b"").await;
     assert_eq!(resumed.code, ResponseCode::SUCCESS, "{resumed:?}");
     producer.request(RequestCode::CHECK_TRANSACTION_STATE).await;
-    end(&mut producer, place(&sent).each_ref().map(String::as_str), "8").await;
+    end(&mut producer, half_offsets(&sent).each_ref().map(String::as_str), "8").await;
     let over = wire.call(RequestCode::RESUME_CHECK_HALF_MESSAGE, &resume, b"").await;
-    assert!(over.remark.ends_with("it has a verdict"), "{over:?}");
+    assert!(over.remark.ends_with("it is already resolved"), "{over:?}");
     let committed = wire.pull("T", "0", "*", "20000").await;
     let message::Decoded::Record(record) = message::decode(&committed.body, committed.body.len()) else {
         panic!()
     };
-    for (id, why) in
+    for (id, reason) in
         [(record.offset_msg_id(), "of topic T is no half message"), ("u".to_owned(), "is no offset id")]
     {
-        let refused = wire.call(RequestCode::RESUME_CHECK_HALF_MESSAGE, &[("msgId", &id)], b"").await;
-        assert!(refused.remark.contains(why), "{refused:?}");
+        let error_response = wire.call(RequestCode::RESUME_CHECK_HALF_MESSAGE, &[("msgId", &id)], b"").await;
+        assert!(error_response.remark.contains(reason), "{error_response:?}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_transaction_that_was_given_up_can_be_brought_back() {
+async fn discarded_transaction_can_be_resumed() {
     let dir = tempfile::tempdir().unwrap();
-    let hasty =
+    let short_timeouts =
         [("transactionTimeOut", "1"), ("transactionCheckInterval", "10"), ("transactionCheckMax", "1")];
-    let broker = Running::start(dir.path(), &hasty).await;
+    let broker = Running::start(dir.path(), &short_timeouts).await;
     let mut wire = broker.connect().await;
     wire.call(RequestCode::HEART_BEAT, &[], PRODUCER).await;
-    place(&wire.put("T", "paid", HALF).await);
-    let given_up = soon("it is given up", async {
+    half_offsets(&wire.put("T", "paid", HALF).await);
+    let discarded = with_deadline("it is given up", async {
         loop {
             let pulled = wire.pull(CHECK_MAX_TIME_TOPIC, "0", "*", "0").await;
             if pulled.code == ResponseCode::SUCCESS {
@@ -162,8 +162,8 @@ async fn a_transaction_that_was_given_up_can_be_brought_back() {
             }
         }
     });
-    let given_up = given_up.await;
-    let message::Decoded::Record(record) = message::decode(&given_up.body, given_up.body.len()) else {
+    let discarded = discarded.await;
+    let message::Decoded::Record(record) = message::decode(&discarded.body, discarded.body.len()) else {
         panic!()
     };
     let id = record.offset_msg_id();
@@ -172,18 +172,18 @@ async fn a_transaction_that_was_given_up_can_be_brought_back() {
     let broker = Running::start(dir.path(), &[]).await;
     let (mut wire, mut producer) = (broker.connect().await, broker.connect().await);
     producer.call(RequestCode::HEART_BEAT, &[], PRODUCER).await;
-    let resumed = soon("the broker knows what is open", async {
+    let resumed = with_deadline("the broker knows what is open", async {
         loop {
-            let answer = wire.call(RequestCode::RESUME_CHECK_HALF_MESSAGE, &[("msgId", &id)], b"").await;
-            if answer.code != ResponseCode::SERVICE_NOT_AVAILABLE {
-                return answer;
+            let response = wire.call(RequestCode::RESUME_CHECK_HALF_MESSAGE, &[("msgId", &id)], b"").await;
+            if response.code != ResponseCode::SERVICE_NOT_AVAILABLE {
+                return response;
             }
         }
     });
     assert_eq!(resumed.await.code, ResponseCode::SUCCESS);
-    let asked = producer.request(RequestCode::CHECK_TRANSACTION_STATE).await;
+    let check = producer.request(RequestCode::CHECK_TRANSACTION_STATE).await;
     let field =
-        |name: &str| asked.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value.as_str());
+        |name: &str| check.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value.as_str());
     end(&mut producer, [field("tranStateTableOffset"), field("commitLogOffset")], "8").await;
     assert_eq!(wire.pull("T", "0", "*", "20000").await.messages(), [(0, "paid".to_owned())]);
 }

@@ -11,7 +11,7 @@ use crate::router::check_on_slave;
 
 /// Behaviour of a forwarded request when there is no master.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Need {
+pub(super) enum MasterNeed {
     /// The request is rejected.
     Required,
     /// This member serves the request from its own state, so that consumers keep running.
@@ -19,28 +19,28 @@ pub(super) enum Need {
 }
 
 /// Returns how much a request needs the master, or `None` if this member serves it locally.
-pub(super) fn need(broker: &Broker, frame: &FrameView<'_>) -> Option<Need> {
-    let leads = broker.terms.leads();
+pub(super) fn need(broker: &Broker, frame: &FrameView<'_>) -> Option<MasterNeed> {
+    let is_master = broker.role.is_master();
     let is_preferred = match RequestCode(frame.header.code) {
         code if is_send(code) || check_on_slave(code).is_err() => return Some(Need::Required),
         code if access::changes_users(code) && users::is_for_master(frame) => return Some(Need::Required),
         RequestCode::INVOKE_BROKER_TO_RESET_OFFSET | RequestCode::CLONE_GROUP_OFFSET => {
-            return Some(Need::Required);
+            return Some(MasterNeed::Required);
         }
         RequestCode::UPDATE_CONSUMER_OFFSET
         | RequestCode::QUERY_CONSUMER_OFFSET
         | RequestCode::LOCK_BATCH_MQ
         | RequestCode::UNLOCK_BATCH_MQ => true,
         // A restarted member learns of consumers only from their next heartbeats.
-        RequestCode::GET_CONSUMER_LIST_BY_GROUP => !leads,
+        RequestCode::GET_CONSUMER_LIST_BY_GROUP => !is_master,
         RequestCode::PULL_MESSAGE | RequestCode::LITE_PULL_MESSAGE => {
-            !leads && !can_serve_pull(broker, frame)
+            !is_master && !can_serve_pull(broker, frame)
         }
         // Before anything is confirmed, every queue seems empty.
         RequestCode::GET_MAX_OFFSET => broker.store.confirmed() == 0,
         _ => false,
     };
-    is_preferred.then_some(Need::Preferred)
+    is_preferred.then_some(MasterNeed::Preferred)
 }
 
 fn can_serve_pull(broker: &Broker, frame: &FrameView<'_>) -> bool {

@@ -8,7 +8,7 @@ use protocol::json::JsonBody;
 use protocol::requests::{CheckTransactionState, DecodeExt};
 use remoting::{Client, Mailbox, ServerRequest};
 
-use super::upstream::PATIENCE;
+use super::upstream::FORWARD_TIMEOUT;
 use crate::broker::Broker;
 use crate::handlers::clients::read_heartbeat;
 
@@ -29,16 +29,16 @@ pub(super) fn announce(master: &Client, frame: &OwnedFrame, may_be_signed: bool)
             body = heartbeat.encode();
         }
     }
-    drop(master.start_verbatim(code, &request.header.ext, &body, PATIENCE));
+    drop(master.start_verbatim(code, &request.header.ext, &body, FORWARD_TIMEOUT));
 }
 
 /// Relays a transaction check to the producer. The producer's resolution is a separate request and is forwarded like
 /// any other.
-pub(super) fn pass_check(broker: &Broker, producer: &Mailbox, request: &ServerRequest) {
+pub(super) fn relay_check(broker: &Broker, producer: &Mailbox, request: &ServerRequest) {
     let fields = request.fields();
     let Ok(check) = CheckTransactionState::decode(&fields) else { return };
     let head = CommandHead::request(Serialization::Json, request.code().0, 0).oneway();
     // The master counts the check as delivered, so allow it the same send queue size as a reply message.
-    let most = broker.config.max_message_size + broker.config.limits.unanswered as usize;
-    producer.send_within(most, |out| frame::encode(out, &head, &check, &request.body()));
+    let max_bytes = broker.config.max_message_size + broker.config.limits.unanswered as usize;
+    producer.send_within(max_bytes, |out| frame::encode(out, &head, &check, &request.body()));
 }

@@ -15,39 +15,41 @@ use crate::refusal::Refusal;
 use crate::relay::Relayed;
 
 /// Records the requester's connection if the message to be forwarded expects a reply.
-pub(super) fn note_requester(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) {
+pub(super) fn record_requester(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) {
     let code = RequestCode(frame.header.code);
     if is_send(code)
         && let Ok(send) = SendMessage::decode(code, &frame.header.ext)
     {
-        send_reply::note_requester(broker, peer, frame, &send);
+        send_reply::record_requester(broker, peer, frame, &send);
     }
 }
 
 /// Returns the handler for requests from the master. `maxRelayed` bounds the tasks that it spawns.
-pub(super) fn pass_on(broker: Arc<Broker>, client: Arc<Mailbox>) -> OnRequest {
+pub(super) fn master_request_handler(broker: Arc<Broker>, client: Arc<Mailbox>) -> OnRequest {
     OnRequest::new(move |request| {
         if request.code() == RequestCode::CHECK_TRANSACTION_STATE {
-            return super::producers::pass_check(&broker, &client, &request);
+            return super::producers::relay_check(&broker, &client, &request);
         }
         if request.code() != RequestCode::PUSH_REPLY_MESSAGE_TO_CLIENT {
             return;
         }
         match push(&broker, &request) {
-            Ok(relayed) => drop(tokio::spawn(async move { answer(request, relayed.answer().await.err()) })),
-            Err(refusal) => answer(request, Some(refusal)),
+            Ok(relayed) => {
+                drop(tokio::spawn(async move { respond(request, relayed.response().await.err()) }))
+            }
+            Err(error) => respond(request, Some(error)),
         }
     })
 }
 
-fn push(broker: &Broker, request: &ServerRequest) -> Result<Relayed, Refusal> {
+fn push(broker: &Broker, request: &ServerRequest) -> Result<RelayedRequest, ResponseError> {
     send_reply::push(broker, &PushReply::decode(&request.fields())?, &request.body(), None)
 }
 
-fn answer(request: ServerRequest, refusal: Option<Refusal>) {
+fn respond(request: ServerRequest, error: Option<ResponseError>) {
     let mut reply = Reply::default();
-    if let Some(Refusal { code, remark }) = refusal {
-        reply.refuse(code, remark);
+    if let Some(ResponseError { code, remark }) = error {
+        reply.set_error(code, remark);
     }
-    request.answer(&reply);
+    request.respond(&reply);
 }

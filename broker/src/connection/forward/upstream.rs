@@ -18,37 +18,37 @@ use crate::owed::Answer;
 use crate::role::elected::{Route, Standing};
 
 /// Delay before reconnecting to the master.
-const RETRY: Duration = Duration::from_millis(50);
+const RECONNECT_DELAY: Duration = Duration::from_millis(50);
 /// Timeout of a forwarded request. Clients time out earlier, even for suspended pulls.
-pub(super) const PATIENCE: Duration = Duration::from_secs(90);
+pub(super) const FORWARD_TIMEOUT: Duration = Duration::from_secs(90);
 /// Maximum size of a heartbeat that is cached for a later connection. After a larger one, the master has to wait for
 /// the next.
-const MAX_KEPT_HEARTBEAT: usize = 64 << 10;
+const MAX_CACHED_HEARTBEAT_BYTES: usize = 64 << 10;
 
 /// A response and the size of its request in bytes.
-type Answered = (Released, usize);
+type Completed = (ForwardAction, usize);
 
 pub(super) struct Upstream {
-    standing: watch::Receiver<Standing>,
+    replica_state: watch::Receiver<ReplicaState>,
     options: ClientOptions,
     /// Epoch of the master that `client` and `connecting` refer to.
     epoch: u64,
     client: Option<Client>,
     /// Holds at most one connection attempt.
     connecting: JoinSet<Option<Client>>,
-    calls: JoinSet<Answered>,
+    calls: JoinSet<Completed>,
     bytes: usize,
     /// A result that [`Upstream::progress`] has taken out of `calls`.
-    first: Option<Answered>,
+    first: Option<Completed>,
     /// The client's last heartbeat, and whether its signature may matter.
     heartbeat: Option<(OwnedFrame, bool)>,
 }
 
 impl Upstream {
-    pub fn new(standing: watch::Receiver<Standing>, options: ClientOptions) -> Upstream {
+    pub fn new(replica_state: watch::Receiver<ReplicaState>, options: ClientOptions) -> Upstream {
         let (connecting, calls) = (JoinSet::new(), JoinSet::new());
         Upstream {
-            standing,
+            replica_state,
             options,
             epoch: 0,
             client: None,
@@ -64,11 +64,11 @@ impl Upstream {
     /// connection, because consumers send heartbeats to every member.
     #[cold]
     pub fn announce(&mut self, frame: &FrameView<'_>, may_be_signed: bool) {
-        let is_kept = RequestCode(frame.header.code) == RequestCode::HEART_BEAT
-            && frame.body.len() <= MAX_KEPT_HEARTBEAT;
+        let is_cached = RequestCode(frame.header.code) == RequestCode::HEART_BEAT
+            && frame.body.len() <= MAX_CACHED_HEARTBEAT_BYTES;
         let frame = OwnedFrame::of(frame);
         self.client.iter().for_each(|master| producers::announce(master, &frame, may_be_signed));
-        self.heartbeat = is_kept.then_some((frame, may_be_signed));
+        self.heartbeat = is_cached.then_some((frame, may_be_signed));
     }
 
     fn on_connected(&mut self, client: Option<Client>) {
@@ -78,8 +78,14 @@ impl Upstream {
         self.client = client;
     }
 
-    /// Returns the connection to the master of an epoch, or begins to make it.
-    pub fn to(&mut self, epoch: u64, address: &str, client: SocketAddr, source: IpAddr) -> Option<Client> {
+    /// Returns the connection to the master of an epoch, or starts connecting and returns `None`.
+    pub fn connection(
+        &mut self,
+        epoch: u64,
+        address: &str,
+        client: SocketAddr,
+        source: IpAddr,
+    ) -> Option<Client> {
         if self.epoch != epoch {
             (self.epoch, self.client, self.connecting) = (epoch, None, JoinSet::new());
         }
@@ -95,16 +101,18 @@ impl Upstream {
 
     /// Sends a request. A replaced master may still respond until `grace` after the request arrived, because after a
     /// switchover it forwards the request in turn.
-    pub fn forward(&mut self, master: &Client, frame: &OwnedFrame, begun: Instant, grace: Duration) {
+    pub fn forward(&mut self, master: &Client, frame: &OwnedFrame, received_at: Instant, grace: Duration) {
         let (request, size) = (frame.view(), frame.size());
         let caller = Caller::of(&request);
         // One-way requests are sent as two-way, so that they count against the limits until they have arrived. The
         // client's signature is kept: the master authorizes the request again, with the latest ACLs and the whole log.
-        let call = master.start_verbatim(caller.code, &request.header.ext, request.body, PATIENCE);
-        let (mut standing, ours) = (self.standing.clone(), self.epoch);
+        let call = master.start_verbatim(caller.code, &request.header.ext, request.body, FORWARD_TIMEOUT);
+        let (mut replica_state, sent_epoch) = (self.replica_state.clone(), self.epoch);
         let replaced = async move {
-            let _ = standing.wait_for(|s| !matches!(s.route, Route::To { epoch, .. } if epoch == ours)).await;
-            sleep(grace.saturating_sub(begun.elapsed())).await;
+            let _ = replica_state
+                .wait_for(|s| !matches!(s.route, Route::Forward { epoch, .. } if epoch == sent_epoch))
+                .await;
+            sleep(grace.saturating_sub(received_at.elapsed())).await;
         };
         self.bytes += size;
         self.calls.spawn(async move {
@@ -112,15 +120,15 @@ impl Upstream {
                 response = call => response.map(answer).map_err(unavailable),
                 () = replaced => Err(unavailable("the master was lost before it answered")),
             };
-            (Released::Answer(caller, begun, answer), size)
+            (ForwardAction::Respond(caller, received_at, result), size)
         });
     }
 
     /// Returns the next received response, if any.
-    pub fn answered(&mut self) -> Option<Released> {
-        let (answer, size) = self.first.take().or_else(|| self.calls.try_join_next()?.ok())?;
+    pub fn next_response(&mut self) -> Option<ForwardAction> {
+        let (response, size) = self.first.take().or_else(|| self.calls.try_join_next()?.ok())?;
         self.bytes -= size;
-        Some(answer)
+        Some(response)
     }
 
     /// Resolves when a response arrives or a connection attempt ends. Cancel safe.
@@ -153,7 +161,7 @@ async fn connect(
     options: ClientOptions,
 ) -> Option<Client> {
     let Ok(master) = Client::connect(&address, options).await else {
-        sleep(RETRY).await;
+        sleep(RECONNECT_DELAY).await;
         return None;
     };
     let introduction = ForwardedFor {
@@ -164,9 +172,9 @@ async fn connect(
     master.oneway(RequestCode::FORWARDED_FOR, &introduction, &[]).ok().map(|()| master)
 }
 
-fn answer(response: Response) -> Answer {
+fn to_handler_result(response: Response) -> HandlerResult {
     let mut reply = Reply::default();
     (reply.code, reply.remark, reply.body) = (response.code, response.remark.clone(), response.body.to_vec());
     reply.set_ext(response);
-    Answer::Now(reply)
+    HandlerResult::Ready(reply)
 }

@@ -53,22 +53,28 @@ enum Values {
 
 impl Schema {
     /// Applies changes in the header format: `+key=value,-key`.
-    pub fn apply_text(&self, mut attributes: Attributes, changes: &str) -> Result<Attributes, Refusal> {
+    pub fn apply_text(&self, mut attributes: Attributes, changes: &str) -> Result<Attributes, ResponseError> {
         for change in changes.split(',').map(str::trim).filter(|change| !change.is_empty()) {
             match change.split_once('=') {
                 Some((key, value)) => self.apply(&mut attributes, key, value)?,
                 None if change.starts_with('-') => self.apply(&mut attributes, change, "")?,
                 None => {
-                    return Err(Refusal::failed(format!("attribute {change}: neither +key=value nor -key")));
+                    return Err(ResponseError::failed(format!(
+                        "attribute {change}: neither +key=value nor -key"
+                    )));
                 }
             }
         }
         Ok(attributes)
     }
 
-    /// Applies changes as a body has them: `+key` and `-key` in a map. A key without a sign comes from a tool that copies
-    /// stored settings, perhaps of a newer broker, so it need not be known.
-    pub fn apply_map(&self, mut attributes: Attributes, changes: &Attributes) -> Result<Attributes, Refusal> {
+    /// Applies changes in the body format: a map with `+key` and `-key` entries. An unsigned key comes from a tool that
+    /// copies stored settings, possibly from a newer broker, so it may be unknown.
+    pub fn apply_map(
+        &self,
+        mut attributes: Attributes,
+        changes: &Attributes,
+    ) -> Result<Attributes, ResponseError> {
         // Signs sort before letters, and a change must win over a copied value.
         for (key, value) in changes.iter().rev() {
             if key.starts_with(['+', '-']) || self.values(key).is_some() {
@@ -80,13 +86,13 @@ impl Schema {
         Ok(attributes)
     }
 
-    fn apply(&self, attributes: &mut Attributes, signed: &str, value: &str) -> Result<(), Refusal> {
+    fn apply(&self, attributes: &mut Attributes, signed: &str, value: &str) -> Result<(), ResponseError> {
         if let Some(key) = signed.strip_prefix('-') {
             attributes.remove(key);
             return Ok(());
         }
         let key = signed.strip_prefix('+').unwrap_or(signed);
-        let why = match self.values(key) {
+        let reason = match self.values(key) {
             None => format!("unsupported key: {key}"),
             Some(Values::OneOf(all)) if !all.contains(&value) => {
                 format!("value not in list: [{}]", all.join(", "))
@@ -104,7 +110,7 @@ impl Schema {
                 return Ok(());
             }
         };
-        Err(Refusal::failed(format!("attribute {signed}={value}: {why}")))
+        Err(ResponseError::failed(format!("attribute {signed}={value}: {reason}")))
     }
 
     fn values(&self, key: &str) -> Option<&Values> {
@@ -121,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn attributes_are_added_removed_and_refused_by_name() {
+    fn attributes_are_added_and_removed_and_errors_name_the_attribute() {
         let apply = |changes| TOPIC.apply_text(map(&[("message.type", "NORMAL")]), changes);
         assert_eq!(apply("+message.type=FIFO"), Ok(map(&[("message.type", "FIFO")])));
         assert_eq!(apply("-message.type,+queue.type=SimpleCQ"), Ok(map(&[("queue.type", "SimpleCQ")])));

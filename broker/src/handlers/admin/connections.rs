@@ -13,9 +13,9 @@ use crate::clock::now_ms;
 use crate::refusal::Refusal;
 
 /// Returns the connections and subscriptions of a consumer group.
-pub fn consumers(broker: &Broker, r: &ConsumerGroup<'_>) -> Result<ConsumerConnection, Refusal> {
+pub fn consumers(broker: &Broker, r: &ConsumerGroup<'_>) -> Result<ConsumerConnection, ResponseError> {
     let offline = || {
-        Refusal::new(
+        ResponseError::new(
             ResponseCode::CONSUMER_NOT_ONLINE,
             format!("the consumer group[{}] not online", r.consumer_group),
         )
@@ -24,8 +24,8 @@ pub fn consumers(broker: &Broker, r: &ConsumerGroup<'_>) -> Result<ConsumerConne
 }
 
 /// Returns the connections of a producer group.
-pub fn producers(broker: &Broker, r: &ProducerGroup<'_>) -> Result<ProducerConnection, Refusal> {
-    let missing = || Refusal::failed(format!("the producer group[{}] not exist", r.producer_group));
+pub fn producers(broker: &Broker, r: &ProducerGroup<'_>) -> Result<ProducerConnection, ResponseError> {
+    let missing = || ResponseError::failed(format!("the producer group[{}] not exist", r.producer_group));
     broker.clients.producer_connection(&r.producer_group).ok_or_else(missing)
 }
 

@@ -21,7 +21,7 @@ use crate::relay::Relayed;
 
 /// Time that consumers have to report their offsets. Shorter than the tools' 5 s timeout, so that one unresponsive
 /// consumer does not hide the others.
-const STATUS_PATIENCE: Duration = Duration::from_secs(4);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Asks a consumer what it does; its answer is passed on as it is.
 pub fn running_info(broker: &Broker, r: &GetConsumerRunningInfo<'_>) -> Result<Answer, Refusal> {
@@ -48,16 +48,18 @@ pub fn consume_directly(broker: &Broker, r: &ConsumeDirectly<'_>) -> Result<Answ
 }
 
 /// Requests the offsets of a group's consumers concurrently. Consumers that do not respond are omitted, as in Java.
-pub fn status(broker: &Broker, r: &GetConsumerStatus<'_>) -> Result<Answer, Refusal> {
+pub fn status(broker: &Broker, r: &GetConsumerStatus<'_>) -> Result<HandlerResult, ResponseError> {
     let group = &*r.group;
     let mut clients = broker.clients.consumer_ids(group);
     if clients.is_empty() {
-        return Err(Refusal::failed(format!("No Any Consumer online in the consumer group: [{group}]")));
+        return Err(ResponseError::failed(format!(
+            "No Any Consumer online in the consumer group: [{group}]"
+        )));
     }
     if let Some(only) = r.client_id.as_deref().filter(|id| !id.trim().is_empty()) {
         clients.retain(|client| client == only);
     }
-    let mut survey = Survey::default();
+    let mut collector = StatusCollector::default();
     for client in clients {
         let member = Member { group, client: &client };
         match member.ask(broker, RequestCode::GET_CONSUMER_STATUS_FROM_CLIENT, r, b"") {
@@ -104,16 +106,16 @@ impl<'a> Member<'a> {
 
 /// Collects the offsets of several clients.
 #[derive(Default)]
-struct Survey {
-    pending: Vec<(String, Relayed)>,
+struct StatusCollector {
+    pending: Vec<(String, RelayedRequest)>,
     status: ConsumerStatus,
 }
 
-impl Survey {
+impl StatusCollector {
     fn collect(&mut self, broker: &Broker) {
         self.pending.retain_mut(|(client, relayed)| {
-            let Some(answer) = relayed.look(broker) else { return true };
-            if let Ok(Answer::Now(reply)) = answer
+            let Some(response) = relayed.poll(broker) else { return true };
+            if let Ok(HandlerResult::Ready(reply)) = response
                 && let Ok(status) = ConsumerStatus::decode(&reply.body)
             {
                 self.status.consumer_table.insert(client.clone(), status.message_queue_table);
@@ -123,26 +125,26 @@ impl Survey {
     }
 }
 
-impl Waits for Survey {
-    fn patience(&self) -> Duration {
-        STATUS_PATIENCE
+impl LongPoll for StatusCollector {
+    fn timeout(&self) -> Duration {
+        STATUS_TIMEOUT
     }
 
-    fn look(&mut self, broker: &Broker) -> Option<Result<Answer, Refusal>> {
+    fn poll(&mut self, broker: &Broker) -> Option<Result<HandlerResult, ResponseError>> {
         self.collect(broker);
-        self.pending.is_empty().then(|| Ok(Answer::body(&self.status)))
+        self.pending.is_empty().then(|| Ok(HandlerResult::body(&self.status)))
     }
 
-    fn park(&mut self, broker: &Broker, ticket: Ticket) -> bool {
-        self.pending.iter_mut().all(|(_, relayed)| relayed.park(broker, ticket.clone()))
+    fn register(&mut self, broker: &Broker, waker: WakeHandle) -> bool {
+        self.pending.iter_mut().all(|(_, relayed)| relayed.register(broker, waker.clone()))
     }
 
-    fn unpark(&mut self, broker: &Broker, ticket: &Ticket) {
-        self.pending.iter_mut().for_each(|(_, relayed)| relayed.unpark(broker, ticket));
+    fn unregister(&mut self, broker: &Broker, waker: &WakeHandle) {
+        self.pending.iter_mut().for_each(|(_, relayed)| relayed.unregister(broker, waker));
     }
 
-    fn give_up(mut self: Box<Self>, broker: &Broker) -> Result<Answer, Refusal> {
+    fn on_timeout(mut self: Box<Self>, broker: &Broker) -> Result<HandlerResult, ResponseError> {
         self.collect(broker);
-        Ok(Answer::body(&self.status))
+        Ok(HandlerResult::body(&self.status))
     }
 }

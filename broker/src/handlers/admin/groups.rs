@@ -18,14 +18,14 @@ use crate::tables::groups::check_name;
 use crate::tables::topics::MAX_QUEUES;
 
 /// Creates or updates several groups. All are validated before any is stored.
-pub fn put_list(broker: &Broker, list: SubscriptionGroupList) -> Result<(), Refusal> {
-    let groups = list.group_config_list.into_iter().map(|group| checked(broker, group));
+pub fn put_list(broker: &Broker, list: SubscriptionGroupList) -> Result<(), ResponseError> {
+    let groups = list.group_config_list.into_iter().map(|group| validate(broker, group));
     broker.put_groups(groups.collect::<Result<_, _>>()?)
 }
 
 /// Creates or updates a group.
-pub fn put(broker: &Broker, group: SubscriptionGroupConfig) -> Result<(), Refusal> {
-    broker.put_group(checked(broker, group)?)
+pub fn put(broker: &Broker, group: SubscriptionGroupConfig) -> Result<(), ResponseError> {
+    broker.put_group(validate(broker, group)?)
 }
 
 /// Returns a group as it is to be stored.
@@ -49,13 +49,13 @@ fn checked(broker: &Broker, mut group: SubscriptionGroupConfig) -> Result<Subscr
 }
 
 /// Returns all groups, or a page of them.
-pub fn all(broker: &Broker, r: &GetPage) -> Answer {
+pub fn all(broker: &Broker, r: &GetPage) -> HandlerResult {
     let (all, data_version) = broker.groups.snapshot();
     let page = pages::page(&all, r.group_seq).iter();
     let groups = page.map(|group| (group.group_name.clone(), (**group).clone())).collect();
     let reply =
         GetPageReply { total_topic_num: None, total_group_num: r.group_seq.map(|_| all.len() as i32) };
-    Answer::fields_and_bytes(reply, SubscriptionGroupWrapper::new(groups, data_version).encode())
+    HandlerResult::fields_and_bytes(reply, SubscriptionGroupWrapper::new(groups, data_version).encode())
 }
 
 /// Returns one group.
@@ -70,7 +70,7 @@ pub fn get(broker: &Broker, r: &GroupName<'_>) -> Result<Arc<SubscriptionGroupCo
 }
 
 /// Returns whether a group may read a topic, after updating that permission if the request sets it.
-pub fn forbidden(broker: &Broker, r: UpdateGroupForbidden<'_>) -> Result<GroupForbidden, Refusal> {
+pub fn forbidden(broker: &Broker, r: UpdateGroupForbidden<'_>) -> Result<GroupForbidden, ResponseError> {
     if let Some(readable) = r.readable {
         broker.group_or_create(&r.group)?;
         let bytes = get(broker, &GroupName { group: r.group.clone() })?.encode().len() + r.topic.len();
@@ -92,6 +92,6 @@ pub fn forbidden(broker: &Broker, r: UpdateGroupForbidden<'_>) -> Result<GroupFo
 }
 
 /// Deletes a group and, if requested, its offsets.
-pub fn delete(broker: &Broker, r: &DeleteSubscriptionGroup<'_>) -> Result<(), Refusal> {
-    broker.delete_group(&r.group_name, if r.clean_offset { OffsetsToo::Yes } else { OffsetsToo::No })
+pub fn delete(broker: &Broker, r: &DeleteSubscriptionGroup<'_>) -> Result<(), ResponseError> {
+    broker.delete_group(&r.group_name, if r.clean_offset { DeleteOffsets::Yes } else { DeleteOffsets::No })
 }

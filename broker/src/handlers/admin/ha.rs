@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use protocol::bodies::epoch_cache::{EpochCache, EpochEntry};
 use protocol::bodies::ha_runtime_info::{HaClientRuntimeInfo, HaConnectionRuntimeInfo, HaRuntimeInfo};
-use replication::{FollowerStatus, FollowingState};
+use replication::{ProgressSnapshot, SlaveStatus};
 
 use crate::broker::Broker;
 use crate::clock::now_ms;
@@ -15,19 +15,19 @@ use crate::role::slave::LinkState;
 
 /// Returns the group's replication progress as seen by this member.
 pub fn status(broker: &Broker) -> HaRuntimeInfo {
-    match broker.terms.role() {
-        Role::Following(link) => {
-            of_slave(&link.state(), &link.following().state(Instant::now()), broker.store.written())
+    match broker.role.current() {
+        Role::Slave(link) => {
+            slave_info(&link.state(), &link.progress().state(Instant::now()), broker.store.written())
         }
-        Role::Leading(leader) => of_master(&leader.followers(), broker.store.written()),
-        Role::Waiting => HaRuntimeInfo::default(),
+        Role::Master(master) => master_info(&master.slaves(), broker.store.written()),
+        Role::Idle => HaRuntimeInfo::default(),
     }
 }
 
 /// Returns where each epoch begins and ends in this member's log.
-pub fn epochs(broker: &Broker) -> Result<EpochCache, Refusal> {
+pub fn epochs(broker: &Broker) -> Result<EpochCache, ResponseError> {
     if broker.failover.is_none() {
-        return Err(Refusal::failed("this request only for controllerMode"));
+        return Err(ResponseError::failed("this request only for controllerMode"));
     }
     let (epochs, written) = (broker.store.epochs().epochs, broker.store.written());
     let ends = epochs.iter().skip(1).map(|next| next.begin).chain([written]);
@@ -37,7 +37,7 @@ pub fn epochs(broker: &Broker) -> Result<EpochCache, Refusal> {
         start_offset: epoch.begin as i64,
     });
     Ok(EpochCache {
-        broker_id: broker.terms.id(),
+        broker_id: broker.role.id(),
         broker_name: broker.config.name.clone(),
         cluster_name: broker.config.cluster.clone(),
         epoch_list: entries.collect(),
@@ -45,39 +45,39 @@ pub fn epochs(broker: &Broker) -> Result<EpochCache, Refusal> {
     })
 }
 
-fn of_master(followers: &[FollowerStatus], written: u64) -> HaRuntimeInfo {
+fn master_info(slaves: &[SlaveStatus], written: u64) -> HaRuntimeInfo {
     HaRuntimeInfo {
         ha_client_runtime_info: None,
-        ha_connection_info: followers.iter().map(connection).collect(),
-        in_sync_slave_nums: followers.iter().filter(|f| f.in_sync).count() as i32,
+        ha_connection_info: slaves.iter().map(connection).collect(),
+        in_sync_slave_nums: slaves.iter().filter(|f| f.in_sync).count() as i32,
         master: true,
         master_commit_log_max_offset: written as i64,
     }
 }
 
-fn connection(follower: &FollowerStatus) -> HaConnectionRuntimeInfo {
+fn connection(slave: &SlaveStatus) -> HaConnectionRuntimeInfo {
     HaConnectionRuntimeInfo {
-        addr: follower.addr.to_string(),
-        catching_up: Some(follower.catching_up),
-        diff: follower.lag_bytes as i64,
-        in_sync: follower.in_sync,
-        lag_millis: Some(follower.lag_time.as_millis() as i64),
-        slave_ack_offset: follower.acked as i64,
-        transfer_from_where: follower.sent as i64,
-        transferred_byte_in_second: follower.bytes_per_second as i64,
+        addr: slave.addr.to_string(),
+        catching_up: Some(slave.catching_up),
+        diff: slave.lag_bytes as i64,
+        in_sync: slave.in_sync,
+        lag_millis: Some(slave.lag_time.as_millis() as i64),
+        slave_ack_offset: slave.acked as i64,
+        transfer_from_where: slave.sent as i64,
+        transferred_byte_in_second: slave.bytes_per_second as i64,
     }
 }
 
-fn of_slave(link: &LinkState, following: &FollowingState, written: u64) -> HaRuntimeInfo {
+fn slave_info(link: &LinkState, replication: &ProgressSnapshot, written: u64) -> HaRuntimeInfo {
     let client = HaClientRuntimeInfo {
-        activated: following.connected,
-        last_read_timestamp: wall_clock(following.last_contact),
-        last_write_timestamp: wall_clock(following.last_report),
-        local_addr: following.local_addr.map(|addr| addr.to_string()),
+        activated: replication.connected,
+        last_read_timestamp: wall_clock(replication.last_contact),
+        last_write_timestamp: wall_clock(replication.last_report),
+        local_addr: replication.local_addr.map(|addr| addr.to_string()),
         master_addr: link.master_ha_address.clone(),
-        master_flush_offset: following.master_end as i64,
+        master_flush_offset: replication.master_end as i64,
         max_offset: written as i64,
-        transferred_byte_in_second: following.bytes_per_second as i64,
+        transferred_byte_in_second: replication.bytes_per_second as i64,
     };
     HaRuntimeInfo { ha_client_runtime_info: Some(client), ..HaRuntimeInfo::default() }
 }

@@ -26,7 +26,7 @@ pub fn by_key(broker: &Broker, r: &QueryMessage<'_>) -> Result<(QueryMessageRepl
         _ => blocking(|| broker.store.find_by_key(&r.topic, &r.key, times, max))?,
     };
     if found.is_empty() {
-        return Err(Refusal::new(
+        return Err(ResponseError::new(
             ResponseCode::QUERY_NOT_FOUND,
             "can not find message, maybe time range not correct",
         ));
@@ -46,8 +46,8 @@ pub fn by_key(broker: &Broker, r: &QueryMessage<'_>) -> Result<(QueryMessageRepl
 }
 
 /// Returns the record at a physical offset.
-pub fn by_offset(broker: &Broker, r: &ViewMessage) -> Result<Vec<u8>, Refusal> {
-    let missing = || Refusal::failed(format!("can not find message by the offset, {}", r.offset));
+pub fn by_offset(broker: &Broker, r: &ViewMessage) -> Result<Vec<u8>, ResponseError> {
+    let missing = || ResponseError::failed(format!("can not find message by the offset, {}", r.offset));
     let offset = u64::try_from(r.offset).map_err(|_| missing())?;
     blocking(|| broker.store.read_record(offset)).map_err(|_| missing())
 }

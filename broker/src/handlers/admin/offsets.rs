@@ -31,7 +31,7 @@ pub fn all(broker: &Broker) -> ConsumerOffsetSerializeWrapper {
 }
 
 /// Returns offsets and backlog of a group, queue by queue.
-pub fn consume_stats(broker: &Broker, r: &GetConsumeStats<'_>) -> Result<ConsumeStats, Refusal> {
+pub fn consume_stats(broker: &Broker, r: &GetConsumeStats<'_>) -> Result<ConsumeStats, ResponseError> {
     let named = |text: &str| -> Vec<String> {
         text.split(';').map(str::trim).filter(|topic| !topic.is_empty()).map(str::to_owned).collect()
     };
@@ -63,7 +63,7 @@ fn queue_stats(
     topic: &str,
     id: i32,
     committed: Option<i64>,
-) -> Result<OffsetWrapper, Refusal> {
+) -> Result<OffsetWrapper, ResponseError> {
     let mut offset = OffsetWrapper::default();
     offset.consumer_offset = committed.unwrap_or(0).max(0);
     offset.pull_offset = offset.consumer_offset;
@@ -99,7 +99,7 @@ pub fn topics_of_group(broker: &Broker, r: &GroupName<'_>) -> TopicList {
 }
 
 /// Returns offsets and backlog of all groups, as an encoded [`ConsumeStatsList`].
-pub fn broker_consume_stats(broker: &Broker, r: &GetBrokerConsumeStats) -> Result<Vec<u8>, Refusal> {
+pub fn broker_consume_stats(broker: &Broker, r: &GetBrokerConsumeStats) -> Result<Vec<u8>, ResponseError> {
     let mut groups: BTreeMap<_, _> =
         broker.groups.all().0.into_keys().map(|group| (group, Vec::new())).collect();
     let mut list = ConsumeStatsList { broker_addr: Some(broker.address().to_string()), ..Default::default() };
@@ -120,7 +120,7 @@ pub fn broker_consume_stats(broker: &Broker, r: &GetBrokerConsumeStats) -> Resul
     list.consume_stats_list = groups.into_iter().map(|group| BTreeMap::from([group])).collect();
     let body = list.encode();
     if body.len() > MAX_BODY {
-        return Err(Refusal::failed(format!(
+        return Err(ResponseError::failed(format!(
             "the offsets of all groups take {} bytes, more than {MAX_BODY}; use consumerProgress for single groups",
             body.len()
         )));
@@ -130,9 +130,9 @@ pub fn broker_consume_stats(broker: &Broker, r: &GetBrokerConsumeStats) -> Resul
 
 /// Returns for each queue the offset of the slowest group, or `i64::MAX` where all are ahead of `compare_group`.
 pub fn correction(broker: &Broker, r: &QueryCorrectionOffset<'_>) -> CorrectionOffsets {
-    let left_out: Vec<&str> = r.filter_groups.as_deref().unwrap_or_default().split(',').collect();
+    let excluded: Vec<&str> = r.filter_groups.as_deref().unwrap_or_default().split(',').collect();
     let mut groups = broker.offsets.groups_of(&r.topic);
-    groups.retain(|group| !left_out.contains(&group.as_str()));
+    groups.retain(|group| !excluded.contains(&group.as_str()));
     let mut slowest = Queues::new();
     for (queue_id, offset) in groups.iter().flat_map(|group| broker.offsets.of(group, &r.topic)) {
         if offset >= queue_offset::min(broker, &QueueBound { topic: r.topic.clone(), queue_id }).offset {
@@ -149,10 +149,10 @@ pub fn correction(broker: &Broker, r: &QueryCorrectionOffset<'_>) -> CorrectionO
 
 /// Resets a group's offsets in a topic to a timestamp, or one queue to an offset, even while consumers are running.
 /// Returns the new offsets.
-pub fn reset(broker: &Broker, r: &InvokeResetOffset<'_>) -> Result<ResetOffset, Refusal> {
+pub fn reset(broker: &Broker, r: &InvokeResetOffset<'_>) -> Result<ResetOffset, ResponseError> {
     let (group, topic) = (&*r.group, &*r.topic);
-    if !broker.terms.leads() {
-        return Err(Refusal::failed("Can not reset offset in slave broker"));
+    if !broker.role.is_master() {
+        return Err(ResponseError::failed("Can not reset offset in slave broker"));
     }
     let Some(config) = broker.topics.get(topic) else {
         return Err(Refusal::new(ResponseCode::TOPIC_NOT_EXIST, format!("Topic {topic} does not exist")));
@@ -163,8 +163,8 @@ pub fn reset(broker: &Broker, r: &InvokeResetOffset<'_>) -> Result<ResetOffset, 
     }
     let queues = 0..config.read_queue_nums;
     let queues: Queues = match r.queue_id {
-        ..0 => queues.map(|id| Ok((id, offset_at(broker, r, id)?))).collect::<Result<_, Refusal>>()?,
-        id if queues.contains(&id) => Queues::from([(id, wished_offset(broker, r, id)?)]),
+        ..0 => queues.map(|id| Ok((id, offset_at(broker, r, id)?))).collect::<Result<_, ResponseError>>()?,
+        id if queues.contains(&id) => Queues::from([(id, target_offset(broker, r, id)?)]),
         id => {
             let remark = format!("queueId {id} is none of topic {topic}, which has {}", queues.end);
             return Err(Refusal::new(ResponseCode::INVALID_PARAMETER, remark));
@@ -180,20 +180,20 @@ pub fn reset(broker: &Broker, r: &InvokeResetOffset<'_>) -> Result<ResetOffset, 
 }
 
 /// Returns the reset target for one queue: the requested offset, or else the offset at the requested time.
-fn wished_offset(broker: &Broker, r: &InvokeResetOffset<'_>, queue_id: i32) -> Result<i64, Refusal> {
+fn target_offset(broker: &Broker, r: &InvokeResetOffset<'_>, queue_id: i32) -> Result<i64, ResponseError> {
     let Some(offset) = r.offset.filter(|offset| *offset != -1) else { return offset_at(broker, r, queue_id) };
     let bound = QueueBound { topic: r.topic.clone(), queue_id };
     let (min, max) = (queue_offset::min(broker, &bound).offset, queue_offset::max(broker, &bound).offset);
     // One past the maximum offset is accepted, as in Java.
     if !(min..=max + 1).contains(&offset) {
         let remark = format!("Target offset {offset} not in consume queue range [{min}-{max}]");
-        return Err(Refusal::failed(remark));
+        return Err(ResponseError::failed(remark));
     }
     Ok(offset)
 }
 
 /// Returns a queue's offset at the requested time, or its maximum offset if the time is negative.
-fn offset_at(broker: &Broker, r: &InvokeResetOffset<'_>, queue_id: i32) -> Result<i64, Refusal> {
+fn offset_at(broker: &Broker, r: &InvokeResetOffset<'_>, queue_id: i32) -> Result<i64, ResponseError> {
     if r.timestamp < 0 {
         return Ok(queue_offset::max(broker, &QueueBound { topic: r.topic.clone(), queue_id }).offset);
     }
@@ -203,10 +203,10 @@ fn offset_at(broker: &Broker, r: &InvokeResetOffset<'_>, queue_id: i32) -> Resul
 }
 
 /// Copies one group's offsets to another, for one topic or for all that it has consumed.
-pub fn copy(broker: &Broker, r: &CloneGroupOffset<'_>) -> Result<(), Refusal> {
+pub fn copy(broker: &Broker, r: &CloneGroupOffset<'_>) -> Result<(), ResponseError> {
     let (from, to) = (&*r.src_group, &*r.dest_group);
-    if !broker.terms.leads() {
-        return Err(Refusal::failed("Can not reset offset in slave broker"));
+    if !broker.role.is_master() {
+        return Err(ResponseError::failed("Can not reset offset in slave broker"));
     }
     if broker.group_or_create(to)?.is_none() {
         let remark = format!("Group {to} does not exist");

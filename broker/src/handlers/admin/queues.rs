@@ -32,27 +32,27 @@ pub fn time_spans(broker: &Broker, r: &GroupOnTopic<'_>) -> Result<ConsumeTimeSp
 pub fn entries(broker: &Broker, r: &QueryConsumeQueue<'_>) -> Result<QueueEntries, Refusal> {
     let topic = find_topic(broker, &r.topic)?;
     if !(0..topic.read_queue_nums.max(topic.write_queue_nums)).contains(&r.queue_id) {
-        return Err(Refusal::failed(format!("{}@{} is not exist!", r.queue_id, r.topic)));
+        return Err(ResponseError::failed(format!("{}@{} is not exist!", r.queue_id, r.topic)));
     }
-    let mut answer = QueueEntries::default();
+    let mut response = QueueEntries::default();
     if let Some(group) = &r.consumer_group {
-        answer.subscription_data = broker.clients.subscription(group, &r.topic).flatten();
-        answer.filter_data =
-            answer.subscription_data.is_none().then(|| format!("{group}@{} is not online!", r.topic));
+        response.subscription_data = broker.clients.subscription(group, &r.topic).flatten();
+        response.filter_data =
+            response.subscription_data.is_none().then(|| format!("{group}@{} is not online!", r.topic));
     }
     let Some(queue) = broker.store.queue(&r.topic, r.queue_id as u32) else { return Ok(answer) };
     let subscription = answer.subscription_data.as_ref();
     let selector =
         subscription.and_then(|s| selector::read(broker, Some(&s.expression_type), &s.sub_string).ok());
     let entries = blocking(|| read(&queue, r.index, r.count.clamp(0, MAX_ENTRIES) as u64))?;
-    answer.queue_data.extend(entries.iter().map(|entry| QueueEntry {
+    response.queue_data.extend(entries.iter().map(|entry| QueueEntry {
         eval: selector.as_ref().is_some_and(|selector| selector.tags.matches(entry.tags_code)),
         physic_offset: entry.physical as i64,
         physic_size: entry.size as i32,
         tags_code: entry.tags_code,
     }));
     let (min, max) = queue.bounds();
-    Ok(QueueEntries { min_queue_index: min as i64, max_queue_index: max as i64, ..answer })
+    Ok(QueueEntries { min_queue_index: min as i64, max_queue_index: max as i64, ..response })
 }
 
 fn find_topic(broker: &Broker, topic: &str) -> Result<Arc<TopicConfig>, Refusal> {
@@ -64,7 +64,7 @@ fn time_span(broker: &Broker, r: &GroupOnTopic<'_>, queue_id: i32) -> Result<Que
     let queue = broker.store.queue(&r.topic, queue_id as u32);
     let (min, max) =
         queue.as_ref().map(|queue| queue.bounds()).map_or((0, 0), |(min, max)| (min as i64, max as i64));
-    let stored = |offset: i64| -> Result<Option<i64>, Refusal> {
+    let stored = |offset: i64| -> Result<Option<i64>, ResponseError> {
         let Some(queue) = &queue else { return Ok(None) };
         Ok(read(queue, offset, 1)?.first().map_or(Ok(None), |entry| broker.store.intact_store_time(entry))?)
     };
@@ -83,10 +83,12 @@ fn time_span(broker: &Broker, r: &GroupOnTopic<'_>, queue_id: i32) -> Result<Que
 }
 
 /// Reads confirmed entries only. Blocks on disk I/O.
-fn read(queue: &Queue, from: i64, count: u64) -> Result<Vec<Entry>, Refusal> {
+fn read(queue: &Queue, from: i64, count: u64) -> Result<Vec<Entry>, ResponseError> {
     let ((min, max), mut entries) = (queue.bounds(), Vec::new());
     if let Some(from) = u64::try_from(from).ok().filter(|from| (min..max).contains(from)) {
-        queue.entries(from, count.min(max - from) as usize, true, &mut entries).map_err(Refusal::failed)?;
+        queue
+            .entries(from, count.min(max - from) as usize, true, &mut entries)
+            .map_err(ResponseError::failed)?;
     }
     Ok(entries)
 }

@@ -20,7 +20,7 @@ use crate::clock::{blocking, now_ms};
 use crate::refusal::Refusal;
 use crate::repair;
 use crate::role::Role;
-use crate::role::elected::history;
+use crate::role::controller_mode::history;
 use crate::role::slave::Addresses;
 
 /// Returns the master's addresses to a slave, or records the addresses that a master announces. Only a master returns
@@ -30,19 +30,19 @@ pub fn exchange_ha_info(
     broker: &Broker,
     peer: &Peer,
     r: &ExchangeHaInfo<'_>,
-) -> Result<Option<(ExchangeHaInfoReply<'static>, Option<JoinReply>)>, Refusal> {
+) -> Result<Option<(ExchangeHaInfoReply<'static>, Option<JoinReply>)>, ResponseError> {
     if let (Some(ha_address), Some(address)) = (&r.master_ha_address, &r.master_address) {
-        if let Role::Following(link) = broker.terms.role() {
+        if let Role::Slave(link) = broker.role.current() {
             let ha_address = Some(ha_address.to_string());
-            link.on_told(Addresses { address: address.to_string(), ha_address });
+            link.on_announced(Addresses { address: address.to_string(), ha_address });
         }
         return Ok(None);
     }
-    let Role::Leading(_) = broker.terms.role() else {
+    let Role::Master(_) = broker.role.current() else {
         // A response without fields signals that this broker is not the master.
         return Ok(None);
     };
-    let mut answer = ExchangeHaInfoReply {
+    let mut response = ExchangeHaInfoReply {
         master_ha_address: Some(broker.ha_address().into()),
         // As in Java: the end of the log at startup.
         master_flush_offset: Some(broker.store.opened().end as i64),
@@ -56,20 +56,20 @@ pub fn exchange_ha_info(
         if broker.metadata.switch_on(&broker.offsets) {
             info!("a slave has come: changes of topics, groups and offsets go into the log from now on");
         }
-        answer.cluster_name = Some(broker.config.cluster.clone().into());
-        answer.broker_name = Some(broker.config.name.clone().into());
+        response.cluster_name = Some(broker.config.cluster.clone().into());
+        response.broker_name = Some(broker.config.name.clone().into());
         // Read the log's end first: the slave skips the changes before it, so their deletions must be in the list.
         let elected = elected_log(broker);
         let (dropped, tables_damaged) = (broker.store.dropped(), !broker.repairs.damaged_tables().is_empty());
-        return Ok(Some((answer, Some(JoinReply { dropped, elected, tables_damaged }))));
+        return Ok(Some((response, Some(JoinReply { dropped, elected, tables_damaged }))));
     }
-    Ok(Some((answer, None)))
+    Ok(Some((response, None)))
 }
 
 /// Returns to another replica the longest prefix of a log range that is verified and common to both logs.
-pub fn log_range(broker: &Broker, body: &[u8]) -> Result<Vec<u8>, Refusal> {
+pub fn log_range(broker: &Broker, body: &[u8]) -> Result<Vec<u8>, ResponseError> {
     let LogRange { cluster, broker_name, begin, end, epochs } =
-        LogRange::decode(body).map_err(Refusal::failed)?;
+        LogRange::decode(body).map_err(ResponseError::failed)?;
     let own = (&broker.config.cluster, &broker.config.name);
     if (&cluster, &broker_name) != own {
         let remark =
@@ -77,9 +77,10 @@ pub fn log_range(broker: &Broker, body: &[u8]) -> Result<Vec<u8>, Refusal> {
         return Err(Refusal::new(ResponseCode::NO_PERMISSION, remark));
     }
     let epochs = epochs.into_iter().map(|(epoch, begin)| Epoch { epoch, begin }).collect();
-    let theirs = History { begin, end: end.min(begin.saturating_add(repair::MAX_RANGE)), epochs };
-    let common_end = || history(&broker.store).common_end(&theirs).clamp(begin, theirs.end.max(begin));
-    let mut bytes = blocking(|| broker.store.read_verified(begin..common_end())).map_err(Refusal::failed)?;
+    let requested = History { begin, end: end.min(begin.saturating_add(repair::MAX_RANGE)), epochs };
+    let common_end = || history(&broker.store).common_end(&requested).clamp(begin, requested.end.max(begin));
+    let mut bytes =
+        blocking(|| broker.store.read_verified(begin..common_end())).map_err(ResponseError::failed)?;
     // The log may have been truncated and written again meanwhile.
     bytes.truncate((common_end() - begin) as usize);
     Ok(bytes)
@@ -87,19 +88,19 @@ pub fn log_range(broker: &Broker, body: &[u8]) -> Result<Vec<u8>, Refusal> {
 
 /// Describes the log of an elected master. `None` unless this broker stayed the master throughout the call.
 fn elected_log(broker: &Broker) -> Option<ElectedLog> {
-    let leads = || broker.terms.leader().confirmer()?.with(|set, _| set.epoch());
-    let (epoch, store) = (leads()?, &broker.store);
+    let master_epoch = || broker.role.master().confirmer()?.with(|set, _| set.epoch());
+    let (epoch, store) = (master_epoch()?, &broker.store);
     let starts = store.starts();
     let epochs = store.epochs().epochs.iter().map(|epoch| (epoch.epoch, epoch.begin)).collect();
     let log =
         ElectedLog { epoch, begin: starts.physical, end: store.written(), epochs, starts: starts.queues };
-    (leads() == Some(epoch)).then_some(log)
+    (master_epoch() == Some(epoch)).then_some(log)
 }
 
 /// Returns the delivery offset of each delay level.
-pub fn delay_offsets(broker: &Broker) -> Result<DelayOffsetSerializeWrapper, Refusal> {
-    let made = blocking(|| broker.delays.progress(broker)).map_err(Refusal::failed)?;
-    let by_level = made.next.into_iter().map(|(queue, next)| (queue as i32 + 1, next as i64));
+pub fn delay_offsets(broker: &Broker) -> Result<DelayOffsetSerializeWrapper, ResponseError> {
+    let progress = blocking(|| broker.delays.progress(broker)).map_err(ResponseError::failed)?;
+    let by_level = progress.next.into_iter().map(|(queue, next)| (queue as i32 + 1, next as i64));
     Ok(DelayOffsetSerializeWrapper {
         data_version: Some(DataVersion::default()),
         offset_table: by_level.collect(),
@@ -107,10 +108,10 @@ pub fn delay_offsets(broker: &Broker) -> Result<DelayOffsetSerializeWrapper, Ref
 }
 
 /// Returns the timer delivery progress. A Java slave that becomes the master resumes from that second.
-pub fn timer_checkpoint(broker: &Broker) -> Result<TimerCheckpoint, Refusal> {
+pub fn timer_checkpoint(broker: &Broker) -> Result<TimerCheckpoint, ResponseError> {
     let Some(status) = broker.timers.status(broker) else { return Ok(TimerCheckpoint::default()) };
     let done_ms =
-        status.done_before_ms.ok_or_else(|| Refusal::failed("timers are being loaded, ask again"))?;
+        status.done_before_ms.ok_or_else(|| ResponseError::failed("timers are being loaded, retry later"))?;
     let offset = (status.counted + status.uncounted) as i64;
     Ok(TimerCheckpoint {
         last_read_time_ms: done_ms - done_ms % 1_000,

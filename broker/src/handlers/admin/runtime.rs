@@ -13,7 +13,7 @@ use crate::broker::Broker;
 use crate::clock::now_ms;
 
 /// Java's labels of the store latency buckets, each with its lower bound in seconds.
-const TIMES: [(&str, f64); 13] = [
+const LATENCY_BUCKETS: [(&str, f64); 13] = [
     ("[<=0ms]", 0.0),
     ("[0~10ms]", 0.001),
     ("[10~50ms]", 0.01),
@@ -70,28 +70,28 @@ pub fn info(broker: &Broker) -> KvTable {
     put("startAcceptSendRequestTimeStamp", broker.boot_ms.to_string());
     put("runtime", runtime_text(now_ms() - broker.boot_ms));
     if let Some(failover) = &broker.failover {
-        let group = failover.assignment().map(|word| word.group.clone()).unwrap_or_default();
+        let group = failover.assignment().map(|assignment| assignment.group.clone()).unwrap_or_default();
         put("memberId", failover.member.to_string());
         put("masterEpoch", group.epoch.to_string());
         put("syncStateSet", group.set.iter().map(ToString::to_string).collect::<Vec<_>>().join(","));
-        if let Some(word) = failover.assignment() {
-            put("replicasPerGroup", word.policy.replicas.to_string());
+        if let Some(assignment) = failover.assignment() {
+            put("replicasPerGroup", assignment.policy.replicas.to_string());
         }
         put("controllersAnswer", failover.reaches_controllers().to_string());
         put("controllerAddr", broker.live.load().controllers.join(";"));
     }
 
-    let [put_rate, got, found, missed] = broker.rates.per_second(Instant::now()).map(three);
+    let [put_rate, got, found, missed] = broker.rates.per_second(Instant::now()).map(format_rates);
     put("putTps", put_rate);
     put("getTransferredTps", got.clone());
     // Older readers look for it under a misspelt name.
     put("getTransferedTps", got);
-    put("getTotalTps", three(broker.rates.pulls_per_second(Instant::now())));
+    put("getTotalTps", format_rates(broker.rates.pulls_per_second(Instant::now())));
     put("getFoundTps", found);
     put("getMissTps", missed);
 
     let [total_put, total_got] = [&broker.rates.put, &broker.rates.got].map(|n| n.load(Ordering::Relaxed));
-    let [today, yesterday] = broker.rates.mornings();
+    let [today, yesterday] = broker.rates.day_start_totals();
     for (when, [put_then, got_then]) in
         [("TodayNow", [total_put, total_got]), ("TodayMorning", today), ("YesterdayMorning", yesterday)]
     {
@@ -107,10 +107,10 @@ pub fn info(broker: &Broker) -> KvTable {
     put("putMessageEntireTimeMax", longest_ms(&times).to_string());
     put("putLatency99", format!("{:.2}", quantile_ms(&times, 0.99)));
     put("putLatency999", format!("{:.2}", quantile_ms(&times, 0.999)));
-    put("sendThreadPoolQueueCapacity", broker.config.max_unanswered_sends.to_string());
-    put("pullThreadPoolQueueCapacity", broker.config.max_parked_pulls.to_string());
+    put("sendThreadPoolQueueCapacity", broker.config.max_pending_sends.to_string());
+    put("pullThreadPoolQueueCapacity", broker.config.max_suspended_pulls.to_string());
 
-    for (level, waiting) in broker.delays.waiting(broker) {
+    for (level, waiting) in broker.delays.backlog(broker) {
         let end = store.queue(SCHEDULE_TOPIC, level - 1).map_or(0, |queue| queue.bounds().1);
         put(&format!("scheduleMessageOffset_{level}"), format!("{},{end}", end.saturating_sub(waiting)));
     }
@@ -124,12 +124,12 @@ pub fn info(broker: &Broker) -> KvTable {
     put("commitLogMinOffset", store.begin().to_string());
     put("commitLogMaxOffset", store.written().to_string());
     put("earliestMessageTimeStamp", earliest(broker).to_string());
-    put("remainHowManyDataToFlush", readable(store.written().saturating_sub(store.flushed_offset())));
+    put("remainHowManyDataToFlush", format_bytes(store.written().saturating_sub(store.flushed_offset())));
     let used = store.used_percent() as f64 / 100.0;
     put("commitLogDiskRatio", used.to_string());
     put("consumeQueueDiskRatio", used.to_string());
     let (total, free) = store.space().map_or((0, 0), |space| (space.total, space.free));
-    put("commitLogDirCapacity", format!("Total : {}, Free : {}.", readable(total), readable(free)));
+    put("commitLogDirCapacity", format!("Total : {}, Free : {}.", format_bytes(total), format_bytes(free)));
     // Gantry-specific keys: why sends are rejected, and warnings for administrators.
     put("diskFull", store.is_full().to_string());
     put("brokerPermission", broker.permission().to_string());
@@ -147,21 +147,21 @@ fn earliest(broker: &Broker) -> i64 {
 }
 
 /// Formats the rates over 10 s, 1 min and 10 min.
-fn three(rates: [f64; 3]) -> String {
+fn format_rates(rates: [f64; 3]) -> String {
     format!("{:.1} {:.1} {:.1}", rates[0], rates[1], rates[2])
 }
 
 /// Formats latency buckets (upper bound in seconds, count) under Java's labels. Counts are capped because readers parse
 /// them as 32-bit integers.
 fn distribution(times: &[(f64, u64)]) -> String {
-    let mut counts = [0u64; TIMES.len()];
+    let mut counts = [0u64; LATENCY_BUCKETS.len()];
     let mut from = 0.0;
     for (to, count) in times {
-        let at = TIMES.iter().rposition(|(_, begin)| from >= *begin).unwrap_or(0);
+        let at = LATENCY_BUCKETS.iter().rposition(|(_, begin)| from >= *begin).unwrap_or(0);
         counts[at] += count;
         from = *to;
     }
-    let parts = std::iter::zip(TIMES, counts);
+    let parts = std::iter::zip(LATENCY_BUCKETS, counts);
     parts
         .map(|((name, _), count)| format!("{name}:{}", count.min(i32::MAX as u64)))
         .collect::<Vec<_>>()
@@ -173,8 +173,8 @@ fn longest_ms(times: &[(f64, u64)]) -> u64 {
 }
 
 /// Returns the latency within which the given fraction of requests completed.
-fn quantile_ms(times: &[(f64, u64)], share: f64) -> f64 {
-    let mut left = share * times.iter().map(|(_, count)| *count as f64).sum::<f64>();
+fn quantile_ms(times: &[(f64, u64)], fraction: f64) -> f64 {
+    let mut left = fraction * times.iter().map(|(_, count)| *count as f64).sum::<f64>();
     let reached = times.iter().position(|(_, count)| {
         left -= *count as f64;
         *count > 0 && left <= 0.0
@@ -210,15 +210,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_and_amounts_are_told_in_javas_words() {
+    fn durations_and_sizes_use_java_format() {
         assert_eq!(runtime_text(90_061_000), "[ 1 days, 1 hours, 1 minutes, 1 seconds ]");
-        assert_eq!([0, 1023, 1536, 3 << 30].map(readable), ["0 B", "1023 B", "1.5 KiB", "3.0 GiB"]);
+        assert_eq!([0, 1023, 1536, 3 << 30].map(format_bytes), ["0 B", "1023 B", "1.5 KiB", "3.0 GiB"]);
         let slow = [(0.1, 0), (0.25, 3), (1.0, 0), (f64::INFINITY, u64::MAX >> 1)];
         let times = [&[(0.0005, 5), (0.001, 1), (0.005, 2)][..], &slow].concat();
         let text = distribution(&times);
         assert!(text.starts_with("[<=0ms]:6 [0~10ms]:2 [10~50ms]:0 [50~100ms]:0 [100~200ms]:3 "), "{text}");
         assert!(text.contains("[1~2s]:2147483647"), "{text}");
         assert_eq!((longest_ms(&times), longest_ms(&times[..5]), longest_ms(&[])), (1000, 250, 0));
-        assert_eq!([0.5, 0.99].map(|share| quantile_ms(&times[..5], share)), [1.0, 250.0]);
+        assert_eq!([0.5, 0.99].map(|fraction| quantile_ms(&times[..5], fraction)), [1.0, 250.0]);
     }
 }

@@ -10,15 +10,15 @@ use crate::broker::Broker;
 use crate::refusal::Refusal;
 
 /// Atomically applies the settings in a properties text.
-pub fn update(broker: &Broker, text: &[u8]) -> Result<(), Refusal> {
-    let wanted = config::parse(&String::from_utf8_lossy(text)).map_err(Refusal::failed)?;
-    broker.change_settings(&wanted).map(drop).map_err(Refusal::failed)
+pub fn update(broker: &Broker, text: &[u8]) -> Result<(), ResponseError> {
+    let updates = config::parse(&String::from_utf8_lossy(text)).map_err(ResponseError::failed)?;
+    broker.change_settings(&updates).map(drop).map_err(ResponseError::failed)
 }
 
 /// Returns every setting as it holds now, sorted by key.
 pub fn show(broker: &Broker) -> Result<(BrokerConfigReply<'static>, Vec<u8>), Refusal> {
     let mut fixed = broker.config.to_properties();
-    broker.access.show(&mut fixed);
+    broker.access.update_properties(&mut fixed);
     let mut pairs: std::collections::BTreeMap<_, _> = fixed.into_iter().collect();
     pairs.extend(broker.live.load().to_properties().map(|(key, value)| (key.to_owned(), value)));
     // Tools take 0 for the master, also where masters are elected.

@@ -7,7 +7,8 @@ use crate::broker::Broker;
 use crate::refusal::Refusal;
 
 /// Returns one statistic.
-pub fn view(broker: &Broker, r: &ViewBrokerStats<'_>) -> Result<BrokerStatsData, Refusal> {
-    let missing = || Refusal::failed(format!("The stats <{}> <{}> not exist", r.stats_name, r.stats_key));
+pub fn view(broker: &Broker, r: &ViewBrokerStats<'_>) -> Result<BrokerStatsData, ResponseError> {
+    let missing =
+        || ResponseError::failed(format!("The stats <{}> <{}> not exist", r.stats_name, r.stats_key));
     broker.stats.get(&broker.config.cluster, &r.stats_name, &r.stats_key).ok_or_else(missing)
 }

@@ -94,7 +94,7 @@ fn stored_attributes(broker: &Broker, topic: &str) -> BTreeMap<String, String> {
 }
 
 /// Deletes a topic with its messages and the offsets on it.
-pub fn delete(broker: &Broker, r: &TopicName<'_>) -> Result<(), Refusal> {
+pub fn delete(broker: &Broker, r: &TopicName<'_>) -> Result<(), ResponseError> {
     if r.topic.trim().is_empty() {
         return Err(invalid("The specified topic is blank."));
     }
@@ -113,18 +113,18 @@ pub fn delete_on_slave() -> Answer {
 }
 
 /// Returns all topics, or a page of them.
-pub fn all(broker: &Broker, r: &GetPage) -> Answer {
+pub fn all(broker: &Broker, r: &GetPage) -> HandlerResult {
     let all = broker.topics.snapshot();
     let page = pages::page(&all.topics, r.topic_seq).iter();
     let topic_config_table = page.map(|topic| (topic.topic_name.clone(), (**topic).clone())).collect();
     let body: TopicConfigAndMappingSerializeWrapper =
         TopicConfigSerializeWrapper { data_version: all.version, topic_config_table }.into();
     let total_topic_num = r.topic_seq.map(|_| all.topics.len() as i32);
-    Answer::fields_and_bytes(GetPageReply { total_topic_num, total_group_num: None }, body.encode())
+    HandlerResult::fields_and_bytes(GetPageReply { total_topic_num, total_group_num: None }, body.encode())
 }
 
 /// Returns one topic.
-pub fn get(broker: &Broker, r: &TopicName<'_>) -> Result<Arc<TopicConfig>, Refusal> {
+pub fn get(broker: &Broker, r: &TopicName<'_>) -> Result<Arc<TopicConfig>, ResponseError> {
     let remark = || format!("No topic in this broker. topic: {}", r.topic);
     broker.topics.get(&r.topic).ok_or_else(|| Refusal::new(ResponseCode::TOPIC_NOT_EXIST, remark()))
 }
@@ -144,7 +144,7 @@ pub fn stats(broker: &Broker, r: &TopicName<'_>) -> Result<TopicStatsTable, Refu
         if let Some(queue) = broker.store.queue(&r.topic, id as u32) {
             let (min, max) = (queue.bounds().0, queue.next());
             (offset.min_offset, offset.max_offset) = (min as i64, max as i64);
-            let last = blocking(|| queue.last_entry(true)).map_err(Refusal::failed)?;
+            let last = blocking(|| queue.last_entry(true)).map_err(ResponseError::failed)?;
             offset.last_update_timestamp =
                 last.map_or(Ok(None), |e| blocking(|| broker.store.intact_store_time(&e)))?.unwrap_or(0);
         }

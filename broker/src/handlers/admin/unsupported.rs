@@ -5,9 +5,9 @@ use protocol::codes::{RequestCode, ResponseCode};
 use crate::refusal::Refusal;
 
 /// Returns the error response for a request code that has no handler.
-pub fn refusal(code: RequestCode) -> Refusal {
-    let refuse = |remark| Refusal::new(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, remark);
-    let why = match code.0 {
+pub fn error(code: RequestCode) -> ResponseError {
+    let reject = |remark| ResponseError::new(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, remark);
+    let reason = match code.0 {
         50..=54 => "there is no ACL 1.0; use createUser and createAcl, or `gantry access import`",
         354 | 355 => "Gantry does not use RocksDB; to export topics and groups, use exportMetadata",
         513 => "there are no static topics; create an ordinary topic with updateTopic",
@@ -16,7 +16,7 @@ pub fn refusal(code: RequestCode) -> Refusal {
         2004 => "read-ahead is left to the operating system",
         5001 => "there is only one timer engine",
         // Java's remark, with its leading space.
-        unknown => return refuse(format!(" request type {unknown} not supported")),
+        unknown => return reject(format!(" request type {unknown} not supported")),
     };
-    refuse(format!("request type {} not supported: {why}", code.0))
+    reject(format!("request type {} not supported: {reason}", code.0))
 }

@@ -17,34 +17,34 @@ use crate::owed::{Answer, Held, Ticket, Waits};
 use crate::refusal::Refusal;
 
 /// How long a slave waits for a change that was also sent to its master. Tools time out after 3 s or more.
-const PATIENCE: Duration = Duration::from_secs(1);
+const REPLICATION_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Applies a user or ACL change. It is acknowledged with the same durability as a send.
-pub fn change(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Result<Answer, Refusal> {
+pub fn change(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Result<HandlerResult, ResponseError> {
     let keys = broker.access.keys();
     if keys.is_empty() {
-        return Err(Refusal::no_permission(
+        return Err(ResponseError::no_permission(
             "there is no access control without an inner user; set innerUserFile",
         ));
     }
     // Authenticate in every mode, or anyone could create a super user before ACLs are enforced.
-    let by = broker.access.insist(admission::source(broker, peer), frame)?.account.rank;
+    let caller_rank = broker.access.enforce(auth::source(broker, peer), frame)?.account.rank;
     let edit = Edit::read(frame)?;
-    if broker.access.gate.configured().contains(&edit.name) {
+    if broker.access.authorizer.configured().contains(&edit.name) {
         let remark = format!("User:{} comes from superUserFile or innerUserFile; change it there", edit.name);
-        return Err(Refusal::no_permission(remark));
+        return Err(ResponseError::no_permission(remark));
     }
-    if !broker.terms.leads() {
+    if !broker.role.is_master() {
         if is_for_master(frame) {
-            return Err(only_masters());
+            return Err(master_only_error());
         }
         edit.check_rank(broker.users.get(&edit.name).as_ref(), by)?;
         return Ok(Answer::When(Held::Other(Box::new(Awaited(edit)))));
     }
-    let make = |changes: &mut Vec<Change>| {
-        let user = match decide(broker, &edit, by, &keys) {
+    let mutate = |changes: &mut Vec<Change>| {
+        let user = match apply_edit(broker, &edit, caller_rank, &keys) {
             Ok(user) => user,
-            Err(refusal) => return Ok(Err(refusal)),
+            Err(error) => return Ok(Err(error)),
         };
         if broker.users.set(&edit.name, user.clone())? {
             broker.changed.notify_one();
@@ -52,8 +52,8 @@ pub fn change(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Result<Ans
         changes.push(user.map_or_else(|| Change::DeleteUser { name: edit.name.clone() }, Change::PutUser));
         Ok(Ok(()))
     };
-    blocking(|| broker.metadata.change(broker, make)).map_err(Refusal::failed)??;
-    Ok(Answer::done().once(broker.metadata.promise(broker)))
+    blocking(|| broker.metadata.change(broker, mutate)).map_err(ResponseError::failed)??;
+    Ok(HandlerResult::success().defer_until(broker.metadata.ack_condition(broker)))
 }
 
 /// Returns whether the client sends this change only to masters, and so assumes that this broker is one.
@@ -63,11 +63,11 @@ pub fn is_for_master(frame: &FrameView<'_>) -> bool {
 
 /// Handles GET_USER and LIST_USER. Passwords are returned only to super users, in every mode, and never for users from
 /// credential files.
-pub fn users(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Answer {
-    let who = broker.access.identify(admission::source(broker, peer), frame);
-    let is_super = who.is_ok_and(|who| who.account.rank >= Rank::Super);
+pub fn users(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> HandlerResult {
+    let identity = broker.access.identify(auth::source(broker, peer), frame);
+    let is_super = identity.is_ok_and(|identity| identity.account.rank >= Rank::Super);
     let keys = if is_super { broker.access.keys() } else { Keyring::default() };
-    let configured = broker.access.gate.configured();
+    let configured = broker.access.authorizer.configured();
     let info = |username: String| {
         if !configured.contains(&username) {
             return broker.users.get(&username).map(|user| user.info(&keys));
@@ -76,31 +76,36 @@ pub fn users(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Answer {
         Some(UserInfo { username, user_type, user_status, ..UserInfo::default() })
     };
     if RequestCode(frame.header.code) == RequestCode::GET_USER {
-        return found(info(field(frame, "username")));
+        return optional_response(info(field(frame, "username")));
     }
     let filter = field(frame, "filter");
     let names = broker.users.all().into_iter().map(|user| user.name).chain(configured.clone());
     let names: std::collections::BTreeSet<_> = names.filter(|name| name.contains(&filter)).collect();
-    listed(names.into_iter().filter_map(info).collect())
+    list_response(names.into_iter().filter_map(info).collect())
 }
 
 /// Handles GET_ACL.
-pub fn acl(broker: &Broker, frame: &FrameView<'_>) -> Answer {
-    found(acl::user_of(&field(frame, "subject")).and_then(|name| broker.users.get(name)?.acl("")))
+pub fn acl(broker: &Broker, frame: &FrameView<'_>) -> HandlerResult {
+    optional_response(acl::user_of(&field(frame, "subject")).and_then(|name| broker.users.get(name)?.acl("")))
 }
 
 /// Handles LIST_ACL.
-pub fn acls(broker: &Broker, frame: &FrameView<'_>) -> Answer {
+pub fn acls(broker: &Broker, frame: &FrameView<'_>) -> HandlerResult {
     let (subject, resource) = (field(frame, "subjectFilter"), field(frame, "resourceFilter"));
     let all = broker.users.all().into_iter().filter_map(|user| user.acl(&resource));
-    listed(all.filter(|acl| acl.subject.contains(&subject)).collect())
+    list_response(all.filter(|acl| acl.subject.contains(&subject)).collect())
 }
 
-fn decide(broker: &Broker, edit: &Edit, by: Rank, keys: &Keyring) -> Result<Option<StoredUser>, Refusal> {
+fn apply_edit(
+    broker: &Broker,
+    edit: &Edit,
+    caller_rank: Rank,
+    keys: &Keyring,
+) -> Result<Option<StoredUser>, ResponseError> {
     let current = broker.users.get(&edit.name);
-    edit.check_rank(current.as_ref(), by)?;
+    edit.check_rank(current.as_ref(), caller_rank)?;
     let user = edit.apply(current.as_ref(), keys)?;
-    user.iter().try_for_each(|user| broker.users.check_room(user)).map_err(Refusal::failed)?;
+    user.iter().try_for_each(|user| broker.users.check_capacity(user)).map_err(ResponseError::failed)?;
     Ok(user)
 }
 
@@ -109,48 +114,48 @@ fn field(frame: &FrameView<'_>, name: &str) -> String {
 }
 
 /// Responds with the body, or without one if nothing was found, as in Java.
-fn found(body: Option<impl JsonBody>) -> Answer {
-    body.as_ref().map_or_else(Answer::done, Answer::body)
+fn optional_response(body: Option<impl JsonBody>) -> HandlerResult {
+    body.as_ref().map_or_else(HandlerResult::success, HandlerResult::body)
 }
 
-fn listed<T>(all: Vec<T>) -> Answer
+fn list_response<T>(all: Vec<T>) -> HandlerResult
 where
     Vec<T>: JsonBody,
 {
-    found(Some(all).filter(|all| !all.is_empty()))
+    optional_response(Some(all).filter(|all| !all.is_empty()))
 }
 
-fn only_masters() -> Refusal {
-    Refusal::new(ResponseCode::SLAVE_NOT_AVAILABLE, "users and rights are changed by the master; ask it")
+fn master_only_error() -> ResponseError {
+    ResponseError::new(ResponseCode::SLAVE_NOT_AVAILABLE, "users and ACLs can only be changed on the master")
 }
 
 /// A change that a slave received and waits to see replicated. `mqadmin -c` sends it to every broker and stops at the
 /// first error, so a slave must accept it although only the master applies it.
-struct Awaited(Edit);
+struct AwaitedEdit(Edit);
 
-impl Waits for Awaited {
-    fn patience(&self) -> Duration {
-        PATIENCE
+impl LongPoll for AwaitedEdit {
+    fn timeout(&self) -> Duration {
+        REPLICATION_TIMEOUT
     }
 
-    fn look(&mut self, broker: &Broker) -> Option<Result<Answer, Refusal>> {
+    fn poll(&mut self, broker: &Broker) -> Option<Result<HandlerResult, ResponseError>> {
         self.0
-            .is_done(broker.users.get(&self.0.name).as_ref(), &broker.access.keys())
-            .then(|| Ok(Answer::done()))
+            .is_applied(broker.users.get(&self.0.name).as_ref(), &broker.access.keys())
+            .then(|| Ok(HandlerResult::success()))
     }
 
-    fn park(&mut self, broker: &Broker, ticket: Ticket) -> bool {
-        broker.users.park(ticket)
+    fn register(&mut self, broker: &Broker, waker: WakeHandle) -> bool {
+        broker.users.register(waker)
     }
 
-    fn unpark(&mut self, broker: &Broker, ticket: &Ticket) {
-        broker.users.unpark(ticket);
+    fn unregister(&mut self, broker: &Broker, waker: &WakeHandle) {
+        broker.users.unregister(waker);
     }
 
-    fn give_up(self: Box<Self>, broker: &Broker) -> Result<Answer, Refusal> {
+    fn on_timeout(self: Box<Self>, broker: &Broker) -> Result<HandlerResult, ResponseError> {
         // If the master is unavailable, the tool would report success for a change that no broker applied.
-        if broker.terms.leads() || !broker.terms.link().state().connected {
-            return Err(only_masters());
+        if broker.role.is_master() || !broker.role.link().state().connected {
+            return Err(master_only_error());
         }
         let mut reply = Reply::default();
         reply.remark = Some("nothing has changed yet: a slave has its users from its master".to_owned());

@@ -16,18 +16,18 @@ use tokio::time::{sleep, timeout};
 use crate::broker::Broker;
 
 /// Retry interval per controller while there is no leader.
-const RETRY: Duration = Duration::from_millis(100);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Reason why a request to the controllers returned no assignment.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum AskError {
+pub(super) enum ControllerError {
     /// The request may still have taken effect.
-    #[error("no controller of controllerAddr={0} answers as their leader")]
+    #[error("no controller of controllerAddr={0} responds as the leader")]
     NoLeader(String),
     #[error("the controllers do not know this process")]
     Unregistered,
     #[error("{0}")]
-    Refused(String),
+    Rejected(String),
 }
 
 /// Connection to the controller leader.
@@ -41,11 +41,11 @@ struct Request {
     code: RequestCode,
     token: String,
     body: Vec<u8>,
-    patience: Duration,
+    request_timeout: Duration,
 }
 
 /// Response of the controller leader.
-type Verdict = Result<Assignment, AskError>;
+type LeaderResponse = Result<Assignment, ControllerError>;
 
 impl Controllers {
     /// Creates a client. `pushed` is notified when a controller requests an immediate heartbeat.
@@ -56,31 +56,32 @@ impl Controllers {
 
     /// Sends a request to the leader. If none is known, sends it to all controllers concurrently, so that an
     /// unresponsive one causes no delay.
-    pub async fn ask(
+    pub async fn call(
         &mut self,
         broker: &Broker,
         code: RequestCode,
         body: Vec<u8>,
-        patience: Duration,
-    ) -> Verdict {
-        let request = Arc::new(Request { code, token: token(broker).await?, body, patience });
+        request_timeout: Duration,
+    ) -> LeaderResponse {
+        let request = Arc::new(Request { code, token: token(broker).await?, body, request_timeout });
         let addresses = broker.live.load().controllers.clone();
         // Keep the old connection open until a heartbeat has arrived on the new one, or the leader would consider this
         // broker dead.
         let _outdated =
             self.leader.take_if(|leader| code == RequestCode::BROKER_HEARTBEAT && leader.is_outdated());
-        let answered = match self.leader.take() {
-            Some(leader) => request.to(&leader).await.ok().flatten().map(|verdict| (leader, verdict)),
+        let response = match self.leader.take() {
+            Some(leader) => request.send_to(&leader).await.ok().flatten().map(|result| (leader, result)),
             None => {
-                let ask =
-                    |address: &String| request.clone().until_it_leads(address.clone(), self.options.clone());
-                let mut asked: JoinSet<_> = addresses.iter().map(ask).collect();
-                timeout(patience, asked.join_next()).await.ok().flatten().and_then(Result::ok)
+                let attempt = |address: &String| {
+                    request.clone().retry_until_leader(address.clone(), self.options.clone())
+                };
+                let mut attempts: JoinSet<_> = addresses.iter().map(attempt).collect();
+                timeout(request_timeout, attempts.join_next()).await.ok().flatten().and_then(Result::ok)
             }
         };
-        let (leader, verdict) = answered.ok_or_else(|| AskError::NoLeader(addresses.join(";")))?;
+        let (leader, result) = response.ok_or_else(|| ControllerError::NoLeader(addresses.join(";")))?;
         self.leader = Some(leader);
-        verdict
+        result
     }
 
     /// Resolves when the connection to the leader has ended.
@@ -93,34 +94,40 @@ impl Controllers {
 }
 
 impl Request {
-    /// Returns `None` of a controller that does not lead.
-    async fn to(&self, client: &Client) -> Result<Option<Verdict>, CallError> {
-        let response = client.call(self.code, self, &self.body, self.patience).await?;
-        let refused = |why| AskError::Refused(format!("the controller at {} says: {why}", client.addr()));
+    /// Sends the request to one controller. Returns `None` if that is not the leader.
+    async fn send_to(&self, client: &Client) -> Result<Option<LeaderResponse>, CallError> {
+        let response = client.call(self.code, self, &self.body, self.request_timeout).await?;
+        let rejected = |reason| {
+            ControllerError::Rejected(format!("error from the controller at {}: {reason}", client.addr()))
+        };
         Ok(Some(match response.code {
             ResponseCode::CONTROLLER_NOT_LEADER => return Ok(None),
-            ResponseCode::CONTROLLER_BROKER_NEED_TO_BE_REGISTERED => Err(AskError::Unregistered),
+            ResponseCode::CONTROLLER_BROKER_NEED_TO_BE_REGISTERED => Err(ControllerError::Unregistered),
             ResponseCode::SUCCESS => match Assignment::decode(&response.body) {
-                Ok(assignment) if assignment.life > 0 => Ok(assignment),
-                _ => Err(refused(
-                    "something that no controller of Gantry does; check controllerAddr".to_owned(),
+                Ok(assignment) if assignment.incarnation > 0 => Ok(assignment),
+                _ => Err(rejected(
+                    "not a valid response of a Gantry controller; check controllerAddr".to_owned(),
                 )),
             },
-            code => Err(refused(response.remark.unwrap_or_else(|| code.to_string()))),
+            code => Err(rejected(response.remark.unwrap_or_else(|| code.to_string()))),
         }))
     }
 
-    async fn until_it_leads(self: Arc<Self>, address: String, options: ClientOptions) -> (Client, Verdict) {
+    async fn retry_until_leader(
+        self: Arc<Self>,
+        address: String,
+        options: ClientOptions,
+    ) -> (Client, LeaderResponse) {
         loop {
             if let Ok(client) = Client::connect(&address, options.clone()).await {
-                while let Ok(answer) = self.to(&client).await {
-                    match answer {
-                        Some(verdict) => return (client, verdict),
-                        None => sleep(RETRY).await,
+                while let Ok(response) = self.send_to(&client).await {
+                    match response {
+                        Some(result) => return (client, result),
+                        None => sleep(RETRY_INTERVAL).await,
                     }
                 }
             }
-            sleep(RETRY).await;
+            sleep(RETRY_INTERVAL).await;
         }
     }
 }
@@ -132,10 +139,10 @@ impl EncodeExt for Request {
 }
 
 /// Reads the admin token. Done for each request, so that a rotated token applies immediately.
-async fn token(broker: &Broker) -> Result<String, AskError> {
+async fn token(broker: &Broker) -> Result<String, ControllerError> {
     let Some(path) = &broker.config.admin_token_file else { return Ok(String::new()) };
     match tokio::fs::read_to_string(path).await {
         Ok(text) => Ok(text.trim().to_owned()),
-        Err(e) => Err(AskError::Refused(format!("read adminTokenFile={}: {e}", path.display()))),
+        Err(e) => Err(ControllerError::Rejected(format!("read adminTokenFile={}: {e}", path.display()))),
     }
 }

@@ -13,7 +13,7 @@ use crate::broker::Broker;
 use crate::clock::blocking;
 
 /// Interval for polling whether connections have appended what they have read.
-const LOOK: Duration = Duration::from_millis(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// Guard that keeps requests for the master queued until it is dropped.
 pub(super) struct Pause {
@@ -33,15 +33,15 @@ impl Pause {
         let Pause { broker, failover } = self;
         let drained = async {
             while failover.is_open() || failover.entered.load(Ordering::SeqCst) > 0 {
-                sleep(LOOK).await;
+                sleep(POLL_INTERVAL).await;
             }
             blocking(|| broker.pop.save(broker));
-            broker.tell_offsets();
+            broker.replicate_offsets();
             let written = broker.store.written();
-            broker.terms.leader().replicated().wait_for(|confirmed| *confirmed >= written).await.is_ok()
+            broker.role.master().replicated().wait_for(|confirmed| *confirmed >= written).await.is_ok()
         };
-        let patience = broker.live.load().slave_timeout / 2;
-        timeout(patience, drained).await.unwrap_or(false)
+        let limit = broker.live.load().slave_timeout / 2;
+        timeout(limit, drained).await.unwrap_or(false)
     }
 }
 

@@ -12,7 +12,7 @@ use tokio::time::sleep;
 use super::decide::decide_duty;
 use super::{Failover, Route, Standing};
 use crate::broker::Broker;
-use crate::role::Duty;
+use crate::role::TargetRole;
 
 /// Interval at which a master checks its lease and its slaves' progress.
 const TICK: Duration = Duration::from_millis(50);
@@ -21,8 +21,8 @@ pub(super) const UNREGISTERED: &str = "not registered at the controllers";
 
 /// Runs the monitor until the future is dropped.
 pub(super) async fn run(broker: Arc<Broker>, failover: Arc<Failover>) {
-    let Some(confirmer) = broker.terms.leader().confirmer() else { return };
-    tokio::join!(keep_standing(&broker, &failover, confirmer), confirm_flushes(&broker, confirmer));
+    let Some(confirmer) = broker.role.master().confirmer() else { return };
+    tokio::join!(update_replica_state(&broker, &failover, confirmer), confirm_flushes(&broker, confirmer));
 }
 
 async fn confirm_flushes(broker: &Broker, confirmer: &Confirmer) {
@@ -32,28 +32,28 @@ async fn confirm_flushes(broker: &Broker, confirmer: &Confirmer) {
     }
 }
 
-async fn keep_standing(broker: &Broker, failover: &Failover, confirmer: &Confirmer) {
-    let (mut terms, mut link) = (broker.terms.changes(), broker.terms.link().changes());
-    let (mut assignment, mut trouble) = (failover.assignment.subscribe(), failover.trouble.subscribe());
+async fn update_replica_state(broker: &Broker, failover: &Failover, confirmer: &Confirmer) {
+    let (mut role, mut link) = (broker.role.changes(), broker.role.link().changes());
+    let (mut assignment, mut last_error) = (failover.assignment.subscribe(), failover.last_error.subscribe());
     let mut paused = failover.paused.subscribe();
-    let mut wanted = None;
+    let mut proposed = None;
     loop {
         // Read this first: a handover ends its pause only after recording the new epoch.
         let is_paused = *paused.borrow_and_update();
-        let word = assignment.borrow_and_update().clone();
+        let latest = assignment.borrow_and_update().clone();
         let change = confirmer.with(|set, now| {
-            if let Some((assignment, sent)) = &word {
+            if let Some((assignment, sent)) = &latest {
                 set.on_assignment(assignment, *sent);
                 set.on_unfit(&assignment.unfit);
             }
             set.on_tick(now);
             set.decide_change(now)
         });
-        if change != wanted {
-            wanted = change;
-            failover.news.notify_one();
+        if change != proposed {
+            proposed = change;
+            failover.heartbeat_now.notify_one();
         }
-        let mut standing = match &word {
+        let mut state = match &latest {
             None => unregistered(broker, failover),
             Some((word, _)) => match decide_duty(failover.member, word).0 {
                 Duty::Lead => of_master(broker, confirmer, word.group.epoch),
@@ -61,35 +61,35 @@ async fn keep_standing(broker: &Broker, failover: &Failover, confirmer: &Confirm
                 Duty::Wait { .. } => stalled("the controllers have not elected a master".to_owned()),
             },
         };
-        if is_paused && standing.route == Route::Here {
-            standing.route = Route::Nowhere("the master hands over to another member".to_owned());
+        if is_paused && state.route == Route::Local {
+            state.route = Route::Unavailable("the master is handing over to another member".to_owned());
         }
-        publish(failover, standing);
+        publish(failover, state);
         tokio::select! {
-            () = sleep(TICK), if broker.terms.leads() => {}
-            () = confirmer.followers_changed.notified() => {}
-            Ok(()) = terms.changed() => {}
+            () = sleep(TICK), if broker.role.is_master() => {}
+            () = confirmer.slaves_changed.notified() => {}
+            Ok(()) = role.changed() => {}
             Ok(()) = link.changed() => {}
             Ok(()) = assignment.changed() => {}
-            Ok(()) = trouble.changed() => {}
+            Ok(()) = last_error.changed() => {}
             Ok(()) = paused.changed() => {}
         }
     }
 }
 
-fn publish(failover: &Failover, mut next: Standing) {
-    let last = failover.standing.borrow().clone();
+fn publish(failover: &Failover, mut next: ReplicaState) {
+    let last = failover.replica_state.borrow().clone();
     if discriminant(&next.route) == discriminant(&last.route) {
         next.since = last.since;
     }
     if next == last {
         return;
     }
-    let is_news = (next.writable, next.master_lost) != (last.writable, last.master_lost);
-    failover.is_open.store(next.route == Route::Here, Ordering::SeqCst);
-    failover.standing.send_replace(next);
-    if is_news {
-        failover.news.notify_one();
+    let needs_heartbeat = (next.writable, next.master_lost) != (last.writable, last.master_lost);
+    failover.is_open.store(next.route == Route::Local, Ordering::SeqCst);
+    failover.replica_state.send_replace(next);
+    if needs_heartbeat {
+        failover.heartbeat_now.notify_one();
     }
 }
 
@@ -107,14 +107,14 @@ fn unregistered(broker: &Broker, failover: &Failover) -> Standing {
         Some(trouble) => format!("{UNREGISTERED}: {trouble}"),
         None => UNREGISTERED.to_owned(),
     };
-    let link = broker.terms.link().state();
+    let link = broker.role.link().state();
     match link.master_address.filter(|_| link.connected) {
         Some(address) => standing(Route::To { epoch: broker.store.epochs().promised, address }, Err(why)),
         None => stalled(why),
     }
 }
 
-fn of_master(broker: &Broker, confirmer: &Confirmer, epoch: u64) -> Standing {
+fn master_state(broker: &Broker, confirmer: &Confirmer, epoch: u64) -> ReplicaState {
     let writable = confirmer.with(|set, now| (set.epoch() == epoch).then(|| set.check_writable(now)));
     match writable.flatten().filter(|_| broker.terms.leads()) {
         Some(Ok(())) => Standing { writable: Some(epoch), ..standing(Route::Here, Ok(())) },
@@ -123,16 +123,16 @@ fn of_master(broker: &Broker, confirmer: &Confirmer, epoch: u64) -> Standing {
     }
 }
 
-fn of_slave(broker: &Broker, failover: &Failover, word: &Assignment) -> Standing {
-    let (group, link) = (&word.group, broker.terms.link());
-    let is_lost = broker.terms.mandate().epoch == group.epoch && link.state().lost;
+fn slave_state(broker: &Broker, failover: &Failover, latest: &Assignment) -> ReplicaState {
+    let (group, link) = (&latest.group, broker.role.link());
+    let is_lost = broker.role.grant().epoch == group.epoch && link.state().lost;
     let route = match group.master.as_ref().filter(|_| !is_lost) {
-        Some(master) => Route::To { epoch: group.epoch, address: master.address.clone() },
-        None => Route::Nowhere(format!("the master of epoch {} is not reached", group.epoch)),
+        Some(master) => Route::Forward { epoch: group.epoch, address: master.address.clone() },
+        None => Route::Unavailable(format!("the master of epoch {} is unreachable", group.epoch)),
     };
-    let is_in_set = group.set.contains(&failover.member) && !group.doubtful.contains(&failover.member);
+    let is_in_set = group.set.contains(&failover.member) && !group.unclean.contains(&failover.member);
     // `minInSyncReplicas` can keep dead members in the set, so membership alone proves nothing about a new process.
-    let ready = match is_in_set && failover.is_proven() {
+    let ready = match is_in_set && failover.is_known_caught_up() {
         true => Ok(()),
         false => link.readiness().and(Err("not in the sync state set".to_owned())),
     };

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use protocol::bodies::failover::{AlterSet, Assignment, HandOver, Heartbeat, MemberId, Register, Sender};
+use protocol::bodies::failover::{
+    AlterSyncStateSet, Assignment, HandOver, Heartbeat, MemberId, Register, Sender,
+};
 use protocol::codes::RequestCode;
 use protocol::json::JsonBody;
 use replication::sync_set::{SetChange, SyncSet};
@@ -20,10 +22,10 @@ use super::{Failover, Retirement, history};
 use crate::broker::Broker;
 use crate::clock::{self, blocking};
 use crate::disk_health;
-use crate::role::Duty;
+use crate::role::TargetRole;
 
 /// Delay after a request that found no leader.
-const RETRY: Duration = Duration::from_millis(20);
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 
 struct Reporter {
     broker: Arc<Broker>,
@@ -35,31 +37,31 @@ struct Reporter {
 
 /// Runs the reporting loop until the future is dropped.
 pub(super) async fn run(broker: Arc<Broker>, failover: Arc<Failover>) {
-    let controllers = Controllers::new(&broker, failover.news.clone());
+    let controllers = Controllers::new(&broker, failover.heartbeat_now.clone());
     let mut reporter =
         Reporter { broker, failover: failover.clone(), controllers, next_handover: Instant::now() };
     loop {
         let reported = reporter.round().await;
-        reporter.note(reported.as_ref().err());
+        reporter.record_result(reported.as_ref().err());
         let interval = Duration::from_millis(failover.policy().heartbeat_interval_ms);
         match reported {
             Ok(()) => tokio::select! {
                 () = sleep(interval) => {}
-                () = failover.news.notified() => {}
+                () = failover.heartbeat_now.notified() => {}
                 () = reporter.controllers.lost() => {}
             },
-            Err(AskError::Unregistered) => reporter.stand_still().await,
-            Err(AskError::NoLeader(_)) => sleep(RETRY).await,
-            Err(AskError::Refused(_)) => sleep(interval).await,
+            Err(ControllerError::Unregistered) => reporter.suspend_role().await,
+            Err(ControllerError::NoLeader(_)) => sleep(RETRY_DELAY).await,
+            Err(ControllerError::Rejected(_)) => sleep(interval).await,
         }
     }
 }
 
 impl Reporter {
-    async fn round(&mut self) -> Result<(), AskError> {
-        let life = match self.failover.assignment() {
-            Some(known) => known.life,
-            None => self.register().await?.life,
+    async fn round(&mut self) -> Result<(), ControllerError> {
+        let incarnation = match self.failover.assignment() {
+            Some(known) => known.incarnation,
+            None => self.register().await?.incarnation,
         };
         let from = Sender { group: self.broker.config.name.clone(), member: self.failover.member, life };
         let retires = *self.failover.retirement.borrow() == Retirement::Wanted;
@@ -69,14 +71,14 @@ impl Reporter {
             let change = AlterSet { from: from.clone(), epoch, version, set, level };
             self.ask(RequestCode::CONTROLLER_ALTER_SYNC_STATE_SET, change.encode()).await?;
         }
-        if retires || (wish.is_some() && Instant::now() >= self.next_handover) {
-            self.hand_over(from, wish.filter(|_| !retires)).await?;
+        if is_retiring || (requested.is_some() && Instant::now() >= self.next_handover) {
+            self.hand_over(from, requested.filter(|_| !is_retiring)).await?;
         }
         // A new controller leader holds no election until it has heard from the other members, so keep retrying.
         let can_try_again = || self.with_set(|set, now| !set.successors(now).is_empty()) == Some(true);
-        if retires && !(self.is_elected() && can_try_again()) {
+        if is_retiring && !(self.is_elected() && can_try_again()) {
             self.failover.retirement.send_replace(Retirement::Done);
-            self.failover.news.notify_one();
+            self.failover.heartbeat_now.notify_one();
         }
         Ok(())
     }
@@ -89,26 +91,26 @@ impl Reporter {
             member: self.failover.member,
             store_id: identity.store_id.clone(),
             address: self.broker.member_address(),
-            doubtful: store.is_doubtful(),
+            unclean: store.is_unclean(),
             log: history(store).log_end(),
             promised: store.epochs().promised,
         });
-        self.ask(RequestCode::CONTROLLER_REGISTER_BROKER, register.encode()).await
+        self.call(RequestCode::CONTROLLER_REGISTER_BROKER, register.encode()).await
     }
 
-    async fn heartbeat(&mut self, from: Sender) -> Result<Arc<Assignment>, AskError> {
-        let (store, standing) = (&self.broker.store, self.failover.standing.borrow().clone());
+    async fn heartbeat(&mut self, from: Sender) -> Result<Arc<Assignment>, ControllerError> {
+        let (store, replica_state) = (&self.broker.store, self.failover.replica_state.borrow().clone());
         let (history, failing) = (history(store), disk_health::fault(&self.broker).is_some());
         let is_stopping = *self.failover.retirement.borrow() == Retirement::Done;
-        let last_contact = self.broker.terms.link().following().state(Instant::now()).last_contact;
+        let last_contact = self.broker.role.link().progress().state(Instant::now()).last_contact;
         let caught_up = self.failover.caught_up.load(Ordering::SeqCst);
         let heartbeat = Heartbeat {
             from,
             log: history.log_end(),
             confirmed: store.confirmed(),
-            master_lost: standing.master_lost,
+            master_lost: replica_state.master_lost,
             master_silent_ms: last_contact.map_or(0, |at| at.elapsed().as_millis() as u64),
-            writable: standing.writable,
+            writable: replica_state.writable,
             unfit: store.is_full() || is_stopping || failing,
             full: store.is_full() && !is_stopping && !failing,
             failing,
@@ -120,8 +122,8 @@ impl Reporter {
             has_room: store.has_room(0),
             wall_ms: clock::wall_ms().max(0) as u64,
         };
-        let assignment = self.ask(RequestCode::BROKER_HEARTBEAT, heartbeat.encode()).await?;
-        if self.failover.is_proven.swap(caught_up, Ordering::SeqCst) != caught_up {
+        let assignment = self.call(RequestCode::BROKER_HEARTBEAT, heartbeat.encode()).await?;
+        if self.failover.is_known_caught_up.swap(caught_up, Ordering::SeqCst) != caught_up {
             self.failover.assignment.send_modify(|_| ());
         }
         Ok(assignment)
@@ -129,10 +131,10 @@ impl Reporter {
 
     /// Hands the master role to the requested member, or to any eligible one. Does nothing unless this member is the
     /// master.
-    async fn hand_over(&mut self, from: Sender, wish: Option<MemberId>) -> Result<(), AskError> {
+    async fn hand_over(&mut self, from: Sender, requested: Option<MemberId>) -> Result<(), ControllerError> {
         let (epoch, mut successors) =
             self.with_set(|set, now| (set.epoch(), set.successors(now))).unwrap_or_default();
-        successors.retain(|member| wish.is_none_or(|wish| wish == *member));
+        successors.retain(|member| requested.is_none_or(|requested| requested == *member));
         // A handover needs the disk. If that has failed, the controllers elect another member anyway.
         if successors.is_empty() || disk_health::fault(&self.broker).is_some() {
             return Ok(());
@@ -144,94 +146,97 @@ impl Reporter {
         if pause.drained().await {
             for to in successors {
                 let request = HandOver { from: from.clone(), epoch, to };
-                if self.ask(RequestCode::CONTROLLER_ELECT_MASTER, request.encode()).await?.group.epoch > epoch
+                if self.call(RequestCode::CONTROLLER_ELECT_MASTER, request.encode()).await?.group.epoch
+                    > epoch
                 {
                     return Ok(());
                 }
             }
         }
-        info!("switchover aborted: no other member was ready to lead in time");
+        info!("switchover aborted: no other member was ready in time to become the master");
         self.next_handover = Instant::now() + self.broker.live.load().slave_timeout;
         Ok(())
     }
 
-    async fn ask(&mut self, code: RequestCode, body: Vec<u8>) -> Result<Arc<Assignment>, AskError> {
+    async fn call(&mut self, code: RequestCode, body: Vec<u8>) -> Result<Arc<Assignment>, ControllerError> {
         let policy = self.failover.policy();
-        let patience = Duration::from_millis(match code {
+        let request_timeout = Duration::from_millis(match code {
             // Leaves time to find another leader before the lease ends.
             RequestCode::BROKER_HEARTBEAT => policy.lease_ms / 2,
             // These wait for the controllers' disks.
             _ => policy.lease_ms,
         });
         let sent = Instant::now();
-        let answer = Arc::new(self.controllers.ask(&self.broker, code, body, patience).await?);
+        let response = Arc::new(self.controllers.call(&self.broker, code, body, request_timeout).await?);
         match self.failover.assignment() {
-            Some(known) if is_stale(&known, &answer) => return Ok(known),
-            Some(known) if known.group == answer.group => {}
+            Some(known) if is_stale(&known, &response) => return Ok(known),
+            Some(known) if known.group == response.group => {}
             _ => {
-                let (group, master) = (&answer.group, answer.group.master.as_ref().map(|m| m.member));
-                info!(epoch = group.epoch, master, set = ?group.set, "the controllers' word");
+                let (group, master) = (&response.group, response.group.master.as_ref().map(|m| m.member));
+                info!(epoch = group.epoch, master, set = ?group.set, "new assignment from the controllers");
             }
         }
-        self.act_on(&answer, sent);
-        Ok(answer)
+        self.apply_assignment(&response, sent);
+        Ok(response)
     }
 
-    fn act_on(&self, assignment: &Arc<Assignment>, sent: Instant) {
+    fn apply_assignment(&self, assignment: &Arc<Assignment>, sent: Instant) {
         let (store, member) = (&self.broker.store, self.failover.member);
         self.failover.assignment.send_replace(Some((assignment.clone(), sent)));
         self.with_set(|set, _| set.on_assignment(assignment, sent));
-        let (duty, mandate) = decide_duty(member, assignment);
-        self.broker.terms.assign(duty, mandate);
-        if duty == Duty::Lead {
+        let (target_role, grant) = decide_target_role(member, assignment);
+        self.broker.role.assign(target_role, grant);
+        if target_role == TargetRole::Master {
             store.set_keep(if assignment.successor_has_room { Keep::Unexpired } else { Keep::Nothing });
         }
         if let Some(time_ms) = assignment.group_time_ms {
             clock::on_group_time((time_ms + sent.elapsed().as_millis() as u64) as i64);
         }
-        // After a restart the longest log wins, wherever it begins, so one that lacks old segments must not take part.
-        let lacks_segments = duty != Duty::Lead && self.broker.terms.link().master_begin() < store.begin();
-        let noted = match store.is_doubtful() {
-            false if lacks_segments => blocking(|| store.raise_doubt()),
-            true if !lacks_segments && !assignment.group.doubtful.contains(&member) => {
-                blocking(|| store.clear_doubt())
+        // After a restart the log that ends last wins, wherever it begins. Mark a replica that lacks old segments as
+        // unclean, so that it is not a candidate.
+        let lacks_segments =
+            target_role != TargetRole::Master && self.broker.role.link().master_begin() < store.begin();
+        let recorded = match store.is_unclean() {
+            false if lacks_segments => blocking(|| store.mark_unclean()),
+            true if !lacks_segments && !assignment.group.unclean.contains(&member) => {
+                blocking(|| store.clear_unclean())
             }
             _ => Ok(()),
         };
-        if let Err(e) = noted {
+        if let Err(e) = recorded {
             warn!("write doubt.json: {e}");
         }
     }
 
     /// Stops writing and replicating until this member has registered again. Controllers that lost their state elect
     /// the longest log, so it must not grow after it is reported.
-    async fn stand_still(&self) {
+    async fn suspend_role(&self) {
         self.failover.assignment.send_replace(None);
-        self.broker.switch(Duty::Wait { id: slave_id(self.failover.member) }).await;
+        self.broker.switch(TargetRole::Idle { id: slave_id(self.failover.member) }).await;
     }
 
     /// Records the result of a request and logs it if it differs from the previous one.
-    fn note(&self, error: Option<&AskError>) {
-        let trouble = error.map(ToString::to_string);
-        if *self.failover.trouble.borrow() == trouble {
+    fn record_result(&self, error: Option<&ControllerError>) {
+        let last_error = error.map(ToString::to_string);
+        if *self.failover.last_error.borrow() == last_error {
             return;
         }
         match error {
-            Some(e @ AskError::Refused(_)) => warn!("trying on: {e}"),
-            Some(e) => info!("trying on: {e}"),
-            None => info!("the controllers answer"),
+            Some(e @ ControllerError::Rejected(_)) => warn!("controller request failed, retrying: {e}"),
+            Some(e) => info!("controller request failed, retrying: {e}"),
+            None => info!("the controllers are reachable"),
         }
-        self.failover.trouble.send_replace(trouble);
-        self.broker.terms.link().wake();
+        self.failover.last_error.send_replace(last_error);
+        self.broker.role.link().wake();
     }
 
     fn is_elected(&self) -> bool {
-        self.failover
-            .assignment()
-            .is_some_and(|word| decide_duty(self.failover.member, &word).0 == Duty::Lead)
+        self.failover.assignment().is_some_and(|assignment| {
+            decide_target_role(self.failover.member, &assignment).0 == TargetRole::Master
+        })
     }
 
     fn with_set<T>(&self, act: impl FnOnce(&mut SyncSet, Instant) -> T) -> Option<T> {
-        self.broker.terms.leader().confirmer()?.with(act)
+        self.broker.role.master().confirmer()?.with(act)
     }
 }

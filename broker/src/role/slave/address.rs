@@ -16,7 +16,7 @@ pub(super) struct Target {
 impl Target {
     /// Returns whether both refer to the same master. A configured replication address takes precedence: name servers
     /// may list the same master under the address of its Service, which must not cause a reconnect.
-    pub fn is_at(&self, other: &Target) -> bool {
+    pub fn is_same_master(&self, other: &Target) -> bool {
         match (&self.ha_address, &other.ha_address) {
             (Some(own), Some(others)) => own == others,
             (own, others) => own == others && self.address == other.address,
@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_master_is_elsewhere_when_its_log_is() {
+    fn configured_replication_address_identifies_the_master() {
         let target = |address: &str, ha: Option<&str>| Target {
             address: address.to_owned(),
             ha_address: ha.map(str::to_owned),
@@ -62,21 +62,21 @@ mod tests {
             (target("a:1", Some("pod:2")), target("a:1", Some("pod:3")), false),
             (target("a:1", Some("pod:2")), target("a:1", None), false),
         ] {
-            assert_eq!(one.is_at(&other), want, "{one:?} {other:?}");
+            assert_eq!(one.is_same_master(&other), want, "{one:?} {other:?}");
         }
     }
 
     #[test]
-    fn what_was_told_counts_before_what_is_guessed() {
-        let state = |told: Option<&str>| LinkState {
-            master_address: told.map(str::to_owned),
+    fn reported_address_takes_precedence_over_derived_one() {
+        let state = |reported: Option<&str>| LinkState {
+            master_address: reported.map(str::to_owned),
             master_ha_address: None,
             registered_master: false,
             connected: false,
             lost: false,
             not_ready: None,
         };
-        for (configured, told, want) in [
+        for (configured, reported, want) in [
             (None, None, None),
             (None, Some("m:10911"), Some(("m:10911", None))),
             (Some("h:10912"), None, Some(("h:10911", Some("h:10912")))),
@@ -87,9 +87,9 @@ mod tests {
             (None, Some("me:1"), None),
             (Some("h:10912"), Some("me:1"), Some(("h:10911", Some("h:10912")))),
         ] {
-            let got = decide_target(configured, &state(told), "me:1");
+            let got = decide_target(configured, &state(reported), "me:1");
             let got = got.as_ref().map(|t| (t.address.as_str(), t.ha_address.as_deref()));
-            assert_eq!(got, want, "configured {configured:?}, told {told:?}");
+            assert_eq!(got, want, "configured {configured:?}, reported {reported:?}");
         }
     }
 }

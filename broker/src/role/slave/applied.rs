@@ -33,8 +33,8 @@ pub enum Table {
 
 impl Applied {
     /// Records that the tables were synced from the master when its log ended at `end` or later.
-    pub fn tables_reach(&self, end: u64) {
-        self.in_tables_to.store(end, Ordering::SeqCst);
+    pub fn set_synced_to(&self, end: u64) {
+        self.synced_to.store(end, Ordering::SeqCst);
     }
 
     /// Records whether the tables match the local log exactly.
@@ -51,7 +51,7 @@ impl Applied {
     /// Returns whether the record at a physical offset is already reflected in the tables. Such records are skipped,
     /// because replaying them would temporarily revert the tables.
     pub fn is_in_tables(&self, physical: u64) -> bool {
-        physical < self.in_tables_to.load(Ordering::SeqCst)
+        physical < self.synced_to.load(Ordering::SeqCst)
     }
 
     /// Counts a change that was applied from the log.
@@ -89,6 +89,6 @@ impl Applied {
 
     /// Returns true only on the first call, so that unknown changes are logged once.
     pub fn is_first_unknown(&self) -> bool {
-        !self.unknown_told.swap(true, Ordering::SeqCst)
+        !self.unknown_logged.swap(true, Ordering::SeqCst)
     }
 }

@@ -18,9 +18,9 @@ use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::repair;
 
-const LOOK_EVERY: Duration = Duration::from_secs(2);
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Delay after a failed copy.
-const RETRY: Duration = Duration::from_secs(30);
+const RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// Runs beside the stream, until it is dropped.
 pub(super) async fn run(
@@ -31,14 +31,14 @@ pub(super) async fn run(
 ) -> Infallible {
     let (store, size) = (&broker.store, broker.config.segment_bytes);
     loop {
-        sleep(LOOK_EVERY).await;
+        sleep(CHECK_INTERVAL).await;
         // Require space for one more segment, or retention would delete this one when the next is created.
         while let Some(base) = store.begin().checked_sub(size).filter(|base| *base >= link.master_begin())
             && blocking(|| store.has_room(2 * size))
         {
             if let Err(e) = copy(broker, link, connections, target, base).await {
                 warn!(base, "copy an older segment from the master: {e}");
-                sleep(RETRY).await;
+                sleep(RETRY_DELAY).await;
             }
         }
     }

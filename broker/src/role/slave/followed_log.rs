@@ -17,7 +17,7 @@ use super::SlaveLink;
 use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::metadata::apply;
-use crate::role::elected;
+use crate::role::controller_mode;
 use crate::settings::live::FlushMode;
 
 /// Implementation of the master, which determines how replication starts.
@@ -37,7 +37,7 @@ pub(super) struct SlaveLog<'a> {
     /// Epoch history of the master, in controller mode.
     pub history: Option<&'a History>,
     /// The latest of those epochs that is recorded in the local store.
-    pub noted: AtomicU64,
+    pub recorded_epoch: AtomicU64,
 }
 
 impl FollowedLog for SlaveLog<'_> {
@@ -45,7 +45,7 @@ impl FollowedLog for SlaveLog<'_> {
         self.broker.store.written()
     }
 
-    fn asks_for_everything(&self) -> bool {
+    fn needs_full_sync(&self) -> bool {
         let store = &self.broker.store;
         match self.master {
             Kind::Gantry => store.is_empty_log(),
@@ -56,7 +56,7 @@ impl FollowedLog for SlaveLog<'_> {
 
     fn start_at(&self, begin: u64) -> io::Result<()> {
         match self.master {
-            Kind::Gantry => give_up_log(self.broker, self.link, begin),
+            Kind::Gantry => reset_log(self.broker, self.link, begin),
             // The first file was requested but a later one arrived. Rejoining fetches the master's current bounds.
             Kind::Java => Err(io::Error::other(format!("the master sends its log from {begin} on only"))),
         }
@@ -67,8 +67,8 @@ impl FollowedLog for SlaveLog<'_> {
         while let Some(len) = through_next_change(rest) {
             at = self.append_part(at, &rest[..len])?;
             rest = &rest[len..];
-            blocking(|| apply::take_over_rest(self.broker, self.link)).map_err(|e| {
-                let source = io::Error::other(format!("take over a change of the master's tables: {e}"));
+            blocking(|| apply::apply_pending(self.broker, self.link)).map_err(|e| {
+                let source = io::Error::other(format!("apply a change of the master's tables: {e}"));
                 AppendError::Io { at, source }
             })?;
         }
@@ -88,7 +88,7 @@ impl FollowedLog for SlaveLog<'_> {
     }
 
     fn confirm(&self, to: u64) {
-        elected::confirm(self.broker, to);
+        controller_mode::confirm(self.broker, to);
     }
 }
 
@@ -101,11 +101,11 @@ impl SlaveLog<'_> {
         let (mut at, mut rest) = (at, bytes);
         while !rest.is_empty() {
             let (epoch, next) = history.epoch_at(at);
-            if let Some(epoch) = epoch.filter(|epoch| epoch.epoch > self.noted.load(Relaxed)) {
+            if let Some(epoch) = epoch.filter(|epoch| epoch.epoch > self.recorded_epoch.load(Relaxed)) {
                 // Persist the epoch before its first record, or that record would be attributed to an older master.
                 let failed = |e| AppendError::Io { at, source: io::Error::other(e) };
-                blocking(|| store.note_epoch(epoch)).map_err(failed)?;
-                self.noted.store(epoch.epoch, Relaxed);
+                blocking(|| store.record_epoch(epoch)).map_err(failed)?;
+                self.recorded_epoch.store(epoch.epoch, Relaxed);
             }
             let (of_epoch, later) =
                 rest.split_at(next.map_or(rest.len(), |next| rest.len().min((next - at) as usize)));
@@ -117,13 +117,13 @@ impl SlaveLog<'_> {
 }
 
 /// Discards a slave's log and restarts it empty at `begin`. Wakes all suspended pulls.
-pub(super) fn give_up_log(broker: &Broker, link: &SlaveLink, begin: u64) -> io::Result<()> {
+pub(super) fn reset_log(broker: &Broker, link: &SlaveLink, begin: u64) -> io::Result<()> {
     let topics = broker.store.topics();
     let queues: Vec<_> = topics.iter().flat_map(|(topic, _)| broker.queues_of(topic)).collect();
     link.applied.set_current(false);
-    blocking(|| broker.store.start_over(begin))?;
-    queues.iter().for_each(|queue| broker.waiting.wake_all(queue));
-    blocking(|| apply::take_over_rest(broker, link))
+    blocking(|| broker.store.reset(begin))?;
+    queues.iter().for_each(|queue| broker.suspended_pulls.wake_all(queue));
+    blocking(|| apply::apply_pending(broker, link))
 }
 
 /// Returns the length of `records` up to the end of the first metadata record, or `None` if there is none.
@@ -160,18 +160,18 @@ mod tests {
     }
 
     #[test]
-    fn the_next_change_is_found_behind_messages_that_only_speak_of_it() {
+    fn next_change_is_found_after_messages_that_contain_the_topic_name() {
         let mut blank = vec![0; 50];
         blank[..4].copy_from_slice(&50u32.to_be_bytes());
         blank[4..8].copy_from_slice(&MAGIC_BLANK.to_be_bytes());
         let plain = record("T", "hello");
-        let speaks = record("T", METADATA_TOPIC);
+        let decoy = record("T", METADATA_TOPIC);
         let change = record(METADATA_TOPIC, "{}");
         for (parts, want) in [
             (vec![&plain], None),
-            (vec![&speaks, &plain], None),
+            (vec![&decoy, &plain], None),
             (vec![&change], Some(1)),
-            (vec![&speaks, &blank, &change, &plain], Some(3)),
+            (vec![&decoy, &blank, &change, &plain], Some(3)),
             (vec![&plain, &change, &change], Some(2)),
             (vec![], None),
         ] {

@@ -5,7 +5,7 @@ use client::{Client, replica};
 use tracing::warn;
 
 use super::SlaveLink;
-use super::sync_tables::{Absent, SyncError, sync_offsets};
+use super::sync_tables::{MissingEntries, SyncError, sync_offsets};
 use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::takeover::position::Position;
@@ -14,14 +14,19 @@ use crate::takeover::position::Position;
 #[derive(Default)]
 pub(super) struct JavaMaster {
     /// A fetched position, and the log offset that this slave must have flushed before saving it.
-    ahead: Option<(Position, u64)>,
+    pending: Option<(Position, u64)>,
     /// The last takeover obstacle that was logged.
     obstacle: Option<String>,
 }
 
 impl JavaMaster {
-    /// Asks once.
-    pub async fn ask(&mut self, broker: &Broker, link: &SlaveLink, client: &Client) -> Result<(), SyncError> {
+    /// Fetches the master's offsets and position once.
+    pub async fn poll(
+        &mut self,
+        broker: &Broker,
+        link: &SlaveLink,
+        client: &Client,
+    ) -> Result<(), SyncError> {
         self.save(broker)?;
         let asked_ms = broker.store.last_store_time();
         let mut settings = replica::settings(client).await?;
@@ -29,7 +34,7 @@ impl JavaMaster {
         if is_on("popConsumerKVServiceInit") && !is_on("popConsumerKVServiceEnable") {
             replica::pops_to_log(client).await?;
         }
-        sync_offsets(broker, link, client, Absent::Removed).await?;
+        sync_offsets(broker, link, client, MissingEntries::Remove).await?;
         let timers =
             if is_on("timerWheelEnable") { replica::timers(client).await? } else { Default::default() };
         settings.retain(|key, _| Position::needs_setting(key));
@@ -43,19 +48,19 @@ impl JavaMaster {
             settings,
         };
         let obstacle = position.obstacle(&broker.config);
-        if let Some(why) = obstacle.as_ref().filter(|_| obstacle != self.obstacle) {
-            warn!("this slave could not take over: {why}");
+        if let Some(reason) = obstacle.as_ref().filter(|_| obstacle != self.obstacle) {
+            warn!("this slave could not take over: {reason}");
         }
         self.obstacle = obstacle;
         // Keep the pending position: a lagging slave would never reach the newest one.
-        if self.ahead.is_none() {
-            self.ahead = Some((position, replica::log_bounds(client).await?.end));
+        if self.pending.is_none() {
+            self.pending = Some((position, replica::log_bounds(client).await?.end));
         }
         self.save(broker)
     }
 
     fn save(&mut self, broker: &Broker) -> Result<(), SyncError> {
-        if let Some((position, _)) = self.ahead.take_if(|(_, end)| *end <= broker.store.flushed_offset()) {
+        if let Some((position, _)) = self.pending.take_if(|(_, end)| *end <= broker.store.flushed_offset()) {
             blocking(|| position.save(&broker.config))?;
         }
         Ok(())

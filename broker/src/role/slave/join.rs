@@ -8,9 +8,9 @@ use client::replica::{self, LogBounds, Master, Member};
 use client::{CallError, Client, Connections, RequestError};
 use protocol::codes::ResponseCode;
 use replication::epochs::History;
-use replication::{Join, LeaderLog, OwnLog, decide_join};
+use replication::{Join, LocalLog, MasterLog, decide_join};
 use store::set_aside::Kind as Kept;
-use store::{AppendLogError, Starts};
+use store::{AppendLogError, QueueStarts};
 use tracing::warn;
 
 use super::SlaveLink;
@@ -20,7 +20,7 @@ use super::rejoin::{cut_back, rejoin};
 use super::sync_tables::{Absent, SyncError, drop_deleted, sync_all};
 use crate::broker::Broker;
 use crate::clock::blocking;
-use crate::member::identity::member;
+use crate::lifecycle::identity::member;
 use crate::metadata::apply;
 use crate::takeover::position::Position;
 
@@ -37,7 +37,7 @@ pub(super) struct Joined {
     /// Epoch history of an elected master. Its own epoch is the last.
     pub history: Option<History>,
     /// Treatment of local table entries that the master does not have.
-    pub absent: Absent,
+    pub absent: MissingEntries,
 }
 
 /// Reason why a join failed.
@@ -45,23 +45,23 @@ pub(super) struct Joined {
 pub(super) enum JoinError {
     /// The master is temporarily unreachable.
     #[error(transparent)]
-    Away(RequestError),
+    Unreachable(RequestError),
     /// The broker is not yet, or no longer, the elected master.
     #[error("it is not the elected master")]
-    NotLeading,
+    NotMaster,
     /// One side rejects the other. An administrator must intervene.
-    #[error("{why}")]
-    Refused {
+    #[error("{reason}")]
+    Rejected {
         /// Identifies the cause, so that it is logged once.
         kind: &'static str,
         /// The reason, with both sides' identities or numbers, and the remedy.
-        why: String,
+        reason: String,
     },
     /// The slave's own disk failed.
-    #[error("{doing}: {source}")]
+    #[error("{operation}: {source}")]
     Disk {
         /// The operation that failed.
-        doing: &'static str,
+        operation: &'static str,
         /// The underlying error.
         source: io::Error,
     },
@@ -70,17 +70,17 @@ pub(super) enum JoinError {
 impl From<RequestError> for JoinError {
     fn from(e: RequestError) -> JoinError {
         match e {
-            RequestError::Refused { .. } | RequestError::Unreadable { .. } => {
-                JoinError::Refused { kind: "answer", why: e.to_string() }
+            RequestError::Rejected { .. } | RequestError::Unreadable { .. } => {
+                JoinError::Rejected { kind: "answer", reason: e.to_string() }
             }
-            RequestError::Call(_) => JoinError::Away(e),
+            RequestError::Call(_) => JoinError::Unreachable(e),
         }
     }
 }
 
 impl From<CallError> for JoinError {
     fn from(e: CallError) -> JoinError {
-        JoinError::Away(e.into())
+        JoinError::Unreachable(e.into())
     }
 }
 
@@ -88,7 +88,7 @@ impl From<SyncError> for JoinError {
     fn from(e: SyncError) -> JoinError {
         match e {
             SyncError::Request(e) => e.into(),
-            SyncError::Disk(source) => JoinError::Disk { doing: "write the master's tables", source },
+            SyncError::Disk(source) => JoinError::Disk { operation: "write the master's tables", source },
         }
     }
 }
@@ -103,7 +103,7 @@ pub(super) async fn join(
     let client = connections.to(&target.address).await?;
     // Fetch the bounds before the tables, so that the tables include every change up to this offset.
     let mut bounds = replica::log_bounds(&client).await?;
-    let master = introduce(broker, link, &client).await?;
+    let master = exchange_identities(broker, link, &client).await?;
     let kind = if master.gantry.is_some() { Kind::Gantry } else { Kind::Java };
     let disk = |doing| move |source| JoinError::Disk { doing, source };
     blocking(|| apply::take_over_rest(broker, link)).map_err(disk("take over the log's changes"))?;
@@ -116,20 +116,20 @@ pub(super) async fn join(
             bounds = LogBounds { begin: log.begin, end: log.end };
             Some(rejoin(broker, failover, link, &client, log, &dropped).await?)
         }
-        (Some(_), None) => return Err(JoinError::NotLeading),
+        (Some(_), None) => return Err(JoinError::NotMaster),
         (None, Some(_)) => {
-            let why = format!(
+            let reason = format!(
                 "the master at {} was elected; set enableControllerMode=true here too",
                 client.addr()
             );
-            return Err(JoinError::Refused { kind: "mode", why });
+            return Err(JoinError::Rejected { kind: "mode", reason });
         }
     };
     match decide_join(own_log(broker, &client, bounds).await?, leader_log(bounds)) {
         Join::Continue => {
             // Truncate at a hole and replicate the rest again, which the master is now known to have.
             while let Some(hole) = broker.store.first_hole().filter(|hole| *hole >= bounds.begin) {
-                blocking(|| cut_back(broker, link, hole, None, Kept::Tail))
+                blocking(|| truncate_log(broker, link, hole, None, Kept::Tail))
                     .map_err(disk("truncate the log at its damage"))?;
             }
         }
@@ -145,19 +145,19 @@ pub(super) async fn join(
         Kind::Java if Position::exists(&broker.config) && !broker.store.is_empty_log() => Ok(()),
         Kind::Java => Position { incomplete: true, ..Position::default() }.save(&broker.config),
     })
-    .map_err(disk("note what kind of master is followed"))?;
+    .map_err(disk("record the kind of master"))?;
     if kind == Kind::Java && broker.store.is_empty_log() {
-        begin_like_java(broker, link, &client, bounds).await?;
+        seed_from_java(broker, link, &client, bounds).await?;
     }
-    if elected.is_some() && link.applied.is_current() && link.taken.is_empty() {
+    if elected.is_some() && link.applied.is_current() && link.local_offsets.is_empty() {
         blocking(|| drop_deleted(broker, &dropped)).map_err(disk("drop the messages of deleted topics"))?;
     } else {
         sync_all(broker, link, &client, master.gantry.as_ref(), bounds.end).await?;
     }
     if let Some(log) = elected {
         link.on_master_begin(&broker.store, log.begin);
-        let starts = Starts { physical: log.begin, queues: log.starts.clone() };
-        blocking(|| broker.store.note_starts(starts)).map_err(disk("note where queues begin"))?;
+        let starts = QueueStarts { physical: log.begin, queues: log.starts.clone() };
+        blocking(|| broker.store.record_starts(starts)).map_err(disk("record where queues begin"))?;
     }
     let ha_address = target.ha_address.clone().or(master.ha_address).ok_or_else(no_master(&client))?;
     let absent = Absent::under(master.gantry.as_ref());
@@ -179,27 +179,27 @@ fn no_master(client: &Client) -> impl FnOnce() -> JoinError {
 }
 
 /// Sends this slave's identity to the master and verifies the master's.
-pub(super) async fn introduce(
+pub(super) async fn exchange_identities(
     broker: &Broker,
     link: &SlaveLink,
     client: &Client,
 ) -> Result<Master, JoinError> {
     let own = &broker.identity;
-    let introduced = Member {
+    let identity = Member {
         cluster: &own.cluster,
         broker_name: &own.broker_name,
-        broker_id: broker.terms.id(),
+        broker_id: broker.role.id(),
         store_id: &own.store_id,
     };
-    let master = match replica::introduce(client, introduced).await {
+    let master = match replica::exchange_ha_info(client, identity).await {
         // Java brokers before 5.0 lack this request. Use the replication address from the name servers.
-        Err(RequestError::Refused { code: ResponseCode::REQUEST_CODE_NOT_SUPPORTED, .. }) => {
+        Err(RequestError::Rejected { code: ResponseCode::REQUEST_CODE_NOT_SUPPORTED, .. }) => {
             Master { ha_address: link.state().master_ha_address, ..Master::default() }
         }
-        Err(RequestError::Refused { addr, remark, .. }) => {
-            return Err(JoinError::Refused {
+        Err(RequestError::Rejected { addr, remark, .. }) => {
+            return Err(JoinError::Rejected {
                 kind: "identity",
-                why: format!("the master at {addr} refuses this slave: {remark}"),
+                reason: format!("the master at {addr} rejects this slave: {remark}"),
             });
         }
         other => other?,
@@ -211,20 +211,20 @@ pub(super) async fn introduce(
     if let Some(gantry) = &master.gantry
         && (gantry.cluster != own.cluster || gantry.broker_name != own.broker_name)
     {
-        let why = format!(
+        let reason = format!(
             "this slave is {}, the master at {} {}; set brokerClusterName and brokerName of the slave to its master's, or haMasterAddress and namesrvAddr to its own master's",
-            member(&own.cluster, &own.broker_name, broker.terms.id()),
+            member(&own.cluster, &own.broker_name, broker.role.id()),
             client.addr(),
             member(&gantry.cluster, &gantry.broker_name, 0),
         );
-        return Err(JoinError::Refused { kind: "identity", why });
+        return Err(JoinError::Rejected { kind: "identity", reason });
     }
     Ok(master)
 }
 
-async fn own_log(broker: &Broker, client: &Client, master: LogBounds) -> Result<OwnLog, JoinError> {
+async fn own_log(broker: &Broker, client: &Client, master: LogBounds) -> Result<LocalLog, JoinError> {
     let store = &broker.store;
-    let mut own = OwnLog {
+    let mut own = LocalLog {
         begin: store.begin(),
         end: store.written(),
         empty: store.is_empty_log(),
@@ -234,14 +234,14 @@ async fn own_log(broker: &Broker, client: &Client, master: LogBounds) -> Result<
     if broker.failover.is_some() {
         return Ok(own);
     }
-    let disk = |e| JoinError::Disk { doing: "read the last record", source: io::Error::other(e) };
+    let disk = |e| JoinError::Disk { operation: "read the last record", source: io::Error::other(e) };
     let Some((at, record)) = blocking(|| store.last_record()).map_err(disk)? else { return Ok(own) };
     if at < master.begin || own.end > master.end {
         return Ok(own);
     }
-    let theirs = replica::record_at(client, at).await?;
-    own.tail_matches = match theirs {
-        Some(theirs) => Some(theirs == record),
+    let master_record = replica::record_at(client, at).await?;
+    own.tail_matches = match master_record {
+        Some(master_record) => Some(master_record == record),
         // Retention may have deleted the record in the meantime.
         None => (replica::log_bounds(client).await?.begin <= at).then_some(false),
     };
@@ -250,7 +250,7 @@ async fn own_log(broker: &Broker, client: &Client, master: LogBounds) -> Result<
 
 /// Seeds an empty log with the start of a Java master's, so that the first reported offset is not 0. For offset 0, a
 /// Java master sends only its last file.
-async fn begin_like_java(
+async fn seed_from_java(
     broker: &Broker,
     link: &SlaveLink,
     client: &Client,
@@ -263,11 +263,11 @@ async fn begin_like_java(
     if master.begin > 0 || master.end == 0 {
         return Ok(());
     }
-    let first = replica::record_at(client, 0).await?.ok_or_else(|| JoinError::Refused {
+    let first = replica::record_at(client, 0).await?.ok_or_else(|| JoinError::Rejected {
         kind: "first record",
-        why: format!("the master at {} does not give the first record of its log", client.addr()),
+        reason: format!("the master at {} does not return the first record of its log", client.addr()),
     })?;
-    let waiting = &broker.waiting;
+    let waiting = &broker.suspended_pulls;
     let appended = blocking(|| broker.store.append_log(0, &first, &mut |q, tags| waiting.wake(q, tags)));
     match appended {
         Ok(_) => Ok(()),

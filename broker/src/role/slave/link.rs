@@ -5,21 +5,21 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use replication::{Following, FollowingState};
+use replication::{ProgressSnapshot, SlaveProgress};
 use store::Store;
 use store::retention::Keep;
 use tokio::sync::watch;
 
 use super::applied::Applied;
-use super::taken::Taken;
+use super::local_offsets::LocalOffsets;
 use crate::clock::now_ms;
 
 /// A slave's link to its master, as seen by requests, probes and metrics. Every broker has one, regardless of its role.
 pub struct SlaveLink {
     state: watch::Sender<LinkState>,
-    following: Arc<Following>,
+    progress: Arc<SlaveProgress>,
     /// Offsets committed on this slave that the master does not have yet.
-    pub taken: Taken,
+    pub local_offsets: LocalOffsets,
     /// Progress in applying the master's table changes.
     pub applied: Applied,
     counts: Counts,
@@ -60,17 +60,17 @@ impl LinkState {
 #[derive(Debug, Default)]
 pub(super) struct Counts {
     pub joins: AtomicU64,
-    pub refusals: AtomicU64,
-    pub start_overs: AtomicU64,
+    pub rejections: AtomicU64,
+    pub log_resets: AtomicU64,
 }
 
 impl SlaveLink {
     /// Creates a link with no known master.
-    pub fn new(taken: Taken) -> Arc<SlaveLink> {
+    pub fn new(local_offsets: LocalOffsets) -> Arc<SlaveLink> {
         Arc::new(SlaveLink {
             state: watch::Sender::new(LinkState::unknown()),
-            following: Following::new(),
-            taken,
+            progress: SlaveProgress::new(),
+            local_offsets,
             applied: Applied::default(),
             counts: Counts::default(),
             master_begin: AtomicU64::new(u64::MAX),
@@ -78,8 +78,8 @@ impl SlaveLink {
     }
 
     /// Clears the master's address and the table sync progress, before replicating from another master.
-    pub(in crate::role) fn begin_anew(&self) {
-        self.applied.tables_reach(0);
+    pub(in crate::role) fn reset(&self) {
+        self.applied.set_synced_to(0);
         self.master_begin.store(u64::MAX, Ordering::Relaxed);
         self.change(|state| *state = LinkState::unknown());
     }
@@ -109,8 +109,8 @@ impl SlaveLink {
     }
 
     /// Returns the replication progress: offsets, bytes and timestamps.
-    pub fn following(&self) -> &Arc<Following> {
-        &self.following
+    pub fn progress(&self) -> &Arc<SlaveProgress> {
+        &self.progress
     }
 
     /// Returns the start of the elected master's log at the last contact, or `u64::MAX` if there is none.
@@ -136,13 +136,13 @@ impl SlaveLink {
     }
 
     /// Returns how often replication was blocked by an error that an administrator must fix.
-    pub fn refusals(&self) -> u64 {
-        self.counts.refusals.load(Ordering::Relaxed)
+    pub fn rejections(&self) -> u64 {
+        self.counts.rejections.load(Ordering::Relaxed)
     }
 
     /// Returns how often the slave discarded its log and replicated from the start.
-    pub fn start_overs(&self) -> u64 {
-        self.counts.start_overs.load(Ordering::Relaxed)
+    pub fn log_resets(&self) -> u64 {
+        self.counts.log_resets.load(Ordering::Relaxed)
     }
 
     /// Records the master, if any, that a name server returned for a registration.
@@ -156,7 +156,7 @@ impl SlaveLink {
     }
 
     /// Records the addresses that the master announced with EXCHANGE_BROKER_HA_INFO (906).
-    pub fn on_told(&self, master: Addresses) {
+    pub fn on_announced(&self, master: Addresses) {
         self.change(|state| master.put(state));
     }
 
@@ -176,8 +176,8 @@ impl SlaveLink {
 
 /// Returns how long the slave had been lagging at its last contact with the master, or the time since startup if it
 /// never caught up.
-pub fn lag_time(following: &FollowingState, boot_ms: i64) -> Duration {
-    match (following.last_contact, following.caught_up_at) {
+pub fn lag_time(progress: &ProgressSnapshot, boot_ms: i64) -> Duration {
+    match (progress.last_contact, progress.caught_up_at) {
         (Some(contact), Some(caught_up)) => contact.saturating_duration_since(caught_up),
         _ => Duration::from_millis((now_ms() - boot_ms).max(0) as u64),
     }
@@ -206,11 +206,11 @@ mod tests {
     use super::*;
 
     fn link() -> Arc<SlaveLink> {
-        SlaveLink::new(Taken::load(tempfile::tempdir().unwrap().path()).unwrap())
+        SlaveLink::new(LocalOffsets::load(tempfile::tempdir().unwrap().path()).unwrap())
     }
 
     #[test]
-    fn a_master_that_is_named_no_more_is_remembered_but_counts_as_gone() {
+    fn unregistered_master_is_remembered_but_not_alive() {
         let link = link();
         assert!(!link.master_is_alive());
         let ha_address = Some("m:2".to_owned());

@@ -16,7 +16,7 @@ use crate::tables::persist::{Journal, LoadError};
 const MAX_KEYS: usize = 100_000;
 
 /// Offsets that the master does not have yet, keyed by `topic@group`. Persisted in `offsets-taken.jsonl`.
-pub struct Taken {
+pub struct LocalOffsets {
     inner: Mutex<Inner>,
     journal: Mutex<Journal>,
 }
@@ -27,12 +27,12 @@ struct Inner {
     dirty: BTreeSet<String>,
 }
 
-impl Taken {
+impl LocalOffsets {
     /// Loads the table from a directory.
-    pub fn load(folder: &Path) -> Result<Taken, LoadError> {
-        let (journal, table) = Journal::open::<Queues>(&folder.join("offsets-taken.jsonl"))?;
+    pub fn load(dir: &Path) -> Result<LocalOffsets, LoadError> {
+        let (journal, table) = Journal::open::<Queues>(&dir.join("offsets-taken.jsonl"))?;
         let inner = Inner { table, dirty: BTreeSet::new() };
-        Ok(Taken { inner: Mutex::new(inner), journal: Mutex::new(journal) })
+        Ok(LocalOffsets { inner: Mutex::new(inner), journal: Mutex::new(journal) })
     }
 
     /// Records a client's commit and runs `commit`, which updates the main offset table, under the same lock. So the
@@ -51,34 +51,35 @@ impl Taken {
 
     /// Calls `put` with the master's offsets, leaving out the queues for which a client has committed a later offset
     /// here.
-    pub fn take_over(&self, key: &str, masters: &Queues, put: impl FnOnce(Queues)) {
+    pub fn merge_from_master(&self, key: &str, master_offsets: &Queues, put: impl FnOnce(Queues)) {
         let inner = self.inner.lock();
-        let ours = inner.table.get(key);
+        let local = inner.table.get(key);
         let is_older =
-            |queue: &i32, offset: i64| ours.and_then(|q| q.get(queue)).is_some_and(|o| *o > offset);
-        let newer = masters.iter().filter(|(queue, offset)| !is_older(queue, **offset));
+            |queue: &i32, offset: i64| local.and_then(|q| q.get(queue)).is_some_and(|o| *o > offset);
+        let newer = master_offsets.iter().filter(|(queue, offset)| !is_older(queue, **offset));
         put(newer.map(|(queue, offset)| (*queue, *offset)).collect());
     }
 
     /// Calls `remove` for a key that the master has no offsets for, unless clients have committed to it here.
-    pub fn take_over_none(&self, key: &str, remove: impl FnOnce()) {
+    pub fn remove_unless_local(&self, key: &str, remove: impl FnOnce()) {
         let inner = self.inner.lock();
         if !inner.table.contains_key(key) {
             remove();
         }
     }
 
-    /// Forgets what was taken for topics and groups that are no more. Durable on return.
-    pub fn remove(&self, is_gone: impl Fn(&str, &str) -> bool) -> io::Result<()> {
-        let is_gone = |key: &str| key.rsplit_once('@').is_some_and(|(topic, group)| is_gone(topic, group));
-        let gone: Vec<String> = {
+    /// Removes the offsets of deleted topics and groups. Durable on return.
+    pub fn remove(&self, is_deleted: impl Fn(&str, &str) -> bool) -> io::Result<()> {
+        let is_deleted =
+            |key: &str| key.rsplit_once('@').is_some_and(|(topic, group)| is_deleted(topic, group));
+        let deleted: Vec<String> = {
             let mut inner = self.inner.lock();
-            let gone: Vec<_> = inner.table.keys().filter(|key| is_gone(key)).cloned().collect();
-            gone.iter().for_each(|key| _ = inner.table.remove(key));
-            inner.dirty.extend(gone.iter().cloned());
-            gone
+            let deleted: Vec<_> = inner.table.keys().filter(|key| is_deleted(key)).cloned().collect();
+            deleted.iter().for_each(|key| _ = inner.table.remove(key));
+            inner.dirty.extend(deleted.iter().cloned());
+            deleted
         };
-        if gone.is_empty() { Ok(()) } else { self.persist() }
+        if deleted.is_empty() { Ok(()) } else { self.persist() }
     }
 
     /// Returns whether there are no offsets to send to the master.
@@ -96,9 +97,9 @@ impl Taken {
         let mut inner = self.inner.lock();
         let inner = &mut *inner;
         for (key, queues) in done {
-            let Some(ours) = inner.table.get_mut(key) else { continue };
-            ours.retain(|queue, offset| queues.get(queue) != Some(offset));
-            if ours.is_empty() {
+            let Some(local) = inner.table.get_mut(key) else { continue };
+            local.retain(|queue, offset| queues.get(queue) != Some(offset));
+            if local.is_empty() {
                 inner.table.remove(key);
             }
             inner.dirty.insert(key.clone());
@@ -134,66 +135,66 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_clients_committed_here_is_kept_until_the_master_has_it() {
+    fn local_commits_are_kept_until_the_master_has_them() {
         let dir = tempfile::tempdir().unwrap();
-        let taken = Taken::load(dir.path()).unwrap();
-        assert!(taken.set("T@G".to_owned(), 0, 5, || {}));
-        assert!(taken.set("T@G".to_owned(), 1, 7, || {}));
-        assert!(taken.set("T@H".to_owned(), 0, 9, || {}));
-        taken.persist().unwrap();
-        drop(taken);
-        let taken = Taken::load(dir.path()).unwrap();
-        let pushed = taken.all();
+        let offsets = LocalOffsets::load(dir.path()).unwrap();
+        assert!(offsets.set("T@G".to_owned(), 0, 5, || {}));
+        assert!(offsets.set("T@G".to_owned(), 1, 7, || {}));
+        assert!(offsets.set("T@H".to_owned(), 0, 9, || {}));
+        offsets.persist().unwrap();
+        drop(offsets);
+        let offsets = LocalOffsets::load(dir.path()).unwrap();
+        let pushed = offsets.all();
         assert_eq!(pushed.len(), 2);
-        assert!(taken.set("T@G".to_owned(), 1, 8, || {}));
-        taken.forget(&pushed);
-        assert_eq!(taken.all(), BTreeMap::from([("T@G".to_owned(), Queues::from([(1, 8)]))]));
-        taken.persist().unwrap();
-        drop(taken);
-        let taken = Taken::load(dir.path()).unwrap();
-        taken.forget(&BTreeMap::from([("T@G".to_owned(), Queues::from([(1, 8)]))]));
-        assert!(taken.is_empty());
+        assert!(offsets.set("T@G".to_owned(), 1, 8, || {}));
+        offsets.forget(&pushed);
+        assert_eq!(offsets.all(), BTreeMap::from([("T@G".to_owned(), Queues::from([(1, 8)]))]));
+        offsets.persist().unwrap();
+        drop(offsets);
+        let offsets = LocalOffsets::load(dir.path()).unwrap();
+        offsets.forget(&BTreeMap::from([("T@G".to_owned(), Queues::from([(1, 8)]))]));
+        assert!(offsets.is_empty());
     }
 
     #[test]
-    fn of_a_masters_offsets_those_win_that_no_client_has_moved_further_here() {
+    fn master_offsets_apply_unless_a_local_commit_is_ahead() {
         let dir = tempfile::tempdir().unwrap();
-        let taken = Taken::load(dir.path()).unwrap();
+        let offsets = LocalOffsets::load(dir.path()).unwrap();
         let masters = Queues::from([(0, 5), (1, 5), (2, 5)]);
         let newer = |key: &str| {
             let mut newer = None;
-            taken.take_over(key, &masters, |queues| newer = Some(queues));
+            offsets.merge_from_master(key, &masters, |queues| newer = Some(queues));
             newer.unwrap()
         };
         assert_eq!(newer("T@G"), masters);
-        assert!(taken.set("T@G".to_owned(), 0, 6, || {}));
-        assert!(taken.set("T@G".to_owned(), 1, 4, || {}));
+        assert!(offsets.set("T@G".to_owned(), 0, 6, || {}));
+        assert!(offsets.set("T@G".to_owned(), 1, 4, || {}));
         assert_eq!(newer("T@G"), Queues::from([(1, 5), (2, 5)]));
         assert_eq!(newer("T@H"), masters);
     }
 
     #[test]
-    fn what_was_taken_for_a_topic_that_is_no_more_goes_with_it() {
+    fn deleting_a_topic_or_group_removes_its_offsets() {
         let dir = tempfile::tempdir().unwrap();
-        let taken = Taken::load(dir.path()).unwrap();
+        let offsets = LocalOffsets::load(dir.path()).unwrap();
         for key in ["T@G", "T@H", "U@G"] {
-            assert!(taken.set(key.to_owned(), 0, 1, || {}));
+            assert!(offsets.set(key.to_owned(), 0, 1, || {}));
         }
-        taken.persist().unwrap();
-        taken.remove(|topic, _| topic == "T").unwrap();
-        drop(taken);
-        let taken = Taken::load(dir.path()).unwrap();
-        assert_eq!(taken.all().into_keys().collect::<Vec<_>>(), ["U@G"]);
-        taken.remove(|_, group| group == "G").unwrap();
-        assert!(taken.is_empty());
+        offsets.persist().unwrap();
+        offsets.remove(|topic, _| topic == "T").unwrap();
+        drop(offsets);
+        let offsets = LocalOffsets::load(dir.path()).unwrap();
+        assert_eq!(offsets.all().into_keys().collect::<Vec<_>>(), ["U@G"]);
+        offsets.remove(|_, group| group == "G").unwrap();
+        assert!(offsets.is_empty());
     }
 
     #[test]
-    fn nobody_fills_the_table_with_names() {
+    fn number_of_keys_is_bounded() {
         let dir = tempfile::tempdir().unwrap();
-        let taken = Taken::load(dir.path()).unwrap();
-        assert!((0..MAX_KEYS).all(|n| taken.set(format!("T@G{n}"), 0, 1, || {})));
-        assert!(!taken.set("T@H".to_owned(), 0, 1, || {}));
-        assert!(taken.set("T@G7".to_owned(), 1, 2, || {}), "what is there goes on");
+        let offsets = LocalOffsets::load(dir.path()).unwrap();
+        assert!((0..MAX_KEYS).all(|n| offsets.set(format!("T@G{n}"), 0, 1, || {})));
+        assert!(!offsets.set("T@H".to_owned(), 0, 1, || {}));
+        assert!(offsets.set("T@G7".to_owned(), 1, 2, || {}), "existing keys are still accepted");
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use tracing::{info, warn};
 
-use super::Ended;
+use super::EndReason;
 use super::address::Target;
 use super::followed_log::Kind;
 use super::join::Joined;
@@ -14,81 +14,89 @@ pub(super) const CLOSED: &str = "closed";
 
 /// The link state that was logged last.
 #[derive(Debug, Default, PartialEq, Eq)]
-enum Said {
+enum LoggedState {
     #[default]
-    Nothing,
-    Nowhere,
-    Away,
+    Initial,
+    NoMaster,
+    Unreachable,
     Lost,
-    Trouble,
-    Following,
-    Level,
+    Blocked,
+    Replicating,
+    CaughtUp,
 }
 
 /// Deduplicates the log lines about the link's state.
 #[derive(Default)]
-pub(super) struct Voice {
-    said: Said,
+pub(super) struct StateLogger {
+    last: LoggedState,
     /// Error kinds that were logged and are not resolved yet. They persist across reconnects.
-    troubles: BTreeSet<&'static str>,
+    logged_errors: BTreeSet<&'static str>,
 }
 
-impl Voice {
+impl StateLogger {
     /// Records that the handshake with the master has succeeded and replication starts at the physical offset `end`.
     pub fn on_joined(&mut self, target: &Target, joined: &Joined, end: u64) {
         let kind = match joined.kind {
             Kind::Gantry => "Gantry",
             Kind::Java => "Java",
         };
-        if self.troubles.is_empty() {
-            info!(master = target.address, ha = joined.ha_address, kind, from = end, "following the master");
+        if self.logged_errors.is_empty() {
+            info!(
+                master = target.address,
+                ha = joined.ha_address,
+                kind,
+                from = end,
+                "replicating from the master"
+            );
         }
-        self.said = Said::Following;
+        self.last = LoggedState::Replicating;
     }
 
     /// Records that the slave has caught up with the master.
-    pub fn on_level(&mut self) {
+    pub fn on_caught_up(&mut self) {
         // Being caught up does not resolve this error: such a master closes these connections too.
-        if !self.troubles.contains(CLOSED) {
-            self.troubles.clear();
-            self.once(Said::Level, || info!("level with the master"));
+        if !self.logged_errors.contains(CLOSED) {
+            self.logged_errors.clear();
+            self.once(LoggedState::CaughtUp, || info!("caught up with the master"));
         }
     }
 
-    pub fn on_ended(&mut self, ended: &Ended, target: Option<&Target>) {
+    pub fn on_ended(&mut self, ended: &EndReason, target: Option<&Target>) {
         let master = target.map_or("", |target| target.address.as_str());
         match ended {
-            Ended::Nowhere => {
-                self.once(Said::Nowhere, || info!("no name server has named a master yet; waiting"))
+            EndReason::NoMaster => {
+                self.once(LoggedState::NoMaster, || info!("no name server has named a master yet; waiting"))
             }
-            Ended::Away(why) => {
+            EndReason::Unreachable(reason) => {
                 let known_from = target.map_or("", |target| target.known_from);
                 // The loss was already logged, including that the slave retries.
-                if self.said == Said::Lost {
-                    self.said = Said::Away;
+                if self.last == LoggedState::Lost {
+                    self.last = LoggedState::Unreachable;
                 }
-                self.once(Said::Away, || {
-                    info!(master, known_from, "the master is not reached, trying on: {why}");
+                self.once(LoggedState::Unreachable, || {
+                    info!(master, known_from, "the master is unreachable, retrying: {reason}");
                 });
             }
-            Ended::Lost(why) => {
-                self.troubles.clear();
-                self.once(Said::Lost, || info!(master, "the master is lost, trying on: {why}"));
+            EndReason::Lost(reason) => {
+                self.logged_errors.clear();
+                self.once(LoggedState::Lost, || {
+                    info!(master, "lost the connection to the master, retrying: {reason}")
+                });
             }
-            Ended::Moved => info!(master, "the master is elsewhere now"),
-            Ended::Trouble { kind, why } => {
-                if self.troubles.insert(kind) {
-                    warn!(master, "this slave does not follow, trying on: {why}");
+            EndReason::Moved => info!(master, "the master's address changed"),
+            EndReason::Blocked { kind, reason } => {
+                if self.logged_errors.insert(kind) {
+                    warn!(master, "this slave cannot replicate, retrying: {reason}");
                 }
-                self.said = Said::Trouble;
+                self.last = LoggedState::Blocked;
             }
         }
     }
 
-    fn once(&mut self, now: Said, say: impl FnOnce()) {
-        if self.said != now {
-            say();
-            self.said = now;
+    fn once(&mut self, now: LoggedState, log: impl FnOnce()) {
+        if self.last != now {
+            log();
+            self.last = now;
         }
     }
 }

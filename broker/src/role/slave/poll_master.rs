@@ -19,15 +19,15 @@ use super::voice::Voice;
 use crate::broker::Broker;
 
 /// Interval for fetching the master's log bounds.
-const PROBE: Duration = Duration::from_secs(2);
+const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 /// Interval for syncing the tables from a Gantry master.
-const TABLES: Duration = Duration::from_secs(60);
+const TABLE_SYNC_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum topics plus groups for which tables are synced even though the log keeps them current.
 const MAX_COMPARED: usize = 20_000;
 /// Interval for syncing the tables from a Java master, whose log has no table changes.
-const JAVA_TABLES: Duration = Duration::from_secs(10);
+const JAVA_TABLE_SYNC_INTERVAL: Duration = Duration::from_secs(10);
 /// Interval for pushing locally committed offsets to the master.
-const PUSH: Duration = Duration::from_secs(5);
+const PUSH_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Keeps a slave's tables and its readiness up, beside the stream. Ends only when the master turns out to be another.
 pub(super) async fn keep_up(
@@ -36,20 +36,20 @@ pub(super) async fn keep_up(
     connections: &Connections,
     target: &Target,
     joined: &Joined,
-    voice: &mut Voice,
+    logger: &mut StateLogger,
 ) -> JoinError {
     let mut lag = Lag::new(broker, link, joined);
-    let mut level = lag.tell();
+    let mut in_sync = lag.update_readiness();
     let every = |period| {
         let mut ticks = interval(period);
         ticks.reset();
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         ticks
     };
-    let tables = if joined.kind == Kind::Java { JAVA_TABLES } else { TABLES };
-    let (mut probes, mut tables, mut pushes) = (every(PROBE), every(tables), every(PUSH));
-    let (mut positions, mut java) = (every(PROBE), JavaMaster::default());
-    let mut refused = None;
+    let tables = if joined.kind == Kind::Java { JAVA_TABLE_SYNC_INTERVAL } else { TABLE_SYNC_INTERVAL };
+    let (mut probes, mut tables, mut pushes) = (every(PROBE_INTERVAL), every(tables), every(PUSH_INTERVAL));
+    let (mut positions, mut java) = (every(PROBE_INTERVAL), JavaMaster::default());
+    let mut last_error = None;
     loop {
         if level == InSync::Yes {
             voice.on_level();
@@ -95,29 +95,29 @@ fn needs_tables(broker: &Broker, link: &SlaveLink) -> bool {
 }
 
 /// Reason why a periodic request to the master failed.
-enum Asking {
+enum PollError {
     /// No response. If this persists, the stream ends too.
-    Away(RequestError),
+    Unreachable(RequestError),
     /// An invalid response or a local disk error. The request is retried.
-    Odd(String),
+    Failed(String),
     /// The responding broker is not the master that this slave joined.
-    Another(JoinError),
+    MasterChanged(JoinError),
 }
 
-impl From<RequestError> for Asking {
-    fn from(e: RequestError) -> Asking {
+impl From<RequestError> for PollError {
+    fn from(e: RequestError) -> PollError {
         match e {
-            RequestError::Call(_) => Asking::Away(e),
-            e => Asking::Odd(e.to_string()),
+            RequestError::Call(_) => PollError::Unreachable(e),
+            e => PollError::Failed(e.to_string()),
         }
     }
 }
 
-impl From<SyncError> for Asking {
-    fn from(e: SyncError) -> Asking {
+impl From<SyncError> for PollError {
+    fn from(e: SyncError) -> PollError {
         match e {
             SyncError::Request(e) => e.into(),
-            SyncError::Disk(_) => Asking::Odd(e.to_string()),
+            SyncError::Disk(_) => PollError::Failed(e.to_string()),
         }
     }
 }
@@ -169,8 +169,8 @@ async fn followed_log(broker: &Broker, client: &Client) -> Result<LogBounds, Ask
     let bounds = replica::log_bounds(client).await?;
     if bounds.end < own {
         let (addr, end) = (client.addr(), bounds.end);
-        let why = format!("the log of the master at {addr} ends at {end}, and {own} bytes of it are here");
-        return Err(Asking::Another(JoinError::Refused { kind: "shorter log", why }));
+        let reason = format!("the log of the master at {addr} ends at {end}, and {own} bytes of it are here");
+        return Err(PollError::MasterChanged(JoinError::Rejected { kind: "shorter log", reason }));
     }
     Ok(bounds)
 }
@@ -199,47 +199,47 @@ impl<'a> Lag<'a> {
             link,
             sync: SyncState::on_connect(own, joined.end, now),
             since: now,
-            mark: (own < joined.end).then_some(joined.end),
+            target_end: (own < joined.end).then_some(joined.end),
         }
     }
 
     /// Resolves when the local log reaches `target_end`. Never resolves without one.
-    async fn level(&self) {
-        let Some(mark) = self.mark else { return std::future::pending().await };
-        self.broker.store.reaches(mark).await;
+    async fn caught_up(&self) {
+        let Some(target_end) = self.target_end else { return std::future::pending().await };
+        self.broker.store.reaches(target_end).await;
     }
 
-    fn on_level(&mut self) -> InSync {
-        self.mark = None;
+    fn on_caught_up(&mut self) -> bool {
+        self.target_end = None;
         self.sync.on_report(self.broker.store.written());
-        self.tell()
+        self.update_readiness()
     }
 
     async fn probe(&mut self, connections: &Connections, target: &Target) -> Result<InSync, Asking> {
         let client = connections.to(&target.address).await.map_err(RequestError::from)?;
         // Take the time first: the response describes a later moment.
         let now = Instant::now();
-        let master = followed_log(self.broker, &client).await?;
+        let master = checked_log_bounds(self.broker, &client).await?;
         self.sync.on_report(self.broker.store.written());
         self.sync.on_written(master.end, now);
-        self.link.following().on_master_end(master.end);
+        self.link.progress().on_master_end(master.end);
         if self.broker.failover.is_some() {
             self.link.on_master_begin(&self.broker.store, master.begin);
         }
         if self.broker.store.written() < master.end {
-            self.mark.get_or_insert(master.end);
+            self.target_end.get_or_insert(master.end);
         }
-        Ok(self.tell())
+        Ok(self.update_readiness())
     }
 
     /// Updates the slave's readiness from its lag. Returns whether the slave is in sync.
-    fn tell(&self) -> InSync {
+    fn update_readiness(&self) -> bool {
         let max_lag = self.broker.live.load().max_slave_lag;
         let behind = self.sync.caught_up_at().unwrap_or(self.since).elapsed();
         let in_sync = self.sync.caught_up_at().is_some() && behind < max_lag;
         let not_ready = (!in_sync).then(|| {
             format!(
-                "not level with the master for {} s, allowed is {} s (haMaxTimeSlaveNotCatchup)",
+                "behind the master for {} s, the limit is {} s (haMaxTimeSlaveNotCatchup)",
                 behind.as_secs(),
                 max_lag.as_secs_f64()
             )
@@ -273,15 +273,17 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    async fn nothing_is_taken_over_of_a_master_that_has_lost_what_came_from_it() {
+    async fn master_with_shorter_log_than_replicated_is_rejected() {
         let dir = tempfile::tempdir().unwrap();
-        let slave = test_slave::open(dir.path(), &MemoryDisk::new(1 << 30));
-        let (client, _stop) = test_slave::connect_to(Empty).await;
-        assert!(followed_log(&slave, &client).await.is_ok(), "nothing came from it yet");
-        slave.store.start_over(70).unwrap();
-        let Err(Asking::Another(JoinError::Refused { why, .. })) = followed_log(&slave, &client).await else {
-            panic!("it counts as the master that is followed")
+        let slave = slave::open(dir.path(), &MemoryDisk::new(1 << 30));
+        let (client, _stop) = slave::connect_to(Empty).await;
+        assert!(checked_log_bounds(&slave, &client).await.is_ok(), "nothing was replicated yet");
+        slave.store.reset(70).unwrap();
+        let Err(PollError::MasterChanged(JoinError::Rejected { reason, .. })) =
+            checked_log_bounds(&slave, &client).await
+        else {
+            panic!("the emptied master was accepted")
         };
-        assert!(why.contains("ends at 0, and 70 bytes"), "{why}");
+        assert!(reason.contains("ends at 0, and 70 bytes"), "{reason}");
     }
 }

@@ -25,19 +25,19 @@ struct Push<'a> {
 pub(super) async fn push(
     broker: &Broker,
     client: &Client,
-    taken: &BTreeMap<String, Queues>,
-    masters: &BTreeMap<String, Queues>,
+    local: &BTreeMap<String, Queues>,
+    master_offsets: &BTreeMap<String, Queues>,
 ) -> Result<(), RequestError> {
-    for push in decide_pushes(taken, masters) {
+    for push in decide_pushes(local, master_offsets) {
         let queue = Queue { topic: push.topic, id: push.queue };
         let pushed = match broker.failover {
-            Some(_) => replica::offer_offset(client, push.group, queue, push.offset),
+            Some(_) => replica::push_offset_oneway(client, push.group, queue, push.offset),
             None => replica::push_offset(client, push.group, queue, push.offset).await,
         };
         match pushed {
             Ok(()) => {}
             // The topic or group was deleted, so the offset is obsolete.
-            Err(e @ RequestError::Refused { .. }) => debug!(?push, "offset not wanted: {e}"),
+            Err(e @ RequestError::Rejected { .. }) => debug!(?push, "the master rejected the offset: {e}"),
             Err(e) => return Err(e),
         }
     }
@@ -47,15 +47,15 @@ pub(super) async fn push(
 /// Selects the offsets that are ahead of the master's. A lower local offset was superseded by a later commit or a reset
 /// on the master.
 fn decide_pushes<'a>(
-    taken: &'a BTreeMap<String, Queues>,
-    masters: &BTreeMap<String, Queues>,
+    local: &'a BTreeMap<String, Queues>,
+    master_offsets: &BTreeMap<String, Queues>,
 ) -> Vec<Push<'a>> {
     let mut pushes = Vec::new();
-    for (key, queues) in taken {
+    for (key, queues) in local {
         let Some((topic, group)) = key.rsplit_once('@') else { continue };
-        let has = |queue: &i32| masters.get(key).and_then(|theirs| theirs.get(queue)).copied();
+        let has = |queue: &i32| master_offsets.get(key).and_then(|remote| remote.get(queue)).copied();
         let larger =
-            queues.iter().filter(|(queue, offset)| has(queue).is_none_or(|theirs| theirs < **offset));
+            queues.iter().filter(|(queue, offset)| has(queue).is_none_or(|remote| remote < **offset));
         pushes.extend(larger.map(|(queue, offset)| Push { topic, group, queue: *queue, offset: *offset }));
     }
     pushes
@@ -70,10 +70,10 @@ mod tests {
         let table = |key: &str, queues: &[(i32, i64)]| {
             BTreeMap::from([(key.to_owned(), queues.iter().copied().collect::<Queues>())])
         };
-        let taken = table("%RETRY%G@G", &[(0, 5), (1, 5), (2, 5), (3, 5)]);
-        let masters = table("%RETRY%G@G", &[(0, 4), (1, 5), (2, 6)]);
+        let local = table("%RETRY%G@G", &[(0, 5), (1, 5), (2, 5), (3, 5)]);
+        let master_offsets = table("%RETRY%G@G", &[(0, 4), (1, 5), (2, 6)]);
         let push = |queue| Push { topic: "%RETRY%G", group: "G", queue, offset: 5 };
-        assert_eq!(decide_pushes(&taken, &masters), [push(0), push(3)]);
-        assert_eq!(decide_pushes(&taken, &BTreeMap::new()).len(), 4);
+        assert_eq!(decide_pushes(&local, &master_offsets), [push(0), push(3)]);
+        assert_eq!(decide_pushes(&local, &BTreeMap::new()).len(), 4);
     }
 }

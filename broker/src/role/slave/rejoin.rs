@@ -19,7 +19,7 @@ use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::metadata::apply;
 use crate::repair;
-use crate::role::elected::{Failover, history};
+use crate::role::controller_mode::{Failover, history};
 
 /// Makes the local log a prefix of the master's and returns the master's epoch history. `dropped` lists the topics that
 /// the master has deleted.
@@ -38,7 +38,7 @@ pub(super) async fn rejoin(
     }
     blocking(|| store.promise_epoch(log.epoch)).map_err(|e| match e {
         EpochError::Io(e) => disk("promise the epoch")(e),
-        _ => JoinError::NotLeading,
+        _ => JoinError::NotMaster,
     })?;
     let epochs = log.epochs.iter().map(|&(epoch, begin)| Epoch { epoch, begin }).collect();
     let (own, master) = (history(store), History { begin: log.begin, end: log.end, epochs });
@@ -52,13 +52,13 @@ pub(super) async fn rejoin(
             "acknowledged messages are lost: the new master lacks them; they are kept in the directory set-aside"
         );
     }
-    let Rejoin::CutBack(common) = decide_rejoin(&own, &master) else {
+    let Rejoin::Truncate(common) = decide_rejoin(&own, &master) else {
         if !store.is_empty_log() {
             warn!(from = master.begin, "this slave starts over with its master's log: they do not overlap");
             link.counts().start_overs.fetch_add(1, Relaxed);
         }
-        blocking(|| store.set_aside(common, kind)).map_err(disk("start over"))?;
-        give_up_log(broker, link, master.begin).map_err(disk("start over"))?;
+        blocking(|| store.set_aside(common, kind)).map_err(disk("reset the log"))?;
+        reset_log(broker, link, master.begin).map_err(disk("reset the log"))?;
         return Ok(master);
     };
     let differs = unverified_difference(broker, link, client, &own, common).await?;
@@ -68,18 +68,18 @@ pub(super) async fn rejoin(
         // This member may have reported the data that it is about to truncate, so it must not be elected until it has
         // it again.
         failover.set_caught_up(false);
-        if failover.is_proven() {
-            return Err(JoinError::NotLeading);
+        if failover.is_known_caught_up() {
+            return Err(JoinError::NotMaster);
         }
     }
     // A former master may have deleted a topic without replicating the deletion.
     let unknown = store
         .dropped()
         .into_iter()
-        .filter(|(topic, end)| *end > master.begin && dropped.get(topic).is_none_or(|theirs| theirs < end));
+        .filter(|(topic, end)| *end > master.begin && dropped.get(topic).is_none_or(|remote| remote < end));
     let undone_from = unknown.map(|(_, end)| end).min();
-    blocking(|| cut_back(broker, link, to, undone_from, kind)).map_err(disk("cut the log back"))?;
-    failover.cut_bytes.fetch_add(own.end - to, Relaxed);
+    blocking(|| truncate_log(broker, link, to, undone_from, kind)).map_err(disk("truncate the log"))?;
+    failover.truncated_bytes.fetch_add(own.end - to, Relaxed);
     Ok(master)
 }
 
@@ -95,9 +95,9 @@ async fn unverified_difference(
     let Some(from) = broker.store.opened().unverified.filter(|_| link.joins() == 0) else { return Ok(None) };
     let (mut at, end) = (from, end.min(broker.store.opened().end));
     while at < end {
-        let theirs = match repair::fetch(broker, client, at..end, &own.epochs).await {
+        let remote = match repair::fetch(broker, client, at..end, &own.epochs).await {
             // The master runs an older release that lacks this request.
-            Err(e) if e.refusal().is_some() => break,
+            Err(e) if e.response_code().is_some() => break,
             fetched => fetched?,
         };
         let ours = blocking(|| broker.store.read_verified(at..at + theirs.len() as u64));
@@ -106,16 +106,16 @@ async fn unverified_difference(
             warn!(from, "the end of the log differs from the master's, and is copied again");
             return Ok(Some(from));
         }
-        if ours.is_empty() {
+        if local.is_empty() {
             break;
         }
-        at += ours.len() as u64;
+        at += local.len() as u64;
     }
     Ok(None)
 }
 
 /// Sets aside and truncates the log from `to`, or from the last intact offset before it. Blocks on disk I/O.
-pub(super) fn cut_back(
+pub(super) fn truncate_log(
     broker: &Broker,
     link: &SlaveLink,
     to: u64,
@@ -129,12 +129,12 @@ pub(super) fn cut_back(
         link.applied.set_current(false);
     }
     store.set_aside(to, kind)?;
-    let moved = store.cut_undoing(to, undone_from.unwrap_or(u64::MAX)).map_err(io::Error::other)?;
-    moved.iter().for_each(|queue| broker.waiting.wake_all(queue));
+    let moved = store.truncate_undoing(to, undone_from.unwrap_or(u64::MAX)).map_err(io::Error::other)?;
+    moved.iter().for_each(|queue| broker.suspended_pulls.wake_all(queue));
     if to == written {
         return Ok(());
     }
     // Rewind the applied position, or the new master's changes at the same offsets would be skipped.
-    apply::take_over_rest(broker, link)?;
+    apply::apply_pending(broker, link)?;
     broker.persist_offsets()
 }

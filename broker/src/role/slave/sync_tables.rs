@@ -38,25 +38,29 @@ pub(crate) enum SyncError {
 
 /// Outcome of syncing one table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Synced {
+pub(super) enum SyncOutcome {
     /// The table matches the master's.
-    TakenOver,
+    Applied,
     /// Every fetched copy was already stale, so the table was left as the log updated it.
-    Overtaken,
+    Stale,
 }
 
 /// Treatment of a local entry that the other replica does not have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Absent {
+pub(crate) enum MissingEntries {
     /// Remove it, because it was deleted there.
-    Removed,
+    Remove,
     /// Keep it, because the other replica may have lost it or not received it yet.
-    Kept,
+    Keep,
 }
 
-impl Absent {
-    pub(super) fn under(master: Option<&GantryMaster>) -> Absent {
-        if master.is_some_and(|master| master.tables_damaged) { Absent::Kept } else { Absent::Removed }
+impl MissingEntries {
+    pub(super) fn for_master(master: Option<&GantryMaster>) -> MissingEntries {
+        if master.is_some_and(|master| master.tables_damaged) {
+            MissingEntries::Keep
+        } else {
+            MissingEntries::Remove
+        }
     }
 }
 
@@ -69,15 +73,15 @@ pub(super) async fn sync_all(
     gantry: Option<&GantryMaster>,
     end: u64,
 ) -> Result<(), SyncError> {
-    let absent = Absent::under(gantry);
+    let absent = MissingEntries::for_master(gantry);
     let synced = [
         sync_topics(broker, link, client, gantry.map(|master| &master.dropped), absent).await?,
         sync_groups(broker, link, client, absent).await?,
         sync_offsets(broker, link, client, absent).await?,
         sync_users(broker, link, client, absent).await?,
     ];
-    if synced == [Synced::TakenOver; 4] {
-        link.applied.tables_reach(end);
+    if synced == [SyncOutcome::Applied; 4] {
+        link.applied.set_synced_to(end);
         link.applied.set_current(true);
         blocking(|| broker.repairs.on_tables_copied(broker))?;
     }
@@ -85,8 +89,12 @@ pub(super) async fn sync_all(
 }
 
 /// Copies the tables whose files are damaged here from another replica.
-pub(crate) async fn sync_damaged(broker: &Broker, client: &Client, absent: Absent) -> Result<(), SyncError> {
-    let link = broker.terms.link();
+pub(crate) async fn sync_damaged(
+    broker: &Broker,
+    client: &Client,
+    absent: MissingEntries,
+) -> Result<(), SyncError> {
+    let link = broker.role.link();
     for table in broker.repairs.damaged_tables() {
         match table.as_str() {
             "topics" => sync_topics(broker, link, client, Some(&BTreeMap::new()), absent).await?,
@@ -110,23 +118,24 @@ async fn sync_topics(
     link: &SlaveLink,
     client: &Client,
     dropped: Option<&BTreeMap<String, u64>>,
-    absent: Absent,
-) -> Result<Synced, SyncError> {
+    absent: MissingEntries,
+) -> Result<SyncOutcome, SyncError> {
     for _ in 0..MAX_ATTEMPTS {
         let before = link.applied.changes(Table::Topics);
-        let masters = replica::topics(client).await?;
+        let fetched = replica::topics(client).await?;
         if link.applied.changes(Table::Topics) != before {
             continue;
         }
-        let (ours, _) = broker.topics.all();
-        let of_every_broker = broker.topics.system_names();
-        let theirs: BTreeMap<_, _> = masters
+        let (local, _) = broker.topics.all();
+        let system_topics = broker.topics.system_names();
+        let remote: BTreeMap<_, _> = fetched
             .topic_config_table
             .into_iter()
-            .filter(|(name, _)| !of_every_broker.contains(name))
+            .filter(|(name, _)| !system_topics.contains(name))
             .collect();
-        let difference =
-            decide_difference(&ours, theirs, |name| absent == Absent::Kept || broker.topics.is_system(name));
+        let difference = decide_difference(&local, remote, |name| {
+            absent == MissingEntries::Keep || broker.topics.is_system(name)
+        });
         return Ok(blocking(|| {
             dropped.map_or(Ok(()), |dropped| drop_deleted(broker, dropped))?;
             for topic in &difference.remove {
@@ -137,33 +146,33 @@ async fn sync_topics(
                 broker.changed.notify_one();
             }
             broker.topics.put_all(difference.put, now_ms())?;
-            if broker.topics.all().1 != masters.data_version {
-                broker.topics.set_version(masters.data_version);
+            if broker.topics.all().1 != fetched.data_version {
+                broker.topics.set_version(fetched.data_version);
                 broker.changed.notify_one();
             }
-            io::Result::Ok(Synced::TakenOver)
+            io::Result::Ok(SyncOutcome::Applied)
         })?);
     }
-    Ok(Synced::Overtaken)
+    Ok(SyncOutcome::Stale)
 }
 
 async fn sync_groups(
     broker: &Broker,
     link: &SlaveLink,
     client: &Client,
-    absent: Absent,
-) -> Result<Synced, SyncError> {
+    absent: MissingEntries,
+) -> Result<SyncOutcome, SyncError> {
     for _ in 0..MAX_ATTEMPTS {
         let before = link.applied.changes(Table::Groups);
-        let masters = replica::groups(client).await?;
+        let fetched = replica::groups(client).await?;
         let modes = replica::request_modes(client).await?;
         if link.applied.changes(Table::Groups) != before {
             continue;
         }
-        let (ours, _) = broker.groups.all();
-        let version = masters.data_version;
-        let difference = decide_difference(&ours, masters.into_groups(), |name| {
-            absent == Absent::Kept || SYSTEM_GROUPS.contains(&name)
+        let (local, _) = broker.groups.all();
+        let version = fetched.data_version;
+        let difference = decide_difference(&local, fetched.into_groups(), |name| {
+            absent == MissingEntries::Keep || SYSTEM_GROUPS.contains(&name)
         });
         return Ok(blocking(|| {
             for group in &difference.remove {
@@ -171,48 +180,48 @@ async fn sync_groups(
             }
             broker.groups.put_all(difference.put, now_ms())?;
             match absent {
-                Absent::Removed => broker.request_modes.replace(modes)?,
-                Absent::Kept => {
+                MissingEntries::Remove => broker.request_modes.replace(modes)?,
+                MissingEntries::Keep => {
                     let mut modes =
                         modes.message_request_mode_map.into_values().flat_map(BTreeMap::into_values);
                     modes.try_for_each(|mode| broker.request_modes.put(mode))?;
                 }
             }
             broker.groups.set_version(version);
-            io::Result::Ok(Synced::TakenOver)
+            io::Result::Ok(SyncOutcome::Applied)
         })?);
     }
-    Ok(Synced::Overtaken)
+    Ok(SyncOutcome::Stale)
 }
 
 async fn sync_users(
     broker: &Broker,
     link: &SlaveLink,
     client: &Client,
-    absent: Absent,
-) -> Result<Synced, SyncError> {
+    absent: MissingEntries,
+) -> Result<SyncOutcome, SyncError> {
     for _ in 0..MAX_ATTEMPTS {
         let before = link.applied.changes(Table::Users);
-        let masters = match users::sealed_users::<StoredUsers>(client, replica::TIMEOUT).await {
-            Err(e) if e.refusal() == Some(ResponseCode::REQUEST_CODE_NOT_SUPPORTED) => {
+        let fetched = match users::sealed_users::<StoredUsers>(client, replica::TIMEOUT).await {
+            Err(e) if e.response_code() == Some(ResponseCode::REQUEST_CODE_NOT_SUPPORTED) => {
                 java_users(broker, client).await?
             }
-            answer => answer?.map(|all| all.users),
+            response => response?.map(|all| all.users),
         };
         if link.applied.changes(Table::Users) == before {
             // For duplicate names the later entry wins, which is the master's.
-            let kept = if absent == Absent::Kept { broker.users.all() } else { Vec::new() };
-            masters.map_or(Ok(()), |all| blocking(|| broker.users.replace([kept, all].concat())))?;
-            return Ok(Synced::TakenOver);
+            let kept = if absent == MissingEntries::Keep { broker.users.all() } else { Vec::new() };
+            fetched.map_or(Ok(()), |all| blocking(|| broker.users.replace([kept, all].concat())))?;
+            return Ok(SyncOutcome::Applied);
         }
     }
-    Ok(Synced::Overtaken)
+    Ok(SyncOutcome::Stale)
 }
 
 /// Returns the users of a Java master. `None` if it does not support users, or if there is no key here to seal their
 /// passwords.
 async fn java_users(broker: &Broker, client: &Client) -> Result<Option<Vec<StoredUser>>, RequestError> {
-    let (keys, configured) = (broker.access.keys(), broker.access.gate.configured());
+    let (keys, configured) = (broker.access.keys(), broker.access.authorizer.configured());
     if keys.is_empty() {
         return Ok(None);
     }
@@ -221,14 +230,14 @@ async fn java_users(broker: &Broker, client: &Client) -> Result<Option<Vec<Store
         users::list_acls(client, replica::TIMEOUT)
     );
     let (all, acls) = match listed {
-        Err(e) if e.refusal().is_some() => return Ok(None),
+        Err(e) if e.response_code().is_some() => return Ok(None),
         listed => listed?,
     };
     let acls: BTreeMap<_, _> = acls.iter().map(|acl| (&acl.subject, acl)).collect();
     let stored = all.iter().filter(|user| !configured.contains(&user.username)).filter_map(|user| {
         StoredUser::from_wire(user, acls.get(&acl::subject(&user.username)).copied(), &keys)
-            .inspect_err(|why| {
-                tracing::warn!(user = user.username, "a user of the master is not taken over: {why}")
+            .inspect_err(|error| {
+                tracing::warn!(user = user.username, "cannot sync a user from the master: {error}")
             })
             .ok()
     });
@@ -240,26 +249,32 @@ pub(super) async fn sync_offsets(
     broker: &Broker,
     link: &SlaveLink,
     client: &Client,
-    absent: Absent,
-) -> Result<Synced, SyncError> {
-    let ours_alone = offsets::key(METADATA_TOPIC, METADATA_GROUP);
+    absent: MissingEntries,
+) -> Result<SyncOutcome, SyncError> {
+    let applied_position_key = offsets::key(METADATA_TOPIC, METADATA_GROUP);
     for _ in 0..MAX_ATTEMPTS {
         let before = link.applied.changes(Table::Offsets);
-        let mut masters = replica::offsets(client).await?;
-        masters.remove(&ours_alone);
-        let taken = link.taken.all();
-        push_offsets::push(broker, client, &taken, &masters).await?;
+        let mut fetched = replica::offsets(client).await?;
+        fetched.remove(&applied_position_key);
+        let local_commits = link.local_offsets.all();
+        push_offsets::push(broker, client, &local_commits, &fetched).await?;
         if link.applied.changes(Table::Offsets) != before {
             continue;
         }
-        let gone =
-            broker.offsets.all().0.into_keys().filter(|k| *k != ours_alone && !masters.contains_key(k));
-        gone.filter(|_| absent == Absent::Removed).for_each(|key| apply::remove_offsets(broker, &key));
-        masters.iter().for_each(|(key, queues)| apply::put_offsets(broker, key, queues));
-        link.taken.forget(&taken);
-        return Ok(Synced::TakenOver);
+        let deleted = broker
+            .offsets
+            .all()
+            .0
+            .into_keys()
+            .filter(|k| *k != applied_position_key && !fetched.contains_key(k));
+        deleted
+            .filter(|_| absent == MissingEntries::Remove)
+            .for_each(|key| apply::remove_offsets(broker, &key));
+        fetched.iter().for_each(|(key, queues)| apply::put_offsets(broker, key, queues));
+        link.local_offsets.forget(&local_commits);
+        return Ok(SyncOutcome::Applied);
     }
-    Ok(Synced::Overtaken)
+    Ok(SyncOutcome::Stale)
 }
 
 /// The changes that make a local table equal to the master's.
@@ -271,12 +286,12 @@ struct Difference<T> {
 
 /// Computes the entries to store and to remove. Names for which `keep` returns true are never removed.
 fn decide_difference<T: PartialEq>(
-    ours: &BTreeMap<String, T>,
-    theirs: BTreeMap<String, T>,
-    stays: impl Fn(&str) -> bool,
+    local: &BTreeMap<String, T>,
+    remote: BTreeMap<String, T>,
+    keep: impl Fn(&str) -> bool,
 ) -> Difference<T> {
-    let remove = ours.keys().filter(|name| !theirs.contains_key(*name) && !stays(name)).cloned().collect();
-    let put = theirs.into_iter().filter(|(name, value)| ours.get(name) != Some(value)).map(|(_, v)| v);
+    let remove = local.keys().filter(|name| !remote.contains_key(*name) && !keep(name)).cloned().collect();
+    let put = remote.into_iter().filter(|(name, value)| local.get(name) != Some(value)).map(|(_, v)| v);
     Difference { put: put.collect(), remove }
 }
 
@@ -302,7 +317,7 @@ mod tests {
     /// A master that creates and replicates a topic while its first response is still in flight.
     struct Slow {
         slave: Arc<Broker>,
-        asked: Arc<AtomicUsize>,
+        requests: Arc<AtomicUsize>,
     }
 
     impl Handler for Slow {
@@ -310,8 +325,8 @@ mod tests {
             let mut table = TopicConfigAndMappingSerializeWrapper::default();
             let mut put = |name: &str| table.topic_config_table.insert(name.to_owned(), topic(name));
             put("Old");
-            if self.asked.fetch_add(1, Ordering::SeqCst) == 0 {
-                self.slave.terms.link().applied.count(&Change::PutTopic(topic("New")));
+            if self.requests.fetch_add(1, Ordering::SeqCst) == 0 {
+                self.slave.role.link().applied.count(&Change::PutTopic(topic("New")));
                 self.slave.topics.put(topic("New"), 1).unwrap();
             } else {
                 put("New");
@@ -321,27 +336,27 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    async fn a_table_that_is_older_than_the_log_is_asked_for_again() {
+    async fn stale_table_is_fetched_again() {
         let dir = tempfile::tempdir().unwrap();
-        let slave = test_slave::open(dir.path(), &MemoryDisk::new(1 << 30));
-        let asked = Arc::<AtomicUsize>::default();
+        let slave = slave::open(dir.path(), &MemoryDisk::new(1 << 30));
+        let requests = Arc::<AtomicUsize>::default();
         let (client, _stop) =
-            test_slave::connect_to(Slow { slave: slave.clone(), asked: asked.clone() }).await;
-        let link = slave.terms.link();
+            slave::connect_to(Slow { slave: slave.clone(), requests: requests.clone() }).await;
+        let link = slave.role.link();
         let synced =
-            sync_topics(&slave, link, &client, Some(&BTreeMap::new()), Absent::Removed).await.unwrap();
-        assert_eq!(synced, Synced::TakenOver);
+            sync_topics(&slave, link, &client, Some(&BTreeMap::new()), MissingEntries::Remove).await.unwrap();
+        assert_eq!(synced, SyncOutcome::Applied);
         assert!(slave.topics.get("Old").is_some());
-        assert!(slave.topics.get("New").is_some(), "the log had brought it, the first answer had not");
-        assert_eq!(asked.load(Ordering::SeqCst), 2);
+        assert!(slave.topics.get("New").is_some(), "it was in the log but not in the first response");
+        assert_eq!(requests.load(Ordering::SeqCst), 2);
     }
 
     #[test]
-    fn only_what_differs_is_put_and_only_what_may_go_is_removed() {
+    fn difference_has_changed_entries_and_spares_kept_ones() {
         let table = |pairs: &[(&str, i32)]| pairs.iter().map(|(k, v)| ((*k).to_owned(), *v)).collect();
-        let ours: BTreeMap<String, i32> = table(&[("same", 1), ("old", 2), ("gone", 3), ("own", 4)]);
-        let theirs = table(&[("same", 1), ("old", 5), ("new", 6)]);
-        let difference = decide_difference(&ours, theirs, |name| name == "own");
+        let local: BTreeMap<String, i32> = table(&[("same", 1), ("old", 2), ("gone", 3), ("own", 4)]);
+        let remote = table(&[("same", 1), ("old", 5), ("new", 6)]);
+        let difference = decide_difference(&local, remote, |name| name == "own");
         assert_eq!(difference, Difference { put: vec![6, 5], remove: vec!["gone".to_owned()] });
     }
 }

@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_survive_being_written() {
+    fn settings_round_trip() {
         for text in
             ["", "brokerRole=SLAVE\nbrokerId=2\nhaMasterAddress=m:1\ndeleteWhen=03;22\nbrokerIP1=::1\n"]
         {

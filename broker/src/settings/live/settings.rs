@@ -273,7 +273,7 @@ impl LiveSettings {
             delete_hours: delete_hours.to_vec(),
             max_used_percent: self.disk_max_used,
             force_percent: self.disk_force,
-            refuse_percent: self.disk_refuse,
+            reject_percent: self.disk_reject,
         }
     }
 }

@@ -25,17 +25,22 @@ pub(super) struct Proxied {
 }
 
 impl Clients {
-    /// Applies what a proxy reports.
+    /// Applies the client joins and leaves that a proxy reports.
     ///
     /// # Errors
-    /// It has too many clients; those before the limit are listed.
-    pub fn on_proxied(&self, peer: &Peer, changes: &ProxiedClients, now: Instant) -> Result<(), Refusal> {
+    /// The proxy has too many clients. Those within the limit stay registered.
+    pub fn on_proxied(
+        &self,
+        peer: &Peer,
+        changes: &ProxiedClients,
+        now: Instant,
+    ) -> Result<(), ResponseError> {
         let (mut proxied, mut direct) = (self.proxied.lock(), self.inner.lock());
         let Proxied { consumers, numbers, issued } = &mut *proxied;
         let numbers = numbers.entry(peer.id).or_default();
         if *changes == ProxiedClients::default() {
             let producers = direct.producers.values_mut().flat_map(HashMap::values_mut);
-            producers.filter(|member| member.peer == peer.id).for_each(|member| member.seen = now);
+            producers.filter(|member| member.peer == peer.id).for_each(|member| member.last_seen = now);
         }
         for number in changes.left.iter().filter_map(|id| numbers.remove(id)) {
             remove([consumers, &mut direct], number);
@@ -58,11 +63,11 @@ impl Clients {
                 language: language_name(language_byte(&connection.language)),
                 version: connection.version,
                 mailbox: peer.mailbox.clone(),
-                seen: now,
+                last_seen: now,
             };
-            producer_groups.iter().for_each(|group| direct.producer(number, group, member()));
+            producer_groups.iter().for_each(|group| direct.register_producer(number, group, member()));
             if let Some(consumer) = consumer {
-                consumers.consumer(number, consumer, false, member());
+                consumers.register_consumer(number, consumer, false, member());
             }
         }
         Ok(())

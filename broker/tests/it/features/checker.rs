@@ -33,14 +33,14 @@ pub fn decision(id: u64) -> Decision {
 
 /// A scheduled or half message, pending or already delivered.
 #[derive(Debug, Clone)]
-pub struct Parked {
+pub struct PendingRecord {
     pub id: u64,
     pub topic: String,
     pub stored_at: i64,
     /// The delay level, starting at 1, or 0 for a half message.
     pub level: usize,
     /// Physical offset of the delivered record.
-    pub made: Option<u64>,
+    pub delivered_at: Option<u64>,
 }
 
 /// The state of a half message.
@@ -49,20 +49,20 @@ pub struct Half {
     pub offset: i64,
     pub group: String,
     /// Physical offset of the op record that resolves it.
-    pub listed: Option<u64>,
+    pub resolved_at: Option<u64>,
     /// Physical offset of its record in the topic of discarded transactions.
-    pub given_up: Option<u64>,
+    pub discarded_at: Option<u64>,
 }
 
 #[derive(Default)]
-pub struct Judge {
+pub struct Checker {
     /// Delay of each level, in milliseconds.
     pub delays: Vec<i64>,
     /// Number of checks that a producer gets for one message.
     pub checks: usize,
     /// End offsets of all records, in order.
     pub ends: Vec<u64>,
-    pub parked: BTreeMap<u64, Parked>,
+    pub pending: BTreeMap<u64, PendingRecord>,
     pub halves: BTreeMap<u64, Half>,
     pub timers: BTreeMap<u64, timers::Timer>,
     /// Ids of immediately visible messages, by physical offset.
@@ -70,38 +70,41 @@ pub struct Judge {
     /// Metadata changes in the log, with their physical offsets.
     pub topics: Vec<(u64, Change)>,
     /// Total number of checks sent for each message id.
-    pub asked: BTreeMap<u64, usize>,
+    pub check_counts: BTreeMap<u64, usize>,
 }
 
-impl Judge {
+impl Checker {
     /// Checks the records appended since the last call.
     pub fn read(&mut self, store: &Store, now: i64) {
         let from = self.ends.last().copied().unwrap_or(0).max(store.begin());
         if from < store.written() {
-            store.records_from(from, &mut |record| self.take(record, now)).unwrap();
+            store.records_from(from, &mut |record| self.check_record(record, now)).unwrap();
         }
         if let Some((physical, timer)) = self.waiting_timers().next() {
             assert!(*physical >= store.begin(), "retention took the timer at {physical}: {timer:?}");
         }
-        for (physical, parked) in self.waiting() {
-            assert!(physical >= store.begin(), "retention took what waits at {physical}: {parked:?}");
+        for (physical, message) in self.waiting() {
+            assert!(
+                physical >= store.begin(),
+                "retention deleted the pending message at {physical}: {message:?}"
+            );
         }
     }
 
     /// Forgets the records after `end`, following a power loss or a promotion. Returns the metadata changes that were
     /// removed.
-    pub fn cut(&mut self, end: u64) -> Vec<Change> {
+    pub fn truncate(&mut self, end: u64) -> Vec<Change> {
         let is_there = |at: &mut Option<u64>| *at = at.filter(|at| *at < end);
         self.ends.retain(|known| *known <= end);
         self.plain.retain(|physical, _| *physical < end);
-        self.parked.retain(|physical, _| *physical < end);
+        self.pending.retain(|physical, _| *physical < end);
         self.halves.retain(|physical, _| *physical < end);
-        self.parked.values_mut().for_each(|parked| is_there(&mut parked.made));
+        self.pending.values_mut().for_each(|message| is_there(&mut message.delivered_at));
         self.timers.retain(|physical, _| *physical < end);
-        self.timers.values_mut().for_each(|timer| is_there(&mut timer.parked.made));
+        self.timers.values_mut().for_each(|timer| is_there(&mut timer.message.delivered_at));
         for half in self.halves.values_mut() {
-            is_there(&mut half.listed);
-            is_there(&mut half.given_up);
+            is_there(&mut half.resolved_at);
+            is_there(&mut half.discarded_at);
         }
         let from = self.topics.partition_point(|(at, _)| *at < end);
         self.topics.split_off(from).into_iter().map(|(_, change)| change).collect()
@@ -109,29 +112,31 @@ impl Judge {
 
     /// Returns whether the topic existed when the log ended at `end`.
     pub fn had_topic(&self, name: &str, end: u64) -> bool {
-        let mut told =
+        let mut changes =
             self.topics.iter().filter(|(at, _)| *at < end).filter_map(|(_, change)| match change {
                 Change::PutTopic(topic) => Some((&topic.topic_name, true)),
                 Change::DeleteTopic { topic, .. } => Some((topic, false)),
                 _ => None,
             });
-        told.rfind(|(topic, _)| *topic == name).is_some_and(|(_, is_there)| is_there)
+        changes.rfind(|(topic, _)| *topic == name).is_some_and(|(_, is_there)| is_there)
     }
 
-    fn take(&mut self, record: &Record<'_>, now: i64) {
+    fn check_record(&mut self, record: &Record<'_>, now: i64) {
         let physical = record.physical_offset as u64;
         self.ends.push(physical + record.total_size as u64);
         let property = |name| properties::get(record.properties, name).unwrap_or("").to_owned();
         match record.topic {
-            SCHEDULE_TOPIC => self.park(record, record.queue_id as usize + 1, property(names::REAL_TOPIC)),
-            TIMER_TOPIC => self.park_timer(record),
-            HALF_TOPIC => {
-                self.park(record, 0, property(names::REAL_TOPIC));
-                let (offset, group) = (record.queue_offset, property(names::PRODUCER_GROUP));
-                self.halves.insert(physical, Half { offset, group, listed: None, given_up: None });
+            SCHEDULE_TOPIC => {
+                self.add_pending(record, record.queue_id as usize + 1, property(names::REAL_TOPIC))
             }
-            OP_HALF_TOPIC => self.list(physical, std::str::from_utf8(record.body).unwrap()),
-            CHECK_MAX_TIME_TOPIC => self.give_up(record),
+            TIMER_TOPIC => self.add_timer(record),
+            HALF_TOPIC => {
+                self.add_pending(record, 0, property(names::REAL_TOPIC));
+                let (offset, group) = (record.queue_offset, property(names::PRODUCER_GROUP));
+                self.halves.insert(physical, Half { offset, group, resolved_at: None, discarded_at: None });
+            }
+            OP_HALF_TOPIC => self.mark_resolved(physical, std::str::from_utf8(record.body).unwrap()),
+            CHECK_MAX_TIME_TOPIC => self.check_discard(record),
             METADATA_TOPIC => {
                 let changes = metadata::decode(record.body).changes;
                 self.topics.extend(changes.into_iter().map(|change| (physical, change)));
@@ -140,97 +145,114 @@ impl Judge {
             _ => match record.prepared_transaction_offset as u64 {
                 0 => _ = self.plain.insert(physical, id(record.body)),
                 source if self.timers.contains_key(&source) => self.deliver_timer(record, now),
-                source => self.make(record, source, now),
+                source => self.check_delivery(record, source, now),
             },
         }
     }
 
-    fn park(&mut self, record: &Record<'_>, level: usize, topic: String) {
+    fn add_pending(&mut self, record: &Record<'_>, level: usize, topic: String) {
         let (id, stored_at) = (id(record.body), record.store_timestamp);
-        let parked = Parked { id, topic, stored_at, level, made: None };
-        self.parked.insert(record.physical_offset as u64, parked);
+        let message = PendingRecord { id, topic, stored_at, level, delivered_at: None };
+        self.pending.insert(record.physical_offset as u64, message);
     }
 
     /// Checks the delivery of the pending message at `source`.
-    fn make(&mut self, record: &Record<'_>, source: u64, now: i64) {
+    fn check_delivery(&mut self, record: &Record<'_>, source: u64, now: i64) {
         let physical = record.physical_offset as u64;
-        let parked = self.parked.get(&source).unwrap_or_else(|| panic!("{record:?} names nothing")).clone();
-        assert_eq!(parked.made, None, "what waited at {source} comes twice, again at {physical}: {parked:?}");
-        assert_eq!((id(record.body), record.topic), (parked.id, &*parked.topic), "another one was meant");
-        assert!(!self.is_dropped(source, &parked), "its topic was deleted, and a new one got it: {parked:?}");
+        let message = self.pending.get(&source).unwrap_or_else(|| panic!("{record:?} names nothing")).clone();
+        assert_eq!(
+            message.delivered_at, None,
+            "the message at {source} is delivered twice, again at {physical}: {message:?}"
+        );
+        assert_eq!((id(record.body), record.topic), (message.id, &*message.topic), "another one was meant");
+        assert!(
+            !self.is_dropped(source, &message),
+            "its topic was deleted, and a new one got it: {message:?}"
+        );
         if let Some(half) = self.halves.get(&source) {
-            assert_eq!(half.listed, None, "{parked:?} had a verdict already, and comes at {physical}");
-            assert_eq!(half.given_up, None, "{parked:?} was given up already, and comes at {physical}");
+            assert_eq!(
+                half.resolved_at, None,
+                "{message:?} was already resolved, and is delivered at {physical}"
+            );
+            assert_eq!(
+                half.discarded_at, None,
+                "{message:?} was already discarded, and is delivered at {physical}"
+            );
             assert_eq!(record.sys_flag & SYS_TRANSACTION, SYS_COMMITTED);
-            assert_eq!(decision(parked.id), Decision::Commit, "a verdict flipped: {parked:?}");
+            assert_eq!(decision(message.id), Decision::Commit, "a transaction outcome changed: {message:?}");
         } else {
-            let due = parked.stored_at + self.delays[parked.level - 1];
-            assert!(now >= due, "{parked:?} is due at {due} and comes at {now}");
-            let later =
-                self.parked.range(source + 1..).find(|(_, p)| p.level == parked.level && p.made.is_some());
-            assert!(later.is_none(), "{parked:?} comes behind {later:?}");
+            let due = message.stored_at + self.delays[message.level - 1];
+            assert!(now >= due, "{message:?} is due at {due} and comes at {now}");
+            let later = self
+                .pending
+                .range(source + 1..)
+                .find(|(_, p)| p.level == message.level && p.delivered_at.is_some());
+            assert!(later.is_none(), "{message:?} is delivered after {later:?}");
         }
-        self.parked.get_mut(&source).unwrap().made = Some(physical);
+        self.pending.get_mut(&source).unwrap().delivered_at = Some(physical);
     }
 
-    fn list(&mut self, physical: u64, offsets: &str) {
+    fn mark_resolved(&mut self, physical: u64, offsets: &str) {
         for offset in offsets.split(',').filter_map(|text| text.parse::<i64>().ok()) {
             let half = self.halves.values_mut().find(|half| half.offset == offset);
-            half.expect("only halves are listed").listed.get_or_insert(physical);
+            half.expect("only halves are listed").resolved_at.get_or_insert(physical);
         }
     }
 
-    fn give_up(&mut self, record: &Record<'_>) {
+    fn check_discard(&mut self, record: &Record<'_>) {
         let source = record.prepared_transaction_offset as u64;
-        let half = self.halves.get_mut(&source).expect("what is given up names its half");
-        let asked = self.asked.get(&id(record.body)).copied().unwrap_or(0);
-        assert!(asked >= self.checks, "given up after {asked} questions: {record:?}");
+        let half = self.halves.get_mut(&source).expect("a discard record refers to its half message");
+        let check_count = self.check_counts.get(&id(record.body)).copied().unwrap_or(0);
+        assert!(check_count >= self.checks, "discarded after {check_count} checks: {record:?}");
         assert_eq!(
-            (half.given_up, half.listed),
+            (half.discarded_at, half.resolved_at),
             (None, None),
-            "given up though it had a verdict: {record:?}"
+            "discarded although it was resolved: {record:?}"
         );
-        assert_eq!(self.parked[&source].made, None, "given up though it was committed: {record:?}");
-        half.given_up = Some(record.physical_offset as u64);
+        assert_eq!(
+            self.pending[&source].delivered_at, None,
+            "discarded although it was committed: {record:?}"
+        );
+        half.discarded_at = Some(record.physical_offset as u64);
     }
 
     /// Returns whether the message's target topic was deleted after the message was stored.
-    pub fn is_dropped(&self, physical: u64, parked: &Parked) -> bool {
+    pub fn is_dropped(&self, physical: u64, message: &PendingRecord) -> bool {
         self.topics.iter().any(|(_, change)| {
-            matches!(change, Change::DeleteTopic { topic, end } if *topic == parked.topic && physical < *end)
+            matches!(change, Change::DeleteTopic { topic, end } if *topic == message.topic && physical < *end)
         })
     }
 
     /// Returns the messages that are still pending: not delivered, not resolved, and not dropped with their topic.
-    pub fn waiting(&self) -> impl Iterator<Item = (u64, &Parked)> {
-        let waits = |(physical, parked): &(&u64, &Parked)| {
-            let is_settled = self.halves.get(physical).is_some_and(Half::is_settled);
-            parked.made.is_none() && !is_settled && !self.is_dropped(**physical, parked)
+    pub fn waiting(&self) -> impl Iterator<Item = (u64, &PendingRecord)> {
+        let waits = |(physical, message): &(&u64, &PendingRecord)| {
+            let is_resolved = self.halves.get(physical).is_some_and(Half::is_resolved);
+            message.delivered_at.is_none() && !is_resolved && !self.is_dropped(**physical, message)
         };
-        self.parked.iter().filter(waits).map(|(physical, parked)| (*physical, parked))
+        self.pending.iter().filter(waits).map(|(physical, message)| (*physical, message))
     }
 
     /// Asserts that no message is pending and that every transaction has the right outcome.
-    pub fn assert_all_has_come(&self) {
+    pub fn assert_all_delivered(&self) {
         let left: Vec<_> = self.waiting().collect();
         assert!(left.is_empty(), "still waiting: {left:?}");
         for (physical, half) in &self.halves {
-            let parked = &self.parked[physical];
-            let is_made = parked.made.is_some();
-            let is_right = match decision(parked.id) {
-                _ if self.is_dropped(*physical, parked) => true,
-                Decision::Commit => is_made || half.given_up.is_some(),
-                Decision::RollBack => !is_made && half.listed.is_some(),
-                Decision::None => !is_made && half.given_up.is_some(),
+            let message = &self.pending[physical];
+            let is_delivered = message.delivered_at.is_some();
+            let is_right = match decision(message.id) {
+                _ if self.is_dropped(*physical, message) => true,
+                Decision::Commit => is_delivered || half.discarded_at.is_some(),
+                Decision::RollBack => !is_delivered && half.resolved_at.is_some(),
+                Decision::None => !is_delivered && half.discarded_at.is_some(),
             };
-            assert!(is_right, "{half:?} of {parked:?}");
+            assert!(is_right, "{half:?} of {message:?}");
         }
     }
 }
 
 impl Half {
-    pub fn is_settled(&self) -> bool {
-        self.listed.is_some() || self.given_up.is_some()
+    pub fn is_resolved(&self) -> bool {
+        self.resolved_at.is_some() || self.discarded_at.is_some()
     }
 }
 

@@ -67,9 +67,9 @@ pub fn open_with(dir: &Path, disk: Arc<dyn Disk>, tune: fn(&mut Config)) -> Arc<
     let broker = Arc::new(Broker::new(config, store, address, broker::metrics::requests()).unwrap());
     apply::recover(&broker).unwrap();
     // Before anything is removed.
-    hold::look(&broker);
+    retention::update_hold(&broker);
     // Acts as if a slave had joined, so that topic changes are written to the log.
-    broker.metadata.switch_on(&broker.offsets);
+    broker.metadata.enable(&broker.offsets);
     broker
 }
 
@@ -83,19 +83,19 @@ pub fn promote(dir: &Path, disk: Arc<dyn Disk>, old: &Store, end: u64, topics: &
         old.read_log(begin + log.len() as u64, (end - begin) as usize - log.len(), true, &mut log).unwrap();
     }
     if begin > 0 {
-        broker.store.start_over(begin).unwrap();
+        broker.store.reset(begin).unwrap();
     }
     broker.store.append_log(begin, &log, &mut |_, _| ()).unwrap();
     // Acts as a slave that has applied none of the metadata records yet.
     broker.offsets.set(METADATA_GROUP, METADATA_TOPIC, 0, 0);
-    apply::prepare_to_lead(&broker).unwrap();
+    apply::prepare_as_master(&broker).unwrap();
     broker
 }
 
 /// Runs all timer work that is due at `now`. Returns false if a disk error prevented it.
 pub fn deliver_timers(broker: &Broker, now: i64) -> bool {
     loop {
-        let next = broker.timers.work(broker, broker.store.term(), now).unwrap();
+        let next = broker.timers.work(broker, broker.store.role_generation(), now).unwrap();
         if next.at.is_none_or(|at| at > now) {
             return !next.idle.is_empty();
         }
@@ -108,14 +108,14 @@ pub fn topic(name: &str) -> TopicConfig {
 
 /// A decoded broker response.
 #[derive(Debug)]
-pub struct Answer {
+pub struct Response {
     pub code: ResponseCode,
     pub remark: String,
     pub fields: Vec<(String, String)>,
     pub body: Vec<u8>,
 }
 
-impl Answer {
+impl Response {
     pub fn is_ok(&self) -> bool {
         self.code == ResponseCode::SUCCESS
     }
@@ -150,30 +150,30 @@ impl Client {
         client
     }
 
-    pub fn call(&mut self, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) -> Answer {
+    pub fn call(&mut self, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) -> Response {
         let (mut request, mut out) = (Vec::new(), Vec::new());
         let head = CommandHead::request(Serialization::Json, code.0, 1);
         frame::encode(&mut request, &head, &Fields(fields), body);
         let Decoded::Frame(request, _) = frame::decode(&request) else { panic!("no whole frame") };
         self.session.on_frame(request, &mut out);
         self.session.on_read_end(&mut out);
-        let Decoded::Frame(answer, _) = frame::decode(&out) else { panic!("{code:?} is not answered") };
+        let Decoded::Frame(response, _) = frame::decode(&out) else { panic!("{code:?} is not answered") };
         let (code, remark) =
-            (ResponseCode(answer.header.code), answer.header.remark.as_deref().unwrap_or(""));
+            (ResponseCode(response.header.code), response.header.remark.as_deref().unwrap_or(""));
         let mut fields = Vec::new();
-        answer.header.ext.visit(|key, value| fields.push((key.to_owned(), value.into_owned())));
-        Answer { code, remark: remark.to_owned(), fields, body: answer.body.to_vec() }
+        response.header.ext.visit(|key, value| fields.push((key.to_owned(), value.into_owned())));
+        Response { code, remark: remark.to_owned(), fields, body: response.body.to_vec() }
     }
 
-    pub fn recall(&mut self, topic: &str, handle: &str) -> Answer {
+    pub fn recall(&mut self, topic: &str, handle: &str) -> Response {
         self.call(RequestCode::RECALL_MESSAGE, &[("topic", topic), ("recallHandle", handle)], b"")
     }
 
     /// Takes the transaction checks received so far, each as its header fields.
-    pub fn questions(&mut self) -> Vec<Vec<(String, String)>> {
-        let (mut came, mut tokens, mut questions) = (Vec::new(), Vec::new(), Vec::new());
-        self.mailbox.take(&mut came, &mut tokens);
-        let mut rest = &came[..];
+    pub fn take_checks(&mut self) -> Vec<Vec<(String, String)>> {
+        let (mut received, mut tokens, mut questions) = (Vec::new(), Vec::new(), Vec::new());
+        self.mailbox.take(&mut received, &mut tokens);
+        let mut rest = &received[..];
         while let Decoded::Frame(request, used) = frame::decode(rest) {
             let mut fields = Vec::new();
             request.header.ext.visit(|key, value| fields.push((key.to_owned(), value.into_owned())));

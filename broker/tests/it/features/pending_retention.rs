@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use broker::later::hold;
+use broker::schedule::retention;
 use protocol::codes::RequestCode;
 use store::disk::faulty::{Fault, FaultyDisk};
 use store::disk::memory::MemoryDisk;
@@ -28,7 +28,7 @@ fn send(client: &mut Client, properties: &str) {
 }
 
 #[test]
-fn no_segment_goes_after_a_start_while_it_is_not_known_what_waits() {
+fn no_segment_is_deleted_after_a_start_until_pending_messages_are_known() {
     let dir = tempfile::tempdir().unwrap();
     let memory = MemoryDisk::new(1 << 30);
     let disk = FaultyDisk::new(Arc::new(memory.clone()));
@@ -40,13 +40,13 @@ fn no_segment_goes_after_a_start_while_it_is_not_known_what_waits() {
     drop((client, broker));
     let broker = member::open(dir.path(), Arc::new(disk.clone()));
     disk.begin(Fault::FailedRead);
-    hold::look(&broker);
+    retention::update_hold(&broker);
     // Makes the disk so full that every deletable segment is deleted.
     memory.set_capacity(1);
-    broker.store.look_after_space(i64::MAX / 2);
+    broker.store.enforce_retention(i64::MAX / 2);
     assert_eq!(broker.store.begin(), 0);
     disk.end(Fault::FailedRead);
-    hold::look(&broker);
-    broker.store.look_after_space(i64::MAX / 2);
+    retention::update_hold(&broker);
+    broker.store.enforce_retention(i64::MAX / 2);
     assert_eq!(broker.store.begin(), 0, "the delayed message is in the first segment");
 }

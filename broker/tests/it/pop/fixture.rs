@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use broker::metadata::apply;
-use broker::pop::take::Ask;
+use broker::pop::pop_message::PopRequest;
 use broker::pop::{ack, revive};
 use broker::writes::append;
 use broker::{Broker, Config};
@@ -25,7 +25,7 @@ pub const INVISIBLE_MS: i64 = 10_000;
 
 type Settings = &'static [(&'static str, &'static str)];
 
-pub struct Rig {
+pub struct Fixture {
     pub broker: Arc<Broker>,
     pub disk: FaultyDisk,
     pub now: i64,
@@ -36,14 +36,14 @@ pub struct Rig {
 
 /// A popped message and its handle.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Got {
+pub struct Delivery {
     pub id: usize,
     pub reconsumed: i32,
     pub group: String,
     pub handle: String,
 }
 
-impl Got {
+impl Delivery {
     pub fn handle(&self) -> Handle<'_> {
         Handle::parse(&self.handle).unwrap()
     }
@@ -87,20 +87,20 @@ pub fn topic() -> TopicConfig {
     }
 }
 
-impl Rig {
-    pub fn new(settings: Settings) -> Rig {
-        let rig = Rig::empty(settings);
-        rig.broker.put_topic(topic()).unwrap();
-        rig.broker.store.flush_now();
-        rig
+impl Fixture {
+    pub fn new(settings: Settings) -> Fixture {
+        let fixture = Fixture::empty(settings);
+        fixture.broker.put_topic(topic()).unwrap();
+        fixture.broker.store.flush_now();
+        fixture
     }
 
-    fn empty(settings: Settings) -> Rig {
+    fn empty(settings: Settings) -> Fixture {
         let dir = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap();
-        Rig::open(dir, MemoryDisk::new(64 << 20), settings, broker::clock::now_ms())
+        Fixture::open(dir, MemoryDisk::new(64 << 20), settings, broker::clock::now_ms())
     }
 
-    fn open(dir: TempDir, memory: MemoryDisk, settings: Settings, now: i64) -> Rig {
+    fn open(dir: TempDir, memory: MemoryDisk, settings: Settings, now: i64) -> Fixture {
         let usual = [
             ("storePathRootDir", dir.path().to_str().unwrap()),
             ("brokerName", "b"),
@@ -114,31 +114,31 @@ impl Rig {
         let store = Store::open(config.store(), Arc::new(disk.clone())).unwrap();
         let address = "127.0.0.1:1".parse().unwrap();
         let broker = Arc::new(Broker::new(config, store, address, broker::metrics::requests()).unwrap());
-        broker.metadata.switch_on(&broker.offsets);
-        Rig { broker, disk, now, memory, dir, settings }
+        broker.metadata.enable(&broker.offsets);
+        Fixture { broker, disk, now, memory, dir, settings }
     }
 
     /// Kills the broker and starts it again; with a seed, after a power cut.
-    pub fn restart(self, power_cut: Option<u64>) -> Rig {
+    pub fn restart(self, power_cut: Option<u64>) -> Fixture {
         self.disk.die_after(0);
         drop(self.broker);
         power_cut.inspect(|seed| self.memory.lose_power(*seed));
-        Rig::open(self.dir, self.memory, self.settings, self.now)
+        Fixture::open(self.dir, self.memory, self.settings, self.now)
     }
 
     /// Returns a new master that has this log up to `end`.
-    pub fn promote(&self, end: u64) -> Rig {
-        let (new, mut log) = (Rig::empty(self.settings), Vec::new());
+    pub fn promote(&self, end: u64) -> Fixture {
+        let (new, mut log) = (Fixture::empty(self.settings), Vec::new());
         while log.len() < end as usize {
             self.broker.store.read_log(log.len() as u64, end as usize - log.len(), true, &mut log).unwrap();
         }
         new.broker.store.append_log(0, &log, &mut |_, _| ()).unwrap();
         new.broker.offsets.set(METADATA_GROUP, METADATA_TOPIC, 0, 0);
-        apply::prepare_to_lead(&new.broker).unwrap();
+        apply::prepare_as_master(&new.broker).unwrap();
         // Slaves also fetch the whole table.
         new.broker.topics.put_all(self.broker.topics.all().0.into_values().collect(), 1).unwrap();
         new.broker.store.flush_now();
-        Rig { now: self.now, ..new }
+        Fixture { now: self.now, ..new }
     }
 
     /// Returns every offset, starting at `from`, at which the log could be truncated.
@@ -166,12 +166,13 @@ impl Rig {
         while let Decoded::Record(record) = message::decode(rest, rest.len()) {
             assert_eq!(record.topic, r.topic);
             let (queue, offset) = (record.queue_id, record.queue_offset);
-            let made = format!("0 {} {} {} 0 b {queue} {offset}", f.pop_time, f.invisible_time, f.revive_qid);
-            got.push(Got {
+            let built_handle =
+                format!("0 {} {} {} 0 b {queue} {offset}", f.pop_time, f.invisible_time, f.revive_qid);
+            got.push(Delivery {
                 id: usize::from_be_bytes(record.body.try_into().unwrap()),
                 reconsumed: record.reconsume_times,
                 group: r.consumer_group.to_string(),
-                handle: properties::get(record.properties, "POP_CK").map_or(made, str::to_owned),
+                handle: properties::get(record.properties, "POP_CK").map_or(built_handle, str::to_owned),
             });
             rest = &rest[record.total_size..];
         }
@@ -179,7 +180,7 @@ impl Rig {
     }
 
     /// Pops, and returns ids with their `reconsumeTimes`.
-    pub fn seen(&self, r: &PopMessage<'_>) -> Vec<(usize, i32)> {
+    pub fn pop_ids(&self, r: &PopMessage<'_>) -> Vec<(usize, i32)> {
         self.pop(r).iter().map(|got| (got.id, got.reconsumed)).collect()
     }
 
@@ -187,11 +188,11 @@ impl Rig {
         ack::ack(&self.broker, &got.request(), self.now).map_err(|refusal| refusal.code)
     }
 
-    pub fn change(&self, got: &Got, invisible_time: i64, suspend: bool) -> Option<Got> {
+    pub fn change(&self, got: &Delivery, invisible_time: i64, suspend: bool) -> Option<Delivery> {
         let to = ChangeInvisibleTime { invisible_time, suspend };
         let new = ack::change(&self.broker, &got.request(), &to, self.now).ok()?;
         let handle = Handle { popped_ms: new.pop_time, invisible_ms: new.invisible_time, ..got.handle() };
-        Some(Got { handle: handle.to_string(), ..got.clone() })
+        Some(Delivery { handle: handle.to_string(), ..got.clone() })
     }
 
     pub fn advance(&mut self, ms: i64) {
@@ -200,6 +201,6 @@ impl Rig {
     }
 
     pub fn save(&self) -> bool {
-        self.broker.pop.shares(&self.broker).unwrap().save(&self.broker).is_ok()
+        self.broker.pop.state(&self.broker).unwrap().save(&self.broker).is_ok()
     }
 }

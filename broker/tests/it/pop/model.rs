@@ -29,45 +29,46 @@ use protocol::requests::PopMessage;
 use store::disk::faulty::Fault;
 use testkit::random::Random;
 
-use crate::pop::rig::{self, Got, INVISIBLE_MS, QUEUES, Rig, request};
+use crate::pop::fixture::{self, Delivery, Fixture, INVISIBLE_MS, QUEUES, request};
 
 const GROUPS: [&str; 2] = ["Plain", "Orderly"];
 const STEPS: usize = 150;
 
 #[test]
-fn whatever_happens_unacknowledged_messages_come_again_and_acknowledged_ones_do_not() {
+fn random_faults_redeliver_unacknowledged_messages_and_no_acknowledged_ones() {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let seeds = number("POP_SEED").map_or(0..number("POP_SEEDS").unwrap_or(100), |seed| seed..seed + 1);
-    let failed: Vec<u64> = seeds.filter(|seed| catch_unwind(|| live(*seed)).is_err()).collect();
-    assert!(failed.is_empty(), "{} lives failed, replay with POP_SEED=<seed>: {failed:?}", failed.len());
+    let failed: Vec<u64> = seeds.filter(|seed| catch_unwind(|| run_seed(*seed)).is_err()).collect();
+    assert!(failed.is_empty(), "{} runs failed, replay with POP_SEED=<seed>: {failed:?}", failed.len());
 }
 
-fn live(seed: u64) {
-    let mut rig = Rig::new(&[("popInflightMessageThreshold", "6")]);
+fn run_seed(seed: u64) {
+    let mut fixture = Fixture::new(&[("popInflightMessageThreshold", "6")]);
     for name in GROUPS {
         let group = SubscriptionGroupConfig {
             group_name: name.to_owned(),
             retry_max_times: i32::MAX,
             ..Default::default()
         };
-        rig.broker.put_group(group).unwrap();
+        fixture.broker.put_group(group).unwrap();
     }
-    let mut life = Life { random: Random::new(seed), fates: BTreeMap::new(), handles: Vec::new(), floor: 0 };
-    life.confirm(&rig);
+    let mut model =
+        Model { random: Random::new(seed), states: BTreeMap::new(), handles: Vec::new(), min_log_end: 0 };
+    model.confirm(&fixture);
     for id in 0..STEPS {
-        rig.now += 2;
-        rig = life.step(rig, id);
+        fixture.now += 2;
+        fixture = model.step(fixture, id);
     }
-    life.drain(rig);
+    model.drain(fixture);
 }
 
 /// The expected state of a message in one consumer group.
 #[derive(Debug, Default)]
-struct Fate {
+struct MessageState {
     queue: u32,
     /// Physical offset of the end of its record.
     stored: u64,
-    newest: Option<Got>,
+    newest: Option<Delivery>,
     is_acked: bool,
     /// The log end needed for this state to survive a crash, or `u64::MAX` until the next checkpoint.
     saved: u64,
@@ -76,76 +77,77 @@ struct Fate {
     may_repeat: bool,
 }
 
-impl Fate {
+impl MessageState {
     fn is_invisible(&self, now: i64) -> bool {
         !self.may_repeat
             && !self.is_acked
             && self.newest.as_ref().is_some_and(|got| !got.handle().is_expired(now))
     }
 
-    fn is_held_by(&self, got: &Got) -> bool {
+    fn is_held_by(&self, got: &Delivery) -> bool {
         self.newest.as_ref().is_some_and(|newest| newest.handle().popped_ms == got.handle().popped_ms)
     }
 }
 
-struct Life {
+struct Model {
     random: Random,
-    fates: BTreeMap<(String, usize), Fate>,
-    handles: Vec<Got>,
+    states: BTreeMap<(String, usize), MessageState>,
+    handles: Vec<Delivery>,
     /// Minimum log end after a promotion.
-    floor: u64,
+    min_log_end: u64,
 }
 
-impl Life {
-    fn step(&mut self, mut rig: Rig, id: usize) -> Rig {
+impl Model {
+    fn step(&mut self, mut fixture: Fixture, id: usize) -> Fixture {
         match self.random.below(100) {
-            0..18 => self.send(&rig, id),
+            0..18 => self.send(&fixture, id),
             18..40 => {
                 let group = GROUPS[self.random.below(2)];
-                self.pop(&rig, group);
+                self.pop(&fixture, group);
             }
-            40..64 => self.use_handle(&rig),
-            64..74 => self.advance(&mut rig),
-            74..86 => self.save(&rig),
-            86..90 => rig.broker.store.flush_now(),
+            40..64 => self.use_handle(&fixture),
+            64..74 => self.advance(&mut fixture),
+            74..86 => self.save(&fixture),
+            86..90 => fixture.broker.store.flush_now(),
             90..92 => {
-                rig.disk.begin(Fault::NoSpace);
-                self.advance(&mut rig);
-                self.save(&rig);
-                rig.disk.heal();
+                fixture.disk.begin(Fault::NoSpace);
+                self.advance(&mut fixture);
+                self.save(&fixture);
+                fixture.disk.heal();
             }
-            92..94 => self.start_over(&rig),
-            _ => return self.crash(rig),
+            92..94 => self.delete_or_reset(&fixture),
+            _ => return self.crash(fixture),
         }
-        rig
+        fixture
     }
 
-    fn send(&mut self, rig: &Rig, id: usize) {
+    fn send(&mut self, fixture: &Fixture, id: usize) {
         let queue = self.random.below(QUEUES as usize) as u32;
-        rig.send(queue, id, "");
-        let fate = || Fate { queue, stored: rig.broker.store.written(), ..Fate::default() };
-        self.fates.extend(GROUPS.map(|group| ((group.to_owned(), id), fate())));
+        fixture.send(queue, id, "");
+        let state =
+            || MessageState { queue, stored: fixture.broker.store.written(), ..MessageState::default() };
+        self.states.extend(GROUPS.map(|group| ((group.to_owned(), id), state())));
     }
 
-    fn pop(&mut self, rig: &Rig, group: &'static str) -> Vec<Got> {
+    fn pop(&mut self, fixture: &Fixture, group: &'static str) -> Vec<Delivery> {
         let (order, max_msg_nums) = (group == "Orderly", 1 + self.random.below(4));
-        let batch = rig.pop(&PopMessage { order, max_msg_nums, ..request(group) });
+        let batch = fixture.pop(&PopMessage { order, max_msg_nums, ..request(group) });
         assert!(batch.len() <= max_msg_nums as usize);
         for (place, got) in batch.iter().enumerate() {
-            let fate = &self.fates[&(group.to_owned(), got.id)];
+            let state = &self.states[&(group.to_owned(), got.id)];
             assert!(
-                fate.may_repeat || !(fate.is_acked || fate.is_invisible(rig.now)),
-                "{got:?} came again: {fate:?}"
+                state.may_repeat || !(state.is_acked || state.is_invisible(fixture.now)),
+                "{got:?} came again: {state:?}"
             );
             for ((_, id), other) in
-                self.fates.iter().filter(|((g, _), f)| order && g == group && f.queue == fate.queue)
+                self.states.iter().filter(|((g, _), f)| order && g == group && f.queue == state.queue)
             {
-                assert!(!other.is_invisible(rig.now), "{got:?} came while {other:?} is in flight");
+                assert!(!other.is_invisible(fixture.now), "{got:?} came while {other:?} is in flight");
                 let is_ahead = other.is_acked || batch[..place].iter().any(|earlier| earlier.id == *id);
                 assert!(*id >= got.id || is_ahead, "{got:?} has overtaken {id}");
             }
-            let queue = fate.queue;
-            for ((g, id), behind) in &mut self.fates {
+            let queue = state.queue;
+            for ((g, id), behind) in &mut self.states {
                 behind.may_repeat |=
                     order && g == group && behind.queue == queue && *id > got.id && behind.is_acked;
             }
@@ -154,103 +156,113 @@ impl Life {
         batch
     }
 
-    fn hold(&mut self, got: Got) {
-        let fate = self.fates.get_mut(&(got.group.clone(), got.id)).unwrap();
-        (fate.newest, fate.saved) = (Some(got.clone()), u64::MAX);
+    fn hold(&mut self, got: Delivery) {
+        let state = self.states.get_mut(&(got.group.clone(), got.id)).unwrap();
+        (state.newest, state.saved) = (Some(got.clone()), u64::MAX);
         self.handles.push(got);
     }
 
-    fn use_handle(&mut self, rig: &Rig) {
+    fn use_handle(&mut self, fixture: &Fixture) {
         let Some(got) = self.random.one_of(&self.handles[self.handles.len().saturating_sub(8)..]) else {
             return;
         };
         if self.random.percent(70) {
-            return self.ack(rig, &got);
+            return self.ack(fixture, &got);
         }
-        let changed = rig.change(&got, self.random.below(2 * INVISIBLE_MS as usize) as i64, false);
-        let fate = self.fates.get(&(got.group.clone(), got.id));
+        let changed = fixture.change(&got, self.random.below(2 * INVISIBLE_MS as usize) as i64, false);
+        let state = self.states.get(&(got.group.clone(), got.id));
         match changed {
             None => assert!(
-                !fate.is_some_and(|f| f.is_held_by(&got) && f.is_invisible(rig.now)),
-                "{got:?} is refused"
+                !state.is_some_and(|f| f.is_held_by(&got) && f.is_invisible(fixture.now)),
+                "{got:?} is rejected"
             ),
             Some(new) => {
-                assert!(fate.is_some_and(|f| f.may_repeat || f.is_held_by(&got)), "{got:?} is not void");
+                assert!(
+                    state.is_some_and(|f| f.may_repeat || f.is_held_by(&got)),
+                    "{got:?} was not invalidated"
+                );
                 self.hold(new);
             }
         }
     }
 
-    fn ack(&mut self, rig: &Rig, got: &Got) {
-        let is_accepted = rig.ack(got).is_ok();
-        let Some(fate) = self.fates.get_mut(&(got.group.clone(), got.id)) else { return };
-        assert!(is_accepted || !(fate.is_held_by(got) && fate.is_invisible(rig.now)), "{got:?} is refused");
-        if is_accepted && !fate.is_acked && (fate.may_repeat || fate.is_held_by(got)) {
-            (fate.is_acked, fate.saved) = (true, u64::MAX);
+    fn ack(&mut self, fixture: &Fixture, got: &Delivery) {
+        let is_accepted = fixture.ack(got).is_ok();
+        let Some(state) = self.states.get_mut(&(got.group.clone(), got.id)) else { return };
+        assert!(
+            is_accepted || !(state.is_held_by(got) && state.is_invisible(fixture.now)),
+            "{got:?} is rejected"
+        );
+        if is_accepted && !state.is_acked && (state.may_repeat || state.is_held_by(got)) {
+            (state.is_acked, state.saved) = (true, u64::MAX);
         }
     }
 
-    fn advance(&mut self, rig: &mut Rig) {
-        rig.advance(self.random.below(INVISIBLE_MS as usize) as i64);
-        let expired =
-            self.fates.values_mut().filter(|f| f.newest.is_some() && !f.is_acked && !f.is_invisible(rig.now));
-        expired.for_each(|fate| fate.saved = u64::MAX);
+    fn advance(&mut self, fixture: &mut Fixture) {
+        fixture.advance(self.random.below(INVISIBLE_MS as usize) as i64);
+        let expired = self
+            .states
+            .values_mut()
+            .filter(|f| f.newest.is_some() && !f.is_acked && !f.is_invisible(fixture.now));
+        expired.for_each(|state| state.saved = u64::MAX);
     }
 
-    fn save(&mut self, rig: &Rig) {
-        if rig.save() {
-            self.fates.values_mut().for_each(|fate| fate.saved = fate.saved.min(rig.broker.store.written()));
+    fn save(&mut self, fixture: &Fixture) {
+        if fixture.save() {
+            self.states
+                .values_mut()
+                .for_each(|state| state.saved = state.saved.min(fixture.broker.store.written()));
         }
         if self.random.percent(70) {
-            rig.broker.tell_offsets();
-            rig.broker.persist_offsets().unwrap();
+            fixture.broker.replicate_offsets();
+            fixture.broker.persist_offsets().unwrap();
         }
     }
 
     /// Deletes the topic, or resets the orderly group, which has no retry topic.
-    fn start_over(&mut self, rig: &Rig) {
+    fn delete_or_reset(&mut self, fixture: &Fixture) {
         if self.random.percent(30) {
-            rig.broker.delete_topic("T").unwrap();
-            rig.broker.put_topic(rig::topic()).unwrap();
-            self.fates.clear();
+            fixture.broker.delete_topic("T").unwrap();
+            fixture.broker.put_topic(fixture::topic()).unwrap();
+            self.states.clear();
         } else {
-            rig.broker.reset_offsets("Orderly", "T", &[(0, 0)].into()).unwrap();
+            fixture.broker.reset_offsets("Orderly", "T", &[(0, 0)].into()).unwrap();
             self.handles.retain(|got| got.group != "Orderly");
-            for (_, fate) in
-                self.fates.iter_mut().filter(|((group, _), f)| group == "Orderly" && f.queue == 0)
+            for (_, state) in
+                self.states.iter_mut().filter(|((group, _), f)| group == "Orderly" && f.queue == 0)
             {
-                *fate = Fate { stored: fate.stored, ..Fate::default() };
+                *state = MessageState { stored: state.stored, ..MessageState::default() };
             }
         }
-        self.confirm(rig);
+        self.confirm(fixture);
     }
 
     /// Models that an acknowledged admin change has reached the slaves.
-    fn confirm(&mut self, rig: &Rig) {
-        rig.broker.store.flush_now();
-        self.floor = rig.broker.store.written();
+    fn confirm(&mut self, fixture: &Fixture) {
+        fixture.broker.store.flush_now();
+        self.min_log_end = fixture.broker.store.written();
     }
 
-    fn crash(&mut self, rig: Rig) -> Rig {
+    fn crash(&mut self, fixture: Fixture) -> Fixture {
         let new = match self.random.below(3) {
-            0 => rig.restart(None),
-            1 => rig.restart(Some(self.random.bits())),
-            _ => rig.promote(self.random.one_of(&rig.cuts(self.floor)).unwrap()),
+            0 => fixture.restart(None),
+            1 => fixture.restart(Some(self.random.bits())),
+            _ => fixture.promote(self.random.one_of(&fixture.cuts(self.min_log_end)).unwrap()),
         };
         let end = new.broker.store.written();
-        self.fates.retain(|_, fate| fate.stored <= end);
-        self.fates.values_mut().for_each(|fate| fate.may_repeat |= fate.saved > end);
+        self.states.retain(|_, state| state.stored <= end);
+        self.states.values_mut().for_each(|state| state.may_repeat |= state.saved > end);
         new
     }
 
-    fn drain(&mut self, mut rig: Rig) {
-        rig.advance(3 * INVISIBLE_MS);
+    fn drain(&mut self, mut fixture: Fixture) {
+        fixture.advance(3 * INVISIBLE_MS);
         for group in GROUPS {
-            while let batch @ [_, ..] = &self.pop(&rig, group)[..] {
-                batch.iter().for_each(|got| self.ack(&rig, got));
+            while let batch @ [_, ..] = &self.pop(&fixture, group)[..] {
+                batch.iter().for_each(|got| self.ack(&fixture, got));
             }
         }
-        let lost: Vec<_> = self.fates.iter().filter(|(_, fate)| !fate.is_acked).collect();
+        let lost: Vec<_> = self.states.iter().filter(|(_, state)| !state.is_acked).collect();
         assert!(lost.is_empty(), "lost: {lost:?}");
     }
 }

@@ -2,7 +2,7 @@
 
 use broker::broker::OffsetsToo;
 use broker::handlers::admin::offsets::consume_stats;
-use broker::pop::take::Ask;
+use broker::pop::pop_message::PopRequest;
 use broker::pop::{ack, modes};
 use protocol::bodies::assignment::{MessageRequestMode, SetMessageRequestMode};
 use protocol::bodies::batch_ack::{BatchAck, BatchAcks};
@@ -11,38 +11,41 @@ use protocol::codes::ResponseCode;
 use protocol::requests::{GetConsumeStats, PopMessage};
 use store::disk::faulty::Fault;
 
-use crate::pop::rig::{INVISIBLE_MS, Rig, request};
+use crate::pop::fixture::{Fixture, INVISIBLE_MS, request};
 
 #[test]
-fn a_message_that_nobody_acknowledges_ends_as_a_dead_letter_and_a_suspended_delivery_does_not_count() {
-    let mut rig = Rig::new(&[("enableRetryTopicV2", "true")]);
+fn unacknowledged_message_is_dead_lettered_and_a_suspended_delivery_does_not_count() {
+    let mut fixture = Fixture::new(&[("enableRetryTopicV2", "true")]);
     let group =
         SubscriptionGroupConfig { group_name: "G".to_owned(), retry_max_times: 1, ..Default::default() };
-    rig.broker.put_group(group).unwrap();
-    rig.fill(0..1);
-    rig.change(&rig.pop(&request("G"))[0], 5, true).unwrap();
+    fixture.broker.put_group(group).unwrap();
+    fixture.fill(0..1);
+    fixture.change(&fixture.pop(&request("G"))[0], 5, true).unwrap();
     for want in [&[(0, 0)][..], &[(0, 1)], &[(0, 2)], &[(0, 3)], &[]] {
-        rig.advance(INVISIBLE_MS);
-        assert_eq!(rig.seen(&request("G")), want);
+        fixture.advance(INVISIBLE_MS);
+        assert_eq!(fixture.pop_ids(&request("G")), want);
     }
-    assert_eq!(rig.broker.store.queue("%RETRY%G+T", 0).unwrap().next(), 4);
-    assert_eq!(rig.seen(&PopMessage { topic: "%DLQ%G".into(), ..request("Reader") }), [(0, 4)]);
+    assert_eq!(fixture.broker.store.queue("%RETRY%G+T", 0).unwrap().next(), 4);
+    assert_eq!(fixture.pop_ids(&PopMessage { topic: "%DLQ%G".into(), ..request("Reader") }), [(0, 4)]);
 }
 
 #[test]
-fn an_acknowledgement_may_be_repeated_while_its_time_runs_but_a_replaced_handle_is_void() {
-    let mut rig = Rig::new(&[]);
-    rig.fill(0..1);
-    let old = rig.pop(&request("G")).remove(0);
-    let new = rig.change(&old, 100, false).unwrap();
-    assert_eq!([&old, &new, &new].map(|got| rig.ack(got)), [Err(ResponseCode::NO_MESSAGE), Ok(()), Ok(())]);
-    rig.advance(101);
-    assert_eq!(rig.ack(&new), Err(ResponseCode::NO_MESSAGE));
+fn ack_is_repeatable_until_expiry_but_a_replaced_handle_is_invalid() {
+    let mut fixture = Fixture::new(&[]);
+    fixture.fill(0..1);
+    let old = fixture.pop(&request("G")).remove(0);
+    let new = fixture.change(&old, 100, false).unwrap();
+    assert_eq!(
+        [&old, &new, &new].map(|got| fixture.ack(got)),
+        [Err(ResponseCode::NO_MESSAGE), Ok(()), Ok(())]
+    );
+    fixture.advance(101);
+    assert_eq!(fixture.ack(&new), Err(ResponseCode::NO_MESSAGE));
 }
 
 #[test]
 fn an_orderly_pop_that_is_repeated_gets_its_batch_again_and_attempts_are_counted() {
-    let mut rig = Rig::new(&[]);
+    let mut fixture = Fixture::new(&[]);
     let attempt = |id: &'static str| PopMessage {
         order: true,
         max_msg_nums: 2,
@@ -64,29 +67,29 @@ fn an_orderly_pop_that_is_repeated_gets_its_batch_again_and_attempts_are_counted
 
 #[test]
 fn an_orderly_message_that_comes_again_is_followed_by_those_acknowledged_ahead_of_it() {
-    let mut rig = Rig::new(&[]);
-    let pop = |rig: &Rig, max_msg_nums, expected: &[usize]| {
-        let batch = rig.pop(&PopMessage { order: true, max_msg_nums, ..request("G") });
+    let mut fixture = Fixture::new(&[]);
+    let pop = |fixture: &Fixture, max_msg_nums, expected: &[usize]| {
+        let batch = fixture.pop(&PopMessage { order: true, max_msg_nums, ..request("G") });
         assert_eq!(Vec::from_iter(batch.iter().map(|got| got.id)), expected);
         batch
     };
-    rig.fill(0..5);
-    let first = pop(&rig, 4, &[0, 1, 2, 3]);
+    fixture.fill(0..5);
+    let first = pop(&fixture, 4, &[0, 1, 2, 3]);
     for place in [0, 2, 3] {
-        rig.ack(&first[place]).unwrap();
+        fixture.ack(&first[place]).unwrap();
     }
-    rig.change(&first[1], INVISIBLE_MS / 2, false).unwrap();
-    rig.advance(INVISIBLE_MS / 2);
+    fixture.change(&first[1], INVISIBLE_MS / 2, false).unwrap();
+    fixture.advance(INVISIBLE_MS / 2);
     // Within a batch, the order of acknowledgements does not matter.
-    pop(&rig, 2, &[1, 2]).iter().rev().for_each(|got| rig.ack(got).unwrap());
-    pop(&rig, 4, &[3, 4]);
+    pop(&fixture, 2, &[1, 2]).iter().rev().for_each(|got| fixture.ack(got).unwrap());
+    pop(&fixture, 4, &[3, 4]);
 }
 
 #[test]
 fn tools_see_the_backlog_while_the_consumer_offset_stays_at_the_first_gap() {
-    let mut rig = Rig::new(&[]);
-    rig.fill(0..5);
-    rig.pop(&PopMessage { max_msg_nums: 4, ..request("G") });
+    let mut fixture = Fixture::new(&[]);
+    fixture.fill(0..5);
+    fixture.pop(&PopMessage { max_msg_nums: 4, ..request("G") });
     // Bits 0, 2 and 3.
     let [bits, consumer_group, source, topic] = ["DQ==", "G", "0", "T"].map(str::to_owned);
     let acks =
@@ -97,125 +100,132 @@ fn tools_see_the_backlog_while_the_consumer_offset_stays_at_the_first_gap() {
     let asked = GetConsumeStats { consumer_group: "G".into(), topic: None, topic_list: None };
     let (_, shown) = consume_stats(&rig.broker, &asked).unwrap().offset_table.pop_first().unwrap();
     assert_eq!(
-        (shown.consumer_offset, shown.pull_offset, rig.broker.offsets.get("G", "T", 0)),
+        (shown.consumer_offset, shown.pull_offset, fixture.broker.offsets.get("G", "T", 0)),
         (3, 4, Some(1))
     );
-    rig.advance(INVISIBLE_MS);
-    assert_eq!(rig.seen(&request("G")), [(4, 0), (1, 1)]);
-    rig.broker.commit_offset("G", "T", 0, 3).unwrap();
-    assert_eq!(rig.seen(&request("G")), [(3, 0), (4, 0)], "whoever commits an offset wins");
+    fixture.advance(INVISIBLE_MS);
+    assert_eq!(fixture.pop_ids(&request("G")), [(4, 0), (1, 1)]);
+    fixture.broker.commit_offset("G", "T", 0, 3).unwrap();
+    assert_eq!(
+        fixture.pop_ids(&request("G")),
+        [(3, 0), (4, 0)],
+        "a committed offset overrides the POP state"
+    );
 }
 
 #[test]
-fn filters_and_the_size_of_an_answer_skip_nothing_that_is_wanted() {
-    let rig = Rig::new(&[("maxTransferBytesOnMessageInMemory", "4KiB")]);
+fn filters_and_the_response_size_limit_skip_no_matching_message() {
+    let fixture = Fixture::new(&[("maxTransferBytesOnMessageInMemory", "4KiB")]);
     (0..6).for_each(|id| {
-        rig.send(0, id, &format!("TAGS\u{1}t{}\u{2}n\u{1}{id}\u{2}pad\u{1}{:1500}", id % 2, ""))
+        fixture.send(0, id, &format!("TAGS\u{1}t{}\u{2}n\u{1}{id}\u{2}pad\u{1}{:1500}", id % 2, ""))
     });
     for (group, kind, expression) in [("G", "TAG", "t1"), ("H", "SQL92", "n IN ('1', '3', '5')")] {
         let r = PopMessage { exp_type: Some(kind.into()), exp: Some(expression.into()), ..request(group) };
-        assert_eq!([(); 3].map(|()| rig.seen(&r)), [vec![(1, 0), (3, 0)], vec![(5, 0)], vec![]]);
+        assert_eq!([(); 3].map(|()| fixture.pop_ids(&r)), [vec![(1, 0), (3, 0)], vec![(5, 0)], vec![]]);
     }
 }
 
 #[test]
 fn messages_in_flight_are_bounded_per_queue_and_per_broker() {
-    let mut rig = Rig::new(&[("popInflightMessageThreshold", "3"), ("maxPopInflightMessages", "5")]);
-    rig.fill(0..9);
-    let got = ["G", "G", "H", "I"].map(|group| rig.pop(&request(group)));
+    let mut fixture = Fixture::new(&[("popInflightMessageThreshold", "3"), ("maxPopInflightMessages", "5")]);
+    fixture.fill(0..9);
+    let got = ["G", "G", "H", "I"].map(|group| fixture.pop(&request(group)));
     assert_eq!(got.each_ref().map(Vec::len), [3, 0, 2, 0]);
-    rig.ack(&got[0][1]).unwrap();
-    rig.advance(1);
-    assert_eq!(rig.seen(&request("G")), [(3, 0)]);
+    fixture.ack(&got[0][1]).unwrap();
+    fixture.advance(1);
+    assert_eq!(fixture.pop_ids(&request("G")), [(3, 0)]);
 }
 
 #[test]
-fn messages_that_are_put_off_for_long_wait_as_timers_and_do_not_block_their_queue() {
-    let mut rig = Rig::new(&[("popInflightMessageThreshold", "2")]);
-    let patient = PopMessage { invisible_time: 3_600_000, ..request("G") };
-    rig.fill(0..3);
-    let due = rig.now + 600_001;
-    rig.change(&rig.pop(&patient)[0], 600_000, false).unwrap();
-    rig.advance(1);
-    rig.ack(&rig.pop(&patient)[0]).unwrap();
+fn long_invisible_times_become_timers_and_do_not_block_the_queue() {
+    let mut fixture = Fixture::new(&[("popInflightMessageThreshold", "2")]);
+    let long_pop = PopMessage { invisible_time: 3_600_000, ..request("G") };
+    fixture.fill(0..3);
+    let due = fixture.now + 600_001;
+    fixture.change(&fixture.pop(&long_pop)[0], 600_000, false).unwrap();
+    fixture.advance(1);
+    fixture.ack(&fixture.pop(&long_pop)[0]).unwrap();
     for (now, want) in [(due - 1, &[][..]), (due + 1, &[(0, 1)])] {
-        (0..3).for_each(|_| _ = rig.broker.timers.work(&rig.broker, rig.broker.store.term(), now));
-        assert_eq!(rig.seen(&patient), want);
+        (0..3).for_each(|_| {
+            _ = fixture.broker.timers.work(&fixture.broker, fixture.broker.store.role_generation(), now)
+        });
+        assert_eq!(fixture.pop_ids(&long_pop), want);
     }
 }
 
 #[test]
 fn the_consumer_offset_passes_a_message_only_when_its_retry_copy_is_flushed() {
-    let mut rig = Rig::new(&[]);
-    rig.fill(0..1);
-    rig.pop(&request("G"));
-    let offset = |rig: &Rig| rig.save().then(|| rig.broker.offsets.get("G", "T", 0).unwrap_or(0));
-    rig.broker.store.flush_now();
-    rig.advance(INVISIBLE_MS);
-    assert_eq!([offset(&rig), offset(&rig)], [Some(0); 2]);
-    rig.broker.store.flush_now();
-    rig.fill(1..2);
-    assert_eq!(offset(&rig), Some(1), "later sends do not hold it back");
+    let mut fixture = Fixture::new(&[]);
+    fixture.fill(0..1);
+    fixture.pop(&request("G"));
+    let offset =
+        |fixture: &Fixture| fixture.save().then(|| fixture.broker.offsets.get("G", "T", 0).unwrap_or(0));
+    fixture.broker.store.flush_now();
+    fixture.advance(INVISIBLE_MS);
+    assert_eq!([offset(&fixture), offset(&fixture)], [Some(0); 2]);
+    fixture.broker.store.flush_now();
+    fixture.fill(1..2);
+    assert_eq!(offset(&fixture), Some(1), "later sends do not hold it back");
 }
 
 #[test]
 fn after_a_switchover_nothing_repeats_and_handles_are_valid() {
-    let old = Rig::new(&[]);
+    let old = Fixture::new(&[]);
     old.fill(0..2);
     let got = old.pop(&request("G"));
     old.ack(&got[1]).unwrap();
-    old.broker.pop.end_term(&old.broker);
+    old.broker.pop.end_generation(&old.broker);
     let mut new = old.promote(old.broker.store.written());
     new.ack(&got[0]).unwrap();
     new.advance(INVISIBLE_MS);
-    assert_eq!(new.seen(&request("G")), []);
+    assert_eq!(new.pop_ids(&request("G")), []);
 }
 
 #[test]
 fn on_a_full_disk_an_expired_message_comes_again_from_its_own_queue() {
-    let mut rig = Rig::new(&[]);
-    rig.fill(0..1);
-    rig.pop(&request("G"));
-    rig.disk.begin(Fault::NoSpace);
-    rig.advance(INVISIBLE_MS);
-    assert_eq!(rig.seen(&request("G")), [(0, 1)]);
+    let mut fixture = Fixture::new(&[]);
+    fixture.fill(0..1);
+    fixture.pop(&request("G"));
+    fixture.disk.begin(Fault::NoSpace);
+    fixture.advance(INVISIBLE_MS);
+    assert_eq!(fixture.pop_ids(&request("G")), [(0, 1)]);
 }
 
 #[test]
 fn a_checkpoint_of_several_records_counts_whole_or_not_at_all() {
-    let rig = Rig::new(&[]);
-    rig.fill(0..1601);
-    rig.pop(&request("G"));
-    assert!(rig.save());
-    (1..50).for_each(|_| _ = rig.pop(&request("G")));
-    let before = rig.broker.store.written();
-    assert!(rig.save());
+    let fixture = Fixture::new(&[]);
+    fixture.fill(0..1601);
+    fixture.pop(&request("G"));
+    assert!(fixture.save());
+    (1..50).for_each(|_| _ = fixture.pop(&request("G")));
+    let before = fixture.broker.store.written();
+    assert!(fixture.save());
     let next: Vec<usize> =
-        rig.cuts(before).iter().map(|end| rig.promote(*end).pop(&request("G"))[0].id).collect();
+        fixture.cuts(before).iter().map(|end| fixture.promote(*end).pop(&request("G"))[0].id).collect();
     assert_eq!(next, [1600, 32, 32, 32]);
 }
 
 #[test]
 fn groups_whose_retry_topics_have_one_name_do_not_get_each_others_messages() {
-    let mut rig = Rig::new(&[]);
+    let mut fixture = Fixture::new(&[]);
     let other = protocol::bodies::topic_config::TopicConfig {
         topic_name: "X_T".to_owned(),
-        ..crate::pop::rig::topic()
+        ..crate::pop::fixture::topic()
     };
-    rig.broker.put_topic(other).unwrap();
-    rig.fill(0..1);
-    rig.pop(&request("G_X"));
-    rig.advance(INVISIBLE_MS);
-    assert_eq!(rig.seen(&PopMessage { topic: "X_T".into(), ..request("G") }), []);
-    rig.broker.delete_topic("X_T").unwrap();
-    assert_eq!(rig.seen(&request("G_X")), [(0, 1)]);
-    rig.broker.delete_group("G_X", OffsetsToo::Yes).unwrap();
-    assert_eq!(rig.seen(&request("G_X")), [(0, 0)], "a new group of the name gets no old retries");
+    fixture.broker.put_topic(other).unwrap();
+    fixture.fill(0..1);
+    fixture.pop(&request("G_X"));
+    fixture.advance(INVISIBLE_MS);
+    assert_eq!(fixture.pop_ids(&PopMessage { topic: "X_T".into(), ..request("G") }), []);
+    fixture.broker.delete_topic("X_T").unwrap();
+    assert_eq!(fixture.pop_ids(&request("G_X")), [(0, 1)]);
+    fixture.broker.delete_group("G_X", DeleteOffsets::Yes).unwrap();
+    assert_eq!(fixture.pop_ids(&request("G_X")), [(0, 0)], "a new group of the name gets no old retries");
 }
 
 #[test]
 fn a_request_mode_needs_no_topic_here_and_survives_a_restart_and_a_failover() {
-    let rig = Rig::new(&[]);
+    let fixture = Fixture::new(&[]);
     let (topic, consumer_group) = ("Elsewhere".to_owned(), "G".to_owned());
     let mode = SetMessageRequestMode {
         topic,
@@ -233,20 +243,20 @@ fn a_request_mode_needs_no_topic_here_and_survives_a_restart_and_a_failover() {
 fn a_message_popped_under_a_clock_that_was_ahead_returns_after_its_invisible_time() {
     const YEAR_MS: i64 = 31_536_000_000;
     for (order, is_restarted) in [(false, false), (false, true), (true, false), (true, true)] {
-        let (mut rig, pop) = (Rig::new(&[]), PopMessage { order, ..request("G") });
-        rig.fill(0..2);
-        rig.now += YEAR_MS;
-        let got = rig.pop(&pop);
-        rig.advance(0);
+        let (mut fixture, pop) = (Fixture::new(&[]), PopMessage { order, ..request("G") });
+        fixture.fill(0..2);
+        fixture.now += YEAR_MS;
+        let got = fixture.pop(&pop);
+        fixture.advance(0);
         if is_restarted {
-            rig.save();
-            rig = rig.restart(None);
+            fixture.save();
+            fixture = fixture.restart(None);
         }
-        rig.advance(-YEAR_MS);
-        assert_eq!(rig.ack(&got[0]), Ok(()), "handles stay valid");
-        rig.advance(INVISIBLE_MS - 1);
-        assert_eq!(rig.seen(&pop), []);
-        rig.advance(1);
-        assert_eq!(rig.seen(&pop), [(1, 1)], "orderly: {order}, restarted: {is_restarted}");
+        fixture.advance(-YEAR_MS);
+        assert_eq!(fixture.ack(&got[0]), Ok(()), "handles stay valid");
+        fixture.advance(INVISIBLE_MS - 1);
+        assert_eq!(fixture.pop_ids(&pop), []);
+        fixture.advance(1);
+        assert_eq!(fixture.pop_ids(&pop), [(1, 1)], "orderly: {order}, restarted: {is_restarted}");
     }
 }

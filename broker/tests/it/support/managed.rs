@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use broker::settings::live_file::Basis;
-use broker::{Doors, RunError, Sockets};
+use broker::settings::live_file::BaseConfig;
+use broker::{AdminListeners, RunError, Sockets};
 use client::admin_status::AdminStatus;
 use daemon::signals::Shutdown;
 use protocol::header::Serialization;
@@ -12,28 +12,28 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 
-use super::{Wire, pairs, soon};
+use super::{Wire, pairs, with_deadline};
 
 const TOKEN: &str = "secret";
 
 /// A running broker and its pod directory, which holds `store`, `live.properties` and `token`.
-pub struct Operated {
+pub struct ManagedBroker {
     pub addr: SocketAddr,
     admin: SocketAddr,
     http: SocketAddr,
-    folder: PathBuf,
+    dir: PathBuf,
     shutdown: Shutdown,
     task: JoinHandle<Result<(), RunError>>,
 }
 
-impl Operated {
-    pub async fn start(folder: &Path, settings: &[(&str, &str)]) -> Operated {
-        super::until_unlocked(&folder.join("store")).await;
-        let token = folder.join("token");
+impl ManagedBroker {
+    pub async fn start(dir: &Path, settings: &[(&str, &str)]) -> ManagedBroker {
+        super::until_unlocked(&dir.join("store")).await;
+        let token = dir.join("token");
         std::fs::write(&token, TOKEN).unwrap();
-        let mut given = pairs(&folder.join("store"), settings);
+        let mut given = pairs(&dir.join("store"), settings);
         given.push(("adminTokenFile".to_owned(), token.display().to_string()));
-        let basis = Basis::without_live(given).unwrap();
+        let base_config = BaseConfig::without_live(given).unwrap();
         let bind = async || {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             let addr = listener.local_addr().unwrap();
@@ -45,15 +45,21 @@ impl Operated {
             let slaves = (!config.live.is_slave()).then_some(slaves);
             Ok(Sockets { clients: [remoting, fast], slaves })
         };
-        let doors = Doors { http: Some(http), admin: Some(admin) };
-        let (shutdown, file) = (Shutdown::new(), folder.join("live.properties"));
-        let task = tokio::spawn(broker::run_with_live(basis, file, doors, sockets, shutdown.clone()));
-        Operated { addr, admin: admin_addr, http: http_addr, folder: folder.to_owned(), shutdown, task }
+        let admin_listeners = AdminListeners { http: Some(http), admin: Some(admin) };
+        let (shutdown, file) = (Shutdown::new(), dir.join("live.properties"));
+        let task = tokio::spawn(broker::run_with_live(
+            base_config,
+            file,
+            admin_listeners,
+            sockets,
+            shutdown.clone(),
+        ));
+        ManagedBroker { addr, admin: admin_addr, http: http_addr, dir: dir.to_owned(), shutdown, task }
     }
 
     /// Replaces its live file.
     pub fn write_live(&self, text: &str) {
-        write_live(&self.folder, text);
+        write_live(&self.dir, text);
     }
 
     /// Sends live settings to the admin port. Returns the HTTP status and body.
@@ -68,12 +74,12 @@ impl Operated {
     }
 
     /// Polls the status until it meets a condition.
-    pub async fn status_until(&self, what: &str, holds: impl Fn(&AdminStatus) -> bool) -> AdminStatus {
+    pub async fn status_until(&self, what: &str, condition: impl Fn(&AdminStatus) -> bool) -> AdminStatus {
         let mut last = None;
         let wait = async {
             loop {
                 let status = self.status().await;
-                if holds(&status) {
+                if condition(&status) {
                     return status;
                 }
                 last = Some(status);
@@ -97,26 +103,26 @@ impl Operated {
 
     pub async fn stop(self) {
         self.shutdown.trigger();
-        soon("broker stops", self.task).await.unwrap().unwrap();
+        with_deadline("broker stops", self.task).await.unwrap().unwrap();
     }
 }
 
 /// Atomically replaces the live settings file in a pod directory.
-pub fn write_live(folder: &Path, text: &str) {
-    let temp = folder.join("live.new");
+pub fn write_live(dir: &Path, text: &str) {
+    let temp = dir.join("live.new");
     std::fs::write(&temp, text).unwrap();
-    std::fs::rename(temp, folder.join("live.properties")).unwrap();
+    std::fs::rename(temp, dir.join("live.properties")).unwrap();
 }
 
 async fn request(addr: SocketAddr, request: &str, body: &str) -> (u16, String) {
-    let mut stream = soon("connect", TcpStream::connect(addr)).await.unwrap();
+    let mut stream = with_deadline("connect", TcpStream::connect(addr)).await.unwrap();
     let text = format!(
         "{request} HTTP/1.1\r\nhost: test\r\nauthorization: Bearer {TOKEN}\r\ncontent-length: {}\r\n\r\n{body}",
         body.len()
     );
     stream.write_all(text.as_bytes()).await.unwrap();
-    let mut answer = String::new();
-    soon("an answer", stream.read_to_string(&mut answer)).await.unwrap();
-    let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+    let mut response = String::new();
+    with_deadline("a response", stream.read_to_string(&mut response)).await.unwrap();
+    let (head, body) = response.split_once("\r\n\r\n").unwrap();
     (head[9..12].parse().unwrap(), body.trim_end().to_owned())
 }

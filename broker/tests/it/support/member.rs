@@ -20,7 +20,7 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use super::{DEADLINE, Wire, soon, until, until_unlocked};
+use super::{DEADLINE, Wire, until, until_unlocked, with_deadline};
 
 /// A running member of a broker group.
 pub struct Member {
@@ -84,20 +84,20 @@ impl Member {
     }
 
     /// Starts a slave and gives it its master's address.
-    pub async fn follow(dir: &Path, settings: &[(&str, &str)], master: &Member) -> Member {
+    pub async fn start_slave(dir: &Path, settings: &[(&str, &str)], master: &Member) -> Member {
         let slave = Member::start(dir, &[&SLAVE, settings].concat()).await;
-        slave.told(master.addr, master.ha);
+        slave.set_master(master.addr, master.ha);
         slave
     }
 
     /// Gives the slave its master's addresses.
-    pub fn told(&self, addr: SocketAddr, ha: SocketAddr) {
+    pub fn set_master(&self, addr: SocketAddr, ha: SocketAddr) {
         let ha_address = Some(ha.to_string());
-        self.link().on_told(Addresses { address: addr.to_string(), ha_address });
+        self.link().on_announced(Addresses { address: addr.to_string(), ha_address });
     }
 
     pub fn link(&self) -> &SlaveLink {
-        self.broker.terms.link()
+        self.broker.role.link()
     }
 
     pub async fn connect(&self) -> Wire {
@@ -105,10 +105,10 @@ impl Member {
     }
 
     /// Waits until a condition on the slave's link to its master is true.
-    pub async fn link_until(&self, what: &str, holds: impl Fn(&Member) -> bool) {
+    pub async fn link_until(&self, what: &str, condition: impl Fn(&Member) -> bool) {
         let mut changes = self.link().changes();
-        soon(what, async {
-            while !holds(self) {
+        with_deadline(what, async {
+            while !condition(self) {
                 changes.changed().await.unwrap();
             }
         })
@@ -116,13 +116,13 @@ impl Member {
     }
 
     /// Waits until the slave has its master's whole log, is ready, and has applied all metadata records.
-    pub async fn level_with(&self, master: &Member) {
+    pub async fn wait_caught_up(&self, master: &Member) {
         self.has_log_up_to(master.broker.store.written()).await;
         self.link_until("the slave is ready", |m| m.link().readiness().is_ok()).await;
         // The last record may be a metadata change, which is written to the log before it is applied.
         let changes = self.broker.store.queue(METADATA_TOPIC, 0).map_or(0, |q| q.bounds().1 as i64);
-        let taken_over = || self.broker.offsets.get(METADATA_GROUP, METADATA_TOPIC, 0);
-        until("the changes are taken over", || taken_over() >= Some(changes)).await;
+        let applied = || self.broker.offsets.get(METADATA_GROUP, METADATA_TOPIC, 0);
+        until("the changes are applied", || applied() >= Some(changes)).await;
     }
 
     /// Waits until the log reaches an offset.
@@ -156,13 +156,13 @@ impl Member {
 
     async fn end(self, last: impl FnOnce(&Broker)) {
         self.stop.send_replace(true);
-        soon("clients are disconnected", self.clients).await.unwrap();
+        with_deadline("clients are disconnected", self.clients).await.unwrap();
         self.role.0.send_replace(true);
-        let _ = soon("the role ends", self.role.1).await;
+        let _ = with_deadline("the role ends", self.role.1).await;
         last(&self.broker);
         let store = Arc::downgrade(&self.broker.store);
         drop(self.broker);
-        until("nobody uses the store", || store.strong_count() == 0).await;
+        until("the store is dropped", || store.strong_count() == 0).await;
         until_unlocked(&self.dir).await;
     }
 }
