@@ -13,7 +13,7 @@ pub struct Budget {
     limit: usize,
     used: AtomicUsize,
     /// The budget that this one also counts against.
-    whole: Option<Arc<Budget>>,
+    parent: Option<Arc<Budget>>,
 }
 
 pub struct Permit {
@@ -23,29 +23,29 @@ pub struct Permit {
 
 impl Budget {
     pub fn new(setting: &'static str, limit: usize) -> Arc<Budget> {
-        Arc::new(Budget { setting, limit, used: AtomicUsize::new(0), whole: None })
+        Arc::new(Budget { setting, limit, used: AtomicUsize::new(0), parent: None })
     }
 
     /// Creates a child budget whose usage also counts against this one.
-    pub fn share(self: &Arc<Self>, setting: &'static str, limit: usize) -> Arc<Budget> {
-        Arc::new(Budget { setting, limit, used: AtomicUsize::new(0), whole: Some(self.clone()) })
+    pub fn child(self: &Arc<Self>, setting: &'static str, limit: usize) -> Arc<Budget> {
+        Arc::new(Budget { setting, limit, used: AtomicUsize::new(0), parent: Some(self.clone()) })
     }
 
     /// Succeeds while anything is left, so that no amount is too large ever to get through.
     pub fn take(self: &Arc<Self>, amount: usize) -> Result<Permit, Refusal> {
         let permit = Permit { budget: self.clone(), amount };
-        let mut spent = None;
-        for budget in self.levels() {
+        let mut exhausted = None;
+        for budget in self.ancestors() {
             if budget.used.fetch_add(amount, Relaxed) >= budget.limit {
-                spent = Some(budget);
+                exhausted = Some(budget);
             }
         }
-        spent.map_or(Ok(permit), |budget| Err(Refusal::over(budget.setting, budget.limit)))
+        exhausted.map_or(Ok(permit), |budget| Err(ResponseError::limit_reached(budget.setting, budget.limit)))
     }
 
     /// Reserves `amount` regardless of the limit, for resources that are already in use.
-    pub fn charge(self: &Arc<Self>, amount: usize) -> Permit {
-        self.levels().for_each(|budget| _ = budget.used.fetch_add(amount, Relaxed));
+    pub fn force_acquire(self: &Arc<Self>, amount: usize) -> Permit {
+        self.ancestors().for_each(|budget| _ = budget.used.fetch_add(amount, Relaxed));
         Permit { budget: self.clone(), amount }
     }
 
@@ -54,14 +54,14 @@ impl Budget {
     }
 
     /// Returns this budget, followed by its parents.
-    fn levels(&self) -> impl Iterator<Item = &Budget> {
-        std::iter::successors(Some(self), |budget| budget.whole.as_deref())
+    fn ancestors(&self) -> impl Iterator<Item = &Budget> {
+        std::iter::successors(Some(self), |budget| budget.parent.as_deref())
     }
 }
 
 impl Drop for Permit {
     fn drop(&mut self) {
-        self.budget.levels().for_each(|budget| _ = budget.used.fetch_sub(self.amount, Relaxed));
+        self.budget.ancestors().for_each(|budget| _ = budget.used.fetch_sub(self.amount, Relaxed));
     }
 }
 
@@ -70,14 +70,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_spent_share_leaves_the_rest_to_others_and_refusals_take_nothing() {
-        let whole = Budget::new("whole", 10);
-        let (one, other) = (whole.share("one", 4), whole.share("other", 8));
-        let first = one.take(5).unwrap();
-        assert_eq!(one.take(1).err(), Some(Refusal::over("one", 4)));
-        let second = other.take(5).unwrap();
-        assert_eq!(other.take(1).err(), Some(Refusal::over("whole", 10)));
+    fn exhausted_child_does_not_block_others_and_rejections_reserve_nothing() {
+        let parent = Budget::new("whole", 10);
+        let (one, other) = (parent.child("one", 4), parent.child("other", 8));
+        let first = one.try_acquire(5).unwrap();
+        assert_eq!(one.try_acquire(1).err(), Some(ResponseError::limit_reached("one", 4)));
+        let second = other.try_acquire(5).unwrap();
+        assert_eq!(other.try_acquire(1).err(), Some(ResponseError::limit_reached("whole", 10)));
         drop((first, second));
-        assert_eq!([whole.used(), one.used(), other.used()], [0; 3]);
+        assert_eq!([parent.used(), one.used(), other.used()], [0; 3]);
     }
 }

@@ -34,12 +34,12 @@ use server::{Failure, Request, Server};
 /// Timeout of calls that have no client deadline.
 pub const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Intervals for polling the name servers for masters: normally, and while calls fail.
-const POLL: Duration = Duration::from_secs(1);
-const URGENT_POLL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const FAST_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long to wait for a server before also querying the next one.
-const HEDGE: Duration = Duration::from_millis(300);
+const HEDGE_DELAY: Duration = Duration::from_millis(300);
 /// How long a broker group is retained after the name servers stop listing it.
-const FORGET_AFTER: Duration = Duration::from_secs(600);
+const MASTER_RETENTION: Duration = Duration::from_secs(600);
 
 pub struct Cluster {
     options: ClientOptions,
@@ -48,7 +48,7 @@ pub struct Cluster {
     masters: RwLock<BTreeMap<String, Master>>,
     /// Notifies when a master changes. True once a name server has returned its broker list.
     pub changes: watch::Sender<bool>,
-    doubted: Notify,
+    call_failed: Notify,
     pub topics: Cache<Topic>,
     groups: Cache<SubscriptionGroupConfig>,
     pub retries: AtomicU64,
@@ -56,17 +56,17 @@ pub struct Cluster {
 
 struct Master {
     server: Arc<Server>,
-    listed: Instant,
+    last_listed: Instant,
 }
 
 impl Cluster {
-    pub fn new(name_servers: &[String], caching: Caching, options: ClientOptions) -> Cluster {
+    pub fn new(name_servers: &[String], caching: CacheConfig, options: ClientOptions) -> Cluster {
         Cluster {
             name_servers: name_servers.iter().map(|addr| Server::new(addr, &options)).collect(),
             options,
             masters: RwLock::default(),
             changes: watch::Sender::new(false),
-            doubted: Notify::new(),
+            call_failed: Notify::new(),
             topics: Cache::new(caching),
             groups: Cache::new(caching),
             retries: AtomicU64::new(0),
@@ -99,15 +99,15 @@ impl Cluster {
         request: Request<'_>,
         deadline: Instant,
     ) -> Result<Response, Failure> {
-        let answer = match self.master(broker) {
+        let response = match self.master(broker) {
             Some(master) => master.call(request, deadline).await,
             None => Err(Failure::Unavailable(format!("{broker} has no master"))),
         };
-        answer.inspect_err(|_| self.doubted.notify_one())
+        response.inspect_err(|_| self.call_failed.notify_one())
     }
 
     /// Sends an idempotent request, retrying until a master responds. Only a success response is `Ok`.
-    pub async fn insist(
+    pub async fn call_with_retry(
         &self,
         broker: &str,
         request: Request<'_>,
@@ -130,23 +130,23 @@ impl Cluster {
     pub async fn watch(self: Arc<Self>) {
         let mut is_failing = false;
         loop {
-            let answer =
-                self.ask_name_servers(Request::new(RequestCode::GET_BROKER_CLUSTER_INFO, &NoFields)).await;
-            match (&answer, is_failing) {
-                (Err(refusal), false) => {
-                    warn!("no name server answers, known routes stay: {}", refusal.message)
+            let response =
+                self.query_name_servers(Request::new(RequestCode::GET_BROKER_CLUSTER_INFO, &NoFields)).await;
+            match (&response, is_failing) {
+                (Err(error), false) => {
+                    warn!("no name server responds, keeping the known routes: {}", error.message)
                 }
-                (Ok(_), true) => info!("a name server answers"),
+                (Ok(_), true) => info!("a name server responds again"),
                 _ => {}
             }
-            is_failing = answer.is_err();
-            if let Ok(ClusterInfo { broker_addr_table, .. }) = answer {
+            is_failing = response.is_err();
+            if let Ok(ClusterInfo { broker_addr_table, .. }) = response {
                 broker_addr_table.values().for_each(|group| self.on_listed(group));
-                self.masters.write().retain(|_, master| master.listed.elapsed() < FORGET_AFTER);
-                self.changes.send_if_modified(|answered| !std::mem::replace(answered, true));
+                self.masters.write().retain(|_, master| master.last_listed.elapsed() < MASTER_RETENTION);
+                self.changes.send_if_modified(|is_listed| !std::mem::replace(is_listed, true));
             }
-            sleep(URGENT_POLL).await;
-            let _ = timeout(POLL - URGENT_POLL, self.doubted.notified()).await;
+            sleep(FAST_POLL_INTERVAL).await;
+            let _ = timeout(POLL_INTERVAL - FAST_POLL_INTERVAL, self.call_failed.notified()).await;
         }
     }
 
@@ -154,10 +154,11 @@ impl Cluster {
         let Some(addr) = group.broker_addrs.get(&MASTER_ID) else { return };
         let mut masters = self.masters.write();
         if let Some(same) = masters.get_mut(&group.broker_name).filter(|known| known.server.addr == *addr) {
-            same.listed = Instant::now();
+            same.last_listed = Instant::now();
             return;
         }
-        let master = Master { server: Arc::new(Server::new(addr, &self.options)), listed: Instant::now() };
+        let master =
+            Master { server: Arc::new(Server::new(addr, &self.options)), last_listed: Instant::now() };
         if let Some(old) = masters.insert(group.broker_name.clone(), master) {
             tokio::spawn(old.server.retire());
         }
@@ -168,11 +169,11 @@ impl Cluster {
 
     async fn ask_name_servers<T: JsonBody>(&self, request: Request<'_>) -> Result<T, Refusal> {
         let deadline = Instant::now() + CALL_TIMEOUT;
-        let asks = self
+        let attempts = self
             .name_servers
             .iter()
             .map(|server| async move { success(server.call(request, deadline).await?) });
-        T::decode(&first_success(asks.collect()).await?.body).map_err(Refusal::internal)
+        T::decode(&first_success(attempts.collect()).await?.body).map_err(ResponseError::internal)
     }
 }
 
@@ -199,7 +200,7 @@ impl Backoff<'_> {
         let changes = self.changes.get_or_insert_with(|| self.cluster.changes.subscribe());
         let _ =
             tokio::time::timeout_at(self.deadline.min(Instant::now() + self.pause), changes.changed()).await;
-        self.pause = POLL.min(self.pause * 2);
+        self.pause = POLL_INTERVAL.min(self.pause * 2);
         Instant::now() < self.deadline
     }
 }
@@ -207,12 +208,12 @@ impl Backoff<'_> {
 /// Starts each attempt when the one before has failed or is slow. A server's refusal says more than another's silence.
 pub async fn first_success<T>(attempts: Vec<impl Future<Output = Result<T, Refusal>>>) -> Result<T, Refusal> {
     let (mut waiting, mut running) = (attempts.into_iter(), FuturesUnordered::new());
-    let mut failed = Refusal::new(Code::ProxyTimeout, "no master is registered");
+    let mut failed = ResponseError::new(Code::ProxyTimeout, "no master is registered");
     loop {
         running.extend(waiting.next());
-        match timeout(HEDGE, running.next()).await {
-            Ok(Some(Ok(answer))) => return Ok(answer),
-            Ok(Some(Err(refusal))) if failed.code == Code::ProxyTimeout => failed = refusal,
+        match timeout(HEDGE_DELAY, running.next()).await {
+            Ok(Some(Ok(response))) => return Ok(response),
+            Ok(Some(Err(error))) if failed.code == Code::ProxyTimeout => failed = error,
             Ok(Some(Err(_))) => {}
             Err(_) if waiting.len() > 0 || failed.code == Code::ProxyTimeout => {}
             Ok(None) | Err(_) => return Err(failed),
@@ -227,7 +228,7 @@ mod tests {
     use super::*;
 
     fn cluster() -> Cluster {
-        Cluster::new(&[], Caching { refresh: POLL, capacity: 1 }, ClientOptions::default())
+        Cluster::new(&[], CacheConfig { refresh: POLL_INTERVAL, capacity: 1 }, ClientOptions::default())
     }
 
     fn group(name: &str) -> BrokerData {

@@ -7,28 +7,28 @@ use remoting::Response;
 
 /// An error for a client. Each protocol maps `code` to its own codes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Refusal {
+pub struct ResponseError {
     pub code: Code,
     pub message: String,
 }
 
-impl Refusal {
-    pub fn new(code: Code, message: impl Display) -> Refusal {
-        Refusal { code, message: message.to_string() }
+impl ResponseError {
+    pub fn new(code: Code, message: impl Display) -> ResponseError {
+        ResponseError { code, message: message.to_string() }
     }
 
-    pub fn internal(message: impl Display) -> Refusal {
-        Refusal::new(Code::InternalServerError, message)
+    pub fn internal(message: impl Display) -> ResponseError {
+        ResponseError::new(Code::InternalServerError, message)
     }
 
     /// Creates the error for a reached limit. Clients back off and retry.
-    pub fn over(setting: &str, limit: usize) -> Refusal {
+    pub fn limit_reached(setting: &str, limit: usize) -> ResponseError {
         let message = format!("this server is at its limit of {limit} ({setting}); raise it or add replicas");
-        Refusal::new(Code::TooManyRequests, message)
+        ResponseError::new(Code::TooManyRequests, message)
     }
 
     /// Converts a server's error response.
-    pub fn of(response: &Response) -> Refusal {
+    pub fn from_response(response: &Response) -> ResponseError {
         let code = match response.code {
             ResponseCode::SYSTEM_BUSY | ResponseCode::POLLING_FULL | ResponseCode::FLOW_CONTROL => {
                 Code::TooManyRequests
@@ -45,7 +45,7 @@ impl Refusal {
             ResponseCode::LITE_SUBSCRIPTION_QUOTA_EXCEEDED => Code::LiteSubscriptionQuotaExceeded,
             _ => Code::InternalServerError,
         };
-        Refusal::new(
+        ResponseError::new(
             code,
             format_args!("{}: {}", response.code, response.remark.as_deref().unwrap_or("no remark")),
         )
@@ -55,9 +55,9 @@ impl Refusal {
 /// Returns an error unless a condition holds. The message is formatted only on failure.
 #[macro_export]
 macro_rules! require {
-    ($holds:expr, $code:ident, $($message:tt)+) => {
-        if !$holds {
-            return Err($crate::refusal::Refusal::new($crate::refusal::Code::$code, format_args!($($message)+)));
+    ($condition:expr, $code:ident, $($message:tt)+) => {
+        if !$condition {
+            return Err($crate::error::ResponseError::new($crate::error::Code::$code, format_args!($($message)+)));
         }
     };
 }

@@ -11,7 +11,7 @@ use crate::receipt::{Receipt, record_at};
 use crate::refusal::{Code, Refusal, require};
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct Lease {
+pub struct InFlightMessage {
     pub topic: String,
     pub group: String,
     pub lite_topic: Option<String>,
@@ -22,7 +22,7 @@ impl Lease {
     /// The code is that of Java's proxy.
     pub fn receipt(&self) -> Result<Receipt<'_>, Refusal> {
         Receipt::parse(&self.handle).ok_or_else(|| {
-            Refusal::internal(format_args!("\"{:.200}\" is not a receipt handle", self.handle))
+            ResponseError::internal(format_args!("\"{:.200}\" is not a receipt handle", self.handle))
         })
     }
 
@@ -32,7 +32,7 @@ impl Lease {
 
     /// Changes the invisible time and returns the new handle. With `suspend`, this delivery does not count as an
     /// attempt.
-    pub async fn change(
+    pub async fn change_invisible_time(
         &self,
         cluster: &Cluster,
         invisible_ms: i64,
@@ -40,9 +40,10 @@ impl Lease {
         deadline: Instant,
     ) -> Result<String, Refusal> {
         let (invisible, suspend) = (invisible_ms.to_string(), suspend.to_string());
-        let more = [("invisibleTime", &*invisible), ("suspend", &*suspend)];
-        let response = self.call(cluster, RequestCode::CHANGE_MESSAGE_INVISIBLETIME, &more, deadline).await?;
-        let reply = ChangeInvisibleTimeReply::decode(&response.fields()).map_err(Refusal::internal)?;
+        let fields = [("invisibleTime", &*invisible), ("suspend", &*suspend)];
+        let response =
+            self.call(cluster, RequestCode::CHANGE_MESSAGE_INVISIBLETIME, &fields, deadline).await?;
+        let reply = ChangeInvisibleTimeReply::decode(&response.fields()).map_err(ResponseError::internal)?;
         let old = self.receipt()?;
         let handle = Handle {
             start_offset: old.handle.queue_offset,
@@ -73,13 +74,17 @@ impl Lease {
             max_reconsume_times: Some(0),
         };
         cluster
-            .insist(handle.broker_name, Request::new(RequestCode::CONSUMER_SEND_MSG_BACK, &fields), deadline)
+            .call_with_retry(
+                handle.broker_name,
+                Request::new(RequestCode::CONSUMER_SEND_MSG_BACK, &fields),
+                deadline,
+            )
             .await?;
         // If the handle is invalid, the message is redelivered. Returning that error would make clients store another
         // dead letter every second, indefinitely.
         self.ack(cluster, deadline)
             .await
-            .or_else(|refusal| if refusal.code == Code::ProxyTimeout { Err(refusal) } else { Ok(()) })
+            .or_else(|error| if error.code == Code::ProxyTimeout { Err(error) } else { Ok(()) })
     }
 
     /// Returns the id of the record that the handle points at. Brokers trust the proxy, so without this check a client could
@@ -89,7 +94,11 @@ impl Lease {
         let (topic, offset) = (handle.source.topic(&self.topic, &self.group), physical.to_string());
         let fields = Fields(&[("topic", &topic), ("offset", &offset)]);
         let body = cluster
-            .insist(handle.broker_name, Request::new(RequestCode::VIEW_MESSAGE_BY_ID, &fields), deadline)
+            .call_with_retry(
+                handle.broker_name,
+                Request::new(RequestCode::VIEW_MESSAGE_BY_ID, &fields),
+                deadline,
+            )
             .await?
             .body;
         let record = record_at(&body, 0)?;
@@ -107,7 +116,7 @@ impl Lease {
         &self,
         cluster: &Cluster,
         code: RequestCode,
-        more: &[(&str, &str)],
+        extra_fields: &[(&str, &str)],
         deadline: Instant,
     ) -> Result<Response, Refusal> {
         let handle = self.receipt()?.handle;
@@ -119,6 +128,12 @@ impl Lease {
             offset: handle.queue_offset as i64,
             lite_topic: self.lite_topic.as_deref().map(Into::into),
         };
-        cluster.insist(handle.broker_name, Request { more, ..Request::new(code, &fields) }, deadline).await
+        cluster
+            .call_with_retry(
+                handle.broker_name,
+                Request { extra_fields, ..Request::new(code, &fields) },
+                deadline,
+            )
+            .await
     }
 }

@@ -16,7 +16,7 @@ pub mod lease;
 pub mod names;
 pub mod origin;
 pub mod receipt;
-pub mod refusal;
+pub mod run;
 pub mod send;
 pub mod users;
 

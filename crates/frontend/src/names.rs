@@ -2,7 +2,7 @@
 
 use protocol::names::{self, AUTO_CREATE_TOPIC, BENCHMARK_TOPIC, MAX_GROUP, NOT_SENDABLE, TRACE_TOPIC};
 
-use crate::refusal::{Refusal, require};
+use crate::error::{Result, require};
 
 const ALLOWED: &str = "letters, digits or characters of %|-_";
 
@@ -26,8 +26,8 @@ pub fn group_name(name: &str) -> Result<&str, Refusal> {
     Ok(name)
 }
 
-pub fn is_legal(name: &str, longest: usize) -> bool {
-    (1..=longest).contains(&name.len()) && names::illegal_character(name).is_none()
+pub fn is_legal(name: &str, max_len: usize) -> bool {
+    (1..=max_len).contains(&name.len()) && names::illegal_character(name).is_none()
 }
 
 /// Returns whether a property is reserved: producers may not set it and consumers do not see it.

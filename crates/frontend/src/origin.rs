@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 const MAX_PROXY_HEADER: usize = 4096;
 
 /// The networks from which a PROXY header is accepted (`proxyProtocolFrom`).
-pub struct Balancers {
+pub struct LoadBalancers {
     networks: Networks,
     /// By default any private address may send a PROXY header, which is too permissive to base ACL checks on.
     are_trusted: bool,
@@ -27,9 +27,9 @@ pub struct Origin {
     pub first: u8,
 }
 
-impl Balancers {
-    pub fn new(networks: &Networks) -> Balancers {
-        Balancers { networks: networks.clone(), are_trusted: *networks != Networks::private() }
+impl LoadBalancers {
+    pub fn new(networks: &Networks) -> LoadBalancers {
+        LoadBalancers { networks: networks.clone(), are_trusted: *networks != Networks::private() }
     }
 
     /// Reads the PROXY header, if any, and waits for the client's first byte. The caller must apply a timeout.
@@ -37,7 +37,7 @@ impl Balancers {
         socket.set_nodelay(true)?;
         let peer = socket.peer_addr()?;
         let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
-        let addr = match self.networks.contain(peer.ip()) {
+        let addr = match self.networks.contains(peer.ip()) {
             true => take_proxy_header(socket).await?.unwrap_or(peer),
             false => peer,
         };
@@ -53,7 +53,7 @@ async fn take_proxy_header(socket: &mut TcpStream) -> io::Result<Option<SocketAd
     loop {
         match proxy_header::decode(peek(socket, &mut front).await?) {
             ProxyHeader::None => return Ok(None),
-            ProxyHeader::Of { client, used } => {
+            ProxyHeader::Complete { client, used } => {
                 return socket.read_exact(&mut front[..used]).await.map(|_| client);
             }
             ProxyHeader::NeedMore(..=MAX_PROXY_HEADER) => {

@@ -13,7 +13,7 @@ use crate::refusal::Refusal;
 pub fn record_at(body: &[u8], position: usize) -> Result<Record<'_>, Refusal> {
     match message::decode(&body[position..], body.len()) {
         Decoded::Record(record) => Ok(record),
-        _ => Err(Refusal::internal(format_args!("the broker sent no record at byte {position}"))),
+        _ => Err(ResponseError::internal(format_args!("the broker sent no record at byte {position}"))),
     }
 }
 
@@ -32,22 +32,23 @@ impl<'a> Receipt<'a> {
     /// Returns the receipt of a popped record, and how often it was delivered before.
     pub fn popped(reply: &PopMessageReply, broker_name: &'a str, record: &Record<'a>) -> (Receipt<'a>, i32) {
         let (source, queue, offset) = (Source::of(record.topic), record.queue_id, record.queue_offset);
-        let place = format!("{} {queue} ", source as u8);
-        let start = entry(&reply.start_offset_info, &place);
+        let prefix = format!("{} {queue} ", source as u8);
+        let start = entry(&reply.start_offset_info, &prefix);
         // A retry carries the original topic and its own handle. A handle with a different pop time was set by a
         // producer.
-        let brought = properties::get(record.properties, names::POP_HANDLE).and_then(Handle::parse);
-        let handle = brought.filter(|handle| handle.popped_ms == reply.pop_time).unwrap_or(Handle {
+        let embedded = properties::get(record.properties, names::POP_HANDLE).and_then(Handle::parse);
+        let handle = embedded.filter(|handle| handle.popped_ms == reply.pop_time).unwrap_or(Handle {
             start_offset: start.unwrap_or(offset) as u64,
             source,
             queue_id: queue as u32,
             ..handle(reply, broker_name, offset as u64)
         });
         let counts = &reply.order_count_info;
-        let count =
-            entry(counts, &format!("{} qo{queue}%{offset} ", source as u8)).or_else(|| entry(counts, &place));
-        let earlier = count.filter(|count| *count > 0).map_or(record.reconsume_times, |count| count as i32);
-        (Receipt { handle, physical: record.physical_offset }, earlier)
+        let count = entry(counts, &format!("{} qo{queue}%{offset} ", source as u8))
+            .or_else(|| entry(counts, &prefix));
+        let prior_deliveries =
+            count.filter(|count| *count > 0).map_or(record.reconsume_times, |count| count as i32);
+        (Receipt { handle, physical: record.physical_offset }, prior_deliveries)
     }
 
     /// Returns the receipt and number of prior deliveries of the record at `index` in a lite topic pop response.
@@ -138,13 +139,13 @@ mod tests {
         NewRecord { properties, ..NewRecord::of("T", queue, b"x") }.encode(&mut bytes);
         message::assign(&mut bytes, 5, 900, 0);
         let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { panic!() };
-        let (receipt, earlier) = Receipt::popped(&reply, "a", &record);
+        let (receipt, prior_deliveries) = Receipt::popped(&reply, "a", &record);
         assert_eq!(Receipt::parse(&receipt.to_string()), Some(receipt));
-        (receipt.to_string(), earlier)
+        (receipt.to_string(), prior_deliveries)
     }
 
     #[test]
-    fn a_receipt_names_the_batch_of_its_own_queue() {
+    fn receipt_uses_the_start_offset_of_its_own_queue() {
         assert_eq!(popped(1, ""), ("4 100 60 7 0 a 1 5 900".into(), 0));
         assert_eq!(popped(11, ""), ("3 100 60 7 0 a 11 5 900".into(), 2));
     }

@@ -33,25 +33,28 @@ pub async fn store(
 ) -> Result<(String, Response), Refusal> {
     let (name, key) = (batch.topic, batch.key);
     let mut backoff = cluster.backoff(deadline);
-    let mut refused: Vec<(String, Refusal)> = Vec::new();
+    let mut rejections: Vec<(String, ResponseError)> = Vec::new();
     loop {
-        let Some((broker, queue_id)) = choose(cluster, &topic, key, &refused) else {
-            cluster.topics.doubt(name);
-            let closed = || Refusal::new(Code::Forbidden, format_args!("topic {name} has no writable queue"));
-            return Err(refused.pop().map_or_else(closed, |(_, refusal)| refusal));
+        let Some((broker, queue_id)) = choose(cluster, &topic, key, &rejections) else {
+            cluster.topics.mark_stale(name);
+            let closed =
+                || ResponseError::new(Code::Forbidden, format_args!("topic {name} has no writable queue"));
+            return Err(rejections.pop().map_or_else(closed, |(_, error)| error));
         };
         match attempt(cluster, (broker, queue_id), batch, deadline).await {
             Ok(response) => match response.code {
                 ResponseCode::SUCCESS => return Ok((broker.to_owned(), response)),
-                ResponseCode::SYSTEM_BUSY => refused.push((broker.to_owned(), Refusal::of(&response))),
+                ResponseCode::SYSTEM_BUSY => {
+                    rejections.push((broker.to_owned(), ResponseError::from_response(&response)))
+                }
                 // The route is out of date.
                 ResponseCode::NO_PERMISSION
                 | ResponseCode::TOPIC_NOT_EXIST
                 | ResponseCode::INVALID_PARAMETER => {
-                    cluster.topics.doubt(name);
-                    refused.push((broker.to_owned(), Refusal::of(&response)));
+                    cluster.topics.mark_stale(name);
+                    rejections.push((broker.to_owned(), ResponseError::from_response(&response)));
                 }
-                _ => return Err(Refusal::of(&response)),
+                _ => return Err(ResponseError::from_response(&response)),
             },
             Err(failure @ Failure::Unavailable(_)) => {
                 backoff.after(failure).await?;
@@ -69,13 +72,13 @@ fn choose<'t>(
     cluster: &Cluster,
     topic: &'t Topic,
     key: Option<&str>,
-    refused: &[(String, Refusal)],
+    rejections: &[(String, ResponseError)],
 ) -> Option<(&'t str, i32)> {
-    let is_willing = |(broker, _): &(&str, i32)| refused.iter().all(|(name, _)| name != broker);
+    let has_not_rejected = |(broker, _): &(&str, i32)| rejections.iter().all(|(name, _)| name != broker);
     if let Some(key) = key {
-        return topic.queue_of(key).filter(is_willing);
+        return topic.queue_of(key).filter(has_not_rejected);
     }
-    let mut queues = topic.queues_in_turn().filter(is_willing);
+    let mut queues = topic.queues_round_robin().filter(has_not_rejected);
     queues.clone().find(|(broker, _)| cluster.is_healthy(broker)).or_else(|| queues.next())
 }
 

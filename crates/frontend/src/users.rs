@@ -10,7 +10,7 @@ use protocol::json::JsonBody;
 use protocol::requests::Fields;
 use tokio::time::Instant;
 
-use crate::cluster::cache::{Cache, Caching};
+use crate::cluster::cache::{Cache, CacheConfig};
 use crate::cluster::server::Request;
 use crate::cluster::{CALL_TIMEOUT, Cluster, first_success};
 use crate::refusal::{Code, Refusal};
@@ -20,7 +20,7 @@ pub const MAX_USER_NAME: usize = 256;
 /// A user and ACL as stored on the brokers; `None` if there is no such user with a password.
 type Stored = Option<(UserInfo, Option<AclInfo>)>;
 
-pub struct Rights {
+pub struct Permissions {
     pub access: Arc<Access>,
     users: Cache<Stored>,
 }
@@ -42,14 +42,13 @@ impl Rights {
         }
     }
 
-    pub fn are_on(&self) -> bool {
-        self.access.gate.is_on()
+    pub fn are_enabled(&self) -> bool {
+        self.access.authorizer.is_on()
     }
 
     pub fn are_enforced(&self) -> bool {
-        self.access.gate.mode() == Mode::Enforce
+        self.access.authorizer.mode() == Mode::Enforce
     }
-}
 
 /// Fetches a user and puts it in force.
 async fn fetch(

@@ -19,7 +19,7 @@ type Fetched<V> = Result<Arc<V>, Refusal>;
 type Entries<V> = Mutex<HashMap<String, Entry<V>>>;
 
 #[derive(Clone, Copy)]
-pub struct Caching {
+pub struct CacheConfig {
     /// `metadataRefreshMillis`
     pub refresh: Duration,
     /// `maxCachedNames`
@@ -42,7 +42,7 @@ struct Entry<V> {
 type Fetch<V> = (Instant, watch::Receiver<Option<Fetched<V>>>);
 
 impl<V: Send + Sync + 'static> Cache<V> {
-    pub fn new(Caching { refresh, capacity }: Caching) -> Cache<V> {
+    pub fn new(CacheConfig { refresh, capacity }: CacheConfig) -> Cache<V> {
         Cache { entries: Arc::default(), refresh, capacity }
     }
 
@@ -54,7 +54,7 @@ impl<V: Send + Sync + 'static> Cache<V> {
         fetch: impl FnOnce(Option<Arc<V>>) -> BoxFuture<'static, Result<V, Refusal>>,
     ) -> Fetched<V> {
         let now = Instant::now();
-        let (stale, (begun, mut result)) = {
+        let (stale, (started, mut result)) = {
             let mut entries = self.entries.lock();
             let entry = match entries.get_mut(name) {
                 Some(Entry { value: Some(value), fresh_until, .. }) if now < *fresh_until => {
@@ -62,7 +62,7 @@ impl<V: Send + Sync + 'static> Cache<V> {
                 }
                 Some(entry) => entry,
                 None => {
-                    self.make_room(&mut entries)?;
+                    self.evict_if_full(&mut entries)?;
                     entries.entry(name.to_owned()).or_insert(Entry {
                         value: None,
                         fresh_until: now,
@@ -79,16 +79,16 @@ impl<V: Send + Sync + 'static> Cache<V> {
         };
         let fetched = async {
             let result = result.wait_for(Option::is_some).await.ok().and_then(|result| result.clone());
-            result.unwrap_or_else(|| Err(Refusal::internal("the server is stopping")))
+            result.unwrap_or_else(|| Err(ResponseError::internal("the server is stopping")))
         };
         match stale {
-            Some(stale) => Box::pin(timeout_at(begun + STALE_WAIT, fetched)).await.unwrap_or(Ok(stale)),
+            Some(stale) => Box::pin(timeout_at(started + STALE_WAIT, fetched)).await.unwrap_or(Ok(stale)),
             None => fetched.await,
         }
     }
 
     /// Marks a value as stale, so that the next caller starts a refresh.
-    pub fn doubt(&self, name: &str) {
+    pub fn mark_stale(&self, name: &str) {
         if let Some(entry) = self.entries.lock().get_mut(name) {
             entry.fresh_until = entry.fresh_until.min(Instant::now());
         }
@@ -101,7 +101,7 @@ impl<V: Send + Sync + 'static> Cache<V> {
             let mut entries = entries.lock();
             let old = entries.remove(&name).and_then(|entry| entry.value);
             let fetched =
-                fetched.or_else(|refusal| old.filter(|_| refusal.code >= Code::InternalError).ok_or(refusal));
+                fetched.or_else(|error| old.filter(|_| error.code >= Code::InternalError).ok_or(error));
             if let Ok(value) = &fetched {
                 entries.insert(
                     name,
@@ -117,7 +117,9 @@ impl<V: Send + Sync + 'static> Cache<V> {
         if entries.len() >= self.capacity {
             let idle = entries.iter().filter(|(_, entry)| entry.fetch.is_none());
             let oldest = idle.min_by_key(|(_, entry)| entry.fresh_until).map(|(name, _)| name.clone());
-            entries.remove(&oldest.ok_or_else(|| Refusal::over("maxCachedNames", self.capacity))?);
+            entries.remove(
+                &oldest.ok_or_else(|| ResponseError::limit_reached("maxCachedNames", self.capacity))?,
+            );
         }
         Ok(())
     }
@@ -129,14 +131,14 @@ mod tests {
 
     use super::*;
 
-    const CACHING: Caching = Caching { refresh: Duration::from_secs(5), capacity: 2 };
+    const CACHING: CacheConfig = CacheConfig { refresh: Duration::from_secs(5), capacity: 2 };
 
-    async fn get(cache: &Cache<u8>, name: &str, answer: Result<u8, Code>) -> Result<u8, Code> {
+    async fn get(cache: &Cache<u8>, name: &str, result: Result<u8, Code>) -> Result<u8, Code> {
         let fetch = async move {
             sleep(Duration::from_millis(10)).await;
-            answer.map_err(|code| Refusal::new(code, ""))
+            result.map_err(|code| ResponseError::new(code, ""))
         };
-        cache.get(name, |_| Box::pin(fetch)).await.map(|value| *value).map_err(|refusal| refusal.code)
+        cache.get(name, |_| Box::pin(fetch)).await.map(|value| *value).map_err(|error| error.code)
     }
 
     #[tokio::test(start_paused = true)]
@@ -150,20 +152,21 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_value_outlasts_an_outage_but_not_its_deletion() {
-        let (cache, gone) = (Cache::new(CACHING), Err(Code::TopicNotFound));
-        for (answer, seen) in [(Ok(1), Ok(1)), (Err(Code::ProxyTimeout), Ok(1)), (gone, gone), (Ok(2), Ok(2))]
+    async fn value_survives_an_outage_but_not_deletion() {
+        let (cache, deleted) = (Cache::new(CACHING), Err(Code::TopicNotFound));
+        for (result, expected) in
+            [(Ok(1), Ok(1)), (Err(Code::ProxyTimeout), Ok(1)), (deleted, deleted), (Ok(2), Ok(2))]
         {
-            assert_eq!(get(&cache, "a", answer).await, seen);
+            assert_eq!(get(&cache, "a", result).await, expected);
             sleep(cache.refresh * 3).await;
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_oldest_makes_room() {
+    async fn oldest_entry_is_evicted() {
         let cache = Cache::new(CACHING);
-        for (name, answer, seen) in [("a", 1, 1), ("b", 1, 1), ("c", 1, 1), ("b", 2, 1), ("a", 2, 2)] {
-            assert_eq!(get(&cache, name, Ok(answer)).await, Ok(seen));
+        for (name, result, expected) in [("a", 1, 1), ("b", 1, 1), ("c", 1, 1), ("b", 2, 1), ("a", 2, 2)] {
+            assert_eq!(get(&cache, name, Ok(result)).await, Ok(expected));
         }
     }
 }

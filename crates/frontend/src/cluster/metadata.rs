@@ -10,7 +10,7 @@ use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::codes::RequestCode;
 use protocol::json::JsonBody;
 use protocol::properties::java_hash;
-use protocol::requests::{Fields, ROUTES_COME_IN};
+use protocol::requests::{Fields, REGISTRATION_PENDING};
 use tokio::time::Instant;
 
 use super::server::Request;
@@ -29,12 +29,12 @@ pub struct Topic {
 }
 
 impl Topic {
-    fn new(mut brokers: Vec<QueueData>, kind: String, turn: usize) -> Topic {
+    fn new(mut brokers: Vec<QueueData>, kind: String, cursor: usize) -> Topic {
         brokers.sort_by(|a, b| a.broker_name.cmp(&b.broker_name));
         let open = brokers.iter().enumerate().filter(|(_, broker)| perm::is_writeable(broker.perm));
         let writable =
             open.flat_map(|(at, broker)| (0..broker.write_queue_nums).map(move |id| (at, id))).collect();
-        Topic { brokers, kind, writable, sends: turn.into(), receives: turn.into() }
+        Topic { brokers, kind, writable, sends: cursor.into(), receives: cursor.into() }
     }
 
     /// Returns the queue of a message group or lite topic: the one that Java's proxy chooses.
@@ -45,12 +45,12 @@ impl Topic {
     }
 
     /// Returns the writable queues, starting at the next one on each call.
-    pub fn queues_in_turn(&self) -> impl Iterator<Item = (&str, i32)> + Clone {
+    pub fn queues_round_robin(&self) -> impl Iterator<Item = (&str, i32)> + Clone {
         rotated(&self.writable, &self.sends).map(|queue| self.named(queue))
     }
 
     /// Returns the readable broker groups, starting at the next one on each call.
-    pub fn readable_in_turn(&self) -> impl Iterator<Item = &str> + Clone {
+    pub fn readable_round_robin(&self) -> impl Iterator<Item = &str> + Clone {
         rotated(&self.brokers, &self.receives)
             .filter(|broker| is_readable(broker))
             .map(|broker| &*broker.broker_name)
@@ -69,8 +69,8 @@ pub fn is_readable(broker: &QueueData) -> bool {
     perm::is_readable(broker.perm) && broker.read_queue_nums > 0
 }
 
-fn rotated<'a, T>(all: &'a [T], turn: &AtomicUsize) -> impl Iterator<Item = &'a T> + Clone + use<'a, T> {
-    let (behind, ahead) = all.split_at(turn.fetch_add(1, Relaxed) % all.len().max(1));
+fn rotated<'a, T>(all: &'a [T], cursor: &AtomicUsize) -> impl Iterator<Item = &'a T> + Clone + use<'a, T> {
+    let (behind, ahead) = all.split_at(cursor.fetch_add(1, Relaxed) % all.len().max(1));
     ahead.iter().chain(behind)
 }
 
@@ -116,36 +116,36 @@ impl Cluster {
 
     async fn fetch_topic(self: Arc<Self>, name: String, old: Option<Arc<Topic>>) -> Result<Topic, Refusal> {
         let fields = Fields(&[("topic", &name)]);
-        let asked = self.ask_name_servers(Request::new(RequestCode::GET_ROUTEINFO_BY_TOPIC, &fields)).await;
-        let route: TopicRouteData = asked.map_err(|refusal| match &old {
+        let result =
+            self.query_name_servers(Request::new(RequestCode::GET_ROUTEINFO_BY_TOPIC, &fields)).await;
+        let route: TopicRouteData = result.map_err(|error| match &old {
             // Not a deletion: the name server has just started, or the topic's brokers are restarting.
             Some(old)
-                if refusal.message.contains(ROUTES_COME_IN)
-                    || old.brokers.iter().any(|broker| self.is_away(&broker.broker_name)) =>
+                if error.message.contains(REGISTRATION_PENDING)
+                    || old.brokers.iter().any(|broker| self.is_unavailable(&broker.broker_name)) =>
             {
-                Refusal::internal(refusal.message)
+                ResponseError::internal(error.message)
             }
-            _ => refusal,
+            _ => error,
         })?;
         let unknown = route.broker_datas.iter().filter(|group| self.master(&group.broker_name).is_none());
         unknown.for_each(|group| self.on_listed(group));
         let brokers: Vec<_> = route.queue_datas.iter().map(|broker| broker.broker_name.clone()).collect();
         let kind = match self
-            .ask_any::<TopicConfig>(&brokers, Request::new(RequestCode::GET_TOPIC_CONFIG, &fields))
+            .query_any::<TopicConfig>(&brokers, Request::new(RequestCode::GET_TOPIC_CONFIG, &fields))
             .await
         {
             Ok(mut config) => config.attributes.remove("message.type").unwrap_or_default(),
-            Err(refusal) => old.as_ref().ok_or(refusal)?.kind.clone(),
+            Err(error) => old.as_ref().ok_or(error)?.kind.clone(),
         };
         Ok(Topic::new(route.queue_datas, kind, old.map_or(0, |old| old.sends.load(Relaxed) + 1)))
     }
 
-    /// Says whether a known master has just failed or is no longer listed.
-    fn is_away(&self, broker: &str) -> bool {
-        self.masters
-            .read()
-            .get(broker)
-            .is_some_and(|master| master.server.is_avoided() || master.listed.elapsed() > 2 * super::POLL)
+    /// Returns whether a known master has failed recently or is missing from the name servers' list.
+    fn is_unavailable(&self, broker: &str) -> bool {
+        self.masters.read().get(broker).is_some_and(|master| {
+            master.server.is_avoided() || master.last_listed.elapsed() > 2 * super::POLL_INTERVAL
+        })
     }
 
     async fn fetch_group(
@@ -158,11 +158,12 @@ impl Cluster {
             None => self.broker_names().await,
         };
         let fields = Fields(&[("group", &name)]);
-        match self.ask_any(&brokers, Request::new(RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, &fields)).await {
-            // Older Java brokers say it only in words.
-            Err(refusal)
-                if refusal.code == Code::ConsumerGroupNotFound
-                    || refusal.message.contains("No group in this broker") =>
+        match self.query_any(&brokers, Request::new(RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, &fields)).await
+        {
+            // Older Java brokers report a missing group only in the remark.
+            Err(error)
+                if error.code == Code::ConsumerGroupNotFound
+                    || error.message.contains("No group in this broker") =>
             {
                 Ok(SubscriptionGroupConfig::default())
             }
@@ -172,8 +173,8 @@ impl Cluster {
 
     async fn ask_any<T: JsonBody>(&self, brokers: &[String], request: Request<'_>) -> Result<T, Refusal> {
         let deadline = Instant::now() + CALL_TIMEOUT;
-        let asks = brokers.iter().map(|broker| self.insist(broker, request, deadline)).collect();
-        T::decode(&first_success(asks).await?.body).map_err(Refusal::internal)
+        let attempts = brokers.iter().map(|broker| self.call_with_retry(broker, request, deadline)).collect();
+        T::decode(&first_success(attempts).await?.body).map_err(ResponseError::internal)
     }
 }
 
@@ -183,7 +184,7 @@ mod tests {
 
     /// The expected values come from Guava's `Hashing.consistentHash`.
     #[test]
-    fn message_groups_keep_their_queues_behind_either_proxy() {
+    fn message_groups_map_to_the_same_queues_as_in_the_java_proxy() {
         let bucket = |key| jump_hash(java_hash(key).into(), 100);
         assert_eq!(["", "a", "order-4711", "größe", "customer-123456"].map(bucket), [0, 29, 20, 73, 65,]);
     }

@@ -19,29 +19,29 @@ const POPS_PER_CONNECTION: usize = 8192;
 /// How long a connect failure is returned to all callers before reconnecting.
 const RECONNECT_AFTER: Duration = Duration::from_millis(50);
 /// Grace period for responses from a former master. Without it, a frozen one would block callers until their deadlines.
-const LAST_ANSWERS: Duration = Duration::from_secs(1);
+const RESPONSE_GRACE_PERIOD: Duration = Duration::from_secs(1);
 /// Bounds on how long other broker groups are preferred after a failure: ten times the failed call's duration.
-const AVOID: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
+const AVOID_TIME: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
 
 #[derive(Clone, Copy)]
 pub struct Request<'a> {
     pub code: RequestCode,
     pub fields: &'a (dyn EncodeExt + Sync),
     /// Fields that the typed header lacks.
-    pub more: &'a [(&'a str, &'a str)],
+    pub extra_fields: &'a [(&'a str, &'a str)],
     pub body: &'a [u8],
 }
 
 impl<'a> Request<'a> {
     pub fn new(code: RequestCode, fields: &'a (dyn EncodeExt + Sync)) -> Request<'a> {
-        Request { code, fields, more: &[], body: &[] }
+        Request { code, fields, extra_fields: &[], body: &[] }
     }
 }
 
 impl EncodeExt for Request<'_> {
     fn encode(&self, w: &mut ExtWriter<'_>) {
         self.fields.encode(w);
-        Fields(self.more).encode(w);
+        Fields(self.extra_fields).encode(w);
     }
 }
 
@@ -51,19 +51,19 @@ pub enum Failure {
     /// The request was not sent, or the server responded with a retryable error.
     Unavailable(String),
     /// No response arrived; the request may have been executed.
-    Unanswered(String),
+    NoResponse(String),
     /// The send buffer is full or the request is too large.
     Full(String),
 }
 
-impl From<Failure> for Refusal {
-    fn from(failure: Failure) -> Refusal {
+impl From<Failure> for ResponseError {
+    fn from(failure: Failure) -> ResponseError {
         match failure {
-            Failure::Unavailable(why) => Refusal::new(Code::ProxyTimeout, why),
-            Failure::Unanswered(why) => {
-                Refusal::new(Code::ProxyTimeout, why + "; the request may have been carried out")
+            Failure::Unavailable(reason) => ResponseError::new(Code::ProxyTimeout, reason),
+            Failure::NoResponse(reason) => {
+                ResponseError::new(Code::ProxyTimeout, reason + "; the request may have been executed")
             }
-            Failure::Full(why) => Refusal::new(Code::TooManyRequests, why),
+            Failure::Full(reason) => ResponseError::new(Code::TooManyRequests, reason),
         }
     }
 }
@@ -72,7 +72,7 @@ impl From<CallError> for Failure {
     fn from(error: CallError) -> Failure {
         match error {
             CallError::Connect { .. } => Failure::Unavailable(error.to_string()),
-            CallError::Lost(_) | CallError::Timeout { .. } => Failure::Unanswered(error.to_string()),
+            CallError::Lost(_) | CallError::Timeout { .. } => Failure::NoResponse(error.to_string()),
             CallError::Full(_) | CallError::TooLarge { .. } => Failure::Full(error.to_string()),
         }
     }
@@ -83,24 +83,24 @@ pub struct Server {
     options: ClientOptions,
     /// Sends use a separate connection, because a broker stops reading from a connection whose writes await
     /// replication.
-    sends: Arc<Lane>,
-    others: Arc<Lane>,
+    sends: Arc<LazyConnection>,
+    others: Arc<LazyConnection>,
     /// Each pending pop or pull holds a reference to its connection, so the reference count measures the load.
-    pops: Mutex<Vec<Arc<Lane>>>,
+    pops: Mutex<Vec<Arc<LazyConnection>>>,
     avoided_until: Mutex<Option<Instant>>,
     retired: watch::Sender<bool>,
 }
 
 /// A connection that is opened on demand, by one caller at a time.
 #[derive(Default)]
-struct Lane {
+struct LazyConnection {
     /// Java reads codes above 32,767 only in JSON headers.
     serialization: Serialization,
     open: Mutex<Option<Client>>,
     failed: tokio::sync::Mutex<Option<(Instant, Failure)>>,
 }
 
-impl Lane {
+impl LazyConnection {
     fn open(&self) -> Option<Client> {
         self.open.lock().clone().filter(|client| !client.is_lost() && !client.is_outdated())
     }
@@ -111,7 +111,10 @@ impl Server {
         Server {
             addr: addr.to_owned(),
             options: options.clone(),
-            sends: Arc::new(Lane { serialization: Serialization::Binary, ..Lane::default() }),
+            sends: Arc::new(LazyConnection {
+                serialization: Serialization::Binary,
+                ..LazyConnection::default()
+            }),
             others: Arc::default(),
             pops: Mutex::default(),
             avoided_until: Mutex::default(),
@@ -121,16 +124,17 @@ impl Server {
 
     /// Sends a request and returns the response. A retryable error response becomes a failure.
     pub async fn call(&self, request: Request<'_>, deadline: Instant) -> Result<Response, Failure> {
-        let (begun, mut retired) = (Instant::now(), self.retired.subscribe());
-        let answer = tokio::select! {
+        let (started, mut retired) = (Instant::now(), self.retired.subscribe());
+        let response = tokio::select! {
             biased;
-            answer = self.exchange(request, deadline) => answer,
-            _ = retired.wait_for(|retired| *retired) => Err(Failure::Unanswered(format!("{} is no longer the master", self.addr))),
+            response = self.exchange(request, deadline) => response,
+            _ = retired.wait_for(|retired| *retired) => Err(Failure::NoResponse(format!("{} is no longer the master", self.addr))),
         };
-        // A long poll was meant to take long.
-        let cost = || if is_long_poll(request.code) { Duration::ZERO } else { begun.elapsed() };
-        answer.inspect_err(|_| {
-            *self.avoided_until.lock() = Some(Instant::now() + (cost() * 10).clamp(AVOID.0, AVOID.1))
+        // The duration of a long poll does not indicate a slow server.
+        let cost = || if is_long_poll(request.code) { Duration::ZERO } else { started.elapsed() };
+        response.inspect_err(|_| {
+            *self.avoided_until.lock() =
+                Some(Instant::now() + (cost() * 10).clamp(AVOID_TIME.0, AVOID_TIME.1))
         })
     }
 
@@ -140,7 +144,7 @@ impl Server {
 
     /// Fails the pending calls after a grace period. Called when another member has become the master.
     pub async fn retire(self: Arc<Self>) {
-        sleep(LAST_ANSWERS).await;
+        sleep(RESPONSE_GRACE_PERIOD).await;
         self.retired.send_replace(true);
     }
 
@@ -150,20 +154,23 @@ impl Server {
     }
 
     async fn exchange(&self, request: Request<'_>, deadline: Instant) -> Result<Response, Failure> {
-        let lane = self.lane(request.code);
-        let client = match lane.open() {
+        let connection = self.connection(request.code);
+        let client = match connection.open() {
             Some(client) => client,
             // Boxed, or every waiting call would be as large as a TLS handshake.
-            None => Box::pin(timeout_at(deadline, self.reconnect(&lane)))
+            None => Box::pin(timeout_at(deadline, self.reconnect(&connection)))
                 .await
                 .map_err(|_| Failure::Unavailable(format!("connect to {}: timed out", self.addr)))??,
         };
-        let patience = deadline - Instant::now();
-        let answer = client.start_call(request.code, &request, request.body, patience);
-        let response = answer.await.inspect_err(|error| {
-            // Its other end may be gone without a word. Calls that wait on it keep it open.
-            if matches!(error, CallError::Timeout { .. }) && patience > LAST_ANSWERS && !self.is_avoided() {
-                lane.open.lock().take();
+        let call_timeout = deadline - Instant::now();
+        let pending = client.start_call(request.code, &request, request.body, call_timeout);
+        let response = pending.await.inspect_err(|error| {
+            // The peer may have disappeared without closing the connection. Pending calls keep it open.
+            if matches!(error, CallError::Timeout { .. })
+                && call_timeout > RESPONSE_GRACE_PERIOD
+                && !self.is_avoided()
+            {
+                connection.open.lock().take();
             }
         })?;
         let remark = response.remark.as_deref().unwrap_or("");
@@ -180,28 +187,31 @@ impl Server {
         }
     }
 
-    fn lane(&self, code: RequestCode) -> Arc<Lane> {
+    fn connection(&self, code: RequestCode) -> Arc<LazyConnection> {
         match code {
             RequestCode::SEND_MESSAGE_V2 | RequestCode::SEND_BATCH_MESSAGE => self.sends.clone(),
             _ if is_long_poll(code) => {
-                let mut lanes = self.pops.lock();
-                let free = lanes.iter().find(|lane| Arc::strong_count(lane) <= POPS_PER_CONNECTION).cloned();
-                free.unwrap_or_else(|| lanes.push_mut(Arc::default()).clone())
+                let mut connections = self.pops.lock();
+                let free = connections
+                    .iter()
+                    .find(|connection| Arc::strong_count(connection) <= POPS_PER_CONNECTION)
+                    .cloned();
+                free.unwrap_or_else(|| connections.push_mut(Arc::default()).clone())
             }
             _ => self.others.clone(),
         }
     }
 
-    async fn reconnect(&self, lane: &Lane) -> Result<Client, Failure> {
-        let mut failed = lane.failed.lock().await;
-        if let Some(client) = lane.open() {
+    async fn reconnect(&self, connection: &LazyConnection) -> Result<Client, Failure> {
+        let mut failed = connection.failed.lock().await;
+        if let Some(client) = connection.open() {
             return Ok(client);
         }
         if let Some((_, failure)) = failed.as_ref().filter(|(at, _)| at.elapsed() < RECONNECT_AFTER) {
             return Err(failure.clone());
         }
-        let connected = self.connect(lane.serialization).await;
-        *lane.open.lock() = connected.as_ref().ok().cloned();
+        let connected = self.connect(connection.serialization).await;
+        *connection.open.lock() = connected.as_ref().ok().cloned();
         connected.inspect_err(|failure| *failed = Some((Instant::now(), failure.clone())))
     }
 }
