@@ -6,18 +6,15 @@ fn main() -> anyhow::Result<()> {
 }
 
 fn generate() -> anyhow::Result<String> {
-    let files = protox::compile(
-        ["apache/rocketmq/v2/service.proto"],
-        [concat!(env!("CARGO_MANIFEST_DIR"), "/proto")],
-    )?;
-    let folder = tempfile::tempdir()?;
-    tonic_prost_build::Config::new()
+    let files = protox::compile(["messaging.proto"], [concat!(env!("CARGO_MANIFEST_DIR"), "/proto")])?;
+    let dir = tempfile::tempdir()?;
+    prost_build::Config::new()
         .bytes(["."])
         .btree_map(["."])
         .disable_comments(["."])
-        .out_dir(folder.path())
+        .out_dir(dir.path())
         .compile_fds(files)?;
-    let code = std::fs::read_to_string(folder.path().join("apache.rocketmq.v2.rs"))?;
+    let code = std::fs::read_to_string(dir.path().join("apache.rocketmq.v2.rs"))?;
     Ok(format!(
         "//! The types of `proxy/proto`, where they are documented. Written by `make generate`.\n\n{code}"
     ))

@@ -77,9 +77,9 @@ async fn measure(
     let sender = async |_| {
         let mut times = Vec::new();
         while times.is_empty() || Instant::now() < end {
-            let begun = Instant::now();
+            let started = Instant::now();
             send(numbers.fetch_add(1, Relaxed)).await?;
-            times.push(begun.elapsed().as_micros() as u64);
+            times.push(started.elapsed().as_micros() as u64);
         }
         anyhow::Ok(times)
     };
@@ -128,7 +128,7 @@ async fn direct(broker: &str, pid: u32, seconds: u64) -> Result<Value> {
 
 async fn wait(endpoint: &str, pid: u32, receives: usize, seconds: u64) -> Result<Value> {
     let (mut channels, mut waiting) = (Vec::new(), JoinSet::<Result<()>>::new());
-    let begun = tokio::time::Instant::now();
+    let started = tokio::time::Instant::now();
     for number in 0..receives {
         let group = format!("Idle-{}", number / PER_GROUP);
         if number % PER_GROUP == 0 {
@@ -138,7 +138,8 @@ async fn wait(endpoint: &str, pid: u32, receives: usize, seconds: u64) -> Result
         if number % 20 == 0 {
             // Stagger the receives like real consumers. The send keeps the loop from outpacing the proxy.
             send(&channel, "Load", 0).await?;
-            tokio::time::sleep_until(begun + Duration::from_secs(15) * number as u32 / receives as u32).await;
+            tokio::time::sleep_until(started + Duration::from_secs(15) * number as u32 / receives as u32)
+                .await;
         }
         waiting.spawn(async move {
             loop {
@@ -165,13 +166,13 @@ struct Ledger {
 
 async fn ledger(endpoint: &str) -> Result<Value> {
     let (channel, ledger) = (Channel::connect(endpoint, "ledger").await?, Arc::<Mutex<Ledger>>::default());
-    let (is_over, mut tasks) = (Arc::new(AtomicBool::new(false)), JoinSet::new());
+    let (is_stopped, mut tasks) = (Arc::new(AtomicBool::new(false)), JoinSet::new());
     for first in 0..4 {
         tokio::spawn(consume(channel.clone(), ledger.clone()));
-        tasks.spawn(produce(channel.clone(), first << 32, ledger.clone(), is_over.clone()));
+        tasks.spawn(produce(channel.clone(), first << 32, ledger.clone(), is_stopped.clone()));
     }
     tokio::task::spawn_blocking(|| std::io::read_to_string(std::io::stdin())).await??;
-    is_over.store(true, Relaxed);
+    is_stopped.store(true, Relaxed);
     tasks.join_all().await;
     let lost = |ledger: &Ledger| {
         ledger.acknowledged.iter().filter(|number| !ledger.received.contains(number)).count()
@@ -198,9 +199,9 @@ async fn ledger(endpoint: &str) -> Result<Value> {
 }
 
 /// Tries each message three times, as the SDKs do.
-async fn produce(mut channel: Channel, first: u64, ledger: Arc<Mutex<Ledger>>, is_over: Arc<AtomicBool>) {
+async fn produce(mut channel: Channel, first: u64, ledger: Arc<Mutex<Ledger>>, is_stopped: Arc<AtomicBool>) {
     channel.timeout = TIMEOUT;
-    'messages: for number in (first..).take_while(|_| !is_over.load(Relaxed)) {
+    'messages: for number in (first..).take_while(|_| !is_stopped.load(Relaxed)) {
         sleep(Duration::from_millis(if cfg!(debug_assertions) { 50 } else { 2 })).await;
         for _ in 0..3 {
             if send(&channel, "Ledger", number).await.is_ok() {

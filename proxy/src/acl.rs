@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use access::{Account, Actions, Need, Refused};
+use access::{AccessDenied, Account, Actions, Requirement};
 use frontend::users::MAX_USER_NAME;
 
 use crate::call::Call;
@@ -38,7 +38,7 @@ impl Call {
     /// Returns who has signed the call; `None` if that fails and rights are not enforced.
     pub async fn authenticate(&self) -> Result<Option<Arc<Account>>, Refusal> {
         let Some(Signature { user, date, mac }) = self.signature.as_deref() else {
-            return self.judge(Err(Refused::unsigned()));
+            return self.apply_acl_mode(Err(AccessDenied::unsigned()));
         };
         let rights = &self.proxy().rights;
         rights.load(self.cluster(), user).await?;
@@ -69,7 +69,7 @@ impl Call {
             Err(refused) if self.proxy().rights.access.refuses(&refused, self.connection.source, "gRPC") => {
                 Err(Refusal::new(Code::Unauthorized, refused))
             }
-            verdict => Ok(verdict.ok()),
+            decision => Ok(decision.ok()),
         }
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::Account;
-use bytes::Bytes;
+use futures::FutureExt;
 use hyper::HeaderMap;
 use prost::Message;
 use prost::encoding::{DecodeContext, decode_key, skip_field};
@@ -19,7 +19,7 @@ use crate::server::Connection;
 use crate::state::Proxy;
 
 /// Maximum timeout of a call, also used if the client sends none.
-const LONGEST: Duration = Duration::from_secs(70);
+const MAX_CALL_TIMEOUT: Duration = Duration::from_secs(70);
 /// A call ends this much before its deadline, so that the client learns why it failed.
 const MARGIN: Duration = Duration::from_millis(200);
 const MAX_CLIENT_ID: usize = 255;
@@ -43,8 +43,9 @@ pub struct Call {
 impl Call {
     pub fn new(connection: Arc<Connection>, headers: &HeaderMap) -> Call {
         let text = |name| headers.get(name).and_then(|value| std::str::from_utf8(value.as_bytes()).ok());
-        let timeout =
-            text("grpc-timeout").and_then(grpc::timeout).map_or(LONGEST, |given| given.min(LONGEST));
+        let timeout = text("grpc-timeout")
+            .and_then(grpc::timeout)
+            .map_or(MAX_CALL_TIMEOUT, |given| given.min(MAX_CALL_TIMEOUT));
         Call {
             connection,
             client_id: text("x-mq-client-id").unwrap_or("").trim().to_owned(),
@@ -72,7 +73,7 @@ impl Call {
             ClientIdRequired,
             "x-mq-client-id must have 1 to {MAX_CLIENT_ID} bytes"
         );
-        if self.proxy().rights.are_on() {
+        if self.proxy().permissions.are_enabled() {
             self.account = Box::pin(self.authenticate()).await?;
         }
         Ok(())
@@ -87,23 +88,23 @@ impl Call {
         let Some(length) = reader.length().await? else { return Ok(None) };
         if length > limit {
             let code = if limit > MAX_REQUEST { Code::MessageBodyTooLarge } else { Code::PayloadTooLarge };
-            return Err(Refusal::new(
+            return Err(ResponseError::new(
                 code,
                 format_args!("the request has {length} bytes, the limit is {limit}"),
             ));
         }
-        let permit = self.connection.bytes.take(length)?;
+        let permit = self.connection.bytes.try_acquire(length)?;
         let bytes = reader.take(length).await?;
         require!(
             length <= MAX_ENTRIES || entries(&bytes) <= MAX_ENTRIES,
             PayloadTooLarge,
             "the request has more than {MAX_ENTRIES} entries"
         );
-        Ok(Some((R::decode(bytes).map_err(|error| Refusal::new(Code::BadRequest, error))?, permit)))
+        Ok(Some((R::decode(bytes).map_err(|error| ResponseError::new(Code::BadRequest, error))?, permit)))
     }
 
     /// Authenticates a call with a single request and reads that request.
-    pub async fn only_request<R: Message + Default>(
+    pub async fn read_unary<R: Message + Default>(
         &mut self,
         mut reader: Reader,
         limit: usize,
@@ -111,22 +112,22 @@ impl Call {
         // Stands for the call itself, so that calls whose requests never come are bounded too.
         let _open = self.connection.bytes.take(4096)?;
         self.admit().await?;
-        let request = self.read(&mut reader, limit).await?.ok_or(ReadError::Cut)?;
+        let request = self.read(&mut reader, limit).await?.ok_or(ReadError::Truncated)?;
         require!(reader.length().await?.is_none(), BadRequest, "this RPC takes one request");
         Ok(request)
     }
 
     /// Encodes the complete body of a response. It counts as buffered until it is written.
-    pub fn encode<M: Message>(&self, responses: &[M]) -> Bytes {
+    pub fn encode<M: Message>(&self, responses: &[M]) -> Body {
         let bytes = grpc::encode(responses);
         let permit = self.connection.bytes.charge(bytes.len());
         grpc::counted(bytes, permit)
     }
 }
 
-impl From<ReadError> for Refusal {
-    fn from(error: ReadError) -> Refusal {
-        Refusal::new(Code::BadRequest, error)
+impl From<ReadError> for ResponseError {
+    fn from(error: ReadError) -> ResponseError {
+        ResponseError::new(Code::BadRequest, error)
     }
 }
 

@@ -1,6 +1,6 @@
 //! The settings of a proxy as typed values. Defaults, ranges and descriptions are in [`settings::proxy`].
 
-use std::net::IpAddr;
+use std::ops::Deref;
 use std::time::Duration;
 
 use daemon::config::Unit::Milliseconds;
@@ -164,7 +164,7 @@ impl Config {
         }
         if config.max_polling < config.min_polling {
             let allowed = "grpcClientConsumerMinLongPollingTimeoutMillis or more";
-            read.refuse("grpcClientConsumerMaxLongPollingTimeoutMillis", allowed);
+            read.reject("grpcClientConsumerMaxLongPollingTimeoutMillis", allowed);
         }
         config.unknown = read.finish()?;
         Ok(config)

@@ -4,9 +4,9 @@ pub use frontend::refusal::{Code, Refusal, require, success};
 
 use crate::v2::{self, Status};
 
-impl From<Refusal> for Status {
-    fn from(refusal: Refusal) -> Status {
-        Status { code: refusal.code as i32, message: refusal.message }
+impl From<ResponseError> for Status {
+    fn from(error: ResponseError) -> Status {
+        Status { code: error.code as i32, message: error.message }
     }
 }
 
@@ -19,6 +19,6 @@ pub fn overall<'a>(mut entries: impl Iterator<Item = &'a Status>) -> Option<Stat
     let first = entries.next()?;
     Some(match entries.all(|entry| entry.code == first.code) {
         true => first.clone(),
-        false => Refusal::new(Code::MultipleResults, "see the status of each entry").into(),
+        false => ResponseError::new(Code::MultipleResults, "see the status of each entry").into(),
     })
 }

@@ -42,7 +42,7 @@ pub enum ReadError {
     Broken(#[from] hyper::Error),
     /// The stream ended too early.
     #[error("the stream ended before a whole message")]
-    Cut,
+    Truncated,
     /// The message is compressed, which no SDK does.
     #[error("gRPC compression is not supported")]
     Compressed,
@@ -76,7 +76,7 @@ impl Reader {
         let mut whole = Vec::with_capacity(length);
         while whole.len() < length {
             if !self.fill().await? {
-                return Err(ReadError::Cut);
+                return Err(ReadError::Truncated);
             }
             whole.extend_from_slice(&self.rest.split_to(self.rest.len().min(length - whole.len())));
         }
@@ -103,7 +103,7 @@ pub(crate) fn encode<M: Message>(messages: &[M]) -> Vec<u8> {
     for message in messages {
         out.extend([0; PREFIX]);
         let start = out.len();
-        message.encode(&mut out).expect("a Vec grows");
+        message.encode(&mut out).expect("a Vec has no capacity limit");
         let length = (out.len() - start) as u32;
         out[start - 4..start].copy_from_slice(&length.to_be_bytes());
     }

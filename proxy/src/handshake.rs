@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use daemon::tls::{Acceptor, Kind, Mode, Port, Tls};
-use frontend::origin::{Balancers, Origin};
+use frontend::origin::{LoadBalancers, Origin};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
@@ -23,7 +23,7 @@ pub struct Handshake {
     pub acceptor: Acceptor,
     /// Serves TLS clients while TLS is not configured. Most SDKs use TLS by default and accept any certificate.
     self_signed: TlsAcceptor,
-    balancers: Balancers,
+    load_balancers: LoadBalancers,
 }
 
 pub struct Accepted {
@@ -49,7 +49,7 @@ impl Handshake {
         Ok(Handshake {
             acceptor: tls.acceptor(Port::Main).with_alpn(&[b"h2"]),
             self_signed: Arc::new(server).into(),
-            balancers: Balancers::new(&config.proxy_protocol_from),
+            load_balancers: LoadBalancers::new(&config.proxy_protocol_from),
         })
     }
 

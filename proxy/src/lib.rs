@@ -14,7 +14,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 #![warn(missing_docs)]
 
-mod announce;
+mod acl;
 mod call;
 pub mod config;
 pub mod grpc;
@@ -22,7 +22,7 @@ mod handshake;
 mod message;
 mod metrics;
 mod names;
-mod refusal;
+mod registration;
 mod relay;
 mod renew;
 mod rights;
@@ -37,7 +37,7 @@ pub mod time;
 #[rustfmt::skip]
 pub mod v2;
 
-use frontend::{budget, cluster, lease, receipt};
+use frontend::{budget, cluster, in_flight, receipt};
 
 pub use config::Config;
 pub use run::{Listeners, RunError, run};

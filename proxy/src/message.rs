@@ -8,7 +8,7 @@ use frontend::names::is_reserved;
 use protocol::properties::{self, names};
 
 use crate::cluster::metadata::Topic;
-use crate::refusal::{Refusal, require};
+use crate::error::{Result, require};
 use crate::v2::MessageType;
 
 const BORN_HOST: &str = "__BORNHOST";
@@ -23,9 +23,9 @@ pub fn accepted_type(topic: &Topic) -> Option<MessageType> {
 pub fn check_type(topic: &Topic, name: &str, kind: MessageType) -> Result<(), Refusal> {
     let (own, given) = (accepted_type(topic).unwrap_or(kind).as_str_name(), kind.as_str_name());
     require!(
-        own == given,
+        accepted == actual,
         MessagePropertyConflictWithType,
-        "topic {name} has message.type={own} and takes no {given} messages"
+        "topic {name} has message.type={accepted} and takes no {actual} messages"
     );
     Ok(())
 }

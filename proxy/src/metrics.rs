@@ -37,7 +37,7 @@ pub struct Rpc(&'static str);
 pub struct Counters {
     calls: Mutex<BTreeMap<(i32, &'static str), u64>>,
     durations: Family<[(&'static str, &'static str); 1], Histogram>,
-    pub refused: AtomicU64,
+    pub rejected_connections: AtomicU64,
     pub messages_in: AtomicU64,
     pub messages_out: AtomicU64,
 }
@@ -49,7 +49,7 @@ impl Counters {
             durations: Family::new_with_constructor(|| {
                 Histogram::new(exponential_buckets(0.000_125, 2.0, 17))
             }),
-            refused: 0.into(),
+            rejected_connections: 0.into(),
             messages_in: 0.into(),
             messages_out: 0.into(),
         }
@@ -61,8 +61,8 @@ impl Counters {
 
     pub fn record(&self, Rpc(rpc): Rpc, status: &Option<Status>, took: Option<Duration>) {
         *self.calls.lock().entry((status.as_ref().map_or(0, |status| status.code), rpc)).or_default() += 1;
-        if let Some(took) = took {
-            self.durations.get_or_create(&[("rpc", rpc)]).observe(took.as_secs_f64());
+        if let Some(elapsed) = elapsed {
+            self.durations.get_or_create(&[("rpc", rpc)]).observe(elapsed.as_secs_f64());
         }
     }
 }
@@ -73,22 +73,28 @@ pub fn register(metrics: &Metrics, proxy: &Arc<Proxy>) {
         metrics.gauge(name, help, move || read(&proxy) as f64);
     };
     gauge("gantry_proxy_connections", "Open connections.", |p| p.connections.used());
-    gauge("gantry_proxy_waiting_receives", "Receives in progress.", |p| p.receives.used());
-    gauge("gantry_proxy_waiting_receives_limit", "maxWaitingReceives.", |p| p.config.max_waiting_receives);
+    gauge("gantry_proxy_waiting_receives", "ReceiveMessage calls in progress.", |p| p.receives.used());
+    gauge("gantry_proxy_waiting_receives_limit", "Limit on receives (maxWaitingReceives).", |p| {
+        p.config.max_waiting_receives
+    });
     gauge("gantry_proxy_buffered_bytes", "Requests and responses in memory.", |p| p.bytes.used());
-    gauge("gantry_proxy_renewing_messages", "Messages that push consumers hold.", |p| p.renewals.count());
+    gauge("gantry_proxy_renewing_messages", "Messages whose invisible time is renewed.", |p| {
+        p.renewals.count()
+    });
 
     let counter = |name, help, read: fn(&Proxy) -> &AtomicU64| {
         let proxy = proxy.clone();
         metrics.counter(name, help, move || read(&proxy).load(Relaxed) as f64);
     };
-    counter("gantry_proxy_connections_refused", "Connections over maxConnections.", |p| &p.counters.refused);
-    counter("gantry_proxy_broker_retries", "Requests to brokers that were repeated.", |p| &p.cluster.retries);
+    counter("gantry_proxy_connections_refused", "Connections over maxConnections.", |p| {
+        &p.counters.rejected_connections
+    });
+    counter("gantry_proxy_broker_retries", "Requests to brokers that were retried.", |p| &p.cluster.retries);
 
     let durations = proxy.counters.durations.clone();
     metrics.register("gantry_proxy_request_duration_seconds", "Duration of unary calls.", durations);
     let p = proxy.clone();
-    metrics.counters("gantry_proxy_requests", "Answered calls by RPC and status code.", move |emit| {
+    metrics.counters("gantry_proxy_requests", "Completed calls by RPC and status code.", move |emit| {
         for ((code, rpc), count) in &*p.counters.calls.lock() {
             emit(&[("rpc", rpc), ("code", &code.to_string())], *count as f64);
         }

@@ -4,7 +4,7 @@
 pub use frontend::names::topic_name;
 use frontend::names::{group_name, is_legal};
 
-use crate::refusal::{Refusal, require};
+use crate::error::{Result, require};
 use crate::v2::{FilterExpression, FilterType, Resource};
 
 /// Maximum size in bytes of a lite topic's name.
@@ -52,7 +52,7 @@ impl Filter {
     }
 
     /// Returns whether a tag passes the filter. Needed because brokers compare only tag hashes.
-    pub fn admits(&self, tag: Option<&str>) -> bool {
+    pub fn matches_tag(&self, tag: Option<&str>) -> bool {
         self.tags().is_none_or(|mut tags| tags.any(|wanted| Some(wanted) == tag))
     }
 

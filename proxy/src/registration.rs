@@ -26,13 +26,13 @@ use crate::sessions::Profile;
 use crate::state::Proxy;
 
 /// Minimum and maximum interval between two rounds.
-const SOONEST: Duration = Duration::from_millis(500);
-const LATEST: Duration = Duration::from_secs(10);
+const MIN_INTERVAL: Duration = Duration::from_millis(500);
+const MAX_INTERVAL: Duration = Duration::from_secs(10);
 /// Number of clients that fit in one frame even with the largest settings.
-const PER_REQUEST: usize = 8;
+const CLIENTS_PER_REQUEST: usize = 8;
 
 /// A connection to a master and the clients registered over it. The master drops them when the connection closes.
-struct Link {
+struct Registration {
     client: Client,
     /// False once the broker has rejected PROXIED_CLIENTS as unsupported.
     lists_clients: bool,
@@ -42,23 +42,24 @@ struct Link {
 
 pub async fn run(proxy: Arc<Proxy>) {
     let own_id = format!("gantry-proxy@{}", client::message::unique_key());
-    let (mut links, mut masters) = (HashMap::new(), proxy.cluster.changes.subscribe());
+    let (mut registrations, mut masters) = (HashMap::new(), proxy.cluster.changes.subscribe());
     loop {
         proxy.sessions.expire();
         let clients = proxy.sessions.connected();
         let topics = topics_of(&proxy, &clients).await;
         let mut rounds = Vec::new();
         for (broker, server) in proxy.cluster.masters() {
-            let is_here = |name: &str| topics.get(name).is_some_and(|topic| topic.is_on(&broker));
-            let here = clients.iter().filter(|client| client.topics().any(is_here)).cloned().collect();
-            rounds.push(tell(links.remove(&server.addr), server, here, &own_id));
+            let is_on_broker = |name: &str| topics.get(name).is_some_and(|topic| topic.is_on(&broker));
+            let its_clients =
+                clients.iter().filter(|client| client.topics().any(is_on_broker)).cloned().collect();
+            rounds.push(sync_clients(registrations.remove(&server.addr), server, its_clients, &own_id));
         }
-        links = join_all(rounds).await.into_iter().flatten().collect();
-        sleep(SOONEST).await;
+        registrations = join_all(rounds).await.into_iter().flatten().collect();
+        sleep(MIN_INTERVAL).await;
         tokio::select! {
             () = proxy.sessions.changed.notified() => {}
             _ = masters.changed() => {}
-            () = sleep(LATEST) => {}
+            () = sleep(MAX_INTERVAL) => {}
         }
     }
 }
@@ -68,33 +69,42 @@ async fn topics_of(proxy: &Proxy, clients: &[Arc<Profile>]) -> HashMap<String, A
     let names: BTreeSet<String> =
         clients.iter().flat_map(|client| client.topics()).map(str::to_owned).collect();
     let find = |name: String| async move {
-        timeout(SOONEST * 2, proxy.cluster.topic(&name)).await.ok()?.ok().map(|topic| (name, topic))
+        timeout(MIN_INTERVAL * 2, proxy.cluster.topic(&name)).await.ok()?.ok().map(|topic| (name, topic))
     };
     stream::iter(names).map(find).buffer_unordered(256).filter_map(std::future::ready).collect().await
 }
 
 /// Updates the clients registered with one master. After any failure, the next round registers all of them on a new
 /// connection.
-async fn tell(
-    link: Option<Link>,
+async fn sync_clients(
+    registration: Option<Registration>,
     server: Arc<Server>,
     clients: Vec<Arc<Profile>>,
     own_id: &str,
-) -> Option<(String, Link)> {
-    let mut link = match link.filter(|link| !link.client.is_lost() && !link.client.is_outdated()) {
+) -> Option<(String, Registration)> {
+    let mut registration = match registration
+        .filter(|registration| !registration.client.is_lost() && !registration.client.is_outdated())
+    {
         _ if clients.is_empty() => return None,
-        Some(link) => link,
+        Some(registration) => registration,
         None => {
             let client = server.connect(Serialization::Json).await.ok()?;
-            Link { client, lists_clients: true, clients: HashMap::new(), producer_groups: BTreeSet::new() }
+            Registration {
+                client,
+                lists_clients: true,
+                clients: HashMap::new(),
+                producer_groups: BTreeSet::new(),
+            }
         }
     };
-    match link.update(&clients, own_id).await {
-        Ok(()) => return Some((server.addr.clone(), link)),
-        Err(Refusal { code: Code::ProxyTimeout, message }) => debug!("clients not announced: {message}"),
-        Err(Refusal { message, .. }) => warn!(
+    match registration.update(&clients, own_id).await {
+        Ok(()) => return Some((server.addr.clone(), registration)),
+        Err(ResponseError { code: Code::ProxyTimeout, message }) => {
+            debug!("clients not registered: {message}")
+        }
+        Err(ResponseError { message, .. }) => warn!(
             addr = server.addr,
-            "clients not announced, so their transactions are not checked: {message}"
+            "clients not registered, so their transactions are not checked: {message}"
         ),
     }
     None
@@ -104,7 +114,7 @@ impl Link {
     async fn update(&mut self, clients: &[Arc<Profile>], own_id: &str) -> Result<(), Refusal> {
         if self.lists_clients {
             match self.list_clients(clients).await {
-                Err(refusal) if refusal.code == Code::NotImplemented => self.lists_clients = false,
+                Err(error) if error.code == Code::NotImplemented => self.lists_clients = false,
                 listed => return listed,
             }
         }
@@ -114,9 +124,9 @@ impl Link {
     async fn list_clients(&mut self, clients: &[Arc<Profile>]) -> Result<(), Refusal> {
         let (mut before, mut joined) = (std::mem::take(&mut self.clients), Vec::new());
         for client in clients {
-            let id = &client.listing.connection.client_id;
-            if before.remove(id).is_none_or(|told| !Arc::ptr_eq(&told, client)) {
-                joined.push(client.listing.clone());
+            let id = &client.metadata.connection.client_id;
+            if before.remove(id).is_none_or(|registered| !Arc::ptr_eq(&registered, client)) {
+                joined.push(client.metadata.clone());
             }
             self.clients.insert(id.clone(), client.clone());
         }
@@ -126,7 +136,7 @@ impl Link {
             .extend(left.chunks(1024).map(|left| ProxiedClients { left: left.to_vec(), joined: Vec::new() }));
         changes.extend(
             joined
-                .chunks(PER_REQUEST)
+                .chunks(CLIENTS_PER_REQUEST)
                 .map(|joined| ProxiedClients { left: Vec::new(), joined: joined.to_vec() }),
         );
         for change in changes {
@@ -137,11 +147,15 @@ impl Link {
 
     async fn heartbeat(&mut self, clients: &[Arc<Profile>], own_id: &str) -> Result<(), Refusal> {
         let groups: BTreeSet<String> =
-            clients.iter().flat_map(|client| client.listing.producer_groups.clone()).collect();
-        // Checks that reach no producer would still count toward the broker's limit.
-        for gone in self.producer_groups.difference(&groups) {
-            self.call(RequestCode::UNREGISTER_CLIENT, &[("clientID", own_id), ("producerGroup", gone)], &[])
-                .await?;
+            clients.iter().flat_map(|client| client.metadata.producer_groups.clone()).collect();
+        // Transaction checks that reach no producer would still count toward the broker's check limit.
+        for removed in self.producer_groups.difference(&groups) {
+            self.call(
+                RequestCode::UNREGISTER_CLIENT,
+                &[("clientID", own_id), ("producerGroup", removed)],
+                &[],
+            )
+            .await?;
         }
         let heartbeat = HeartbeatData {
             client_id: own_id.to_owned(),

@@ -29,7 +29,7 @@ pub fn on_request(proxy: &Arc<Proxy>, request: ServerRequest) {
         RequestCode::CHECK_TRANSACTION_STATE => _ = check_transaction(proxy, &request),
         RequestCode::NOTIFY_UNSUBSCRIBE_LITE => _ = unsubscribe(proxy, &request),
         RequestCode::GET_CONSUMER_RUNNING_INFO | RequestCode::CONSUME_MESSAGE_DIRECTLY => {
-            tokio::spawn(answer(consumer(proxy, &request), request));
+            tokio::spawn(forward_to_consumer(consumer(proxy, &request), request));
         }
         _ => {}
     }
@@ -69,20 +69,20 @@ fn consumer(proxy: &Proxy, request: &ServerRequest) -> Option<(Arc<Profile>, Arc
     proxy.sessions.find(&id).filter(|(profile, _)| profile.group() == Some(&group))
 }
 
-async fn answer(consumer: Option<(Arc<Profile>, Arc<Stream>)>, request: ServerRequest) {
-    let answer = match (consumer, request.code()) {
-        (None, _) => Err(Refusal::internal("the consumer has left its proxy")),
+async fn forward_to_consumer(consumer: Option<(Arc<Profile>, Arc<Stream>)>, request: ServerRequest) {
+    let response = match (consumer, request.code()) {
+        (None, _) => Err(ResponseError::internal("the consumer has left its proxy")),
         (Some((profile, stream)), RequestCode::GET_CONSUMER_RUNNING_INFO) => {
             running_info(&profile, &stream, &request).await
         }
         (Some((profile, stream)), _) => consume(&profile, &stream, &request).await,
     };
     let mut reply = Reply::default();
-    match answer {
+    match response {
         Ok(body) => reply.body = body.to_string().into_bytes(),
-        Err(refusal) => reply.refuse(ResponseCode::SYSTEM_ERROR, refusal.message),
+        Err(error) => reply.set_error(ResponseCode::SYSTEM_ERROR, error.message),
     }
-    request.answer(&reply);
+    request.respond(&reply);
 }
 
 async fn running_info(profile: &Profile, stream: &Stream, request: &ServerRequest) -> Result<Value, Refusal> {
@@ -92,13 +92,13 @@ async fn running_info(profile: &Profile, stream: &Stream, request: &ServerReques
             "PROP_CONSUMEORDERLY": profile.is_orderly.to_string(),
             "PROP_CONSUMER_START_TIMESTAMP": profile.started_ms.to_string(),
         },
-        "subscriptionSet": profile.listing.consumer.as_ref().map(|consumer| &consumer.subscription_data_set),
+        "subscriptionSet": profile.metadata.consumer.as_ref().map(|consumer| &consumer.subscription_data_set),
     });
     if request.fields().get("jstackEnable").as_deref() == Some("true") {
-        let answer = stream
-            .ask(|nonce| Command::PrintThreadStackTraceCommand(PrintThreadStackTraceCommand { nonce }))
+        let response = stream
+            .request(|nonce| Command::PrintThreadStackTraceCommand(PrintThreadStackTraceCommand { nonce }))
             .await?;
-        if let Some(Command::ThreadStackTrace(trace)) = answer.command {
+        if let Some(Command::ThreadStackTrace(trace)) = response.command {
             info["jstack"] = trace.thread_stack_trace().into();
         }
     }
@@ -109,9 +109,10 @@ async fn consume(profile: &Profile, stream: &Stream, request: &ServerRequest) ->
     let (body, begun) = (request.body(), Instant::now());
     let stored = Stored::at(&body, 0)?;
     let message = Some(stored.message(stored.record.topic, None));
-    let answer =
-        stream.ask(|nonce| Command::VerifyMessageCommand(VerifyMessageCommand { nonce, message })).await?;
-    let status = answer.status.unwrap_or_default();
+    let response = stream
+        .request(|nonce| Command::VerifyMessageCommand(VerifyMessageCommand { nonce, message }))
+        .await?;
+    let status = response.status.unwrap_or_default();
     let result = match status.code() {
         Code::Ok => "CR_SUCCESS",
         Code::FailedToConsumeMessage => "CR_LATER",
@@ -121,6 +122,6 @@ async fn consume(profile: &Profile, stream: &Stream, request: &ServerRequest) ->
         "consumeResult": result,
         "remark": format!("{} {}", status.code().as_str_name(), status.message).trim_end(),
         "order": profile.is_orderly,
-        "spentTimeMills": begun.elapsed().as_millis() as u64,
+        "spentTimeMills": started.elapsed().as_millis() as u64,
     }))
 }

@@ -13,19 +13,19 @@ use tokio::time::{Instant, sleep};
 
 use crate::call::Call;
 use crate::cluster::CALL_TIMEOUT;
-use crate::lease::Lease;
-use crate::refusal::Code;
-use crate::server::Connection;
+use crate::connection::Connection;
+use crate::error::Code;
+use crate::in_flight::InFlightMessage;
 use crate::state::Proxy;
 
 /// Maximum number of concurrent renewals.
-const AT_ONCE: usize = 1024;
+const MAX_CONCURRENT_RENEWALS: usize = 1024;
 
 /// The messages being renewed, keyed with the original handle that the client has.
 #[derive(Default)]
-pub struct Renewals(Mutex<HashMap<Lease, Held>>);
+pub struct Renewals(Mutex<HashMap<InFlightMessage, Renewal>>);
 
-struct Held {
+struct Renewal {
     client_id: Arc<str>,
     connection: Weak<Connection>,
     delivered: Instant,
@@ -46,9 +46,9 @@ impl Renewals {
         self.0.lock().len()
     }
 
-    pub fn hold(&self, call: &Call, leases: Vec<Lease>) {
+    pub fn track(&self, call: &Call, messages: Vec<InFlightMessage>) {
         let (client_id, delivered) = (Arc::<str>::from(&*call.client_id), Instant::now());
-        let held = || Held {
+        let renewal = || Renewal {
             client_id: client_id.clone(),
             connection: Arc::downgrade(&call.connection),
             delivered,
@@ -57,63 +57,75 @@ impl Renewals {
                 Current { handle: None, expires: delivered + call.proxy().config.push_invisible }.into(),
             ),
         };
-        self.0.lock().extend(leases.into_iter().map(|lease| (lease, held())));
+        self.0.lock().extend(messages.into_iter().map(|in_flight| (in_flight, renewal())));
     }
 
     /// Stops renewing a message and returns it with its current handle.
-    pub async fn release(&self, lease: Lease) -> Lease {
+    pub async fn release(&self, in_flight: InFlightMessage) -> InFlightMessage {
         let current = {
             let mut all = self.0.lock();
-            let Some(held) = all.get_mut(&lease) else { return lease };
-            if held.current.try_lock().is_ok_and(|current| current.handle.is_none()) {
-                all.remove(&lease);
-                return lease;
+            let Some(renewal) = all.get_mut(&in_flight) else { return in_flight };
+            if renewal.current.try_lock().is_ok_and(|current| current.handle.is_none()) {
+                all.remove(&in_flight);
+                return in_flight;
             }
             // Retain the entry until it expires, since the client may retry its request.
-            held.is_released = true;
-            held.current.clone()
+            renewal.is_released = true;
+            renewal.current.clone()
         };
         let handle = current.lock().await.handle.clone();
-        Lease { handle: handle.unwrap_or(lease.handle), ..lease }
+        InFlightMessage { handle: handle.unwrap_or(in_flight.handle), ..in_flight }
     }
 
     /// Returns the messages that a client has not released.
-    pub fn held_by(&self, client_id: &str, group: &str) -> Vec<Lease> {
+    pub fn in_flight_of(&self, client_id: &str, group: &str) -> Vec<InFlightMessage> {
         let all = self.0.lock();
-        let held = all.iter().filter(|(lease, held)| {
-            *held.client_id == *client_id && lease.group == group && !held.is_released
+        let renewal = all.iter().filter(|(in_flight, renewal)| {
+            *renewal.client_id == *client_id && in_flight.group == group && !renewal.is_released
         });
-        held.map(|(lease, _)| lease.clone()).collect()
+        renewal.map(|(in_flight, _)| in_flight.clone()).collect()
     }
 
-    /// Says whether a connection has slow messages, which would come again if its client moved to another proxy.
-    pub fn depend_on(&self, connection: &Connection) -> bool {
-        let is_slow = |held: &Held| !held.is_released && held.delivered.elapsed() > Duration::from_secs(1);
-        self.0.lock().values().any(|held| std::ptr::eq(held.connection.as_ptr(), connection) && is_slow(held))
+    /// Returns whether a connection has long-running messages, which would be redelivered if its client moved to
+    /// another proxy.
+    pub fn has_slow_messages(&self, connection: &Connection) -> bool {
+        let is_slow =
+            |renewal: &Renewal| !renewal.is_released && renewal.delivered.elapsed() > Duration::from_secs(1);
+        self.0
+            .lock()
+            .values()
+            .any(|renewal| std::ptr::eq(renewal.connection.as_ptr(), connection) && is_slow(renewal))
     }
 
     /// Removes expired entries and returns the messages in the last third of their invisible time.
-    fn due(&self, proxy: &Proxy, now: Instant) -> Vec<Lease> {
+    fn due(&self, proxy: &Proxy, now: Instant) -> Vec<InFlightMessage> {
         let mut due = Vec::new();
-        self.0.lock().retain(|lease, held| {
-            let Ok(current) = held.current.try_lock() else { return true };
-            if current.expires - now <= proxy.config.push_invisible / 3 && held.is_wanted(proxy, now) {
-                due.push(lease.clone());
+        self.0.lock().retain(|in_flight, renewal| {
+            let Ok(current) = renewal.current.try_lock() else { return true };
+            if current.expires - now <= proxy.config.push_invisible / 3 && renewal.should_renew(proxy, now) {
+                due.push(in_flight.clone());
             }
             now < current.expires
         });
         due
     }
 
-    fn lock_for_renewal(&self, lease: &Lease) -> Option<OwnedMutexGuard<Current>> {
-        self.0.lock().get(lease).filter(|held| !held.is_released)?.current.clone().try_lock_owned().ok()
+    fn lock_for_renewal(&self, in_flight: &InFlightMessage) -> Option<OwnedMutexGuard<Current>> {
+        self.0
+            .lock()
+            .get(in_flight)
+            .filter(|renewal| !renewal.is_released)?
+            .current
+            .clone()
+            .try_lock_owned()
+            .ok()
     }
 }
 
-impl Held {
+impl Renewal {
     /// Returns whether to keep renewing. A failed connection may have lost the message, so a client that has
     /// reconnected does not count.
-    fn is_wanted(&self, proxy: &Proxy, now: Instant) -> bool {
+    fn should_renew(&self, proxy: &Proxy, now: Instant) -> bool {
         let is_connected =
             self.connection.upgrade().is_some_and(|connection| !connection.closing.is_triggered());
         is_connected && !self.is_released && now - self.delivered < proxy.config.renew_max
@@ -125,12 +137,12 @@ pub async fn run(proxy: Arc<Proxy>) {
     loop {
         sleep(proxy.config.push_invisible / 20).await;
         while running.try_join_next().is_some() {}
-        for lease in proxy.renewals.due(&proxy, Instant::now()) {
-            if running.len() >= AT_ONCE {
+        for in_flight in proxy.renewals.due(&proxy, Instant::now()) {
+            if running.len() >= MAX_CONCURRENT_RENEWALS {
                 running.join_next().await;
             }
-            if let Some(current) = proxy.renewals.lock_for_renewal(&lease) {
-                running.spawn(renew(proxy.clone(), lease, current));
+            if let Some(current) = proxy.renewals.lock_for_renewal(&in_flight) {
+                running.spawn(renew(proxy.clone(), in_flight, current));
             }
         }
     }

@@ -29,13 +29,13 @@ pub fn answer(connection: Arc<Connection>, request: Request<Incoming>) -> BoxFut
     macro_rules! unary {
         ($handler:path, $limit:expr) => {
             Box::pin(async move {
-                let begun = Instant::now();
-                let handled = in_time(call.deadline, async {
-                    let (request, _buffered) = call.only_request(reader, $limit).await?;
+                let started = Instant::now();
+                let handled = with_deadline(call.deadline, async {
+                    let (request, _buffered) = call.read_unary(reader, $limit).await?;
                     $handler(&call, request).await
                 })
                 .await;
-                let refusal = handled.as_ref().err().cloned();
+                let error = handled.as_ref().err().cloned();
                 let mut response = handled.unwrap_or_default();
                 response.status = refusal.map(Into::into).or(response.status).or_else(ok);
                 call.proxy().counters.record(rpc, &response.status, Some(begun.elapsed()));

@@ -85,7 +85,7 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
     health.set_started();
 
     if let Ok(addr) = listeners.grpc.local_addr() {
-        info!(%addr, "proxy listens");
+        info!(%addr, "proxy listening");
     }
     let http = async {
         match listeners.http {

@@ -71,16 +71,16 @@ pub async fn serve(listener: TcpListener, proxy: Arc<Proxy>, handshake: Arc<Hand
     let _ = timeout(proxy.config.shutdown_timeout, closed).await;
     if proxy.receives.used() > 0 {
         // Allow time to release messages that arrive for receives that have already ended.
-        sleep(NOTICE).await;
+        sleep(GOAWAY_GRACE_PERIOD).await;
     }
 }
 
-async fn admit(socket: TcpStream, _permit: Permit, proxy: Arc<Proxy>, handshake: Arc<Handshake>) {
+async fn handle_connection(socket: TcpStream, _permit: Permit, proxy: Arc<Proxy>, handshake: Arc<Handshake>) {
     let accepted = tokio::select! {
         accepted = Box::pin(timeout(proxy.config.keep_alive, handshake.accept(socket))) => accepted,
         () = proxy.stopping.wait() => return,
     };
-    match accepted.unwrap_or_else(|late| Err(late.into())) {
+    match accepted.unwrap_or_else(|elapsed| Err(elapsed.into())) {
         Ok(accepted) => drive(accepted, &proxy, &handshake).await,
         Err(error) => debug!("connection not admitted: {error}"),
     }
@@ -101,25 +101,25 @@ async fn drive(Accepted { stream, kind, addr, source }: Accepted, proxy: &Arc<Pr
     });
     let service = service_fn(|request| {
         connection.was_used.store(true, Relaxed);
-        router::answer(connection.clone(), request).map(Ok::<_, Infallible>)
+        router::dispatch(connection.clone(), request).map(Ok::<_, Infallible>)
     });
     let mut serving = pin!(http2_settings(config).serve_connection(TokioIo::new(stream), service));
     // A separate task, so that these futures are not polled on every frame.
-    let mut leave = JoinSet::new();
+    let mut close_trigger = JoinSet::new();
     let (own, acceptor) = (connection.clone(), handshake.acceptor.clone());
-    leave.spawn(async move {
+    close_trigger.spawn(async move {
         tokio::select! {
             () = own.proxy.stopping.wait() => {}
-            () = acceptor.expels(kind) => {}
-            () = own.grown_old() => {}
-            () = own.fallen_idle() => {}
+            () = acceptor.until_disallowed(kind) => {}
+            () = own.max_age_reached() => {}
+            () = own.idle_timeout_reached() => {}
         }
     });
     tokio::select! {
         _ = &mut serving => {}
-        _ = leave.join_next() => {
+        _ = close_trigger.join_next() => {
             serving.as_mut().graceful_shutdown();
-            if timeout(NOTICE, &mut serving).await.is_err() {
+            if timeout(GOAWAY_GRACE_PERIOD, &mut serving).await.is_err() {
                 connection.closing.trigger();
                 let _ = timeout(config.max_polling + config.shutdown_timeout, serving).await;
             }

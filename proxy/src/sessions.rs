@@ -16,7 +16,7 @@ use crate::refusal::{Code, Refusal, require};
 use crate::service::telemetry::Stream;
 
 /// How long a session without a stream or heartbeats is retained.
-const LINGER: Duration = Duration::from_secs(30);
+const SESSION_RETENTION: Duration = Duration::from_secs(30);
 /// Maximum number of topics per client.
 pub const MAX_TOPICS: usize = 1024;
 
@@ -29,7 +29,7 @@ pub struct Profile {
     pub is_orderly: bool,
     pub started_ms: i64,
     /// The data registered with brokers.
-    pub listing: ProxiedClient,
+    pub metadata: ProxiedClient,
 }
 
 impl Profile {
@@ -46,7 +46,7 @@ impl Profile {
     }
 
     fn produces(&self, topic: &str) -> bool {
-        self.listing.producer_groups.iter().any(|known| known == topic)
+        self.metadata.producer_groups.iter().any(|known| known == topic)
     }
 }
 
@@ -61,7 +61,7 @@ struct Session {
     user: Option<String>,
     /// Oldest first. A client has one stream for each address under which it knows this proxy.
     streams: Vec<Arc<Stream>>,
-    seen: Instant,
+    last_seen: Instant,
 }
 
 impl Session {
@@ -69,7 +69,7 @@ impl Session {
     /// another's.
     fn belongs_to(&self, call: &Call) -> bool {
         let user = call.account.as_ref().map(|account| &account.name);
-        self.user.is_none() || self.user.as_ref() == user || !call.proxy().rights.are_enforced()
+        self.user.is_none() || self.user.as_ref() == user || !call.proxy().permissions.are_enforced()
     }
 }
 
@@ -85,10 +85,12 @@ impl Sessions {
         if let Some(old) = by_id.get(&call.client_id).filter(|old| old.belongs_to(call)) {
             streams.extend(old.streams.iter().filter(|other| !Arc::ptr_eq(other, stream)).cloned());
             // Settings name only the topics that a producer was built with.
-            let learned = old.profile.listing.producer_groups.iter().filter(|topic| !profile.produces(topic));
-            let learned: Vec<_> = learned.filter(|topic| call.may_publish(topic).is_ok()).cloned().collect();
-            profile.listing.producer_groups.extend(learned);
-            profile.listing.producer_groups.truncate(MAX_TOPICS);
+            let learned =
+                old.profile.metadata.producer_groups.iter().filter(|topic| !profile.produces(topic));
+            let learned: Vec<_> =
+                learned.filter(|topic| call.authorize_publish(topic).is_ok()).cloned().collect();
+            profile.metadata.producer_groups.extend(learned);
+            profile.metadata.producer_groups.truncate(MAX_TOPICS);
             profile.started_ms = old.profile.started_ms;
         } else if let Some(other) = by_id.get(&call.client_id) {
             require!(
@@ -105,7 +107,7 @@ impl Sessions {
         let user = call.account.as_ref().map(|account| account.name.clone());
         by_id.insert(
             call.client_id.clone(),
-            Session { profile: Arc::new(profile), user, streams, seen: Instant::now() },
+            Session { profile: Arc::new(profile), user, streams, last_seen: Instant::now() },
         );
         self.changed.notify_one();
         Ok(())
@@ -114,7 +116,7 @@ impl Sessions {
     pub fn on_stream_ended(&self, client_id: &str, stream: &Arc<Stream>) {
         if let Some(session) = self.by_id.lock().get_mut(client_id) {
             session.streams.retain(|other| !Arc::ptr_eq(other, stream));
-            session.seen = Instant::now();
+            session.last_seen = Instant::now();
             self.changed.notify_one();
         }
     }
@@ -123,10 +125,10 @@ impl Sessions {
     pub fn on_transaction(&self, call: &Call, topic: &str) {
         if let Some(session) = self.by_id.lock().get_mut(&call.client_id)
             && !session.profile.produces(topic)
-            && session.profile.listing.producer_groups.len() < MAX_TOPICS
+            && session.profile.metadata.producer_groups.len() < MAX_TOPICS
             && session.belongs_to(call)
         {
-            Arc::make_mut(&mut session.profile).listing.producer_groups.push(topic.to_owned());
+            Arc::make_mut(&mut session.profile).metadata.producer_groups.push(topic.to_owned());
             self.changed.notify_one();
         }
     }
@@ -135,9 +137,9 @@ impl Sessions {
         let mut by_id = self.by_id.lock();
         let session = by_id.get_mut(&call.client_id).filter(|session| session.belongs_to(call));
         let session = session.ok_or_else(|| {
-            Refusal::new(Code::UnrecognizedClientType, "this proxy has no settings of this client")
+            ResponseError::new(Code::UnrecognizedClientType, "this proxy has no settings of this client")
         })?;
-        session.seen = Instant::now();
+        session.last_seen = Instant::now();
         Ok(session.profile.clone())
     }
 
@@ -147,7 +149,9 @@ impl Sessions {
     }
 
     pub fn expire(&self) {
-        self.by_id.lock().retain(|_, session| !session.streams.is_empty() || session.seen.elapsed() < LINGER);
+        self.by_id.lock().retain(|_, session| {
+            !session.streams.is_empty() || session.last_seen.elapsed() < SESSION_RETENTION
+        });
     }
 
     pub fn connected(&self) -> Vec<Arc<Profile>> {

@@ -167,7 +167,7 @@ pub struct Message {
     pub body: ::prost::bytes::Bytes,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct Assignment {
+pub struct ReceiveMessageRequest {
     #[prost(message, optional, tag = "1")]
     pub message_queue: ::core::option::Option<MessageQueue>,
 }

@@ -8,7 +8,7 @@ use protocol::properties::{self, MAX_PROPERTIES, names};
 
 use super::{BORN_HOST, BORN_TIMESTAMP, TRACE_CONTEXT, is_reserved, type_of};
 use crate::Config;
-use crate::refusal::{Refusal, require};
+use crate::error::{Result, require};
 use crate::time::{duration_ms, timestamp_ms};
 use crate::v2::{Encoding, Message, MessageType, SystemProperties};
 
@@ -58,7 +58,9 @@ impl Inbound {
         let kind = type_of(&text);
         let compressed = if system.body_encoding() == Encoding::Gzip { SYS_COMPRESSED } else { 0 };
         Ok(Inbound {
-            sharding_key: given(&system.message_group).or(given(&system.lite_topic)).map(str::to_owned),
+            sharding_key: non_empty(&system.message_group)
+                .or(non_empty(&system.lite_topic))
+                .map(str::to_owned),
             id: system.message_id,
             kind,
             sys_flag: compressed | if kind == MessageType::Transaction { SYS_PREPARED } else { 0 },
@@ -100,7 +102,7 @@ fn push_labels(text: &mut String, system: &SystemProperties) -> Result<(), Refus
         "the message id is blank or has a control character"
     );
     properties::push(text, names::UNIQ_KEY, &system.message_id);
-    if let Some(tag) = given(&system.tag) {
+    if let Some(tag) = non_empty(&system.tag) {
         require!(
             is_label(tag) && !tag.contains('|'),
             IllegalMessageTag,
@@ -151,7 +153,7 @@ fn push_delivery(
         );
         properties::push(text, names::TIMER_DELIVER_MS, &due_ms.to_string());
     }
-    if let Some(group) = given(&system.message_group) {
+    if let Some(group) = non_empty(&system.message_group) {
         require!(
             is_label(group) && group.len() <= MAX_MESSAGE_GROUP,
             IllegalMessageGroup,
@@ -163,13 +165,13 @@ fn push_delivery(
         require!(priority >= 0, BadRequest, "priority {priority} is negative");
         properties::push(text, names::PRIORITY, &priority.to_string());
     }
-    if let Some(name) = given(&system.lite_topic) {
+    if let Some(name) = non_empty(&system.lite_topic) {
         properties::push(text, names::LITE_TOPIC, crate::names::lite_topic(name)?);
     }
     Ok(())
 }
 
-fn given(field: &Option<String>) -> Option<&str> {
+fn non_empty(field: &Option<String>) -> Option<&str> {
     field.as_deref().filter(|text| !text.is_empty())
 }
 

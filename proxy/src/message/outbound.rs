@@ -68,13 +68,13 @@ impl<'a> Stored<'a> {
             _ if self.record.sys_flag & SYS_COMPRESSED == 0 => Encoding::Identity,
             [0x1f, 0x8b, ..] => Encoding::Gzip,
             _ => {
-                let inflated = client::message::read_records(&self.bytes, "").messages.pop()?;
-                return inflated.damage.is_none().then_some((inflated.body, Encoding::Identity));
+                let decoded = client::message::read_records(&self.bytes, "").messages.pop()?;
+                return decoded.damage.is_none().then_some((decoded.body, Encoding::Identity));
             }
         };
         // Java brokers store no checksum with the messages of a batch.
-        let is_sound = self.record.body_crc == 0 || self.record.intact();
-        is_sound.then(|| (self.bytes.slice_ref(self.record.body), encoding))
+        let is_intact = self.record.body_crc == 0 || self.record.intact();
+        is_intact.then(|| (self.bytes.slice_ref(self.record.body), encoding))
     }
 }
 

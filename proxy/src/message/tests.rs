@@ -5,7 +5,7 @@ use super::inbound::Inbound;
 use super::md5;
 use super::outbound::Stored;
 use crate::config::tests::defaults;
-use crate::refusal::Code;
+use crate::error::Code;
 use crate::time::timestamp;
 use crate::v2::{Digest, DigestType, Encoding, Message, MessageType, Resource, SystemProperties};
 
@@ -38,7 +38,7 @@ fn deliver(record: NewRecord<'_>, damage: fn(&mut [u8])) -> Message {
 }
 
 #[test]
-fn a_message_is_stored_in_javas_form_and_comes_back_whole() {
+fn message_is_stored_in_java_format_and_round_trips() {
     let inbound = Inbound::read(message(|_| ()), "T", &defaults(), 2000).unwrap();
     assert_eq!(
         inbound.properties.replace('\u{1}', "=").replace('\u{2}', ";"),
@@ -60,46 +60,46 @@ fn a_message_is_stored_in_javas_form_and_comes_back_whole() {
 }
 
 #[test]
-fn no_field_can_smuggle_in_a_property() {
+fn fields_cannot_inject_a_property() {
     const BAD: &str = "x\u{2}WAIT\u{1}false";
-    let refused = |change| Inbound::read(message(change), "T", &defaults(), 0).unwrap_err().code;
-    assert_eq!(refused(|system| system.message_id = BAD.into()), Code::IllegalMessageId);
-    assert_eq!(refused(|system| system.tag = Some(BAD.into())), Code::IllegalMessageTag);
-    assert_eq!(refused(|system| system.keys.push(BAD.into())), Code::IllegalMessageKey);
-    assert_eq!(refused(|system| system.born_host = BAD.into()), Code::BadRequest);
-    assert_eq!(refused(|system| system.trace_context = Some(BAD.into())), Code::BadRequest);
-    assert_eq!(refused(|system| system.message_group = Some(BAD.into())), Code::IllegalMessageGroup);
-    assert_eq!(refused(|system| system.lite_topic = Some(BAD.into())), Code::IllegalLiteTopic);
+    let error_code = |change| Inbound::read(message(change), "T", &defaults(), 0).unwrap_err().code;
+    assert_eq!(error_code(|system| system.message_id = BAD.into()), Code::IllegalMessageId);
+    assert_eq!(error_code(|system| system.tag = Some(BAD.into())), Code::IllegalMessageTag);
+    assert_eq!(error_code(|system| system.keys.push(BAD.into())), Code::IllegalMessageKey);
+    assert_eq!(error_code(|system| system.born_host = BAD.into()), Code::BadRequest);
+    assert_eq!(error_code(|system| system.trace_context = Some(BAD.into())), Code::BadRequest);
+    assert_eq!(error_code(|system| system.message_group = Some(BAD.into())), Code::IllegalMessageGroup);
+    assert_eq!(error_code(|system| system.lite_topic = Some(BAD.into())), Code::IllegalLiteTopic);
 }
 
 #[test]
 fn tag_and_keys_count_toward_the_size_of_the_properties() {
-    let refused =
-        |change| Inbound::read(message(change), "T", &defaults(), 0).err().map(|refusal| refusal.code);
-    assert_eq!(refused(|system| system.tag = Some("t".repeat(16 * 1024 - 4))), None);
+    let error_code =
+        |change| Inbound::read(message(change), "T", &defaults(), 0).err().map(|error| error.code);
+    assert_eq!(error_code(|system| system.tag = Some("t".repeat(16 * 1024 - 4))), None);
     assert_eq!(
-        refused(|system| system.tag = Some("t".repeat(16 * 1024 - 3))),
+        error_code(|system| system.tag = Some("t".repeat(16 * 1024 - 3))),
         Some(Code::MessagePropertiesTooLarge)
     );
 }
 
 #[test]
 fn zlib_is_inflated_and_a_damaged_body_gets_no_valid_digest() {
-    let seen =
+    let body_and_checksum =
         |message: Message| (message.body, message.system_properties.unwrap().body_digest.unwrap().checksum);
     let zlib = &[120, 156, 75, 76, 74, 6, 0, 2, 77, 1, 39];
     assert_eq!(
-        seen(deliver(NewRecord { sys_flag: 1, ..NewRecord::of("T", 0, zlib) }, |_| ())),
+        body_and_checksum(deliver(NewRecord { sys_flag: 1, ..NewRecord::of("T", 0, zlib) }, |_| ())),
         ("abc".into(), ABC.into())
     );
     assert_eq!(
-        seen(deliver(NewRecord::of("T", 0, b"abc"), |bytes| bytes[88] = b'x')),
+        body_and_checksum(deliver(NewRecord::of("T", 0, b"abc"), |bytes| bytes[88] = b'x')),
         ("xbc".into(), "0".repeat(32))
     );
 }
 
 #[test]
-fn md5_is_right_around_the_end_of_a_block() {
+fn md5_is_correct_at_block_boundaries() {
     for (length, digest) in [
         (0, "D41D8CD98F00B204E9800998ECF8427E"),
         (55, "EF1772B6DFF9A122358552954AD0DF65"),

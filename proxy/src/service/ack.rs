@@ -16,13 +16,16 @@ use crate::v2::{
 
 /// Maximum concurrent acknowledgements per call. The broker's batch request is not used because it hides which ones
 /// failed.
-const AT_ONCE: usize = 64;
+const MAX_CONCURRENT_ACKS: usize = 64;
 
 pub async fn ack(call: &Call, request: AckMessageRequest) -> Result<AckMessageResponse, Refusal> {
     let consumer = Consumer::admit(call, &request.topic, &request.group)?;
     require!(!request.entries.is_empty(), InternalServerError, "the request has no entries");
-    let entries: Vec<_> =
-        stream::iter(request.entries).map(|entry| consumer.ack(entry)).buffered(AT_ONCE).collect().await;
+    let entries: Vec<_> = stream::iter(request.entries)
+        .map(|entry| consumer.ack(entry))
+        .buffered(MAX_CONCURRENT_ACKS)
+        .collect()
+        .await;
     Ok(AckMessageResponse { status: overall(entries.iter().flat_map(|entry| &entry.status)), entries })
 }
 
@@ -31,17 +34,17 @@ pub async fn change(
     request: ChangeInvisibleDurationRequest,
 ) -> Result<ChangeInvisibleDurationResponse, Refusal> {
     let changed = async {
-        let consumer = Consumer::admit(call, &request.topic, &request.group)?;
+        let consumer = Consumer::authorize(call, &request.topic, &request.group)?;
         let invisible_ms = request.invisible_duration.map_or(0, duration_ms);
         check_invisible(invisible_ms, 0)?;
-        let lease = consumer.lease(&request.receipt_handle, request.lite_topic()).await?;
-        lease.change(call.cluster(), invisible_ms, request.suspend(), call.deadline).await
+        let popped = consumer.release_unexpired(&request.receipt_handle, request.lite_topic()).await?;
+        popped.change_invisible_time(call.cluster(), invisible_ms, request.suspend(), call.deadline).await
     };
     Ok(match changed.await {
         Ok(receipt_handle) => ChangeInvisibleDurationResponse { status: None, receipt_handle },
         // Java's client stores the receipt handle before it checks the status.
-        Err(refusal) => ChangeInvisibleDurationResponse {
-            status: Some(refusal.into()),
+        Err(error) => ChangeInvisibleDurationResponse {
+            status: Some(error.into()),
             receipt_handle: request.receipt_handle,
         },
     })
@@ -70,14 +73,14 @@ impl<'a> Consumer<'a> {
         group: &'a Option<Resource>,
     ) -> Result<Self, Refusal> {
         let (topic, group) = (names::topic(topic)?, names::group(group)?);
-        call.may_consume(topic, group)?;
+        call.authorize_consume(topic, group)?;
         Ok(Consumer { call, topic, group })
     }
 
     async fn ack(&self, entry: AckMessageEntry) -> AckMessageResultEntry {
-        let acked = match self.lease(&entry.receipt_handle, entry.lite_topic()).await {
-            Ok(lease) => lease.ack(self.call.cluster(), self.call.deadline).await,
-            Err(refusal) => Err(refusal),
+        let acked = match self.release_unexpired(&entry.receipt_handle, entry.lite_topic()).await {
+            Ok(popped) => popped.ack(self.call.cluster(), self.call.deadline).await,
+            Err(error) => Err(error),
         };
         let status = acked.err().map(Into::into).or_else(ok);
         AckMessageResultEntry { message_id: entry.message_id, receipt_handle: entry.receipt_handle, status }
@@ -87,29 +90,29 @@ impl<'a> Consumer<'a> {
     async fn lease(&self, handle: &str, lite_topic: &str) -> Result<Lease, Refusal> {
         let lease = self.release(handle, lite_topic).await?;
         require!(
-            !lease.receipt()?.handle.is_expired(now_ms()),
+            !popped.receipt()?.handle.is_expired(now_ms()),
             InvalidReceiptHandle,
             "INVALID_RECEIPT_HANDLE: the receipt handle has expired"
         );
-        Ok(lease)
+        Ok(popped)
     }
 
     /// Returns the lease as the broker knows it, no longer renewed.
     async fn release(&self, handle: &str, lite_topic: &str) -> Result<Lease, Refusal> {
         let lite_topic =
             (!lite_topic.is_empty()).then(|| names::lite_topic(lite_topic)).transpose()?.map(str::to_owned);
-        let lease = Lease {
+        let popped = InFlightMessage {
             topic: self.topic.to_owned(),
             group: self.group.to_owned(),
             lite_topic,
             handle: handle.to_owned(),
         };
-        let broker = lease.receipt()?.handle.broker_name;
+        let broker = popped.receipt()?.handle.broker_name;
         require!(
             self.call.cluster().has_broker(broker, self.topic).await?,
             InvalidReceiptHandle,
             "there is no broker {broker:.200}"
         );
-        Ok(self.call.proxy().renewals.release(lease).await)
+        Ok(self.call.proxy().renewals.release(popped).await)
     }
 }

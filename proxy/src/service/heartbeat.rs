@@ -4,7 +4,7 @@ use futures::{StreamExt, stream};
 
 use super::lite;
 use crate::call::Call;
-use crate::refusal::Refusal;
+use crate::error::Result;
 use crate::v2::{
     HeartbeatRequest, HeartbeatResponse, NotifyClientTerminationRequest, NotifyClientTerminationResponse,
 };
@@ -33,8 +33,7 @@ pub async fn terminate(
         // Failing that, they lapse.
         let _ = lite::unsubscribe_all(call, &topic.topic, group).await;
     }
-    let give_back =
-        |lease| async move { proxy.renewals.release(lease).await.give_back(&proxy.cluster).await };
-    stream::iter(proxy.renewals.held_by(&call.client_id, group)).for_each_concurrent(64, give_back).await;
+    let release = |popped| async move { proxy.renewals.release(popped).await.release(&proxy.cluster).await };
+    stream::iter(proxy.renewals.in_flight_of(&call.client_id, group)).for_each_concurrent(64, release).await;
     Ok(Default::default())
 }

@@ -22,7 +22,7 @@ pub async fn sync(
     request: SyncLiteSubscriptionRequest,
 ) -> Result<SyncLiteSubscriptionResponse, Refusal> {
     let (topic, group) = (names::topic(&request.topic)?, names::group(&request.group)?);
-    call.may_consume(topic, group)?;
+    call.authorize_consume(topic, group)?;
     request.lite_topic_set.iter().try_for_each(|name| names::lite_topic(name).map(drop))?;
     let config = call.cluster().group(group, Some(&*call.cluster().topic(topic).await?)).await?;
     require!(
@@ -52,7 +52,7 @@ pub async fn sync(
         offset_option: request.offset_option.and_then(|option| option.offset_type).map(offset_option),
         ..subscription(call, topic, group, action)
     };
-    tell_brokers(call, subscription).await.map(|()| Default::default())
+    update_brokers(call, subscription).await.map(|()| Default::default())
 }
 
 pub async fn unsubscribe_all(call: &Call, topic: &str, group: &str) -> Result<(), Refusal> {
@@ -88,9 +88,9 @@ async fn tell_brokers(call: &Call, subscription: LiteSubscription) -> Result<(),
     let topic = call.cluster().topic(&subscription.topic).await?;
     let body = LiteSubscriptionCtl { subscription_set: vec![subscription] }.encode();
     let request = Request { body: &body, ..Request::new(RequestCode::LITE_SUBSCRIPTION_CTL, &NoFields) };
-    let told: Vec<_> = topic
-        .readable_in_turn()
-        .map(|broker| call.cluster().insist(broker, request, call.deadline))
+    let calls: Vec<_> = topic
+        .readable_round_robin()
+        .map(|broker| call.cluster().call_with_retry(broker, request, call.deadline))
         .collect();
-    join_all(told).await.into_iter().try_for_each(|answer| answer.map(drop))
+    join_all(calls).await.into_iter().try_for_each(|response| response.map(drop))
 }

@@ -29,9 +29,9 @@ use crate::v2::Message;
 /// A new group starts near the end, as with Java's proxy.
 const INIT_MODE_MAX: i32 = 1;
 /// With less time remaining, an empty response ends the receive.
-const LAST_POLL: Duration = Duration::from_millis(200);
+const MIN_POLL_TIME: Duration = Duration::from_millis(200);
 /// Maximum total body size of one response, which only decompressed bodies can reach. Further messages are released.
-const MAX_DELIVERY: usize = 16 << 20;
+const MAX_DELIVERY_BYTES: usize = 16 << 20;
 
 pub struct Pop {
     pub topic_name: String,
@@ -41,11 +41,11 @@ pub struct Pop {
     /// The broker group that the client named, if any.
     pub broker: String,
     pub filter: Filter,
-    pub most: i32,
+    pub max_messages: i32,
     pub invisible_ms: i64,
     pub is_push: bool,
     pub attempt_id: Option<String>,
-    pub until: Instant,
+    pub poll_end: Instant,
     pub _permits: [Permit; 2],
 }
 
@@ -53,35 +53,35 @@ pub struct Pop {
 pub struct Delivery {
     cluster: Arc<Cluster>,
     messages: Vec<Message>,
-    leases: Vec<Lease>,
+    in_flight: Vec<InFlightMessage>,
 }
 
 /// The action for a popped message that is not delivered.
-enum Fate {
+enum UndeliveredAction {
     /// Acknowledge it: its tag only has the same hash as a subscribed one.
     Skip,
     DeadLetter,
-    GiveBack,
+    Release,
 }
 
 type Answer = oneshot::Sender<Result<Delivery, Refusal>>;
 
 impl Pop {
     /// Pops until there is a result to send. Drops `result_tx` if no message arrives in time.
-    pub async fn run(self: Box<Self>, call: Arc<Call>, answer: Answer) {
+    pub async fn run(self: Box<Self>, call: Arc<Call>, result_tx: ResultSender) {
         loop {
-            let (delivery, others) = match self.poll(&call, &answer).await {
-                Ok(Some(sorted)) => sorted,
+            let (delivery, undelivered) = match self.poll(&call, &result_tx).await {
+                Ok(Some(partitioned)) => partitioned,
                 Ok(None) => return,
-                Err(refusal) => return drop(answer.send(Err(refusal))),
+                Err(error) => return drop(result_tx.send(Err(error))),
             };
-            let settled = Box::pin(settle(call.cluster(), others));
+            let settled = Box::pin(settle(call.cluster(), undelivered));
             if !delivery.messages.is_empty() {
-                drop(answer.send(Ok(delivery)));
+                drop(result_tx.send(Ok(delivery)));
                 return settled.await;
             }
             settled.await;
-            if Instant::now() >= self.until {
+            if Instant::now() >= self.poll_end {
                 return;
             }
         }
@@ -99,19 +99,19 @@ impl Pop {
             let failure = match self.attempt(call, broker).await {
                 Ok(response) => match response.code {
                     ResponseCode::SUCCESS if !response.body.is_empty() => {
-                        return self.sort(call, broker, &response).map(Some);
+                        return self.partition(call, broker, &response).map(Some);
                     }
                     ResponseCode::SUCCESS | ResponseCode::POLLING_TIMEOUT | ResponseCode::PULL_NOT_FOUND => {
                         None
                     }
-                    _ => return Err(Refusal::of(&response)),
+                    _ => return Err(ResponseError::from_response(&response)),
                 },
                 Err(failure) => Some(failure),
             };
-            was_reached |= matches!(failure, None | Some(Failure::Unanswered(_)));
+            was_reached |= matches!(failure, None | Some(Failure::NoResponse(_)));
             match failure {
                 // A master that steps down responds early.
-                None if self.until - Instant::now() > LAST_POLL && backoff.pause().await => {}
+                None if self.poll_end - Instant::now() > MIN_POLL_TIME && backoff.pause().await => {}
                 None => break,
                 Some(failure) => match backoff.after(failure).await {
                     Err(_) if was_reached => break,
@@ -129,7 +129,10 @@ impl Pop {
             ((is_named && self.is_push) || cluster.is_healthy(broker), is_named)
         });
         best.ok_or_else(|| {
-            Refusal::new(Code::Forbidden, format_args!("topic {} has no readable queue", self.topic_name))
+            ResponseError::new(
+                Code::Forbidden,
+                format_args!("topic {} has no readable queue", self.topic_name),
+            )
         })
     }
 
@@ -138,9 +141,9 @@ impl Pop {
             consumer_group: self.group_name.as_str().into(),
             topic: self.topic_name.as_str().into(),
             queue_id: -1,
-            max_msg_nums: self.most,
+            max_msg_nums: self.max_messages,
             invisible_time: self.invisible_ms,
-            poll_time: (self.until - Instant::now()).as_millis() as i64,
+            poll_time: (self.poll_end - Instant::now()).as_millis() as i64,
             born_time: now_ms(),
             init_mode: INIT_MODE_MAX,
             exp_type: Some(self.filter.kind.into()),
@@ -148,14 +151,16 @@ impl Pop {
             order: self.group.consume_message_orderly,
             attempt_id: self.attempt_id.as_deref().filter(|id| !id.is_empty()).map(Into::into),
         };
-        let most = self.most.to_string();
-        let lite = [("clientId", &*call.client_id), ("maxMsgNum", &most)];
+        let max_messages = self.max_messages.to_string();
+        let lite = [("clientId", &*call.client_id), ("maxMsgNum", &max_messages)];
         let request = match self.group.lite_parent() {
-            Some(_) => Request { more: &lite, ..Request::new(RequestCode::POP_LITE_MESSAGE, &fields) },
+            Some(_) => {
+                Request { extra_fields: &lite, ..Request::new(RequestCode::POP_LITE_MESSAGE, &fields) }
+            }
             None => Request::new(RequestCode::POP_MESSAGE, &fields),
         };
         // Wait beyond the client's deadline, so that late messages can be released.
-        call.cluster().attempt(broker, request, self.until + CALL_TIMEOUT).await
+        call.cluster().attempt(broker, request, self.poll_end + CALL_TIMEOUT).await
     }
 
     fn sort(
@@ -166,40 +171,41 @@ impl Pop {
     ) -> Result<(Delivery, Vec<(Fate, Lease)>), Refusal> {
         let reply = read_reply(response)?;
         let mut delivery =
-            Delivery { cluster: call.cluster().clone(), messages: Vec::new(), leases: Vec::new() };
-        let (mut others, mut position, mut size) = (Vec::new(), 0, 0);
+            Delivery { cluster: call.cluster().clone(), messages: Vec::new(), in_flight: Vec::new() };
+        let (mut undelivered, mut position, mut size) = (Vec::new(), 0, 0);
         while position < response.body.len() {
             let mut stored = Stored::at(&response.body, position)?;
             position += stored.record.total_size;
-            let lease = self.lease(&reply, broker, &mut stored, delivery.leases.len() + others.len())?;
-            if !self.filter.admits(properties::get(stored.record.properties, names::TAGS)) {
-                others.push((Fate::Skip, lease));
-            } else if stored.record.reconsume_times > self.group.retry_max_times && self.may_give_up() {
-                others.push((Fate::DeadLetter, lease));
-            } else if size > MAX_DELIVERY {
-                others.push((Fate::GiveBack, lease));
+            let popped =
+                self.to_in_flight(&reply, broker, &mut stored, delivery.in_flight.len() + undelivered.len())?;
+            if !self.filter.matches_tag(properties::get(stored.record.properties, names::TAGS)) {
+                undelivered.push((UndeliveredAction::Skip, popped));
+            } else if stored.record.reconsume_times > self.group.retry_max_times && self.may_dead_letter() {
+                undelivered.push((UndeliveredAction::DeadLetter, popped));
+            } else if size > MAX_DELIVERY_BYTES {
+                undelivered.push((UndeliveredAction::Release, popped));
             } else {
                 size += delivery
                     .messages
-                    .push_mut(stored.message(&self.topic_name, Some(lease.handle.clone())))
+                    .push_mut(stored.message(&self.topic_name, Some(popped.handle.clone())))
                     .body
                     .len();
-                delivery.leases.push(lease);
+                delivery.in_flight.push(popped);
             }
         }
         // The client may have stopped reading while this waited.
-        call.connection.bytes.take(0)?;
-        Ok((delivery, others))
+        call.connection.bytes.try_acquire(0)?;
+        Ok((delivery, undelivered))
     }
 
     /// Returns whether messages over the retry limit are dead-lettered. Never for a dead letter topic: its messages
     /// retain their attempt count and would never reach its consumers.
-    fn may_give_up(&self) -> bool {
+    fn may_dead_letter(&self) -> bool {
         self.group.retry_max_times >= 0 && !self.topic_name.starts_with(protocol::names::DLQ_PREFIX)
     }
 
     /// Builds the in-flight message. Also sets the attempt count and, for a lite topic, the offset in the record.
-    fn lease(
+    fn to_in_flight(
         &self,
         reply: &PopMessageReply,
         broker: &str,
@@ -207,14 +213,14 @@ impl Pop {
         index: usize,
     ) -> Result<Lease, Refusal> {
         let (record, is_lite) = (stored.record, self.group.lite_parent().is_some());
-        let (receipt, earlier) = match is_lite {
+        let (receipt, prior_deliveries) = match is_lite {
             true => Receipt::popped_lite(reply, broker, &record, index)
-                .ok_or_else(|| Refusal::internal("the broker sent no offset in the lite topic"))?,
+                .ok_or_else(|| ResponseError::internal("the broker sent no offset in the lite topic"))?,
             false => Receipt::popped(reply, broker, &record),
         };
         (stored.record.reconsume_times, stored.record.queue_offset) =
-            (earlier, receipt.handle.queue_offset as i64);
-        Ok(Lease {
+            (prior_deliveries, receipt.handle.queue_offset as i64);
+        Ok(InFlightMessage {
             topic: self.topic_name.clone(),
             group: self.group_name.clone(),
             lite_topic: is_lite
@@ -239,42 +245,44 @@ fn read_reply(response: &Response) -> Result<PopMessageReply, Refusal> {
         })
     };
     PopMessageReply::decode(&response.fields())
-        .or_else(|missing| lite().ok_or_else(|| Refusal::internal(missing)))
+        .or_else(|missing| lite().ok_or_else(|| ResponseError::internal(missing)))
 }
 
 /// A message for which this fails comes again when its invisible time ends.
 async fn settle(cluster: &Cluster, messages: Vec<(Fate, Lease)>) {
     let deadline = Instant::now() + CALL_TIMEOUT;
-    let one = |(fate, lease): (Fate, Lease)| async move {
-        match fate {
-            Fate::Skip => _ = lease.ack(cluster, deadline).await,
-            Fate::GiveBack => lease.give_back(cluster).await,
-            Fate::DeadLetter => {
-                if let Err(refusal) = lease.dead_letter(cluster, deadline).await {
+    let apply = |(action, popped): (UndeliveredAction, InFlightMessage)| async move {
+        match action {
+            UndeliveredAction::Skip => _ = popped.ack(cluster, deadline).await,
+            UndeliveredAction::Release => popped.release(cluster).await,
+            UndeliveredAction::DeadLetter => {
+                if let Err(error) = popped.dead_letter(cluster, deadline).await {
                     tracing::warn!(
-                        group = lease.group,
-                        "dead letter not stored, trying again later: {}",
-                        refusal.message
+                        group = popped.group,
+                        "dead letter not stored, will retry later: {}",
+                        error.message
                     );
                 }
             }
         }
     };
-    join_all(messages.into_iter().map(one)).await;
+    join_all(messages.into_iter().map(apply)).await;
 }
 
 impl Delivery {
-    pub fn accept(mut self) -> (Vec<Message>, Vec<Lease>) {
-        (std::mem::take(&mut self.messages), std::mem::take(&mut self.leases))
+    pub fn accept(mut self) -> (Vec<Message>, Vec<InFlightMessage>) {
+        (std::mem::take(&mut self.messages), std::mem::take(&mut self.in_flight))
     }
 }
 
 impl Drop for Delivery {
     fn drop(&mut self) {
-        if !self.leases.is_empty() {
-            let (cluster, back) =
-                (self.cluster.clone(), self.leases.drain(..).map(|lease| (Fate::GiveBack, lease)).collect());
-            tokio::spawn(async move { settle(&cluster, back).await });
+        if !self.in_flight.is_empty() {
+            let (cluster, released) = (
+                self.cluster.clone(),
+                self.in_flight.drain(..).map(|popped| (UndeliveredAction::Release, popped)).collect(),
+            );
+            tokio::spawn(async move { settle(&cluster, released).await });
         }
     }
 }

@@ -13,17 +13,20 @@ use crate::v2::{MessageType, RecallMessageRequest, RecallMessageResponse};
 
 pub async fn recall(call: &Call, request: RecallMessageRequest) -> Result<RecallMessageResponse, Refusal> {
     let topic = names::topic(&request.topic)?;
-    call.may_publish(topic)?;
+    call.authorize_publish(topic)?;
     if call.proxy().config.check_message_type {
         check_type(&*call.cluster().topic(topic).await?, topic, MessageType::Delay)?;
     }
     let handle = RecallHandle::decode(&request.recall_handle)
         .filter(|handle| handle.topic == topic && request.recall_handle.len() <= 4096);
-    let handle = handle
-        .ok_or_else(|| Refusal::internal(format_args!("this is not a recall handle of topic {topic}")))?;
+    let handle = handle.ok_or_else(|| {
+        ResponseError::internal(format_args!("this is not a recall handle of topic {topic}"))
+    })?;
     let fields = RecallMessage { topic: topic.into(), recall_handle: request.recall_handle.as_str().into() };
-    let recall =
-        Request { more: &[("producerGroup", topic)], ..Request::new(RequestCode::RECALL_MESSAGE, &fields) };
-    call.cluster().insist(&handle.broker_name, recall, call.deadline).await?;
+    let recall = Request {
+        extra_fields: &[("producerGroup", topic)],
+        ..Request::new(RequestCode::RECALL_MESSAGE, &fields)
+    };
+    call.cluster().call_with_retry(&handle.broker_name, recall, call.deadline).await?;
     Ok(RecallMessageResponse { status: None, message_id: handle.id })
 }

@@ -26,7 +26,7 @@ const MAX_INVISIBLE_MS: i64 = 12 * 3_600_000;
 const MARGIN: Duration = Duration::from_millis(700);
 /// Maximum request size. Its strings go into a remoting header, and an oversized header would make the broker close the
 /// shared connection.
-const LARGEST: usize = MAX_REQUEST / 16;
+const MAX_RECEIVE_REQUEST: usize = MAX_REQUEST / 16;
 
 pub async fn receive(mut call: Call, reader: Reader, rpc: Rpc) -> Body {
     // Boxed, so that its memory is free during the wait.
@@ -34,7 +34,7 @@ pub async fn receive(mut call: Call, reader: Reader, rpc: Rpc) -> Body {
     let call = Arc::new(call);
     let received = match pop {
         Ok(pop) => wait(&call, pop).await,
-        Err(refusal) => Err(refusal),
+        Err(error) => Err(error),
     };
     let (status, messages) =
         received.map_or_else(|refusal| (Some(refusal.into()), Vec::new()), |messages| (ok(), messages));
@@ -52,19 +52,19 @@ async fn prepare(call: &mut Call, reader: Reader) -> Result<Box<Pop>, Refusal> {
     let (proxy, config) = (call.proxy(), &call.proxy().config);
     let queue = request.message_queue.unwrap_or_default();
     let (topic_name, group_name) = (names::topic(&queue.topic)?, names::group(&request.group)?);
-    call.may_consume(topic_name, group_name)?;
+    call.authorize_consume(topic_name, group_name)?;
     let polling = decide_polling(request.long_polling_timeout.map(duration_ms), call.timeout, config)?;
-    let (mut invisible_ms, least) =
+    let (mut invisible_ms, min) =
         (request.invisible_duration.map_or(0, duration_ms), config.min_invisible.as_millis() as i64);
     if !request.auto_renew {
-        check_invisible(invisible_ms, least)?;
+        check_invisible(invisible_ms, min)?;
     } else if proxy.renewals.count() < config.max_renewing_messages {
         invisible_ms = config.push_invisible.as_millis() as i64;
     } else {
-        return Err(Refusal::over("maxRenewingMessages", config.max_renewing_messages));
+        return Err(ResponseError::limit_reached("maxRenewingMessages", config.max_renewing_messages));
     }
     let filter = Filter::read(request.filter_expression)?;
-    let permits = [buffered, proxy.receives.take(1)?];
+    let permits = [buffered, proxy.receives.try_acquire(1)?];
     let topic = proxy.cluster.topic(topic_name).await?;
     let group = proxy.cluster.group(group_name, Some(&topic)).await?;
     Ok(Box::new(Pop {
@@ -74,11 +74,11 @@ async fn prepare(call: &mut Call, reader: Reader) -> Result<Box<Pop>, Refusal> {
         group,
         broker: queue.broker.unwrap_or_default().name,
         filter,
-        most: request.batch_size.clamp(1, MAX_MESSAGES),
+        max_messages: request.batch_size.clamp(1, MAX_MESSAGES),
         invisible_ms,
         is_push: request.auto_renew,
         attempt_id: request.attempt_id,
-        until: begun + polling,
+        poll_end: started + polling,
         _permits: permits,
     }))
 }
@@ -87,9 +87,9 @@ async fn prepare(call: &mut Call, reader: Reader) -> Result<Box<Pop>, Refusal> {
 pub fn check_invisible(ms: i64, least: i64) -> Result<(), Refusal> {
     let too = if ms < least { "small" } else { "large" };
     require!(
-        (least..=MAX_INVISIBLE_MS).contains(&ms),
+        (min..=MAX_INVISIBLE_MS).contains(&ms),
         IllegalInvisibleTime,
-        "the invisibleTime is too {too}: {ms} ms; allowed are {least} to {MAX_INVISIBLE_MS}"
+        "the invisibleTime is too {too}: {ms} ms; allowed are {min} to {MAX_INVISIBLE_MS}"
     );
     Ok(())
 }
@@ -98,15 +98,15 @@ pub fn check_invisible(ms: i64, least: i64) -> Result<(), Refusal> {
 fn decide_polling(wish_ms: Option<i64>, timeout: Duration, config: &Config) -> Result<Duration, Refusal> {
     let least = config.min_polling;
     require!(
-        timeout >= least,
+        timeout >= min,
         IllegalPollingTime,
-        "the call's deadline leaves {timeout:.1?}, long polling needs {least:?}; raise the await duration"
+        "the call's deadline leaves {timeout:.1?}, long polling needs {min:?}; raise the await duration"
     );
     // Older clients send no polling timeout; their deadline is that timeout plus a request timeout of 3 s.
-    let wish = wish_ms.map_or(timeout.saturating_sub(Duration::from_millis(1500)), |ms| {
+    let requested = requested_ms.map_or(timeout.saturating_sub(Duration::from_millis(1500)), |ms| {
         Duration::from_millis(ms.max(0) as u64)
     });
-    Ok(wish.clamp(least, config.max_polling).min(timeout.saturating_sub(MARGIN)))
+    Ok(requested.clamp(min, config.max_polling).min(timeout.saturating_sub(MARGIN)))
 }
 
 /// The pop has a task of its own, because a broker cannot be told that the client has gone.
@@ -119,14 +119,14 @@ async fn wait(call: &Arc<Call>, pop: Box<Pop>) -> Result<Vec<Message>, Refusal> 
     };
     let delivery: Option<Delivery> = tokio::select! {
         biased;
-        answer = answered => answer.ok().transpose()?,
+        result = result_rx => result.ok().transpose()?,
         () = sleep_until(call.deadline) => None,
         () = stopped => None,
     };
-    let (messages, leases) =
-        delivery.ok_or_else(|| Refusal::new(Code::MessageNotFound, "no new message"))?.accept();
+    let (messages, in_flight) =
+        delivery.ok_or_else(|| ResponseError::new(Code::MessageNotFound, "no new message"))?.accept();
     if is_push {
-        call.proxy().renewals.hold(call, leases);
+        call.proxy().renewals.track(call, in_flight);
     }
     Ok(messages)
 }
@@ -137,7 +137,7 @@ mod tests {
     use crate::config::tests::defaults;
 
     #[test]
-    fn polling_follows_the_wish_within_the_bounds_and_the_deadline() {
+    fn polling_timeout_is_clamped_to_the_limits_and_the_deadline() {
         let cases = [
             (Some(10_000), 13, Ok(10_000)),
             (Some(1), 13, Ok(5000)),
@@ -146,9 +146,9 @@ mod tests {
             (None, 13, Ok(11_500)),
             (Some(1000), 4, Err(Code::IllegalPollingTime)),
         ];
-        for (wish, seconds, want) in cases {
-            let polling = decide_polling(wish, Duration::from_secs(seconds), &defaults());
-            assert_eq!(polling.map(|time| time.as_millis()).map_err(|refusal| refusal.code), want);
+        for (requested, seconds, want) in cases {
+            let polling = decide_polling(requested, Duration::from_secs(seconds), &defaults());
+            assert_eq!(polling.map(|time| time.as_millis()).map_err(|error| error.code), want);
         }
     }
 }

@@ -2,7 +2,7 @@
 //! needs no advertised address. Groups without a master stay listed, or a consumer would drop its cached messages from
 //! them.
 
-use access::{Actions, Need};
+use access::{Actions, Requirement};
 use prost::Message;
 use protocol::bodies::route::QueueData;
 use protocol::bodies::topic_config::perm;
@@ -23,7 +23,7 @@ const MAX_ECHOED: usize = 4096;
 
 pub async fn route(call: &Call, request: QueryRouteRequest) -> Result<QueryRouteResponse, Refusal> {
     let name = names::topic(&request.topic)?;
-    call.may(Need::topic(name, Actions::PUB | Actions::SUB))?;
+    call.authorize(Requirement::topic(name, Actions::PUB | Actions::SUB))?;
     let topic = call.cluster().topic(name).await?;
     let queue = queues(&topic, &request.topic, &request.endpoints)?;
     let mut message_queues = Vec::new();
@@ -39,7 +39,7 @@ pub async fn assignment(
     request: QueryAssignmentRequest,
 ) -> Result<QueryAssignmentResponse, Refusal> {
     let (name, group) = (names::topic(&request.topic)?, names::group(&request.group)?);
-    call.may_consume(name, group)?;
+    call.authorize_consume(name, group)?;
     let topic = call.cluster().topic(name).await?;
     let group = call.cluster().group(group, Some(&topic)).await?;
     let queue = queues(&topic, &request.topic, &request.endpoints)?;

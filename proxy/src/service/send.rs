@@ -25,12 +25,12 @@ pub async fn send(call: &Call, request: SendMessageRequest) -> Result<SendMessag
     require!(!given.is_empty(), MessageCorrupted, "no message to send");
     let name = names::topic(&given[0].topic)?.to_owned();
     require!(
-        given.iter().all(|message| message.topic == given[0].topic),
+        incoming.iter().all(|message| message.topic == incoming[0].topic),
         MessageCorrupted,
         "the messages of one call must have one topic"
     );
-    call.may_publish(&name)?;
-    let messages = given
+    call.authorize_publish(&name)?;
+    let messages = incoming
         .into_iter()
         .map(|message| Inbound::read(message, &name, config, now_ms))
         .collect::<Result<Vec<_>, _>>()?;
@@ -42,9 +42,9 @@ pub async fn send(call: &Call, request: SendMessageRequest) -> Result<SendMessag
     for batch in
         messages.chunks(if is_batch(&messages, config.max_message_size) { messages.len() } else { 1 })
     {
-        if let Err(refusal) = store(call, &name, topic.clone(), batch, &mut entries).await {
+        if let Err(error) = store(call, &name, topic.clone(), batch, &mut entries).await {
             // Later messages are not sent, which preserves the order.
-            let failed = SendResultEntry { status: Some(refusal.into()), ..SendResultEntry::default() };
+            let failed = SendResultEntry { status: Some(error.into()), ..SendResultEntry::default() };
             let rest = messages[entries.len()..].iter();
             entries.extend(
                 rest.map(|message| SendResultEntry { message_id: message.id.clone(), ..failed.clone() }),
@@ -85,8 +85,8 @@ async fn store(
         .map(|Inbound { body, properties, .. }| BatchItem { flag: 0, body, properties })
         .collect();
     let Inbound { sys_flag, born_ms, .. } = batch[0];
-    let sent = Batch { topic: name, key, sys_flag, born_ms, items: &items };
-    let (broker, response) = frontend::send::store(cluster, topic, &sent, call.deadline).await?;
+    let request = Batch { topic: name, key, sys_flag, born_ms, items: &items };
+    let (broker, response) = frontend::send::store(cluster, topic, &request, call.deadline).await?;
     call.proxy().counters.messages_in.fetch_add(batch.len() as u64, Relaxed);
     push_entries(&response, &broker, batch, entries)
 }
@@ -111,7 +111,7 @@ fn push_entries(
             }
             MessageType::Transaction => {
                 let physical = physical_offset(&reply.msg_id)
-                    .ok_or_else(|| Refusal::internal("the broker sent no offset id"))?;
+                    .ok_or_else(|| ResponseError::internal("the broker sent no offset id"))?;
                 entry.transaction_id =
                     TransactionId { broker_name, queue_offset: offset, physical, message_id: &message.id }
                         .to_string();

@@ -1,6 +1,6 @@
 //! Validates the settings that a client reports and adds the proxy's values.
 
-use access::{Account, Actions, Need};
+use access::{Account, Actions, Requirement};
 use protocol::bodies::connection::Connection;
 use protocol::bodies::heartbeat::{ConsumeType, ConsumerData, SubscriptionData};
 use protocol::bodies::proxied::ProxiedClient;
@@ -24,9 +24,12 @@ use crate::v2::{
 pub async fn agree(call: &Call, settings: &mut Settings) -> Result<Profile, Refusal> {
     let (mut profile, config) = (profile(call, settings)?, &call.proxy().config);
     require!(profile.topics().count() <= MAX_TOPICS, BadRequest, "a client may name {MAX_TOPICS} topics");
-    // The stream may be older than the user's rights, or than their enforcement.
-    let account =
-        if call.proxy().rights.are_enforced() { call.authenticate().await? } else { call.account.clone() };
+    // The user's ACL or the ACL mode may have changed since the stream was opened.
+    let account = if call.proxy().permissions.are_enforced() {
+        call.authenticate().await?
+    } else {
+        call.account.clone()
+    };
     authorize(call, account.as_deref(), &profile)?;
     settings.metric = Some(Metric::default());
     if let Some(PubSub::Publishing(publishing)) = &mut settings.pub_sub {
@@ -60,10 +63,10 @@ pub async fn agree(call: &Call, settings: &mut Settings) -> Result<Profile, Refu
 
 pub fn authorize(call: &Call, account: Option<&Account>, profile: &Profile) -> Result<(), Refusal> {
     let action = if profile.group().is_some() { Actions::SUB } else { Actions::PUB };
-    let topics = profile.topics().map(|topic| Need::topic(topic, action));
+    let topics = profile.topics().map(|topic| Requirement::topic(topic, action));
     topics
-        .chain(profile.group().map(|group| Need::group(group, action)))
-        .try_for_each(|need| call.may_as(account, need))
+        .chain(profile.group().map(|group| Requirement::group(group, action)))
+        .try_for_each(|requirement| call.authorize_as(account, requirement))
 }
 
 fn profile(call: &Call, settings: &Settings) -> Result<Profile, Refusal> {
@@ -74,10 +77,10 @@ fn profile(call: &Call, settings: &Settings) -> Result<Profile, Refusal> {
         language: language(&agent).to_owned(),
         version: version(&agent.version),
     };
-    let mut listing = ProxiedClient { connection, ..ProxiedClient::default() };
+    let mut metadata = ProxiedClient { connection, ..ProxiedClient::default() };
     let kind = match &settings.pub_sub {
         None => {
-            return Err(Refusal::new(
+            return Err(ResponseError::new(
                 Code::UnrecognizedClientType,
                 "the settings have neither publishing nor subscription",
             ));
@@ -85,11 +88,11 @@ fn profile(call: &Call, settings: &Settings) -> Result<Profile, Refusal> {
         Some(PubSub::Publishing(publishing)) => {
             let topics =
                 publishing.topics.iter().map(|topic| names::topic_name(&topic.name).map(str::to_owned));
-            listing.producer_groups = topics.collect::<Result<_, _>>()?;
+            metadata.producer_groups = topics.collect::<Result<_, _>>()?;
             "producer"
         }
         Some(PubSub::Subscription(subscription)) => {
-            listing.consumer = Some(consumer(subscription)?);
+            metadata.consumer = Some(consumer(subscription)?);
             if matches!(client_type, ClientType::PushConsumer | ClientType::LitePushConsumer) {
                 "push_consumer"
             } else {
@@ -98,7 +101,7 @@ fn profile(call: &Call, settings: &Settings) -> Result<Profile, Refusal> {
         }
     };
     let is_lite = matches!(client_type, ClientType::LitePushConsumer | ClientType::LiteSimpleConsumer);
-    Ok(Profile { kind, is_lite, is_orderly: false, started_ms: now_ms(), listing })
+    Ok(Profile { kind, is_lite, is_orderly: false, started_ms: now_ms(), metadata })
 }
 
 fn consumer(subscription: &Subscription) -> Result<ConsumerData, Refusal> {

@@ -43,7 +43,7 @@ pub fn open(call: Call, reader: Reader, rpc: Rpc) -> Body {
 
 async fn serve(mut call: Call, reader: Reader, stream: Arc<Stream>, rpc: Rpc) {
     let ended = async {
-        let _permit = call.proxy().streams.take(1)?;
+        let _permit = call.proxy().streams.try_acquire(1)?;
         call.admit().await?;
         tokio::select! {
             biased;
@@ -55,15 +55,15 @@ async fn serve(mut call: Call, reader: Reader, stream: Arc<Stream>, rpc: Rpc) {
     }
     .await;
     call.proxy().sessions.on_stream_ended(&call.client_id, &stream);
-    let Err(refusal) = ended else { return };
-    let error = match refusal.code {
+    let Err(error) = ended else { return };
+    let grpc_error = match error.code {
         Code::TooManyRequests => grpc::Error::ResourceExhausted,
         code if code < Code::InternalError => grpc::Error::InvalidArgument,
         _ => grpc::Error::Internal,
     };
     let _ = stream.out.try_send(Frame::trailers(grpc::failure(
-        error,
-        &format!("{} {}", refusal.code as i32, refusal.message),
+        grpc_error,
+        &format!("{} {}", error.code as i32, error.message),
     )));
     call.proxy().counters.record(rpc, &Some(refusal.into()), None);
 }
@@ -73,15 +73,15 @@ async fn listen(call: &Call, mut reader: Reader, stream: &Arc<Stream>, rpc: Rpc)
     let mut kept = None;
     while let Some((command, permit)) = call.read::<TelemetryCommand>(&mut reader, MAX_REQUEST).await? {
         match command.command {
-            Some(Command::Settings(mut given)) => {
-                let profile = Box::pin(settings::agree(call, &mut given)).await?;
-                call.connection.is_pinned.fetch_or(profile.listing.connection.language != "JAVA", Relaxed);
+            Some(Command::Settings(mut reported)) => {
+                let profile = Box::pin(settings::negotiate(call, &mut reported)).await?;
+                call.connection.is_pinned.fetch_or(profile.metadata.connection.language != "JAVA", Relaxed);
                 call.proxy().sessions.on_settings(call, stream, profile)?;
                 stream.send(Command::Settings(given))?;
                 call.proxy().counters.record(rpc, &ok(), None);
                 kept.replace(permit);
             }
-            _ => stream.on_answer(command),
+            _ => stream.on_response(command),
         }
     }
     Ok(())
@@ -91,7 +91,7 @@ async fn listen(call: &Call, mut reader: Reader, stream: &Arc<Stream>, rpc: Rpc)
 async fn keep_authorizing(call: &Call) -> Result<(), Refusal> {
     loop {
         sleep(call.proxy().config.metadata_refresh).await;
-        if call.proxy().rights.are_enforced() {
+        if call.proxy().permissions.are_enforced() {
             let account = Box::pin(call.authenticate()).await?;
             if let Some((profile, _)) = call.proxy().sessions.find(&call.client_id) {
                 settings::authorize(call, account.as_deref(), &profile)?;

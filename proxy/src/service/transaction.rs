@@ -17,12 +17,12 @@ pub async fn end(call: &Call, request: EndTransactionRequest) -> Result<EndTrans
     let (topic, given) = (names::topic(&request.topic)?, &request.transaction_id);
     call.may_publish(topic)?;
     require!(
-        (1..=MAX_PROPERTIES).contains(&given.len()),
+        (1..=MAX_PROPERTIES).contains(&text.len()),
         InvalidTransactionId,
         "the transaction id is empty or too long"
     );
-    let id = TransactionId::parse(given).ok_or_else(|| {
-        Refusal::internal(format_args!("\"{given:.200}\" is not a transaction id of this proxy"))
+    let id = TransactionId::parse(text).ok_or_else(|| {
+        ResponseError::internal(format_args!("\"{text:.200}\" is not a transaction id of this proxy"))
     })?;
     let commit_or_rollback = match request.resolution() {
         TransactionResolution::Commit => SYS_COMMITTED,

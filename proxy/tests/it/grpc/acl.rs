@@ -5,28 +5,28 @@ use protocol::signature::{Key, Secret};
 use proxy::v2::*;
 use serde_json::json;
 
-use crate::grpc::world::*;
+use crate::grpc::fixture::*;
 
 const INNER: (&str, &str) =
     ("innerClientAuthenticationCredentials", r#"{"accessKey":"inner","secretKey":"the-secret-of-a-test"}"#);
 
-async fn start(mode: &str, rights: &[(&str, &str)]) -> World {
-    let mut w = World::start(&[("aclMode", mode), INNER, ("metadataRefreshMillis", "50")]).await;
-    w.state(RequestCode::GET_USER, json!({"username": "app", "password": "right"}));
-    grant(&w, rights);
+async fn start(mode: &str, permissions: &[(&str, &str)]) -> Fixture {
+    let mut w = Fixture::start(&[("aclMode", mode), INNER, ("metadataRefreshMillis", "50")]).await;
+    w.set_response(RequestCode::GET_USER, json!({"username": "app", "password": "right"}));
+    grant(&w, permissions);
     sign(&mut w, "app", "right");
     w
 }
 
-fn grant(w: &World, rights: &[(&str, &str)]) {
-    let entries: Vec<_> = rights
+fn grant(w: &Fixture, permissions: &[(&str, &str)]) {
+    let entries: Vec<_> = permissions
         .iter()
         .map(|(resource, action)| json!({"resource": resource, "actions": [action], "decision": "Allow"}))
         .collect();
-    w.state(RequestCode::GET_ACL, json!({"subject": "User:app", "policies": [{"entries": entries}]}));
+    w.set_response(RequestCode::GET_ACL, json!({"subject": "User:app", "policies": [{"entries": entries}]}));
 }
 
-fn sign(w: &mut World, user: &str, password: &str) {
+fn sign(w: &mut Fixture, user: &str, password: &str) {
     let date = "20260101T000000Z";
     let mac =
         Key::new(&Secret::new(password)).mac(date.as_bytes()).map(|byte| format!("{byte:02X}")).concat();
@@ -36,16 +36,16 @@ fn sign(w: &mut World, user: &str, password: &str) {
     w.channel.metadata.insert("x-mq-date-time", date.parse().unwrap());
 }
 
-async fn route(w: &World) -> Code {
+async fn route(w: &Fixture) -> Code {
     w.code("QueryRoute", QueryRouteRequest { topic: name("T"), endpoints: None }).await.unwrap()
 }
 
 #[tokio::test]
-async fn only_the_right_password_gets_in_and_brokers_see_the_inner_user() {
+async fn only_the_correct_password_is_accepted_and_brokers_see_the_inner_user() {
     let mut w = start("enforce", &[("Topic:T", "Pub")]).await;
-    let (sent, asked) = (w.send(|_| ()), w.one.expect(SEND).await);
-    assert_eq!(asked.fields(["AccessKey"]), ["inner"]);
-    asked.succeed(STORED, b"");
+    let (sent, request) = (w.send(|_| ()), w.one.expect(SEND).await);
+    assert_eq!(request.fields(["AccessKey"]), ["inner"]);
+    request.succeed(STORED, b"");
     assert_eq!(sent.await.unwrap(), Code::Ok);
     sign(&mut w, "app", "wrong");
     assert_eq!(route(&w).await, Code::Unauthorized);
@@ -54,7 +54,7 @@ async fn only_the_right_password_gets_in_and_brokers_see_the_inner_user() {
 }
 
 #[tokio::test]
-async fn every_rpc_needs_its_rights() {
+async fn every_rpc_requires_its_permissions() {
     for only in [("Topic:T", "Sub"), ("Group:G", "Sub")] {
         let mut w = start("enforce", &[only]).await;
         let (topic, group) = (|| name("T"), || name("G"));
@@ -88,65 +88,75 @@ async fn every_rpc_needs_its_rights() {
         assert_eq!(futures::future::try_join_all(calls).await.unwrap(), [Code::Unauthorized; 9]);
         assert_eq!(w.receive(simple()).await.unwrap().0, Code::Unauthorized);
         for settings in [producer(), consumer()] {
-            assert!(w.introduce(settings).await.err().unwrap().to_string().contains("no permission"));
+            assert!(w.open_telemetry(settings).await.err().unwrap().to_string().contains("no permission"));
         }
-        w.one.assert_quiet();
+        w.one.assert_no_request();
     }
 }
 
 #[tokio::test]
-async fn a_revoked_right_ends_the_telemetry_stream_and_a_deleted_user_all_calls() {
+async fn revoked_permission_ends_the_telemetry_stream_and_deleted_user_is_rejected() {
     let w = start("enforce", &[("Topic:T", "Pub")]).await;
-    let (_open, mut commands) = w.introduce(producer()).await.unwrap();
+    let (_open, mut commands) = w.open_telemetry(producer()).await.unwrap();
     grant(&w, &[("Topic:T", "Sub")]);
     assert!(
-        soon(commands.next::<TelemetryCommand>()).await.unwrap_err().to_string().contains("no permission")
+        with_timeout(commands.next::<TelemetryCommand>())
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("no permission")
     );
     assert_eq!(route(&w).await, Code::Ok);
-    w.facts.lock().insert(RequestCode::GET_USER, (ResponseCode::SUCCESS, String::new()));
+    w.canned.lock().insert(RequestCode::GET_USER, (ResponseCode::SUCCESS, String::new()));
     until(async || route(&w).await == Code::Unauthorized).await;
 }
 
 #[tokio::test]
 async fn a_client_id_belongs_to_its_user() {
     let mut w = start("enforce", &[("Topic:T", "Pub")]).await;
-    let _stream = w.introduce(producer()).await.unwrap();
-    w.state(RequestCode::GET_USER, json!({"username": "other", "password": "right"}));
+    let _stream = w.open_telemetry(producer()).await.unwrap();
+    w.set_response(RequestCode::GET_USER, json!({"username": "other", "password": "right"}));
     sign(&mut w, "other", "right");
-    assert!(w.introduce(producer()).await.err().unwrap().to_string().contains("belongs to another user"));
+    assert!(
+        w.open_telemetry(producer()).await.err().unwrap().to_string().contains("belongs to another user")
+    );
     assert_eq!(w.code("NotifyClientTermination", ()).await.unwrap(), Code::UnrecognizedClientType);
 }
 
 #[tokio::test]
-async fn report_mode_counts_and_serves() {
+async fn report_mode_counts_denials_but_serves_the_call() {
     let w = start("report", &[("Topic:Other", "Pub")]).await;
     assert_eq!(route(&w).await, Code::Ok);
-    w.until_shown("/metrics", "gantry_refused_requests_total{reason=\"no_right\"} 1").await;
+    w.until_page_contains("/metrics", "gantry_refused_requests_total{reason=\"no_right\"} 1").await;
 }
 
 #[tokio::test]
-async fn brokers_judge_the_end_of_a_transaction_by_the_clients_rights() {
+async fn brokers_authorize_end_transaction_as_the_client_user() {
     let mut w = start("enforce", &[("Topic:T", "Pub")]).await;
     let mut end =
         EndTransactionRequest { topic: name("T"), transaction_id: "a 5 900 ID".into(), ..Default::default() };
     end.set_resolution(TransactionResolution::Rollback);
-    let (ended, asked) = (w.code("EndTransaction", end), w.one.expect(RequestCode::END_TRANSACTION).await);
-    assert_eq!(asked.fields(["onBehalfOf"]), ["app@127.0.0.1"]);
-    asked.refuse(ResponseCode::NO_PERMISSION);
+    let (ended, request) = (w.code("EndTransaction", end), w.one.expect(RequestCode::END_TRANSACTION).await);
+    assert_eq!(request.fields(["onBehalfOf"]), ["app@127.0.0.1"]);
+    request.respond_with(ResponseCode::NO_PERMISSION);
     assert_eq!(ended.await.unwrap(), Code::Forbidden);
 }
 
 #[tokio::test]
-async fn new_settings_on_an_old_stream_are_judged_by_the_current_rights() {
+async fn new_settings_on_an_open_stream_are_checked_against_the_current_acl() {
     let w = start("enforce", &[("Topic:T", "Pub")]).await;
     let (requests, mut commands) =
-        w.introduce(settings::PubSub::Publishing(Publishing::default())).await.unwrap();
+        w.open_telemetry(settings::PubSub::Publishing(Publishing::default())).await.unwrap();
     grant(&w, &[("Topic:Other", "Pub")]);
     until(async || route(&w).await == Code::Unauthorized).await;
     let settings = Settings { pub_sub: Some(producer()), ..Default::default() };
     let command = Some(telemetry_command::Command::Settings(settings));
     requests.send(TelemetryCommand { status: None, command }).await.unwrap();
     assert!(
-        soon(commands.next::<TelemetryCommand>()).await.unwrap_err().to_string().contains("no permission")
+        with_timeout(commands.next::<TelemetryCommand>())
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("no permission")
     );
 }

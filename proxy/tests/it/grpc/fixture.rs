@@ -17,7 +17,7 @@ use testkit::wait::asynchronous::{until_within, within};
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 
-use crate::grpc::scripted::{Asked, Facts, Scripted};
+use crate::grpc::scripted::{CannedResponses, ReceivedRequest, ScriptedServer};
 
 pub const SEND: RequestCode = RequestCode::SEND_MESSAGE_V2;
 pub const POP: RequestCode = RequestCode::POP_MESSAGE;
@@ -26,11 +26,11 @@ pub const CHANGE: RequestCode = RequestCode::CHANGE_MESSAGE_INVISIBLETIME;
 pub const STORED: &[(&str, &str)] =
     &[("msgId", "7F00000100002A9F0000000000000384"), ("queueId", "0"), ("queueOffset", "5")];
 
-pub struct World {
+pub struct Fixture {
     /// The initial master of group a.
-    pub one: Scripted,
-    pub two: Scripted,
-    pub facts: Facts,
+    pub one: ScriptedServer,
+    pub two: ScriptedServer,
+    pub canned: CannedResponses,
     pub addr: String,
     pub channel: Channel,
     pub shutdown: Shutdown,
@@ -45,10 +45,10 @@ struct AnyResponse {
     status: Option<Status>,
 }
 
-impl World {
-    pub async fn start(settings: &[(&str, &str)]) -> World {
-        let facts = Facts::default();
-        let server = || Scripted::start(facts.clone());
+impl Fixture {
+    pub async fn start(settings: &[(&str, &str)]) -> Fixture {
+        let canned = CannedResponses::default();
+        let server = || ScriptedServer::start(canned.clone());
         let (names, one, two) = tokio::join!(server(), server(), server());
         let always =
             [("namesrvAddr", &*names.addr), ("grpcClientConsumerMaxLongPollingTimeoutMillis", "60000")];
@@ -62,26 +62,26 @@ impl World {
         let (channel, shutdown) = (connect(&addr).await, Shutdown::new());
         let running =
             tokio::spawn(proxy::run(config, Listeners { grpc, http: Some(health) }, shutdown.clone()));
-        let world = World { one, two, facts, addr, channel, shutdown, running, http };
-        world.list(&[("a", &world.one)]);
-        world.state(RequestCode::GET_TOPIC_CONFIG, json!({"attributes": {"message.type": "MIXED"}}));
-        world.state(RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, json!({"retryMaxTimes": 2}));
-        world.state(RequestCode::PROXIED_CLIENTS, json!({}));
-        world.until_shown("/readyz", " 200 ").await;
-        world
+        let fixture = Fixture { one, two, canned, addr, channel, shutdown, running, http };
+        fixture.set_masters(&[("a", &fixture.one)]);
+        fixture.set_response(RequestCode::GET_TOPIC_CONFIG, json!({"attributes": {"message.type": "MIXED"}}));
+        fixture.set_response(RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, json!({"retryMaxTimes": 2}));
+        fixture.set_response(RequestCode::PROXIED_CLIENTS, json!({}));
+        fixture.until_page_contains("/readyz", " 200 ").await;
+        fixture
     }
 
-    pub fn state(&self, code: RequestCode, body: Value) {
-        self.facts.lock().insert(code, (ResponseCode::SUCCESS, body.to_string()));
+    pub fn set_response(&self, code: RequestCode, body: Value) {
+        self.canned.lock().insert(code, (ResponseCode::SUCCESS, body.to_string()));
     }
 
-    pub fn always_refuse(&self, code: RequestCode, with: ResponseCode) {
-        self.facts.lock().insert(code, (with, String::new()));
+    pub fn always_reject(&self, code: RequestCode, with: ResponseCode) {
+        self.canned.lock().insert(code, (with, String::new()));
     }
 
     /// Makes the name server list these masters, each with one queue.
-    pub fn list(&self, masters: &[(&str, &Scripted)]) {
-        let group = |(name, master): &(&str, &Scripted)| {
+    pub fn set_masters(&self, masters: &[(&str, &ScriptedServer)]) {
+        let group = |(name, master): &(&str, &ScriptedServer)| {
             (name.to_string(), json!({"brokerName": name, "brokerAddrs": {"0": master.addr}}))
         };
         let groups: Map<_, _> = masters.iter().map(group).collect();
@@ -89,8 +89,8 @@ impl World {
             .keys()
             .map(|name| json!({"brokerName": name, "perm": 6, "readQueueNums": 1, "writeQueueNums": 1}))
             .collect();
-        self.state(RequestCode::GET_BROKER_CLUSTER_INFO, json!({"brokerAddrTable": groups}));
-        self.state(
+        self.set_response(RequestCode::GET_BROKER_CLUSTER_INFO, json!({"brokerAddrTable": groups}));
+        self.set_response(
             RequestCode::GET_ROUTEINFO_BY_TOPIC,
             json!({"brokerDatas": Vec::from_iter(groups.values()), "queueDatas": queues}),
         );
@@ -102,7 +102,7 @@ impl World {
         request: impl prost::Message + 'static,
     ) -> JoinHandle<R> {
         let channel = self.channel.clone();
-        tokio::spawn(async move { soon(channel.call(rpc, request)).await.unwrap() })
+        tokio::spawn(async move { with_timeout(channel.call(rpc, request)).await.unwrap() })
     }
 
     pub fn code(&self, rpc: &'static str, request: impl prost::Message + 'static) -> JoinHandle<Code> {
@@ -124,7 +124,7 @@ impl World {
         let channel = self.channel.clone();
         tokio::spawn(async move {
             let mut seen = (Code::Unspecified, Vec::new());
-            for part in soon(channel.start("ReceiveMessage", request))
+            for part in with_timeout(channel.start("ReceiveMessage", request))
                 .await
                 .unwrap()
                 .all::<ReceiveMessageResponse>()
@@ -144,11 +144,11 @@ impl World {
     }
 
     /// Opens a telemetry stream and waits for the response to the settings.
-    pub async fn introduce(&self, pub_sub: settings::PubSub) -> std::io::Result<(Requests, Responses)> {
+    pub async fn open_telemetry(&self, pub_sub: settings::PubSub) -> std::io::Result<(Requests, Responses)> {
         let command = Some(Command::Settings(Settings { pub_sub: Some(pub_sub), ..Default::default() }));
         let (requests, mut responses) =
             self.channel.open("Telemetry", TelemetryCommand { status: None, command }).await?;
-        soon(responses.next::<TelemetryCommand>()).await?.unwrap();
+        with_timeout(responses.next::<TelemetryCommand>()).await?.unwrap();
         Ok((requests, responses))
     }
 
@@ -160,10 +160,10 @@ impl World {
     }
 
     pub async fn until_metric(&self, name: &str, value: usize) {
-        self.until_shown("/metrics", &format!("\ngantry_proxy_{name} {value}.0\n")).await;
+        self.until_page_contains("/metrics", &format!("\ngantry_proxy_{name} {value}.0\n")).await;
     }
 
-    pub async fn until_shown(&self, path: &str, text: &str) {
+    pub async fn until_page_contains(&self, path: &str, text: &str) {
         let port = self.http.parse::<std::net::SocketAddr>().unwrap().port();
         until(async || testkit::http::get_async(port, path).await.is_some_and(|page| page.contains(text)))
             .await;
@@ -179,7 +179,7 @@ pub async fn connect(addr: &str) -> Channel {
 /// Shorter than any call's deadline, so that no test passes merely because a call times out.
 const DEADLINE: Duration = Duration::from_secs(45);
 
-pub async fn soon<T>(work: impl Future<Output = T>) -> T {
+pub async fn with_timeout<T>(work: impl Future<Output = T>) -> T {
     within("the call ends", DEADLINE, work).await
 }
 
@@ -233,9 +233,9 @@ pub fn stored(record: NewRecord<'_>) -> Vec<u8> {
 }
 
 /// Responds to a pop or a change of invisible time, and returns the broker's handle.
-pub fn hand_out(asked: &Asked, body: &[u8]) -> String {
+pub fn respond_with_handle(request: &ReceivedRequest, body: &[u8]) -> String {
     let now = now_ms().to_string();
-    asked.succeed(
+    request.succeed(
         &[("popTime", &now), ("invisibleTime", "600000"), ("reviveQid", "1"), ("restNum", "0")],
         body,
     );

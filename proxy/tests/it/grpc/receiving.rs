@@ -4,42 +4,42 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::NewRecord;
 use proxy::v2::*;
 
-use crate::grpc::world::*;
+use crate::grpc::fixture::*;
 
 const VIEW: RequestCode = RequestCode::VIEW_MESSAGE_BY_ID;
 const SEND_BACK: RequestCode = RequestCode::CONSUMER_SEND_MSG_BACK;
 
-async fn deliver(w: &mut World, request: ReceiveMessageRequest) -> String {
+async fn deliver(w: &mut Fixture, request: ReceiveMessageRequest) -> String {
     let received = w.receive(request);
-    hand_out(&w.one.expect(POP).await, &stored(record()));
+    respond_with_handle(&w.one.expect(POP).await, &stored(record()));
     received.await.unwrap().1.remove(0)
 }
 
 #[tokio::test]
-async fn a_receive_and_its_ack_outlast_a_master_that_dies_steps_down_or_freezes() {
-    let mut w = World::start(&[]).await;
+async fn receive_and_ack_survive_a_master_that_crashes_steps_down_or_hangs() {
+    let mut w = Fixture::start(&[]).await;
     let received = w.receive(simple());
-    w.one.expect(POP).await.hang_up();
-    w.one.expect(POP).await.refuse(ResponseCode::SERVICE_NOT_AVAILABLE);
-    w.one.expect(POP).await.refuse(ResponseCode::POLLING_TIMEOUT);
+    w.one.expect(POP).await.disconnect();
+    w.one.expect(POP).await.respond_with(ResponseCode::SERVICE_NOT_AVAILABLE);
+    w.one.expect(POP).await.respond_with(ResponseCode::POLLING_TIMEOUT);
     let _frozen = w.one.expect(POP).await;
-    w.list(&[("a", &w.two)]);
-    let handle = hand_out(&w.two.expect(POP).await, &stored(record())) + " 900";
+    w.set_masters(&[("a", &w.two)]);
+    let handle = respond_with_handle(&w.two.expect(POP).await, &stored(record())) + " 900";
     assert_eq!(received.await.unwrap(), (Code::Ok, vec![handle.clone()]));
 
     let acked = w.ack(&handle);
-    w.two.expect(ACK).await.hang_up();
+    w.two.expect(ACK).await.disconnect();
     w.two.expect(ACK).await.succeed(&[], b"");
     assert_eq!(acked.await.unwrap(), Code::Ok);
 }
 
 #[tokio::test]
-async fn messages_for_a_cancelled_receive_go_back_without_costing_an_attempt() {
-    let mut w = World::start(&[]).await;
+async fn messages_of_a_cancelled_receive_are_released_without_counting_an_attempt() {
+    let mut w = Fixture::start(&[]).await;
     let (received, pop) = (w.receive(push()), w.one.expect(POP).await);
     received.abort();
     w.sync().await;
-    let handle = hand_out(&pop, &stored(record()));
+    let handle = respond_with_handle(&pop, &stored(record()));
     assert_eq!(
         w.one.expect(CHANGE).await.fields(["extraInfo", "invisibleTime", "suspend"]),
         [&handle, "1", "true"]
@@ -51,12 +51,12 @@ async fn messages_for_a_cancelled_receive_go_back_without_costing_an_attempt() {
 
 #[tokio::test]
 async fn a_renewed_message_is_acknowledged_by_its_first_handle_even_during_the_renewal() {
-    let mut w = World::start(&[("defaultInvisibleTimeMills", "15000")]).await;
+    let mut w = Fixture::start(&[("defaultInvisibleTimeMills", "15000")]).await;
     let first = deliver(&mut w, push()).await;
     let renewal = w.one.expect(CHANGE).await;
     let acked = w.ack(&first);
     w.sync().await;
-    let second = hand_out(&renewal, b"");
+    let second = respond_with_handle(&renewal, b"");
     let ack = w.one.expect(ACK).await;
     assert_eq!(ack.fields(["extraInfo"]), [second]);
     ack.succeed(&[], b"");
@@ -65,43 +65,43 @@ async fn a_renewed_message_is_acknowledged_by_its_first_handle_even_during_the_r
 
 #[tokio::test]
 async fn renewals_end_with_the_connection() {
-    let mut w = World::start(&[("defaultInvisibleTimeMills", "10000")]).await;
+    let mut w = Fixture::start(&[("defaultInvisibleTimeMills", "10000")]).await;
     deliver(&mut w, push()).await;
     w.channel = connect(&w.addr).await;
     w.until_metric("renewing_messages", 0).await;
-    w.one.assert_quiet();
+    w.one.assert_no_request();
 }
 
 #[tokio::test]
-async fn a_push_consumer_that_leaves_gives_back_what_it_holds() {
-    let mut w = World::start(&[]).await;
-    let _stream = w.introduce(consumer()).await.unwrap();
+async fn terminating_push_consumer_releases_its_messages() {
+    let mut w = Fixture::start(&[]).await;
+    let _stream = w.open_telemetry(consumer()).await.unwrap();
     deliver(&mut w, push()).await;
     let left = w.code("NotifyClientTermination", NotifyClientTerminationRequest::default());
     let change = w.one.expect(CHANGE).await;
     assert_eq!(change.fields(["invisibleTime"]), ["1"]);
-    hand_out(&change, b"");
+    respond_with_handle(&change, b"");
     assert_eq!(left.await.unwrap(), Code::Ok);
 }
 
 #[tokio::test]
-async fn a_message_past_its_attempts_is_acknowledged_only_once_its_dead_letter_is_safe() {
-    let mut w = World::start(&[]).await;
+async fn message_over_the_retry_limit_is_acked_only_after_its_dead_letter_is_stored() {
+    let mut w = Fixture::start(&[]).await;
     let (received, tried) =
         (w.receive(simple()), |reconsume_times| stored(NewRecord { reconsume_times, ..record() }));
-    for answer in [ResponseCode::FLUSH_SLAVE_TIMEOUT, ResponseCode::SUCCESS] {
-        hand_out(&w.one.expect(POP).await, &tried(3));
+    for response in [ResponseCode::FLUSH_SLAVE_TIMEOUT, ResponseCode::SUCCESS] {
+        respond_with_handle(&w.one.expect(POP).await, &tried(3));
         w.one.expect(VIEW).await.succeed(&[], &tried(3));
-        w.one.expect(SEND_BACK).await.refuse(answer);
+        w.one.expect(SEND_BACK).await.respond_with(response);
     }
     w.one.expect(ACK).await.succeed(&[], b"");
-    hand_out(&w.one.expect(POP).await, &tried(2));
+    respond_with_handle(&w.one.expect(POP).await, &tried(2));
     assert_eq!(received.await.unwrap().0, Code::Ok);
 }
 
 #[tokio::test]
-async fn a_handle_that_points_at_another_topic_makes_no_dead_letter() {
-    let mut w = World::start(&[]).await;
+async fn handle_for_another_topic_creates_no_dead_letter() {
+    let mut w = Fixture::start(&[]).await;
     let receipt_handle = deliver(&mut w, simple()).await;
     let request = ForwardMessageToDeadLetterQueueRequest {
         topic: name("T"),
@@ -112,12 +112,12 @@ async fn a_handle_that_points_at_another_topic_makes_no_dead_letter() {
     let forwarded = w.code("ForwardMessageToDeadLetterQueue", request);
     w.one.expect(VIEW).await.succeed(&[], &stored(NewRecord { topic: "Other", ..record() }));
     assert_eq!(forwarded.await.unwrap(), Code::InvalidReceiptHandle);
-    w.one.assert_quiet();
+    w.one.assert_no_request();
 }
 
 #[tokio::test]
-async fn receives_over_a_bound_are_refused_at_once() {
-    let mut w = World::start(&[("maxWaitingReceives", "1"), ("maxRenewingMessages", "1")]).await;
+async fn receives_over_a_limit_are_rejected_immediately() {
+    let mut w = Fixture::start(&[("maxWaitingReceives", "1"), ("maxRenewingMessages", "1")]).await;
     deliver(&mut w, push()).await;
     assert_eq!(w.receive(push()).await.unwrap().0, Code::TooManyRequests);
     let _waiting = (w.receive(simple()), w.one.expect(POP).await);
@@ -125,12 +125,15 @@ async fn receives_over_a_bound_are_refused_at_once() {
 }
 
 #[tokio::test]
-async fn a_client_that_does_not_read_uses_up_only_its_own_share() {
-    let mut w = World::start(&[("maxBufferedBytes", "8MiB")]).await;
-    let answer = async {
-        hand_out(&w.one.expect(POP).await, &stored(NewRecord { body: &vec![1; 3 << 20], ..record() }))
+async fn client_that_does_not_read_exhausts_only_its_own_budget() {
+    let mut w = Fixture::start(&[("maxBufferedBytes", "8MiB")]).await;
+    let response = async {
+        respond_with_handle(
+            &w.one.expect(POP).await,
+            &stored(NewRecord { body: &vec![1; 3 << 20], ..record() }),
+        )
     };
-    let unread = tokio::join!(w.channel.start("ReceiveMessage", simple()), answer);
+    let unread = tokio::join!(w.channel.start("ReceiveMessage", simple()), response);
     assert_eq!(w.receive(simple()).await.unwrap().0, Code::TooManyRequests);
     w.channel = connect(&w.addr).await;
     deliver(&mut w, simple()).await;

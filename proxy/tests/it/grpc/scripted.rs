@@ -12,52 +12,56 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
-use crate::grpc::world::soon;
+use crate::grpc::fixture::with_timeout;
 
 /// The canned response for each request code.
-pub type Facts = Arc<Mutex<BTreeMap<RequestCode, (ResponseCode, String)>>>;
+pub type CannedResponses = Arc<Mutex<BTreeMap<RequestCode, (ResponseCode, String)>>>;
 
-pub struct Scripted {
+pub struct ScriptedServer {
     pub addr: String,
-    requests: UnboundedReceiver<Asked>,
+    requests: UnboundedReceiver<ReceivedRequest>,
 }
 
-pub struct Asked {
+pub struct ReceivedRequest {
     frame: OwnedFrame,
     /// `None` closes the connection.
     out: UnboundedSender<Option<Vec<u8>>>,
 }
 
-impl Scripted {
-    pub async fn start(facts: Facts) -> Scripted {
-        let (listener, (asked, requests)) =
+impl ScriptedServer {
+    pub async fn start(canned: CannedResponses) -> ScriptedServer {
+        let (listener, (received, requests)) =
             (TcpListener::bind("127.0.0.1:0").await.unwrap(), unbounded_channel());
         let addr = listener.local_addr().unwrap().to_string();
         tokio::spawn(async move {
             while let Ok((socket, _)) = listener.accept().await {
-                tokio::spawn(serve(socket, facts.clone(), asked.clone()));
+                tokio::spawn(serve(socket, canned.clone(), received.clone()));
             }
         });
-        Scripted { addr, requests }
+        ScriptedServer { addr, requests }
     }
 
-    pub async fn next(&mut self) -> Asked {
-        soon(self.requests.recv()).await.unwrap()
+    pub async fn next(&mut self) -> ReceivedRequest {
+        with_timeout(self.requests.recv()).await.unwrap()
     }
 
     /// Returns the next request, which must be of this kind.
-    pub async fn expect(&mut self, code: RequestCode) -> Asked {
-        let asked = self.next().await;
-        assert_eq!(asked.code(), code);
-        asked
+    pub async fn expect(&mut self, code: RequestCode) -> ReceivedRequest {
+        let received = self.next().await;
+        assert_eq!(received.code(), code);
+        received
     }
 
-    pub fn assert_quiet(&mut self) {
-        assert_eq!(self.requests.try_recv().ok().map(|asked| asked.code()), None);
+    pub fn assert_no_request(&mut self) {
+        assert_eq!(self.requests.try_recv().ok().map(|received| received.code()), None);
     }
 }
 
-async fn serve(mut socket: TcpStream, facts: Facts, test: UnboundedSender<Asked>) -> Option<()> {
+async fn serve(
+    mut socket: TcpStream,
+    canned: CannedResponses,
+    test: UnboundedSender<ReceivedRequest>,
+) -> Option<()> {
     let (mut input, (out, mut written)) = (Vec::new(), unbounded_channel::<Option<Vec<u8>>>());
     loop {
         tokio::select! {
@@ -69,17 +73,17 @@ async fn serve(mut socket: TcpStream, facts: Facts, test: UnboundedSender<Asked>
                 view.header.code <= 32_767 || view.header.serialization == Serialization::Json,
                 "Java cannot read it"
             );
-            let asked = Asked { frame: OwnedFrame::of(&view), out: out.clone() };
-            match facts.lock().get(&asked.code()) {
-                Some((code, body)) => asked.answer(*code, &[], body.as_bytes()),
-                None => test.send(asked).ok()?,
+            let received = ReceivedRequest { frame: OwnedFrame::of(&view), out: out.clone() };
+            match canned.lock().get(&received.code()) {
+                Some((code, body)) => received.respond(*code, &[], body.as_bytes()),
+                None => test.send(received).ok()?,
             }
             input.drain(..used);
         }
     }
 }
 
-impl Asked {
+impl ReceivedRequest {
     pub fn code(&self) -> RequestCode {
         RequestCode(self.frame.view().header.code)
     }
@@ -93,24 +97,24 @@ impl Asked {
     }
 
     pub fn succeed(&self, fields: &[(&str, &str)], body: &[u8]) {
-        self.answer(ResponseCode::SUCCESS, fields, body);
+        self.respond(ResponseCode::SUCCESS, fields, body);
     }
 
-    pub fn refuse(&self, code: ResponseCode) {
-        self.answer(code, &[], &[]);
+    pub fn respond_with(&self, code: ResponseCode) {
+        self.respond(code, &[], &[]);
     }
 
-    pub fn hang_up(&self) {
+    pub fn disconnect(&self) {
         self.out.send(None).unwrap();
     }
 
     /// Sends a one-way request on the same connection.
-    pub fn tell(&self, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) {
+    pub fn send_oneway(&self, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) {
         self.write(&CommandHead::request(Serialization::Json, code.0, 0).oneway(), fields, body);
     }
 
-    fn answer(&self, code: ResponseCode, fields: &[(&str, &str)], body: &[u8]) {
-        self.write(&CommandHead::answer(&self.frame.view().header, code.0, None), fields, body);
+    fn respond(&self, code: ResponseCode, fields: &[(&str, &str)], body: &[u8]) {
+        self.write(&CommandHead::response(&self.frame.view().header, code.0, None), fields, body);
     }
 
     fn write(&self, head: &CommandHead<'_>, fields: &[(&str, &str)], body: &[u8]) {

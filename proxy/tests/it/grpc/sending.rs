@@ -5,11 +5,11 @@ use std::time::Duration;
 use protocol::codes::{RequestCode, ResponseCode};
 use proxy::v2::*;
 
-use crate::grpc::world::*;
+use crate::grpc::fixture::*;
 
 #[tokio::test]
 async fn only_a_brokers_success_is_ok() {
-    let mut w = World::start(&[]).await;
+    let mut w = Fixture::start(&[]).await;
     let cases = [
         (0, 20000),
         (1, 50001),
@@ -24,12 +24,12 @@ async fn only_a_brokers_success_is_ok() {
         (26, 40403),
         (2017, 42901),
     ];
-    for (answer, status) in cases {
-        let (sent, asked) = (w.send(|_| ()), w.one.expect(SEND).await);
-        if answer == 0 {
-            asked.succeed(STORED, b"")
+    for (broker_code, status) in cases {
+        let (sent, request) = (w.send(|_| ()), w.one.expect(SEND).await);
+        if broker_code == 0 {
+            request.succeed(STORED, b"")
         } else {
-            asked.refuse(ResponseCode(answer))
+            request.respond_with(ResponseCode(broker_code))
         }
         assert_eq!(sent.await.unwrap() as i32, status);
     }
@@ -39,13 +39,13 @@ async fn only_a_brokers_success_is_ok() {
 }
 
 #[tokio::test]
-async fn a_message_that_one_group_does_not_take_goes_to_another() {
+async fn message_rejected_by_one_broker_group_goes_to_another() {
     for code in [ResponseCode::SERVICE_NOT_AVAILABLE, ResponseCode::NO_PERMISSION, ResponseCode::SYSTEM_BUSY]
     {
-        let mut w = World::start(&[]).await;
-        w.list(&[("a", &w.one), ("b", &w.two)]);
+        let mut w = Fixture::start(&[]).await;
+        w.set_masters(&[("a", &w.one), ("b", &w.two)]);
         let sent = w.send(|_| ());
-        w.one.expect(SEND).await.refuse(code);
+        w.one.expect(SEND).await.respond_with(code);
         w.two.expect(SEND).await.succeed(STORED, b"");
         assert_eq!(sent.await.unwrap(), Code::Ok);
     }
@@ -53,83 +53,83 @@ async fn a_message_that_one_group_does_not_take_goes_to_another() {
 
 #[tokio::test]
 async fn a_message_group_waits_for_its_own_queue() {
-    let mut w = World::start(&[]).await;
-    w.list(&[("a", &w.one), ("b", &w.two)]);
+    let mut w = Fixture::start(&[]).await;
+    w.set_masters(&[("a", &w.one), ("b", &w.two)]);
     let sent = w.send(|system| system.message_group = Some("g".into()));
-    let (asked, own, other) = tokio::select! {
-        asked = w.one.expect(SEND) => (asked, &mut w.one, &mut w.two),
-        asked = w.two.expect(SEND) => (asked, &mut w.two, &mut w.one),
+    let (request, own, other) = tokio::select! {
+        request = w.one.expect(SEND) => (request, &mut w.one, &mut w.two),
+        request = w.two.expect(SEND) => (request, &mut w.two, &mut w.one),
     };
-    asked.refuse(ResponseCode::SERVICE_NOT_AVAILABLE);
+    request.respond_with(ResponseCode::SERVICE_NOT_AVAILABLE);
     own.expect(SEND).await.succeed(STORED, b"");
     assert_eq!(sent.await.unwrap(), Code::Ok);
-    other.assert_quiet();
+    other.assert_no_request();
 }
 
 #[tokio::test]
-async fn a_send_that_may_be_stored_is_left_to_the_client() {
-    let mut w = World::start(&[]).await;
+async fn send_without_a_response_is_not_retried() {
+    let mut w = Fixture::start(&[]).await;
     let sent = w.send(|_| ());
-    w.one.expect(SEND).await.hang_up();
+    w.one.expect(SEND).await.disconnect();
     assert_eq!(sent.await.unwrap(), Code::ProxyTimeout);
-    w.one.assert_quiet();
+    w.one.assert_no_request();
     w.channel.timeout = Duration::from_millis(300);
     assert_eq!(w.send(|_| ()).await.unwrap(), Code::ProxyTimeout, "the broker is silent");
 }
 
 #[tokio::test]
-async fn sends_go_on_without_name_servers() {
-    let mut w = World::start(&[("metadataRefreshMillis", "10")]).await;
+async fn sends_continue_without_name_servers() {
+    let mut w = Fixture::start(&[("metadataRefreshMillis", "10")]).await;
     for _ in 0..3 {
         let sent = w.send(|_| ());
         w.one.expect(SEND).await.succeed(STORED, b"");
         assert_eq!(sent.await.unwrap(), Code::Ok);
-        w.always_refuse(RequestCode::GET_ROUTEINFO_BY_TOPIC, ResponseCode::SERVICE_NOT_AVAILABLE);
-        w.always_refuse(RequestCode::GET_BROKER_CLUSTER_INFO, ResponseCode::SERVICE_NOT_AVAILABLE);
+        w.always_reject(RequestCode::GET_ROUTEINFO_BY_TOPIC, ResponseCode::SERVICE_NOT_AVAILABLE);
+        w.always_reject(RequestCode::GET_BROKER_CLUSTER_INFO, ResponseCode::SERVICE_NOT_AVAILABLE);
         tokio::time::sleep(Duration::from_millis(30)).await;
     }
 }
 
 #[tokio::test]
-async fn no_message_of_a_call_overtakes_one_that_failed() {
-    let mut w = World::start(&[]).await;
+async fn messages_after_a_failed_one_are_not_sent() {
+    let mut w = Fixture::start(&[]).await;
     let messages = vec![message(|system| system.priority = Some(1)); 3];
     let sent = w.call::<SendMessageResponse>("SendMessage", SendMessageRequest { messages });
     w.one.expect(SEND).await.succeed(STORED, b"");
-    w.one.expect(SEND).await.refuse(ResponseCode::SYSTEM_ERROR);
+    w.one.expect(SEND).await.respond_with(ResponseCode::SYSTEM_ERROR);
     let sent = sent.await.unwrap();
     let statuses = sent.status.into_iter().chain(sent.entries.into_iter().flat_map(|entry| entry.status));
     assert_eq!(statuses.map(|status| status.code).collect::<Vec<_>>(), [30000, 20000, 50001, 50001]);
-    w.one.assert_quiet();
+    w.one.assert_no_request();
 }
 
 #[tokio::test]
-async fn another_proxy_ends_a_transaction_and_reports_the_brokers_answer() {
-    let mut w = World::start(&[]).await;
+async fn another_proxy_ends_a_transaction_and_returns_the_broker_response() {
+    let mut w = Fixture::start(&[]).await;
     let messages = vec![message(|system| system.set_message_type(MessageType::Transaction))];
     let sent = w.call::<SendMessageResponse>("SendMessage", SendMessageRequest { messages });
     w.one.expect(SEND).await.succeed(STORED, b"");
     let transaction_id = sent.await.unwrap().entries.remove(0).transaction_id;
     w.running.abort();
 
-    let mut other = World::start(&[]).await;
+    let mut other = Fixture::start(&[]).await;
     let mut end = EndTransactionRequest { topic: name("T"), transaction_id, ..Default::default() };
-    for (resolution, verdict, answer, status) in [
+    for (resolution, commit_or_rollback, broker_code, status) in [
         (TransactionResolution::Commit, "8", ResponseCode::SUCCESS, Code::Ok),
         (TransactionResolution::Rollback, "12", ResponseCode::SYSTEM_ERROR, Code::InternalServerError),
     ] {
         end.set_resolution(resolution);
-        let (ended, asked) =
+        let (ended, request) =
             (other.code("EndTransaction", end.clone()), other.one.expect(RequestCode::END_TRANSACTION).await);
-        let fields = asked.fields([
+        let fields = request.fields([
             "producerGroup",
             "tranStateTableOffset",
             "commitLogOffset",
             "msgId",
             "commitOrRollback",
         ]);
-        assert_eq!(fields, ["T", "5", "900", "ID", verdict]);
-        asked.refuse(answer);
+        assert_eq!(fields, ["T", "5", "900", "ID", commit_or_rollback]);
+        request.respond_with(broker_code);
         assert_eq!(ended.await.unwrap(), status);
     }
 }
