@@ -18,7 +18,7 @@ mod feed;
 mod frame;
 mod group;
 mod handshake;
-mod hold;
+mod in_flight;
 mod links;
 mod message;
 mod owner;
@@ -64,7 +64,7 @@ impl Shared {
     pub fn new(bytes: &Arc<Budget>, limit: usize) -> Shared {
         let (client_ids, owners, tasks, settled, expired, unconfirmed) = Default::default();
         let id = format!("gantry-gateway@{}", client::message::unique_key());
-        let bytes = bytes.share("half of maxBufferedBytes for consumers", limit / 2);
+        let bytes = bytes.child("half of maxBufferedBytes for consumers", limit / 2);
         Shared { id, client_ids, owners, bytes, tasks, settled, expired, unconfirmed }
     }
 
@@ -81,11 +81,15 @@ impl Shared {
 
 pub fn register(metrics: &Metrics, gateway: &Arc<Gateway>) {
     let gateway = gateway.clone();
-    metrics.counters("gantry_gateway_amqp_settled", "What became of consumers' messages.", move |emit| {
-        let Shared { settled, expired, unconfirmed, .. } = &gateway.amqp;
-        let outcomes = ["accepted", "released", "failed", "rejected", "expired", "unconfirmed"];
-        for (outcome, count) in outcomes.into_iter().zip(settled.iter().chain([expired, unconfirmed])) {
-            emit(&[("outcome", outcome)], count.load(Relaxed) as f64);
-        }
-    });
+    metrics.counters(
+        "gantry_gateway_amqp_settled",
+        "Messages delivered to consumers, by outcome.",
+        move |emit| {
+            let Shared { settled, expired, unconfirmed, .. } = &gateway.amqp;
+            let outcomes = ["accepted", "released", "failed", "rejected", "expired", "unconfirmed"];
+            for (outcome, count) in outcomes.into_iter().zip(settled.iter().chain([expired, unconfirmed])) {
+                emit(&[("outcome", outcome)], count.load(Relaxed) as f64);
+            }
+        },
+    );
 }

@@ -1,6 +1,6 @@
 //! The settings of a gateway as typed values. Defaults, ranges and descriptions are in [`settings::gateway`].
 
-use std::net::IpAddr;
+use std::ops::Deref;
 use std::time::Duration;
 
 use daemon::config::Unit::Milliseconds;

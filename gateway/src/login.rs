@@ -3,14 +3,14 @@
 
 use std::time::Duration;
 
-use access::{Actions, Need, Refused};
+use access::{AccessDenied, Actions, Requirement};
 use daemon::tls::Kind;
 use frontend::now_ms;
 use frontend::refusal::{Code, Refusal, require};
 use frontend::users::MAX_USER_NAME;
 use protocol::signature::{Key, Secret};
 
-use crate::server::Peer;
+use crate::peer::Peer;
 
 /// The authorizer verifies signatures, not passwords, so a password is stored as its signature of this text.
 const CHALLENGE: &[u8] = b"gantry-gateway";
@@ -21,7 +21,7 @@ pub struct Login {
     peer: Peer,
     /// Empty for an anonymous client.
     user: String,
-    proof: [u8; 20],
+    signature: [u8; 20],
 }
 
 impl Login {
@@ -33,15 +33,15 @@ impl Login {
         let (user, password) =
             credentials.filter(|(user, _)| user.len() <= MAX_USER_NAME).unwrap_or_default();
         // No account has the empty password.
-        let proof = Key::new(&Secret::new(str::from_utf8(password).unwrap_or(""))).mac(CHALLENGE);
-        let login = Login { peer: peer.clone(), user: user.to_owned(), proof };
-        let rights = &peer.gateway.rights;
-        if rights.are_on() {
+        let signature = Key::new(&Secret::new(str::from_utf8(password).unwrap_or(""))).mac(CHALLENGE);
+        let login = Login { peer: peer.clone(), user: user.to_owned(), signature };
+        let permissions = &peer.gateway.permissions;
+        if permissions.are_enabled() {
             Box::pin(login.authenticate()).await?;
-            if login.is_exposed() {
-                peer.counters().refuse(
+            if login.is_password_exposed() {
+                peer.counters().record_rejection(
                     "plain_password",
-                    format_args!("{} once rights are enforced: {PLAIN_PASSWORD}", peer.addr),
+                    format_args!("{} once ACLs are enforced: {PLAIN_PASSWORD}", peer.addr),
                 );
             }
         }
@@ -50,18 +50,18 @@ impl Login {
 
     /// Returns the user name if ACLs are enforced. Otherwise the name is unverified.
     pub fn user(&self) -> Option<&str> {
-        self.peer.gateway.rights.are_enforced().then_some(&self.user)
+        self.peer.gateway.permissions.are_enforced().then_some(&self.user)
     }
 
     /// Returns how often a connection must call [`Login::recheck`], and [`Login::authorize`] for its subscriptions.
-    pub fn recheck_every(&self) -> Duration {
+    pub fn recheck_interval(&self) -> Duration {
         self.peer.gateway.config.metadata_refresh / 2
     }
 
     /// Fails if the login would fail now; the connection must end.
     pub async fn recheck(&self) -> Result<(), Refusal> {
         let gateway = &self.peer.gateway;
-        if gateway.rights.are_enforced() {
+        if gateway.permissions.are_enforced() {
             Box::pin(self.authenticate()).await?;
         } else if gateway.rights.are_on() && !self.user.is_empty() {
             Box::pin(gateway.rights.load(&gateway.cluster, &self.user)).await?;
@@ -76,9 +76,9 @@ impl Login {
             return Ok(());
         }
         // Authenticate again, since the login may predate ACL enforcement.
-        let account = gate.authenticate(&self.user, CHALLENGE, &self.proof, now_ms());
-        match account.and_then(|account| gate.authorize(&account, &need, self.peer.source)) {
-            Err(refused) if self.is_enforced(&refused) => Err(Refusal::new(Code::Forbidden, refused)),
+        let account = authorizer.authenticate(&self.user, CHALLENGE, &self.signature, now_ms());
+        match account.and_then(|account| authorizer.authorize(&account, &requirement, self.peer.source)) {
+            Err(denial) if self.is_enforced(&denial) => Err(ResponseError::new(Code::Forbidden, denial)),
             _ => Ok(()),
         }
     }
@@ -97,22 +97,22 @@ impl Login {
         if !self.user.is_empty() {
             rights.load(cluster, &self.user).await?;
         }
-        match rights.access.gate.authenticate(&self.user, CHALLENGE, &self.proof, now_ms()) {
+        match permissions.access.authorizer.authenticate(&self.user, CHALLENGE, &self.signature, now_ms()) {
             // Only the audit log reveals whether the name or the password was wrong.
-            Err(refused) if self.is_enforced(&refused) => {
-                Err(Refusal::new(Code::Unauthorized, "wrong user name or password"))
+            Err(denial) if self.is_enforced(&denial) => {
+                Err(ResponseError::new(Code::Unauthorized, "wrong user name or password"))
             }
             _ => Ok(()),
         }
     }
 
-    fn is_exposed(&self) -> bool {
+    fn is_password_exposed(&self) -> bool {
         !self.user.is_empty()
             && self.peer.kind == Kind::Plain
             && !self.peer.gateway.config.allow_plain_passwords
     }
 
-    fn is_enforced(&self, refused: &Refused) -> bool {
-        self.peer.gateway.rights.access.refuses(refused, self.peer.source, self.peer.protocol.label())
+    fn is_enforced(&self, denial: &AccessDenied) -> bool {
+        self.peer.gateway.permissions.access.on_denied(denial, self.peer.source, self.peer.protocol.label())
     }
 }

@@ -50,9 +50,13 @@ pub fn register(metrics: &Metrics, gateway: &Arc<Gateway>) {
         let g = gateway.clone();
         metrics.gauge(name, help, move || read(&g) as f64);
     };
-    gauge("gantry_gateway_connections_limit", "maxConnections.", |g| g.config.max_connections);
+    gauge("gantry_gateway_connections_limit", "Limit on connections (maxConnections).", |g| {
+        g.config.max_connections
+    });
     gauge("gantry_gateway_buffered_bytes", "Messages in memory.", |g| g.bytes.used());
-    gauge("gantry_gateway_buffered_bytes_limit", "maxBufferedBytes.", |g| g.config.max_buffered_bytes);
+    gauge("gantry_gateway_buffered_bytes_limit", "Buffer limit (maxBufferedBytes).", |g| {
+        g.config.max_buffered_bytes
+    });
 
     let gauges = |name, help, read: fn(&Counters) -> &AtomicU64| {
         let g = gateway.clone();
@@ -74,12 +78,12 @@ pub fn register(metrics: &Metrics, gateway: &Arc<Gateway>) {
         });
     };
     counters("gantry_gateway_connections_refused", "Connections over maxConnections.", |c| {
-        &c.connections_refused
+        &c.rejected_connections
     });
     counters("gantry_gateway_send_failures", "Messages that brokers did not confirm.", |c| &c.send_failures);
 
     let g = gateway.clone();
-    metrics.counter("gantry_gateway_broker_retries", "Requests to brokers that were repeated.", move || {
+    metrics.counter("gantry_gateway_broker_retries", "Requests to brokers that were retried.", move || {
         g.cluster.retries.load(Relaxed) as f64
     });
     let g = gateway.clone();
@@ -92,11 +96,15 @@ pub fn register(metrics: &Metrics, gateway: &Arc<Gateway>) {
         }
     });
     let g = gateway.clone();
-    metrics.counters("gantry_gateway_refusals", "What clients were refused or closed for.", move |emit| {
-        for protocol in PROTOCOLS {
-            for (reason, (count, _)) in &*g.counters(protocol).refusals.lock() {
-                emit(&[("protocol", protocol.label()), ("reason", reason)], *count as f64);
+    metrics.counters(
+        "gantry_gateway_refusals",
+        "Rejected requests and closed connections, by reason.",
+        move |emit| {
+            for protocol in PROTOCOLS {
+                for (reason, (count, _)) in &*g.counters(protocol).rejections.lock() {
+                    emit(&[("protocol", protocol.label()), ("reason", reason)], *count as f64);
+                }
             }
-        }
-    });
+        },
+    );
 }

@@ -46,14 +46,14 @@ impl Shared {
             clients: clients::Clients::default(),
             feeds: feed::Feeds::default(),
             filter_bytes: Budget::new("mqttMaxFilterBytes", config.mqtt_max_filter_bytes),
-            queued: bytes.share("half of maxBufferedBytes", max_queued),
+            queued: bytes.child("half of maxBufferedBytes", max_queued),
             max_queued,
         }
     }
 
     /// Returns whether lagging subscribers must be disconnected. This happens well before reading has to pause for all
     /// subscribers.
-    fn is_short_of_memory(&self) -> bool {
+    fn is_memory_low(&self) -> bool {
         self.queued.used() > self.max_queued / 2
     }
 

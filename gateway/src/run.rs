@@ -12,7 +12,7 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tracing::{info, warn};
 
-use crate::server::{Listener, Protocol};
+use crate::port::{Listener, Protocol};
 use crate::state::Gateway;
 use crate::{Config, metrics, server};
 

@@ -34,10 +34,11 @@ impl Gateway {
             .iter()
             .map(|Outgoing { body, properties }| BatchItem { flag: 0, body, properties })
             .collect();
-        let sent = self.insist(&Batch { topic, key, sys_flag: 0, born_ms: now_ms(), items: &items }).await;
+        let sent =
+            self.send_with_retry(&Batch { topic, key, sys_flag: 0, born_ms: now_ms(), items: &items }).await;
         let counter = match &sent {
             Ok(()) => &self.counters(protocol).messages_in,
-            Err(refusal) if refusal.code == Code::TopicNotFound => return sent,
+            Err(error) if error.code == Code::TopicNotFound => return sent,
             Err(_) => &self.counters(protocol).send_failures,
         };
         counter.fetch_add(messages.len() as u64, Relaxed);
@@ -46,23 +47,23 @@ impl Gateway {
 
     async fn insist(&self, batch: &Batch<'_>) -> Result<(), Refusal> {
         let deadline = Instant::now() + self.config.send_timeout;
-        let (mut backoff, mut first_refused) = (self.cluster.backoff(deadline), None);
+        let (mut backoff, mut first_rejected_at) = (self.cluster.backoff(deadline), None);
         loop {
             let stored = match self.cluster.topic(batch.topic).await {
                 Ok(topic) => store(&self.cluster, topic, batch, deadline).await,
-                Err(refusal) if refusal.code == Code::TopicNotFound => return Err(refusal),
-                Err(refusal) => Err(refusal),
+                Err(error) if error.code == Code::TopicNotFound => return Err(error),
+                Err(error) => Err(error),
             };
-            let Err(refusal) = stored else { return Ok(()) };
-            let may_pass = match refusal.code {
+            let Err(error) = stored else { return Ok(()) };
+            let is_transient = match error.code {
                 Code::ProxyTimeout | Code::TooManyRequests => true,
                 Code::Forbidden | Code::TopicNotFound => {
-                    first_refused.get_or_insert_with(Instant::now).elapsed() < ROUTE_LAG
+                    first_rejected_at.get_or_insert_with(Instant::now).elapsed() < ROUTE_LAG
                 }
                 _ => false,
             };
-            if !may_pass || !backoff.pause().await {
-                return Err(refusal);
+            if !is_transient || !backoff.pause().await {
+                return Err(error);
             }
             self.cluster.retries.fetch_add(1, Relaxed);
         }

@@ -82,7 +82,7 @@ pub async fn serve(listeners: Vec<Listener>, gateway: Arc<Gateway>) {
 
 async fn listen(Listener { socket, protocol, requires_tls }: Listener, gateway: &Arc<Gateway>) {
     if let Ok(addr) = socket.local_addr() {
-        info!(%addr, protocol = protocol.label(), requires_tls, "gateway listens");
+        info!(%addr, protocol = protocol.label(), requires_tls, "gateway listening");
     }
     let mut connections = JoinSet::new();
     loop {
@@ -113,7 +113,7 @@ async fn listen(Listener { socket, protocol, requires_tls }: Listener, gateway: 
     let _ = timeout(gateway.config.shutdown_timeout, closed).await;
 }
 
-async fn admit(
+async fn handle_connection(
     tcp: TcpStream,
     _permit: Permit,
     gateway: Arc<Gateway>,
@@ -121,12 +121,14 @@ async fn admit(
     requires_tls: bool,
 ) {
     let admitted = tokio::select! {
-        admitted = Box::pin(timeout(gateway.config.handshake_timeout, shake_hands(tcp, &gateway, protocol))) => admitted,
+        admitted = Box::pin(timeout(gateway.config.handshake_timeout, handshake(tcp, &gateway, protocol))) => admitted,
         () = gateway.stopping.wait() => return,
     };
-    let (socket, peer) = match admitted.unwrap_or_else(|late| Err(late.into())) {
+    let (socket, peer) = match admitted.unwrap_or_else(|elapsed| Err(elapsed.into())) {
         Ok((_, peer)) if requires_tls && peer.kind == Kind::Plain => {
-            return peer.counters().refuse("tls", format_args!("{}: this port requires TLS", peer.addr));
+            return peer
+                .counters()
+                .record_rejection("tls", format_args!("{}: this port requires TLS", peer.addr));
         }
         Ok(admitted) => admitted,
         Err(error) => return debug!("connection not admitted: {error}"),
@@ -142,14 +144,14 @@ async fn admit(
     open.fetch_sub(1, Relaxed);
 }
 
-async fn shake_hands(
+async fn handshake(
     mut tcp: TcpStream,
     gateway: &Arc<Gateway>,
     protocol: Protocol,
 ) -> io::Result<(Socket, Peer)> {
-    let Origin { addr, source, first } = gateway.balancers.origin(&mut tcp).await?;
-    let socket = gateway.acceptor.admit(tcp, first).await.map_err(|refused| {
-        gateway.counters(protocol).refuse("tls", format_args!("{addr}: {refused}"));
+    let Origin { addr, source, first } = gateway.load_balancers.origin(&mut tcp).await?;
+    let socket = gateway.acceptor.admit(tcp, first).await.map_err(|rejected| {
+        gateway.counters(protocol).record_rejection("tls", format_args!("{addr}: {rejected}"));
         io::ErrorKind::PermissionDenied
     })?;
     let bytes = gateway

@@ -12,7 +12,7 @@ use frontend::origin::Balancers;
 use frontend::users::Rights;
 use remoting::ClientOptions;
 
-use crate::metrics::Counters;
+use crate::counters::Counters;
 use crate::{Config, Protocol};
 
 pub struct Gateway {
@@ -22,7 +22,7 @@ pub struct Gateway {
     pub rights: Rights,
     pub mqtt: crate::mqtt::Shared,
     pub acceptor: Acceptor,
-    pub balancers: Balancers,
+    pub load_balancers: LoadBalancers,
     pub connections: Arc<Budget>,
     pub bytes: Arc<Budget>,
     counters: [Counters; 2],

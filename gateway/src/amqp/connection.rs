@@ -16,13 +16,13 @@ use super::frame;
 use super::handshake::{Handshake, Opened};
 use super::links::Links;
 use super::sender::Sender;
-use crate::server::Peer;
+use crate::peer::Peer;
 
 const READ_SIZE: usize = 8 << 10;
 /// Backpressure threshold: reading pauses while more than this many bytes wait to be written.
 const MAX_UNWRITTEN: usize = 1 << 20;
 /// How long a peer has to read the final frames.
-const GOODBYE: Duration = Duration::from_secs(5);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Serves a connection until it ends.
 pub async fn serve(mut socket: Socket, peer: Peer) {
@@ -30,29 +30,29 @@ pub async fn serve(mut socket: Socket, peer: Peer) {
     let handshake = Handshake { socket: &mut socket, peer: &peer, input: &mut input, output: &mut output };
     let opened = tokio::select! {
         opened = Box::pin(handshake.run()) => opened,
-        () = peer.dismissed() => return,
+        () = peer.close_requested() => return,
     };
     if let Ok(opened) = opened {
-        output = converse(&mut socket, &peer, opened, input, output).await;
+        output = run_connection(&mut socket, &peer, opened, input, output).await;
     }
-    let goodbye = async {
+    let close = async {
         socket.write_all(&output).await?;
         socket.shutdown().await?;
         // Closing with unread input would reset the connection, and could discard what was just written.
         tokio::io::copy(&mut socket, &mut tokio::io::sink()).await
     };
-    let _ = timeout(GOODBYE, goodbye).await;
+    let _ = timeout(CLOSE_TIMEOUT, close).await;
 }
 
 /// Runs an opened connection until it closes. Returns the bytes that remain to be written.
-async fn converse(
+async fn run_connection(
     socket: &mut Socket,
     peer: &Peer,
     opened: Opened,
     mut input: BytesMut,
     output: Vec<u8>,
 ) -> Vec<u8> {
-    let (Opened { login, client_id, claim: _claim, is_qpid_jms, frame_size, heartbeat }, config) =
+    let (Opened { login, client_id, client_id_guard: _guard, is_qpid_jms, frame_size, heartbeat }, config) =
         (opened, &peer.gateway.config);
     let every = |period| {
         let mut ticks = interval_at(Instant::now() + period, period);
@@ -68,51 +68,53 @@ async fn converse(
     links.endpoint.is_qpid_jms = is_qpid_jms;
     let ((mut reader, mut writer), wake) = (tokio::io::split(socket), links.wake.clone());
     let (mut writing, mut is_flushed) = (Bytes::from(output), false);
-    let (mut dismissed, mut is_dismissed, mut heard) = (pin!(peer.dismissed()), false, Instant::now());
+    let (mut close_requested, mut is_closing, mut last_activity) =
+        (pin!(peer.close_requested()), false, Instant::now());
     loop {
         links.handle_events();
-        if !is_dismissed {
+        if !is_closing {
             take_frames(&mut links, peer, &mut input).unwrap_or_else(|error| links.fail(&error));
         } else if links.is_idle() {
             links
                 .endpoint
-                .close(Some(&Condition::Forced.because("the gateway is stopping or now requires TLS")));
+                .close(Some(&Condition::Forced.error("the gateway is stopping or now requires TLS")));
         }
         if links.endpoint.is_closed() {
             links.handle_events();
             return [&writing[..], &links.endpoint.output].concat();
         }
-        let due = if is_dismissed { None } else { links.pump(Instant::now()) };
+        let due = if is_closing { None } else { links.pump(Instant::now()) };
         if writing.is_empty() && !links.endpoint.output.is_empty() {
             (writing, is_flushed) = (std::mem::take(&mut links.endpoint.output).into(), false);
         }
-        let _buffered =
-            peer.bytes.charge(writing.len() + links.endpoint.output.len() + links.endpoint.partial_bytes());
-        let (is_our_delay, is_congested) =
-            (is_dismissed || !links.has_room(), links.endpoint.output.len() > MAX_UNWRITTEN);
+        let _buffered = peer
+            .bytes
+            .force_acquire(writing.len() + links.endpoint.output.len() + links.endpoint.partial_bytes());
+        let (is_read_paused, is_congested) =
+            (is_closing || !links.has_capacity(), links.endpoint.output.len() > MAX_UNWRITTEN);
         input.reserve(READ_SIZE);
         tokio::select! {
-            read = reader.read_buf(&mut input), if !is_our_delay && !is_congested => match read {
-                Ok(1..) => heard = Instant::now(),
+            read = reader.read_buf(&mut input), if !is_read_paused && !is_congested => match read {
+                Ok(1..) => last_activity = Instant::now(),
                 _ => links.endpoint.close(None),
             },
             written = write_some(&mut writer, &mut writing), if !is_flushed => match written {
-                Ok(is_all) => (is_flushed, heard) = (is_all, if is_congested { Instant::now() } else { heard }),
+                Ok(is_all) => (is_flushed, last_activity) = (is_all, if is_congested { Instant::now() } else { last_activity }),
                 Err(_) => links.endpoint.close(None),
             },
             Some(done) = reports.recv() => links.on_done(done),
             () = wake.notified() => {}
-            () = sleep_until(due.unwrap_or(heard)), if due.is_some() => {}
-            _ = rechecks.tick(), if !is_dismissed => links.recheck(),
-            _ = beats.tick() => match !is_our_delay && heard.elapsed() > idle_timeout {
-                true => links.fail(&Condition::Limit.because(format_args!("silent for {idle_timeout:?} (amqpIdleTimeoutMillis)"))),
+            () = sleep_until(due.unwrap_or(last_activity)), if due.is_some() => {}
+            _ = rechecks.tick(), if !is_closing => links.recheck(),
+            _ = heartbeats.tick() => match !is_read_paused && last_activity.elapsed() > idle_timeout {
+                true => links.fail(&Condition::Limit.error(format_args!("silent for {idle_timeout:?} (amqpIdleTimeoutMillis)"))),
                 false if heartbeat.is_some() => links.endpoint.output.extend(frame::HEARTBEAT),
                 false => {}
             },
-            () = &mut dismissed, if !is_dismissed => is_dismissed = true,
+            () = &mut close_requested, if !is_closing => is_closing = true,
         }
-        if is_our_delay {
-            heard = Instant::now();
+        if is_read_paused {
+            last_activity = Instant::now();
         }
     }
 }
@@ -120,7 +122,7 @@ async fn converse(
 fn take_frames(links: &mut Links, peer: &Peer, input: &mut BytesMut) -> Result<(), Error> {
     let partial = links.endpoint.partial_bytes();
     while !links.endpoint.is_closed()
-        && links.has_room()
+        && links.has_capacity()
         && let Some(frame) = frame::decode(input)?
     {
         let size = frame.size;
@@ -129,7 +131,7 @@ fn take_frames(links: &mut Links, peer: &Peer, input: &mut BytesMut) -> Result<(
         input.advance(size);
     }
     if links.endpoint.partial_bytes() > partial {
-        peer.bytes.take(0)?;
+        peer.bytes.try_acquire(0)?;
     }
     Ok(())
 }

@@ -13,14 +13,14 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use super::endpoint::{Endpoint, LinkId, Outcome};
-use super::feed::{Feed, Message, Tap};
+use super::feed::{Feed, FeedReceiver, Message};
 use super::message::Stored;
 use crate::Protocol;
 use crate::state::Gateway;
 
 /// Initial window for slow start, because `JmsTemplate` requests 1,000 messages to read one. The window doubles after
 /// it has been full for `GROW_AFTER`.
-const FIRST_WINDOW: usize = 4;
+const INITIAL_WINDOW: usize = 4;
 const GROW_AFTER: Duration = Duration::from_millis(100);
 /// Delivery pauses while this many bytes wait to be written.
 const MAX_OUTPUT: usize = 64 << 10;
@@ -32,7 +32,7 @@ const MAX_COPIES: usize = 1 << 20;
 const MAX_RETRIES: u32 = 18;
 
 pub struct Consumer {
-    pub tap: Tap,
+    pub receiver: FeedReceiver,
     /// When [`Consumer::pump`] must run again even without an event.
     pub due: Option<Instant>,
     gateway: Arc<Gateway>,
@@ -42,7 +42,7 @@ pub struct Consumer {
     probe: u64,
     /// Whether the current drain has delivered nothing yet. It may exceed the window by one message, or `receiveNoWait`
     /// would miss it.
-    is_owed_one: bool,
+    may_exceed_window: bool,
 }
 
 /// A message that was delivered to a client and is not yet settled.
@@ -53,25 +53,25 @@ pub struct Unsettled {
 }
 
 impl Consumer {
-    pub fn new(gateway: Arc<Gateway>, tap: Tap) -> Consumer {
+    pub fn new(gateway: Arc<Gateway>, receiver: FeedReceiver) -> Consumer {
         gateway.counters(Protocol::Amqp).subscriptions.fetch_add(1, Relaxed);
         let unsettled = Budget::new("amqpMaxUnsettled", gateway.config.amqp.max_unsettled);
         let copies = Budget::new("amqpMaxUnsettledBytes", gateway.config.amqp.max_unsettled_bytes);
         let probe = tap.feed.probe();
         Consumer {
-            tap,
+            receiver,
             due: None,
             gateway,
-            window: FIRST_WINDOW,
+            window: INITIAL_WINDOW,
             unsettled,
             copies,
             probe,
-            is_owed_one: false,
+            may_exceed_window: false,
         }
     }
 
     pub fn on_drain(&mut self) {
-        (self.probe, self.is_owed_one) = (self.tap.feed.probe(), true);
+        (self.probe, self.may_exceed_window) = (self.receiver.feed.probe(), true);
     }
 
     /// Delivers available messages and reports the remaining capacity to the feed.
@@ -80,24 +80,24 @@ impl Consumer {
             self.window = self.window.saturating_mul(2);
         }
         let wanted = |consumer: &Consumer, endpoint: &Endpoint<Unsettled>| match endpoint.output.len() {
-            ..MAX_OUTPUT => consumer.room().min(endpoint.credit(link) as usize).min(MAX_INBOX),
+            ..MAX_OUTPUT => consumer.free_capacity().min(endpoint.credit(link) as usize).min(MAX_INBOX),
             _ => 0,
         };
         while wanted(self, endpoint) > 0
-            && let Some(message) = self.tap.take()
+            && let Some(message) = self.receiver.take()
         {
             self.deliver(endpoint, link, message);
         }
-        self.tap.want(wanted(self, endpoint));
-        let is_full = self.room() == 0;
+        self.receiver.set_demand(wanted(self, endpoint));
+        let is_full = self.free_capacity() == 0;
         if is_full && endpoint.credit(link) > 0 {
             self.due.get_or_insert(now + GROW_AFTER);
         }
         if endpoint.is_draining(link)
-            && (is_full || (wanted(self, endpoint) > 0 && self.tap.is_dry(self.probe)))
+            && (is_full || (wanted(self, endpoint) > 0 && self.receiver.is_drained(self.probe)))
         {
             endpoint.drained(link);
-            self.tap.want(0);
+            self.receiver.set_demand(0);
         }
     }
 
@@ -110,28 +110,29 @@ impl Consumer {
 
     /// Returns whether memory is low. Consumers that retain unsettled messages then get no more, which leaves memory
     /// for active ones.
-    fn is_memory_short(&self) -> bool {
+    fn is_memory_low(&self) -> bool {
         self.gateway.amqp.bytes.used() > self.gateway.config.max_buffered_bytes / 4
     }
 
     fn deliver(&mut self, endpoint: &mut Endpoint<Unsettled>, link: LinkId, mut message: Message) {
         let payload = match self.encode(&message) {
             Ok(payload) => payload,
-            Err(outcome) => return drop(message.hold.map(|hold| hold.settle(outcome))),
+            Err(outcome) => return drop(message.guard.map(|guard| guard.settle(outcome))),
         };
-        if message.hold.is_some()
-            && (self.copies.used() + message.record.len() > MAX_COPIES || self.is_memory_short())
+        if message.guard.is_some()
+            && (self.copies.used() + message.record.len() > MAX_COPIES || self.is_memory_low())
         {
-            message = Message { record: Vec::new(), _bytes: self.gateway.amqp.bytes.charge(0), ..message };
+            message =
+                Message { record: Vec::new(), _bytes: self.gateway.amqp.bytes.force_acquire(0), ..message };
         }
-        let permits = [self.unsettled.charge(1), self.copies.charge(message.record.len())];
+        let permits = [self.unsettled.force_acquire(1), self.copies.force_acquire(message.record.len())];
         endpoint.transfer(
             link,
             payload,
-            Unsettled { message, feed: self.tap.feed.clone(), _permits: permits },
+            Unsettled { message, feed: self.receiver.feed.clone(), _permits: permits },
         );
         self.gateway.counters(Protocol::Amqp).messages_out.fetch_add(1, Relaxed);
-        self.is_owed_one = false;
+        self.may_exceed_window = false;
     }
 
     /// Encodes a message for delivery. For an expired or corrupt message, returns the outcome to settle it with.
@@ -146,13 +147,13 @@ impl Consumer {
         if record.sys_flag & SYS_COMPRESSED == 0 && (record.body_crc == 0 || record.intact()) {
             return Ok(stored.encode(record.body, message.failures));
         }
-        let inflated =
+        let decoded =
             client::message::read_records(&message.record, "").messages.pop().ok_or(Outcome::Rejected)?;
-        let Some(damage) = inflated.damage else {
-            return Ok(stored.encode(&inflated.body, message.failures));
+        let Some(damage) = decoded.damage else {
+            return Ok(stored.encode(&decoded.body, message.failures));
         };
-        let what = format_args!("to deliver message {} of {}: {damage}", inflated.id, inflated.topic);
-        self.gateway.counters(Protocol::Amqp).refuse("damaged", what);
+        let details = format_args!("to deliver message {} of {}: {damage}", decoded.id, decoded.topic);
+        self.gateway.counters(Protocol::Amqp).record_rejection("damaged", details);
         Err(Outcome::Rejected)
     }
 }
@@ -169,11 +170,11 @@ impl Unsettled {
         let Unsettled { message, feed, .. } = self;
         gateway.amqp.settled[outcome as usize].fetch_add(1, Relaxed);
         match outcome {
-            Outcome::Released if !message.record.is_empty() => feed.put_back(message),
-            Outcome::Failed if message.hold.is_none() && message.failures < MAX_RETRIES => {
-                feed.put_back(Message { failures: message.failures + 1, ..message });
+            Outcome::Released if !message.record.is_empty() => feed.requeue(message),
+            Outcome::Failed if message.guard.is_none() && message.failures < MAX_RETRIES => {
+                feed.requeue(Message { failures: message.failures + 1, ..message });
             }
-            _ => return message.hold.map(|hold| hold.settle(outcome)),
+            _ => return message.guard.map(|guard| guard.settle(outcome)),
         }
         None
     }

@@ -2,7 +2,7 @@
 
 /// An AMQP value to encode. Decoded values are of type [`super::value::Value`].
 #[derive(Debug, Clone, Copy)]
-pub enum Out<'a> {
+pub enum OutValue<'a> {
     Null,
     Bool(bool),
     UByte(u8),
@@ -16,15 +16,15 @@ pub enum Out<'a> {
     /// An array of symbols, each shorter than 256 bytes.
     Symbols(&'a [&'a str]),
     /// Alternating keys and values.
-    Map(&'a [Out<'a>]),
+    Map(&'a [OutValue<'a>]),
     /// A described list.
-    Composite(u64, &'a [Out<'a>]),
-    Described(u64, &'a Out<'a>),
+    Composite(u64, &'a [OutValue<'a>]),
+    Described(u64, &'a OutValue<'a>),
     /// An already encoded value.
     Raw(&'a [u8]),
 }
 
-impl Out<'_> {
+impl OutValue<'_> {
     pub fn to_vec(self) -> Vec<u8> {
         let mut out = Vec::new();
         self.write(&mut out);
@@ -33,40 +33,40 @@ impl Out<'_> {
 
     pub fn write(self, out: &mut Vec<u8>) {
         match self {
-            Out::Null => out.push(0x40),
-            Out::Bool(value) => out.push(if value { 0x41 } else { 0x42 }),
-            Out::UByte(number) => out.extend([0x50, number]),
-            Out::UShort(number) => fixed(out, 0x60, &number.to_be_bytes()),
-            Out::UInt(number) => fixed(out, 0x70, &number.to_be_bytes()),
-            Out::ULong(number @ ..256) => out.extend([0x53, number as u8]),
-            Out::ULong(number) => fixed(out, 0x80, &number.to_be_bytes()),
-            Out::Timestamp(ms) => fixed(out, 0x83, &ms.to_be_bytes()),
-            Out::Binary(bytes) => variable(out, 0xa0, bytes),
-            Out::Str(text) => variable(out, 0xa1, text.as_bytes()),
-            Out::Symbol(text) => variable(out, 0xa3, text.as_bytes()),
-            Out::Symbols(symbols) => compound(out, 0xf0, symbols.len(), |out| {
+            OutValue::Null => out.push(0x40),
+            OutValue::Bool(value) => out.push(if value { 0x41 } else { 0x42 }),
+            OutValue::UByte(number) => out.extend([0x50, number]),
+            OutValue::UShort(number) => fixed(out, 0x60, &number.to_be_bytes()),
+            OutValue::UInt(number) => fixed(out, 0x70, &number.to_be_bytes()),
+            OutValue::ULong(number @ ..256) => out.extend([0x53, number as u8]),
+            OutValue::ULong(number) => fixed(out, 0x80, &number.to_be_bytes()),
+            OutValue::Timestamp(ms) => fixed(out, 0x83, &ms.to_be_bytes()),
+            OutValue::Binary(bytes) => variable(out, 0xa0, bytes),
+            OutValue::Str(text) => variable(out, 0xa1, text.as_bytes()),
+            OutValue::Symbol(text) => variable(out, 0xa3, text.as_bytes()),
+            OutValue::Symbols(symbols) => compound(out, 0xf0, symbols.len(), |out| {
                 out.push(0xa3);
                 symbols.iter().for_each(|symbol| fixed(out, symbol.len() as u8, symbol.as_bytes()));
             }),
-            Out::Map(items) => {
+            OutValue::Map(items) => {
                 compound(out, 0xd1, items.len(), |out| items.iter().for_each(|item| item.write(out)))
             }
-            Out::Composite(descriptor, items) => {
+            OutValue::Composite(descriptor, items) => {
                 describe(out, descriptor);
                 compound(out, 0xd0, items.len(), |out| items.iter().for_each(|item| item.write(out)));
             }
-            Out::Described(descriptor, value) => {
+            OutValue::Described(descriptor, value) => {
                 describe(out, descriptor);
                 value.write(out);
             }
-            Out::Raw(bytes) => out.extend_from_slice(bytes),
+            OutValue::Raw(bytes) => out.extend_from_slice(bytes),
         }
     }
 }
 
 fn describe(out: &mut Vec<u8>, descriptor: u64) {
     out.push(0);
-    Out::ULong(descriptor).write(out);
+    OutValue::ULong(descriptor).write(out);
 }
 
 fn fixed(out: &mut Vec<u8>, first: u8, bytes: &[u8]) {

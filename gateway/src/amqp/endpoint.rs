@@ -8,7 +8,7 @@ mod outgoing;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use super::encode::Out::{self, Bool, Null, Raw, Str, UByte, UInt, ULong, UShort};
+use super::encode::OutValue::{self, Bool, Null, Raw, Str, UByte, UInt, ULong, UShort};
 use super::error::{self, Condition, Error, ensure};
 use super::frame::{self, Frame};
 use super::terminus::Terminus;
@@ -92,7 +92,7 @@ struct Link {
     credit: u32,
     drain: bool,
     /// Number of received messages that are not yet settled.
-    unanswered: u32,
+    unsettled_count: u32,
     partial: Option<incoming::Partial>,
 }
 
@@ -141,16 +141,16 @@ impl<M> Endpoint<M> {
             code::DETACH => self.on_detach(channel, body)?,
             code::END => {
                 session(&mut self.sessions, channel)?;
-                self.forget(|_, link| link.channel == channel, left_with(body.fields::<1>()[0]));
+                self.remove_links(|_, link| link.channel == channel, outcome_on_close(body.fields::<1>()[0]));
                 self.sessions.remove(&channel);
                 frame::encode(&mut self.output, channel, code::END, &[], &[]);
             }
             code::CLOSE => {
-                self.forget(|_, _| true, left_with(body.fields::<1>()[0]));
+                self.remove_links(|_, _| true, outcome_on_close(body.fields::<1>()[0]));
                 self.close(None);
             }
             other => {
-                return Err(Condition::NotAllowed.because(format_args!("unexpected performative {other:#x}")));
+                return Err(Condition::NotAllowed.error(format_args!("unexpected performative {other:#x}")));
             }
         }
         Ok(())
@@ -158,14 +158,14 @@ impl<M> Endpoint<M> {
 
     /// Accepts a link. `found` is the address of a subscription that the peer has looked up.
     pub fn attach(&mut self, id: LinkId, found: Option<&str>) {
-        self.answer_attach(id, true, found);
-        self.grant(id);
+        self.respond_to_attach(id, true, found);
+        self.grant_credit(id);
     }
 
     /// Rejects or closes a link.
     pub fn detach(&mut self, id: LinkId, error: Option<&Error>) {
-        self.answer_attach(id, false, None);
-        self.give_up(id, Outcome::Failed);
+        self.respond_to_attach(id, false, None);
+        self.abort_transfers(id, Outcome::Failed);
         let Some(link) = self.links.get_mut(&id) else { return };
         link.write_detach(&mut self.output, true, error);
         if std::mem::replace(&mut link.stage, Stage::Detaching) == Stage::Unsubscribing {
@@ -176,15 +176,15 @@ impl<M> Endpoint<M> {
     /// Closes the connection. Unsettled messages count as failed, because the application may have seen them.
     pub fn close(&mut self, error: Option<&Error>) {
         if !std::mem::replace(&mut self.is_closed, true) {
-            self.forget(|_, _| true, Outcome::Failed);
+            self.remove_links(|_, _| true, Outcome::Failed);
             frame::encode(&mut self.output, 0, code::CLOSE, &[Raw(&error::encode(error))], &[]);
         }
     }
 
     fn on_begin(&mut self, channel: u16, begin: Value<'_>) -> Result<(), Error> {
-        let ([_, next_outgoing, window], most) = (begin.fields(), self.limits.links);
+        let ([_, next_outgoing, window], max) = (begin.fields(), self.limits.links);
         ensure!(!self.sessions.contains_key(&channel), NotAllowed, "channel {channel} is in use");
-        ensure!(self.sessions.len() < most, Limit, "a connection may have {most} sessions (amqpMaxLinks)");
+        ensure!(self.sessions.len() < max, Limit, "a connection may have {max} sessions (amqpMaxLinks)");
         let session = Session {
             links: BTreeMap::new(),
             next_incoming: next_outgoing.required("next-outgoing-id")?,
@@ -206,9 +206,9 @@ impl<M> Endpoint<M> {
     }
 
     fn on_attach(&mut self, channel: u16, attach: Value<'_>) -> Result<(), Error> {
-        let [_, handle, receives, settle_mode, .., delivery_count] = attach.fields::<10>();
-        let (id, handle, most) = (self.next_link, handle.required("handle")?, self.limits.links);
-        ensure!(self.links.len() < most, Limit, "a connection may have {most} links (amqpMaxLinks)");
+        let [_, handle, is_receiver, settle_mode, .., delivery_count] = attach.fields::<10>();
+        let (id, handle, max) = (self.next_link, handle.required("handle")?, self.limits.links);
+        ensure!(self.links.len() < max, Limit, "a connection may have {max} links (amqpMaxLinks)");
         let earlier = session(&mut self.sessions, channel)?.links.insert(handle, id);
         ensure!(earlier.is_none(), NotAllowed, "handle {handle} is in use");
         let used: BTreeSet<u32> =
@@ -218,7 +218,7 @@ impl<M> Endpoint<M> {
             channel,
             handle: used.into_iter().zip(0..).take_while(|(used, lowest)| used == lowest).count() as u32,
             stage: Stage::Attaching(attach.raw.to_vec()),
-            is_outgoing: receives.is_true(),
+            is_outgoing: is_receiver.is_true(),
             is_presettled: settle_mode.uint() == Some(1),
             durable: match &terminus {
                 Ok(Terminus::Consumer(subscription)) if subscription.kind.is_durable() => {
@@ -227,7 +227,7 @@ impl<M> Endpoint<M> {
                 Ok(Terminus::Lookup(group)) => Some(group.clone()),
                 _ => None,
             },
-            delivery_count: delivery_count.uint().filter(|_| !receives.is_true()).unwrap_or(0),
+            delivery_count: delivery_count.uint().filter(|_| !is_receiver.is_true()).unwrap_or(0),
             ..Link::default()
         };
         self.links.insert(id, link);
@@ -247,52 +247,56 @@ impl<M> Endpoint<M> {
             && let Some(group) = link.durable.take()
         {
             link.stage = Stage::Unsubscribing;
-            self.give_up(id, Outcome::Released);
+            self.abort_transfers(id, Outcome::Released);
             self.events.push_back(Event::Unsubscribe(id, group));
         } else {
-            self.answer_attach(id, false, None);
+            self.respond_to_attach(id, false, None);
             self.links[&id].write_detach(&mut self.output, closed.is_true(), None);
-            self.forget(|other, _| other == id, left_with(error));
+            self.remove_links(|other, _| other == id, outcome_on_close(error));
         }
         Ok(())
     }
 
     /// Responds to a pending attach. A null local terminus rejects the link.
-    fn answer_attach(&mut self, id: LinkId, accepts: bool, found: Option<&str>) {
+    fn respond_to_attach(&mut self, id: LinkId, accepts: bool, found: Option<&str>) {
         let Some(link) = self.links.get_mut(&id) else { return };
         let Stage::Attaching(attach) = &link.stage else { return };
         let [name, _, _, settle_mode, _, source, target] =
             Value::read(&mut &attach[..]).unwrap_or_default().fields();
-        let durable = found.map(|address| [Str(address), UInt(2), Out::Symbol("never")]);
-        let local = [Out::Symbols(&["amqp:local-transactions"])];
-        let ours = match &durable {
+        let durable = found.map(|address| [Str(address), UInt(2), OutValue::Symbol("never")]);
+        let local = [OutValue::Symbols(&["amqp:local-transactions"])];
+        let local_terminus = match &durable {
             _ if !accepts => Null,
-            Some(fields) => Out::Composite(code::SOURCE, fields),
+            Some(fields) => OutValue::Composite(code::SOURCE, fields),
             None if link.is_outgoing => Raw(source.raw),
-            None if target.descriptor == Some(code::COORDINATOR) => Out::Composite(code::COORDINATOR, &local),
+            None if target.descriptor == Some(code::COORDINATOR) => {
+                OutValue::Composite(code::COORDINATOR, &local)
+            }
             None => Raw(target.raw),
         };
         let start =
             [Raw(name.raw), UInt(link.handle), Bool(!link.is_outgoing), Raw(settle_mode.raw), UByte(0)];
         let rest = match link.is_outgoing {
-            true => [ours, Raw(target.raw), Null, Null, UInt(0), Null],
-            false => [Raw(source.raw), ours, Null, Null, Null, ULong(self.limits.message_size as u64)],
+            true => [local_terminus, Raw(target.raw), Null, Null, UInt(0), Null],
+            false => {
+                [Raw(source.raw), local_terminus, Null, Null, Null, ULong(self.limits.message_size as u64)]
+            }
         };
         frame::encode(&mut self.output, link.channel, code::ATTACH, &[&start[..], &rest].concat(), &[]);
         link.stage = Stage::Attached;
     }
 
-    fn forget(&mut self, is_meant: impl Fn(LinkId, &Link) -> bool, outcome: Outcome) {
+    fn remove_links(&mut self, predicate: impl Fn(LinkId, &Link) -> bool, outcome: Outcome) {
         for id in
-            Vec::from_iter(self.links.iter().filter(|(id, link)| is_meant(**id, link)).map(|(id, _)| *id))
+            Vec::from_iter(self.links.iter().filter(|(id, link)| predicate(**id, link)).map(|(id, _)| *id))
         {
-            self.give_up(id, outcome);
+            self.abort_transfers(id, outcome);
             self.links.remove(&id);
         }
     }
 
     /// Discards a link's partial transfers and settles its unsettled messages with `outcome`.
-    fn give_up(&mut self, id: LinkId, outcome: Outcome) {
+    fn abort_transfers(&mut self, id: LinkId, outcome: Outcome) {
         let Some(link) = self.links.get_mut(&id) else { return };
         let Some(session) = self.sessions.get_mut(&link.channel) else { return };
         self.partial_bytes -= link.partial.take().map_or(0, |partial| partial.size());
@@ -312,7 +316,7 @@ impl<M> Session<M> {
     ) -> Result<(LinkId, &'l mut Link), Error> {
         let handle = handle.required("handle")?;
         let found = self.links.get(&handle).and_then(|id| Some((*id, all.get_mut(id)?)));
-        found.ok_or_else(|| Condition::NotAllowed.because(format_args!("handle {handle} is not attached")))
+        found.ok_or_else(|| Condition::NotAllowed.error(format_args!("handle {handle} is not attached")))
     }
 
     fn write_flow(&self, output: &mut Vec<u8>, channel: u16, link: Option<&Link>) {
@@ -346,13 +350,13 @@ impl Link {
 
 fn session<M>(all: &mut BTreeMap<u16, Session<M>>, channel: u16) -> Result<&mut Session<M>, Error> {
     all.get_mut(&channel)
-        .ok_or_else(|| Condition::NotAllowed.because(format_args!("channel {channel} has no session")))
+        .ok_or_else(|| Condition::NotAllowed.error(format_args!("channel {channel} has no session")))
 }
 
 /// Returns the outcome of unsettled messages when the peer closes. Before a clean close, Qpid JMS settles what the
 /// application has seen and leaves prefetched messages unsettled. Its default outcome "failed" would turn those into
 /// dead letters.
-fn left_with(error: Value<'_>) -> Outcome {
+fn outcome_on_close(error: Value<'_>) -> Outcome {
     if error.is_null() { Outcome::Released } else { Outcome::Failed }
 }
 

@@ -2,9 +2,9 @@
 
 use std::fmt::Display;
 
-use frontend::refusal::{Code, Refusal};
+use frontend::error::{Code, ResponseError};
 
-use super::encode::Out;
+use super::encode::OutValue;
 use super::value::code;
 
 /// Description length limit, so that an error fits in the smallest frame size that a peer may negotiate.
@@ -35,7 +35,7 @@ pub struct Error {
 }
 
 impl Condition {
-    pub fn because(self, description: impl Display) -> Error {
+    pub fn error(self, description: impl Display) -> Error {
         let mut description = description.to_string();
         description.truncate(description.floor_char_boundary(MAX_DESCRIPTION));
         Error { condition: self, description }
@@ -63,8 +63,8 @@ impl Condition {
     }
 }
 
-impl From<Refusal> for Error {
-    fn from(Refusal { code, message }: Refusal) -> Error {
+impl From<ResponseError> for Error {
+    fn from(ResponseError { code, message }: ResponseError) -> Error {
         let condition = match code {
             Code::Unauthorized | Code::Forbidden => Condition::Unauthorized,
             Code::TopicNotFound | Code::ConsumerGroupNotFound => Condition::NotFound,
@@ -72,14 +72,15 @@ impl From<Refusal> for Error {
             _ if code < Code::InternalError => Condition::InvalidField,
             _ => Condition::Internal,
         };
-        condition.because(message)
+        condition.error(message)
     }
 }
 
 /// Encodes an error field.
 pub fn encode(error: Option<&Error>) -> Vec<u8> {
-    let Some(Error { condition, description }) = error else { return Out::Null.to_vec() };
-    Out::Composite(code::ERROR, &[Out::Symbol(condition.symbol()), Out::Str(description)]).to_vec()
+    let Some(Error { condition, description }) = error else { return OutValue::Null.to_vec() };
+    OutValue::Composite(code::ERROR, &[OutValue::Symbol(condition.symbol()), OutValue::Str(description)])
+        .to_vec()
 }
 
 /// Returns an error with the given condition and text unless the expression is true.
@@ -87,7 +88,7 @@ macro_rules! ensure {
     ($holds:expr, $condition:ident, $($text:tt)+) => {
         let holds: bool = $holds;
         if !holds {
-            return Err($crate::amqp::error::Condition::$condition.because(format_args!($($text)+)));
+            return Err($crate::amqp::error::Condition::$condition.error(format_args!($($text)+)));
         }
     };
 }

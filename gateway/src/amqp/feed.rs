@@ -10,7 +10,7 @@ use frontend::budget::Permit;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
-use super::hold::Hold;
+use super::in_flight::InFlightGuard;
 use super::terminus::Subscription;
 
 /// How long buffered messages wait for a consumer before they are released to the broker.
@@ -20,7 +20,7 @@ pub struct Feed {
     pub subscription: Subscription,
     pub demand: watch::Sender<Demand>,
     /// Serializes fetches; otherwise every reader would fetch the whole demand.
-    pub turn: tokio::sync::Mutex<()>,
+    pub fetch_lock: tokio::sync::Mutex<()>,
     state: Mutex<State>,
 }
 
@@ -29,7 +29,7 @@ pub struct Demand {
     pub messages: usize,
     /// Incremented each time a consumer requests an immediate check for messages.
     pub probe: u64,
-    pub is_over: bool,
+    pub is_closed: bool,
 }
 
 pub struct Message {
@@ -39,12 +39,12 @@ pub struct Message {
     pub _bytes: Permit,
     /// `None` for a non-durable, unshared subscription. Brokers do not track its deliveries, so `failures` counts the
     /// failed ones.
-    pub hold: Option<Hold>,
+    pub guard: Option<InFlightGuard>,
     pub failures: u32,
 }
 
 /// A consumer's registration with a feed. Dropping it unregisters the consumer.
-pub struct Tap {
+pub struct FeedReceiver {
     pub feed: Arc<Feed>,
     id: u64,
 }
@@ -54,10 +54,10 @@ struct State {
     demand: Demand,
     ready: BTreeMap<u64, Message>,
     /// Since when no consumer has taken a message from `ready`.
-    unwanted_since: Option<Instant>,
+    idle_since: Option<Instant>,
     inboxes: BTreeMap<u64, Inbox>,
     /// Ids of the inboxes with free capacity, longest waiting first.
-    line: VecDeque<u64>,
+    waiting_inboxes: VecDeque<u64>,
     /// For each reader, the last probe after which it found nothing.
     empty_at: Vec<u64>,
     last_number: u64,
@@ -66,24 +66,24 @@ struct State {
 struct Inbox {
     messages: BTreeMap<u64, Message>,
     /// How many more messages the consumer accepts.
-    room: usize,
+    free_capacity: usize,
     wake: Arc<Notify>,
 }
 
 impl Feed {
     pub fn new(subscription: Subscription) -> Arc<Feed> {
-        let (demand, turn, state) = Default::default();
-        Arc::new(Feed { subscription, demand, turn, state })
+        let (demand, fetch_lock, state) = Default::default();
+        Arc::new(Feed { subscription, demand, fetch_lock, state })
     }
 
-    pub fn tap(self: &Arc<Self>, wake: Arc<Notify>) -> Tap {
+    pub fn add_receiver(self: &Arc<Self>, wake: Arc<Notify>) -> FeedReceiver {
         let mut state = self.state.lock();
         let id = state.next_number();
-        state.inboxes.insert(id, Inbox { messages: BTreeMap::new(), room: 0, wake });
-        Tap { feed: self.clone(), id }
+        state.inboxes.insert(id, Inbox { messages: BTreeMap::new(), free_capacity: 0, wake });
+        FeedReceiver { feed: self.clone(), id }
     }
 
-    pub fn is_tapped(&self) -> bool {
+    pub fn has_receivers(&self) -> bool {
         !self.state.lock().inboxes.is_empty()
     }
 
@@ -110,7 +110,7 @@ impl Feed {
         }
     }
 
-    pub fn put_back(&self, message: Message) {
+    pub fn requeue(&self, message: Message) {
         self.change(|state| state.ready.insert(message.number, message));
     }
 
@@ -123,16 +123,16 @@ impl Feed {
     }
 
     /// Releases messages that have waited for `LINGER`, so that other gateways' consumers can get them.
-    pub fn sweep(&self, now: Instant) {
+    pub fn release_idle(&self, now: Instant) {
         let mut state = self.state.lock();
-        if !state.ready.is_empty() && now >= *state.unwanted_since.get_or_insert(now) + LINGER {
-            state.ready.retain(|_, message| message.hold.is_none());
-            state.unwanted_since = None;
+        if !state.ready.is_empty() && now >= *state.idle_since.get_or_insert(now) + LINGER {
+            state.ready.retain(|_, message| message.guard.is_none());
+            state.idle_since = None;
         }
     }
 
     pub fn end(&self) {
-        self.change(|state| state.demand.is_over = true);
+        self.change(|state| state.demand.is_closed = true);
     }
 
     fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
@@ -151,36 +151,36 @@ impl State {
     }
 
     fn dispatch(&mut self) {
-        if self.demand.is_over {
+        if self.demand.is_closed {
             self.ready.clear();
         }
         while !self.ready.is_empty()
-            && let Some(id) = self.line.pop_front()
+            && let Some(id) = self.waiting_inboxes.pop_front()
             && let Some(inbox) = self.inboxes.get_mut(&id)
         {
             inbox.messages.extend(self.ready.pop_first());
-            inbox.room -= 1;
+            inbox.free_capacity -= 1;
             inbox.wake.notify_one();
-            self.line.extend((inbox.room > 0).then_some(id));
+            self.waiting_inboxes.extend((inbox.free_capacity > 0).then_some(id));
             self.demand.messages -= 1;
-            self.unwanted_since = None;
+            self.idle_since = None;
         }
     }
 }
 
-impl Tap {
+impl FeedReceiver {
     /// Sets how many messages the consumer currently accepts. Any excess in its inbox goes to other consumers.
-    pub fn want(&self, messages: usize) {
+    pub fn set_demand(&self, messages: usize) {
         self.feed.change(|state| {
             let Some(inbox) = state.inboxes.get_mut(&self.id) else { return };
             while inbox.messages.len() > messages {
                 state.ready.extend(inbox.messages.pop_last());
             }
-            let before = std::mem::replace(&mut inbox.room, messages - inbox.messages.len());
-            state.demand.messages = state.demand.messages + inbox.room - before;
-            match (before, inbox.room) {
-                (0, 1..) => state.line.push_back(self.id),
-                (1.., 0) => state.line.retain(|id| *id != self.id),
+            let before = std::mem::replace(&mut inbox.free_capacity, messages - inbox.messages.len());
+            state.demand.messages = state.demand.messages + inbox.free_capacity - before;
+            match (before, inbox.free_capacity) {
+                (0, 1..) => state.waiting_inboxes.push_back(self.id),
+                (1.., 0) => state.waiting_inboxes.retain(|id| *id != self.id),
                 _ => {}
             }
         });
@@ -191,15 +191,15 @@ impl Tap {
     }
 
     /// Returns whether the inbox is empty and every reader has found nothing since `probe`.
-    pub fn is_dry(&self, probe: u64) -> bool {
+    pub fn is_drained(&self, probe: u64) -> bool {
         let state = self.feed.state.lock();
         state.inboxes[&self.id].messages.is_empty() && state.empty_at.iter().all(|at| *at >= probe)
     }
 }
 
-impl Drop for Tap {
+impl Drop for FeedReceiver {
     fn drop(&mut self) {
-        self.want(0);
+        self.set_demand(0);
         self.feed.state.lock().inboxes.remove(&self.id);
     }
 }
@@ -212,25 +212,25 @@ mod tests {
     use crate::amqp::terminus::Kind;
 
     #[test]
-    fn consumers_take_turns_and_released_messages_keep_their_place() {
+    fn dispatch_is_round_robin_and_released_messages_keep_their_position() {
         let (topic, group, selector) = Default::default();
         let feed = Feed::new(Subscription { kind: Kind::Queue, topic, group, selector });
-        let [one, other] = [(); 2].map(|()| feed.tap(Arc::default()));
-        one.want(3);
-        other.want(3);
+        let [one, other] = [(); 2].map(|()| feed.add_receiver(Arc::default()));
+        one.set_demand(3);
+        other.set_demand(3);
         let message = |name| Message {
             number: 0,
             record: vec![name],
-            _bytes: Budget::new("", 1).charge(0),
-            hold: None,
+            _bytes: Budget::new("", 1).force_acquire(0),
+            guard: None,
             failures: 0,
         };
         feed.on_fetched(b"abcd".map(message).into());
         let taken = other.take().unwrap();
         assert_eq!((&taken.record[..], feed.demand.borrow().messages), (&b"b"[..], 2));
         drop(other);
-        feed.put_back(taken);
-        one.want(4);
+        feed.requeue(taken);
+        one.set_demand(4);
         assert_eq!(Vec::from_iter(std::iter::from_fn(|| Some(one.take()?.record[0]))), b"abcd");
     }
 }

@@ -4,7 +4,7 @@
 //! |---|---|---|---|---|
 //! | size | offset, in units of 4 bytes | AMQP or SASL | channel | performative, payload |
 
-use super::encode::Out;
+use super::encode::OutValue;
 use super::error::{Error, ensure};
 use super::value::{Value, code};
 
@@ -33,10 +33,10 @@ pub fn decode(input: &[u8]) -> Result<Option<Frame<'_>>, Error> {
     Ok(Some(Frame { size, channel: u16::from_be_bytes([high, low]), performative, payload }))
 }
 
-pub fn encode(out: &mut Vec<u8>, channel: u16, performative: u64, fields: &[Out<'_>], payload: &[u8]) {
+pub fn encode(out: &mut Vec<u8>, channel: u16, performative: u64, fields: &[OutValue<'_>], payload: &[u8]) {
     let (start, [high, low]) = (out.len(), channel.to_be_bytes());
     out.extend([0, 0, 0, 0, 2, kind_of(performative), high, low]);
-    Out::Composite(performative, fields).write(out);
+    OutValue::Composite(performative, fields).write(out);
     out.extend_from_slice(payload);
     let size = (out.len() - start) as u32;
     out[start..start + 4].copy_from_slice(&size.to_be_bytes());

@@ -6,7 +6,7 @@ use std::time::Duration;
 use frontend::cluster::metadata::Topic;
 use frontend::cluster::server::Request;
 use frontend::cluster::{CALL_TIMEOUT, first_success};
-use frontend::refusal::{Code, Refusal, success};
+use frontend::error::{Code, ResponseError, success};
 use futures::StreamExt;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
@@ -43,7 +43,7 @@ impl<'a> Group<'a> {
     }
 
     /// Joins the group, which creates it if the brokers allow that.
-    pub async fn announce(&self, topic: &str, route: &Topic) {
+    pub async fn send_heartbeat(&self, topic: &str, route: &Topic) {
         let all = SubscriptionData { topic: topic.to_owned(), sub_string: "*".into(), ..Default::default() };
         let consumer = ConsumerData {
             consume_type: ConsumeType::ConsumePop,
@@ -58,7 +58,7 @@ impl<'a> Group<'a> {
         self.try_each(request, |broker| route.is_on(broker)).await;
     }
 
-    pub async fn withdraw(&self) {
+    pub async fn unregister(&self) {
         let fields = [("clientID", &*self.gateway.amqp.id), ("consumerGroup", self.name)];
         self.try_each(Request::new(RequestCode::UNREGISTER_CLIENT, &Fields(&fields)), |_| true).await;
     }
@@ -88,7 +88,7 @@ impl<'a> Group<'a> {
     }
 
     /// Checks that a queue's group exists or can be created.
-    pub async fn open_queue(&self, topic: &str, route: &Topic) -> Result<(), Refusal> {
+    pub async fn open_queue(&self, topic: &str, route: &Topic) -> Result<(), ResponseError> {
         let fields = [("consumerGroup", self.name), ("topic", topic), ("queueId", "-1")];
         let look = |broker| self.call(broker, RequestCode::NOTIFICATION, &fields);
         first_success(brokers(route).into_iter().map(look).collect()).await?;
@@ -112,9 +112,9 @@ impl<'a> Group<'a> {
             asked.push(self.config(broker));
         }
         let mut found = None;
-        while let Some(config) = asked.next().await {
+        while let Some(config) = pending.next().await {
             match config?.and_then(|config| subscription_of(&config)) {
-                same if same.as_ref() == wanted.map(|(wanted, _)| wanted) => return Ok(same),
+                same if same.as_ref() == desired.map(|(desired, _)| desired) => return Ok(same),
                 other => found = found.or(other),
             }
         }
@@ -123,7 +123,7 @@ impl<'a> Group<'a> {
             .try_each(Request::new(RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, &Fields(&fields)), |_| true)
             .await;
         if others.is_empty() {
-            return Err(Refusal::new(Code::ProxyTimeout, "no master answers"));
+            return Err(ResponseError::new(Code::ProxyTimeout, "no master responds"));
         }
         Ok(found.or_else(|| {
             others.iter().find_map(|other| subscription_of(&JsonBody::decode(&other.body).ok()?))
@@ -131,14 +131,13 @@ impl<'a> Group<'a> {
     }
 
     pub async fn look_up(&self) -> Result<Subscription, Error> {
-        let missing =
-            || Condition::NotFound.because(format_args!("subscription {} does not exist", self.name));
+        let missing = || Condition::NotFound.error(format_args!("subscription {} does not exist", self.name));
         self.find(None).await?.ok_or_else(missing)
     }
 
     /// Creates a subscription at the end of its topic. The attribute is written only after all offsets, so this is safe
     /// to retry.
-    pub async fn create(&self, subscription: &Subscription, route: &Topic) -> Result<(), Refusal> {
+    pub async fn create(&self, subscription: &Subscription, route: &Topic) -> Result<(), ResponseError> {
         let Subscription { kind, topic, selector, .. } = subscription;
         for broker in &route.brokers {
             for queue in 0..broker.read_queue_nums {
@@ -154,7 +153,7 @@ impl<'a> Group<'a> {
     }
 
     /// Deletes the group with its offsets and retries. Its dead letters stay.
-    pub async fn delete(&self, topic: &str) -> Result<(), Refusal> {
+    pub async fn delete(&self, topic: &str) -> Result<(), ResponseError> {
         let fields = [("groupName", self.name), ("cleanOffset", "true"), ("topic", &retry_topic(self.name))];
         match self.gateway.cluster.topic(topic).await {
             Ok(route) => {
@@ -162,8 +161,8 @@ impl<'a> Group<'a> {
                     self.call(broker, RequestCode::DELETE_SUBSCRIPTIONGROUP, &fields).await?;
                 }
             }
-            Err(refusal) if refusal.code == Code::TopicNotFound => {}
-            Err(refusal) => return Err(refusal),
+            Err(error) if error.code == Code::TopicNotFound => {}
+            Err(error) => return Err(error),
         }
         // Broker groups that were added later have a copy, even without the topic.
         for code in [RequestCode::DELETE_SUBSCRIPTIONGROUP, RequestCode::DELETE_TOPIC_IN_BROKER] {
@@ -213,10 +212,10 @@ impl<'a> Group<'a> {
         success(self.gateway.cluster.attempt(broker, update, self.deadline).await?).map(drop)
     }
 
-    async fn config(&self, broker: &str) -> Result<Option<SubscriptionGroupConfig>, Refusal> {
+    async fn config(&self, broker: &str) -> Result<Option<SubscriptionGroupConfig>, ResponseError> {
         match self.call(broker, RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, &[("group", self.name)]).await {
-            Err(refusal) if refusal.code == Code::ConsumerGroupNotFound => Ok(None),
-            answer => JsonBody::decode(&answer?.body).map(Some).map_err(Refusal::internal),
+            Err(error) if error.code == Code::ConsumerGroupNotFound => Ok(None),
+            response => JsonBody::decode(&response?.body).map(Some).map_err(ResponseError::internal),
         }
     }
 
@@ -224,7 +223,7 @@ impl<'a> Group<'a> {
         &self,
         broker: &str,
         change: impl FnOnce(&mut SubscriptionGroupConfig),
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ResponseError> {
         let mut config = SubscriptionGroupConfig {
             group_name: self.name.to_owned(),
             ..self.config(broker).await?.unwrap_or_default()
@@ -234,7 +233,7 @@ impl<'a> Group<'a> {
             body: &config.encode(),
             ..Request::new(RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &NoFields)
         };
-        self.gateway.cluster.insist(broker, request, self.deadline).await.map(drop)
+        self.gateway.cluster.call_with_retry(broker, request, self.deadline).await.map(drop)
     }
 
     async fn call(
@@ -242,14 +241,14 @@ impl<'a> Group<'a> {
         broker: &str,
         code: RequestCode,
         fields: &[(&str, &str)],
-    ) -> Result<Response, Refusal> {
-        self.gateway.cluster.insist(broker, Request::new(code, &Fields(fields)), self.deadline).await
+    ) -> Result<Response, ResponseError> {
+        self.gateway.cluster.call_with_retry(broker, Request::new(code, &Fields(fields)), self.deadline).await
     }
 
     /// Asks masters once, and returns the answers that came.
     async fn try_each(&self, request: Request<'_>, is_meant: impl Fn(&str) -> bool) -> Vec<Response> {
         let (masters, mut calls) = (self.gateway.cluster.all_masters().await, Vec::new());
-        for (_, master) in masters.iter().filter(|(broker, _)| is_meant(broker)) {
+        for (_, master) in masters.iter().filter(|(broker, _)| is_target(broker)) {
             calls.push(master.call(request, Instant::now() + CALL_TIMEOUT));
         }
         join_all(calls).await.into_iter().flatten().collect()

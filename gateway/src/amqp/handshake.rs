@@ -6,17 +6,17 @@ use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
 use daemon::tls::Socket;
-use frontend::refusal::{Code, Refusal};
+use frontend::error::{Code, ResponseError};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
-use super::encode::Out::{Bool, Composite, Map, Null, Raw, Str, Symbol, Symbols, UByte, UInt, UShort};
+use super::encode::OutValue::{Bool, Composite, Map, Null, Raw, Str, Symbol, Symbols, UByte, UInt, UShort};
 use super::error::{self, Condition, Error, ensure};
 use super::frame::{self, MAX_SIZE, MIN_SIZE};
-use super::links::note;
+use super::links::record_rejection;
 use super::value::{Value, code};
 use crate::login::Login;
-use crate::server::Peer;
+use crate::peer::Peer;
 use crate::state::Gateway;
 
 const AMQP: &[u8] = b"AMQP\0\x01\0\0";
@@ -31,7 +31,7 @@ const MAX_INPUT: usize = 8 << 10;
 pub struct Opened {
     pub login: Login,
     pub client_id: String,
-    pub claim: Option<Claim>,
+    pub client_id_guard: Option<ClientIdGuard>,
     pub is_qpid_jms: bool,
     pub frame_size: u32,
     /// The heartbeat interval that the peer requires.
@@ -39,9 +39,9 @@ pub struct Opened {
 }
 
 /// Keeps other connections from using a client id.
-pub struct Claim(Arc<Gateway>, String);
+pub struct ClientIdGuard(Arc<Gateway>, String);
 
-impl Drop for Claim {
+impl Drop for ClientIdGuard {
     fn drop(&mut self) {
         self.0.amqp.client_ids.lock().remove(&self.1);
     }
@@ -67,7 +67,7 @@ impl Handshake<'_> {
     async fn open(&mut self, login: Option<Login>) -> io::Result<Opened> {
         if !self.header(AMQP).await? {
             self.output.extend(if login.is_some() { AMQP } else { SASL });
-            return Err(self.refuse(Condition::NotImplemented.because("this port serves only AMQP 1.0")));
+            return Err(self.reject(Condition::NotImplemented.error("this port serves only AMQP 1.0")));
         }
         let login = match login {
             Some(login) => Ok(login),
@@ -75,8 +75,8 @@ impl Handshake<'_> {
         };
         let open = self.frame(code::OPEN).await?;
         let opened = login.and_then(|login| self.on_open(Value::read(&mut &open[..])?, login));
-        self.answer_open(opened.as_ref().err());
-        opened.map_err(|error| self.refuse(error))
+        self.respond_to_open(opened.as_ref().err());
+        opened.map_err(|error| self.reject(error))
     }
 
     /// Returns `None` if the peer skips SASL.
@@ -93,18 +93,19 @@ impl Handshake<'_> {
             (Some("PLAIN"), [acting_as, user, password]) if acting_as.is_empty() || acting_as == user => {
                 Login::new(self.peer, Some((&String::from_utf8_lossy(user), password))).await
             }
-            _ => {
-                Err(Refusal::new(Code::Unauthorized, "use SASL ANONYMOUS, or PLAIN with an initial response"))
-            }
+            _ => Err(ResponseError::new(
+                Code::Unauthorized,
+                "use SASL ANONYMOUS, or PLAIN with an initial response",
+            )),
         };
         // Clients stop after "auth" (1) and retry after "sys-temp" (4).
-        let outcome = match login.as_ref().map_err(|refusal| refusal.code) {
+        let outcome = match login.as_ref().map_err(|error| error.code) {
             Ok(_) => 0,
             Err(Code::Unauthorized | Code::Forbidden) => 1,
             Err(_) => 4,
         };
         frame::encode(self.output, 0, code::SASL_OUTCOME, &[UByte(outcome)], &[]);
-        login.map(Some).map_err(|refusal| self.refuse(refusal.into()))
+        login.map(Some).map_err(|error| self.reject(error.into()))
     }
 
     fn on_open(&self, open: Value<'_>, login: Login) -> Result<Opened, Error> {
@@ -130,18 +131,18 @@ impl Handshake<'_> {
             Locked,
             "client id {client_id:.200} is in use"
         );
-        let claim = is_sole.then(|| Claim(gateway.clone(), key));
+        let client_id_guard = is_sole.then(|| ClientIdGuard(gateway.clone(), key));
         Ok(Opened {
             login,
             client_id,
-            claim,
+            client_id_guard,
             is_qpid_jms: properties.get("product").text() == Some("QpidJMS"),
             frame_size,
             heartbeat: idle_ms.map(|ms| Duration::from_millis(ms.into()) / 2),
         })
     }
 
-    fn answer_open(&mut self, error: Option<&Error>) {
+    fn respond_to_open(&mut self, error: Option<&Error>) {
         let Gateway { amqp, config, .. } = &*self.peer.gateway;
         let mut properties =
             vec![Symbol("product"), Str("Gantry"), Symbol("version"), Str(env!("CARGO_PKG_VERSION"))];
@@ -193,7 +194,7 @@ impl Handshake<'_> {
 
     async fn frame(&mut self, expected: u64) -> io::Result<Vec<u8>> {
         loop {
-            match frame::decode(self.input).map_err(|error| self.refuse(error))? {
+            match frame::decode(self.input).map_err(|error| self.reject(error))? {
                 None if self.input.len() < MAX_INPUT => self.exchange().await?,
                 Some(frame::Frame { size, performative: Some(body), .. })
                     if body.descriptor == Some(expected) =>
@@ -204,7 +205,7 @@ impl Handshake<'_> {
                 }
                 _ => {
                     return Err(self
-                        .refuse(Condition::Framing.because(format!(
+                        .reject(Condition::Framing.error(format!(
                             "expected performative {expected:#x} within {MAX_INPUT} bytes"
                         ))));
                 }
@@ -223,8 +224,8 @@ impl Handshake<'_> {
         }
     }
 
-    fn refuse(&self, error: Error) -> io::Error {
-        note(self.peer, &error);
+    fn reject(&self, error: Error) -> io::Error {
+        record_rejection(self.peer, &error);
         io::ErrorKind::InvalidData.into()
     }
 }

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use frontend::lease::Lease;
-use frontend::refusal::Refusal;
+use frontend::error::Result;
+use frontend::in_flight::InFlightMessage;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout};
@@ -18,15 +18,16 @@ use crate::state::Gateway;
 const BYTES: usize = 1024;
 
 /// Renews a popped message's invisible time. Dropping it releases the message.
-pub struct Hold {
+pub struct InFlightGuard {
     outcome: oneshot::Sender<Outcome>,
     task: JoinHandle<()>,
 }
 
-impl Hold {
-    pub fn new(gateway: &Arc<Gateway>, mut lease: Lease) -> Hold {
+impl InFlightGuard {
+    pub fn new(gateway: &Arc<Gateway>, mut in_flight: InFlightMessage) -> InFlightGuard {
         let (outcome, mut decided) = oneshot::channel();
-        let (shared, gateway, permit) = (&gateway.amqp, gateway.clone(), gateway.amqp.bytes.charge(BYTES));
+        let (shared, gateway, permit) =
+            (&gateway.amqp, gateway.clone(), gateway.amqp.bytes.force_acquire(BYTES));
         let task = shared.spawn(async move {
             let outcome = loop {
                 match timeout(gateway.config.amqp.invisible_time / 3, &mut decided).await {
@@ -34,13 +35,18 @@ impl Hold {
                     Err(_) => Box::pin(renew(&gateway, &mut lease)).await,
                 }
             };
-            if let Err(refusal) = Box::pin(tell(&gateway, &lease, outcome)).await {
+            if let Err(error) = Box::pin(report_outcome(&gateway, &in_flight, outcome)).await {
                 gateway.amqp.unconfirmed.fetch_add(1, Relaxed);
-                debug!(group = lease.group, ?outcome, "a message may come again: {}", refusal.message);
+                debug!(
+                    group = in_flight.group,
+                    ?outcome,
+                    "settlement failed, the message may be redelivered: {}",
+                    error.message
+                );
             }
             drop(permit);
         });
-        Hold { outcome, task }
+        InFlightGuard { outcome, task }
     }
 
     /// Sets the outcome. Returns the task, which ends when the broker responds.
@@ -62,11 +68,13 @@ async fn renew(gateway: &Gateway, lease: &mut Lease) {
 async fn tell(gateway: &Gateway, lease: &Lease, outcome: Outcome) -> Result<(), Refusal> {
     let (cluster, config) = (&gateway.cluster, &gateway.config.amqp);
     let (deadline, delay_ms) =
-        (Instant::now() + config.invisible_time, config.redelivery_delay.as_millis() as i64);
+        (Instant::now() + config.amqp_invisible_time, config.amqp_redelivery_delay.as_millis() as i64);
     match outcome {
-        Outcome::Accepted => lease.ack(cluster, deadline).await,
-        Outcome::Released => lease.change(cluster, 1, true, deadline).await.map(drop),
-        Outcome::Failed => lease.change(cluster, delay_ms, false, deadline).await.map(drop),
-        Outcome::Rejected => lease.dead_letter(cluster, deadline).await,
+        Outcome::Accepted => in_flight.ack(cluster, deadline).await,
+        Outcome::Released => in_flight.change_invisible_time(cluster, 1, true, deadline).await.map(drop),
+        Outcome::Failed => {
+            in_flight.change_invisible_time(cluster, delay_ms, false, deadline).await.map(drop)
+        }
+        Outcome::Rejected => in_flight.dead_letter(cluster, deadline).await,
     }
 }

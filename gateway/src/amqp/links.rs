@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use access::{Actions, Need};
+use access::{Actions, Requirement};
 use bytes::Bytes;
 use frontend::now_ms;
 use tokio::sync::Notify;
@@ -16,12 +16,12 @@ use super::error::{Condition, Error, ensure};
 use super::group::Group;
 use super::message::Sections;
 use super::owner;
-use super::sender::{Parcel, Sender};
+use super::sender::{PendingSend, Sender};
 use super::terminus::{Kind, Subscription, Terminus, address_of, topic_of};
 use super::transaction::Transaction;
 use super::value::code;
 use crate::login::Login;
-use crate::server::Peer;
+use crate::peer::Peer;
 use crate::state::Gateway;
 
 /// Reading from the socket pauses while this many bytes wait to be stored.
@@ -39,9 +39,9 @@ pub struct Links {
     transactions: BTreeMap<u64, Transaction>,
     last_transaction: u64,
     sender: Sender,
-    parcels: UnboundedSender<(Delivery, Parcel)>,
+    pending_sends: UnboundedSender<(Delivery, PendingSend)>,
     sending_bytes: usize,
-    done: UnboundedSender<Done>,
+    done: UnboundedSender<TaskResult>,
     tasks: usize,
 }
 
@@ -54,7 +54,7 @@ pub enum Role {
     Found(Subscription),
 }
 
-pub enum Done {
+pub enum TaskResult {
     Attached(LinkId, Result<Role, Error>),
     Unsubscribed(LinkId, Result<(), Error>),
     /// The deliveries, their total size in bytes, and the result of storing them.
@@ -69,9 +69,9 @@ impl Links {
         peer: Peer,
         login: Login,
         sender: Sender,
-        done: UnboundedSender<Done>,
+        done: UnboundedSender<TaskResult>,
     ) -> Links {
-        let (parcels, waiting) = unbounded_channel();
+        let (pending_sends, waiting) = unbounded_channel();
         peer.gateway.amqp.spawn(sender.clone().run(waiting, done.clone()));
         let (wake, roles, first, transactions, last_transaction, sending_bytes, tasks) = Default::default();
         Links {
@@ -84,7 +84,7 @@ impl Links {
             transactions,
             last_transaction,
             sender,
-            parcels,
+            pending_sends,
             sending_bytes,
             done,
             tasks,
@@ -100,7 +100,7 @@ impl Links {
     }
 
     pub fn fail(&mut self, error: &Error) {
-        note(&self.peer, error);
+        record_rejection(&self.peer, error);
         self.endpoint.close(Some(error));
     }
 
@@ -156,10 +156,10 @@ impl Links {
                 Event::Unsubscribe(id, group) => {
                     let (gateway, login) = (self.peer.gateway.clone(), self.login.clone());
                     let unsubscribe = async move {
-                        login.may(Need::group(&group, Actions::SUB))?;
+                        login.authorize(Requirement::group(&group, Actions::SUB))?;
                         owner::unsubscribe(&gateway, group).await
                     };
-                    self.spawn(async move { Done::Unsubscribed(id, unsubscribe.await) });
+                    self.spawn(async move { TaskResult::Unsubscribed(id, unsubscribe.await) });
                 }
                 Event::Detached(id) => {
                     self.roles.remove(&id);
@@ -171,30 +171,32 @@ impl Links {
         }
     }
 
-    pub fn on_done(&mut self, done: Done) {
-        self.tasks -= usize::from(!matches!(done, Done::Stored(..)));
+    pub fn on_done(&mut self, done: TaskResult) {
+        self.tasks -= usize::from(!matches!(done, TaskResult::Stored(..)));
         match done {
-            Done::Attached(id, _) if !self.roles.contains_key(&id) => {}
-            Done::Attached(id, Ok(role)) => {
+            TaskResult::Attached(id, _) if !self.roles.contains_key(&id) => {}
+            TaskResult::Attached(id, Ok(role)) => {
                 let found =
                     if let Role::Found(found) = &role { Some(address_of(&found.topic)) } else { None };
                 self.endpoint.attach(id, found.as_deref());
                 self.roles.insert(id, role);
             }
-            Done::Attached(id, Err(error)) => self.detach(id, Err(error)),
-            Done::Unsubscribed(id, result) => self.detach(id, result),
-            Done::Stored(deliveries, bytes, result) => {
+            TaskResult::Attached(id, Err(error)) => self.detach(id, Err(error)),
+            TaskResult::Unsubscribed(id, result) => self.detach(id, result),
+            TaskResult::Stored(deliveries, bytes, result) => {
                 self.sending_bytes -= bytes;
                 deliveries.into_iter().for_each(|delivery| self.settle(delivery, result.clone()));
             }
-            // A rejected commit would mean that it was rolled back.
-            Done::Committed(_, Err(error)) if error.condition != Condition::RolledBack => self.fail(&error),
-            Done::Committed(delivery, result) => self.settle(delivery, result),
-            Done::Rechecked(Err(error)) => self.fail(&error),
-            Done::Rechecked(Ok(())) => {
+            // Rejecting the commit would imply a rollback, so an unknown outcome closes the connection instead.
+            TaskResult::Committed(_, Err(error)) if error.condition != Condition::RolledBack => {
+                self.fail(&error)
+            }
+            TaskResult::Committed(delivery, result) => self.settle(delivery, result),
+            TaskResult::Rechecked(Err(error)) => self.fail(&error),
+            TaskResult::Rechecked(Ok(())) => {
                 let revoked = self.roles.iter().filter_map(|(id, role)| match role {
                     Role::Consumer(consumer) => {
-                        Some((*id, may_consume(&self.login, &consumer.tap.feed.subscription).err()?))
+                        Some((*id, may_consume(&self.login, &consumer.receiver.feed.subscription).err()?))
                     }
                     _ => None,
                 });
@@ -205,16 +207,16 @@ impl Links {
 
     /// Checks that the user still exists and may still consume.
     pub fn recheck(&mut self) {
-        if self.peer.gateway.rights.are_on() {
+        if self.peer.gateway.permissions.are_enabled() {
             let login = self.login.clone();
-            self.spawn(async move { Done::Rechecked(login.recheck().await.map_err(Error::from)) });
+            self.spawn(async move { TaskResult::Rechecked(login.recheck().await.map_err(Error::from)) });
         }
     }
 
     fn on_attach(&mut self, id: LinkId, terminus: Terminus) {
         self.roles.insert(id, Role::Attaching);
         let role = open(self.peer.gateway.clone(), self.login.clone(), terminus, self.wake.clone());
-        self.spawn(async move { Done::Attached(id, role.await) });
+        self.spawn(async move { TaskResult::Attached(id, role.await) });
     }
 
     fn on_send(
@@ -223,27 +225,29 @@ impl Links {
         target: Option<String>,
         bytes: Result<Vec<u8>, Error>,
     ) -> Result<(), Error> {
-        let parcel = bytes.and_then(|bytes| self.check(target, bytes.into()));
+        let pending = bytes.and_then(|bytes| self.check(target, bytes.into()));
         if let Some(id) = delivery.transaction {
             let transaction = self.transactions.get_mut(&id).ok_or_else(unknown_transaction)?;
-            transaction.send(parcel, self.peer.gateway.config.max_message_size)?;
+            transaction.send(pending, self.peer.gateway.config.max_message_size)?;
             self.endpoint.settle(delivery, Ok(()));
         } else {
-            let parcel = parcel?;
-            self.sending_bytes += parcel.size();
-            let _ = self.parcels.send((delivery, parcel));
+            let pending = pending?;
+            self.sending_bytes += pending.size();
+            let _ = self.pending_sends.send((delivery, pending));
         }
         Ok(())
     }
 
-    fn check(&self, target: Option<String>, bytes: Bytes) -> Result<Parcel, Error> {
+    fn check(&self, target: Option<String>, bytes: Bytes) -> Result<PendingSend, Error> {
         let sections = Sections::read(&bytes)?;
         let topic = target.map_or_else(|| topic_of(sections.to().unwrap_or("")), Ok)?;
-        self.login.may_publish(&topic)?;
+        self.login.authorize_publish(&topic)?;
         let message = sections.to_outgoing(&bytes, now_ms())?;
-        let permit =
-            self.peer.bytes.take(bytes.len() + message.properties.capacity() + size_of::<Parcel>())?;
-        Ok(Parcel { topic, message, _bytes: permit })
+        let permit = self
+            .peer
+            .bytes
+            .try_acquire(bytes.len() + message.properties.capacity() + size_of::<PendingSend>())?;
+        Ok(PendingSend { topic, message, _bytes: permit })
     }
 
     /// Handles a message to the coordinator.
@@ -254,9 +258,9 @@ impl Links {
         if command.descriptor == Some(code::DECLARE) {
             ensure!(id.is_null(), NotImplemented, "distributed transactions (XA) are not supported");
             ensure!(
-                self.transactions.len() < most,
+                self.transactions.len() < max,
                 Limit,
-                "a connection may have {most} transactions (amqpMaxLinks)"
+                "a connection may have {max} transactions (amqpMaxLinks)"
             );
             self.last_transaction += 1;
             self.transactions.insert(self.last_transaction, Transaction::new(delivery.link));
@@ -274,20 +278,21 @@ impl Links {
             self.endpoint.settle(delivery, Ok(()));
         } else {
             let sender = self.sender.clone();
-            self.spawn(async move { Done::Committed(delivery, transaction.commit(&sender).await) });
+            self.spawn(async move { TaskResult::Committed(delivery, transaction.commit(&sender).await) });
         }
         Ok(())
     }
 
     fn settle(&mut self, delivery: Delivery, result: Result<(), Error>) {
-        self.endpoint.settle(delivery, result.inspect_err(|error| note(&self.peer, error)));
+        self.endpoint.settle(delivery, result.inspect_err(|error| record_rejection(&self.peer, error)));
     }
 
     fn detach(&mut self, id: LinkId, result: Result<(), Error>) {
-        self.endpoint.detach(id, result.inspect_err(|error| note(&self.peer, error)).err().as_ref());
+        self.endpoint
+            .detach(id, result.inspect_err(|error| record_rejection(&self.peer, error)).err().as_ref());
     }
 
-    fn spawn(&mut self, task: impl Future<Output = Done> + Send + 'static) {
+    fn spawn(&mut self, task: impl Future<Output = TaskResult> + Send + 'static) {
         let (task, done) = (Box::pin(task), self.done.clone());
         self.tasks += 1;
         self.peer.gateway.amqp.spawn(async move { _ = done.send(task.await) });
@@ -295,9 +300,9 @@ impl Links {
 }
 
 /// Counts and logs an error sent to a peer.
-pub fn note(peer: &Peer, error: &Error) {
+pub fn record_rejection(peer: &Peer, error: &Error) {
     let reason = error.condition.symbol().rsplit(':').next().unwrap_or("");
-    peer.counters().refuse(reason, format_args!("{}: {}", peer.addr, error.description));
+    peer.counters().record_rejection(reason, format_args!("{}: {}", peer.addr, error.description));
 }
 
 async fn open(
@@ -310,31 +315,31 @@ async fn open(
         Terminus::Coordinator => Ok(Role::Coordinator),
         Terminus::Producer(target) => {
             if let Some(topic) = &target {
-                login.may_publish(topic)?;
+                login.authorize_publish(topic)?;
                 gateway.cluster.topic(topic).await?;
             }
             Ok(Role::Producer(target))
         }
-        Terminus::Consumer(wanted) => {
-            may_consume(&login, &wanted)?;
-            let tap = owner::join(&gateway, wanted, wake).await?;
-            Ok(Role::Consumer(Consumer::new(gateway, tap)))
+        Terminus::Consumer(desired) => {
+            may_consume(&login, &desired)?;
+            let receiver = owner::join(&gateway, desired, wake).await?;
+            Ok(Role::Consumer(Consumer::new(gateway, receiver)))
         }
         Terminus::Lookup(group) => {
-            login.may(Need::group(&group, Actions::SUB))?;
+            login.authorize(Requirement::group(&group, Actions::SUB))?;
             Group::new(&gateway, &group).look_up().await.map(Role::Found)
         }
     }
 }
 
 fn may_consume(login: &Login, subscription: &Subscription) -> Result<(), Error> {
-    login.may_subscribe(&subscription.topic)?;
+    login.authorize_subscribe(&subscription.topic)?;
     if subscription.kind != Kind::Private {
-        login.may(Need::group(&subscription.group, Actions::SUB))?;
+        login.authorize(Requirement::group(&subscription.group, Actions::SUB))?;
     }
     Ok(())
 }
 
 fn unknown_transaction() -> Error {
-    Condition::UnknownTransaction.because("this connection has no such transaction")
+    Condition::UnknownTransaction.error("this connection has no such transaction")
 }

@@ -18,7 +18,7 @@ use bytes::Bytes;
 use protocol::message::Record;
 use protocol::properties::{self, names};
 
-use super::encode::Out::{self, Binary, Bool, Composite, Described, Map, Null, Raw, Str, Symbol, UInt};
+use super::encode::OutValue::{self, Binary, Bool, Composite, Described, Map, Null, Raw, Str, Symbol, UInt};
 use super::error::{Error, ensure};
 use super::selector::{Scalar, Selector};
 use super::value::{Value, code};
@@ -28,8 +28,8 @@ const ENVELOPE: &str = "__AMQP";
 const CORRELATION_ID: &str = "JMSCorrelationID";
 const TYPE: &str = "JMSType";
 /// Values of `x-opt-jms-msg-type`.
-const BYTES_MESSAGE: Out<'static> = Raw(&[0x51, 3]);
-const TEXT_MESSAGE: Out<'static> = Raw(&[0x51, 5]);
+const BYTES_MESSAGE: OutValue<'static> = Raw(&[0x51, 3]);
+const TEXT_MESSAGE: OutValue<'static> = Raw(&[0x51, 5]);
 
 #[derive(Default)]
 pub struct Sections<'a> {
@@ -80,8 +80,8 @@ impl<'a> Sections<'a> {
             _ => ('S', self.rest),
         };
         let mut message = Outgoing::new(whole.slice_ref(body));
-        let front = concat(&[self.header, self.annotations, self.properties, self.application]);
-        message.set(ENVELOPE, &format!("{form}{}", BASE64.encode(front)))?;
+        let header_sections = concat(&[self.header, self.annotations, self.properties, self.application]);
+        message.set(ENVELOPE, &format!("{form}{}", BASE64.encode(header_sections)))?;
         let delay = || Some(now_ms.saturating_add(self.annotations.get("x-opt-delivery-delay").long()?));
         if let Some(due) =
             self.annotations.get("x-opt-delivery-time").long().or_else(delay).filter(|due| *due > now_ms)
@@ -109,17 +109,23 @@ impl<'a> Sections<'a> {
 pub struct Stored<'a> {
     record: Record<'a>,
     form: Option<u8>,
-    front: Vec<u8>,
+    header_sections: Vec<u8>,
 }
 
 impl<'a> Stored<'a> {
     pub fn new(record: Record<'a>) -> Stored<'a> {
         let opened = properties::get(record.properties, ENVELOPE).and_then(|envelope| {
-            let (form, front) = envelope.as_bytes().split_first()?;
-            Some((Some(*form), BASE64.decode(front).ok().filter(|front| Sections::read(front).is_ok())?))
+            let (form, header_sections) = envelope.as_bytes().split_first()?;
+            Some((
+                Some(*form),
+                BASE64
+                    .decode(header_sections)
+                    .ok()
+                    .filter(|header_sections| Sections::read(header_sections).is_ok())?,
+            ))
         });
-        let (form, front) = opened.unwrap_or_else(|| (None, foreign_front(&record)));
-        Stored { record, form, front }
+        let (form, header_sections) = opened.unwrap_or_else(|| (None, synthesize_header_sections(&record)));
+        Stored { record, form, header_sections }
     }
 
     pub fn is_expired(&self, now_ms: i64) -> bool {
@@ -164,7 +170,8 @@ impl<'a> Stored<'a> {
     /// Encodes the message for delivery. `body` is decompressed; `failures` counts failed deliveries that the record
     /// does not.
     pub fn encode(&self, body: &[u8], failures: u32) -> Vec<u8> {
-        let (sections, mut out) = (self.sections(), Vec::with_capacity(self.front.len() + body.len() + 80));
+        let (sections, mut out) =
+            (self.sections(), Vec::with_capacity(self.header_sections.len() + body.len() + 80));
         let [durable, priority, ttl] = sections.header.fields().map(|field| Raw(field.raw));
         let count = failures + self.record.reconsume_times.max(0) as u32;
         Composite(code::HEADER, &[durable, priority, ttl, Null, UInt(count)]).write(&mut out);
@@ -187,29 +194,29 @@ impl<'a> Stored<'a> {
     }
 
     fn sections(&self) -> Sections<'_> {
-        Sections::read(&self.front).unwrap_or_default()
+        Sections::read(&self.header_sections).unwrap_or_default()
     }
 }
 
-fn foreign_front(record: &Record<'_>) -> Vec<u8> {
+fn synthesize_header_sections(record: &Record<'_>) -> Vec<u8> {
     let mut all: BTreeMap<&str, &str> = properties::entries(record.properties).collect();
     let id =
         format!("ID:{}", all.remove(names::UNIQ_KEY).map_or_else(|| record.offset_msg_id(), str::to_owned));
     let [subject, correlation] = [TYPE, CORRELATION_ID].map(|name| all.remove(name).map_or(Null, Str));
-    let created = Out::Timestamp(record.born_timestamp);
-    let expiry = all.get("__MQTT_EXPIRES").and_then(|ms| ms.parse().ok()).map_or(Null, Out::Timestamp);
+    let created = OutValue::Timestamp(record.born_timestamp);
+    let expiry = all.get("__MQTT_EXPIRES").and_then(|ms| ms.parse().ok()).map_or(Null, OutValue::Timestamp);
     let own = all
         .into_iter()
         .filter(|(name, _)| is_user_property(name))
         .flat_map(|(name, value)| [Str(name), Str(value)]);
-    let mut front = Composite(code::HEADER, &[Bool(true)]).to_vec();
+    let mut header_sections = Composite(code::HEADER, &[Bool(true)]).to_vec();
     Composite(
         code::PROPERTIES,
         &[Str(&id), Null, Null, subject, Null, correlation, Null, Null, expiry, created],
     )
-    .write(&mut front);
-    Described(code::APPLICATION_PROPERTIES, &Map(&Vec::from_iter(own))).write(&mut front);
-    front
+    .write(&mut header_sections);
+    Described(code::APPLICATION_PROPERTIES, &Map(&Vec::from_iter(own))).write(&mut header_sections);
+    header_sections
 }
 
 fn is_marked_as_text(all: &str) -> bool {

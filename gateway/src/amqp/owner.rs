@@ -15,7 +15,7 @@ use tokio::time::{MissedTickBehavior, interval};
 use tracing::warn;
 
 use super::error::{Condition, Error, ensure};
-use super::feed::{Feed, Tap};
+use super::feed::{Feed, FeedReceiver};
 use super::group::Group;
 use super::reader::Reader;
 use super::terminus::{Kind, Subscription};
@@ -24,53 +24,57 @@ use crate::state::Gateway;
 const TICK: Duration = Duration::from_millis(250);
 const HEARTBEAT: Duration = Duration::from_secs(5);
 /// How long a message buffer outlives its consumers. Spring opens a new consumer for each receive.
-const KEEP: Duration = Duration::from_secs(5);
+const FEED_RETENTION: Duration = Duration::from_secs(5);
 
 /// Command channels of the owner tasks, by group. Each connection has at most `amqpMaxLinks` commands pending.
 #[derive(Default)]
-pub struct Owners(Mutex<HashMap<String, mpsc::UnboundedSender<Order>>>);
+pub struct Owners(Mutex<HashMap<String, mpsc::UnboundedSender<Command>>>);
 
-type Answer<T> = oneshot::Sender<Result<T, Error>>;
+type ReplySender<T> = oneshot::Sender<Result<T, Error>>;
 
-enum Order {
-    Join(Subscription, Arc<Notify>, Answer<Tap>),
-    Unsubscribe(Answer<()>),
+enum Command {
+    Join(Subscription, Arc<Notify>, ReplySender<FeedReceiver>),
+    Unsubscribe(ReplySender<()>),
 }
 
-/// Adds a consumer. On return, whatever is sent to the topic reaches the subscription.
-pub async fn join(gateway: &Arc<Gateway>, wanted: Subscription, wake: Arc<Notify>) -> Result<Tap, Error> {
+/// Adds a consumer. Every message sent to the topic after this returns reaches the subscription.
+pub async fn join(
+    gateway: &Arc<Gateway>,
+    desired: Subscription,
+    wake: Arc<Notify>,
+) -> Result<FeedReceiver, Error> {
     let name =
-        if wanted.kind == Kind::Private { client::message::unique_key() } else { wanted.group.clone() };
-    order(gateway, name, |answer| Order::Join(wanted, wake, answer)).await
+        if desired.kind == Kind::Private { client::message::unique_key() } else { desired.group.clone() };
+    send_command(gateway, name, |reply| Command::Join(desired, wake, reply)).await
 }
 
 pub async fn unsubscribe(gateway: &Arc<Gateway>, group: String) -> Result<(), Error> {
-    order(gateway, group, Order::Unsubscribe).await
+    send_command(gateway, group, Command::Unsubscribe).await
 }
 
-async fn order<T>(
+async fn send_command<T>(
     gateway: &Arc<Gateway>,
     name: String,
-    order: impl FnOnce(Answer<T>) -> Order,
+    command: impl FnOnce(ReplySender<T>) -> Command,
 ) -> Result<T, Error> {
-    let (answer, answered) = oneshot::channel();
+    let (reply, reply_rx) = oneshot::channel();
     let start = |name: &String| {
-        let (sender, orders) = mpsc::unbounded_channel();
+        let (sender, commands) = mpsc::unbounded_channel();
         gateway.amqp.spawn(
-            Owner { gateway: gateway.clone(), name: name.clone(), running: None, announced: None }
-                .run(orders),
+            Owner { gateway: gateway.clone(), name: name.clone(), running: None, last_heartbeat: None }
+                .run(commands),
         );
         sender
     };
-    let _ = gateway.amqp.owners.0.lock().entry(name).or_insert_with_key(start).send(order(answer));
-    answered.await.unwrap_or_else(|_| Err(Condition::Forced.because("the gateway is stopping")))
+    let _ = gateway.amqp.owners.0.lock().entry(name).or_insert_with_key(start).send(command(reply));
+    reply_rx.await.unwrap_or_else(|_| Err(Condition::Forced.error("the gateway is stopping")))
 }
 
 struct Owner {
     gateway: Arc<Gateway>,
     name: String,
     running: Option<Running>,
-    announced: Option<Instant>,
+    last_heartbeat: Option<Instant>,
 }
 
 struct Running {
@@ -78,26 +82,26 @@ struct Running {
     readers: JoinSet<()>,
     /// The broker group and queue of each reader. Readers remain when the route drops them, since the broker may only
     /// be restarting.
-    places: HashSet<(String, i32)>,
+    sources: HashSet<(String, i32)>,
     started_ms: i64,
-    used: Instant,
+    last_used: Instant,
 }
 
 impl Owner {
-    async fn run(mut self, mut orders: mpsc::UnboundedReceiver<Order>) {
+    async fn run(mut self, mut commands: mpsc::UnboundedReceiver<Command>) {
         let mut ticks = interval(TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
-                Some(order) = orders.recv() => match order {
-                    Order::Join(wanted, wake, answer) => _ = answer.send(Box::pin(self.join(wanted, wake)).await),
-                    Order::Unsubscribe(answer) => _ = answer.send(Box::pin(self.unsubscribe()).await),
+                Some(command) = commands.recv() => match command {
+                    Command::Join(desired, wake, reply) => _ = reply.send(Box::pin(self.join(desired, wake)).await),
+                    Command::Unsubscribe(reply) => _ = reply.send(Box::pin(self.unsubscribe()).await),
                 },
                 _ = ticks.tick() => Box::pin(self.on_tick()).await,
             }
-            if self.running.is_none() && self.announced.is_none() {
+            if self.running.is_none() && self.last_heartbeat.is_none() {
                 let mut owners = self.gateway.amqp.owners.0.lock();
-                if orders.is_empty() {
+                if commands.is_empty() {
                     owners.remove(&self.name);
                     return;
                 }
@@ -105,111 +109,112 @@ impl Owner {
         }
     }
 
-    async fn join(&mut self, wanted: Subscription, wake: Arc<Notify>) -> Result<Tap, Error> {
-        let route = self.gateway.cluster.topic(&wanted.topic).await?;
-        let is_same = self.running.as_ref().is_some_and(|running| running.feed.subscription == wanted);
+    async fn join(&mut self, desired: Subscription, wake: Arc<Notify>) -> Result<FeedReceiver, Error> {
+        let route = self.gateway.cluster.topic(&desired.topic).await?;
+        let is_same = self.running.as_ref().is_some_and(|running| running.feed.subscription == desired);
         if self.is_used() {
-            let why = if is_same { "and is not shared" } else { "with another topic, selector or kind" };
+            let reason = if is_same { "and is not shared" } else { "with another topic, selector or kind" };
             ensure!(
-                is_same && wanted.kind != Kind::Durable,
+                is_same && desired.kind != Kind::Durable,
                 Locked,
-                "subscription {} is in use {why}",
+                "subscription {} is in use {reason}",
                 self.name
             );
         } else if !is_same {
             self.stop().await;
         }
-        match wanted.kind {
-            Kind::Queue if !is_same => self.group().open_queue(&wanted.topic, &route).await?,
+        match desired.kind {
+            Kind::Queue if !is_same => self.group().open_queue(&desired.topic, &route).await?,
             Kind::Queue | Kind::Private => {}
             _ if self.is_used() => {}
-            _ => self.subscribe(&wanted, &route).await?,
+            _ => self.subscribe(&desired, &route).await?,
         }
         let running = self.running.get_or_insert_with(|| Running {
-            feed: Feed::new(wanted),
+            feed: Feed::new(desired),
             readers: JoinSet::new(),
-            places: HashSet::new(),
+            sources: HashSet::new(),
             started_ms: now_ms(),
-            used: Instant::now(),
+            last_used: Instant::now(),
         });
-        running.used = Instant::now();
-        running.follow(&self.gateway, &route, None).await?;
-        Ok(running.feed.tap(wake))
+        running.last_used = Instant::now();
+        running.start_readers(&self.gateway, &route, None).await?;
+        Ok(running.feed.add_receiver(wake))
     }
 
     /// Finds, creates or replaces a named subscription that has no consumer here.
-    async fn subscribe(&mut self, wanted: &Subscription, route: &Topic) -> Result<(), Error> {
+    async fn subscribe(&mut self, desired: &Subscription, route: &Topic) -> Result<(), Error> {
         // Register first, so that if two gateways do this concurrently, at least one sees the other.
-        self.announce(&wanted.topic, route).await;
-        let found = self.group().find(Some((wanted, route))).await?;
-        if let Some(found) = &found {
+        self.send_heartbeat(&desired.topic, route).await;
+        let existing = self.group().find(Some((desired, route))).await?;
+        if let Some(existing) = &existing {
             let (name, kind) =
-                (&self.name, if found.kind == Kind::Durable { "an unshared" } else { "a shared" });
+                (&self.name, if existing.kind == Kind::Durable { "an unshared" } else { "a shared" });
             ensure!(
-                found.kind == wanted.kind,
+                existing.kind == desired.kind,
                 NotAllowed,
                 "{name} is {kind} subscription: unsubscribe first"
             );
-            if found != wanted || wanted.kind == Kind::Durable {
+            if existing != desired || desired.kind == Kind::Durable {
                 self.group().check_unused().await?;
             }
-            if found == wanted && (wanted.kind.is_durable() || self.group().is_used_elsewhere().await) {
+            if existing == desired && (desired.kind.is_durable() || self.group().is_used_elsewhere().await) {
                 return Ok(());
             }
         }
         self.stop().await;
-        if let Some(found) = found {
-            self.group().delete(&found.topic).await?;
+        if let Some(existing) = existing {
+            self.group().delete(&existing.topic).await?;
         }
-        Ok(self.group().create(wanted, route).await?)
+        Ok(self.group().create(desired, route).await?)
     }
 
     async fn unsubscribe(&mut self) -> Result<(), Error> {
         ensure!(!self.is_used(), Locked, "subscription {} is in use", self.name);
         self.stop().await;
-        let found = self.group().look_up().await?;
+        let existing = self.group().look_up().await?;
         self.group().check_unused().await?;
-        Ok(self.group().delete(&found.topic).await?)
+        Ok(self.group().delete(&existing.topic).await?)
     }
 
     async fn on_tick(&mut self) {
-        let Some(running) = &mut self.running else { return self.withdraw().await };
+        let Some(running) = &mut self.running else { return self.unregister().await };
         let feed = running.feed.clone();
         let Subscription { kind, topic, .. } = &feed.subscription;
-        feed.sweep(Instant::now());
-        if feed.is_tapped() {
-            running.used = Instant::now();
+        feed.release_idle(Instant::now());
+        if feed.has_receivers() {
+            running.last_used = Instant::now();
             let Ok(route) = self.gateway.cluster.topic(topic).await else { return };
             // Failures are retried on the next tick.
-            let _ = running.follow(&self.gateway, &route, Some(running.started_ms)).await;
-            if *kind != Kind::Private && self.announced.is_none_or(|at| at.elapsed() >= HEARTBEAT) {
-                self.announce(topic, &route).await;
+            let _ = running.start_readers(&self.gateway, &route, Some(running.started_ms)).await;
+            if *kind != Kind::Private && self.last_heartbeat.is_none_or(|at| at.elapsed() >= HEARTBEAT) {
+                self.send_heartbeat(topic, &route).await;
             }
             return;
         }
-        let is_over = matches!(kind, Kind::Private | Kind::Shared) || running.used.elapsed() >= KEEP;
+        let is_expired =
+            matches!(kind, Kind::Private | Kind::Shared) || running.last_used.elapsed() >= FEED_RETENTION;
         if *kind != Kind::Queue {
-            self.withdraw().await;
+            self.unregister().await;
         }
-        if is_over || self.gateway.stopping.is_triggered() {
+        if is_expired || self.gateway.stopping.is_triggered() {
             self.stop().await;
         }
         if *kind == Kind::Shared
             && !self.group().is_used_elsewhere().await
-            && let Err(refusal) = self.group().delete(topic).await
+            && let Err(error) = self.group().delete(topic).await
         {
-            warn!(group = self.name, "the group of an ended subscription stays: {}", refusal.message);
+            warn!(group = self.name, "cannot delete the group of an ended subscription: {}", error.message);
         }
     }
 
-    async fn announce(&mut self, topic: &str, route: &Topic) {
-        self.group().announce(topic, route).await;
-        self.announced = Some(Instant::now());
+    async fn send_heartbeat(&mut self, topic: &str, route: &Topic) {
+        self.group().send_heartbeat(topic, route).await;
+        self.last_heartbeat = Some(Instant::now());
     }
 
-    async fn withdraw(&mut self) {
-        if self.announced.take().is_some() {
-            self.group().withdraw().await;
+    async fn unregister(&mut self) {
+        if self.last_heartbeat.take().is_some() {
+            self.group().unregister().await;
         }
     }
 
@@ -221,7 +226,7 @@ impl Owner {
     }
 
     fn is_used(&self) -> bool {
-        self.running.as_ref().is_some_and(|running| running.feed.is_tapped())
+        self.running.as_ref().is_some_and(|running| running.feed.has_receivers())
     }
 
     fn group(&self) -> Group<'_> {
@@ -231,7 +236,7 @@ impl Owner {
 
 impl Running {
     /// Starts missing readers. Pull readers start at `from_ms`, or else at the end of the queue.
-    async fn follow(
+    async fn start_readers(
         &mut self,
         gateway: &Arc<Gateway>,
         route: &Topic,
@@ -241,8 +246,8 @@ impl Running {
         let (pulls, group) = (*kind == Kind::Private, Group::new(gateway, group));
         for data in &route.brokers {
             for queue in 0..if pulls { data.read_queue_nums } else { 1 } {
-                let place = (data.broker_name.clone(), queue);
-                if !is_readable(data) || self.places.contains(&place) {
+                let source = (data.broker_name.clone(), queue);
+                if !is_readable(data) || self.sources.contains(&source) {
                     continue;
                 }
                 let position = if pulls {
@@ -253,11 +258,11 @@ impl Running {
                 let reader = Reader {
                     gateway: gateway.clone(),
                     feed: self.feed.clone(),
-                    broker: place.0.clone(),
+                    broker: source.0.clone(),
                     position,
                 };
                 self.readers.spawn(reader.run(self.feed.add_reader()));
-                self.places.insert(place);
+                self.sources.insert(source);
             }
         }
         Ok(())

@@ -32,11 +32,11 @@ use crate::state::Gateway;
 
 /// The group used for pulls. It exists on every broker, and no offsets are committed for it.
 const PULL_GROUP: &str = "TOOLS_CONSUMER";
-const WAIT: Duration = Duration::from_secs(15);
+const LONG_POLL: Duration = Duration::from_secs(15);
 /// Long poll timeout of named subscriptions. A suspended request would recreate a deleted group, so unsubscribing waits
 /// for it to end.
-const SUBSCRIPTION_WAIT: Duration = Duration::from_secs(2);
-const PAUSE: Duration = Duration::from_millis(250);
+const SUBSCRIPTION_LONG_POLL: Duration = Duration::from_secs(2);
+const RETRY_DELAY: Duration = Duration::from_millis(250);
 
 #[derive(Clone)]
 pub struct Reader {
@@ -53,24 +53,24 @@ impl Reader {
         let (feed, mut waiting) = (self.feed.clone(), None);
         let mut demand = feed.demand.subscribe();
         loop {
-            let turn = feed.turn.lock().await;
-            let wanted = demand.wait_for(|now| now.messages > 0 || now.is_over).await.ok().map(|now| *now);
-            let Some(wanted) = wanted.filter(|wanted| !wanted.is_over) else { break };
+            let fetch_guard = feed.fetch_lock.lock().await;
+            let wanted = demand.wait_for(|now| now.messages > 0 || now.is_closed).await.ok().map(|now| *now);
+            let Some(wanted) = wanted.filter(|wanted| !wanted.is_closed) else { break };
             let fetched = Box::pin(self.fetch(wanted.messages.min(MAX_MESSAGES as usize) as i32)).await;
-            drop(turn);
+            drop(fetch_guard);
             let probe = match fetched {
                 Ok(true) => continue,
                 Ok(false) => wanted.probe,
                 // Consumers do not wait for an unavailable broker, and it is not fetched from until it responds again.
-                Err(refusal) => {
-                    self.pause(&refusal).await;
+                Err(error) => {
+                    self.pause(&error).await;
                     u64::MAX
                 }
             };
             feed.on_empty(number, probe);
             tokio::select! {
                 _ = waiting.get_or_insert_with(|| tokio::spawn(self.clone().wait())) => waiting = None,
-                _ = demand.wait_for(|now| now.probe > probe || now.is_over) => {}
+                _ = demand.wait_for(|now| now.probe > probe || now.is_closed) => {}
             }
             feed.on_empty(number, wanted.probe);
         }
@@ -84,46 +84,46 @@ impl Reader {
         self.gateway.amqp.bytes.take(0)?;
         let response = self.ask(most, Duration::ZERO).await?;
         let has_more = match response.code {
-            ResponseCode::SUCCESS => self.take_in(&response).map(|()| !response.body.is_empty())?,
+            ResponseCode::SUCCESS => self.add_to_feed(&response).map(|()| !response.body.is_empty())?,
             ResponseCode::POLLING_TIMEOUT | ResponseCode::PULL_NOT_FOUND => false,
             ResponseCode::PULL_RETRY_IMMEDIATELY | ResponseCode::PULL_OFFSET_MOVED => false,
-            _ => return Err(Refusal::of(&response)),
+            _ => return Err(ResponseError::from_response(&response)),
         };
         let Some((_, offset)) = &mut self.position else { return Ok(has_more) };
         // After a failover the queue can be shorter, and the broker would suggest restarting from the beginning.
-        let end = number(&response, "maxOffset")?;
-        let is_cut = response.code == ResponseCode::PULL_OFFSET_MOVED && *offset > end;
-        let next = if is_cut { end } else { number(&response, "nextBeginOffset")? };
+        let end = numeric_field(&response, "maxOffset")?;
+        let is_truncated = response.code == ResponseCode::PULL_OFFSET_MOVED && *offset > end;
+        let next = if is_truncated { end } else { numeric_field(&response, "nextBeginOffset")? };
         Ok(std::mem::replace(offset, next) != next)
     }
 
     fn take_in(&self, response: &Response) -> Result<(), Refusal> {
         let Subscription { topic, group, selector, .. } = &self.feed.subscription;
         let popped = self.position.is_none().then(|| PopMessageReply::decode(&response.fields()));
-        let popped = popped.transpose().map_err(Refusal::internal)?;
-        let (mut messages, mut at) = (Vec::new(), 0);
-        while at < response.body.len() {
-            let record = record_at(&response.body, at)?;
-            let bytes = &response.body[at..at + record.total_size];
-            at += bytes.len();
-            let hold = popped.as_ref().map(|reply| {
+        let popped = popped.transpose().map_err(ResponseError::internal)?;
+        let (mut messages, mut position) = (Vec::new(), 0);
+        while position < response.body.len() {
+            let record = record_at(&response.body, position)?;
+            let bytes = &response.body[position..position + record.total_size];
+            position += bytes.len();
+            let guard = popped.as_ref().map(|reply| {
                 let handle = Receipt::popped(reply, &self.broker, &record).0.to_string();
-                Hold::new(
+                InFlightGuard::new(
                     &self.gateway,
-                    Lease { topic: topic.clone(), group: group.clone(), lite_topic: None, handle },
+                    InFlightMessage { topic: topic.clone(), group: group.clone(), lite_topic: None, handle },
                 )
             });
             if selector.text().is_empty() || Stored::new(record).is_selected(selector) {
-                let permit = self.gateway.amqp.bytes.charge(bytes.len());
+                let permit = self.gateway.amqp.bytes.force_acquire(bytes.len());
                 messages.push(Message {
                     number: 0,
                     record: bytes.to_vec(),
                     _bytes: permit,
-                    hold,
+                    guard,
                     failures: 0,
                 });
-            } else if let Some(hold) = hold {
-                hold.settle(Outcome::Accepted);
+            } else if let Some(guard) = guard {
+                guard.settle(Outcome::Accepted);
             }
         }
         self.feed.on_fetched(messages);
@@ -132,32 +132,32 @@ impl Reader {
 
     /// Long-polls until messages may be available.
     async fn wait(self) {
-        let time = if self.is_removable() { SUBSCRIPTION_WAIT } else { WAIT };
-        while !self.feed.demand.borrow().is_over {
-            let earliest = Instant::now() + PAUSE;
-            match self.ask(1, time).await {
+        let time = if self.is_removable() { SUBSCRIPTION_LONG_POLL } else { LONG_POLL };
+        while !self.feed.demand.borrow().is_closed {
+            let earliest = Instant::now() + RETRY_DELAY;
+            match self.request(1, time).await {
                 // A master that steps down or has too many suspended requests responds immediately.
-                Ok(answer)
-                    if answer.code != ResponseCode::SUCCESS
-                        || answer.field("hasMsg").as_deref() == Some("false") =>
+                Ok(response)
+                    if response.code != ResponseCode::SUCCESS
+                        || response.field("hasMsg").as_deref() == Some("false") =>
                 {
                     return tokio::time::sleep_until(earliest).await;
                 }
                 Ok(_) => return,
-                Err(refusal) => self.pause(&refusal).await,
+                Err(error) => self.pause(&error).await,
             }
         }
     }
 
-    async fn pause(&self, refusal: &Refusal) {
-        if !matches!(refusal.code, Code::ProxyTimeout | Code::TopicNotFound) {
-            let what = format_args!(
+    async fn pause(&self, error: &ResponseError) {
+        if !matches!(error.code, Code::ProxyTimeout | Code::TopicNotFound) {
+            let details = format_args!(
                 "to read {} at {}: {}",
-                self.feed.subscription.topic, self.broker, refusal.message
+                self.feed.subscription.topic, self.broker, error.message
             );
-            self.gateway.counters(Protocol::Amqp).refuse("read", what);
+            self.gateway.counters(Protocol::Amqp).record_rejection("read", details);
         }
-        sleep(PAUSE).await;
+        sleep(RETRY_DELAY).await;
     }
 
     /// With a time to wait, it takes nothing.
@@ -165,7 +165,7 @@ impl Reader {
         let (Subscription { topic, group, .. }, config) =
             (&self.feed.subscription, &self.gateway.config.amqp);
         let Some(master) = self.gateway.cluster.master(&self.broker) else {
-            return Err(Refusal::new(Code::ProxyTimeout, "no master"));
+            return Err(ResponseError::new(Code::ProxyTimeout, "no master"));
         };
         let (deadline, wait_ms) = (Instant::now() + wait + 2 * CALL_TIMEOUT, wait.as_millis() as i64);
         if let Some((queue_id, queue_offset)) = self.position {
@@ -190,8 +190,8 @@ impl Reader {
             consumer_group: group.into(),
             topic: topic.into(),
             queue_id: -1,
-            max_msg_nums: most,
-            invisible_time: config.invisible_time.as_millis() as i64,
+            max_msg_nums: max_messages,
+            invisible_time: config.amqp_invisible_time.as_millis() as i64,
             poll_time: wait_ms,
             born_time: now_ms(),
             init_mode: POP_FROM_FIRST,

@@ -116,8 +116,10 @@ impl Operator {
             Operator::Or => logic(true),
             Operator::And => logic(false),
             _ if left == Scalar::Unknown || right == Scalar::Unknown => Scalar::Unknown,
-            Operator::Is(asked) => Scalar::Bool(compare(left, right, asked) == Some(asked)),
-            Operator::IsNot(asked) => Scalar::Bool(compare(left, right, asked).is_some_and(|is| is != asked)),
+            Operator::Is(expected) => Scalar::Bool(compare(left, right, expected) == Some(expected)),
+            Operator::IsNot(expected) => {
+                Scalar::Bool(compare(left, right, expected).is_some_and(|is| is != expected))
+            }
             Operator::Add => compute(i64::checked_add, |a, b| a + b),
             Operator::Subtract => compute(i64::checked_sub, |a, b| a - b),
             Operator::Multiply => compute(i64::checked_mul, |a, b| a * b),
@@ -127,10 +129,10 @@ impl Operator {
 }
 
 /// Compares two values. Values of different types are incomparable, and only numbers are ordered.
-fn compare(left: Scalar<'_>, right: Scalar<'_>, asked: Ordering) -> Option<Ordering> {
+fn compare(left: Scalar<'_>, right: Scalar<'_>, expected: Ordering) -> Option<Ordering> {
     let texts = || Some(left.text()?.cmp(right.text()?));
     let truths = || Some(left.truth()?.cmp(&right.truth()?));
-    (texts().or_else(truths).filter(|_| asked.is_eq()))
+    (texts().or_else(truths).filter(|_| expected.is_eq()))
         .or_else(|| Some(left.long()?.cmp(&right.long()?)))
         .or_else(|| left.double()?.partial_cmp(&right.double()?))
 }
@@ -204,40 +206,40 @@ mod tests {
     }
 
     #[test]
-    fn verdicts_have_three_values() {
-        let verdicts = |cases: &str, wanted| {
+    fn selectors_use_three_valued_logic() {
+        let assert_cases = |cases: &str, wanted| {
             for case in cases.split("; ") {
                 assert_eq!((selects(case), selects(&format!("NOT ({case})"))), wanted, "{case}");
             }
         };
-        verdicts(
+        assert_cases(
             "yes; yes = true; d > 5; n = 8.0; n = 010; n = 0x8; n = 8L; d = .75e+1; \"a.b\" <= 8",
             (true, false),
         );
-        verdicts(
+        assert_cases(
             "2 + n * 2 = 18; n - 2 - 1 = 5; n / 3 = 2; -n < +1; n > -9223372036854775808",
             (true, false),
         );
-        verdicts(
+        assert_cases(
             "not s = 'x'; yes or yes and false; x = 1 OR yes; x IS NULL; n between 8 and 9 and yes",
             (true, false),
         );
-        verdicts(
+        assert_cases(
             "s LIKE 'gr__e%'; s LIKE '%!_%''s' ESCAPE '!'; s NOT IN ('a', 'b'); untyped > 7.5; untyped = '8'",
             (true, false),
         );
-        verdicts(
+        assert_cases(
             "digits = 8; digits <> 8; s > 'a'; s LIKE '%e'; s LIKE 'g'; x = 1 AND false; n NOT BETWEEN 1 AND 8",
             (false, true),
         );
-        verdicts(
+        assert_cases(
             "x = 1; x <> 1; x + 1 > 0; x IN ('a'); x NOT LIKE 'a'; x = 1 AND yes; n / 0 = 1",
             (false, false),
         );
     }
 
     #[test]
-    fn nothing_is_ignored_and_depth_is_bounded() {
+    fn invalid_and_deeply_nested_selectors_are_rejected() {
         let deep = ["(".repeat(2000), "NOT ".repeat(1000), "-".repeat(2000)].map(|start| start + "n");
         let wrong =
             ["n n", "n != 1", "n =", "s = 'a", "s IN ()", "n NOT", "and", "s LIKE 'a!' ESCAPE '!'", "n = 1x"];

@@ -10,7 +10,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 
 use super::endpoint::Delivery;
 use super::error::Error;
-use super::links::Done;
+use super::links::TaskResult;
 use crate::Protocol;
 use crate::message::Outgoing;
 use crate::state::Gateway;
@@ -20,13 +20,13 @@ const MAX_BATCH_BYTES: usize = 256 << 10;
 const RECORD_OVERHEAD: usize = 256;
 
 /// A validated message that waits to be stored.
-pub struct Parcel {
+pub struct PendingSend {
     pub topic: String,
     pub message: Outgoing,
     pub _bytes: Permit,
 }
 
-impl Parcel {
+impl PendingSend {
     pub fn size(&self) -> usize {
         self.message.body.len() + self.message.properties.len() + RECORD_OVERHEAD
     }
@@ -53,36 +53,45 @@ impl Sender {
         Sender { gateway, key: factory.map_or(client_id, |(factory, _)| factory).to_owned() }
     }
 
-    /// Goes on after the connection has ended, until all that came is stored.
-    pub async fn run(self, mut parcels: UnboundedReceiver<(Delivery, Parcel)>, done: UnboundedSender<Done>) {
+    /// Stores incoming messages. Continues after the connection has closed, until all are stored.
+    pub async fn run(
+        self,
+        mut sends: UnboundedReceiver<(Delivery, PendingSend)>,
+        done: UnboundedSender<TaskResult>,
+    ) {
         let mut waiting = Vec::new();
-        while parcels.recv_many(&mut waiting, usize::MAX).await > 0 {
+        while sends.recv_many(&mut waiting, usize::MAX).await > 0 {
             let mut topics: BTreeMap<String, Vec<_>> = BTreeMap::new();
-            for (delivery, parcel) in std::mem::take(&mut waiting) {
-                topics.entry(parcel.topic.clone()).or_default().push((delivery, parcel));
+            for (delivery, send) in std::mem::take(&mut waiting) {
+                topics.entry(send.topic.clone()).or_default().push((delivery, send));
             }
-            join_all(topics.into_values().map(|parcels| self.store_in_order(parcels, &done))).await;
+            join_all(topics.into_values().map(|sends| self.store_in_order(sends, &done))).await;
         }
     }
 
     /// Stores messages of one topic with one request.
-    pub async fn store(&self, parcels: &[Parcel]) -> Result<(), Error> {
-        let Some(Parcel { topic, .. }) = parcels.first() else { return Ok(()) };
-        let messages = Vec::from_iter(parcels.iter().map(|parcel| parcel.message.clone()));
+    pub async fn store(&self, sends: &[PendingSend]) -> Result<(), Error> {
+        let Some(PendingSend { topic, .. }) = sends.first() else { return Ok(()) };
+        let messages = Vec::from_iter(sends.iter().map(|send| send.message.clone()));
         Ok(self.gateway.send(Protocol::Amqp, topic, Some(&self.key), &messages).await?)
     }
 
-    async fn store_in_order(&self, mut rest: Vec<(Delivery, Parcel)>, done: &UnboundedSender<Done>) {
+    async fn store_in_order(
+        &self,
+        mut rest: Vec<(Delivery, PendingSend)>,
+        done: &UnboundedSender<TaskResult>,
+    ) {
         while !rest.is_empty() {
-            let mut room = MAX_BATCH_BYTES.min(self.gateway.config.max_message_size);
-            let fitting = rest.iter().take_while(|(_, parcel)| {
-                room = room.saturating_sub(parcel.size());
-                room > 0 && !parcel.is_delayed()
+            let mut remaining_bytes = MAX_BATCH_BYTES.min(self.gateway.config.max_message_size);
+            let fitting = rest.iter().take_while(|(_, send)| {
+                remaining_bytes = remaining_bytes.saturating_sub(send.size());
+                remaining_bytes > 0 && !send.is_delayed()
             });
             let count = fitting.count().max(1);
             let (deliveries, batch): (Vec<_>, Vec<_>) = rest.drain(..count).unzip();
             let result = self.store(&batch).await;
-            let _ = done.send(Done::Stored(deliveries, batch.iter().map(Parcel::size).sum(), result));
+            let _ =
+                done.send(TaskResult::Stored(deliveries, batch.iter().map(PendingSend::size).sum(), result));
         }
     }
 }

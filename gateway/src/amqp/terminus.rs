@@ -43,19 +43,19 @@ impl Kind {
 
 impl Terminus {
     pub fn read(attach: Value<'_>, client_id: &str) -> Result<Terminus, Error> {
-        let [name, _, receives, _, _, source, target, .., desired] = attach.fields::<13>();
+        let [name, _, is_receiver, _, _, source, target, .., desired] = attach.fields::<13>();
         // The link names of one subscription differ only after a `|`.
         let name = name.text().and_then(|name| name.split('|').next()).unwrap_or("");
         let group = |prefix: &str, capabilities: Value<'_>| match capabilities.has("global") {
             true => group(prefix, &escape(name)),
             false => group(prefix, &format!("{}%%{}", escape(client_id), escape(name))),
         };
-        match (receives.is_true(), source.descriptor, target.descriptor) {
+        match (is_receiver.is_true(), source.descriptor, target.descriptor) {
             (true, Some(code::SOURCE), _) => read_source(source, group).map(Terminus::Consumer),
             (true, ..) => group("durable", desired).map(Terminus::Lookup),
             (false, _, Some(code::TARGET)) => address(target).map(Terminus::Producer),
             (false, _, Some(code::COORDINATOR)) => Ok(Terminus::Coordinator),
-            (false, ..) => Err(Condition::InvalidField.because("a sender needs a target")),
+            (false, ..) => Err(Condition::InvalidField.error("a sender needs a target")),
         }
     }
 }
@@ -63,11 +63,11 @@ impl Terminus {
 /// Returns the topic for an address. Dots are common in JMS names but illegal in topics, so they become `%`.
 pub fn topic_of(address: &str) -> Result<String, Error> {
     let topic = address.replace('.', "%");
-    let longest = names::longest_topic(&topic);
+    let max_len = names::max_topic_len(&topic);
     ensure!(
         (1..=longest).contains(&topic.len()) && names::illegal_character(&topic).is_none(),
         NotFound,
-        "\"{address:.130}\" is not a destination: use 1 to {longest} letters, digits or . _ - % |; wildcards are not supported"
+        "\"{address:.130}\" is not a destination: use 1 to {max_len} letters, digits or . _ - % |; wildcards are not supported"
     );
     ensure!(
         !topic.starts_with(RETRY_PREFIX)
@@ -98,8 +98,7 @@ fn read_source(
     named: impl Fn(&str, Value<'_>) -> Result<String, Error>,
 ) -> Result<Subscription, Error> {
     let [_, durable, _, _, _, _, distribution, filters, _, _, capabilities] = source.fields();
-    let topic =
-        address(source)?.ok_or_else(|| Condition::InvalidField.because("a source needs an address"))?;
+    let topic = address(source)?.ok_or_else(|| Condition::InvalidField.error("a source needs an address"))?;
     let selector = read_filters(filters)?;
     let (kind, group) = match (
         capabilities.has("topic"),

@@ -6,14 +6,14 @@ use futures::future::join_all;
 use super::consumer::Unsettled;
 use super::endpoint::{LinkId, Outcome};
 use super::error::{Condition, Error, ensure};
-use super::sender::{Parcel, Sender};
+use super::sender::{PendingSend, Sender};
 use crate::state::Gateway;
 
 #[derive(Default)]
 pub struct Transaction {
     pub coordinator: LinkId,
     pub received: Vec<(Unsettled, Outcome)>,
-    sends: Vec<Parcel>,
+    sends: Vec<PendingSend>,
     bytes: usize,
     /// The first send error. Clients do not wait for the response to a transactional send, so the commit must fail too.
     failure: Option<Error>,
@@ -24,8 +24,8 @@ impl Transaction {
         Transaction { coordinator, ..Transaction::default() }
     }
 
-    pub fn send(&mut self, parcel: Result<Parcel, Error>, max_bytes: usize) -> Result<(), Error> {
-        let added = parcel.and_then(|parcel| self.add(parcel, max_bytes));
+    pub fn send(&mut self, pending: Result<PendingSend, Error>, max_bytes: usize) -> Result<(), Error> {
+        let added = pending.and_then(|pending| self.add(pending, max_bytes));
         added.inspect_err(|error| _ = self.failure.get_or_insert_with(|| error.clone()))
     }
 
@@ -52,17 +52,17 @@ impl Transaction {
         }
     }
 
-    fn add(&mut self, parcel: Parcel, max_bytes: usize) -> Result<(), Error> {
-        self.bytes += parcel.size();
+    fn add(&mut self, pending: PendingSend, max_bytes: usize) -> Result<(), Error> {
+        self.bytes += pending.size();
         if let Some(first) = self.sends.first() {
-            let (one, other) = (&first.topic, &parcel.topic);
+            let (one, other) = (&first.topic, &pending.topic);
             ensure!(
                 one == other,
                 NotImplemented,
                 "a transaction can send to one destination only, not to {one} and {other}"
             );
             ensure!(
-                !first.is_delayed() && !parcel.is_delayed(),
+                !first.is_delayed() && !pending.is_delayed(),
                 NotImplemented,
                 "a delayed message must be the only send of its transaction"
             );
@@ -72,25 +72,25 @@ impl Transaction {
                 "a transaction can send {max_bytes} bytes (maxMessageSize): commit more often"
             );
         }
-        self.sends.push(parcel);
+        self.sends.push(pending);
         Ok(())
     }
 
     async fn store(&self, sender: &Sender) -> Result<(), Error> {
         if let Some(failure) = &self.failure {
-            return Err(Condition::RolledBack.because(&failure.description));
+            return Err(Condition::RolledBack.error(&failure.description));
         }
-        if let Some(Parcel { topic, .. }) = self.sends.first() {
+        if let Some(PendingSend { topic, .. }) = self.sends.first() {
             sender
                 .gateway
                 .cluster
                 .topic(topic)
                 .await
-                .map_err(|refusal| Condition::RolledBack.because(refusal.message))?;
+                .map_err(|error| Condition::RolledBack.error(error.message))?;
         }
         sender.store(&self.sends).await.map_err(|error| {
             Condition::Internal
-                .because(format_args!("the outcome of the commit is unknown: {}", error.description))
+                .error(format_args!("the outcome of the commit is unknown: {}", error.description))
         })
     }
 }

@@ -81,8 +81,7 @@ impl<'a> Value<'a> {
     /// Consumes the next value from `input` and validates it recursively.
     pub fn read(input: &mut &'a [u8]) -> Result<Value<'a>, Error> {
         split(input).filter(|value| value.check(MAX_DEPTH).is_some()).ok_or_else(|| {
-            Condition::Decode
-                .because(format_args!("a value is malformed or nested more than {MAX_DEPTH} deep"))
+            Condition::Decode.error(format_args!("a value is malformed or nested more than {MAX_DEPTH} deep"))
         })
     }
 
@@ -122,7 +121,7 @@ impl<'a> Value<'a> {
 
     /// Reads a mandatory field.
     pub fn required(self, name: &str) -> Result<u32, Error> {
-        self.uint().ok_or_else(|| Condition::InvalidField.because(format_args!("{name} is missing")))
+        self.uint().ok_or_else(|| Condition::InvalidField.error(format_args!("{name} is missing")))
     }
 
     pub fn float(self) -> Option<f32> {
@@ -270,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn claimed_sizes_and_counts_are_not_believed() {
+    fn inconsistent_sizes_and_counts_are_rejected() {
         let cases: [&[u8]; 5] = [
             b"\xb0\xff\xff\xff\xffx",
             b"\xd0\0\0\0\x05\xff\xff\xff\xff\x40",

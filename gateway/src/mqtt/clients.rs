@@ -20,7 +20,7 @@ struct Signals {
 }
 
 /// Holds a client id until it is dropped.
-pub struct Claim<'a> {
+pub struct ClientIdGuard<'a> {
     clients: &'a Clients,
     key: Key,
     signals: Arc<Signals>,
@@ -29,24 +29,24 @@ pub struct Claim<'a> {
 impl Clients {
     /// Takes over a client id. Waits until the previous connection has stored its last messages and its will, so that
     /// they precede newer ones.
-    pub async fn claim(&self, user: &str, id: Arc<str>) -> Claim<'_> {
-        let claim = Claim { clients: self, key: (user.to_owned(), id), signals: Arc::default() };
-        let previous = self.0.lock().insert(claim.key.clone(), claim.signals.clone());
+    pub async fn acquire(&self, user: &str, id: Arc<str>) -> ClientIdGuard<'_> {
+        let guard = ClientIdGuard { clients: self, key: (user.to_owned(), id), signals: Arc::default() };
+        let previous = self.0.lock().insert(guard.key.clone(), guard.signals.clone());
         if let Some(previous) = previous {
             previous.taken_over.notify_one();
             previous.released.notified().await;
         }
-        claim
+        guard
     }
 }
 
-impl Claim<'_> {
+impl ClientIdGuard<'_> {
     pub async fn taken_over(&self) {
         self.signals.taken_over.notified().await;
     }
 }
 
-impl Drop for Claim<'_> {
+impl Drop for ClientIdGuard<'_> {
     fn drop(&mut self) {
         let mut clients = self.clients.0.lock();
         if clients.get(&self.key).is_some_and(|holder| Arc::ptr_eq(holder, &self.signals)) {

@@ -18,32 +18,32 @@ use super::decode::Frame;
 use super::encode::PINGRESP;
 use super::feed::backlog_limit;
 use super::mapping::{self, topic_of};
-use super::outbox::{Delivery, GRACE};
-use super::publishing::{self, Accepted, Outcome, Publishing};
+use super::outbox::{Delivery, LAG_GRACE_PERIOD};
+use super::publishing::{self, Accepted, Outcome, Publisher};
 use super::reason::{Reason, Rejection, ensure};
 use super::subscriptions::Subscriptions;
 use super::wire::Wire;
 use crate::message::Outgoing;
-use crate::server::Peer;
+use crate::peer::Peer;
 
 /// Deliveries are encoded until this many bytes wait for the socket.
 const WRITE_SIZE: usize = 8 << 10;
 /// A larger payload is written from the copy that all subscribers share.
 const MAX_COPIED: usize = 2 << 10;
 /// Reading from a client pauses while this many bytes of responses wait to be written.
-const MAX_ANSWERS: usize = 64 << 10;
+const MAX_RESPONSE_BYTES: usize = 64 << 10;
 const TOO_SLOW: &str = "the subscriber is too far behind (mqttMaxQueuedBytes, maxBufferedBytes)";
 
 pub struct Connection<'a> {
-    wire: &'a mut Wire,
+    stream: &'a mut BufferedSocket,
     peer: &'a Peer,
     session: &'a Session<'a>,
-    publishing: Publishing<'a>,
+    publishing: Publisher<'a>,
     subscriptions: Subscriptions<'a>,
     /// Packet ids of deliveries that wait for their PUBACK.
     unacknowledged: VecDeque<Pid>,
     last_id: Pid,
-    heard: Instant,
+    last_activity: Instant,
 }
 
 enum End {
@@ -60,22 +60,22 @@ impl From<io::Error> for End {
 }
 
 impl From<Rejection> for End {
-    fn from(why: Rejection) -> End {
-        End::Rejected(why)
+    fn from(rejection: Rejection) -> End {
+        End::Rejected(rejection)
     }
 }
 
 impl<'a> Connection<'a> {
-    pub fn new(wire: &'a mut Wire, peer: &'a Peer, session: &'a Session<'a>) -> Connection<'a> {
+    pub fn new(stream: &'a mut BufferedSocket, peer: &'a Peer, session: &'a Session<'a>) -> Connection<'a> {
         Connection {
-            wire,
+            stream,
             peer,
             session,
-            publishing: Publishing::new(&peer.gateway),
+            publishing: Publisher::new(&peer.gateway),
             subscriptions: Subscriptions::new(peer, session.client_id.clone()),
             unacknowledged: VecDeque::new(),
             last_id: Pid::default(),
-            heard: Instant::now(),
+            last_activity: Instant::now(),
         }
     }
 
@@ -85,44 +85,45 @@ impl<'a> Connection<'a> {
         self.subscriptions = Subscriptions::new(self.peer, self.session.client_id.clone());
         let will = self.session.will.as_deref().filter(|_| !matches!(end, End::Normal));
         while let Some(outcomes) = self.publishing.next().await {
-            if let Err(why) = self.on_stored(outcomes) {
-                end = why.into();
+            if let Err(rejection) = self.on_stored(outcomes) {
+                end = rejection.into();
             }
         }
         if let Some((will, _)) = will
-            && let Err(why) = Box::pin(self.publish_will(will)).await
+            && let Err(rejection) = Box::pin(self.publish_will(will)).await
         {
-            self.report(&why.reason.because(format_args!("its will is lost: {}", why.words)));
+            self.report(&rejection.reason.error(format_args!("its will is lost: {}", rejection.message)));
         }
-        if let End::Rejected(why) = end {
-            if why.reason != Reason::SHUTTING_DOWN {
-                self.report(&why);
+        if let End::Rejected(rejection) = end {
+            if rejection.reason != Reason::SHUTTING_DOWN {
+                self.report(&rejection);
             }
-            self.session.encoder.disconnect(&mut self.wire.out, &why);
+            self.session.encoder.disconnect(&mut self.stream.out, &rejection);
         }
     }
 
     async fn serve(&mut self) -> Result<Infallible, End> {
         let (peer, session, outbox) = (self.peer, self.session, self.subscriptions.outbox.clone());
-        let (mut dismissed, mut taken_over) = (pin!(peer.dismissed()), pin!(session.claim.taken_over()));
+        let (mut close_requested, mut taken_over) =
+            (pin!(peer.close_requested()), pin!(session.client_id_guard.taken_over()));
         let mut tick = pin!(sleep_until(self.next_tick()));
         loop {
             // Readiness of a socket does not make a task yield.
             consume_budget().await;
-            let wants_input = self.take_packets()?;
-            let has_more = self.take_deliveries()?;
-            self.wire.write()?;
-            if !wants_input && self.takes_packets() {
+            let wants_input = self.handle_packets()?;
+            let has_more = self.encode_deliveries()?;
+            self.stream.write()?;
+            if !wants_input && self.accepts_packets() {
                 continue;
             }
             tokio::select! {
-                ready = self.wire.socket.readable(), if wants_input => ready.and_then(|()| self.wire.read())?,
-                ready = self.wire.socket.writable(), if has_more || self.wire.unwritten() > 0 => ready?,
+                ready = self.stream.socket.readable(), if wants_input => ready.and_then(|()| self.stream.read())?,
+                ready = self.stream.socket.writable(), if has_more || self.stream.unwritten() > 0 => ready?,
                 Some(outcomes) = self.publishing.next() => self.on_stored(outcomes)?,
                 Some((id, granted)) = self.subscriptions.granted() => {
-                    granted.iter().filter_map(|qos| qos.as_ref().err()).for_each(|why| self.report(why));
-                    session.encoder.suback(&mut self.wire.out, id, &granted);
-                    self.heard = Instant::now();
+                    granted.iter().filter_map(|qos| qos.as_ref().err()).for_each(|rejection| self.report(rejection));
+                    session.encoder.suback(&mut self.stream.out, id, &granted);
+                    self.last_activity = Instant::now();
                 }
                 () = outbox.changed.notified() => {}
                 () = &mut tick => {
@@ -130,10 +131,10 @@ impl<'a> Connection<'a> {
                     self.on_tick().await?;
                     tick.as_mut().reset(self.next_tick());
                 }
-                () = &mut dismissed => Err(Reason::SHUTTING_DOWN.because("the gateway is stopping or now requires TLS"))?,
+                () = &mut close_requested => Err(Reason::SHUTTING_DOWN.error("the gateway is stopping or now requires TLS"))?,
                 () = &mut taken_over => {
                     self.catch_up()?;
-                    return Err(Reason::TAKEN_OVER.because("another connection uses this client id").into());
+                    return Err(Reason::TAKEN_OVER.error("another connection uses this client id").into());
                 }
             }
         }
@@ -142,38 +143,38 @@ impl<'a> Connection<'a> {
     /// Processes pending input and output. Runs before a timeout or takeover is applied, so that the gateway's own
     /// delay does not count as the client's.
     fn catch_up(&mut self) -> Result<(), End> {
-        if self.takes_packets() {
-            self.wire.read()?;
+        if self.accepts_packets() {
+            self.stream.read()?;
         }
-        self.take_packets()?;
-        self.take_deliveries()?;
-        Ok(self.wire.write()?)
+        self.handle_packets()?;
+        self.encode_deliveries()?;
+        Ok(self.stream.write()?)
     }
 
     fn waits_for_brokers(&self) -> bool {
         self.publishing.is_full() || self.subscriptions.is_busy()
     }
 
-    fn takes_packets(&self) -> bool {
-        !self.waits_for_brokers() && self.wire.out.len() < MAX_ANSWERS
+    fn accepts_packets(&self) -> bool {
+        !self.waits_for_brokers() && self.stream.out.len() < MAX_RESPONSE_BYTES
     }
 
     /// Handles buffered packets. Returns whether it stopped because more input is needed.
-    fn take_packets(&mut self) -> Result<bool, End> {
-        while self.takes_packets() {
+    fn handle_packets(&mut self) -> Result<bool, End> {
+        while self.accepts_packets() {
             let Some(frame) =
-                Frame::split(self.wire.input(), Some(self.peer.gateway.config.max_message_size))?
+                Frame::split(self.stream.input(), Some(self.peer.gateway.config.max_message_size))?
             else {
-                self.wire.hold_input().map_err(Rejection::from)?;
+                self.stream.charge_input().map_err(Rejection::from)?;
                 return Ok(true);
             };
             let packet = frame.decode(self.session.encoder.is_v5)?;
-            self.wire.consume(frame.size);
-            self.heard = Instant::now();
+            self.stream.consume(frame.size);
+            self.last_activity = Instant::now();
             self.on_packet(packet)?;
         }
         if self.waits_for_brokers() {
-            self.heard = Instant::now();
+            self.last_activity = Instant::now();
             self.publishing.begin();
         }
         Ok(false)
@@ -183,24 +184,26 @@ impl<'a> Connection<'a> {
         match packet {
             Packet::Publish(publish) => self.on_publish(publish)?,
             Packet::Puback(ack) => {
-                if let Some(place) = self.unacknowledged.iter().position(|id| *id == ack.pid) {
-                    self.unacknowledged.remove(place);
+                if let Some(index) = self.unacknowledged.iter().position(|id| *id == ack.pid) {
+                    self.unacknowledged.remove(index);
                 }
             }
             Packet::Subscribe(request) => self.subscriptions.request(request, &self.session.login)?,
             Packet::Unsubscribe(request) => {
                 let existed: Vec<_> =
                     request.topics.iter().map(|filter| self.subscriptions.remove(filter)).collect();
-                self.session.encoder.unsuback(&mut self.wire.out, request.pid.value(), &existed);
+                self.session.encoder.unsuback(&mut self.stream.out, request.pid.value(), &existed);
             }
-            Packet::Pingreq => self.wire.out.extend(PINGRESP),
-            Packet::Disconnect(bye) if bye.reason_code == DisconnectReasonCode::NormalDisconnect => {
+            Packet::Pingreq => self.stream.out.extend(PINGRESP),
+            Packet::Disconnect(disconnect)
+                if disconnect.reason_code == DisconnectReasonCode::NormalDisconnect =>
+            {
                 return Err(End::Normal);
             }
             Packet::Disconnect(_) => return Err(End::Lost),
             other => {
                 return Err(Reason::PROTOCOL_ERROR
-                    .because(format_args!("unexpected {}", other.get_type()))
+                    .error(format_args!("unexpected {}", other.get_type()))
                     .into());
             }
         }
@@ -209,13 +212,13 @@ impl<'a> Connection<'a> {
 
     fn on_publish(&mut self, publish: Publish) -> Result<(), Rejection> {
         let id = publish.qos_pid.pid().map(Pid::value);
-        let verdict = self.check(&publish).and_then(|message| {
-            let permit = self.peer.bytes.take(publishing::size_of(&message))?;
+        let result = self.check(&publish).and_then(|message| {
+            let permit = self.peer.bytes.try_acquire(publishing::size_of(&message))?;
             Ok(Accepted { name: publish.topic_name, message, permit })
         });
-        match verdict {
-            Err(why) if !self.can_refuse(id, &why) => return Err(why),
-            verdict => self.publishing.push(id, verdict),
+        match result {
+            Err(rejection) if !self.can_reject_in_puback(id, &rejection) => return Err(rejection),
+            result => self.publishing.push(id, result),
         }
         Ok(())
     }
@@ -227,28 +230,28 @@ impl<'a> Connection<'a> {
             self.peer.gateway.config.max_message_size,
             now_ms(),
         )?;
-        self.session.login.may_publish(topic_of(&publish.topic_name))?;
+        self.session.login.authorize_publish(topic_of(&publish.topic_name))?;
         Ok(message)
     }
 
     /// Returns whether a PUBACK can carry the rejection. Otherwise the connection must be closed.
-    fn can_refuse(&self, id: Option<u16>, why: &Rejection) -> bool {
-        self.session.encoder.is_v5 && id.is_some() && why.reason.fits_puback()
+    fn can_reject_in_puback(&self, id: Option<u16>, rejection: &Rejection) -> bool {
+        self.session.encoder.is_v5 && id.is_some() && rejection.reason.fits_puback()
     }
 
     fn on_stored(&mut self, outcomes: Vec<Outcome>) -> Result<(), Rejection> {
         for (id, stored) in outcomes {
             match &stored {
-                Err(why) if self.can_refuse(id, why) => self.report(why),
+                Err(rejection) if self.can_reject_in_puback(id, rejection) => self.report(rejection),
                 Err(_) => {
                     // Drop the later messages, which would otherwise be stored out of order.
-                    self.publishing = Publishing::new(&self.peer.gateway);
+                    self.publishing = Publisher::new(&self.peer.gateway);
                     return stored;
                 }
                 Ok(()) => {}
             }
             if let Some(id) = id {
-                self.session.encoder.puback(&mut self.wire.out, id, stored.as_ref().err());
+                self.session.encoder.puback(&mut self.stream.out, id, stored.as_ref().err());
             }
         }
         Ok(())
@@ -257,13 +260,13 @@ impl<'a> Connection<'a> {
     async fn publish_will(&mut self, will: &Publish) -> Result<(), Rejection> {
         let (message, name) = (self.check(will)?, &*will.topic_name);
         let sent = self.peer.gateway.send(self.peer.protocol, topic_of(name), Some(name), &[message]).await;
-        sent.map_err(|refusal| Rejection::about(topic_of(name), refusal))
+        sent.map_err(|error| Rejection::for_topic(topic_of(name), error))
     }
 
     /// Encodes pending deliveries. Returns whether it stopped because the output buffer is full.
-    fn take_deliveries(&mut self) -> Result<bool, Rejection> {
-        ensure!(!self.subscriptions.outbox.is_cut_off(), SLOW_SUBSCRIBER, "{TOO_SLOW}");
-        while self.wire.unwritten() < WRITE_SIZE {
+    fn encode_deliveries(&mut self) -> Result<bool, Rejection> {
+        ensure!(!self.subscriptions.outbox.has_overflowed(), SLOW_SUBSCRIBER, "{TOO_SLOW}");
+        while self.stream.unwritten() < WRITE_SIZE {
             match self.subscriptions.outbox.pop(self.unacknowledged.len() < self.session.window) {
                 Some(delivery) => self.deliver(delivery),
                 None => return Ok(false),
@@ -279,9 +282,9 @@ impl<'a> Connection<'a> {
             left_ms => left_ms.map(|ms| ms.unsigned_abs().div_ceil(1000).try_into().unwrap_or(u32::MAX)),
         };
         let id = (delivery.qos > 0).then(|| self.free_id());
-        if !self.session.encoder.publish(&mut self.wire.out, &delivery, id.map(Pid::value), expiry_s) {
+        if !self.session.encoder.publish(&mut self.stream.out, &delivery, id.map(Pid::value), expiry_s) {
             return self
-                .report(&Reason::TOO_LARGE.because("a message over its Maximum Packet Size is skipped"));
+                .report(&Reason::TOO_LARGE.error("a message over its Maximum Packet Size is skipped"));
         }
         match content.payload.len() {
             ..=MAX_COPIED => self.wire.out.extend_from_slice(&content.payload),
@@ -301,12 +304,12 @@ impl<'a> Connection<'a> {
 
     /// Returns when the keep-alive timeout expires.
     fn keep_alive_end(&self) -> Option<Instant> {
-        (!self.session.silence.is_zero() && !self.waits_for_brokers())
-            .then(|| self.heard + self.session.silence)
+        (!self.session.keep_alive_timeout.is_zero() && !self.waits_for_brokers())
+            .then(|| self.last_activity + self.session.keep_alive_timeout)
     }
 
     fn next_tick(&self) -> Instant {
-        let recheck = Instant::now() + self.session.login.recheck_every();
+        let recheck = Instant::now() + self.session.login.recheck_interval();
         self.keep_alive_end().map_or(recheck, |end| end.min(recheck))
     }
 
@@ -316,26 +319,26 @@ impl<'a> Connection<'a> {
             self.keep_alive_end().is_none_or(|end| now < end),
             KEEP_ALIVE,
             "no packet for {:?}",
-            self.session.silence
+            self.session.keep_alive_timeout
         );
         ensure!(
-            self.wire.stalled_for() <= GRACE || !gateway.mqtt.is_short_of_memory(),
+            self.stream.stalled_for() <= LAG_GRACE_PERIOD || !gateway.mqtt.is_memory_low(),
             SLOW_SUBSCRIBER,
             "{TOO_SLOW}"
         );
-        self.subscriptions.outbox.enforce(backlog_limit(gateway), now);
+        self.subscriptions.outbox.enforce_limit(backlog_limit(gateway), now);
         // DISCONNECT has no code for a wrong password.
-        login.recheck().await.map_err(|refusal| match refusal.code {
-            Code::Unauthorized => Refusal { code: Code::Forbidden, ..refusal },
-            _ => refusal,
+        login.recheck().await.map_err(|error| match error.code {
+            Code::Unauthorized => ResponseError { code: Code::Forbidden, ..error },
+            _ => error,
         })?;
-        if gateway.rights.are_enforced() {
-            self.subscriptions.topics().try_for_each(|topic| login.may_subscribe(topic))?;
+        if gateway.permissions.are_enforced() {
+            self.subscriptions.topics().try_for_each(|topic| login.authorize_subscribe(topic))?;
         }
         Ok(())
     }
 
-    fn report(&self, why: &Rejection) {
-        report(self.peer, &self.session.client_id, why);
+    fn report(&self, rejection: &Rejection) {
+        report(self.peer, &self.session.client_id, rejection);
     }
 }

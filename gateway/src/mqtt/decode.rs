@@ -25,8 +25,8 @@ impl Frame<'_> {
     /// Returns the first packet, or `None` while bytes are missing. Without `max_payload` it must be a CONNECT.
     pub fn split(bytes: &[u8], max_payload: Option<usize>) -> Result<Option<Frame<'_>>, Rejection> {
         let Some((&first, rest)) = bytes.split_first() else { return Ok(None) };
-        let is_in_turn = (first >> 4 == CONNECT) == max_payload.is_none();
-        ensure!(is_in_turn, PROTOCOL_ERROR, "the first packet, and only that, must be CONNECT");
+        let is_expected = (first >> 4 == CONNECT) == max_payload.is_none();
+        ensure!(is_expected, PROTOCOL_ERROR, "the first packet, and only that, must be CONNECT");
         let Some(last) = rest.iter().take(4).position(|byte| byte & 0x80 == 0) else {
             ensure!(rest.len() < 4, MALFORMED, "the remaining length has more than four bytes");
             return Ok(None);
@@ -71,7 +71,7 @@ fn rejection(error: ErrorV5) -> Rejection {
         ErrorV5::InvalidPayloadFormat => Reason::PAYLOAD_FORMAT,
         _ => Reason::MALFORMED,
     };
-    reason.because(error)
+    reason.error(error)
 }
 
 fn upgrade(packet: v3::Packet) -> Result<Packet, Rejection> {
@@ -100,7 +100,7 @@ fn upgrade(packet: v3::Packet) -> Result<Packet, Rejection> {
         v3::Packet::Pingreq => Packet::Pingreq,
         v3::Packet::Disconnect => v5::Disconnect::new_normal().into(),
         other => {
-            return Err(Reason::PROTOCOL_ERROR.because(format_args!("unexpected {:?}", other.get_type())));
+            return Err(Reason::PROTOCOL_ERROR.error(format_args!("unexpected {:?}", other.get_type())));
         }
     })
 }

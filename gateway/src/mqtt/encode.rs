@@ -31,7 +31,7 @@ const SUBACK: u8 = 0x90;
 const UNSUBACK: u8 = 0xB0;
 const DISCONNECT: u8 = 0xE0;
 /// Maximum number of characters in a reason string.
-const MAX_WORDS: usize = 400;
+const MAX_REASON_CHARS: usize = 400;
 /// Maximum size of the fixed header plus the property length.
 const FRAMING: usize = 9;
 
@@ -41,7 +41,7 @@ pub struct Encoder {
     pub is_v5: bool,
     pub max_packet: usize,
     /// Whether PUBACK and SUBACK may carry a reason string.
-    pub explains: bool,
+    pub includes_reason: bool,
 }
 
 impl Encoder {
@@ -59,30 +59,34 @@ impl Encoder {
         self.packet(out, CONNACK, &[0, 0], &limits, &[]);
     }
 
-    pub fn reject(self, out: &mut Vec<u8>, why: &Rejection) {
-        let code = if self.is_v5 { Some(why.reason.0) } else { why.reason.in_v3_connack() };
+    pub fn reject(self, out: &mut Vec<u8>, rejection: &Rejection) {
+        let code = if self.is_v5 { Some(rejection.reason.0) } else { rejection.reason.in_v3_connack() };
         if let Some(code) = code {
-            self.explained(out, CONNACK, &[0, code], Some(why), &[]);
+            self.packet_with_reason(out, CONNACK, &[0, code], Some(rejection), &[]);
         }
     }
 
     /// Writes a PUBACK. Only an MQTT 5 client may be sent a rejection.
-    pub fn puback(self, out: &mut Vec<u8>, id: u16, why: Option<&Rejection>) {
+    pub fn puback(self, out: &mut Vec<u8>, id: u16, rejection: Option<&Rejection>) {
         let [high, low] = id.to_be_bytes();
-        match why {
+        match rejection {
             None => out.extend([PUBACK, 2, high, low]),
-            Some(why) => {
-                self.explained(out, PUBACK, &[high, low, why.reason.0], self.explains.then_some(why), &[])
-            }
+            Some(rejection) => self.packet_with_reason(
+                out,
+                PUBACK,
+                &[high, low, rejection.reason.0],
+                self.includes_reason.then_some(rejection),
+                &[],
+            ),
         }
     }
 
     pub fn suback(self, out: &mut Vec<u8>, id: u16, granted: &[Result<u8, Rejection>]) {
-        let failure = |why: &Rejection| if self.is_v5 { why.reason.in_suback() } else { 0x80 };
+        let failure = |rejection: &Rejection| if self.is_v5 { rejection.reason.in_suback() } else { 0x80 };
         let codes: Vec<u8> =
             granted.iter().map(|qos| qos.as_ref().map_or_else(failure, |qos| *qos)).collect();
-        let why = granted.iter().find_map(|qos| qos.as_ref().err()).filter(|_| self.explains);
-        self.explained(out, SUBACK, &id.to_be_bytes(), why, &codes);
+        let rejection = granted.iter().find_map(|qos| qos.as_ref().err()).filter(|_| self.includes_reason);
+        self.packet_with_reason(out, SUBACK, &id.to_be_bytes(), rejection, &codes);
     }
 
     pub fn unsuback(self, out: &mut Vec<u8>, id: u16, existed: &[bool]) {
@@ -90,9 +94,9 @@ impl Encoder {
         self.packet(out, UNSUBACK, &id.to_be_bytes(), &[], if self.is_v5 { &codes } else { &[] });
     }
 
-    pub fn disconnect(self, out: &mut Vec<u8>, why: &Rejection) {
+    pub fn disconnect(self, out: &mut Vec<u8>, rejection: &Rejection) {
         if self.is_v5 {
-            self.explained(out, DISCONNECT, &[why.reason.0], Some(why), &[]);
+            self.packet_with_reason(out, DISCONNECT, &[rejection.reason.0], Some(rejection), &[]);
         }
     }
 
@@ -127,11 +131,19 @@ impl Encoder {
         fits
     }
 
-    fn explained(self, out: &mut Vec<u8>, first: u8, head: &[u8], why: Option<&Rejection>, tail: &[u8]) {
+    fn packet_with_reason(
+        self,
+        out: &mut Vec<u8>,
+        first: u8,
+        head: &[u8],
+        rejection: Option<&Rejection>,
+        tail: &[u8],
+    ) {
         let mut properties = Vec::new();
-        if let Some(why) = why {
-            let words: String = why.words.chars().filter(|c| is_allowed(*c)).take(MAX_WORDS).collect();
-            push_property(&mut properties, property::REASON_STRING, words.as_bytes());
+        if let Some(rejection) = rejection {
+            let text: String =
+                rejection.message.chars().filter(|c| is_allowed(*c)).take(MAX_REASON_CHARS).collect();
+            push_property(&mut properties, property::REASON_STRING, text.as_bytes());
         }
         if FRAMING + head.len() + properties.len() + tail.len() > self.max_packet {
             properties.clear();

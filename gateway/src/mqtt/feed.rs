@@ -25,13 +25,13 @@ use crate::state::Gateway;
 pub struct Feeds(Mutex<HashMap<String, Weak<Feed>>>);
 
 pub struct Feed {
-    pub audience: Arc<Audience>,
+    pub subscribers: Arc<TopicSubscribers>,
     is_positioned: watch::Receiver<bool>,
     task: AbortHandle,
 }
 
 /// The subscribers of a topic.
-pub struct Audience {
+pub struct TopicSubscribers {
     pub gateway: Arc<Gateway>,
     pub topic: String,
     pub filters: RwLock<Filters<Subscriber>>,
@@ -48,21 +48,21 @@ impl Feed {
     /// Returns a feed that will see every message stored from now on.
     pub async fn open(gateway: &Arc<Gateway>, topic: &str) -> Result<Arc<Feed>, Refusal> {
         let feed = Feed::find_or_start(gateway, topic, gateway.cluster.topic(topic).await?);
-        feed.is_positioned.clone().wait_for(|is| *is).await.map_err(Refusal::internal)?;
+        feed.is_positioned.clone().wait_for(|is| *is).await.map_err(ResponseError::internal)?;
         Ok(feed)
     }
 
     fn find_or_start(gateway: &Arc<Gateway>, topic: &str, route: Arc<Topic>) -> Arc<Feed> {
         let mut feeds = gateway.mqtt.feeds.0.lock();
         feeds.get(topic).and_then(Weak::upgrade).unwrap_or_else(|| {
-            let audience = Arc::new(Audience {
+            let subscribers = Arc::new(TopicSubscribers {
                 gateway: gateway.clone(),
                 topic: topic.to_owned(),
                 filters: RwLock::default(),
             });
             let (positioned, is_positioned) = watch::channel(false);
-            let task = tokio::spawn(follow(audience.clone(), route, positioned)).abort_handle();
-            let feed = Arc::new(Feed { audience, is_positioned, task });
+            let task = tokio::spawn(run_readers(subscribers.clone(), route, positioned)).abort_handle();
+            let feed = Arc::new(Feed { subscribers, is_positioned, task });
             feeds.insert(topic.to_owned(), Arc::downgrade(&feed));
             feed
         })
@@ -72,7 +72,7 @@ impl Feed {
 impl Drop for Feed {
     fn drop(&mut self) {
         self.task.abort();
-        let (mut feeds, topic) = (self.audience.gateway.mqtt.feeds.0.lock(), &self.audience.topic);
+        let (mut feeds, topic) = (self.subscribers.gateway.mqtt.feeds.0.lock(), &self.subscribers.topic);
         // A new feed may already have replaced this one.
         if feeds.get(topic).is_some_and(|feed| feed.strong_count() == 0) {
             feeds.remove(topic);
@@ -81,18 +81,18 @@ impl Drop for Feed {
 }
 
 /// Runs a reader for each queue of the topic, including queues added later.
-async fn follow(audience: Arc<Audience>, route: Arc<Topic>, positioned: watch::Sender<bool>) {
-    let (gateway, begun_ms, mut known) = (&audience.gateway, now_ms(), HashSet::new());
+async fn run_readers(subscribers: Arc<TopicSubscribers>, route: Arc<Topic>, positioned: watch::Sender<bool>) {
+    let (gateway, started_ms, mut known) = (&subscribers.gateway, now_ms(), HashSet::new());
     let mut discover = |route: &Topic| -> Vec<Reader> {
         let new = queues(route).filter(|(broker, id)| known.insert((broker.to_string(), *id)));
-        new.map(|(broker, id)| Reader::new(audience.clone(), broker, id, begun_ms)).collect()
+        new.map(|(broker, id)| Reader::new(subscribers.clone(), broker, id, started_ms)).collect()
     };
     let first = join_all(discover(&route).into_iter().map(Reader::skip_to_end)).await;
     let mut readers: JoinSet<()> = first.into_iter().map(Reader::run).collect();
     positioned.send_replace(true);
     loop {
         sleep(gateway.config.metadata_refresh / 5).await;
-        if let Ok(route) = gateway.cluster.topic(&audience.topic).await {
+        if let Ok(route) = gateway.cluster.topic(&subscribers.topic).await {
             discover(&route).into_iter().for_each(|reader| _ = readers.spawn(reader.run()));
         }
     }
@@ -106,7 +106,7 @@ pub fn queues(route: &Topic) -> impl Iterator<Item = (&str, i32)> {
 
 /// Returns the current limit on a subscriber's backlog, in bytes.
 pub fn backlog_limit(gateway: &Gateway) -> usize {
-    if gateway.mqtt.is_short_of_memory() { 0 } else { gateway.config.mqtt_max_queued_bytes }
+    if gateway.mqtt.is_memory_low() { 0 } else { gateway.config.mqtt_max_queued_bytes }
 }
 
 impl Audience {
@@ -120,11 +120,11 @@ impl Audience {
             return Ok(());
         }
         let damaged =
-            || Refusal::internal(format_args!("the body at offset {} is damaged", record.queue_offset));
+            || ResponseError::internal(format_args!("the body at offset {} is damaged", record.queue_offset));
         let content =
             Content::new(envelope.name, record.properties, payload(record, bytes).ok_or_else(damaged)?);
         let _permit =
-            self.gateway.mqtt.queued.charge(content.size() + matching.len() * size_of::<Delivery>());
+            self.gateway.mqtt.queued.force_acquire(content.size() + matching.len() * size_of::<Delivery>());
         let (message, limit) =
             (Arc::new(Message { content, read_at: Instant::now(), _permit }), backlog_limit(&self.gateway));
         matching.sort_unstable_by_key(|subscriber| subscriber.outbox.serial);
@@ -140,8 +140,8 @@ impl Audience {
 /// Returns a copy of the body, so that one queued message does not keep the broker's whole response in memory.
 fn payload(record: &Record<'_>, bytes: &[u8]) -> Option<Bytes> {
     if record.sys_flag & SYS_COMPRESSED != 0 {
-        let inflated = client::message::read_records(bytes, "").messages.pop()?;
-        return inflated.damage.is_none().then_some(inflated.body);
+        let decoded = client::message::read_records(bytes, "").messages.pop()?;
+        return decoded.damage.is_none().then_some(decoded.body);
     }
     // Java brokers store no checksum with the messages of a batch.
     (record.body_crc == 0 || record.intact()).then(|| Bytes::copy_from_slice(record.body))

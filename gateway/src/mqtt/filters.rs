@@ -8,20 +8,20 @@ pub const MAX_LEVELS: usize = 32;
 
 /// Holds one value per filter and subscriber.
 pub struct Filters<T> {
-    here: HashMap<u64, T>,
-    below: HashMap<Box<str>, Box<Filters<T>>>,
+    values: HashMap<u64, T>,
+    children: HashMap<Box<str>, Box<Filters<T>>>,
 }
 
 impl<T> Default for Filters<T> {
     fn default() -> Self {
-        Filters { here: HashMap::new(), below: HashMap::new() }
+        Filters { values: HashMap::new(), children: HashMap::new() }
     }
 }
 
 impl<T> Filters<T> {
     pub fn insert(&mut self, filter: &str, subscriber: u64, value: T) {
-        let node = filter.split('/').fold(self, |node, level| node.below.entry(level.into()).or_default());
-        node.here.insert(subscriber, value);
+        let node = filter.split('/').fold(self, |node, level| node.children.entry(level.into()).or_default());
+        node.values.insert(subscriber, value);
     }
 
     pub fn remove(&mut self, filter: &str, subscriber: u64) {
@@ -38,23 +38,24 @@ impl<T> Filters<T> {
     /// Removes a subscriber's filter. Returns whether this node is then empty.
     fn prune(&mut self, mut levels: Split<'_, char>, subscriber: u64) -> bool {
         match levels.next() {
-            None => _ = self.here.remove(&subscriber),
+            None => _ = self.values.remove(&subscriber),
             Some(level) => {
-                let is_empty = self.below.get_mut(level).is_some_and(|node| node.prune(levels, subscriber));
+                let is_empty =
+                    self.children.get_mut(level).is_some_and(|node| node.prune(levels, subscriber));
                 if is_empty {
-                    self.below.remove(level);
+                    self.children.remove(level);
                 }
             }
         }
-        self.here.is_empty() && self.below.is_empty()
+        self.values.is_empty() && self.children.is_empty()
     }
 
     fn collect<'a>(&'a self, mut levels: Split<'_, char>, found: &mut Vec<&'a T>) {
-        if let Some(rest) = self.below.get("#") {
-            found.extend(rest.here.values());
+        if let Some(rest) = self.children.get("#") {
+            found.extend(rest.values.values());
         }
-        let Some(level) = levels.next() else { return found.extend(self.here.values()) };
-        for node in [level, "+"].into_iter().filter_map(|level| self.below.get(level)) {
+        let Some(level) = levels.next() else { return found.extend(self.values.values()) };
+        for node in [level, "+"].into_iter().filter_map(|level| self.children.get(level)) {
             node.collect(levels.clone(), found);
         }
     }
@@ -81,6 +82,6 @@ mod tests {
             assert_eq!(found.join(" "), wanted, "{name}");
         }
         all.iter().for_each(|filter| filters.remove(filter, 1));
-        assert!(filters.below.is_empty());
+        assert!(filters.children.is_empty());
     }
 }

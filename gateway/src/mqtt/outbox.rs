@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use super::mapping::Content;
 
 /// A subscriber that lags by less than this is not considered slow, however large the burst.
-pub const GRACE: Duration = Duration::from_secs(1);
+pub const LAG_GRACE_PERIOD: Duration = Duration::from_secs(1);
 /// Capacity that an empty queue retains.
 const IDLE_CAPACITY: usize = 16;
 
@@ -59,7 +59,7 @@ pub struct Outbox {
 struct Queue {
     deliveries: VecDeque<Delivery>,
     bytes: usize,
-    is_cut_off: bool,
+    has_overflowed: bool,
 }
 
 impl Outbox {
@@ -75,20 +75,20 @@ impl Outbox {
 
     pub fn push(&self, delivery: Delivery, limit: usize) {
         let mut queue = self.queue.lock();
-        queue.enforce(limit, delivery.message.read_at);
+        queue.enforce_limit(limit, delivery.message.read_at);
         if queue.deliveries.is_empty() {
             self.changed.notify_one();
         }
-        if !queue.is_cut_off {
+        if !queue.has_overflowed {
             queue.bytes += delivery.message.content.size();
             queue.deliveries.push_back(delivery);
         }
     }
 
     /// Returns the next delivery, unless it is QoS 1 and the in-flight window is full.
-    pub fn pop(&self, has_room: bool) -> Option<Delivery> {
+    pub fn pop(&self, window_is_open: bool) -> Option<Delivery> {
         let mut queue = self.queue.lock();
-        let delivery = queue.deliveries.pop_front_if(|next| has_room || next.qos == 0)?;
+        let delivery = queue.deliveries.pop_front_if(|next| window_is_open || next.qos == 0)?;
         queue.bytes -= delivery.message.content.size();
         if queue.deliveries.is_empty() {
             queue.deliveries.shrink_to(IDLE_CAPACITY);
@@ -98,21 +98,21 @@ impl Outbox {
 
     /// Discards the queue and marks it as overflowed if it exceeds `limit` and its oldest message is older than
     /// `LAG_GRACE_PERIOD`.
-    pub fn enforce(&self, limit: usize, now: Instant) {
-        self.queue.lock().enforce(limit, now);
+    pub fn enforce_limit(&self, limit: usize, now: Instant) {
+        self.queue.lock().enforce_limit(limit, now);
     }
 
-    pub fn is_cut_off(&self) -> bool {
-        self.queue.lock().is_cut_off
+    pub fn has_overflowed(&self) -> bool {
+        self.queue.lock().has_overflowed
     }
 }
 
 impl Queue {
-    fn enforce(&mut self, limit: usize, now: Instant) {
+    fn enforce_limit(&mut self, limit: usize, now: Instant) {
         if self.bytes > limit
-            && self.deliveries.front().is_some_and(|oldest| now - oldest.message.read_at > GRACE)
+            && self.deliveries.front().is_some_and(|oldest| now - oldest.message.read_at > LAG_GRACE_PERIOD)
         {
-            *self = Queue { is_cut_off: true, ..Queue::default() };
+            *self = Queue { has_overflowed: true, ..Queue::default() };
         }
     }
 }
@@ -124,15 +124,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_backlog_that_is_both_large_and_old_is_cut_off_and_nothing_follows_the_gap() {
+    fn only_a_large_and_old_backlog_overflows_and_later_messages_are_dropped() {
         let (outbox, budget, start) = (Outbox::new("a".into()), Budget::new("", 0), Instant::now());
         let steps = [(0, 0, 1), (1, 0, 2), (60, 1 << 20, 3), (60, 0, 0), (60, 1 << 20, 0)];
-        for (seconds, limit, held) in steps {
+        for (seconds, limit, used) in steps {
             let read_at = start + Duration::from_secs(seconds);
             let message =
-                Arc::new(Message { content: Content::default(), read_at, _permit: budget.charge(1) });
+                Arc::new(Message { content: Content::default(), read_at, _permit: budget.force_acquire(1) });
             outbox.push(Delivery { message, qos: 0, subscription_ids: Vec::new() }, limit);
-            assert_eq!((budget.used(), outbox.is_cut_off()), (held, held == 0));
+            assert_eq!((budget.used(), outbox.has_overflowed()), (used, used == 0));
         }
     }
 }

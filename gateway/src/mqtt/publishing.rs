@@ -29,15 +29,15 @@ pub struct Accepted {
 }
 
 /// A message that waits for the next round. Rejected messages wait too, because PUBACKs must be sent in order.
-struct Waiting {
+struct PendingPublish {
     id: Option<u16>,
-    verdict: Result<Accepted, Rejection>,
+    validated: Result<Accepted, Rejection>,
     size: usize,
 }
 
-pub struct Publishing<'a> {
+pub struct Publisher<'a> {
     gateway: &'a Gateway,
-    waiting: VecDeque<Waiting>,
+    waiting: VecDeque<PendingPublish>,
     waiting_bytes: usize,
     round: Option<BoxFuture<'a, Vec<Outcome>>>,
 }
@@ -46,15 +46,15 @@ pub fn size_of(message: &Outgoing) -> usize {
     message.body.len() + message.properties.len() + OVERHEAD
 }
 
-impl<'a> Publishing<'a> {
-    pub fn new(gateway: &'a Gateway) -> Publishing<'a> {
-        Publishing { gateway, waiting: VecDeque::new(), waiting_bytes: 0, round: None }
+impl<'a> Publisher<'a> {
+    pub fn new(gateway: &'a Gateway) -> Publisher<'a> {
+        Publisher { gateway, waiting: VecDeque::new(), waiting_bytes: 0, round: None }
     }
 
-    pub fn push(&mut self, id: Option<u16>, verdict: Result<Accepted, Rejection>) {
-        let size = verdict.as_ref().map_or(OVERHEAD, |accepted| size_of(&accepted.message));
+    pub fn push(&mut self, id: Option<u16>, validated: Result<Accepted, Rejection>) {
+        let size = validated.as_ref().map_or(OVERHEAD, |accepted| size_of(&accepted.message));
         self.waiting_bytes += size;
-        self.waiting.push_back(Waiting { id, verdict, size });
+        self.waiting.push_back(PendingPublish { id, validated, size });
     }
 
     pub fn is_full(&self) -> bool {
@@ -86,24 +86,24 @@ impl<'a> Publishing<'a> {
     }
 }
 
-async fn store(gateway: &Gateway, round: Vec<Waiting>) -> Vec<Outcome> {
+async fn store(gateway: &Gateway, round: Vec<PendingPublish>) -> Vec<Outcome> {
     let (mut outcomes, mut permits) = (Vec::with_capacity(round.len()), Vec::with_capacity(round.len()));
     let mut batches: BTreeMap<TopicName, (Vec<usize>, Vec<Outgoing>)> = BTreeMap::new();
-    for (place, Waiting { id, verdict, .. }) in round.into_iter().enumerate() {
-        let joined = verdict.map(|Accepted { name, message, permit }| {
-            let (places, messages) = batches.entry(name).or_default();
-            places.push(place);
+    for (index, PendingPublish { id, validated, .. }) in round.into_iter().enumerate() {
+        let joined = validated.map(|Accepted { name, message, permit }| {
+            let (indexes, messages) = batches.entry(name).or_default();
+            indexes.push(index);
             messages.push(message);
             permits.push(permit);
         });
         outcomes.push((id, joined));
     }
-    let sends = batches.into_iter().map(|(name, (places, messages))| async move {
+    let sends = batches.into_iter().map(|(name, (indexes, messages))| async move {
         let sent = gateway.send(Protocol::Mqtt, topic_of(&name), Some(&name), &messages).await;
-        (places, sent.map_err(|refusal| Rejection::about(topic_of(&name), refusal)))
+        (indexes, sent.map_err(|error| Rejection::for_topic(topic_of(&name), error)))
     });
-    for (places, sent) in join_all(sends).await {
-        places.into_iter().for_each(|place| outcomes[place].1 = sent.clone());
+    for (indexes, sent) in join_all(sends).await {
+        indexes.into_iter().for_each(|index| outcomes[index].1 = sent.clone());
     }
     outcomes
 }

@@ -13,7 +13,7 @@ use protocol::requests::{DecodeExt, Fields, PULL_SUBSCRIPTION, PULL_SUSPEND, Pul
 use remoting::Response;
 use tokio::time::{Instant, sleep};
 
-use super::feed::{Audience, queues};
+use super::feed::{TopicSubscribers, queues};
 use crate::Protocol;
 
 /// The group used for pulls. It exists on every broker, even where groups are not created automatically.
@@ -23,12 +23,12 @@ const BATCH: i32 = 256;
 /// Tolerated lag of a broker's clock. An offset lookup by time starts this much earlier.
 const CLOCK_SKEW_MS: i64 = 10_000;
 /// The pause while memory is full, or after a response without messages.
-const BREATH: Duration = Duration::from_millis(10);
+const SHORT_PAUSE: Duration = Duration::from_millis(10);
 /// The pause after an error.
-const REST: Duration = Duration::from_millis(500);
+const ERROR_PAUSE: Duration = Duration::from_millis(500);
 
 pub struct Reader {
-    audience: Arc<Audience>,
+    subscribers: Arc<TopicSubscribers>,
     broker: String,
     queue_id: i32,
     /// `None` while it has to be looked up by time.
@@ -38,8 +38,8 @@ pub struct Reader {
 }
 
 impl Reader {
-    pub fn new(audience: Arc<Audience>, broker: &str, queue_id: i32, since_ms: i64) -> Reader {
-        Reader { audience, broker: broker.to_owned(), queue_id, offset: None, complete_ms: since_ms }
+    pub fn new(subscribers: Arc<TopicSubscribers>, broker: &str, queue_id: i32, since_ms: i64) -> Reader {
+        Reader { subscribers, broker: broker.to_owned(), queue_id, offset: None, complete_ms: since_ms }
     }
 
     /// Positions the reader at the end of the queue. If the group has no master, the offset is looked up by time later,
@@ -51,16 +51,16 @@ impl Reader {
 
     pub async fn run(mut self) {
         loop {
-            let Err(refusal) = self.step().await else { continue };
-            match refusal.code {
+            let Err(error) = self.step().await else { continue };
+            match error.code {
                 // If the topic is recreated, its offsets restart at 0.
                 Code::TopicNotFound => self.offset = None,
                 Code::ProxyTimeout => {}
-                _ => self.report(&refusal),
+                _ => self.report(&error),
             }
-            sleep(REST).await;
+            sleep(ERROR_PAUSE).await;
             while !self.is_routed().await {
-                sleep(self.audience.gateway.config.metadata_refresh).await;
+                sleep(self.subscribers.gateway.config.metadata_refresh).await;
             }
         }
     }
@@ -73,40 +73,45 @@ impl Reader {
             );
             return Ok(());
         };
-        let asked_ms = now_ms();
+        let requested_ms = now_ms();
         let response = self.pull(offset).await?;
-        let reply = PullMessageReply::decode(&response.fields()).map_err(|_| Refusal::of(&response))?;
+        let reply = PullMessageReply::decode(&response.fields())
+            .map_err(|_| ResponseError::from_response(&response))?;
         let next = reply.next_begin_offset;
         match response.code {
             ResponseCode::SUCCESS => self.deliver(&response.body).await?,
-            ResponseCode::PULL_NOT_FOUND | ResponseCode::PULL_RETRY_IMMEDIATELY => sleep(BREATH).await,
+            ResponseCode::PULL_NOT_FOUND | ResponseCode::PULL_RETRY_IMMEDIATELY => sleep(SHORT_PAUSE).await,
             // The master's log was truncated, so messages stored since then are before our offset.
             ResponseCode::PULL_OFFSET_MOVED if offset > reply.max_offset => {
                 self.offset = None;
-                return Err(Refusal::internal(format_args!("the queue now ends before offset {offset}")));
+                return Err(ResponseError::internal(format_args!(
+                    "the queue now ends before offset {offset}"
+                )));
             }
             ResponseCode::PULL_OFFSET_MOVED => {
                 self.offset = Some(next);
-                return Err(Refusal::internal(format_args!("offset {offset} is gone, continuing at {next}")));
+                return Err(ResponseError::internal(format_args!(
+                    "offset {offset} is gone, continuing at {next}"
+                )));
             }
-            _ => return Err(Refusal::of(&response)),
+            _ => return Err(ResponseError::from_response(&response)),
         }
         self.offset = Some(next);
         if next >= reply.max_offset {
-            self.complete_ms = asked_ms;
+            self.complete_ms = requested_ms;
         }
         Ok(())
     }
 
     async fn deliver(&mut self, mut records: &[u8]) -> Result<(), Refusal> {
         while !records.is_empty() {
-            while self.audience.gateway.mqtt.is_full() {
-                sleep(BREATH).await;
+            while self.subscribers.gateway.mqtt.is_full() {
+                sleep(SHORT_PAUSE).await;
             }
             let record = record_at(records, 0)?;
             let (bytes, rest) = records.split_at(record.total_size);
-            if let Err(refusal) = self.audience.deliver(&record, bytes) {
-                self.report(&refusal);
+            if let Err(error) = self.subscribers.deliver(&record, bytes) {
+                self.report(&error);
             }
             (records, self.offset) = (rest, Some(record.queue_offset + 1));
         }
@@ -130,7 +135,7 @@ impl Reader {
             lite_topic: None,
         };
         let (cluster, request) =
-            (&self.audience.gateway.cluster, Request::new(RequestCode::PULL_MESSAGE, &fields));
+            (&self.subscribers.gateway.cluster, Request::new(RequestCode::PULL_MESSAGE, &fields));
         let mut backoff = cluster.backoff(Instant::now() + LONG_POLL);
         loop {
             match cluster.attempt(&self.broker, request, Instant::now() + LONG_POLL + 2 * CALL_TIMEOUT).await
@@ -156,14 +161,14 @@ impl Reader {
     }
 
     async fn is_routed(&self) -> bool {
-        let route = self.audience.gateway.cluster.topic(&self.audience.topic).await;
+        let route = self.subscribers.gateway.cluster.topic(&self.subscribers.topic).await;
         route.is_ok_and(|route| queues(&route).any(|queue| queue == (&*self.broker, self.queue_id)))
     }
 
-    fn report(&self, refusal: &Refusal) {
-        let Reader { audience, broker, queue_id, .. } = self;
-        let what =
-            format_args!("a read of {} at {broker}, queue {queue_id}: {}", audience.topic, refusal.message);
-        audience.gateway.counters(Protocol::Mqtt).refuse("unreadable", what);
+    fn report(&self, error: &ResponseError) {
+        let Reader { subscribers, broker, queue_id, .. } = self;
+        let details =
+            format_args!("a read of {} at {broker}, queue {queue_id}: {}", subscribers.topic, error.message);
+        subscribers.gateway.counters(Protocol::Mqtt).record_rejection("unreadable", details);
     }
 }

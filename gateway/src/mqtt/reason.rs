@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use frontend::refusal::{Code, Refusal};
+use frontend::error::{Code, ResponseError};
 
 /// A reason code, and its label in metrics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -11,7 +11,7 @@ pub struct Reason(pub u8, pub &'static str);
 impl Reason {
     pub const MALFORMED: Reason = Reason(0x81, "malformed");
     pub const PROTOCOL_ERROR: Reason = Reason(0x82, "protocol_error");
-    pub const KEPT_SESSION: Reason = Reason(0x83, "kept_session");
+    pub const PERSISTENT_SESSION: Reason = Reason(0x83, "kept_session");
     pub const PROPERTIES: Reason = Reason(0x83, "properties");
     pub const VERSION: Reason = Reason(0x84, "version");
     pub const CLIENT_ID: Reason = Reason(0x85, "client_id");
@@ -33,8 +33,8 @@ impl Reason {
     pub const QOS_2: Reason = Reason(0x9B, "qos_2");
     pub const SHARED_SUBSCRIPTION: Reason = Reason(0x9E, "shared_subscription");
 
-    pub fn because(self, words: impl Display) -> Rejection {
-        Rejection { reason: self, words: words.to_string() }
+    pub fn error(self, message: impl Display) -> Rejection {
+        Rejection { reason: self, message: message.to_string() }
     }
 
     /// Returns whether a PUBACK may carry this reason. Transient failures get no PUBACK, so that the client retains the
@@ -67,24 +67,24 @@ impl Reason {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rejection {
     pub reason: Reason,
-    pub words: String,
+    pub message: String,
 }
 
 impl Rejection {
     /// Converts the error of a cluster call for `topic`.
-    pub fn about(topic: &str, refusal: Refusal) -> Rejection {
-        match refusal.code {
+    pub fn for_topic(topic: &str, error: ResponseError) -> Rejection {
+        match error.code {
             Code::TopicNotFound => {
-                Reason::TOPIC.because(format_args!("topic {topic} does not exist; create it first"))
+                Reason::TOPIC.error(format_args!("topic {topic} does not exist; create it first"))
             }
-            _ => Reason::UNAVAILABLE.because(format_args!("topic {topic}: {}", refusal.message)),
+            _ => Reason::UNAVAILABLE.error(format_args!("topic {topic}: {}", error.message)),
         }
     }
 }
 
-impl From<Refusal> for Rejection {
-    fn from(refusal: Refusal) -> Rejection {
-        let reason = match refusal.code {
+impl From<ResponseError> for Rejection {
+    fn from(error: ResponseError) -> Rejection {
+        let reason = match error.code {
             Code::Unauthorized => Reason::LOGIN,
             Code::Forbidden => Reason::NOT_AUTHORIZED,
             Code::IllegalTopic => Reason::TOPIC,
@@ -92,15 +92,15 @@ impl From<Refusal> for Rejection {
             Code::TooManyRequests => Reason::QUOTA,
             _ => Reason::UNAVAILABLE,
         };
-        Rejection { reason, words: refusal.message }
+        Rejection { reason, message: error.message }
     }
 }
 
 /// Returns a rejection unless a condition holds. The message is formatted only on failure.
 macro_rules! ensure {
-    ($holds:expr, $reason:ident, $($words:tt)+) => {
+    ($holds:expr, $reason:ident, $($message:tt)+) => {
         if !$holds {
-            return Err($crate::mqtt::reason::Reason::$reason.because(format_args!($($words)+)));
+            return Err($crate::mqtt::reason::Reason::$reason.error(format_args!($($message)+)));
         }
     };
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::{Buf, Bytes};
 use daemon::tls::Socket;
 use frontend::budget::{Budget, Permit};
-use frontend::refusal::Refusal;
+use frontend::error::Result;
 use tokio::io::{AsyncWriteExt, copy, sink};
 use tokio::time::{Instant, timeout};
 
@@ -16,31 +16,31 @@ const READ_SIZE: usize = 16 << 10;
 /// How long a client has to read the final packets. Closing with unread input would reset the connection and lose them.
 const LINGER: Duration = Duration::from_secs(2);
 
-pub struct Wire {
+pub struct BufferedSocket {
     pub socket: Socket,
     input: Vec<u8>,
     consumed: usize,
     budget: Arc<Budget>,
     input_permit: Option<Permit>,
     /// Written before `out`.
-    sealed: VecDeque<Bytes>,
-    sealed_bytes: usize,
+    queued: VecDeque<Bytes>,
+    queued_bytes: usize,
     /// Packets are appended here.
     pub out: Vec<u8>,
     blocked_since: Option<Instant>,
 }
 
-impl Wire {
-    pub fn new(socket: Socket, budget: Arc<Budget>) -> Wire {
-        let (input, sealed, out) = Default::default();
-        Wire {
+impl BufferedSocket {
+    pub fn new(socket: Socket, budget: Arc<Budget>) -> BufferedSocket {
+        let (input, queued, out) = Default::default();
+        BufferedSocket {
             socket,
             input,
             consumed: 0,
             budget,
             input_permit: None,
-            sealed,
-            sealed_bytes: 0,
+            queued,
+            queued_bytes: 0,
             out,
             blocked_since: None,
         }
@@ -76,29 +76,29 @@ impl Wire {
     pub fn hold_input(&mut self) -> Result<(), Refusal> {
         self.input_permit = None;
         if !self.input.is_empty() {
-            self.input_permit = Some(self.budget.take(self.input.capacity())?);
+            self.input_permit = Some(self.budget.try_acquire(self.input.capacity())?);
         }
         Ok(())
     }
 
     /// Appends bytes without copying them.
-    pub fn share(&mut self, bytes: Bytes) {
-        self.seal();
-        self.sealed_bytes += bytes.len();
-        self.sealed.push_back(bytes);
+    pub fn append_shared(&mut self, bytes: Bytes) {
+        self.enqueue_out();
+        self.queued_bytes += bytes.len();
+        self.queued.push_back(bytes);
     }
 
     pub fn unwritten(&self) -> usize {
-        self.sealed_bytes + self.out.len()
+        self.queued_bytes + self.out.len()
     }
 
     /// Writes as much as the socket accepts.
     pub fn write(&mut self) -> io::Result<()> {
         loop {
-            if self.sealed.is_empty() {
-                self.seal();
+            if self.queued.is_empty() {
+                self.enqueue_out();
             }
-            let Some(front) = self.sealed.front_mut() else { return Ok(()) };
+            let Some(front) = self.queued.front_mut() else { return Ok(()) };
             let written = match self.socket.try_write(front) {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {
                     self.blocked_since.get_or_insert_with(Instant::now);
@@ -107,9 +107,9 @@ impl Wire {
                 written => written?,
             };
             front.advance(written);
-            self.sealed_bytes -= written;
+            self.queued_bytes -= written;
             self.blocked_since = None;
-            self.sealed.pop_front_if(|front| front.is_empty());
+            self.queued.pop_front_if(|front| front.is_empty());
         }
     }
 
@@ -130,10 +130,10 @@ impl Wire {
         let _ = timeout(LINGER, closing).await;
     }
 
-    fn seal(&mut self) {
+    fn enqueue_out(&mut self) {
         if !self.out.is_empty() {
-            self.sealed_bytes += self.out.len();
-            self.sealed.push_back(std::mem::take(&mut self.out).into());
+            self.queued_bytes += self.out.len();
+            self.queued.push_back(std::mem::take(&mut self.out).into());
         }
     }
 }

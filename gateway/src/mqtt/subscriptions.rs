@@ -17,7 +17,7 @@ use super::mapping::{MAX_NAME, topic_of};
 use super::outbox::Outbox;
 use super::reason::{Rejection, ensure};
 use crate::login::Login;
-use crate::server::Peer;
+use crate::peer::Peer;
 
 /// Approximate memory use of one filter level in a feed's trie.
 const LEVEL_BYTES: usize = 256;
@@ -71,7 +71,7 @@ impl<'a> Subscriptions<'a> {
 
     /// Removes a subscription and returns whether it existed.
     pub fn remove(&mut self, filter: &TopicFilter) -> bool {
-        self.active.remove(filter).inspect(|(feed, _)| self.leave(filter, feed)).is_some()
+        self.active.remove(filter).inspect(|(feed, _)| self.unregister(filter, feed)).is_some()
     }
 
     pub fn topics(&self) -> impl Iterator<Item = &str> {
@@ -86,44 +86,39 @@ impl<'a> Subscriptions<'a> {
         feed: Arc<Feed>,
     ) -> Result<u8, Rejection> {
         let count = self.active.len();
-        if let Entry::Vacant(place) = self.active.entry(filter.clone()) {
+        if let Entry::Vacant(slot) = self.active.entry(filter.clone()) {
             check_count(count, self.peer)?;
             let size = 2 * filter.len() + LEVEL_BYTES * filter.split('/').count();
-            place.insert((feed.clone(), self.peer.gateway.mqtt.filter_bytes.take(size)?));
+            slot.insert((feed.clone(), self.peer.gateway.mqtt.filter_bytes.try_acquire(size)?));
             self.peer.counters().subscriptions.fetch_add(1, Relaxed);
         }
         let qos = (options.max_qos as u8).min(1);
         let subscriber = Subscriber { outbox: self.outbox.clone(), qos, no_local: options.no_local, id };
-        feed.audience.filters.write().insert(&filter, self.outbox.serial, subscriber);
+        feed.subscribers.filters.write().insert(&filter, self.outbox.serial, subscriber);
         Ok(qos)
     }
 
-    fn leave(&self, filter: &str, feed: &Feed) {
-        feed.audience.filters.write().remove(filter, self.outbox.serial);
+    fn unregister(&self, filter: &str, feed: &Feed) {
+        feed.subscribers.filters.write().remove(filter, self.outbox.serial);
         self.peer.counters().subscriptions.fetch_sub(1, Relaxed);
     }
 }
 
 impl Drop for Subscriptions<'_> {
     fn drop(&mut self) {
-        self.active.iter().for_each(|(filter, (feed, _))| self.leave(filter, feed));
+        self.active.iter().for_each(|(filter, (feed, _))| self.unregister(filter, feed));
     }
 }
 
-async fn open(
-    filter: &TopicFilter,
-    place: usize,
-    peer: &Peer,
-    login: &Login,
-) -> Result<Arc<Feed>, Rejection> {
-    check_count(place, peer)?;
+async fn open(filter: &TopicFilter, slot: usize, peer: &Peer, login: &Login) -> Result<Arc<Feed>, Rejection> {
+    check_count(slot, peer)?;
     ensure!(!filter.is_shared(), SHARED_SUBSCRIPTION, "shared subscriptions are not supported");
     let is_small = filter.len() <= MAX_NAME && filter.split('/').count() <= MAX_LEVELS;
     ensure!(is_small, FILTER, "a filter has at most {MAX_NAME} bytes and {MAX_LEVELS} levels");
     let topic = topic_of(filter);
     ensure!(!matches!(topic, "+" | "#"), FILTER, "filter {filter} must begin with a topic, not a wildcard");
-    login.may_subscribe(topic_name(topic)?)?;
-    Feed::open(&peer.gateway, topic).await.map_err(|refusal| Rejection::about(topic, refusal))
+    login.authorize_subscribe(topic_name(topic)?)?;
+    Feed::open(&peer.gateway, topic).await.map_err(|error| Rejection::for_topic(topic, error))
 }
 
 fn check_count(others: usize, peer: &Peer) -> Result<(), Rejection> {

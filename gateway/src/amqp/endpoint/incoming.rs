@@ -1,7 +1,7 @@
 //! Links on which the peer sends: assembles transfers into messages and renews credit as they are settled.
 
 use super::{Endpoint, Event, LinkId, Stage, read_state, session};
-use crate::amqp::encode::Out::{self, Binary, Bool, Composite, Null, Raw, UInt};
+use crate::amqp::encode::OutValue::{self, Binary, Bool, Composite, Null, Raw, UInt};
 use crate::amqp::error::{self, Condition, Error, ensure};
 use crate::amqp::frame;
 use crate::amqp::value::{Value, code};
@@ -38,17 +38,16 @@ impl<M> Endpoint<M> {
     /// Accepts or rejects a message.
     pub fn settle(&mut self, delivery: Delivery, result: Result<(), Error>) {
         match result {
-            Ok(()) => self.answer(delivery, Composite(code::ACCEPTED, &[])),
+            Ok(()) => self.send_disposition(delivery, Composite(code::ACCEPTED, &[])),
             // A presettled delivery gets no disposition, so detaching is the only way to report the error.
             Err(error) if delivery.is_settled => self.detach(delivery.link, Some(&error)),
-            Err(error) => {
-                self.answer(delivery, Composite(code::REJECTED, &[Raw(&error::encode(Some(&error)))]))
-            }
+            Err(error) => self
+                .send_disposition(delivery, Composite(code::REJECTED, &[Raw(&error::encode(Some(&error)))])),
         }
     }
 
     pub fn declared(&mut self, delivery: Delivery, transaction: u64) {
-        self.answer(delivery, Composite(code::DECLARED, &[Binary(&transaction.to_be_bytes())]));
+        self.send_disposition(delivery, Composite(code::DECLARED, &[Binary(&transaction.to_be_bytes())]));
     }
 
     pub(super) fn on_transfer(
@@ -85,57 +84,59 @@ impl<M> Endpoint<M> {
         partial.delivery.is_settled |= settled.is_true();
         partial.delivery.transaction = partial.delivery.transaction.or(read_state(state).0);
         self.partial_bytes -= partial.size();
-        let most = self.limits.message_size;
-        if partial.size() + payload.len() > most {
-            partial.bytes =
-                Err(Condition::TooLarge
-                    .because(format_args!("a message may have {most} bytes (maxMessageSize)")));
+        let max_size = self.limits.message_size;
+        if partial.size() + payload.len() > max_size {
+            partial.bytes = Err(Condition::TooLarge
+                .error(format_args!("a message may have {max_size} bytes (maxMessageSize)")));
         } else if let Ok(bytes) = &mut partial.bytes {
             bytes.extend_from_slice(payload);
         }
         if aborted.is_true() {
-            self.grant(link_id);
+            self.grant_credit(link_id);
         } else if more.is_true() {
             self.partial_bytes += partial.size();
             link.partial = Some(partial);
             ensure!(
-                self.partial_bytes <= 4 * most,
+                self.partial_bytes <= 4 * max_size,
                 Limit,
                 "interleaved messages may have {} bytes in all",
-                4 * most
+                4 * max_size
             );
         } else {
-            link.unanswered += 1;
+            link.unsettled_count += 1;
             self.events.push_back(Event::Message(partial.delivery, partial.bytes));
         }
         Ok(())
     }
 
-    pub(super) fn grant(&mut self, id: LinkId) {
+    pub(super) fn grant_credit(&mut self, id: LinkId) {
         let Some(link) = self.links.get_mut(&id) else { return };
-        if !link.is_outgoing && link.stage == Stage::Attached && link.credit + link.unanswered <= CREDIT / 2 {
-            link.credit = CREDIT - link.unanswered;
+        if !link.is_outgoing
+            && link.stage == Stage::Attached
+            && link.credit + link.unsettled_count <= CREDIT / 2
+        {
+            link.credit = CREDIT - link.unsettled_count;
             self.sessions[&link.channel].write_flow(&mut self.output, link.channel, Some(link));
         }
     }
 
-    fn answer(&mut self, delivery: Delivery, outcome: Out<'_>) {
+    fn send_disposition(&mut self, delivery: Delivery, outcome: OutValue<'_>) {
         let Some(link) = self.links.get_mut(&delivery.link).filter(|link| link.stage == Stage::Attached)
         else {
             return;
         };
-        link.unanswered -= 1;
+        link.unsettled_count -= 1;
         if !delivery.is_settled {
             let transaction = delivery.transaction.unwrap_or(0).to_be_bytes();
-            let within = [Binary(&transaction), outcome];
+            let transactional = [Binary(&transaction), outcome];
             let state = if delivery.transaction.is_some() {
-                Composite(code::TRANSACTIONAL_STATE, &within)
+                Composite(code::TRANSACTIONAL_STATE, &transactional)
             } else {
                 outcome
             };
             let fields = [Bool(true), UInt(delivery.id), Null, Bool(true), state];
             frame::encode(&mut self.output, link.channel, code::DISPOSITION, &fields, &[]);
         }
-        self.grant(delivery.link);
+        self.grant_credit(delivery.link);
     }
 }

@@ -1,7 +1,7 @@
 //! Links on which the peer receives: its credit and window, transfers and dispositions.
 
 use super::{Endpoint, Event, LinkId, Session, Stage, read_state, session};
-use crate::amqp::encode::Out::{Binary, Bool, Raw, UInt};
+use crate::amqp::encode::OutValue::{Binary, Bool, Raw, UInt};
 use crate::amqp::error::Error;
 use crate::amqp::frame;
 use crate::amqp::value::{Value, code};
@@ -72,17 +72,18 @@ impl<M> Endpoint<M> {
     pub(super) fn on_flow(&mut self, channel: u16, flow: Value<'_>) -> Result<(), Error> {
         let [next_incoming, window, _, _, handle, delivery_count, credit, _, drain, echo] = flow.fields();
         // Subtract from the grant what was sent but not yet seen by the peer.
-        let less = |granted: u32, sent: u32, seen: Value<'_>| {
+        let remaining = |granted: u32, sent: u32, seen: Value<'_>| {
             granted.saturating_sub(sent.wrapping_sub(seen.uint().unwrap_or(0)))
         };
         let session = session(&mut self.sessions, channel)?;
         session.remote_window =
-            less(window.required("incoming-window")?, session.next_outgoing, next_incoming);
+            remaining(window.required("incoming-window")?, session.next_outgoing, next_incoming);
         session.resume(&mut self.output, channel, self.limits.frame_size);
         let mut link = (!handle.is_null()).then(|| session.link(&mut self.links, handle)).transpose()?;
         if let Some((id, link)) = link.as_mut().filter(|(_, link)| link.is_outgoing) {
-            link.credit =
-                credit.uint().map_or(link.credit, |credit| less(credit, link.delivery_count, delivery_count));
+            link.credit = credit
+                .uint()
+                .map_or(link.credit, |credit| remaining(credit, link.delivery_count, delivery_count));
             link.drain = drain.is_true();
             self.events.extend(link.drain.then_some(Event::Drain(*id)));
         }
@@ -97,11 +98,11 @@ impl<M> Endpoint<M> {
     }
 
     pub(super) fn on_disposition(&mut self, channel: u16, disposition: Value<'_>) -> Result<(), Error> {
-        let [receives, first, last, settled, state] = disposition.fields();
+        let [is_receiver, first, last, settled, state] = disposition.fields();
         let (session, first) = (session(&mut self.sessions, channel)?, first.required("first")?);
         let (last, (transaction, outcome)) = (last.uint().unwrap_or(first), read_state(state));
         let outcome = match (outcome.descriptor, outcome.fields().map(Value::is_true)) {
-            _ if !receives.is_true() => return Ok(()),
+            _ if !is_receiver.is_true() => return Ok(()),
             (Some(code::ACCEPTED), _) => Outcome::Accepted,
             (Some(code::REJECTED), _) | (Some(code::MODIFIED), [_, true]) => Outcome::Rejected,
             (Some(code::RELEASED), _) | (Some(code::MODIFIED), [false, _]) => Outcome::Released,

@@ -1,18 +1,18 @@
 //! Tests of flow control edge cases that Qpid JMS does not reach.
 
 use super::*;
-use crate::amqp::encode::Out::Composite;
+use crate::amqp::encode::OutValue::Composite;
 
-type Tested = Endpoint<&'static str>;
+type TestEndpoint = Endpoint<&'static str>;
 
-fn tell(endpoint: &mut Tested, performative: u64, fields: &[Out<'_>], payload: &[u8]) {
+fn receive_frame(endpoint: &mut TestEndpoint, performative: u64, fields: &[OutValue<'_>], payload: &[u8]) {
     let mut bytes = Vec::new();
     frame::encode(&mut bytes, 0, performative, fields, payload);
     endpoint.on_frame(&frame::decode(&bytes).unwrap().unwrap()).unwrap();
 }
 
 /// Returns the performative and the payload's size of each new frame.
-fn written(endpoint: &mut Tested) -> Vec<(u64, usize)> {
+fn written(endpoint: &mut TestEndpoint) -> Vec<(u64, usize)> {
     let (output, mut at, mut frames) = (std::mem::take(&mut endpoint.output), 0, Vec::new());
     while let Some(frame) = frame::decode(&output[at..]).unwrap() {
         assert!(frame.size <= 512);
@@ -22,11 +22,16 @@ fn written(endpoint: &mut Tested) -> Vec<(u64, usize)> {
     frames
 }
 
-fn attached(receives: bool) -> Tested {
+fn attached(is_receiver: bool) -> TestEndpoint {
     let mut endpoint = Endpoint::new("c".into(), Limits { links: 1, message_size: 4, frame_size: 512 });
     let [source, target] = [code::SOURCE, code::TARGET].map(|kind| Composite(kind, &[Str("T")]));
-    tell(&mut endpoint, code::BEGIN, &[Null, UInt(0), UInt(0)], &[]);
-    tell(&mut endpoint, code::ATTACH, &[Str("l"), UInt(7), Bool(receives), Null, Null, source, target], &[]);
+    receive_frame(&mut endpoint, code::BEGIN, &[Null, UInt(0), UInt(0)], &[]);
+    receive_frame(
+        &mut endpoint,
+        code::ATTACH,
+        &[Str("l"), UInt(7), Bool(is_receiver), Null, Null, source, target],
+        &[],
+    );
     endpoint.attach(0, None);
     endpoint.events.clear();
     endpoint.output.clear();
@@ -34,8 +39,8 @@ fn attached(receives: bool) -> Tested {
 }
 
 /// Feeds in a flow frame from a peer that has seen no transfer yet.
-fn flow(endpoint: &mut Tested, window: u32, credit: u32) {
-    tell(
+fn flow(endpoint: &mut TestEndpoint, window: u32, credit: u32) {
+    receive_frame(
         endpoint,
         code::FLOW,
         &[UInt(0), UInt(window), UInt(0), UInt(0), UInt(7), UInt(0), UInt(credit)],
@@ -48,7 +53,7 @@ fn settled(message: &'static str, outcome: Outcome) -> Event<&'static str> {
 }
 
 #[test]
-fn a_closed_window_interrupts_a_message_and_what_is_under_way_counts() {
+fn closed_window_interrupts_a_message_and_in_flight_transfers_count() {
     let mut endpoint = attached(true);
     flow(&mut endpoint, 2, 5);
     endpoint.transfer(0, vec![0; 1000], "a");
@@ -66,7 +71,7 @@ fn delivery_ids_wrap_and_a_lost_connection_fails_the_rest() {
     endpoint.sessions.get_mut(&0).unwrap().next_delivery = u32::MAX;
     flow(&mut endpoint, 9, 9);
     ["a", "b", "c"].into_iter().for_each(|message| endpoint.transfer(0, vec![0], message));
-    tell(
+    receive_frame(
         &mut endpoint,
         code::DISPOSITION,
         &[Bool(true), UInt(u32::MAX), UInt(0), Bool(true), Composite(code::ACCEPTED, &[])],
@@ -91,11 +96,11 @@ fn an_aborted_message_is_dropped_and_a_presettled_failure_ends_the_link() {
         [(true, false, b"xx"), (true, true, b"xx"), (true, false, b"ab"), (false, false, b"cd")]
     {
         let fields = [UInt(7), UInt(0), Null, Null, Bool(true), Bool(more), Null, Null, Null, Bool(aborted)];
-        tell(&mut endpoint, code::TRANSFER, &fields, payload);
+        receive_frame(&mut endpoint, code::TRANSFER, &fields, payload);
     }
     let Some(Event::Message(delivery, bytes)) = endpoint.events.pop_front() else { panic!() };
     assert_eq!((bytes, endpoint.partial_bytes()), (Ok(b"abcd".to_vec()), 0));
-    endpoint.settle(delivery, Err(Condition::Internal.because("x".repeat(1000))));
-    tell(&mut endpoint, code::DETACH, &[UInt(7), Bool(true)], &[]);
+    endpoint.settle(delivery, Err(Condition::Internal.error("x".repeat(1000))));
+    receive_frame(&mut endpoint, code::DETACH, &[UInt(7), Bool(true)], &[]);
     assert_eq!(written(&mut endpoint), [(code::DETACH, 0)]);
 }

@@ -30,7 +30,7 @@ pub fn parse(text: &str) -> Result<Expr, Error> {
     ensure!(parser.depth <= MAX_DEPTH, InvalidField, "the selector is nested more than {MAX_DEPTH} deep");
     parsed.filter(|_| parser.rest.is_empty()).ok_or_else(|| {
         let at = text.len() - parser.rest.len();
-        Condition::InvalidField.because(format_args!("the selector is invalid at byte {at}: {text}"))
+        Condition::InvalidField.error(format_args!("the selector is invalid at byte {at}: {text}"))
     })
 }
 
