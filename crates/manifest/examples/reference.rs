@@ -3,7 +3,7 @@
 
 fn main() {
     match std::env::args().nth(1).as_deref() {
-        Some("documents") => print!("{}", manifest::reference::of_documents()),
+        Some("documents") => print!("{}", manifest::reference::documents_reference()),
         _ => print!("{}", manifest::reference::reference()),
     }
 }

@@ -25,22 +25,22 @@ pub enum Mark {
     Operator,
 }
 
-impl Mark {
-    pub(crate) const ALL: [Mark; 5] = [Mark::Live, Mark::Restart, Mark::Staged, Mark::Fixed, Mark::Operator];
+impl ChangeClass {
+    pub(crate) const ALL: [Self; 5] = [Self::Live, Self::Restart, Self::Staged, Self::Fixed, Self::Operator];
 
     /// Returns the capitalized keyword used in descriptions. `Display` writes it in lower case.
     pub fn as_str(self) -> &'static str {
         match self {
-            Mark::Live => "Live",
-            Mark::Restart => "Restart",
-            Mark::Staged => "Staged",
-            Mark::Fixed => "Fixed",
-            Mark::Operator => "Operator",
+            ChangeClass::Live => "Live",
+            ChangeClass::Restart => "Restart",
+            ChangeClass::Staged => "Staged",
+            ChangeClass::Fixed => "Fixed",
+            ChangeClass::Operator => "Operator",
         }
     }
 }
 
-impl fmt::Display for Mark {
+impl fmt::Display for ChangeClass {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(&self.as_str().to_lowercase())
     }
@@ -57,7 +57,7 @@ impl Serialize for Mark {
 pub struct Field {
     /// Such as `spec.listeners[].port`.
     pub path: String,
-    pub mark: Mark,
+    pub class: ChangeClass,
     /// The field's part of the CRD schema: description, type, default and bounds.
     pub schema: &'static Value,
 }
@@ -76,23 +76,24 @@ pub fn mark_of(path: &str) -> Option<Mark> {
     let mut mark = None;
     let mut rest = path.strip_prefix("spec.")?;
     loop {
-        let (part, further) = rest.split_once('.').unwrap_or((rest, ""));
+        let (part, remainder) = rest.split_once('.').unwrap_or((rest, ""));
         let (name, entry) = part.split_once('[').map_or((part, false), |(name, _)| (name, true));
         schema = schema.get("properties")?.get(name)?;
-        mark = said(schema).or(mark);
+        class = declared_class(schema).or(class);
         // The remainder is a single map key, which may contain dots.
         if schema.get("additionalProperties").is_some() {
-            let map = &path[..path.len() - further.len()];
-            return by_key(map.trim_end_matches('.'), further).or(mark);
+            let map = &path[..path.len() - remainder.len()];
+            return config_key_class(map.trim_end_matches('.'), remainder).or(class);
         }
         if entry {
             schema = schema.get("items")?;
         }
-        if further.is_empty() {
-            let only_holds = !entry && schema.get("properties").is_some() && said(schema).is_none();
-            return if only_holds { None } else { mark };
+        if remainder.is_empty() {
+            let is_container =
+                !entry && schema.get("properties").is_some() && declared_class(schema).is_none();
+            return if is_container { None } else { class };
         }
-        rest = further;
+        rest = remainder;
     }
 }
 
@@ -115,26 +116,26 @@ fn by_key(map: &str, key: &str) -> Option<Mark> {
     }
 }
 
-fn collect(path: String, schema: &'static Value, mark: Option<Mark>, fields: &mut Vec<Field>) {
-    let mark = said(schema).or(mark);
+fn collect(path: String, schema: &'static Value, class: Option<ChangeClass>, fields: &mut Vec<Field>) {
+    let class = declared_class(schema).or(class);
     let entries = schema.get("items").filter(|items| items.get("properties").is_some());
     match (schema.get("properties").and_then(Value::as_object), entries) {
         (Some(properties), _) => {
             for (name, child) in properties {
-                collect(format!("{path}.{name}"), child, mark, fields);
+                collect(format!("{path}.{name}"), child, class, fields);
             }
         }
-        (None, Some(entries)) => collect(format!("{path}[]"), entries, mark, fields),
+        (None, Some(entries)) => collect(format!("{path}[]"), entries, class, fields),
         // A leaf without a class is omitted; a test checks that there is none.
-        (None, None) => fields.extend(mark.map(|mark| Field { path, mark, schema })),
+        (None, None) => fields.extend(class.map(|class| Field { path, class, schema })),
     }
 }
 
 /// Parses the change class from a description. The last sentence that starts with a class keyword decides.
-fn said(schema: &Value) -> Option<Mark> {
+fn declared_class(schema: &Value) -> Option<ChangeClass> {
     let sentences = schema.get("description")?.as_str()?.split(". ");
-    let begins = |sentence: &str, mark: Mark| {
-        let rest = sentence.strip_prefix(mark.as_str());
+    let begins = |sentence: &str, class: ChangeClass| {
+        let rest = sentence.strip_prefix(class.as_str());
         rest.is_some_and(|rest| !rest.starts_with(char::is_alphanumeric))
     };
     sentences.filter_map(|sentence| Mark::ALL.into_iter().find(|mark| begins(sentence, *mark))).last()
@@ -149,7 +150,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_field_has_a_mark() {
+    fn every_field_has_a_change_class() {
         let mut leaves = Vec::new();
         count(spec(), &mut leaves);
         assert_eq!(fields().len(), leaves.len());
@@ -165,28 +166,28 @@ mod tests {
     }
 
     #[test]
-    fn marks_are_found_by_path() {
+    fn change_class_is_found_by_path() {
         let cases = [
-            ("spec.brokers.groups", Some(Mark::Staged)),
-            ("spec.brokers.replication.mode", Some(Mark::Live)),
-            ("spec.brokers.storage.size", Some(Mark::Staged)),
-            ("spec.brokers.storage.type", Some(Mark::Fixed)),
-            ("spec.brokers.scheduling.antiAffinity", Some(Mark::Restart)),
-            ("spec.brokers.resources.requests.cpu", Some(Mark::Restart)),
-            ("spec.brokers.config.maxMessageSize", Some(Mark::Restart)),
-            ("spec.brokers.config.slaveTimeout", Some(Mark::Live)),
-            ("spec.brokers.config.mappedFileSizeCommitLog", Some(Mark::Fixed)),
-            ("spec.nameServers.config.orderMessageEnable", Some(Mark::Restart)),
-            ("spec.listeners[external].name", Some(Mark::Restart)),
-            ("spec.listeners[external].nodePort.base", Some(Mark::Live)),
-            ("spec.listeners[]", Some(Mark::Restart)),
-            ("spec.paused", Some(Mark::Operator)),
+            ("spec.brokers.groups", Some(ChangeClass::Staged)),
+            ("spec.brokers.replication.mode", Some(ChangeClass::Live)),
+            ("spec.brokers.storage.size", Some(ChangeClass::Staged)),
+            ("spec.brokers.storage.type", Some(ChangeClass::Fixed)),
+            ("spec.brokers.scheduling.antiAffinity", Some(ChangeClass::Restart)),
+            ("spec.brokers.resources.requests.cpu", Some(ChangeClass::Restart)),
+            ("spec.brokers.config.maxMessageSize", Some(ChangeClass::Restart)),
+            ("spec.brokers.config.slaveTimeout", Some(ChangeClass::Live)),
+            ("spec.brokers.config.mappedFileSizeCommitLog", Some(ChangeClass::Fixed)),
+            ("spec.nameServers.config.orderMessageEnable", Some(ChangeClass::Restart)),
+            ("spec.listeners[external].name", Some(ChangeClass::Restart)),
+            ("spec.listeners[external].nodePort.base", Some(ChangeClass::Live)),
+            ("spec.listeners[]", Some(ChangeClass::Restart)),
+            ("spec.paused", Some(ChangeClass::Operator)),
             ("spec.listeners[external].nodePort", None),
             ("spec.brokers", None),
             ("spec.nothing", None),
         ];
         for (path, expected) in cases {
-            assert_eq!(mark_of(path), expected, "{path}");
+            assert_eq!(change_class_of(path), expected, "{path}");
         }
     }
 }

@@ -21,7 +21,7 @@ pub struct FieldChange {
     pub before: Option<Value>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub after: Option<Value>,
-    pub mark: Mark,
+    pub mark: ChangeClass,
 }
 
 /// Returns every field that differs, defaults filled in, ordered by path.
@@ -34,11 +34,11 @@ pub fn changes(before: &Validated, after: &Validated) -> Vec<FieldChange> {
         filled(schema, &serde_json::to_value(&spec).unwrap_or_default())
     };
     let mut changes = Vec::new();
-    differ(schema, "spec", Some(&spec(before)), Some(&spec(after)), &mut changes);
+    diff(schema, "spec", Some(&spec(before)), Some(&spec(after)), &mut changes);
     changes
 }
 
-fn differ(
+fn diff(
     schema: &Value,
     path: &str,
     before: Option<&Value>,
@@ -55,7 +55,7 @@ fn differ(
         for name in names(before).union(&names(after)) {
             let of = |value: Option<&'_ Value>| value.and_then(|value| value.get(name.as_str())).cloned();
             let field = schema["properties"].get(name.as_str()).unwrap_or(&schema["additionalProperties"]);
-            differ(field, &child(path, name), of(before).as_ref(), of(after).as_ref(), changes);
+            diff(field, &child(path, name), of(before).as_ref(), of(after).as_ref(), changes);
         }
         return;
     }
@@ -73,9 +73,9 @@ fn differ(
             match (before.get(name), after.get(name)) {
                 (Some(before), Some(after)) => {
                     let first = changes.len();
-                    differ(&schema["items"], &path, Some(before), Some(after), changes);
-                    if name != "internal" && !on_host(before) && !on_host(after) {
-                        of_a_service(&mut changes[first..]);
+                    diff(&schema["items"], &path, Some(before), Some(after), changes);
+                    if name != "internal" && !uses_host_network(before) && !uses_host_network(after) {
+                        classify_port_as_live(&mut changes[first..]);
                     }
                 }
                 (before, after) => changes.push(change(path, before, after)),
@@ -92,24 +92,24 @@ fn names(value: Option<&Value>) -> BTreeSet<String> {
 
 /// Reclassifies port changes of an additional listener as live. Brokers listen on a single port, so unless the listener
 /// uses the host network, only its Service changes.
-fn of_a_service(changes: &mut [FieldChange]) {
+fn classify_port_as_live(changes: &mut [FieldChange]) {
     for change in changes.iter_mut().filter(|change| change.path.ends_with("].port")) {
-        change.mark = Mark::Live;
+        change.mark = ChangeClass::Live;
     }
 }
 
-fn on_host(listener: &Value) -> bool {
+fn uses_host_network(listener: &Value) -> bool {
     listener["type"] == "HostNetwork"
 }
 
 fn change(path: String, before: Option<&Value>, after: Option<&Value>) -> FieldChange {
     let is_host = |value: Option<&Value>| value.is_some_and(|value| value == "HostNetwork");
-    let mark = match mark_of(&path) {
-        _ if path.ends_with("].type") && (is_host(before) || is_host(after)) => Mark::Restart,
+    let class = match change_class_of(&path) {
+        _ if path.ends_with("].type") && (is_host(before) || is_host(after)) => ChangeClass::Restart,
         _ if path == "spec.brokers.replication.mode" && after.is_some_and(|mode| mode == "Controller") => {
-            Mark::Staged
+            ChangeClass::Staged
         }
-        mark => mark.unwrap_or(Mark::Restart),
+        class => class.unwrap_or(ChangeClass::Restart),
     };
     FieldChange { path, before: before.cloned(), after: after.cloned(), mark }
 }
@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn changes_are_named_by_field_with_what_they_do() {
+    fn changes_list_each_field_with_its_class() {
         let internal = json!({ "name": "internal", "type": "PodService", "port": 10911 });
         let outside = |kind: &str, port: u16| json!({ "name": "outside", "type": kind, "port": port });
         let cases = [

@@ -80,7 +80,7 @@ pub use storage::{AccessMode, CommitLog, LostVolume, Storage, StorageType, WhenS
     status = "ClusterStatus",
     annotation("helm.sh/resource-policy", "keep"),
     derive = "PartialEq",
-    doc = "A RocketMQ-compatible cluster: name servers, broker groups, and how they keep messages.",
+    doc = "A RocketMQ-compatible cluster: name servers, broker groups, and their storage.",
     scale(
         spec_replicas_path = ".spec.brokers.groups",
         status_replicas_path = ".status.brokers.groups",

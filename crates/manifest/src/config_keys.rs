@@ -307,8 +307,8 @@ const IDENTITY: [&str; 10] = [
 
 /// Returns the broker keys that the API server rejects through a CEL rule.
 pub(crate) fn identity_keys() -> impl Iterator<Item = &'static str> {
-    let refused = |key: &&ConfigKey| key.class == Forbidden || IDENTITY.contains(&key.name);
-    BROKER_KEYS.iter().filter(refused).map(|key| key.name)
+    let is_rejected = |key: &&ConfigKey| key.class == Forbidden || IDENTITY_KEYS.contains(&key.name);
+    BROKER_KEYS.iter().filter(is_rejected).map(|key| key.name)
 }
 
 /// Pairs of keys with their defaults, as brokers have them: the first must be at least the second plus so much, or a
@@ -330,24 +330,26 @@ const AT_LEAST: [AtLeast; 2] = [
 
 /// Returns the commit log segment size that a broker `config` map results in.
 pub(crate) fn segment_size(config: &BTreeMap<String, String>) -> ByteSize {
-    let (name, usual) = AT_LEAST[0].key;
-    ByteSize(config.get(name).and_then(|text| parse_bytes(text)).unwrap_or(usual))
+    let (name, default_value) = CONSTRAINTS[0].key;
+    ByteSize(config.get(name).and_then(|text| parse_bytes(text)).unwrap_or(default_value))
 }
 
-struct AtLeast {
+struct KeyConstraint {
     key: (&'static str, u64),
     other: (&'static str, u64),
-    plus: u64,
+    margin: u64,
     why: &'static str,
 }
 
-/// Finds the values in the `config` map of brokers that do not go together, each of them good alone.
-pub(crate) fn check_together(path: &str, config: &BTreeMap<String, String>) -> Problems {
-    let value = |(name, usual): (&str, u64)| config.get(name).map_or(Some(usual), |text| parse_bytes(text));
-    let check = |pair: &AtLeast| {
+/// Finds values in the brokers' `config` map that are valid individually but conflict with each other.
+pub(crate) fn check_constraints(path: &str, config: &BTreeMap<String, String>) -> Problems {
+    let value = |(name, default_value): (&str, u64)| {
+        config.get(name).map_or(Some(default_value), |text| parse_bytes(text))
+    };
+    let check = |pair: &KeyConstraint| {
         let (size, other) = value(pair.key).zip(value(pair.other))?;
-        let AtLeast { key: (name, _), other: (other_name, usual), plus, why } = *pair;
-        if size >= other.saturating_add(plus) {
+        let KeyConstraint { key: (name, _), other: (other_name, default_value), margin, why } = *pair;
+        if size >= other.saturating_add(margin) {
             return None;
         }
         // The one that is given is blamed.
@@ -356,7 +358,7 @@ pub(crate) fn check_together(path: &str, config: &BTreeMap<String, String>) -> P
         let text = format!("{name} must be at least {other_name}, which is {was}, {why}");
         Some(Problem::with_value(&child(path, blamed), &Value::from(config.get(blamed)?.as_str()), text))
     };
-    Problems(AT_LEAST.iter().filter_map(check).collect())
+    Problems(CONSTRAINTS.iter().filter_map(check).collect())
 }
 
 /// The keys of each `config` map, by the field of the spec that has it.
@@ -375,7 +377,7 @@ pub(crate) fn check_null(path: &str, name: &str) -> Option<Problem> {
         let guess = nearest(name, keys.iter().map(|key| key.name));
         let remedy = guess.map_or("; remove it".to_owned(), |guess| format!(", did you mean {guess}?"));
         Problem::with_value(&child(path, name), &Value::Null, format!("{UNKNOWN}{remedy}"))
-            .because(Reason::UnknownConfigKey)
+            .with_reason(Reason::UnknownConfigKey)
     })
 }
 
@@ -434,8 +436,8 @@ fn check_form(form: ValueForm, value: &str) -> Result<(), String> {
         Bytes(from, to) if parse_bytes(value).is_some_and(|bytes| (from..=to).contains(&bytes)) => Ok(()),
         Bytes(from, to) => Err(format!(
             "must be an amount of bytes between {} and {}, written as 1048576, 1024KiB or 1MiB",
-            in_words(from),
-            in_words(to)
+            format_bytes(from),
+            format_bytes(to)
         )),
         Text if !value.is_empty() => Ok(()),
         Text => Err("must not be empty; remove it to get the default".to_owned()),
@@ -456,14 +458,14 @@ fn check_form(form: ValueForm, value: &str) -> Result<(), String> {
 }
 
 /// Formats a byte size as the servers write it: `64KiB`, where a quantity would be `64Ki`.
-pub(crate) fn in_words(bytes: u64) -> String {
+pub(crate) fn format_bytes(bytes: u64) -> String {
     let text = ByteSize(bytes).to_string();
     if text.ends_with('i') { text + "B" } else { text }
 }
 
 /// Converts a value to the servers' format: `4Mi` becomes `4MiB`, and an hour `8` (which YAML parses from `08`) becomes
 /// `08`.
-pub(crate) fn in_servers_words(form: ValueForm, text: &str) -> String {
+pub(crate) fn to_server_format(form: ValueForm, text: &str) -> String {
     match form {
         Bytes(..) if text.ends_with('i') => format!("{text}B"),
         HoursOfDay => text.split(';').map(two_digits).collect::<Vec<_>>().join(";"),
@@ -538,7 +540,7 @@ mod tests {
     }
 
     #[test]
-    fn no_value_is_a_setting_more() {
+    fn value_cannot_inject_another_setting() {
         for (name, value) in
             [("regionId", "x\nbrokerId=1"), ("regionId", "x\\"), ("maxMessageSize", "\n4MiB")]
         {
@@ -549,7 +551,7 @@ mod tests {
     }
 
     #[test]
-    fn values_that_are_good_alone_may_not_go_together() {
+    fn individually_valid_values_can_conflict() {
         let cases: [(&[(&str, &str)], &str); 6] = [
             (&[], ""),
             (&[("mappedFileSizeCommitLog", "8MiB")], ""),
@@ -557,7 +559,7 @@ mod tests {
             (
                 &[("mappedFileSizeCommitLog", "4MiB")],
                 "c.mappedFileSizeCommitLog: \"4MiB\": mappedFileSizeCommitLog must be at least maxMessageSize, which is \
-                 4194304 by default, and 64KiB and 8 bytes: each message with its properties must fit into a file",
+                 4194304 by default, plus 64KiB and 8 bytes: each message with its properties must fit into a file",
             ),
             (
                 &[("haSendHeartbeatInterval", "20000")],
@@ -569,7 +571,7 @@ mod tests {
         for (config, expected) in cases {
             let config =
                 config.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-            assert_eq!(check_together("c", &config).to_string(), expected);
+            assert_eq!(check_constraints("c", &config).to_string(), expected);
         }
     }
 
@@ -581,18 +583,18 @@ mod tests {
     }
 
     #[test]
-    fn keys_that_say_who_a_member_is_are_forbidden() {
+    fn identity_keys_are_forbidden() {
         let known: Vec<&str> = identity_keys().collect();
-        let who = "brokerId brokerName brokerClusterName brokerIP1 brokerIP2 brokerRole flushDiskType listenPort \
+        let identity = "brokerId brokerName brokerClusterName brokerIP1 brokerIP2 brokerRole flushDiskType listenPort \
                    haListenPort storePathRootDir storePathCommitLog namesrvAddr controllerAddr enableControllerMode \
                    inSyncReplicas minInSyncReplicas allAckInSyncStateSet haMasterAddress";
-        for name in who.split_whitespace() {
+        for name in identity.split_whitespace() {
             assert!(known.contains(&name), "{name}");
         }
     }
 
     #[test]
-    fn a_key_that_a_field_sets_is_refused_with_the_field() {
+    fn key_set_by_a_field_is_rejected_and_names_the_field() {
         let config = |name: &str| BTreeMap::from([(name.to_owned(), "SYNC_FLUSH".to_owned())]);
         for (name, field) in [
             ("flushDiskType", "spec.brokers.flush.mode"),

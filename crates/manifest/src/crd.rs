@@ -12,22 +12,22 @@ use crate::rules::rules;
 /// The JSON pointer to the schema within the definition.
 const SCHEMA: &str = "/spec/versions/0/schema/openAPIV3Schema";
 /// The maximum size of a list or map whose type declares none.
-const USUAL_MOST_ENTRIES: i32 = 64;
+const DEFAULT_MAX_ENTRIES: i32 = 64;
 /// The maximum length of a string whose type declares none.
-const USUAL_LONGEST_TEXT: i32 = 1_024;
+const DEFAULT_MAX_LENGTH: i32 = 1_024;
 
 const HEAD: &str =
-    "# Generated from manifest/src/cluster by `make generate`; a test fails when it is stale.\n";
+    "# Generated from crates/manifest/src/cluster by `make generate`; a test fails when it is stale.\n";
 
 static DEFINITION: LazyLock<Value> = LazyLock::new(|| {
     let mut definition = json!(RocketMQCluster::crd());
     if let Some(schema) = definition.pointer_mut(SCHEMA) {
-        tidy(schema);
+        adapt_schema(schema);
         // Only the spec needs defaults from the API server.
         if let Some(spec) = schema.pointer_mut("/properties/spec") {
             add_empty_objects(spec);
         }
-        strip(schema);
+        adjust_nullable(schema);
         require_storage(schema);
         rules().iter().for_each(|rule| rule.add_to(schema));
         complete_defaults(schema);
@@ -71,23 +71,24 @@ pub(crate) fn tidy(schema: &mut Value) {
     }
     let kind = node.get("type").and_then(Value::as_str).unwrap_or_default();
     let bound = match kind {
-        "array" => Some(("maxItems", USUAL_MOST_ENTRIES)),
-        "object" if node.contains_key("additionalProperties") => Some(("maxProperties", USUAL_MOST_ENTRIES)),
-        "string" if !node.contains_key("enum") => Some(("maxLength", USUAL_LONGEST_TEXT)),
+        "array" => Some(("maxItems", DEFAULT_MAX_ENTRIES)),
+        "object" if node.contains_key("additionalProperties") => Some(("maxProperties", DEFAULT_MAX_ENTRIES)),
+        "string" if !node.contains_key("enum") => Some(("maxLength", DEFAULT_MAX_LENGTH)),
         _ => None,
     };
     if let Some((key, bound)) = bound {
         node.entry(key).or_insert(bound.into());
     }
-    each_child(node, &mut tidy);
+    each_child(node, &mut adapt_schema);
 }
 
 /// Defaults omitted objects to `{}`, so that the API server applies their nested defaults and CEL rules see them. An
 /// optional object stays absent, because its presence has a meaning.
 fn add_empty_objects(schema: &mut Value) {
     let Some(node) = schema.as_object_mut() else { return };
-    let given = node.get("properties").is_some() && node.get("nullable") != Some(&Value::Bool(true));
-    if node.get("default").is_some_and(Value::is_object) && given {
+    let is_plain_object =
+        node.get("properties").is_some() && node.get("nullable") != Some(&Value::Bool(true));
+    if node.get("default").is_some_and(Value::is_object) && is_plain_object {
         node.insert("default".to_owned(), json!({}));
     }
     each_child(node, &mut add_empty_objects);
@@ -116,10 +117,10 @@ fn complete_defaults(schema: &mut Value) {
 
 /// Removes `nullable`, so that the API server treats null as unset, as `gantry up` does. Map values become nullable
 /// instead: the API server would silently drop `{disk:ssd}`, which must reach the operator to be rejected.
-pub(crate) fn strip(schema: &mut Value) {
+pub(crate) fn adjust_nullable(schema: &mut Value) {
     let Some(node) = schema.as_object_mut() else { return };
     node.remove("nullable");
-    each_child(node, &mut strip);
+    each_child(node, &mut adjust_nullable);
     if let Some(Value::Object(values)) = node.get_mut("additionalProperties") {
         values.insert("nullable".to_owned(), Value::Bool(true));
     }

@@ -37,7 +37,7 @@ mod kubernetes_rules;
 mod listener_rules;
 pub mod marks;
 mod members;
-mod nearest;
+mod normalize;
 mod null_keys;
 mod parse;
 mod pod_template;

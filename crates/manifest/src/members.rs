@@ -7,9 +7,9 @@ use crate::cluster::{FlushMode, ReplicationMode};
 use crate::resolve::{Effective, EffectiveControllers};
 
 /// Expired segments are deleted immediately from this many percentage points below the forced cleanup threshold.
-const CLEANING_BEFORE_FORCED: u32 = 10;
+const CLEANUP_MARGIN_PERCENT: u32 = 10;
 /// Writes are rejected from this many percentage points above the forced cleanup threshold.
-pub const REFUSING_AFTER_FORCED: u32 = 5;
+pub const WRITE_STOP_MARGIN_PERCENT: u32 = 5;
 
 /// The kind of server that a member is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -85,10 +85,10 @@ pub fn broker(
         ("brokerName", broker_name.to_owned()),
         (
             "diskMaxUsedSpaceRatio",
-            brokers.disk_full_percent.saturating_sub(CLEANING_BEFORE_FORCED).to_string(),
+            brokers.disk_full_percent.saturating_sub(CLEANUP_MARGIN_PERCENT).to_string(),
         ),
         ("diskSpaceCleanForciblyRatio", brokers.disk_full_percent.to_string()),
-        ("diskSpaceWarningLevelRatio", (brokers.disk_full_percent + REFUSING_AFTER_FORCED).to_string()),
+        ("diskSpaceWarningLevelRatio", (brokers.disk_full_percent + WRITE_STOP_MARGIN_PERCENT).to_string()),
         ("fileReservedTime", hours.to_string()),
         ("flushDiskType", flush_mode.to_owned()),
         ("flushIntervalCommitLog", brokers.flush_interval.as_millis().to_string()),
@@ -97,13 +97,13 @@ pub fn broker(
         ("slaveReadEnable", brokers.slave_read.to_string()),
     ];
     let mut config = brokers.config.clone();
-    let of_mode = match role {
+    let from_mode = match role {
         Some(role) => {
             vec![("brokerRole", role.to_owned()), ("inSyncReplicas", brokers.required_acks.to_string())]
         }
         None => vec![("enableControllerMode", true.to_string())],
     };
-    config.extend(from_fields.into_iter().chain(of_mode).map(|(key, value)| (key.to_owned(), value)));
+    config.extend(from_fields.into_iter().chain(from_mode).map(|(key, value)| (key.to_owned(), value)));
     config
 }
 

@@ -7,14 +7,14 @@ use crate::cluster::schema::{QUANTITY_PATTERN, is_amount, is_text_or_number};
 use crate::config_keys::{BY_ROLE, ConfigKey, in_servers_words};
 
 /// Normalizes all amounts in `value`, recursively, guided by its schema.
-pub(crate) fn settle(schema: &Value, value: &mut Value) {
+pub(crate) fn amounts(schema: &Value, value: &mut Value) {
     match value {
         Value::Object(object) => {
             for (name, value) in object {
-                settle(schema["properties"].get(name).unwrap_or(&schema["additionalProperties"]), value);
+                amounts(schema["properties"].get(name).unwrap_or(&schema["additionalProperties"]), value);
             }
         }
-        Value::Array(list) => list.iter_mut().for_each(|entry| settle(&schema["items"], entry)),
+        Value::Array(list) => list.iter_mut().for_each(|entry| amounts(&schema["items"], entry)),
         Value::Number(number) if is_text_or_number(schema) => *value = Value::from(digits(number)),
         _ => {}
     }
@@ -27,7 +27,7 @@ pub(crate) fn settle(schema: &Value, value: &mut Value) {
 }
 
 /// Normalizes the values in the `config` maps of a spec.
-pub(crate) fn settle_configs(spec: &mut Value) {
+pub(crate) fn config_values(spec: &mut Value) {
     for (role, keys) in BY_ROLE {
         let config =
             spec.get_mut(role).and_then(|role| role.get_mut("config")).and_then(Value::as_object_mut);
@@ -60,7 +60,7 @@ mod tests {
     use crate::crd;
 
     #[test]
-    fn amounts_are_read_however_they_are_spelt() {
+    fn amounts_are_normalized_from_any_spelling() {
         let mut spec = json!({
             "version": 1,
             "brokers": {
@@ -73,9 +73,9 @@ mod tests {
                 },
             },
         });
-        settle(&crd::schema()["properties"]["spec"], &mut spec);
-        settle_configs(&mut spec);
-        let settled = json!({
+        amounts(&crd::schema()["properties"]["spec"], &mut spec);
+        config_values(&mut spec);
+        let normalized = json!({
             // A string field is not an amount: validation asks the user to quote the number.
             "version": 1,
             "brokers": {
@@ -88,6 +88,6 @@ mod tests {
                 },
             },
         });
-        assert_eq!(spec, settled);
+        assert_eq!(spec, normalized);
     }
 }

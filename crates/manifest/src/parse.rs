@@ -18,7 +18,7 @@ pub const API_VERSION: &str = "gantry.rs/v1alpha1";
 pub const KIND: &str = "RocketMQCluster";
 
 /// The maximum number of YAML documents in a file.
-const MOST_DOCUMENTS: usize = 20_000;
+const MAX_DOCUMENTS: usize = 20_000;
 
 /// The contents of a manifest file: a cluster and its documents.
 #[derive(Debug, Clone)]
@@ -110,7 +110,7 @@ fn validate_document(mut document: Value) -> Result<Validated, Problems> {
 
 /// Writes plain data as YAML.
 pub fn to_yaml(value: &Value) -> String {
-    serde_yaml::to_string(value).expect("plain data always has a YAML text")
+    serde_yaml::to_string(value).expect("a JSON value always serializes to YAML")
 }
 
 /// Parses a file into its non-empty YAML documents.
@@ -119,13 +119,13 @@ pub(crate) fn values(text: &str) -> Result<Vec<Value>, Problems> {
         // YAML 1.1, as kubectl: 0777 is octal, yes and on are booleans, a key given twice is an error.
         legacy_octal_numbers: true,
         strict_booleans: false,
-        budget: serde_yaml::budget! { max_documents: MOST_DOCUMENTS, max_nodes: 40 * MOST_DOCUMENTS },
+        budget: serde_yaml::budget! { max_documents: MAX_DOCUMENTS, max_nodes: 40 * MAX_DOCUMENTS },
     };
     let documents: Vec<Value> = serde_yaml::from_multiple_with_options(text, options).map_err(|error| {
         let why = one_line(&error);
         let joined = why.contains("duplicate mapping key `apiVersion`");
         let hint = if joined { "; separate documents with a line ---" } else { "" };
-        whole(format!("read YAML: {why}{hint}"))
+        file_problem(format!("read YAML: {why}{hint}"))
     })?;
     Ok(documents.into_iter().filter(|document| !document.is_null()).collect())
 }
@@ -136,12 +136,12 @@ fn take_cluster(documents: &mut Vec<Value>) -> Result<Value, Problems> {
         return Ok(documents.remove(only));
     }
     match documents.len() {
-        0 => Err(whole(format!("the file holds no manifest; expected one {KIND} of {API_VERSION}"))),
+        0 => Err(file_problem(format!("the file holds no manifest; expected one {KIND} of {API_VERSION}"))),
         1 => Ok(documents.remove(0)),
         _ => {
             let mut kinds: Vec<String> = documents.iter().map(kind_of).collect();
             kinds.dedup();
-            Err(whole(format!(
+            Err(file_problem(format!(
                 "the file holds {} documents ({}); expected exactly one {KIND} of {API_VERSION}",
                 documents.len(),
                 kinds.join(", ")
@@ -152,7 +152,9 @@ fn take_cluster(documents: &mut Vec<Value>) -> Result<Value, Problems> {
 
 fn check_kind(document: &Value) -> Result<(), Problems> {
     let Some(object) = document.as_object() else {
-        return Err(whole(format!("the file holds no map of fields; expected one {KIND} of {API_VERSION}")));
+        return Err(file_problem(format!(
+            "the file holds no map of fields; expected one {KIND} of {API_VERSION}"
+        )));
     };
     // Further checks make no sense for another kind. Missing fields are reported by the schema check.
     let mut problems = Problems::default();
@@ -175,6 +177,6 @@ pub(crate) fn one_line(error: &serde_yaml::Error) -> String {
     })
 }
 
-fn whole(text: String) -> Problems {
+fn file_problem(text: String) -> Problems {
     Problems(vec![Problem::plain("", text)])
 }

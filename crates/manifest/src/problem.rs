@@ -5,7 +5,7 @@ use std::fmt;
 use serde_json::Value;
 
 /// The maximum number of characters of a value that a message shows.
-const LONGEST_VALUE: usize = 80;
+const MAX_VALUE_CHARS: usize = 80;
 
 /// The category of a problem, used as the reason of a status condition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
@@ -52,7 +52,7 @@ impl Problem {
     }
 
     /// Sets the problem's category.
-    pub(crate) fn because(self, reason: Reason) -> Self {
+    pub(crate) fn with_reason(self, reason: Reason) -> Self {
         Problem { reason, ..self }
     }
 }
@@ -133,10 +133,10 @@ fn related(one: &str, other: &str) -> bool {
 
 fn shortened(value: &Value) -> String {
     let text = value.to_string();
-    if text.chars().count() <= LONGEST_VALUE {
+    if text.chars().count() <= MAX_VALUE_CHARS {
         return text;
     }
-    text.chars().take(LONGEST_VALUE).chain("...".chars()).collect()
+    text.chars().take(MAX_VALUE_CHARS).chain("...".chars()).collect()
 }
 
 #[cfg(test)]
@@ -144,7 +144,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_path_quotes_keys_that_would_read_as_something_else() {
+    fn path_quotes_ambiguous_keys() {
         let cases = [
             (child("", "spec"), "spec"),
             (child("spec", "brokers"), "spec.brokers"),
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn a_later_problem_on_the_same_branch_is_a_consequence_and_is_dropped() {
+    fn later_problem_on_a_related_path_is_dropped() {
         let mut problems = Problems(vec![Problem::plain("spec.brokers.storage.size", "first")]);
         problems.add_unrelated(Problems(vec![
             Problem::plain("spec.brokers.storage.size", "dropped"),

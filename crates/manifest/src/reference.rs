@@ -29,7 +29,7 @@ objects of the cluster are named after it.
 
 **Change** says what a change does to a cluster that runs:
 
-| Word | Means |
+| Class | Effect |
 |---|---|
 | live | running members take it over, or only objects beside them change |
 | restart | members restart one by one, slaves before masters |
@@ -57,7 +57,7 @@ pub fn reference() -> String {
 }
 
 /// Returns the reference page of topics, groups and users.
-pub fn of_documents() -> String {
+pub fn documents_reference() -> String {
     let mut page =
         "<!-- Generated from manifest/src/documents by `make generate`; a test fails when it is stale. -->
 # Fields of topics, groups and users
@@ -103,7 +103,7 @@ fn reserved(page: &mut String) {
 
 fn reserved_below(path: &str, schema: &Value, page: &mut String) {
     for (name, field) in schema["properties"].as_object().into_iter().flatten() {
-        if support::why_later(path).is_some() {
+        if support::unsupported_reason(path).is_some() {
             let _ = writeln!(page, "| `{name}` | `{path}` |");
         }
         if !SHARED.contains(&name.as_str()) {
@@ -130,24 +130,25 @@ fn object(path: &str, schema: &Value, page: &mut String) {
             continue;
         }
         let kind = if entries.is_some() { "list" } else { "object" };
-        if support::is_later(&here) {
-            let _ = writeln!(page, "| `{name}` | {kind} | | | {}{} |", meaning(field), not_yet(&here));
+        if support::is_unsupported(&here) {
+            let _ =
+                writeln!(page, "| `{name}` | {kind} | | | {}{} |", meaning(field), unsupported_note(&here));
             continue;
         }
         let below = if entries.is_some() { format!("{here}[]") } else { here.clone() };
-        let told =
+        let documented_at =
             if SHARED.contains(&name.as_str()) { format!("{SHARED_AT}.{name}") } else { below.clone() };
         let mark =
             mark_of(&below).or_else(|| mark_of(&here)).map(|mark| mark.to_string()).unwrap_or_default();
         let text = meaning(field);
         let _ = writeln!(
             page,
-            "| `{name}` | [{kind}](#{}) | {} | {mark} | {text}{} |",
-            anchor(&told),
-            default_in_words(field),
-            not_yet(&here)
+            "| `{name}` | [{kind}](#{}) | {} | {class} | {text}{} |",
+            anchor(&documented_at),
+            described_default(field),
+            unsupported_note(&here)
         );
-        if told == below {
+        if documented_at == below {
             inside.push((below, entries.unwrap_or(field)));
         }
     }
@@ -161,15 +162,15 @@ fn row(path: &str, name: &str, field: &Value, page: &mut String) {
     let default = match field.get("default") {
         Some(default) if default != "" => code(default),
         _ if required => "required".to_owned(),
-        _ => default_in_words(field),
+        _ => described_default(field),
     };
     let mark = mark_of(path).map(|mark| mark.to_string()).unwrap_or_default();
     let _ = writeln!(
         page,
-        "| `{name}` | {} | {default} | {mark} | {}{} |",
+        "| `{name}` | {} | {default} | {class} | {}{} |",
         kind(field),
         meaning(field),
-        not_yet(path)
+        unsupported_note(path)
     );
 }
 
@@ -191,7 +192,7 @@ fn kind(field: &Value) -> String {
         (_, Some(QUANTITY_PATTERN)) => "quantity".to_owned(),
         ("boolean", _) => "true or false".to_owned(),
         ("integer", _) => match (field["minimum"].as_i64(), field["maximum"].as_i64()) {
-            (Some(least), Some(most)) => format!("{least} to {most}"),
+            (Some(min), Some(max)) => format!("{min} to {max}"),
             _ => "integer".to_owned(),
         },
         ("array", _) => match field["items"]["type"].as_str() {
@@ -199,11 +200,11 @@ fn kind(field: &Value) -> String {
             _ => format!("list of {}", kind(&field["items"])),
         },
         ("object", _) if is_text_or_number(&field["additionalProperties"]) => {
-            "map of texts and numbers".to_owned()
+            "map of strings and numbers".to_owned()
         }
-        ("object", _) if field.get("additionalProperties").is_some() => "map of texts".to_owned(),
+        ("object", _) if field.get("additionalProperties").is_some() => "map of strings".to_owned(),
         ("object", _) => "Kubernetes object".to_owned(),
-        _ => "text".to_owned(),
+        _ => "string".to_owned(),
     }
 }
 
@@ -212,7 +213,7 @@ fn meaning(schema: &Value) -> String {
     let text = schema["description"].as_str().unwrap_or_default();
     let sentences = text.split(". ").map(|sentence| sentence.trim_end_matches('.'));
     let has_column = |sentence: &str| {
-        sentence.starts_with("Default: ") || Mark::ALL.iter().any(|mark| mark.as_str() == sentence)
+        sentence.starts_with("Default: ") || ChangeClass::ALL.iter().any(|class| class.as_str() == sentence)
     };
     let kept: Vec<&str> =
         sentences.filter(|sentence| !sentence.is_empty() && !has_column(sentence)).collect();
@@ -220,23 +221,23 @@ fn meaning(schema: &Value) -> String {
     if text.is_empty() { text } else { text + "." }
 }
 
-fn default_in_words(schema: &Value) -> String {
+fn described_default(schema: &Value) -> String {
     let text = schema["description"].as_str().unwrap_or_default();
     let mut sentences = text.split(". ").map(|sentence| sentence.trim_end_matches('.'));
     sentences.find_map(|sentence| sentence.strip_prefix("Default: ")).unwrap_or_default().replace('|', "\\|")
 }
 
 /// Returns the "not supported yet" note. Only the outermost unsupported field gets it.
-fn not_yet(path: &str) -> String {
-    let why = support::why_later(path).filter(|_| support::is_later(path));
+fn unsupported_note(path: &str) -> String {
+    let why = support::unsupported_reason(path).filter(|_| support::is_unsupported(path));
     why.map(|why| format!(" *Not supported yet: {why}.*")).unwrap_or_default()
 }
 
 fn keys(title: &str, keys: &[ConfigKey], map: &str, page: &mut String) {
     let _ = write!(
         page,
-        "\n## {title}\n\nValues are texts, or whole numbers without quotes. Absent is RocketMQ's default, or the server's own where RocketMQ has no such \
-         key.\n\n| Key | Value | Change |\n|---|---|---|\n"
+        "\n## Keys of {map}\n\nValues are strings or unquoted integers. An unset key has RocketMQ's default, or the server's own where RocketMQ has no such \
+         key.\n\n| Key | Value | Default | Change | Meaning |\n|---|---|---|---|---|\n"
     );
     for key in keys {
         let form = match key.class {
@@ -268,14 +269,14 @@ fn keys(title: &str, keys: &[ConfigKey], map: &str, page: &mut String) {
     }
 }
 
-fn form_in_words(form: ValueForm) -> String {
+fn describe_form(form: ValueForm) -> String {
     match form {
         ValueForm::Flag => "`true` or `false`".to_owned(),
-        ValueForm::Number(least, most) => format!("{least} to {most}"),
-        ValueForm::Bytes(least, most) => {
-            format!("{} to {}, in bytes, `KiB`, `MiB`, `GiB`", in_words(least), in_words(most))
+        ValueForm::Number(min, max) => format!("{min} to {max}"),
+        ValueForm::Bytes(min, max) => {
+            format!("{} to {}, in bytes, `KiB`, `MiB`, `GiB`", format_bytes(min), format_bytes(max))
         }
-        ValueForm::Text => "text".to_owned(),
+        ValueForm::Text => "string".to_owned(),
         ValueForm::Networks => "networks: `10.0.0.0/8,fd00::/8`, or `none`".to_owned(),
         ValueForm::Delays => "1 to 64 delays: `1s 10m 2h 1d`".to_owned(),
         ValueForm::Word(words) => format!("`{}`", words.join("` or `")),
@@ -301,25 +302,26 @@ mod tests {
 
     #[test]
     fn the_committed_reference_is_current() {
-        let committed = include_str!("../../docs/manifest.md");
+        let committed = include_str!("../../../docs/manifest.md");
         assert!(committed == reference(), "docs/manifest.md is stale: run make generate");
     }
 
     #[test]
-    fn every_field_stands_in_the_reference_and_every_link_leads_somewhere() {
+    fn reference_lists_every_field_and_has_no_broken_links() {
         let page = reference();
         let headings: Vec<String> =
             page.lines().filter_map(|line| line.strip_prefix("## ")).map(anchor).collect();
         for link in page.split("(#").skip(1).filter_map(|rest| rest.split(')').next()) {
             assert!(headings.contains(&anchor(link)), "{link}");
         }
-        let is_left_out = |path: &str| support::why_later(path).is_some() && !support::is_later(path);
-        for field in crate::marks::fields().iter().filter(|field| !is_left_out(&field.path)) {
-            let (holder, name) = field.path.rsplit_once('.').unwrap();
+        let is_left_out =
+            |path: &str| support::unsupported_reason(path).is_some() && !support::is_unsupported(path);
+        for field in crate::change_class::fields().iter().filter(|field| !is_left_out(&field.path)) {
+            let (parent, name) = field.path.rsplit_once('.').unwrap();
             let shared = SHARED
                 .iter()
-                .any(|shared| holder.ends_with(&format!(".{shared}")) && !holder.starts_with(SHARED_AT));
-            let section = page.split(&format!("\n## {holder}\n")).nth(1).unwrap_or_default();
+                .any(|shared| parent.ends_with(&format!(".{shared}")) && !parent.starts_with(SHARED_AT));
+            let section = page.split(&format!("\n## {parent}\n")).nth(1).unwrap_or_default();
             let section = section.split("\n## ").next().unwrap_or_default();
             assert!(
                 shared || section.contains(&format!("| `{}` |", name.trim_end_matches("[]"))),

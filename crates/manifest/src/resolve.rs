@@ -175,11 +175,11 @@ fn resolve_brokers(validated: &Validated) -> EffectiveBrokers {
 }
 
 /// The default `requiredAcks` in mode `Sync`: the master and one slave.
-const USUAL_ACKS: u32 = 2;
+const DEFAULT_REQUIRED_ACKS: u32 = 2;
 
 fn required_acks(replication: &Replication) -> u32 {
     match replication.mode {
-        ReplicationMode::Sync => replication.required_acks.map_or(USUAL_ACKS, i32::unsigned_abs),
+        ReplicationMode::Sync => replication.required_acks.map_or(DEFAULT_REQUIRED_ACKS, i32::unsigned_abs),
         ReplicationMode::Async | ReplicationMode::Controller => 1,
     }
 }

@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_nearest_name_is_found_only_when_it_is_near() {
+    fn only_close_names_are_suggested() {
         let names = ["replicas", "replicasPerGroup", "groups", "flush"];
         let cases = [
             ("replica", Some("replicas")),

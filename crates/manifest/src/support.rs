@@ -12,13 +12,16 @@ use crate::problem::{Problem, Problems, child};
 use crate::validate::{Validated, validate};
 
 /// The fields of unimplemented features, each with the reason. `[]` means every entry of a list.
-const LATER: &[(&str, &str)] = &[
+const UNSUPPORTED: &[(&str, &str)] = &[
     ("spec.brokers.fenced", "members cannot be fenced yet"),
-    ("spec.brokers.rollout.preferredMaster", "no master moves back by itself"),
-    ("spec.brokers.scaleIn.migrateRemaining", "a group goes only when its consumers have read everything"),
+    ("spec.brokers.rollout.preferredMaster", "the master role never moves back automatically"),
+    (
+        "spec.brokers.scaleIn.migrateRemaining",
+        "a group is removed only when its consumers have read everything",
+    ),
     ("spec.brokers.storage.commitLog", "a broker keeps everything in one directory"),
     ("spec.controllers.config", "all settings of controllers are fields"),
-    ("spec.logging.targets", "one level holds for the whole member"),
+    ("spec.logging.targets", "one level applies to the whole member"),
 ];
 
 /// Field names that are reserved for future features, each with the reason why it is rejected.
@@ -33,7 +36,7 @@ pub(crate) const RESERVED: &[(&str, &str)] = &[
 
 /// Fields that only apply on Kubernetes. They include `paused` and `stopped`, because a local cluster is stopped by
 /// stopping `gantry up`. Within `spec.listeners`, the TLS settings of `internal` apply everywhere.
-const KUBERNETES: &[&str] = &[
+const KUBERNETES_ONLY: &[&str] = &[
     "spec.allowedNamespaces",
     "spec.brokers.podTemplate",
     "spec.brokers.resources",
@@ -79,8 +82,8 @@ const KUBERNETES: &[&str] = &[
 ];
 
 /// Returns whether `path` itself is listed as unsupported.
-pub(crate) fn is_later(path: &str) -> bool {
-    LATER.iter().any(|(later, _)| *later == path)
+pub(crate) fn is_unsupported(path: &str) -> bool {
+    UNSUPPORTED.iter().any(|(unsupported, _)| *unsupported == path)
 }
 
 /// Returns why a field, or what holds it, cannot be set yet.
@@ -108,9 +111,9 @@ pub(crate) fn only_on_kubernetes(spec: &Value) -> Vec<String> {
     let listeners = spec.get_mut("listeners").and_then(Value::as_array_mut).into_iter().flatten();
     let with_tls = listeners.filter_map(|listener| listener.as_object_mut()?.remove("tls"));
     let has_tls = with_tls.filter(|tls| tls["mode"] != "Disabled").count() > 0;
-    let paths = KUBERNETES.iter().flat_map(|place| differences(place, &spec));
+    let paths = KUBERNETES_ONLY.iter().flat_map(|field_path| differences(field_path, &spec));
     let named = paths.map(|(path, _)| match path.as_str() {
-        "spec.listeners" if has_tls => format!("{path} (but for the tls of internal)"),
+        "spec.listeners" if has_tls => format!("{path} (except the tls of internal)"),
         _ => path,
     });
     named.collect()
@@ -121,7 +124,7 @@ impl Validated {
     ///
     /// # Errors
     /// A valid manifest causes none. A bug in this function is reported as a problem.
-    pub fn elsewhere(&self) -> Result<Validated, Problems> {
+    pub fn outside_kubernetes(&self) -> Result<Validated, Problems> {
         let mut cluster = self.cluster().clone();
         let spec = without_kubernetes(serde_json::to_value(&cluster.spec).unwrap_or_default());
         cluster.spec = serde_json::from_value(spec)
@@ -135,8 +138,8 @@ impl Validated {
 }
 
 fn without_kubernetes(mut spec: Value) -> Value {
-    for place in KUBERNETES {
-        let mut names: Vec<&str> = place.split('.').skip(1).collect();
+    for field_path in KUBERNETES_ONLY {
+        let mut names: Vec<&str> = field_path.split('.').skip(1).collect();
         let Some(last) = names.pop() else { continue };
         let parent = names.into_iter().try_fold(&mut spec, |value, name| value.get_mut(name));
         if let Some(Value::Object(parent)) = parent {
@@ -169,12 +172,12 @@ fn differences(place: &str, spec: &Value) -> Vec<(String, Value)> {
     }
     let mut found = Vec::new();
     for (schema, path, value) in places {
-        differ(schema, &path, value, &mut found);
+        collect_differences(schema, &path, value, &mut found);
     }
     found
 }
 
-fn differ(schema: &Value, path: &str, value: &Value, found: &mut Vec<(String, Value)>) {
+fn collect_differences(schema: &Value, path: &str, value: &Value, found: &mut Vec<(String, Value)>) {
     let default = schema.get("default");
     if default.is_some_and(|default| filled(schema, default) == filled(schema, value)) {
         return;
@@ -182,7 +185,7 @@ fn differ(schema: &Value, path: &str, value: &Value, found: &mut Vec<(String, Va
     let before = found.len();
     if let (Some(fields), Some(object)) = (schema["properties"].as_object(), value.as_object()) {
         for (name, value) in object {
-            differ(fields.get(name).unwrap_or(&Value::Null), &child(path, name), value, found);
+            collect_differences(fields.get(name).unwrap_or(&Value::Null), &child(path, name), value, found);
         }
     }
     let empty = match value {
@@ -191,8 +194,8 @@ fn differ(schema: &Value, path: &str, value: &Value, found: &mut Vec<(String, Va
         _ => false,
     };
     // An object with known fields and no default is significant even when empty. Other empty values are not.
-    let means_itself = default.is_none() && schema.get("properties").is_some();
-    if found.len() == before && means_itself {
+    let presence_matters = default.is_none() && schema.get("properties").is_some();
+    if found.len() == before && presence_matters {
         found.push((path.to_owned(), Value::Object(Map::new())));
     } else if found.len() == before && !empty {
         found.push((path.to_owned(), value.clone()));
@@ -210,21 +213,27 @@ mod tests {
     }
 
     #[test]
-    fn every_place_of_the_tables_is_a_field() {
-        for place in LATER.iter().map(|(place, _)| *place).chain(KUBERNETES.iter().copied()) {
-            let pointer = place.replace("[]", ".items").replace("spec.", "").replace('.', "/properties/");
+    fn listed_paths_match_the_schema() {
+        for field_path in
+            UNSUPPORTED.iter().map(|(field_path, _)| *field_path).chain(KUBERNETES_ONLY.iter().copied())
+        {
+            let pointer =
+                field_path.replace("[]", ".items").replace("spec.", "").replace('.', "/properties/");
             let pointer =
                 format!("/properties/spec/properties/{}", pointer.replace("properties/items", "items"));
-            assert!(crd::schema().pointer(&pointer).is_some(), "{place}");
+            assert!(crd::schema().pointer(&pointer).is_some(), "{field_path}");
         }
-        for (place, _) in RESERVED.iter().filter(|(place, _)| place.starts_with("spec.")) {
-            let pointer = format!("/properties/{}", place.replace('.', "/properties/"));
-            assert!(crd::schema().pointer(&pointer).is_none(), "{place} is a field by now");
+        for (field_path, _) in RESERVED.iter().filter(|(field_path, _)| field_path.starts_with("spec.")) {
+            let pointer = format!("/properties/{}", field_path.replace('.', "/properties/"));
+            assert!(
+                crd::schema().pointer(&pointer).is_none(),
+                "{field_path} is reserved but exists in the schema"
+            );
         }
     }
 
     #[test]
-    fn what_only_matters_on_kubernetes_is_the_default_elsewhere() {
+    fn kubernetes_only_fields_are_reset_outside_kubernetes() {
         let text = "
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
@@ -240,11 +249,11 @@ spec:
             .replace("  listeners: [{ name: internal, type: PodIP, port: 20911 }]\n", "")
             .replace(", storageClassName: fast", "");
         let load = |text: &str| crate::load(text).unwrap();
-        assert_eq!(load(text).elsewhere().unwrap(), load(&kept));
+        assert_eq!(load(text).outside_kubernetes().unwrap(), load(&kept));
     }
 
     #[test]
-    fn only_what_differs_from_its_default_is_found_and_by_its_own_path() {
+    fn only_non_default_values_are_reported_with_their_own_path() {
         let cases: &[(&str, Value, &[&str])] = &[
             ("spec.proxy", json!({ "proxy": { "enabled": false, "replicas": 2, "service": {} } }), &[]),
             (
@@ -283,8 +292,8 @@ spec:
                 &["spec.brokers.resources.limits"],
             ),
         ];
-        for (place, spec, expected) in cases {
-            assert_eq!(paths(differences(place, spec)), *expected, "{place} {spec}");
+        for (field_path, spec, expected) in cases {
+            assert_eq!(paths(differences(field_path, spec)), *expected, "{field_path} {spec}");
         }
     }
 }

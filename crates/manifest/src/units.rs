@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn a_size_is_written_in_the_largest_binary_unit_that_loses_nothing() {
+    fn size_is_formatted_in_the_largest_exact_binary_unit() {
         for (bytes, text) in [(10 << 30, "10Gi"), (1536 << 20, "1536Mi"), (1, "1"), (0, "0")] {
             assert_eq!(ByteSize(bytes).to_string(), text);
         }

@@ -9,7 +9,7 @@ use crate::cluster::{
     StorageType,
 };
 use crate::config_keys::{
-    BROKER_KEYS, GATEWAY_KEYS, NAME_SERVER_KEYS, PROXY_KEYS, check_config, check_together, segment_size,
+    BROKER_KEYS, GATEWAY_KEYS, NAME_SERVER_KEYS, PROXY_KEYS, check_config, check_constraints, segment_size,
 };
 use crate::controller_rules;
 use crate::kubernetes_rules;
@@ -110,12 +110,12 @@ impl Validated {
 
     /// Returns the paths of the Kubernetes-only fields that are set, so that `gantry up` can report them as ignored.
     pub fn only_on_kubernetes(&self) -> &[String] {
-        &self.ignored_elsewhere
+        &self.kubernetes_only_paths
     }
 
     /// Returns warnings for settings that have no effect because of another setting.
     pub fn without_effect(&self) -> Vec<Problem> {
-        without_effect::check(&self.cluster.spec)
+        unused::check(&self.cluster.spec)
     }
 
     /// Returns the manifest as it was read.
@@ -168,19 +168,19 @@ impl Found {
 fn check_metadata(metadata: &ObjectMeta, found: &mut Found) {
     let name = metadata.name.as_deref().unwrap_or_default();
     if !is_member_name(name) {
-        found.refuse(
+        problems.reject(
             "metadata.name",
             name,
             format!(
-                "must start with a lower-case letter, go on with lower-case letters, digits and dashes, not end \
-                 with a dash, and have at most {LONGEST_NAME} characters"
+                "must start with a lower-case letter, continue with lower-case letters, digits and dashes, not end \
+                 with a dash, and have at most {MAX_NAME_LEN} characters"
             ),
         );
     }
     if let Some(namespace) = &metadata.namespace
         && !is_label(namespace)
     {
-        found.refuse(
+        problems.reject(
             "metadata.namespace",
             namespace.as_str(),
             "must be lower-case letters, digits and dashes, at most 63, with no dash at either end",
@@ -200,9 +200,9 @@ fn check_metadata(metadata: &ObjectMeta, found: &mut Found) {
 fn check_spec(cluster: &RocketMQCluster, found: &mut Found) {
     let spec = &cluster.spec;
     if let Some(name) = &spec.cluster_name
-        && !is_rocketmq_name(name, LONGEST_CLUSTER_NAME)
+        && !is_rocketmq_name(name, MAX_CLUSTER_NAME_LEN)
     {
-        found.refuse(
+        problems.reject(
             "spec.clusterName",
             name.as_str(),
             format!("must be 1 to {LONGEST_CLUSTER_NAME} letters, digits, _, -, % and |"),
@@ -216,7 +216,7 @@ fn check_spec(cluster: &RocketMQCluster, found: &mut Found) {
     found.0.0.extend(check_config("spec.gateway.config", &spec.gateway.config, GATEWAY_KEYS).0);
 }
 
-fn check_external_name_servers(spec: &ClusterSpec, found: &mut Found) {
+fn check_external_name_servers(spec: &ClusterSpec, problems: &mut Problems) {
     let is_address = |(host, port): (&str, &str)| {
         let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_:[]".contains(&byte);
         !host.is_empty() && host.bytes().all(allowed) && port.parse::<u16>().is_ok_and(|port| port > 0)
@@ -234,18 +234,22 @@ fn check_external_name_servers(spec: &ClusterSpec, found: &mut Found) {
     let named = spec.name_servers.external_listener.as_str();
     // A missing `internal` listener is reported by its own rule.
     if named != "internal" && !spec.listeners.iter().any(|listener| listener.name == named) {
-        found.refuse("spec.nameServers.externalListener", named, "must be the name of one of spec.listeners");
+        problems.reject(
+            "spec.nameServers.externalListener",
+            named,
+            "must be the name of one of spec.listeners",
+        );
     }
 }
 
 /// Returns the amounts, if all of them can be read.
 fn check_brokers(cluster: &RocketMQCluster, found: &mut Found) -> Option<Amounts> {
     let brokers = &cluster.spec.brokers;
-    check_mode(brokers, found);
-    check_required_acks(brokers, found);
-    check_group_names(cluster.metadata.name.as_deref().unwrap_or_default(), brokers, found);
+    check_mode(brokers, problems);
+    check_required_acks(brokers, problems);
+    check_group_names(cluster.metadata.name.as_deref().unwrap_or_default(), brokers, problems);
     if brokers.storage.kind == StorageType::EmptyDir && brokers.flush.mode == FlushMode::Sync {
-        found.refuse(
+        problems.reject(
             "spec.brokers.flush.mode",
             "Sync",
             "needs spec.brokers.storage.type PersistentVolumeClaim, which is EmptyDir: what is lost with the member \
@@ -287,7 +291,7 @@ fn check_mode(brokers: &Brokers, found: &mut Found) {
     }
 }
 
-fn check_required_acks(brokers: &Brokers, found: &mut Found) {
+fn check_required_acks(brokers: &Brokers, problems: &mut Problems) {
     let path = "spec.brokers.replication.requiredAcks";
     let Some(acks) = brokers.replication.required_acks else { return };
     let (mode, replicas) = (brokers.replication.mode, brokers.replicas_per_group);
@@ -302,7 +306,7 @@ fn check_required_acks(brokers: &Brokers, found: &mut Found) {
     } else {
         return;
     };
-    found.refuse(path, acks, text);
+    problems.reject(path, acks, text);
 }
 
 fn check_flush_interval(flush: &Flush, found: &mut Found) -> Option<Duration> {
@@ -346,14 +350,14 @@ fn check_group_names(cluster: &str, brokers: &Brokers, found: &mut Found) {
     let path = "spec.brokers.groupNameTemplate";
     let template = brokers.group_name_template.as_str();
     if !template.contains("{group}") && !template.contains("{letter}") {
-        found.refuse(path, template, "must contain {group}, so that each group has its own name");
+        problems.reject(path, template, "must contain {group}, so that each group has its own name");
         return;
     }
     // Check the longest name that the template can produce. An invalid cluster name is reported by its own rule.
     let cluster = if is_member_name(cluster) { cluster } else { "c" };
     let name = crate::resolve::fill_group_name(template, cluster, 63);
     if !is_rocketmq_name(&name, 127) {
-        found.refuse(
+        problems.reject(
             path,
             template,
             "must be letters, digits, _, -, % and | with {cluster} and {group}, at most 127 characters when filled in",
@@ -395,10 +399,10 @@ fn check_storage(storage: &Storage, found: &mut Found) -> (Option<Duration>, Opt
 fn check_room(brokers: &Brokers, size: Option<ByteSize>, found: &mut Found) {
     let Some(size) = size.filter(|_| brokers.storage.kind == StorageType::EmptyDir) else { return };
     let file = segment_size(&brokers.config);
-    let least = ByteSize(file.0.saturating_mul(FILES_IN_AN_EMPTY_DIR));
-    if size > ByteSize(0) && size < least {
+    let min_size = ByteSize(file.0.saturating_mul(MIN_EMPTY_DIR_SEGMENTS));
+    if size > ByteSize(0) && size < min_size {
         let text = format!(
-            "must be at least {least} with storage.type EmptyDir: room for {FILES_IN_AN_EMPTY_DIR} files of messages, of {file} \
+            "must be at least {min_size} with storage.type EmptyDir: room for {MIN_EMPTY_DIR_SEGMENTS} files of messages, of {file} \
              each; or set spec.brokers.config.mappedFileSizeCommitLog smaller"
         );
         found.refuse("spec.brokers.storage.size", size.to_string(), text);
@@ -407,7 +411,7 @@ fn check_room(brokers: &Brokers, size: Option<ByteSize>, found: &mut Found) {
 
 /// `^[a-z]([-a-z0-9]{0,34}[a-z0-9])?$`
 fn is_member_name(name: &str) -> bool {
-    name.len() <= LONGEST_NAME && name.starts_with(|first: char| first.is_ascii_lowercase()) && is_label(name)
+    name.len() <= MAX_NAME_LEN && name.starts_with(|first: char| first.is_ascii_lowercase()) && is_label(name)
 }
 
 /// Returns whether `name` is a DNS label, as namespace names must be.
@@ -420,7 +424,7 @@ fn is_label(name: &str) -> bool {
 }
 
 /// Returns whether `name` is a valid RocketMQ topic name. Cluster and broker names are also used as topics.
-fn is_rocketmq_name(name: &str, longest: usize) -> bool {
+fn is_rocketmq_name(name: &str, max_len: usize) -> bool {
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_-%|".contains(&byte);
-    (1..=longest).contains(&name.len()) && name.bytes().all(allowed)
+    (1..=max_len).contains(&name.len()) && name.bytes().all(allowed)
 }

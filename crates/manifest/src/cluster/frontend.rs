@@ -54,12 +54,12 @@ pub struct Autoscaling {
     #[schemars(range(min = 1, max = 64))]
     pub max: i32,
     /// The target CPU utilization, in percent of the request, 1 to 100. Default: 70.
-    #[serde(default = "usual_load", rename = "targetCPUPercent")]
+    #[serde(default = "default_target_cpu", rename = "targetCPUPercent")]
     #[schemars(range(min = 1, max = 100))]
     pub target_cpu_percent: i32,
 }
 
-fn usual_load() -> i32 {
+fn default_target_cpu() -> i32 {
     70
 }
 

@@ -9,18 +9,18 @@ pub(crate) const DURATION_PATTERN: &str = "^([0-9]+(ms|s|m|h))+$";
 pub(crate) const QUANTITY_PATTERN: &str =
     r"^\+?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]iB?|[kMGTPE]|[eE]\+?[0-9]+)?$";
 
-const LONGEST_AMOUNT: u32 = 32;
-const LONGEST_SETTING: u32 = 1_024;
+const MAX_AMOUNT_LEN: u32 = 32;
+const MAX_SETTING_LEN: u32 = 1_024;
 
 /// Returns the schema of a duration.
 pub(crate) fn duration(_: &mut SchemaGenerator) -> Schema {
-    json_schema!({ "type": "string", "pattern": DURATION_PATTERN, "maxLength": LONGEST_AMOUNT })
+    json_schema!({ "type": "string", "pattern": DURATION_PATTERN, "maxLength": MAX_AMOUNT_LEN })
 }
 
 /// Returns the schema of a quantity, with or without quotes.
 pub(crate) fn quantity(_: &mut SchemaGenerator) -> Schema {
     json_schema!({
-        "x-kubernetes-int-or-string": true, "pattern": QUANTITY_PATTERN, "maxLength": LONGEST_AMOUNT,
+        "x-kubernetes-int-or-string": true, "pattern": QUANTITY_PATTERN, "maxLength": MAX_AMOUNT_LEN,
     })
 }
 
@@ -28,13 +28,13 @@ pub(crate) fn quantity(_: &mut SchemaGenerator) -> Schema {
 /// fractions, such as `cpu: 0.5`, which no CRD type allows together with strings.
 pub(crate) fn amounts(_: &mut SchemaGenerator) -> Schema {
     json_schema!({ "type": "object", "additionalProperties": {
-        "x-kubernetes-preserve-unknown-fields": true, "maxLength": LONGEST_AMOUNT,
+        "x-kubernetes-preserve-unknown-fields": true, "maxLength": MAX_AMOUNT_LEN,
     } })
 }
 
 /// Returns the schema of a `config` map, whose values are strings or integers.
 pub(crate) fn settings(_: &mut SchemaGenerator) -> Schema {
-    let setting = json_schema!({ "x-kubernetes-int-or-string": true, "maxLength": LONGEST_SETTING });
+    let setting = json_schema!({ "x-kubernetes-int-or-string": true, "maxLength": MAX_SETTING_LEN });
     json_schema!({ "type": "object", "additionalProperties": setting })
 }
 

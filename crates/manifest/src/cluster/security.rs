@@ -61,20 +61,20 @@ pub struct IssuerRef {
     #[schemars(length(min = 1, max = 253))]
     pub name: String,
     /// The kind of the issuer: `Issuer`, `ClusterIssuer` or another. Default: `Issuer`.
-    #[serde(default = "usual_issuer")]
+    #[serde(default = "default_issuer_kind")]
     #[schemars(length(min = 1, max = 63))]
     pub kind: String,
     /// The API group of the issuer. Default: `cert-manager.io`.
-    #[serde(default = "usual_issuer_group")]
+    #[serde(default = "default_issuer_group")]
     #[schemars(length(min = 1, max = 253))]
     pub group: String,
 }
 
-fn usual_issuer() -> String {
+fn default_issuer_kind() -> String {
     "Issuer".to_owned()
 }
 
-fn usual_issuer_group() -> String {
+fn default_issuer_group() -> String {
     "cert-manager.io".to_owned()
 }
 

@@ -67,7 +67,7 @@ impl Transition {
 
 impl Rule {
     /// Returns the path of the field and the message for a violation.
-    pub(crate) fn blames(&self) -> (String, &'static str) {
+    pub(crate) fn violation(&self) -> (String, &'static str) {
         (format!("{}{}", self.at, self.field), self.message)
     }
 
@@ -99,7 +99,7 @@ fn change(at: &'static str, field: &'static str, transition: Transition, message
 /// Returns the rules that apply to existing volumes and not to the previous manifest, so that an unavailable size or
 /// class can still be corrected. The API server cannot see volumes, so these rules are not in the CRD. A caller that
 /// cannot see volumes either compares with the previous manifest.
-pub(crate) fn of_volumes() -> [Rule; 2] {
+pub(crate) fn volume_rules() -> [Rule; 2] {
     const STORAGE: &str = "spec.brokers.storage";
     [
         change(STORAGE, ".size", Transition::Grows, "cannot shrink: volumes only grow"),
@@ -140,13 +140,13 @@ pub(crate) fn rules() -> Vec<Rule> {
             "spec",
             ".acl.superUserSecretRef",
             "!self.acl.enabled || has(self.acl.superUserSecretRef)",
-            "required with acl.enabled: without a super user nobody could administer the cluster",
+            "required with acl.enabled: the cluster cannot be administered without a super user",
         ),
         rule(
             "spec",
             ".listeners",
             "self.listeners.all(l, l.tls.mode == 'Disabled') || has(self.tls)",
-            "a listener with tls.mode Permissive or Required needs spec.tls, which says who issues certificates",
+            "a listener with tls.mode Permissive or Required needs spec.tls, which configures the certificate issuer",
         ),
         rule(
             "spec",
@@ -197,7 +197,7 @@ pub(crate) fn rules() -> Vec<Rule> {
             "spec.controllers.failover",
             ".leaseDuration",
             "duration(self.leaseDuration) > duration(self.heartbeatInterval)",
-            "must be longer than heartbeatInterval: every lease would run out",
+            "must be longer than heartbeatInterval: every lease would expire",
         ),
         rule(
             "spec.brokers",
@@ -240,7 +240,7 @@ pub(crate) fn rules() -> Vec<Rule> {
             "spec.brokers",
             ".flush.mode",
             "self.storage.type != 'EmptyDir' || self.flush.mode == 'Async'",
-            "Sync needs storage.type PersistentVolumeClaim: what is lost with the member need not be flushed",
+            "Sync needs storage.type PersistentVolumeClaim: data that is lost with the pod need not be flushed",
         ),
         rule(
             "spec.brokers",
@@ -262,13 +262,17 @@ pub(crate) fn rules() -> Vec<Rule> {
             "self.type != 'PersistentVolumeClaim' || has(self.size)",
             "required with storage.type PersistentVolumeClaim, for example 10Gi",
         ),
-        fixed("spec.brokers.storage", ".type", "cannot change: messages would stay behind"),
+        fixed(
+            "spec.brokers.storage",
+            ".type",
+            "cannot change: stored messages would be left on the old volume",
+        ),
         fixed("spec.brokers.storage", ".accessMode", "cannot change: volumes keep their access mode"),
         change(
             "spec.brokers.storage",
             ".commitLog",
             Transition::FixedPresence,
-            "cannot be added or removed: messages would stay behind",
+            "cannot be added or removed: stored messages would be left on the old volume",
         ),
         grows("spec.brokers.storage.commitLog", ".size", "cannot shrink: volumes only grow"),
         rule(
@@ -311,7 +315,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_rule_of_a_change_can_be_said_without_an_api_server() {
+    fn every_transition_rule_can_be_checked_without_an_api_server() {
         for rule in rules() {
             assert_eq!(rule.rule.contains("oldSelf"), rule.transition.is_some(), "{}", rule.rule);
         }

@@ -12,10 +12,10 @@ use crate::crd;
 use crate::parse::to_yaml;
 
 const HEAD: &str =
-    "# Generated from manifest/src/documents by `make generate`; a test fails when it is stale.\n";
+    "# Generated from crates/manifest/src/documents by `make generate`; a test fails when it is stale.\n";
 
 pub(super) const UNREAD_QUEUES: &str =
-    "writeQueues must not exceed readQueues, or messages go to queues that nobody reads";
+    "writeQueues must not exceed readQueues, or messages go to queues that no consumer reads";
 pub(super) const PLACEMENT: &str =
     "placement.groups is required with type Groups, and not allowed with type All";
 pub(super) const COMPACTION: &str = "cleanupPolicy Compaction is not supported yet; remove it";
@@ -82,8 +82,8 @@ fn build(kind: Kind) -> Value {
 fn schema_of<T: JsonSchema>() -> Value {
     let settings = SchemaSettings::openapi3().with(|settings| settings.inline_subschemas = true);
     let mut schema = settings.into_generator().into_root_schema_for::<T>().to_value();
-    crd::tidy(&mut schema);
-    crd::strip(&mut schema);
+    crd::adapt_schema(&mut schema);
+    crd::adjust_nullable(&mut schema);
     schema
 }
 

@@ -91,34 +91,34 @@ pub(crate) fn collect(values: Vec<Value>, cluster: Option<&str>) -> Result<Docum
 
 /// Reads a Secret. Problems never quote its values.
 fn secret(value: &Value, problems: &mut Vec<Problem>) -> SecretData {
-    let mut refuse = |path: &str, text: &str| problems.push(Problem::plain(path, text));
+    let mut reject = |path: &str, text: &str| problems.push(Problem::plain(path, text));
     if value["apiVersion"] != "v1" {
-        refuse("apiVersion", "must be v1");
+        reject("apiVersion", "must be v1");
     }
     if !value["metadata"]["name"].as_str().is_some_and(is_name) {
-        refuse("metadata.name", NAME_FORM);
+        reject("metadata.name", NAME_FORM);
     }
     for (field, _) in value.as_object().into_iter().flatten() {
         if !SECRET_FIELDS.contains(&field.as_str()) {
-            refuse(field, "unknown field; values go into stringData or data");
+            reject(field, "unknown field; values go into stringData or data");
         }
     }
     let metadata = value["metadata"].as_object().into_iter().flatten();
     for (field, _) in metadata.filter(|(field, _)| !SECRET_METADATA.contains(&field.as_str())) {
-        refuse(&child("metadata", field), "unknown field; is a space missing after a colon?");
+        reject(&child("metadata", field), "unknown field; is a space missing after a colon?");
     }
     let mut data = SecretData::new();
     // As in Kubernetes, stringData wins.
     for field in ["data", "stringData"] {
         if !value[field].is_null() && !value[field].is_object() {
-            refuse(field, "must be a map of text to text");
+            reject(field, "must be a map of text to text");
         }
         for (key, given) in value[field].as_object().into_iter().flatten() {
             let text = match given.as_str() {
                 _ if !is_key(key) => {
-                    refuse(
+                    reject(
                         field,
-                        "keys must be letters, digits, -, _ and dots; is a blank missing after a colon?",
+                        "keys must be letters, digits, -, _ and dots; is a space missing after a colon?",
                     );
                     continue;
                 }
@@ -130,7 +130,7 @@ fn secret(value: &Value, problems: &mut Vec<Problem>) -> SecretData {
             };
             match text {
                 Ok(text) => _ = data.insert(key.clone(), text),
-                Err(why) => refuse(&child(field, key), why),
+                Err(why) => reject(&child(field, key), why),
             }
         }
     }

@@ -10,7 +10,7 @@ use super::{Action, Kind, check_resource, read};
 use crate::parse::{API_VERSION, one_line, to_yaml, values};
 
 /// The minimum length of access keys and secret keys in ACL 1.0.
-const SHORTEST: usize = 7;
+const MIN_KEY_LEN: usize = 7;
 const FILE_KEYS: [&str; 3] = ["accounts", "globalWhiteRemoteAddresses", "dataVersion"];
 const ACCOUNT_KEYS: [&str; 8] = [
     "accessKey",
@@ -75,38 +75,38 @@ pub fn import(text: &str, cluster: &str) -> Result<Import, String> {
     let (mut users, mut names) = (BTreeSet::new(), BTreeSet::new());
     for (index, account) in file.accounts.iter().flatten().enumerate() {
         let user = account.access_key.clone().unwrap_or_else(|| format!("number {}", index + 1));
-        let mut faults = unknown_keys(&tree["accounts"][index], &ACCOUNT_KEYS);
+        let mut errors = unknown_keys(&tree["accounts"][index], &ACCOUNT_KEYS);
         if !users.insert(user.clone()) {
-            faults.push("named twice, and only the first entry counts".to_owned());
+            errors.push("named twice, and only the first entry counts".to_owned());
         }
-        let documents = account.documents(&document_name(&user, &mut names), cluster, &mut faults);
-        if faults.is_empty() {
+        let documents = account.documents(&document_name(&user, &mut names), cluster, &mut errors);
+        if errors.is_empty() {
             import.yaml.extend(documents.iter().map(|document| format!("---\n{}", to_yaml(document))));
             import.findings.extend(account.losses().iter().map(|loss| format!("account {user}: {loss}")));
         }
-        import.findings.extend(faults.iter().map(|fault| format!("account {user} is left out: {fault}")));
+        import.findings.extend(errors.iter().map(|fault| format!("account {user} is left out: {fault}")));
     }
     Ok(import)
 }
 
 impl Account {
-    fn documents(&self, name: &str, cluster: &str, faults: &mut Vec<String>) -> [Value; 2] {
+    fn documents(&self, name: &str, cluster: &str, errors: &mut Vec<String>) -> [Value; 2] {
         for (key, value) in [("accessKey", &self.access_key), ("secretKey", &self.secret_key)] {
             match value {
-                None => faults.push(format!("it has no {key}")),
-                Some(value) if value.chars().count() < SHORTEST => {
-                    faults.push(format!("{key} is too short; it needs {SHORTEST} characters"));
+                None => errors.push(format!("it has no {key}")),
+                Some(value) if value.chars().count() < MIN_KEY_LEN => {
+                    errors.push(format!("{key} is too short; it needs {MIN_KEY_LEN} characters"));
                 }
                 Some(_) => {}
             }
         }
         let mut all =
-            policies("Topic", self.default_topic_perm.as_deref(), self.topic_perms.as_deref(), faults);
+            policies("Topic", self.default_topic_perm.as_deref(), self.topic_perms.as_deref(), errors);
         all.extend(policies(
             "Group",
             self.default_group_perm.as_deref(),
             self.group_perms.as_deref(),
-            faults,
+            errors,
         ));
         let secret = format!("{name}-password");
         let user = json!({
@@ -118,7 +118,7 @@ impl Account {
             },
         });
         let (Ok((_, problems)) | Err(problems)) = read::check(Kind::User, user.clone());
-        faults.extend(problems.0.iter().map(ToString::to_string));
+        errors.extend(problems.0.iter().map(ToString::to_string));
         let data = json!({ "password": self.secret_key });
         [
             json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": secret }, "stringData": data }),
@@ -145,7 +145,7 @@ fn policies(
     kind: &str,
     default: Option<&str>,
     named: Option<&[String]>,
-    faults: &mut Vec<String>,
+    errors: &mut Vec<String>,
 ) -> Vec<Value> {
     const WORDS: &str = "DENY, PUB, SUB or PUB|SUB";
     let policy = |policy_type: &str, name: &str, allowed: &[Action]| {
@@ -156,7 +156,7 @@ fn policies(
     let default = default.filter(|word| !word.trim().is_empty());
     let by_default = default.and_then(allowed);
     if let (Some(word), None) = (default, by_default) {
-        faults.push(format!("default{kind}Perm {word}: must be {WORDS}"));
+        errors.push(format!("default{kind}Perm {word}: must be {WORDS}"));
     }
     let mut policies = Vec::new();
     for line in named.unwrap_or_default() {
@@ -164,7 +164,7 @@ fn policies(
         // A `*` matches nothing in ACL 1.0, but would be a wildcard in ACL 2.0.
         let is_plain = |name: &str| !name.contains('*') && check_resource(&format!("{kind}:{name}")).is_ok();
         let Some((name, actions)) = entry.filter(|(name, _)| is_plain(name)) else {
-            faults.push(format!(
+            errors.push(format!(
                 "{}Perms {line}: must be a name without *, then =, then {WORDS}",
                 kind.to_lowercase()
             ));

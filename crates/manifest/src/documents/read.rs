@@ -18,10 +18,10 @@ use crate::{null_keys, structure};
 /// Name prefixes that are reserved for the brokers.
 const RESERVED: [&str; 4] = ["%", "rmq_sys_", "RMQ_SYS_", "CID_RMQ_SYS_"];
 /// A mounted Secret takes about this long to update.
-const SHORTEST_ROTATION: Duration = Duration::from_secs(60);
+const MIN_ROTATION_INTERVAL: Duration = Duration::from_secs(60);
 
 static SCHEMAS: LazyLock<[Value; 3]> =
-    LazyLock::new(|| Kind::ALL.map(|kind| structure::around(spec_schema(kind))));
+    LazyLock::new(|| Kind::ALL.map(|kind| schema::document_schema(spec_schema(kind))));
 
 impl Document {
     /// Reads an object as the API server returns it. An invalid document is returned with `problem` set.
@@ -61,7 +61,7 @@ impl Document {
 /// Parses a document as the user wrote it, and returns it with all of its problems.
 pub(super) fn check(kind: Kind, mut written: Value) -> Result<(Document, Problems), Problems> {
     let mut problems = Problems::default();
-    structure::check_value(&SCHEMAS[kind as usize], "", &mut written, &mut problems);
+    schema::check_value(&SCHEMAS[kind as usize], "", &mut written, &mut problems);
     for problem in &mut problems.0 {
         // Never quote the value: the user may have put the password itself there.
         if problem.path.starts_with("spec.password")
@@ -75,7 +75,7 @@ pub(super) fn check(kind: Kind, mut written: Value) -> Result<(Document, Problem
     }
     let document = typed(kind, &written)
         .map_err(|error| Problems(vec![Problem::plain("", format!("read the document: {error}"))]))?;
-    let mut found = Found::default();
+    let mut violations = Problems::default();
     if written["apiVersion"] != API_VERSION {
         found.refuse("apiVersion", written["apiVersion"].clone(), &format!("must be {API_VERSION}"));
     }

@@ -42,35 +42,37 @@ impl Selector {
     pub fn read(given: &Value) -> Result<Selector, String> {
         let selector =
             Selector::deserialize(given).map_err(|error| format!("must be a label selector: {error}"))?;
-        let is_wrong = |one: &&Requirement| {
-            matches!(one.operator, Operator::In | Operator::NotIn) == one.values.is_empty()
+        let is_wrong = |requirement: &&Requirement| {
+            matches!(requirement.operator, Operator::In | Operator::NotIn) == requirement.values.is_empty()
         };
         match selector.match_expressions.iter().find(is_wrong) {
-            Some(one) => {
-                Err(format!("key {}: In and NotIn need values, Exists and DoesNotExist take none", one.key))
-            }
+            Some(requirement) => Err(format!(
+                "key {}: In and NotIn need values, Exists and DoesNotExist take none",
+                requirement.key
+            )),
             None => Ok(selector),
         }
     }
 
     /// Returns whether the selector matches a namespace, or `None` if that depends on labels other than its name.
     pub fn selects_name(&self, namespace: &str) -> Option<bool> {
-        let mut keys = self.match_labels.keys().chain(self.match_expressions.iter().map(|one| &one.key));
+        let mut keys =
+            self.match_labels.keys().chain(self.match_expressions.iter().map(|requirement| &requirement.key));
         keys.all(|key| key == NAME).then(|| self.selects(&[(NAME.to_owned(), namespace.to_owned())].into()))
     }
 
     /// Returns whether the selector matches these labels.
     pub fn selects(&self, labels: &BTreeMap<String, String>) -> bool {
-        let holds = |one: &Requirement| {
-            let value = labels.get(&one.key);
-            match one.operator {
-                Operator::In => value.is_some_and(|value| one.values.contains(value)),
-                Operator::NotIn => value.is_none_or(|value| !one.values.contains(value)),
+        let is_met = |requirement: &Requirement| {
+            let value = labels.get(&requirement.key);
+            match requirement.operator {
+                Operator::In => value.is_some_and(|value| requirement.values.contains(value)),
+                Operator::NotIn => value.is_none_or(|value| !requirement.values.contains(value)),
                 Operator::Exists => value.is_some(),
                 Operator::DoesNotExist => value.is_none(),
             }
         };
         self.match_labels.iter().all(|(key, value)| labels.get(key) == Some(value))
-            && self.match_expressions.iter().all(holds)
+            && self.match_expressions.iter().all(is_met)
     }
 }

@@ -273,12 +273,12 @@ pub struct SecretKeyRef {
     #[schemars(length(min = 1, max = 253))]
     pub name: String,
     /// The key.
-    #[serde(default = "usual_key")]
+    #[serde(default = "default_key")]
     #[schemars(length(min = 1, max = 253))]
     pub key: String,
 }
 
-fn usual_key() -> String {
+fn default_key() -> String {
     "password".to_owned()
 }
 

@@ -11,7 +11,7 @@ use crate::units::{ByteSize, QUANTITY_FORM, parse_duration, parse_quantity};
 
 /// A controller that has lost its majority may continue to grant leases for this long.
 const LEASE_MARGIN: Duration = Duration::from_millis(500);
-const FLOOR: &str = "spec.brokers.replication.minInSyncReplicas";
+const MIN_IN_SYNC: &str = "spec.brokers.replication.minInSyncReplicas";
 const ALL_ACK: &str = "spec.brokers.replication.allAckInSyncStateSet";
 
 /// Finds everything of the kind.
@@ -43,7 +43,9 @@ fn in_a_fixed_mode(spec: &ClusterSpec) -> Vec<Problem> {
 fn of_brokers(brokers: &Brokers) -> Vec<Problem> {
     let mut problems = Vec::new();
     let replicas = brokers.replicas_per_group;
-    if let Some(floor) = brokers.replication.min_in_sync_replicas.filter(|floor| *floor > replicas) {
+    if let Some(min_in_sync) =
+        brokers.replication.min_in_sync_replicas.filter(|min_in_sync| *min_in_sync > replicas)
+    {
         let text = format!(
             "must be at most spec.brokers.replicasPerGroup, which is {replicas}: no message could be acknowledged"
         );

@@ -12,7 +12,7 @@ use crate::null_keys::{self, UNKNOWN};
 use crate::problem::{Problem, child};
 
 /// Required lists that a partial object may omit.
-const PARTS: [&str; 1] = ["containers"];
+const OPTIONAL_WHEN_PARTIAL: [&str; 1] = ["containers"];
 
 /// The allowed values of enum-like strings, by path suffix without list indexes.
 const CHOICES: &[(&str, &[&str])] = &[
@@ -40,7 +40,7 @@ pub(crate) fn check<T: Serialize + DeserializeOwned>(path: &str, given: &Map<Str
         Err(_) => return vec![mistyped::<T>(path, &given)],
     };
     compare(path, &given, &known, &mut problems);
-    choices(path, &given, &mut problems);
+    check_choices(path, &given, &mut problems);
     problems
 }
 
@@ -71,8 +71,8 @@ fn unknown_nulls<T: Serialize + DeserializeOwned>(
     embed: &dyn Fn(Value) -> Value,
     problems: &mut Vec<Problem>,
 ) {
-    for (place, entry) in given.as_array().into_iter().flatten().enumerate() {
-        unknown_nulls::<T>(&format!("{path}[{place}]"), entry, &|value| embed(json!([value])), problems);
+    for (index, entry) in given.as_array().into_iter().flatten().enumerate() {
+        unknown_nulls::<T>(&format!("{path}[{index}]"), entry, &|value| embed(json!([value])), problems);
     }
     for (name, entry) in given.as_object().into_iter().flatten() {
         if !entry.is_null() {
@@ -89,46 +89,46 @@ fn unknown_nulls<T: Serialize + DeserializeOwned>(
 fn mistyped<T: DeserializeOwned>(path: &str, given: &Value) -> Problem {
     let error =
         |value: &Value| serde_json::from_value::<T>(value.clone()).err().map(|error| error.to_string());
-    let (mut path, mut pointer, mut kept) = (path.to_owned(), String::new(), given.clone());
-    let mut words = error(&kept).unwrap_or_default();
+    let (mut path, mut pointer, mut reduced) = (path.to_owned(), String::new(), given.clone());
+    let mut message = error(&reduced).unwrap_or_default();
     'deeper: loop {
-        let here = kept.pointer(&pointer).cloned().unwrap_or_default();
-        for (name, step, alone) in each_alone(&here) {
-            let mut candidate = kept.clone();
-            if let Some(place) = candidate.pointer_mut(&pointer) {
-                *place = alone;
+        let here = reduced.pointer(&pointer).cloned().unwrap_or_default();
+        for (name, step, alone) in isolated_entries(&here) {
+            let mut candidate = reduced.clone();
+            if let Some(target) = candidate.pointer_mut(&pointer) {
+                *target = alone;
             }
             if let Some(found) = error(&candidate) {
                 path = if here.is_array() { format!("{path}[{name}]") } else { child(&path, &name) };
                 pointer = format!("{pointer}/{}", step.replace('~', "~0").replace('/', "~1"));
-                (kept, words) = (candidate, found);
+                (reduced, message) = (candidate, found);
                 continue 'deeper;
             }
         }
         break;
     }
-    let value = kept.pointer(&pointer).cloned().unwrap_or_default();
-    Problem::with_value(&path, &value, expected(&words))
+    let value = reduced.pointer(&pointer).cloned().unwrap_or_default();
+    Problem::with_value(&path, &value, expected(&message))
 }
 
 /// Returns, for each entry of an object or list: its name, its JSON pointer segment once it is the only entry, and a
 /// copy of the container with only that entry.
-fn each_alone(holder: &Value) -> Vec<(String, String, Value)> {
-    match holder {
+fn isolated_entries(container: &Value) -> Vec<(String, String, Value)> {
+    match container {
         Value::Object(map) => {
             map.iter().map(|(name, value)| (name.clone(), name.clone(), json!({ name: value }))).collect()
         }
         Value::Array(list) => {
             let entries = list.iter().enumerate();
-            entries.map(|(place, value)| (place.to_string(), "0".to_owned(), json!([value]))).collect()
+            entries.map(|(index, value)| (index.to_string(), "0".to_owned(), json!([value]))).collect()
         }
         _ => Vec::new(),
     }
 }
 
 /// Translates a serde error message into the wording of validation problems.
-fn expected(words: &str) -> String {
-    match words.split_once("expected ").map(|(_, expected)| expected) {
+fn expected(message: &str) -> String {
+    match message.split_once("expected ").map(|(_, expected)| expected) {
         Some("a boolean") => "must be true or false".to_owned(),
         Some("a string") => "must be text; put it in quotes".to_owned(),
         Some("a sequence") => "must be a list".to_owned(),
@@ -136,7 +136,7 @@ fn expected(words: &str) -> String {
         Some(kind) if kind.starts_with("struct ") || kind.chars().all(char::is_alphanumeric) => {
             format!("must be a map of fields: {}", kind.trim_start_matches("struct "))
         }
-        _ => words.to_owned(),
+        _ => message.to_owned(),
     }
 }
 
@@ -157,33 +157,33 @@ fn compare(path: &str, given: &Value, known: &Value, problems: &mut Vec<Problem>
                 }
             }
             let missing = known.keys().filter(|name| !given.contains_key(*name));
-            for name in missing.filter(|name| !PARTS.contains(&name.as_str())) {
+            for name in missing.filter(|name| !OPTIONAL_WHEN_PARTIAL.contains(&name.as_str())) {
                 problems.push(Problem::plain(&child(path, name), "required"));
             }
         }
         (Value::Array(given), Value::Array(known)) => {
-            for (place, (given, known)) in given.iter().zip(known).enumerate() {
-                compare(&format!("{path}[{place}]"), given, known, problems);
+            for (index, (given, known)) in given.iter().zip(known).enumerate() {
+                compare(&format!("{path}[{index}]"), given, known, problems);
             }
         }
         _ => {}
     }
 }
 
-fn choices(path: &str, given: &Value, problems: &mut Vec<Problem>) {
+fn check_choices(path: &str, given: &Value, problems: &mut Vec<Problem>) {
     match given {
         Value::Object(map) => {
-            map.iter().for_each(|(name, value)| choices(&child(path, name), value, problems))
+            map.iter().for_each(|(name, value)| check_choices(&child(path, name), value, problems))
         }
         Value::Array(list) => {
-            for (place, value) in list.iter().enumerate() {
-                choices(&format!("{path}[{place}]"), value, problems);
+            for (index, value) in list.iter().enumerate() {
+                check_choices(&format!("{path}[{index}]"), value, problems);
             }
         }
         Value::String(text) => {
-            let place: String =
+            let without_indexes: String =
                 path.split('[').map(|part| part.split_once(']').map_or(part, |part| part.1)).collect();
-            let found = CHOICES.iter().find(|(end, _)| place.ends_with(end));
+            let found = CHOICES.iter().find(|(end, _)| without_indexes.ends_with(end));
             if let Some((_, allowed)) = found.filter(|(_, allowed)| !allowed.contains(&text.as_str())) {
                 let text = format!("must be one of {}", allowed.join(", "));
                 problems.push(Problem::with_value(path, given, text));
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn what_kubernetes_would_drop_or_refuse_is_named_with_its_place() {
+    fn invalid_and_unknown_fields_are_reported_with_their_path() {
         let term = |operator: &str| {
             json!({ "nodeAffinity": { "requiredDuringSchedulingIgnoredDuringExecution": { "nodeSelectorTerms": [
                 { "matchExpressions": [{ "key": "a", "operator": operator }] },
@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn of_two_mistyped_places_the_first_is_named_and_not_what_holds_both() {
+    fn first_mistyped_field_is_reported_instead_of_its_parent() {
         let value = json!({ "spec": {
             "hostNetwork": "yes",
             "containers": [{ "name": "a" }, { "name": "b", "env": [{ "name": "A", "value": 1 }] }],

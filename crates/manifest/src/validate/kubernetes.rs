@@ -19,9 +19,9 @@ use crate::units::{DURATION_FORM, format_duration, parse_amount, parse_duration}
 mod stateless;
 
 /// The placeholders of address templates.
-const WORDS: [&str; 6] = ["{cluster}", "{group}", "{ordinal}", "{pod}", "{node}", "{zone}"];
-const HIGHEST_PORT: i32 = 65_535;
-const LONGEST_WINDOW: &str = "168h";
+const PLACEHOLDERS: [&str; 6] = ["{cluster}", "{group}", "{ordinal}", "{pod}", "{node}", "{zone}"];
+const MAX_PORT: i32 = 65_535;
+const MAX_WINDOW_DURATION: &str = "168h";
 
 pub(crate) const NAME_FORM: &str =
     "must be lower-case letters, digits, dashes and dots, with a letter or digit at both ends";
@@ -34,7 +34,7 @@ pub(crate) fn check(spec: &ClusterSpec) -> Vec<Problem> {
     if let Some(selector) = spec.allowed_namespaces.clone().map(Value::Object)
         && let Err(why) = Selector::read(&selector)
     {
-        found.refuse("spec.allowedNamespaces", selector, why);
+        problems.reject("spec.allowedNamespaces", selector, why);
     }
     for (role, resources, scheduling) in [
         ("nameServers", &spec.name_servers.resources, &spec.name_servers.scheduling),
@@ -160,6 +160,7 @@ impl Found {
             }
         }
     }
+}
 
     fn scheduling(&mut self, path: &str, scheduling: &Scheduling) {
         let names = [
@@ -217,6 +218,7 @@ impl Found {
             self.0.extend(embedded::check::<NetworkPolicyPeer>(&path, peer));
         }
     }
+}
 
     /// Each broker has a port of its own on all nodes.
     fn node_ports(&mut self, spec: &ClusterSpec) {
@@ -248,6 +250,7 @@ impl Found {
             }
         }
     }
+}
 
     /// Brokers take over all of their live settings or none, and they refuse an address that is none.
     fn host_template(&mut self, path: &str, template: &str) {
@@ -263,6 +266,7 @@ impl Found {
             self.refuse(path, template, text);
         }
     }
+}
 
     /// Words in braces must be known.
     fn words(&mut self, path: &str, template: &str) {
@@ -387,7 +391,7 @@ fn is_host(text: &str) -> bool {
 }
 
 /// Parses address and prefix length separately, as the servers do: `IpNet::from_str` differs in leading zeros.
-pub(crate) fn is_range(text: &str) -> bool {
+pub(crate) fn is_cidr(text: &str) -> bool {
     let Some((address, bits)) = text.split_once('/') else { return false };
     match (address.parse::<IpAddr>(), bits.parse::<u8>()) {
         (Ok(IpAddr::V4(_)), Ok(bits)) => bits <= 32,

@@ -7,18 +7,18 @@ use crate::cluster::{ClusterSpec, Listener, ListenerType, Scheduling, Spread};
 use crate::problem::Problem;
 
 /// Ports reserved for replication, health checks and administration.
-const TAKEN_PORTS: [i32; 6] = [5557, 5558, 5559, 5560, 10912, 10914];
+const RESERVED_PORTS: [i32; 6] = [5557, 5558, 5559, 5560, 10912, 10914];
 /// A listener also opens the VIP channel port (its port minus 2), which must not be a privileged port.
-const LOWEST_PORT: i32 = 1026;
+const MIN_PORT: i32 = 1026;
 /// The health port of name server pods, and of group 0 on the host network.
 const HEALTH_PORT: i32 = 5557;
 /// On the host network, the ports of group g are offset by g times a step: `CLIENT_STEP` for client and replication
 /// ports, `HEALTH_STEP` for health and admin ports.
 const CLIENT_STEP: i32 = 4;
 const HEALTH_STEP: i32 = 2;
-const HIGHEST_GROUP: i32 = 999;
+const MAX_GROUP_INDEX: i32 = 999;
 const REPLICATION_PORT: i32 = 10912;
-const HIGHEST_PORT: i32 = 65_535;
+const MAX_PORT: i32 = 65_535;
 /// The default name server port of the first listener. Each further listener gets the next port.
 const NAME_SERVER_PORT: i32 = 9876;
 
@@ -64,14 +64,15 @@ fn check_listener(index: usize, listener: &Listener, earlier: &[Listener], probl
     }
     if let Some(other) = earlier.iter().find(|other| [0, 2].contains(&(other.port - port).abs())) {
         let text = format!(
-            "is too near to port {} of listener {}: each listener also opens the port two below its own; choose \
+            "is too close to port {} of listener {}: each listener also opens the port two below its own; choose \
              another",
             other.port, other.name
         );
         refuse("port", port.into(), text);
     }
-    let asked = name_server_port(index, listener);
-    let same = earlier.iter().enumerate().find(|(index, other)| name_server_port(*index, other) == asked);
+    let namesrv_port = name_server_port(index, listener);
+    let same =
+        earlier.iter().enumerate().find(|(index, other)| name_server_port(*index, other) == namesrv_port);
     if let Some((_, other)) = same {
         let text = format!("is the name servers' port of listener {} already; choose another", other.name);
         refuse("nameServerPort", asked.into(), text);
@@ -113,19 +114,19 @@ pub fn has_secure_port(spec: &ClusterSpec) -> bool {
     // both sides of this one are outside it.
     let distance = on_host.port.abs_diff(REPLICATION_PORT + 1);
     let step = CLIENT_STEP.unsigned_abs();
-    !distance.is_multiple_of(step) || distance > step * HIGHEST_GROUP.unsigned_abs()
+    !distance.is_multiple_of(step) || distance > step * MAX_GROUP_INDEX.unsigned_abs()
 }
 
 /// Returns whether, on the host network, `port` could make two groups on one node collide, or exceed 65535.
-fn meets_another_group(port: i32) -> bool {
-    let groups = || 0..=HIGHEST_GROUP;
+fn conflicts_on_host(port: i32) -> bool {
+    let groups = || 0..=MAX_GROUP_INDEX;
     let others = groups().flat_map(|group| {
         let health = HEALTH_PORT + HEALTH_STEP * group;
         [REPLICATION_PORT + CLIENT_STEP * group, health, health + 1]
     });
     let others: BTreeSet<i32> = others.collect();
     let own = groups().flat_map(|group| [port + CLIENT_STEP * group, port - 2 + CLIENT_STEP * group]);
-    own.into_iter().any(|own| others.contains(&own) || own > HIGHEST_PORT)
+    own.into_iter().any(|own| others.contains(&own) || own > MAX_PORT)
 }
 
 fn name_server_port(index: usize, listener: &Listener) -> i32 {
@@ -151,8 +152,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn groups_on_one_node_keep_out_of_each_others_way() {
-        for (port, meets) in [
+    fn host_network_port_conflicts_are_detected() {
+        for (port, conflicts) in [
             (10911, false),
             (20911, false),
             (20912, false),
@@ -161,7 +162,7 @@ mod tests {
             (61539, false),
             (61540, true),
         ] {
-            assert_eq!(meets_another_group(port), meets, "{port}");
+            assert_eq!(conflicts_on_host(port), conflicts, "{port}");
         }
     }
 }

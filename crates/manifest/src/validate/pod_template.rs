@@ -12,7 +12,7 @@ use crate::problem::{Problem, child};
 
 /// Fields of the main container that the operator manages, each with the remedy. `envFrom` is included because the
 /// variables that it adds cannot be checked.
-const OURS_IN_CONTAINER: [(&str, &str); 8] = [
+const RESERVED_CONTAINER_FIELDS: [(&str, &str); 8] = [
     ("args", "remove it"),
     ("command", "remove it"),
     ("envFrom", "name each variable in env"),
@@ -22,13 +22,13 @@ const OURS_IN_CONTAINER: [(&str, &str); 8] = [
     ("readinessProbe", "remove it"),
     ("startupProbe", "remove it"),
 ];
-const OUR_ENVIRONMENT: [&str; 5] = ["NODE_NAME", "POD_IP", "POD_NAME", "POD_NAMESPACE", "POD_UID"];
+const RESERVED_ENV_VARS: [&str; 5] = ["NODE_NAME", "POD_IP", "POD_NAME", "POD_NAMESPACE", "POD_UID"];
 /// Variables with this prefix override the configuration file, which could make two members of a group masters.
-const SETTINGS: &str = "GANTRY_";
-const OUR_VOLUMES: [&str; 5] = ["data", "static", "live", "internal", "gantry-access"];
-const OUR_FOLDERS: [&str; 2] = ["/data", "/etc/gantry"];
+const SETTINGS_PREFIX: &str = "GANTRY_";
+const RESERVED_VOLUMES: [&str; 5] = ["data", "static", "live", "internal", "gantry-access"];
+const RESERVED_MOUNT_PATHS: [&str; 2] = ["/data", "/etc/gantry"];
 /// The prefix of the labels that selectors depend on.
-const OUR_LABELS: &str = "gantry.rs/";
+const RESERVED_LABEL_PREFIX: &str = "gantry.rs/";
 /// Prefixes that users often put before a role's name, taken from image names or from other operators.
 const PREFIXES: [&str; 3] = ["gantry-", "rocketmq-", "rmq-"];
 /// Pod fields that must be set through the given manifest field instead.
@@ -43,70 +43,72 @@ pub(crate) fn check(path: &str, main: &str, template: &Object) -> Vec<Problem> {
     if !problems.is_empty() {
         return problems;
     }
-    let mut refuse = |place: String, value: &Value, remedy: &str| {
+    let mut reject = |field_path: String, value: &Value, remedy: &str| {
         let text = format!("belongs to the operator; {remedy}");
-        problems.push(Problem::with_value(&format!("{path}.{place}"), value, text));
+        problems.push(Problem::with_value(&format!("{path}.{field_path}"), value, text));
     };
     let template = Value::Object(template.clone());
-    let named = |holder: &Value, list: &str| holder[list].as_array().cloned().unwrap_or_default();
-    let mut nameless = Vec::new();
+    let entries = |parent: &Value, list: &str| parent[list].as_array().cloned().unwrap_or_default();
+    let mut container_problems = Vec::new();
     for list in ["containers", "initContainers"] {
-        for (place, container) in named(&template["spec"], list).iter().enumerate() {
-            if let Some(text) = stranger(list, main, container) {
-                let place = format!("{path}.spec.{list}[{place}].name");
-                nameless.push(Problem::with_value(&place, &container["name"], text));
+        for (index, container) in entries(&template["spec"], list).iter().enumerate() {
+            if let Some(text) = check_extra_container(list, main, container) {
+                let field_path = format!("{path}.spec.{list}[{index}].name");
+                container_problems.push(Problem::with_value(&field_path, &container["name"], text));
             }
         }
     }
-    for (place, container) in named(&template["spec"], "containers").iter().enumerate() {
+    for (index, container) in entries(&template["spec"], "containers").iter().enumerate() {
         if container["name"] != main {
             continue;
         }
-        let place = format!("spec.containers[{place}]");
-        for (field, remedy) in OURS_IN_CONTAINER.iter().filter(|(field, _)| container.get(field).is_some()) {
-            refuse(format!("{place}.{field}"), &container[field], remedy);
+        let field_path = format!("spec.containers[{index}]");
+        for (field, remedy) in
+            RESERVED_CONTAINER_FIELDS.iter().filter(|(field, _)| container.get(field).is_some())
+        {
+            reject(format!("{field_path}.{field}"), &container[field], remedy);
         }
-        for (index, variable) in named(container, "env").iter().enumerate() {
+        for (index, variable) in entries(container, "env").iter().enumerate() {
             let name = variable["name"].as_str().unwrap_or_default();
-            if OUR_ENVIRONMENT.contains(&name) || name.starts_with(SETTINGS) {
-                refuse(format!("{place}.env[{index}].name"), &variable["name"], "choose another name");
+            if RESERVED_ENV_VARS.contains(&name) || name.starts_with(SETTINGS_PREFIX) {
+                reject(format!("{field_path}.env[{index}].name"), &variable["name"], "choose another name");
             }
         }
-        for (index, mount) in named(container, "volumeMounts").iter().enumerate() {
-            let folder = Path::new(mount["mountPath"].as_str().unwrap_or_default());
-            if OUR_FOLDERS.iter().any(|ours| folder.starts_with(ours)) {
-                refuse(
-                    format!("{place}.volumeMounts[{index}].mountPath"),
+        for (index, mount) in entries(container, "volumeMounts").iter().enumerate() {
+            let dir = Path::new(mount["mountPath"].as_str().unwrap_or_default());
+            if RESERVED_MOUNT_PATHS.iter().any(|reserved| dir.starts_with(reserved)) {
+                reject(
+                    format!("{field_path}.volumeMounts[{index}].mountPath"),
                     &mount["mountPath"],
                     "choose another",
                 );
             }
         }
     }
-    for (place, volume) in named(&template["spec"], "volumes").iter().enumerate() {
-        if OUR_VOLUMES.iter().any(|ours| volume["name"] == *ours) {
-            refuse(format!("spec.volumes[{place}].name"), &volume["name"], "choose another name");
+    for (index, volume) in entries(&template["spec"], "volumes").iter().enumerate() {
+        if RESERVED_VOLUMES.iter().any(|reserved| volume["name"] == *reserved) {
+            reject(format!("spec.volumes[{index}].name"), &volume["name"], "choose another name");
         }
     }
     for kind in ["labels", "annotations"] {
         let Some(map) = template["metadata"][kind].as_object() else { continue };
-        for (key, value) in map.iter().filter(|(key, _)| key.starts_with(OUR_LABELS)) {
-            refuse(child(&format!("metadata.{kind}"), key), value, "remove it");
+        for (key, value) in map.iter().filter(|(key, _)| key.starts_with(RESERVED_LABEL_PREFIX)) {
+            reject(child(&format!("metadata.{kind}"), key), value, "remove it");
         }
     }
     for (field, instead) in FIELDS.iter().filter(|(field, _)| template["spec"].get(field).is_some()) {
-        refuse(
+        reject(
             format!("spec.{field}"),
             &template["spec"][field],
             &format!("set {instead} of the manifest instead"),
         );
     }
-    problems.extend(nameless);
+    problems.extend(container_problems);
     problems
 }
 
 /// Returns the error for an additional container that looks like a misnamed main container, or that has no image.
-fn stranger(list: &str, main: &str, container: &Value) -> Option<String> {
+fn check_extra_container(list: &str, main: &str, container: &Value) -> Option<String> {
     let name = container["name"].as_str().unwrap_or_default();
     if list == "containers" && name == main {
         return None;
@@ -115,11 +117,11 @@ fn stranger(list: &str, main: &str, container: &Value) -> Option<String> {
     if list == "containers"
         && (bare == Some(main) || container["image"].is_null() && nearest(name, [main]).is_some())
     {
-        return Some(format!("is no container of these pods; did you mean {main}?"));
+        return Some(format!("is not a container of these pods; did you mean {main}?"));
     }
     let needs_image = container["image"].as_str().is_none_or(str::is_empty);
     needs_image
-        .then(|| format!("is a container of its own and needs an image; that of Gantry is called {main}"))
+        .then(|| format!("is a container of its own and needs an image; Gantry's container is called {main}"))
 }
 
 #[cfg(test)]
@@ -140,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_operator_needs_is_out_of_reach() {
+    fn operator_managed_fields_are_rejected() {
         let cases = [
             (json!({}), ""),
             (container(json!({ "resources": {}, "env": [{ "name": "TZ", "value": "UTC" }] })), ""),
@@ -151,11 +153,11 @@ mod tests {
             ),
             (
                 json!({ "spec": { "containers": [{ "name": "gantry-broker", "env": [] }] } }),
-                "t.spec.containers[0].name: \"gantry-broker\": is no container of these pods; did you mean broker?",
+                "t.spec.containers[0].name: \"gantry-broker\": is not a container of these pods; did you mean broker?",
             ),
             (
                 json!({ "spec": { "containers": [{ "name": "brokr", "resources": {} }] } }),
-                "t.spec.containers[0].name: \"brokr\": is no container of these pods; did you mean broker?",
+                "t.spec.containers[0].name: \"brokr\": is not a container of these pods; did you mean broker?",
             ),
             (
                 json!({ "spec": { "containers": [{ "name": "side", "env": [] }] } }),

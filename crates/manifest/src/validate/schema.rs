@@ -63,7 +63,7 @@ pub(crate) fn around(spec: &Value) -> Value {
 }
 
 /// Checks a cluster document against the schema and repairs it.
-pub(crate) fn check_and_mend(document: &mut Value) -> Problems {
+pub(crate) fn check_and_repair(document: &mut Value) -> Problems {
     let mut problems = Problems::default();
     check_value(&DOCUMENT, "", document, &mut problems);
     problems
@@ -198,14 +198,14 @@ fn check_text(schema: &Value, text: &str) -> Option<String> {
         _ => {}
     }
     let length = text.chars().count() as u64;
-    let (least, most) = (schema["minLength"].as_u64().unwrap_or(0), schema["maxLength"].as_u64());
-    if let Some(most) = most
-        && !(least..=most).contains(&length)
+    let (min, max) = (schema["minLength"].as_u64().unwrap_or(0), schema["maxLength"].as_u64());
+    if let Some(max) = max
+        && !(min..=max).contains(&length)
     {
-        return Some(if least > 0 {
-            format!("must have {least} to {most} characters")
+        return Some(if min > 0 {
+            format!("must have {min} to {max} characters")
         } else {
-            format!("must have at most {most} characters")
+            format!("must have at most {max} characters")
         });
     }
     let (_, form) = FORMS.iter().find(|(pattern, _)| schema["pattern"] == *pattern)?;
@@ -230,8 +230,8 @@ fn check_integer(schema: &Value, value: &Value) -> Option<String> {
         return Some("must be an integer of 32 bits".to_owned());
     };
     let bound = |key: &str| schema[key].as_i64();
-    let (least, most) = (bound("minimum")?, bound("maximum")?);
-    (!(least..=most).contains(&i64::from(number))).then(|| format!("must be between {least} and {most}"))
+    let (min, max) = (bound("minimum")?, bound("maximum")?);
+    (!(min..=max).contains(&i64::from(number))).then(|| format!("must be between {min} and {max}"))
 }
 
 fn unknown_field(fields: &Value, path: &str, name: &str) -> String {
@@ -246,7 +246,8 @@ fn unknown_field(fields: &Value, path: &str, name: &str) -> String {
         return format!("unknown field, did you mean {guess}?");
     }
     let parent = path.strip_suffix(name).unwrap_or(path);
-    let allowed: Vec<&str> = known.filter(|name| !support::is_later(&format!("{parent}{name}"))).collect();
+    let allowed: Vec<&str> =
+        known.filter(|name| !support::is_unsupported(&format!("{parent}{name}"))).collect();
     format!("unknown field; allowed are {}", allowed.join(", "))
 }
 
@@ -311,7 +312,7 @@ fn choices(schema: &Value) -> Option<Vec<&str>> {
     Some(schema.get("enum")?.as_array()?.iter().filter_map(Value::as_str).collect())
 }
 
-fn words(texts: &[Value]) -> String {
+fn join_names(texts: &[Value]) -> String {
     texts.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(" and ")
 }
 
@@ -344,14 +345,14 @@ mod tests {
     }
 
     #[test]
-    fn every_field_says_what_it_is_and_what_a_change_of_it_does() {
-        let marks = ["Live", "Restart", "Staged", "Fixed", "Operator"];
+    fn every_field_has_a_description_and_a_change_class() {
+        let classes = ["Live", "Restart", "Staged", "Fixed", "Operator"];
         let mut count = 0;
         each_leaf(spec_schema(), &["spec"], &mut |path, schema| {
             let text = schema["description"].as_str().unwrap_or_default();
             assert!(!text.is_empty(), "{path:?} has no description");
             // The fields of these objects inherit the object's change class.
-            let wholes = [
+            let classified_objects = [
                 "autoscaling",
                 "commitLog",
                 "issuer",
@@ -361,10 +362,10 @@ mod tests {
                 "scheduling",
                 "superUserSecretRef",
             ];
-            let by_whole = wholes.iter().any(|whole| path.contains(whole));
+            let is_inherited = classified_objects.iter().any(|object_name| path.contains(object_name));
             assert!(
-                by_whole || marks.iter().any(|mark| text.contains(mark)),
-                "{path:?} does not say what a change does: {text}"
+                is_inherited || classes.iter().any(|class| text.contains(class)),
+                "{path:?} has no change class: {text}"
             );
             count += 1;
         });
@@ -372,14 +373,14 @@ mod tests {
     }
 
     #[test]
-    fn whatever_is_mended_can_be_read() {
+    fn repaired_documents_always_deserialize() {
         let wrong = [json!(1.5), json!("x"), json!(true), json!([1]), json!([{}]), json!({}), json!(-7)];
         each_leaf(&DOCUMENT, &[], &mut |path, _| {
             // Also replace each ancestor of the leaf.
             for depth in 1..=path.len() {
                 for value in &wrong {
                     let mut document = document_with(&path[..depth], value.clone());
-                    check_and_mend(&mut document);
+                    check_and_repair(&mut document);
                     if let Err(error) = serde_json::from_value::<RocketMQCluster>(document) {
                         panic!("{path:?} {value}: {error}");
                     }
@@ -389,7 +390,7 @@ mod tests {
     }
 
     #[test]
-    fn every_default_is_a_good_value_and_the_one_the_types_have() {
+    fn schema_defaults_are_valid_and_match_the_types() {
         let spec = json!({ "version": "0.1.0", "brokers": { "storage": { "size": "1Gi" } } });
         let mut filled = spec.clone();
         crate::defaults::fill(spec_schema(), &mut filled);

@@ -8,8 +8,8 @@ use crate::problem::Problem;
 use crate::units::parse_duration;
 
 /// The minimum time for a renewed certificate to reach all pods, and between two renewals.
-const LEAST_MARGIN: Duration = Duration::from_secs(30);
-const LONGEST_VALIDITY: Duration = Duration::from_secs(87_600 * 3_600);
+const MIN_RENEWAL_MARGIN: Duration = Duration::from_secs(30);
+const MAX_VALIDITY: Duration = Duration::from_secs(87_600 * 3_600);
 /// The minimum validity that cert-manager accepts for a Certificate.
 const CERT_MANAGER_VALIDITY: Duration = Duration::from_secs(3_600);
 const CERT_MANAGER_MARGIN: Duration = Duration::from_secs(300);
@@ -56,9 +56,9 @@ fn check_times(tls: &Tls) -> Option<Problem> {
     let (validity, renew_before) = (parse_duration(&tls.validity)?, parse_duration(&tls.renew_before)?);
     let (shortest, margin) = match tls.issuer.kind {
         IssuerType::CertManager => (CERT_MANAGER_VALIDITY, CERT_MANAGER_MARGIN),
-        IssuerType::SelfSigned | IssuerType::Secret => (2 * LEAST_MARGIN, LEAST_MARGIN),
+        IssuerType::SelfSigned | IssuerType::Secret => (2 * MIN_RENEWAL_MARGIN, MIN_RENEWAL_MARGIN),
     };
-    if !(shortest..=LONGEST_VALIDITY).contains(&validity) {
+    if !(shortest..=MAX_VALIDITY).contains(&validity) {
         let text = format!("must be between {}m and 87600h", shortest.as_secs() / 60);
         return Some(Problem::with_value("spec.tls.validity", &tls.validity.as_str().into(), text));
     }
@@ -73,7 +73,9 @@ fn check_times(tls: &Tls) -> Option<Problem> {
 
 fn check_mode(spec: &ClusterSpec, listener: &Listener) -> Option<String> {
     if listener.tls.mode != TlsMode::Disabled && spec.tls.is_none() {
-        return Some("needs spec.tls, which says who issues certificates; `tls: {}` is enough".to_owned());
+        return Some(
+            "needs spec.tls, which configures the certificate issuer; `tls: {}` is enough".to_owned(),
+        );
     }
     let is_required = |listener: &Listener| listener.tls.mode == TlsMode::Required;
     let plain = &spec.listeners.iter().find(|other| is_required(listener) && !is_required(other))?.name;
@@ -86,8 +88,8 @@ fn check_mode(spec: &ClusterSpec, listener: &Listener) -> Option<String> {
     }
     (!has_secure_port(spec)).then(|| {
         format!(
-            "needs the port one below the one that brokers listen at, which is taken; make listener {plain} Required too, \
-             or have brokers listen at another port, such as 10911"
+            "needs the port one below the one that brokers listen on, which is taken; make listener {plain} Required too, \
+             or have brokers listen on another port, such as 10911"
         )
     })
 }
@@ -95,7 +97,7 @@ fn check_mode(spec: &ClusterSpec, listener: &Listener) -> Option<String> {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn each_rule_refuses_its_field_and_only_when_it_is_broken() {
+    fn each_violated_rule_is_reported_on_its_field() {
         let listeners = |internal: &str, outside: &str| {
             format!(
                 "tls: {{}}, listeners: [{{ name: internal, {internal} }}, \
@@ -122,14 +124,14 @@ mod tests {
             (listeners("type: HostNetwork, port: 10911", "Required"), ""),
             (listeners("type: HostNetwork, port: 10917", "Required"), "spec.listeners[1].tls.mode"),
         ];
-        for (fields, refused) in cases {
+        for (fields, rejected_path) in cases {
             let text = format!(
                 "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: mq }}\n\
                  spec: {{ version: 0.1.0, brokers: {{ storage: {{ size: 4Gi }} }}, {fields} }}\n"
             );
             let problems = crate::load(&text).err().unwrap_or_default();
             let paths: Vec<&str> = problems.0.iter().map(|problem| problem.path.as_str()).collect();
-            assert_eq!(paths.join(" "), refused, "{fields}");
+            assert_eq!(paths.join(" "), rejected_path, "{fields}");
         }
     }
 }

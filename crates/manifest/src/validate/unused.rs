@@ -10,67 +10,67 @@ pub(crate) fn check(spec: &ClusterSpec) -> Vec<Problem> {
     let brokers = &spec.brokers;
     let storage = &brokers.storage;
     let mut found = Vec::new();
-    let mut note = |applies: bool, path: &str, why: &str| {
+    let mut warn_if = |applies: bool, path: &str, why: &str| {
         if applies {
             found.push(Problem::plain(path, format!("has no effect: {why}; remove it")));
         }
     };
-    note(
+    warn_if(
         brokers.flush.mode == FlushMode::Sync && brokers.flush.interval != Flush::default().interval,
         "spec.brokers.flush.interval",
         "spec.brokers.flush.mode is Sync, so every message is flushed at once",
     );
-    note(
+    warn_if(
         brokers.scale_in.idle_groups == IdleGroups::Block
             && brokers.scale_in.ignore_idle_groups_after != ScaleIn::default().ignore_idle_groups_after,
         "spec.brokers.scaleIn.ignoreIdleGroupsAfter",
         "spec.brokers.scaleIn.idleGroups is Block, so none is ignored",
     );
-    note(
+    warn_if(
         storage.on_lost_volume == LostVolume::Replace && brokers.replicas_per_group == 1,
         "spec.brokers.storage.onLostVolume",
-        "spec.brokers.replicasPerGroup is 1, so there is nobody to copy from",
+        "spec.brokers.replicasPerGroup is 1, so there is no other member to copy from",
     );
-    note(
+    warn_if(
         spec.image.overrides.controller.is_some() && spec.controllers_in_effect().is_none(),
         "spec.image.overrides.controller",
         "spec.brokers.replication.mode is not Controller, so no controllers run",
     );
     for (path, given) in [("spec.proxy", &spec.proxy), ("spec.gateway", &spec.gateway)] {
-        note(
+        warn_if(
             given.autoscaling.is_some() && given.replicas != Frontend::default().replicas,
             &format!("{path}.replicas"),
             &format!("{path}.autoscaling decides their number"),
         );
-        note(!given.enabled && *given != Frontend::default(), path, &format!("{path}.enabled is false"));
+        warn_if(!given.enabled && *given != Frontend::default(), path, &format!("{path}.enabled is false"));
     }
-    note(
+    warn_if(
         spec.console.password_secret_ref.is_some() && spec.acl.is_enforced(),
         "spec.console.passwordSecretRef",
         "spec.acl is enforced, so people log in as users of the cluster",
     );
-    note(
+    warn_if(
         !spec.console.enabled && spec.console != Console::default(),
         "spec.console",
         "spec.console.enabled is false",
     );
     let no_volumes = "spec.brokers.storage.type is EmptyDir, so there are no volumes";
-    let of_volumes = [
+    let volume_fields = [
         ("storageClassName", storage.storage_class_name.is_some()),
         ("volumeAttributesClassName", storage.volume_attributes_class_name.is_some()),
     ];
-    for (field, given) in of_volumes {
+    for (field, given) in volume_fields {
         let given = given && storage.kind == StorageType::EmptyDir;
-        note(given, &format!("spec.brokers.storage.{field}"), no_volumes);
+        warn_if(given, &format!("spec.brokers.storage.{field}"), no_volumes);
     }
     for (index, listener) in spec.listeners.iter().enumerate() {
         let why = |kind: &str| format!("the listener's type is {:?}, not {kind}", listener.kind);
-        note(
+        warn_if(
             listener.kind != ListenerType::LoadBalancer && listener.load_balancer != LoadBalancer::default(),
             &format!("spec.listeners[{index}].loadBalancer"),
             &why("LoadBalancer"),
         );
-        note(
+        warn_if(
             listener.kind != ListenerType::NodePort && listener.node_port != NodePort::default(),
             &format!("spec.listeners[{index}].nodePort"),
             &why("NodePort"),
@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_setting_is_named_only_when_another_one_leaves_no_use_for_it() {
+    fn only_settings_without_effect_are_reported() {
         let listener = |kind: &str, more: &str| {
             json!({ "listeners": [{ "name": "out", "type": kind, "port": 20911, more: match more {
                 "nodePort" => json!({ "base": 30100 }),

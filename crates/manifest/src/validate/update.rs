@@ -16,7 +16,7 @@ use crate::versions::{ALLOWED_JUMPS, can_jump};
 /// # Errors
 /// Every field whose change is rejected, with the previous value to restore.
 pub fn check_change(before: &Validated, after: &Validated) -> Result<(), Problems> {
-    let rules = rules().into_iter().chain(of_volumes());
+    let rules = rules().into_iter().chain(volume_rules());
     check_specs(&spec(before), &spec(after), rules)
 }
 
@@ -30,11 +30,11 @@ pub fn check_edit(before: &Validated, after: &Validated) -> Result<(), Problems>
 
 /// Returns the problem that [`check_change`] reports when existing volumes prevent a change of `field` under
 /// `spec.brokers.storage`.
-pub fn held_by_volumes(field: &str, was: Option<&str>, asked: Option<&str>) -> Option<Problem> {
-    let rule = of_volumes().into_iter().find(|rule| rule.blames().0.ends_with(&format!(".{field}")))?;
-    let (path, message) = rule.blames();
-    let (was, asked) = (was.map(Value::from), asked.map(Value::from));
-    Some(refusal(message, &path, was.as_ref(), asked.as_ref()))
+pub fn volume_conflict(field: &str, was: Option<&str>, requested: Option<&str>) -> Option<Problem> {
+    let rule = volume_rules().into_iter().find(|rule| rule.violation().0.ends_with(&format!(".{field}")))?;
+    let (path, message) = rule.violation();
+    let (was, requested) = (was.map(Value::from), requested.map(Value::from));
+    Some(rejected_change(message, &path, was.as_ref(), requested.as_ref()))
 }
 
 fn spec(validated: &Validated) -> Value {
@@ -46,7 +46,7 @@ fn check_specs(before: &Value, after: &Value, rules: impl IntoIterator<Item = Ru
     let (before, after) = (filled(schema, before), filled(schema, after));
     let mut problems = Problems::default();
     for rule in rules {
-        let (path, message) = rule.blames();
+        let (path, message) = rule.violation();
         let Some(transition) = rule.transition else { continue };
         // As in the API server, an object's transition rules apply only if it exists both before and after.
         if path.starts_with("spec.controllers.")
@@ -135,7 +135,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_cannot_change_is_named_with_what_it_was() {
+    fn rejected_change_names_the_previous_value() {
         let storage = |fields: Value| json!({ "brokers": { "storage": fields } });
         let config = |keys: Value| json!({ "brokers": { "config": keys } });
         let balancers = |list: &[(&str, &str)]| {
@@ -229,7 +229,7 @@ mod tests {
             ),
         ];
         for (before, after, expected) in cases {
-            let all = rules().into_iter().chain(of_volumes());
+            let all = rules().into_iter().chain(volume_rules());
             let problems = check_specs(&before, &after, all).err().unwrap_or_default();
             let texts: Vec<String> = problems.0.iter().map(ToString::to_string).collect();
             assert_eq!(texts, expected, "{before} -> {after}");
@@ -237,12 +237,12 @@ mod tests {
     }
 
     #[test]
-    fn an_edit_of_what_only_volumes_know_is_left_to_those_who_see_them() {
+    fn edit_check_skips_the_volume_rules() {
         let storage = |size: &str, class: &str| json!({ "brokers": { "storage": { "size": size, "storageClassName": class } } });
         assert_eq!(check_specs(&storage("2Gi", "misspelt"), &storage("1Gi", "fast"), rules()), Ok(()));
-        let said = held_by_volumes("size", Some("2Gi"), Some("1Gi")).map(|problem| problem.to_string());
+        let message = volume_conflict("size", Some("2Gi"), Some("1Gi")).map(|problem| problem.to_string());
         let expected =
             "spec.brokers.storage.size: \"1Gi\": cannot shrink: volumes only grow; set it back to \"2Gi\"";
-        assert_eq!(said.as_deref(), Some(expected));
+        assert_eq!(message.as_deref(), Some(expected));
     }
 }

@@ -50,14 +50,14 @@ fn check(cases: &[(String, &[&str])]) {
 }
 
 #[test]
-fn the_manifests_the_cases_start_from_are_good() {
+fn base_manifests_are_valid() {
     for text in [named("name: dev"), spec(""), brokers(""), storage("size: 10Gi")] {
         assert_eq!(problems(&text), [""; 0], "\n{text}");
     }
 }
 
 #[test]
-fn a_file_without_one_cluster_is_refused() {
+fn file_without_exactly_one_cluster_is_rejected() {
     check(&[
         (raw(""), &["the file holds no manifest; expected one RocketMQCluster of gantry.rs/v1alpha1"]),
         (
@@ -124,37 +124,37 @@ fn a_file_without_one_cluster_is_refused() {
 }
 
 #[test]
-fn bad_metadata_is_refused() {
+fn invalid_metadata_is_rejected() {
     check(&[
         (named(""), &["metadata.name: required, for example dev"]),
         (
             named("name: Dev"),
             &[
-                r#"metadata.name: "Dev": must start with a lower-case letter, go on with lower-case letters, digits and dashes, not end with a dash, and have at most 36 characters"#,
+                r#"metadata.name: "Dev": must start with a lower-case letter, continue with lower-case letters, digits and dashes, not end with a dash, and have at most 36 characters"#,
             ],
         ),
         (
             named("name: 1dev"),
             &[
-                r#"metadata.name: "1dev": must start with a lower-case letter, go on with lower-case letters, digits and dashes, not end with a dash, and have at most 36 characters"#,
+                r#"metadata.name: "1dev": must start with a lower-case letter, continue with lower-case letters, digits and dashes, not end with a dash, and have at most 36 characters"#,
             ],
         ),
         (
             named("name: dev-"),
             &[
-                r#"metadata.name: "dev-": must start with a lower-case letter, go on with lower-case letters, digits and dashes, not end with a dash, and have at most 36 characters"#,
+                r#"metadata.name: "dev-": must start with a lower-case letter, continue with lower-case letters, digits and dashes, not end with a dash, and have at most 36 characters"#,
             ],
         ),
         (
             named("name: a123456789012345678901234567890123456"),
             &[
-                r#"metadata.name: "a123456789012345678901234567890123456": must start with a lower-case letter, go on with lower-case letters, digits and dashes, not end with a dash, and have at most 36 characters"#,
+                r#"metadata.name: "a123456789012345678901234567890123456": must start with a lower-case letter, continue with lower-case letters, digits and dashes, not end with a dash, and have at most 36 characters"#,
             ],
         ),
         (
             named("name: my.orders"),
             &[
-                r#"metadata.name: "my.orders": must start with a lower-case letter, go on with lower-case letters, digits and dashes, not end with a dash, and have at most 36 characters"#,
+                r#"metadata.name: "my.orders": must start with a lower-case letter, continue with lower-case letters, digits and dashes, not end with a dash, and have at most 36 characters"#,
             ],
         ),
         (
@@ -187,7 +187,7 @@ fn bad_metadata_is_refused() {
 }
 
 #[test]
-fn bad_cluster_settings_are_refused() {
+fn invalid_cluster_settings_are_rejected() {
     check(&[
         (spec(r#"clusterName: """#), &[r#"spec.clusterName: "": must have 1 to 64 characters"#]),
         (
@@ -241,7 +241,7 @@ fn bad_cluster_settings_are_refused() {
             brokers("replication: { mode: Controller }").replace("brokers:", "controllers: { replicas: 4, failover: { heartbeatInterval: 3s, leaseDuration: 2500ms } }, brokers:"),
             &[
                 r#"spec.controllers.failover.electionTimeout: "3s": must be more than 500ms longer than leaseDuration, which is 2500ms: two masters could acknowledge"#,
-                r#"spec.controllers.failover.leaseDuration: "2500ms": must be longer than heartbeatInterval, which is 3s: every lease would run out"#,
+                r#"spec.controllers.failover.leaseDuration: "2500ms": must be longer than heartbeatInterval, which is 3s: every lease would expire"#,
                 "spec.controllers.replicas: 4: must be 1, 3 or 5: an even number survives no more failures than one less",
             ],
         ),
@@ -252,7 +252,7 @@ fn bad_cluster_settings_are_refused() {
         (
             spec("gateway: { config: { namesrvAddr: a }, service: { annotations: { a b: c } } }"),
             &[r#"spec.gateway.config.namesrvAddr: "a": cannot be set: it follows from who the member is and where it runs; remove it"#,
-            r#"spec.gateway.service.annotations["a b"]: "c": is no name of an annotation"#],
+            r#"spec.gateway.service.annotations["a b"]: "c": is not a valid annotation name"#],
         ),
         (
             spec("proxy: { autoscaling: { min: 3, max: 2 }, config: { maxConections: 7 } }"),
@@ -272,7 +272,7 @@ fn bad_cluster_settings_are_refused() {
         ),
         (
             spec("acl: { enabled: true }"),
-            &["spec.acl.superUserSecretRef: required with acl.enabled: without a super user nobody could administer the cluster"],
+            &["spec.acl.superUserSecretRef: required with acl.enabled: the cluster cannot be administered without a super user"],
         ),
         (
             spec("listeners: [{ name: internal, port: 10911 }]"),
@@ -283,7 +283,7 @@ fn bad_cluster_settings_are_refused() {
         (
             spec("listeners: [{ name: internal, type: PodIP, port: 10911, tls: { mode: Required } }]"),
             &[
-                r#"spec.listeners[0].tls.mode: "Required": needs spec.tls, which says who issues certificates; `tls: {}` is enough"#,
+                r#"spec.listeners[0].tls.mode: "Required": needs spec.tls, which configures the certificate issuer; `tls: {}` is enough"#,
             ],
         ),
         (
@@ -304,7 +304,7 @@ fn bad_cluster_settings_are_refused() {
         (
             outside("mq.example.com,other=h"),
             &[
-                r#"spec.listeners[1].advertised.hostTemplate: "mq.example.com,other=h": must make a host name, an IPv4 address or an IPv6 address in brackets, of letters, digits, dashes, dots and {cluster}, {group}, {ordinal}, {pod}, {node}, {zone}"#,
+                r#"spec.listeners[1].advertised.hostTemplate: "mq.example.com,other=h": must produce a host name, an IPv4 address or an IPv6 address in brackets, of letters, digits, dashes, dots and {cluster}, {group}, {ordinal}, {pod}, {node}, {zone}"#,
             ],
         ),
         (outside("{pod}.{zone}.example.com"), &[]),
@@ -326,7 +326,7 @@ fn bad_cluster_settings_are_refused() {
         (
             spec("logging: { targets: { a: b } }"),
             &[
-                r#"spec.logging.targets: {"a":"b"}: not supported yet: one level holds for the whole member; remove it"#,
+                r#"spec.logging.targets: {"a":"b"}: not supported yet: one level applies to the whole member; remove it"#,
             ],
         ),
         (
@@ -344,7 +344,7 @@ fn bad_cluster_settings_are_refused() {
 }
 
 #[test]
-fn bad_broker_settings_are_refused() {
+fn invalid_broker_settings_are_rejected() {
     check(&[
         (brokers("groups: -1"), &["spec.brokers.groups: -1: must be between 0 and 64"]),
         (brokers("groups: 65"), &["spec.brokers.groups: 65: must be between 0 and 64"]),
@@ -470,7 +470,7 @@ fn bad_broker_settings_are_refused() {
 }
 
 #[test]
-fn bad_replication_settings_are_refused() {
+fn invalid_replication_settings_are_rejected() {
     check(&[
         (
             brokers("replicasPerGroup: 1, replication: { mode: Sync }"),
@@ -572,7 +572,7 @@ fn bad_replication_settings_are_refused() {
 }
 
 #[test]
-fn replication_keys_that_a_field_or_nobody_sets_are_refused() {
+fn reserved_or_invalid_replication_keys_are_rejected() {
     check(&[
         (
             brokers(r#"config: { haMaxTimeSlaveNotCatchup: "15000" }"#),
@@ -612,7 +612,7 @@ fn replication_keys_that_a_field_or_nobody_sets_are_refused() {
 }
 
 #[test]
-fn bad_storage_settings_are_refused() {
+fn invalid_storage_settings_are_rejected() {
     check(&[
         (
             with("name: dev", "version: 0.1.0, brokers: {}"),
@@ -691,7 +691,7 @@ fn bad_storage_settings_are_refused() {
 }
 
 #[test]
-fn all_problems_are_listed_at_once_and_in_the_order_of_the_fields() {
+fn all_problems_are_listed_in_field_order() {
     let text = "
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
@@ -727,17 +727,17 @@ spec:
 }
 
 #[test]
-fn what_is_lost_with_the_member_need_not_be_flushed() {
+fn sync_flush_with_empty_dir_is_rejected() {
     check(&[(
         with("name: dev", "version: 0.1.0, brokers: { storage: { type: EmptyDir }, flush: { mode: Sync } }"),
         &[
-            r#"spec.brokers.flush.mode: "Sync": needs spec.brokers.storage.type PersistentVolumeClaim, which is EmptyDir: what is lost with the member need not be flushed"#,
+            r#"spec.brokers.flush.mode: "Sync": needs spec.brokers.storage.type PersistentVolumeClaim, which is EmptyDir: data that is lost with the pod need not be flushed"#,
         ],
     )]);
 }
 
 #[test]
-fn a_version_is_three_numbers_and_perhaps_more() {
+fn version_must_be_semantic() {
     for version in ["0.1.0", "1.2.3-rc.1", "1.2.3+build.5", "1.0.0-0.a-b"] {
         let text = with("name: dev", &format!("version: {version}, brokers: {{ storage: {{ size: 1Gi }} }}"));
         assert_eq!(problems(&text), [""; 0], "{version}");
@@ -758,7 +758,7 @@ fn a_config_map_is_bounded() {
 }
 
 #[test]
-fn an_alias_bomb_is_refused_instead_of_eating_the_memory() {
+fn yaml_alias_bomb_is_rejected() {
     let mut text = "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n".to_owned();
     for level in 1..12 {
         let before = format!("*a{}, ", level - 1).repeat(10);
@@ -769,8 +769,8 @@ fn an_alias_bomb_is_refused_instead_of_eating_the_memory() {
 }
 
 #[test]
-fn no_text_however_broken_is_more_than_refused() {
-    let good = include_str!("../../../deploy/2m-sync-flush.yaml");
+fn mutated_manifests_never_panic() {
+    let good = include_str!("../../../../deploy/2m-sync-flush.yaml");
     let mut generator = testkit::random::Random::new(1);
     let mut random = move |end: usize| generator.below(end);
     let pieces =
@@ -790,7 +790,7 @@ fn no_text_however_broken_is_more_than_refused() {
 }
 
 #[test]
-fn what_kubernetes_would_refuse_later_is_refused_now() {
+fn values_that_kubernetes_would_reject_are_rejected_early() {
     let listeners = |more: &str| {
         spec(&format!("listeners: [{{ name: internal, type: PodService, port: 10911 }}, {more}]"))
     };
@@ -824,7 +824,9 @@ fn what_kubernetes_would_refuse_later_is_refused_now() {
         ),
         (
             brokers("resources: { limits: { \"a/b/c\": \"1\" } }"),
-            &[r#"spec.brokers.resources.limits["a/b/c"]: "1": is of no resource; cpu and memory are"#],
+            &[
+                r#"spec.brokers.resources.limits["a/b/c"]: "1": is not a valid resource name, such as cpu or memory"#,
+            ],
         ),
         (
             listeners(
@@ -844,7 +846,7 @@ fn what_kubernetes_would_refuse_later_is_refused_now() {
         (
             nodes(["30100", "30110"]),
             &[
-                "spec.listeners[2].nodePort.base: 30110: is too near to that of listener a: both would have port 30110; a broker has the base plus 10 times its group plus its ordinal",
+                "spec.listeners[2].nodePort.base: 30110: is too close to that of listener a: both would have port 30110; a broker has the base plus 10 times its group plus its ordinal",
             ],
         ),
         (
@@ -855,12 +857,12 @@ fn what_kubernetes_would_refuse_later_is_refused_now() {
         ),
         (
             listeners("{ name: out, type: NodePort, port: 20911, nameServerPort: 5557 }"),
-            &["spec.listeners[1].nameServerPort: 5557: is taken by the name servers' health; choose another"],
+            &["spec.listeners[1].nameServerPort: 5557: is the name servers' health port; choose another"],
         ),
         (
             listeners("{ name: host, type: HostNetwork, port: 10916 }"),
             &[
-                "spec.listeners[1].port: 10916: would meet a port of another group on one node, or go beyond 65535: group g has its ports 4*g higher; choose an odd one between 14911 and 61539, such as 20911",
+                "spec.listeners[1].port: 10916: would conflict with a port of another group on the same node, or exceed 65535: group g has its ports 4*g higher; choose an odd one between 14911 and 61539, such as 20911",
             ],
         ),
         (
@@ -871,7 +873,8 @@ fn what_kubernetes_would_refuse_later_is_refused_now() {
 }
 
 #[test]
-fn files_that_were_joined_without_a_separator_get_the_remedy() {
-    let said = load(&include_str!("../../../deploy/quickstart.yaml").repeat(2)).unwrap_err().to_string();
-    assert!(said.ends_with("; separate documents with a line ---"), "{said}");
+fn missing_document_separator_gets_a_hint() {
+    let message =
+        load(&include_str!("../../../../deploy/quickstart.yaml").repeat(2)).unwrap_err().to_string();
+    assert!(message.ends_with("; separate documents with a line ---"), "{message}");
 }

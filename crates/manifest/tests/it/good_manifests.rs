@@ -99,7 +99,7 @@ fn the_smallest_manifest_gets_the_documented_defaults() {
 }
 
 #[test]
-fn every_field_that_works_reaches_the_effective_manifest() {
+fn every_supported_field_reaches_the_effective_manifest() {
     assert_eq!(
         effective(EVERYTHING),
         Effective {
@@ -162,7 +162,7 @@ fn a_broker_has_the_properties_that_follow_from_the_manifest() {
 }
 
 #[test]
-fn a_master_is_told_how_it_replicates_and_a_slave_that_it_follows() {
+fn broker_role_follows_the_replication_mode() {
     let roles = |text: &str| {
         [(0, BrokerRole::Master), (1, BrokerRole::Slave)].map(|(ordinal, role)| {
             let config = broker(&effective(text), "g", ordinal, Some(role));
@@ -177,7 +177,7 @@ fn a_master_is_told_how_it_replicates_and_a_slave_that_it_follows() {
 }
 
 #[test]
-fn the_ends_of_the_ranges_of_replication_are_allowed() {
+fn replication_range_limits_are_allowed() {
     for (replicas, replication) in [
         (1, "mode: Async"),
         (2, "mode: Sync"),
@@ -196,7 +196,7 @@ fn the_ends_of_the_ranges_of_replication_are_allowed() {
 }
 
 #[test]
-fn the_keys_of_replication_that_no_field_sets_are_allowed() {
+fn replication_config_keys_are_allowed() {
     let config = "config: { accessMessageInMemoryMaxRatio: \"40\", drainTimeoutMillis: \"0\", \
                   haHousekeepingInterval: \"20000\", haSendHeartbeatInterval: \"5000\", haTransferBatchSize: 256KiB, \
                   maxHaConnections: \"16\", offsetReplicationInterval: \"1000\", slaveTimeout: \"3000\" }";
@@ -211,14 +211,14 @@ fn a_cluster_of_name_servers_alone_has_no_brokers() {
 }
 
 #[test]
-fn a_volume_that_goes_with_the_member_needs_no_size() {
+fn empty_dir_needs_no_size() {
     let text = SMALLEST.replace("size: 10Gi", "type: EmptyDir");
     let brokers = effective(&text).brokers;
     assert_eq!((brokers.storage_type, brokers.storage_size), (StorageType::EmptyDir, None));
 }
 
 #[test]
-fn a_field_set_to_null_was_not_given() {
+fn null_field_counts_as_unset() {
     let text = SMALLEST.replace("version:", "clusterName: null, proxy: ~, version:");
     assert_eq!(effective(&text), effective(SMALLEST));
 }
@@ -231,14 +231,14 @@ fn json_is_read_like_yaml() {
 }
 
 #[test]
-fn the_defaults_written_out_mean_the_same() {
+fn explicit_defaults_give_the_same_manifest() {
     let validated = load(SMALLEST).unwrap();
     let text = serde_json::to_string(validated.cluster()).unwrap();
     assert_eq!(load(&text).unwrap(), validated);
 }
 
 #[test]
-fn the_effective_manifest_shows_amounts_as_a_manifest_would() {
+fn effective_manifest_serializes_amounts_in_manifest_notation() {
     let shown = serde_json::to_value(effective(EVERYTHING)).unwrap();
     let brokers = &shown["brokers"];
     let names = ["flushInterval", "storageSize", "fileReservedTime", "maxSlaveLag", "catchUpBytesPerSecond"];
@@ -246,7 +246,7 @@ fn the_effective_manifest_shows_amounts_as_a_manifest_would() {
 }
 
 #[test]
-fn what_only_matters_on_kubernetes_is_accepted_and_named() {
+fn kubernetes_only_fields_are_accepted_and_listed() {
     let text = "
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
@@ -306,7 +306,7 @@ fn a_manifest_with_every_default_filled_in_means_the_same() {
 
 /// An object from the API server also has fields that only the server writes.
 #[test]
-fn what_an_api_server_returns_is_read_like_the_file_it_was_made_from() {
+fn api_server_object_is_read_like_its_source_file() {
     for text in [SMALLEST, EVERYTHING] {
         let given: serde_json::Value = serde_yaml::from_str(text).unwrap();
         let mut object = manifest::crd::with_defaults(&given);
@@ -327,7 +327,7 @@ fn what_an_api_server_returns_is_read_like_the_file_it_was_made_from() {
 }
 
 #[test]
-fn whatever_an_api_server_returns_is_read_or_refused() {
+fn malformed_api_server_objects_are_rejected_without_panic() {
     let values = [
         serde_json::json!(null),
         serde_json::json!(7),
@@ -346,8 +346,8 @@ fn whatever_an_api_server_returns_is_read_or_refused() {
 
 /// `deploy/` is part of the product, so each file in it must be valid.
 #[test]
-fn the_example_manifests_are_good() {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy");
+fn example_manifests_are_valid() {
+    let dir = concat!(env!("CARGO_MANIFEST_DIR"), "/../../deploy");
     let expected = [
         ("1m-sync-flush.yaml", 1, FlushMode::Sync),
         ("2m-2s-async.yaml", 4, FlushMode::Async),
@@ -359,7 +359,7 @@ fn the_example_manifests_are_good() {
         ("production.yaml", 9, FlushMode::Sync),
         ("quickstart.yaml", 1, FlushMode::Async),
     ];
-    let mut found: Vec<String> = std::fs::read_dir(folder)
+    let mut found: Vec<String> = std::fs::read_dir(dir)
         .unwrap()
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
         .filter(|name| name.ends_with(".yaml"))
@@ -367,7 +367,7 @@ fn the_example_manifests_are_good() {
     found.sort();
     assert_eq!(found, expected.map(|(name, ..)| name));
     for (name, brokers, flush_mode) in expected {
-        let effective = effective(&std::fs::read_to_string(format!("{folder}/{name}")).unwrap());
+        let effective = effective(&std::fs::read_to_string(format!("{dir}/{name}")).unwrap());
         let found = effective.brokers.group_names.len() as u32 * effective.brokers.replicas_per_group;
         assert_eq!((found, effective.brokers.flush_mode), (brokers, flush_mode), "{name}");
         assert_eq!(effective.version, env!("CARGO_PKG_VERSION"), "{name}");

@@ -4,5 +4,5 @@
 mod bad_manifests;
 mod good_manifests;
 mod null_keys;
-mod refusals;
+mod rejections;
 mod rules;

@@ -88,7 +88,7 @@ fn no_object_or_map_of_a_cluster_drops_a_joined_key() {
 }
 
 #[test]
-fn every_other_kind_rejects_a_joined_key_and_no_password_is_repeated() {
+fn other_kinds_reject_joined_keys_without_quoting_passwords() {
     let document = |kind: &str, fields: &str| {
         let head = format!("---\napiVersion: gantry.rs/v1alpha1\nkind: {kind}\nmetadata: {{ name: a }}");
         problems("", &format!("{head}\nspec: {{ clusterRef: {{ name: dev }}, {fields} }}"))

@@ -28,7 +28,7 @@ const BY_SCHEMA: [&str; 11] = [
     "at most",
 ];
 
-struct Refusal {
+struct Rejection {
     file: String,
     /// The operator's condition reason, or `None` if the API server rejects the manifest.
     reason: Option<String>,
@@ -38,9 +38,9 @@ struct Refusal {
     bad: String,
 }
 
-fn refusals() -> Vec<Refusal> {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/e2e/refusals");
-    let mut files: Vec<_> = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
+fn rejections() -> Vec<Rejection> {
+    let dir = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/e2e/refusals");
+    let mut files: Vec<_> = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()).collect();
     files.sort();
     files
         .iter()
@@ -48,17 +48,17 @@ fn refusals() -> Vec<Refusal> {
         .collect()
 }
 
-fn read(file: &str, text: &str) -> Refusal {
+fn read(file: &str, text: &str) -> Rejection {
     let (line, documents) = text.split_once('\n').unwrap();
     let parts: Vec<&str> = line.strip_prefix("# ").unwrap().splitn(3, ": ").collect();
-    let [who, field, words] = parts.as_slice() else { panic!("{file}: {line}") };
-    let reason = match who.split_once(' ') {
+    let [component, field, words] = parts.as_slice() else { panic!("{file}: {line}") };
+    let reason = match component.split_once(' ') {
         None => {
-            assert_eq!(*who, "api-server", "{file}");
+            assert_eq!(*component, "api-server", "{file}");
             None
         }
-        Some((who, reason)) => {
-            assert_eq!(who, "operator", "{file}");
+        Some((component, reason)) => {
+            assert_eq!(component, "operator", "{file}");
             Some(reason.to_owned())
         }
     };
@@ -66,19 +66,19 @@ fn read(file: &str, text: &str) -> Refusal {
     let bad = documents.pop().unwrap();
     assert!(documents.len() <= 1, "{file}");
     let (field, words) = ((*field).to_owned(), (*words).to_owned());
-    Refusal { file: file.to_owned(), reason, field, words, before: documents.pop(), bad }
+    Rejection { file: file.to_owned(), reason, field, words, before: documents.pop(), bad }
 }
 
 /// Returns the CEL rule violations of a manifest as the API server stores it.
-fn rules_say(refusal: &Refusal) -> Vec<(String, String)> {
-    let kept = |text: &String| crd::with_defaults(&serde_yaml::from_str::<Value>(text).unwrap());
+fn cel_violations(rejection: &Rejection) -> Vec<(String, String)> {
+    let stored = |text: &String| crd::with_defaults(&serde_yaml::from_str::<Value>(text).unwrap());
     let schema = &crd::definition()["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
-    client_side::complaints(schema, &kept(&refusal.bad), refusal.before.as_ref().map(kept).as_ref())
+    client_side::violations(schema, &stored(&rejection.bad), rejection.before.as_ref().map(stored).as_ref())
 }
 
 /// Returns the problems that this crate finds in a manifest or in its update.
-fn we_say(refusal: &Refusal) -> Vec<Problem> {
-    match (load(&refusal.bad), &refusal.before) {
+fn validation_problems(rejection: &Rejection) -> Vec<Problem> {
+    match (load(&rejection.bad), &rejection.before) {
         (Err(problems), _) => problems.0,
         (Ok(_), None) => Vec::new(),
         (Ok(after), Some(before)) => {
@@ -88,61 +88,63 @@ fn we_say(refusal: &Refusal) -> Vec<Problem> {
 }
 
 #[test]
-fn there_are_many_of_each_kind() {
-    let all = refusals();
-    let of = |operator: bool| all.iter().filter(|refusal| refusal.reason.is_some() == operator).count();
+fn there_are_enough_cases_of_each_kind() {
+    let all = rejections();
+    let of = |operator: bool| all.iter().filter(|rejection| rejection.reason.is_some() == operator).count();
     assert!(
         of(false) >= 40 && of(true) >= 25,
         "{} by the API server, {} by the operator",
         of(false),
         of(true)
     );
-    assert!(all.iter().filter(|refusal| refusal.before.is_some()).count() >= 12);
+    assert!(all.iter().filter(|rejection| rejection.before.is_some()).count() >= 12);
     let names: BTreeSet<String> = all
         .iter()
-        .map(|refusal| serde_yaml::from_str::<Value>(&refusal.bad).unwrap()["metadata"]["name"].to_string())
+        .map(|rejection| {
+            serde_yaml::from_str::<Value>(&rejection.bad).unwrap()["metadata"]["name"].to_string()
+        })
         .collect();
     assert_eq!(names.len(), all.len(), "two manifests of one name would be edits of each other");
 }
 
 #[test]
-fn what_an_edit_starts_from_is_good() {
-    for refusal in refusals() {
-        if let Some(before) = &refusal.before {
-            assert!(load(before).is_ok(), "{}", refusal.file);
+fn update_cases_start_from_a_valid_manifest() {
+    for rejection in rejections() {
+        if let Some(before) = &rejection.before {
+            assert!(load(before).is_ok(), "{}", rejection.file);
         }
     }
 }
 
 #[test]
-fn what_the_api_server_refuses_is_refused_by_schema_or_rule_and_also_here() {
-    for refusal in refusals().iter().filter(|refusal| refusal.reason.is_none()) {
-        let file = &refusal.file;
-        let by_rule = rules_say(refusal).iter().any(|(_, message)| message.contains(&refusal.words));
-        let by_schema = BY_SCHEMA.iter().any(|words| refusal.words.contains(words));
-        assert!(by_rule || by_schema, "{file}: nothing says {:?}", refusal.words);
-        assert!(!we_say(refusal).is_empty(), "{file} passes where there is no API server");
+fn api_server_rejections_match_a_rule_and_local_validation() {
+    for rejection in rejections().iter().filter(|rejection| rejection.reason.is_none()) {
+        let file = &rejection.file;
+        let by_rule = cel_violations(rejection).iter().any(|(_, message)| message.contains(&rejection.words));
+        let by_schema = BY_SCHEMA.iter().any(|words| rejection.words.contains(words));
+        assert!(by_rule || by_schema, "{file}: no rule reports {:?}", rejection.words);
+        assert!(!validation_problems(rejection).is_empty(), "{file} passes where there is no API server");
     }
 }
 
 #[test]
-fn what_the_operator_refuses_passes_the_api_server_and_is_refused_here_with_field_and_remedy() {
-    for refusal in refusals() {
-        let Some(reason) = &refusal.reason else { continue };
-        let file = &refusal.file;
-        assert_eq!(rules_say(&refusal), [], "{file}");
-        let ours = we_say(&refusal);
+fn operator_rejections_pass_the_api_server_and_fail_local_validation() {
+    for rejection in rejections() {
+        let Some(reason) = &rejection.reason else { continue };
+        let file = &rejection.file;
+        assert_eq!(cel_violations(&rejection), [], "{file}");
+        let problems = validation_problems(&rejection);
         // The planner reports the rules that need the state of the running cluster.
         let observed =
             ["UnsupportedVersionJump", "UnknownGroupIndex", "ShrinkRefused"].contains(&reason.as_str());
-        if observed && load(&refusal.bad).is_ok() {
+        if observed && load(&rejection.bad).is_ok() {
             continue;
         }
-        let said = ours.iter().any(|problem| {
-            problem.path == refusal.field
-                && problem.text.contains(&refusal.words)
+        let is_reported = problems.iter().any(|problem| {
+            problem.path == rejection.field
+                && problem.text.contains(&rejection.words)
                 && problem.reason.as_str() == reason
         });
-        assert!(said, "{file}: {ours:?}");
+        assert!(is_reported, "{file}: {problems:?}");
     }
 }

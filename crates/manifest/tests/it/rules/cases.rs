@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 pub struct Case {
     pub message: &'static str,
     pub accepts: Change,
-    pub refuses: Change,
+    pub rejects: Change,
 }
 
 /// The new spec, and for transition rules the previous one.
@@ -17,13 +17,13 @@ pub struct Change {
     pub new: Value,
 }
 
-fn case(message: &'static str, accepts: Value, refuses: Value) -> Case {
-    Case { message, accepts: Change { old: None, new: accepts }, refuses: Change { old: None, new: refuses } }
+fn case(message: &'static str, accepts: Value, rejects: Value) -> Case {
+    Case { message, accepts: Change { old: None, new: accepts }, rejects: Change { old: None, new: rejects } }
 }
 
-fn change(message: &'static str, accepts: [Value; 2], refuses: [Value; 2]) -> Case {
+fn change(message: &'static str, accepts: [Value; 2], rejects: [Value; 2]) -> Case {
     let change = |[old, new]: [Value; 2]| Change { old: Some(old), new };
-    Case { message, accepts: change(accepts), refuses: change(refuses) }
+    Case { message, accepts: change(accepts), rejects: change(rejects) }
 }
 
 fn brokers(fields: Value) -> Value {
@@ -83,12 +83,12 @@ pub fn cases() -> Vec<Case> {
             [replication(json!({ "mode": "Controller" })), json!({})],
         ),
         case(
-            "required with acl.enabled: without a super user nobody could administer the cluster",
+            "required with acl.enabled: the cluster cannot be administered without a super user",
             json!({ "acl": { "enabled": true, "superUserSecretRef": { "name": "s" } } }),
             json!({ "acl": { "enabled": true } }),
         ),
         case(
-            "a listener with tls.mode Permissive or Required needs spec.tls, which says who issues certificates",
+            "a listener with tls.mode Permissive or Required needs spec.tls, which configures the certificate issuer",
             merged(listeners(std::slice::from_ref(&with_tls)), &json!({ "tls": {} })),
             listeners(&[with_tls]),
         ),
@@ -146,7 +146,7 @@ pub fn cases() -> Vec<Case> {
             controllers(json!({ "failover": { "leaseDuration": "2500ms" } })),
         ),
         case(
-            "must be longer than heartbeatInterval: every lease would run out",
+            "must be longer than heartbeatInterval: every lease would expire",
             controllers(json!({ "failover": { "heartbeatInterval": "1999ms" } })),
             controllers(json!({ "failover": { "heartbeatInterval": "2s" } })),
         ),
@@ -186,7 +186,7 @@ pub fn cases() -> Vec<Case> {
             brokers(json!({ "groupNameTemplate": "b" })),
         ),
         case(
-            "Sync needs storage.type PersistentVolumeClaim: what is lost with the member need not be flushed",
+            "Sync needs storage.type PersistentVolumeClaim: data that is lost with the pod need not be flushed",
             brokers(json!({ "flush": { "mode": "Async" }, "storage": { "type": "EmptyDir" } })),
             brokers(json!({ "flush": { "mode": "Sync" }, "storage": { "type": "EmptyDir" } })),
         ),
@@ -208,7 +208,7 @@ pub fn cases() -> Vec<Case> {
             storage(json!({ "size": null })),
         ),
         change(
-            "cannot change: messages would stay behind",
+            "cannot change: stored messages would be left on the old volume",
             [json!({}), json!({})],
             [json!({}), storage(json!({ "type": "EmptyDir" }))],
         ),
@@ -218,7 +218,7 @@ pub fn cases() -> Vec<Case> {
             [json!({}), storage(json!({ "accessMode": "ReadWriteOncePod" }))],
         ),
         change(
-            "cannot be added or removed: messages would stay behind",
+            "cannot be added or removed: stored messages would be left on the old volume",
             [
                 storage(json!({ "commitLog": { "size": "1Gi" } })),
                 storage(json!({ "commitLog": { "size": "2Gi" } })),
@@ -254,8 +254,8 @@ pub fn cases() -> Vec<Case> {
 }
 
 /// Merges one object into another, like a JSON merge patch.
-fn merged(mut base: Value, over: &Value) -> Value {
-    for (key, value) in over.as_object().unwrap() {
+fn merged(mut base: Value, patch: &Value) -> Value {
+    for (key, value) in patch.as_object().unwrap() {
         match value {
             Value::Null => drop(base.as_object_mut().unwrap().remove(key)),
             Value::Object(_) if base[key].is_object() => base[key] = merged(base[key].take(), value),
@@ -266,10 +266,10 @@ fn merged(mut base: Value, over: &Value) -> Value {
 }
 
 /// Returns the minimal valid cluster with a patch merged into its spec.
-pub fn cluster(name: &str, over: &Value) -> Value {
+pub fn cluster(name: &str, patch: &Value) -> Value {
     let spec = json!({ "version": "0.1.0", "brokers": { "storage": { "size": "10Gi" } } });
     json!({
         "apiVersion": "gantry.rs/v1alpha1", "kind": "RocketMQCluster", "metadata": { "name": name },
-        "spec": merged(spec, over),
+        "spec": merged(spec, patch),
     })
 }

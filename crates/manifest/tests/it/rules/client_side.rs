@@ -5,7 +5,7 @@ use kube_cel::Validator;
 use serde_json::Value;
 
 /// Returns the CEL rule violations of a value, as paths and messages.
-pub fn complaints(schema: &Value, new: &Value, old: Option<&Value>) -> Vec<(String, String)> {
+pub fn violations(schema: &Value, new: &Value, old: Option<&Value>) -> Vec<(String, String)> {
     let schema = serde_json::from_str(&without_types(schema.to_string())).unwrap();
     let result = Validator::new().validate(&schema, &as_texts(new), old.map(as_texts).as_ref());
     let errors = result.err().map(|errors| errors.into_vec()).unwrap_or_default();

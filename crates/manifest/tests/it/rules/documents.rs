@@ -7,7 +7,7 @@ use manifest::documents::selector::Selector;
 use manifest::documents::{self, Document, Kind, Spec, plain_acl};
 use serde_json::{Value, json};
 
-use crate::rules::client_side::complaints;
+use crate::rules::client_side::violations;
 
 const CLUSTER: &str = "{ apiVersion: gantry.rs/v1alpha1, kind: RocketMQCluster, metadata: { name: dev }, \
                        spec: { version: 0.1.0, brokers: { storage: { size: 1Gi } } } }\n";
@@ -30,7 +30,7 @@ fn the_committed_definitions_and_their_page_are_current() {
         "run make generate"
     );
     assert!(
-        include_str!("../../../../docs/document-fields.md") == manifest::reference::of_documents(),
+        include_str!("../../../../../docs/document-fields.md") == manifest::reference::documents_reference(),
         "run make generate"
     );
 }
@@ -46,7 +46,7 @@ fn a_file_holds_secrets_and_more_than_a_thousand_documents_in_any_order() {
 }
 
 #[test]
-fn a_mistake_is_named_with_its_document_and_field_and_never_with_a_password() {
+fn errors_name_document_and_field_but_never_a_password() {
     let (topic, user) = (|fields| document("Topic", "a", fields), |fields| document("User", "a", fields));
     let cases = [
         (
@@ -65,7 +65,7 @@ fn a_mistake_is_named_with_its_document_and_field_and_never_with_a_password() {
         (topic("").replace("dev", "prod"), "\"prod\": must be dev"),
         (topic("").replace("v1alpha1", "v2"), "must be gantry.rs/v1alpha1"),
         (document("Group", "a", ""), "RocketMQGroup a: kind: must be one of"),
-        (user("userName: \"a shop\\ntopic\""), "without blanks"),
+        (user("userName: \"a shop\\ntopic\""), "without spaces"),
         (user("password: hunter2"), "spec.password: must be a map of fields"),
         (user("secretKey: hunter2"), "spec.secretKey: unknown field"),
         (user("password: { generate: { rotateEvery: 10m } }"), "at least spec.password.overlap (1h)"),
@@ -79,17 +79,20 @@ fn a_mistake_is_named_with_its_document_and_field_and_never_with_a_password() {
         ),
         (secret("s", "data: { password: hunter2! }"), "Secret s: data.password: must be text in base64"),
         (secret("s", "stringData: { password: 0123 }"), "put it in quotes"),
-        (secret("s", "stringData: { password:hunter2 }"), "is a blank missing"),
+        (secret("s", "stringData: { password:hunter2 }"), "is a space missing"),
         (secret("../s", ""), "metadata.name: must be lower-case"),
     ];
     for (text, expected) in cases {
-        let said = manifest::load_all(&format!("{CLUSTER}{text}")).unwrap_err().to_string();
-        assert!(said.contains(expected) && !said.contains('\n') && !said.contains("hunter2"), "{text}{said}");
+        let message = manifest::load_all(&format!("{CLUSTER}{text}")).unwrap_err().to_string();
+        assert!(
+            message.contains(expected) && !message.contains('\n') && !message.contains("hunter2"),
+            "{text}{message}"
+        );
     }
 }
 
 #[test]
-fn each_rule_of_the_definitions_refuses_by_itself_and_so_does_a_file_unless_it_is_about_a_change() {
+fn cel_rules_and_file_validation_reject_the_same_documents() {
     let cases = [
         (Kind::Topic, "writeQueues", json!(9)),
         (Kind::Topic, "placement", json!({ "type": "Groups", "groups": [] })),
@@ -108,18 +111,18 @@ fn each_rule_of_the_definitions_refuses_by_itself_and_so_does_a_file_unless_it_i
             .collect();
         let mut old = json!({ "metadata": { "name": "a" }, "spec": spec });
         old["spec"]["clusterRef"] = json!({ "name": "dev" });
-        assert_eq!(complaints(schema, &old, Some(&old)), []);
+        assert_eq!(violations(schema, &old, Some(&old)), []);
         let mut new = old.clone();
         new["spec"][field] = value;
-        let found = complaints(schema, &new, Some(&old));
+        let found = violations(schema, &new, Some(&old));
         assert!(found.len() == 1 && found[0].1.starts_with(field), "{field}: {found:?}");
         let in_a_file = Document::read(kind, &new).unwrap().problem;
-        assert_eq!(in_a_file.is_some(), !complaints(schema, &new, None).is_empty(), "{field}");
+        assert_eq!(in_a_file.is_some(), !violations(schema, &new, None).is_empty(), "{field}");
     }
 }
 
 #[test]
-fn a_selector_with_a_mistake_is_refused_instead_of_selecting_everything() {
+fn invalid_selector_is_rejected_instead_of_selecting_everything() {
     let one = |operator: &str, values: Value| json!({ "matchExpressions": [{ "key": "team", "operator": operator, "values": values }] });
     let cases = [
         (json!({}), Some(true)),
@@ -168,9 +171,9 @@ fn imported(yaml: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn an_import_carries_over_users_and_rights_and_names_all_that_it_cannot() {
-    let folder = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/plain_acl")).unwrap();
-    for path in folder.map(|entry| entry.unwrap().path()).filter(|path| path.extension().unwrap() == "yml") {
+fn import_converts_users_and_permissions_and_reports_the_rest() {
+    let dir = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/plain_acl")).unwrap();
+    for path in dir.map(|entry| entry.unwrap().path()).filter(|path| path.extension().unwrap() == "yml") {
         let import = plain_acl::import(&fs::read_to_string(&path).unwrap(), "dev").unwrap();
         let expected = fs::read_to_string(path.with_extension("expected")).unwrap();
         let (carried, named): (BTreeSet<String>, _) = expected
@@ -180,9 +183,9 @@ fn an_import_carries_over_users_and_rights_and_names_all_that_it_cannot() {
         assert_eq!(imported(&import.yaml), carried, "{path:?}");
         assert_eq!(import.findings.is_empty(), named.is_empty(), "{:?}", import.findings);
         for line in named {
-            let (who, what) = (line.split(' ').nth(1).unwrap(), line.rsplit(' ').next().unwrap());
+            let (account, detail) = (line.split(' ').nth(1).unwrap(), line.rsplit(' ').next().unwrap());
             assert!(
-                import.findings.iter().any(|said| said.contains(who) && said.contains(what)),
+                import.findings.iter().any(|message| message.contains(account) && message.contains(detail)),
                 "{line}: {:?}",
                 import.findings
             );
@@ -191,7 +194,7 @@ fn an_import_carries_over_users_and_rights_and_names_all_that_it_cannot() {
 }
 
 #[test]
-fn an_import_widens_no_right_and_keeps_a_secret_that_looks_like_a_number() {
+fn import_widens_no_permission_and_keeps_numeric_secrets() {
     let text = "accounts: [{ accessKey: payroll, secretKey: 00123456, defaultTopicPerm: SUB, topicPerms: [wages=PUB] }]";
     let expected = [
         "user payroll 00123456 Normal",
