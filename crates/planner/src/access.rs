@@ -22,7 +22,7 @@ use crate::object::Object;
 use crate::step::Action;
 
 /// Mount path of the access Secret.
-pub const FOLDER: &str = "/etc/gantry/access";
+pub const MOUNT_PATH: &str = "/etc/gantry/access";
 /// Name of the pod volume for the access Secret.
 pub(crate) const VOLUME: &str = "gantry-access";
 /// Components whose pods report which revision of the access Secret they have loaded.
@@ -72,7 +72,7 @@ pub struct Record {
 /// TLS and access control modes that members enforce on incoming connections.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct Posture {
+pub struct SecurityModes {
     /// TLS mode by listener name. Listeners in mode `Disabled` are omitted.
     pub listeners: BTreeMap<String, TlsMode>,
     pub client_auth: ClientAuth,
@@ -102,11 +102,11 @@ pub struct Chain {
 
 /// A planned write to a Secret. It describes the entries without generating or reading any secret value.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Issue {
+pub struct SecretWrite {
     /// The Secret without its data.
     pub object: Object,
     /// The uid and resource version that the Secret must still have. `None` creates the Secret.
-    pub over: Option<(String, String)>,
+    pub precondition: Option<(String, String)>,
     /// Entries to write. Other keys keep their values.
     pub entries: Vec<Entry>,
 }
@@ -150,14 +150,14 @@ impl Record {
     }
 }
 
-impl Posture {
+impl SecurityModes {
     /// Returns a listener's mode.
     pub fn mode(&self, listener: &str) -> TlsMode {
         self.listeners.get(listener).copied().unwrap_or_default()
     }
 }
 
-impl fmt::Display for Posture {
+impl fmt::Display for SecurityModes {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (name, mode) in &self.listeners {
             write!(out, "TLS of listener {name} {mode:?}, ")?;
@@ -173,14 +173,14 @@ impl fmt::Display for Posture {
     }
 }
 
-impl Issue {
+impl SecretWrite {
     /// Returns the write action, given the resolved values of the entries. The action contains secrets: never log it.
-    pub fn with(&self, texts: BTreeMap<String, String>) -> Action {
+    pub fn to_action(&self, texts: BTreeMap<String, String>) -> Action {
         let mut object = self.object.clone();
         for (key, text) in texts {
             object.json["data"][key] = json!(ByteString(text.into_bytes()));
         }
-        match self.over.clone() {
+        match self.precondition.clone() {
             Some((uid, version)) => Action::Apply { object, uid, resource_version: Some(version) },
             None => Action::Create(object),
         }
@@ -188,22 +188,22 @@ impl Issue {
 
     /// Returns the write action with a placeholder for every secret value. The placeholder is also a valid line of a
     /// users file.
-    pub(crate) fn rehearsed(&self) -> Action {
-        let drawn = |key: &str| (key.to_owned(), "placeholder: not issued yet".to_owned());
+    pub(crate) fn with_placeholders(&self) -> Action {
+        let placeholder = |key: &str| (key.to_owned(), "placeholder: not issued yet".to_owned());
         let texts = self.entries.iter().flat_map(|entry| match entry {
             Entry::Text { key, text } => vec![(key.clone(), text.clone())],
-            Entry::Copy { key, .. } => vec![drawn(key)],
-            Entry::InnerUser => vec![drawn(INNER_USERS)],
-            Entry::SuperUser { .. } => vec![drawn(SUPER_USERS)],
-            Entry::Authority { .. } => vec![drawn(SERVER.certificate), drawn(SERVER.key)],
-            Entry::Certificate { keys, .. } => vec![drawn(keys.certificate), drawn(keys.key)],
+            Entry::Copy { key, .. } => vec![placeholder(key)],
+            Entry::InnerUser => vec![placeholder(INNER_USERS)],
+            Entry::SuperUser { .. } => vec![placeholder(SUPER_USERS)],
+            Entry::Authority { .. } => vec![placeholder(SERVER.certificate), placeholder(SERVER.key)],
+            Entry::Certificate { keys, .. } => vec![placeholder(keys.certificate), placeholder(keys.key)],
         });
-        self.with(texts.collect())
+        self.to_action(texts.collect())
     }
 }
 
 /// Whether a pod is one of the [`SERVERS`].
-pub fn is_server(pod: &PodFacts) -> bool {
+pub fn is_server(pod: &ObservedPod) -> bool {
     pod.labels.get(COMPONENT).is_some_and(|component| SERVERS.contains(&component.as_str()))
 }
 

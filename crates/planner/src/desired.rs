@@ -14,7 +14,7 @@ pub(crate) struct Desired<'a> {
     pub(crate) validated: &'a Validated,
     pub(crate) effective: Effective,
     pub(crate) names: Names,
-    pub(crate) facts: &'a Facts,
+    pub(crate) observed: &'a Observed,
     /// Record of the current access Secret, if it exists.
     pub(crate) access: Option<Record>,
     /// Truncated to whole seconds, because it is written into objects.
@@ -43,30 +43,33 @@ pub(crate) const CONTROLLER: i32 = 9878;
 const NAME_SERVER: i32 = 9876;
 
 impl<'a> Desired<'a> {
-    pub(crate) fn new(validated: &'a Validated, facts: &'a Facts, now: Timestamp) -> Desired<'a> {
-        let names = Names::of(validated, &facts.cluster.namespace);
+    pub(crate) fn new(validated: &'a Validated, observed: &'a Observed, now: Timestamp) -> Desired<'a> {
+        let names = Names::of(validated, &observed.cluster.namespace);
         let now = Timestamp::from_second(now.as_second()).unwrap_or(now);
-        let secret = facts.objects.get(&ObjectRef::new(Kind::Secret, names.access_secret()));
+        let secret = observed.objects.get(&ObjectRef::new(Kind::Secret, names.access_secret()));
         let access = secret.filter(|secret| !secret.foreign).and_then(|secret| Record::read(&secret.json));
-        Desired { validated, effective: resolve(validated), names, facts, access, now }
+        Desired { validated, effective: resolve(validated), names, observed, access, now }
     }
 
     pub(crate) fn spec(&self) -> &'a ClusterSpec {
         &self.validated.cluster().spec
     }
 
-    /// Whether the cluster is deleted and ends. A protected one goes on as ever, because a deletion cannot be taken back;
-    /// but not where Kubernetes itself takes its children away, and would again.
-    pub(crate) fn ends(&self) -> bool {
-        let cluster = &self.facts.cluster;
-        let is_held = cluster.finalizers.contains(FINALIZER) && !cluster.finalizers.contains(FOREGROUND);
-        cluster.deleting && !(self.spec().deletion.protection && is_held)
+    /// Whether the cluster is being deleted and must be torn down.
+    ///
+    /// A protected cluster keeps running normally, because a deletion cannot be undone. Foreground deletion overrides
+    /// the protection: Kubernetes then deletes the child resources itself, and would delete recreated ones too.
+    pub(crate) fn is_terminating(&self) -> bool {
+        let cluster = &self.observed.cluster;
+        let is_blocked_by_finalizer =
+            cluster.finalizers.contains(FINALIZER) && !cluster.finalizers.contains(FOREGROUND);
+        cluster.deleting && !(self.spec().deletion.protection && is_blocked_by_finalizer)
     }
 
     /// Whether all writes are suspended. Deletion overrides `spec.paused`: it is the later request, and would otherwise
     /// wait forever.
     pub(crate) fn is_paused(&self) -> bool {
-        self.spec().paused && !self.ends()
+        self.spec().paused && !self.is_terminating()
     }
 
     pub(crate) fn replicas_per_group(&self) -> u32 {
@@ -107,8 +110,8 @@ impl<'a> Desired<'a> {
     /// Members use the `internal` listener too, so it switches only after the access Secret has the mode. Other
     /// listeners switch immediately. Otherwise a new listener would accept plaintext until its certificate exists.
     pub(crate) fn requires_tls(&self, listener: &Listener) -> bool {
-        let told = self.access.as_ref().filter(|_| listener.name == INTERNAL);
-        told.map_or(listener.tls.mode, |record| record.posture.mode(INTERNAL)) == TlsMode::Required
+        let applied = self.access.as_ref().filter(|_| listener.name == INTERNAL);
+        applied.map_or(listener.tls.mode, |record| record.modes.mode(INTERNAL)) == TlsMode::Required
     }
 
     pub(crate) fn validity_s(&self) -> i64 {
@@ -123,7 +126,7 @@ impl<'a> Desired<'a> {
     pub(crate) fn listeners(&self) -> impl Iterator<Item = (&'a Listener, i32)> {
         (NAME_SERVER..)
             .zip(&self.spec().listeners)
-            .map(|(usual, listener)| (listener, listener.name_server_port.unwrap_or(usual)))
+            .map(|(default_port, listener)| (listener, listener.name_server_port.unwrap_or(default_port)))
     }
 
     /// Returns the name server port for brokers and in-cluster clients.

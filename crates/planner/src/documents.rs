@@ -34,8 +34,8 @@ mod topics;
 mod users;
 
 pub use claims::Claims;
-pub use facts::{
-    Backlog, Cluster, Facts, Group, Master, Password, Questions, Rights, Rule, Tables, Topic, User,
+pub use observed::{
+    Acl, Backlog, Cluster, Group, Master, Password, PlanInput, Queries, Rule, Tables, Topic, User,
 };
 pub use outcome::{Outcome, Reason, SecretChange};
 
@@ -59,7 +59,7 @@ pub struct Plan {
     /// One for each document, in the same order.
     pub outcomes: Vec<Outcome>,
     /// Delay until the next reconcile, unless an event triggers one earlier.
-    pub again: Duration,
+    pub requeue_after: Duration,
 }
 
 /// One change on one master.
@@ -82,10 +82,10 @@ pub enum Change {
 
 impl Plan {
     /// Marks the outcomes that depend on a failed call as failed.
-    pub fn failed(&mut self, entity: &Entity, why: &str) {
+    pub fn mark_failed(&mut self, entity: &Entity, why: &str) {
         let concerned = self.outcomes.iter_mut().filter(|outcome| outcome.manages.as_ref() == Some(entity));
         concerned.for_each(|outcome| outcome.fail(why));
-        self.again = self.again.min(Reason::Failed.again());
+        self.requeue_after = self.requeue_after.min(Reason::Failed.requeue_after());
     }
 
     /// Returns the topics to delete from the name servers after the calls are made.
@@ -99,35 +99,35 @@ impl Plan {
 }
 
 /// Plans all documents. `generate_password` returns a random password of the given length.
-pub fn plan(facts: &Facts, now: Timestamp, draw: &mut dyn FnMut(usize) -> String) -> Plan {
-    let (claims, admissions) = claims::admit(facts);
+pub fn plan(input: &PlanInput, now: Timestamp, generate_password: &mut dyn FnMut(usize) -> String) -> Plan {
+    let (claims, admissions) = claims::admit(input);
     let owners = json!({ "topics": {}, "groups": {}, "users": {} });
-    let mut plan = Plan { claims, owners, calls: Vec::new(), outcomes: Vec::new(), again: RESYNC };
-    for (document, admission) in facts.documents.iter().zip(admissions) {
-        let mut look = Look::new(facts, document, now);
+    let mut plan = Plan { claims, owners, calls: Vec::new(), outcomes: Vec::new(), requeue_after: RESYNC };
+    for (document, admission) in input.documents.iter().zip(admissions) {
+        let mut comparison = Comparison::new(input, document, now);
         match admission {
-            Ok(()) => look.compare(&plan.claims, draw),
-            Err((reason, why)) => look.outcome.say(reason, why),
+            Ok(()) => comparison.compare(&plan.claims, generate_password),
+            Err((reason, why)) => comparison.outcome.set_reason(reason, why),
         }
-        let (outcome, calls) = look.conclude();
+        let (outcome, calls) = comparison.finish();
         if let Some(entity) = outcome.manages.as_ref().filter(|_| !outcome.release) {
             plan.owners[format!("{}s", entity.kind.noun())][&entity.name] = json!(document.path());
         }
-        plan.again = plan.again.min(outcome.again);
+        plan.requeue_after = plan.requeue_after.min(outcome.requeue_after);
         plan.calls.extend(calls);
         plan.outcomes.push(outcome);
     }
-    let revoked = claims::revoke(facts, &plan.claims, &plan.calls);
+    let revoked = claims::revoke(input, &plan.claims, &plan.calls);
     plan.calls.extend(revoked);
-    if facts.unreached().is_some() {
-        plan.again = plan.again.min(Reason::ClusterNotReady.again());
+    if input.unreachable_reason().is_some() {
+        plan.requeue_after = plan.requeue_after.min(Reason::ClusterNotReady.requeue_after());
     }
     plan
 }
 
 /// State of the comparison of one document with the masters.
-struct Look<'a> {
-    facts: &'a Facts,
+struct Comparison<'a> {
+    input: &'a PlanInput,
     document: &'a Document,
     entity: Entity,
     now: Timestamp,
@@ -136,35 +136,35 @@ struct Look<'a> {
     outcome: Outcome,
 }
 
-impl<'a> Look<'a> {
-    fn new(facts: &'a Facts, document: &'a Document, now: Timestamp) -> Self {
+impl<'a> Comparison<'a> {
+    fn new(input: &'a PlanInput, document: &'a Document, now: Timestamp) -> Self {
         let (entity, outcome) = (document.entity(), Outcome::new(document));
-        Look { facts, document, entity, now, calls: Vec::new(), differences: Vec::new(), outcome }
+        Comparison { input, document, entity, now, calls: Vec::new(), differences: Vec::new(), outcome }
     }
 
-    fn compare(&mut self, claims: &Claims, draw: &mut dyn FnMut(usize) -> String) {
+    fn compare(&mut self, claims: &Claims, generate_password: &mut dyn FnMut(usize) -> String) {
         let document = self.document;
         self.outcome.manages = document.is_managed().then(|| self.entity.clone());
         if let Some(problem) = &document.problem {
-            return self.outcome.say(Reason::Invalid, problem.clone());
+            return self.outcome.set_reason(Reason::Invalid, problem.clone());
         }
         if document.deleting && !document.reclaims() {
             return;
         }
         // Wait for all masters: after a partial deletion the entity would remain on some of them without a document.
-        let needs_all = document.deleting || self.facts.reached().next().is_none();
-        if needs_all && self.facts.unreached().is_some() {
+        let needs_all = document.deleting || self.input.reachable_masters().next().is_none();
+        if needs_all && self.input.unreachable_reason().is_some() {
             return;
         }
         match &document.spec {
             Spec::Topic(spec) => topics::compare(self, spec),
             Spec::Group(spec) => groups::compare(self, spec),
-            Spec::User(spec) => users::compare(self, spec, claims, draw),
+            Spec::User(spec) => users::compare(self, spec, claims, generate_password),
         }
     }
 
     /// Records the differences and plans `change` on the master. Does nothing if there are no differences.
-    fn correct(&mut self, master: &Master, differences: Vec<String>, change: Change) {
+    fn plan_update(&mut self, master: &Master, differences: Vec<String>, change: Change) {
         if !differences.is_empty() {
             self.differences.push(format!("{}: {}", master.name, differences.join(", ")));
             self.calls.push(Call { master: master.index, entity: self.entity.clone(), change });
@@ -172,33 +172,34 @@ impl<'a> Look<'a> {
     }
 
     fn delete(&mut self) {
-        for (master, _) in self.facts.reached().filter(|(_, tables)| tables.has(&self.entity)) {
+        for (master, _) in self.input.reachable_masters().filter(|(_, tables)| tables.has(&self.entity)) {
             self.calls.push(Call {
                 master: master.index,
                 entity: self.entity.clone(),
                 change: Change::Delete,
             });
         }
-        self.outcome.say(Reason::Deleted, format!("{} is deleted", self.entity));
+        self.outcome.set_reason(Reason::Deleted, format!("{} is deleted", self.entity));
     }
 
-    fn conclude(self) -> (Outcome, Vec<Call>) {
-        let Look { facts, document, mut calls, differences, mut outcome, .. } = self;
+    fn finish(self) -> (Outcome, Vec<Call>) {
+        let Comparison { input, document, mut calls, differences, mut outcome, .. } = self;
         let before = Reason::of(document);
         if !document.is_managed() {
             calls.clear();
             if let Some(first) = differences.first().filter(|_| outcome.reason.is_ready()) {
-                outcome.say(Reason::Drift, format!("{first}; set management to Managed to correct it"));
+                outcome
+                    .set_reason(Reason::Drift, format!("{first}; set management to Managed to correct it"));
             }
-            outcome.note_drift(differences);
+            outcome.record_drift(differences);
         } else if before == Some(Reason::InSync) && !differences.is_empty() {
-            outcome.note_drift(differences);
+            outcome.record_drift(differences);
         }
-        if let Some(why) = facts.unreached().filter(|_| outcome.reason.is_ready()) {
+        if let Some(why) = input.unreachable_reason().filter(|_| outcome.reason.is_ready()) {
             // Keep a ready status. Otherwise every master restart would rewrite every status twice.
             outcome.keeps_status =
                 before.is_some_and(Reason::is_ready) && calls.is_empty() && !document.deleting;
-            outcome.say(Reason::ClusterNotReady, why);
+            outcome.set_reason(Reason::ClusterNotReady, why);
         }
         let waits = document.reclaims()
             && !matches!(outcome.reason, Reason::Deleted | Reason::Conflict | Reason::NotAllowed);
@@ -208,8 +209,8 @@ impl<'a> Look<'a> {
 }
 
 /// Describes how a field differs, or returns `None` if the values are equal.
-fn difference<T: PartialEq + std::fmt::Display>(field: &str, found: T, wanted: T) -> Option<String> {
-    (found != wanted).then(|| format!("{field} is {found} instead of {wanted}"))
+fn difference<T: PartialEq + std::fmt::Display>(field: &str, observed: T, desired: T) -> Option<String> {
+    (observed != desired).then(|| format!("{field} is {observed} instead of {desired}"))
 }
 
 fn missing() -> Vec<String> {

@@ -36,9 +36,9 @@ pub(crate) const SLOWEST_START: Duration = Duration::from_secs(120);
 
 /// The result of a dry run.
 #[derive(Debug, Clone, Default)]
-pub struct Rehearsal {
+pub struct DryRun {
     /// Executed steps and waits, in order.
-    pub moments: Vec<Moment>,
+    pub timeline: Vec<TimelineEntry>,
     /// Write pauses of broker groups, in order of their start.
     pub pauses: Vec<Pause>,
     /// Waits that remain at the end: they need an administrator, or they timed out.
@@ -46,15 +46,15 @@ pub struct Rehearsal {
     /// Limitations of failover, TLS and access control in this cluster.
     pub limits: Vec<String>,
     /// The observed state at the end.
-    pub after: Facts,
+    pub after: Observed,
 }
 
 /// An entry in the timeline of a dry run.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Moment {
+pub enum TimelineEntry {
     Step(Step),
     /// A wait, recorded only when it first appears.
-    Waits(Waiting),
+    Wait(Waiting),
 }
 
 /// A period in which a writable group does not accept messages.
@@ -64,38 +64,38 @@ pub struct Pause {
     /// The pods whose restarts block writes during the pause.
     pub restarts: Vec<String>,
     /// Whether another group is writable throughout, so that producers can use it.
-    pub others_take: bool,
+    pub others_writable: bool,
     /// Whether the group becomes writable again.
     pub ends: bool,
 }
 
 /// Returns the observed state of a cluster that was created from this manifest and has converged.
-pub fn settled(validated: &Validated, operator: &OperatorSettings, now: Timestamp) -> Facts {
-    rehearse(validated, &new_cluster(validated, operator), now).after
+pub fn settled(validated: &Validated, operator: &OperatorSettings, now: Timestamp) -> Observed {
+    simulate(validated, &new_cluster(validated, operator), now).after
 }
 
 /// Returns the observed state of a Kubernetes that contains only the `RocketMQCluster` object.
-pub fn new_cluster(validated: &Validated, operator: &OperatorSettings) -> Facts {
-    let node = NodeFacts {
+pub fn new_cluster(validated: &Validated, operator: &OperatorSettings) -> Observed {
+    let node = ObservedNode {
         external_ip: Some("198.51.100.1".to_owned()),
         internal_ip: Some("192.0.2.1".to_owned()),
-        ..NodeFacts::default()
+        ..ObservedNode::default()
     };
-    let class = StorageClassFacts { can_expand: true, is_default: true };
-    Facts {
+    let class = ObservedStorageClass { can_expand: true, is_default: true };
+    Observed {
         operator: operator.clone(),
-        cluster: ClusterFacts {
+        cluster: ObservedCluster {
             name: validated.name().to_owned(),
             namespace: validated.cluster().metadata.namespace.clone().unwrap_or_else(|| "default".to_owned()),
             uid: "rehearsal".to_owned(),
             resource_version: "1".to_owned(),
             generation: 1,
             annotations: validated.cluster().metadata.annotations.clone().unwrap_or_default(),
-            ..ClusterFacts::default()
+            ..ObservedCluster::default()
         },
-        nodes: Answer::Known(BTreeMap::from([(stage::NODE.to_owned(), node)])),
-        storage_classes: Answer::Known(BTreeMap::from([(stage::STORAGE_CLASS.to_owned(), class)])),
-        ..Facts::default()
+        nodes: Observation::Known(BTreeMap::from([(simulator::NODE.to_owned(), node)])),
+        storage_classes: Observation::Known(BTreeMap::from([(simulator::STORAGE_CLASS.to_owned(), class)])),
+        ..Observed::default()
     }
 }
 
@@ -104,19 +104,19 @@ pub fn rehearse(validated: &Validated, facts: &Facts, now: Timestamp) -> Rehears
     let mut stage = Stage::new(validated, facts.clone(), now);
     let mut notes = Notes::default();
     let mut idle = Duration::ZERO;
-    let mut look = LOOK;
-    for _ in 0..MOST_LOOKS {
-        stage.tick();
-        let plan = plan(validated, &stage.facts(), stage.now);
-        notes.look_at(&stage, &plan.steps, &plan.waiting);
-        let nothing = plan.steps.is_empty() && !stage.is_about_to_change();
+    let mut interval = RECONCILE_INTERVAL;
+    for _ in 0..MAX_RECONCILES {
+        simulator.tick();
+        let plan = plan(validated, &simulator.observed(), simulator.now);
+        recorder.record(&simulator, &plan.steps, &plan.waiting);
+        let is_idle = plan.steps.is_empty() && !simulator.is_about_to_change();
         let approval = plan.waiting.iter().any(|waiting| waiting.reason == "AwaitingApproval");
         let rollout = plan.status.rollout.as_ref().map(|rollout| rollout.id.clone());
         for step in &plan.steps {
-            stage.take(step);
+            simulator.execute(step);
         }
         if !plan.steps.iter().any(|step| matches!(step.action, Action::RecordStatus(_))) {
-            stage.world.cluster.status = plan.status;
+            simulator.kubernetes.cluster.status = plan.status;
         }
         notes.waiting = plan.waiting;
         if !nothing {
@@ -134,9 +134,9 @@ pub fn rehearse(validated: &Validated, facts: &Facts, now: Timestamp) -> Rehears
             if idle > longest {
                 break;
             }
-            look = (look * 2).min(LONGEST_LOOK);
+            interval = (interval * 2).min(MAX_RECONCILE_INTERVAL);
         }
-        stage.pass(look);
+        simulator.advance(interval);
     }
     let gaps = gaps(&validated.cluster().spec).unwrap_or_default();
     Rehearsal { limits: [limits(validated), gaps].concat(), ..notes.finish(stage) }
@@ -145,88 +145,95 @@ pub fn rehearse(validated: &Validated, facts: &Facts, now: Timestamp) -> Rehears
 fn limits(validated: &Validated) -> Vec<String> {
     let effective = manifest::resolve(validated);
     let Some(controllers) = effective.controllers else { return Vec::new() };
-    let listeners = validated.cluster().spec.listeners.iter().filter(|listener| !can_turn(listener));
+    let listeners = validated.cluster().spec.listeners.iter().filter(|listener| !can_redirect(listener));
     let of_listeners = listeners.map(|listener| {
         format!(
-            "addresses of listener {} ({:?}) cannot be turned: when a master's pod or node is lost, its clients wait up to 30 s \
+            "addresses of listener {} ({:?}) cannot be redirected: when a master's pod or node is lost, its clients wait up to 30 s \
              for new routes",
             listener.name, listener.kind
         )
     });
-    let of_floor = match controllers.min_in_sync_replicas {
-        floor if floor == effective.brokers.replicas_per_group => Some(
-            "minInSyncReplicas equals replicasPerGroup: a group takes no messages while any member is away",
+    let of_min_in_sync = match controllers.min_in_sync_replicas {
+        min_in_sync if min_in_sync == effective.brokers.replicas_per_group => Some(
+            "minInSyncReplicas equals replicasPerGroup: a group takes no messages while any member is unavailable",
         ),
-        1 => Some("minInSyncReplicas is 1: a master that has lost its slaves acknowledges what only it has"),
+        1 => Some(
+            "minInSyncReplicas is 1: a master that has lost its slaves acknowledges unreplicated messages",
+        ),
         _ => None,
     };
     let alone = (controllers.replicas == 1)
-        .then_some("there is one controller: while it is away no master is replaced");
-    of_listeners.chain(of_floor.into_iter().chain(alone).map(str::to_owned)).collect()
+        .then_some("there is one controller: no failover is possible while it is unavailable");
+    of_listeners.chain(of_min_in_sync.into_iter().chain(alone).map(str::to_owned)).collect()
 }
 
 /// Collects the timeline and the write pauses of a dry run.
 #[derive(Default)]
-struct Notes {
-    moments: Vec<Moment>,
-    told: BTreeSet<Waiting>,
+struct Recorder {
+    timeline: Vec<TimelineEntry>,
+    reported: BTreeSet<Waiting>,
     /// Groups that were writable at the previous reconcile.
-    taking: BTreeSet<u32>,
+    writable: BTreeSet<u32>,
     /// Index in `pauses` of each group's ongoing pause.
     open: BTreeMap<u32, usize>,
     pauses: Vec<Pause>,
     waiting: Vec<Waiting>,
 }
 
-impl Notes {
-    fn look_at(&mut self, stage: &Stage, steps: &[Step], waiting: &[Waiting]) {
-        self.look_at_groups(stage, steps);
+impl Recorder {
+    fn record(&mut self, simulator: &Simulator, steps: &[Step], waiting: &[Waiting]) {
+        self.record_pauses(simulator, steps);
         for waiting in waiting {
-            if self.told.insert(without_numbers(waiting)) {
-                self.moments.push(Moment::Waits(waiting.clone()));
+            if self.reported.insert(without_numbers(waiting)) {
+                self.timeline.push(TimelineEntry::Wait(waiting.clone()));
             }
         }
-        self.moments.extend(steps.iter().cloned().map(Moment::Step));
+        self.timeline.extend(steps.iter().cloned().map(TimelineEntry::Step));
     }
 
-    fn look_at_groups(&mut self, stage: &Stage, steps: &[Step]) {
-        let taking = stage.groups_that_take();
+    fn record_pauses(&mut self, simulator: &Simulator, steps: &[Step]) {
+        let writable = simulator.writable_groups();
         let restarting = |group: u32| {
             steps.iter().find_map(|step| match &step.action {
-                Action::Evict { pod, .. } | Action::DeletePod { pod, .. } if stage.waits_for(group, pod) => {
+                Action::Evict { pod, .. } | Action::DeletePod { pod, .. }
+                    if simulator.writes_depend_on(group, pod) =>
+                {
                     Some(pod.clone())
                 }
-                Action::Apply { .. } if step.event == Some(MIGRATES) => stage.stopped_by(group, &step.action),
+                Action::Apply { .. } if step.event == Some(MIGRATION_EVENT) => {
+                    simulator.stopped_by(group, &step.action)
+                }
                 _ => None,
             })
         };
         // A group stops accepting writes if it restarts in this reconcile or became unwritable since the previous one.
         let stops: BTreeSet<u32> = self
-            .taking
+            .writable
             .iter()
             .copied()
-            .filter(|group| !taking.contains(group) || restarting(*group).is_some())
+            .filter(|group| !writable.contains(group) || restarting(*group).is_some())
             .collect();
         for group in &stops {
-            if !self.open.contains_key(group) && stage.is_active(*group) {
+            if !self.open.contains_key(group) && simulator.is_active(*group) {
                 self.open.insert(*group, self.pauses.len());
                 self.pauses.push(Pause {
                     group: *group,
                     restarts: Vec::new(),
-                    others_take: true,
+                    others_writable: true,
                     ends: false,
                 });
             }
         }
-        for (group, place) in self.open.clone() {
-            let pause = &mut self.pauses[place];
+        for (group, position) in self.open.clone() {
+            let pause = &mut self.pauses[position];
             pause.restarts.extend(restarting(group));
-            let resumed = taking.contains(&group) && restarting(group).is_none() && !stops.contains(&group);
+            let resumed = writable.contains(&group) && restarting(group).is_none() && !stops.contains(&group);
             if resumed {
                 pause.ends = true;
                 self.open.remove(&group);
             } else {
-                pause.others_take &= taking.iter().any(|other| *other != group && !stops.contains(other));
+                pause.others_writable &=
+                    writable.iter().any(|other| *other != group && !stops.contains(other));
             }
         }
         self.taking = taking;
@@ -255,8 +262,8 @@ fn without_numbers(waiting: &Waiting) -> Waiting {
 }
 
 /// Whether a member has been unready for so long that it is assumed to be unable to start.
-fn is_slow(since: Option<Timestamp>, now: Timestamp) -> bool {
-    since.is_some_and(|since| elapsed(since, now) > SLOWEST_START)
+fn start_timed_out(since: Option<Timestamp>, now: Timestamp) -> bool {
+    since.is_some_and(|since| elapsed(since, now) > START_TIMEOUT)
 }
 
 #[cfg(test)]

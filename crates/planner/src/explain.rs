@@ -20,8 +20,8 @@ use crate::{faults, manual};
 mod objects;
 
 /// The Kubernetes objects that a diagnosis is based on.
-pub struct Seen<'a> {
-    pub cluster: &'a ClusterFacts,
+pub struct ExplainInput<'a> {
+    pub cluster: &'a ObservedCluster,
     pub pods: &'a [Pod],
     pub claims: &'a [PersistentVolumeClaim],
     /// The cluster's StatefulSets.
@@ -33,7 +33,7 @@ pub struct Seen<'a> {
     /// The operator's Lease, if it could be read.
     pub lease: Option<Lease>,
     /// All known clusters. Needed only if [`waits_for_others`] is true.
-    pub others: &'a [ClusterFacts],
+    pub others: &'a [ObservedCluster],
 }
 
 /// The diagnosis of a cluster.
@@ -67,7 +67,7 @@ pub struct Finding {
 }
 
 /// How long the Lease may be overdue before the operator is reported as down. Allows for clock skew.
-const LATE_S: i64 = 30;
+const LEASE_GRACE_S: i64 = 30;
 
 /// Finds everything that is not as it should be.
 pub fn explain(seen: &Seen, now: Timestamp) -> Explanation {
@@ -79,16 +79,16 @@ pub fn explain(seen: &Seen, now: Timestamp) -> Explanation {
     let deletion_waits = cluster.deleting && !of_now;
     // The previous state of a cluster that is being deleted is irrelevant.
     if !deletion_waits {
-        let causes = objects::findings(seen);
-        let conditions = of_conditions(cluster, &causes);
+        let causes = objects::findings(input);
+        let conditions = condition_findings(cluster, &causes);
         findings.extend(causes);
-        findings.extend(restarts_first(cluster, seen.others));
+        findings.extend(blocking_rollouts(cluster, input.others));
         // A condition shows only one fault. Add the other faults without repeating that one.
-        let others = of_faults(cluster).into_iter().filter(|fault| {
-            !conditions.iter().any(|said| {
-                said.reason == fault.reason
-                    && said.message.contains(&fault.message)
-                    && (fault.what == LOSSY || fault.is_about(&said.message))
+        let others = fault_findings(cluster).into_iter().filter(|fault| {
+            !conditions.iter().any(|reported| {
+                reported.reason == fault.reason
+                    && reported.message.contains(&fault.message)
+                    && (fault.what == LOSSY_FAILOVER_FIELD || fault.is_about(&reported.message))
             })
         });
         let others = Vec::from_iter(others);
@@ -96,10 +96,10 @@ pub fn explain(seen: &Seen, now: Timestamp) -> Explanation {
         findings.extend(others);
     }
     let headline = match ready {
-        _ if deletion_waits => "it is deleted and still there: its deletion waits".to_owned(),
+        _ if deletion_waits => "it is marked for deletion, and the deletion is pending".to_owned(),
         _ if is_ready => "it is ready: everything is as the manifest says and in sync".to_owned(),
-        None => "nothing is reported of it yet".to_owned(),
-        Some(_) if !of_now => "what is reported is not about the manifest as it is now".to_owned(),
+        None => "it has no status yet".to_owned(),
+        Some(_) if !is_current => "its status does not reflect the current manifest".to_owned(),
         Some(ready) => format!("it is not ready ({}): {}", ready.reason, ready.message),
     };
     Explanation { cluster: cluster.name.clone(), ready: is_ready, headline, findings }
@@ -111,18 +111,18 @@ pub fn of_manifest(loaded: &Result<Validated, Problems>) -> Explanation {
         Ok(manifest) => Explanation {
             cluster: manifest.name().to_owned(),
             ready: true,
-            headline: "the manifest is accepted: all checks pass that need no look at a running cluster"
+            headline: "the manifest is accepted: all checks that do not need a running cluster pass"
                 .to_owned(),
             findings: Vec::new(),
         },
         Err(problems) => {
             let finding = |problem: &manifest::Problem| {
-                of_reason("SpecAccepted=False", problem.reason.as_str(), &problem.to_string())
+                finding_for_reason("SpecAccepted=False", problem.reason.as_str(), &problem.to_string())
             };
             Explanation {
                 cluster: "the manifest".to_owned(),
                 ready: false,
-                headline: "it is not accepted; a cluster that runs would be left as it is".to_owned(),
+                headline: "it is not accepted; a running cluster would be left unchanged".to_owned(),
                 findings: problems.0.iter().map(finding).collect(),
             }
         }
@@ -138,30 +138,31 @@ fn of_operator(seen: &Seen, now: Timestamp) -> Vec<Finding> {
     let cluster = seen.cluster;
     let mut findings = Vec::new();
     let (label, value) = OPERATOR;
-    let look = format!("look at its pods: kubectl get pods -A -l {label}={value}");
+    let check_pods = format!("check its pods: kubectl get pods -A -l {label}={value}");
     let observed = cluster.status.observed_generation;
     let waits = observed != Some(cluster.generation);
-    if let Some((lease, late)) = seen.lease.as_ref().and_then(|lease| Some((lease, overdue_s(lease, now)?))) {
+    if let Some((lease, late)) = input.lease.as_ref().and_then(|lease| Some((lease, overdue_s(lease, now)?)))
+    {
         let name = |part: &Option<String>| part.clone().unwrap_or_default();
         findings.push(Finding {
             what: format!("Lease {}/{}", name(&lease.metadata.namespace), name(&lease.metadata.name)),
             reason: "OperatorDown".to_owned(),
-            message: format!("no operator has renewed its lease for {late} s more than it lasts"),
-            means: "The cluster goes on without it; nothing is repaired and no change is taken up."
+            message: format!("the operator's lease expired {late} s ago"),
+            means: "The cluster keeps running without the operator, but nothing is repaired and no change is applied."
                 .to_owned(),
-            action: look.clone(),
+            action: check_pods.clone(),
             link: None,
         });
     }
     let paused = cluster.status.conditions.iter().any(|condition| condition.kind == "Paused");
     if cluster.deleting && waits {
-        findings.push(deletion_waits(cluster, &look));
+        findings.push(pending_deletion(cluster, &check_pods));
     } else if waits && !paused {
         let message = match observed {
-            None => "no operator has looked at this cluster yet".to_owned(),
+            None => "no operator has reconciled this cluster yet".to_owned(),
             Some(observed) => {
                 format!(
-                    "the manifest is at generation {}, what was written and told is of {observed}",
+                    "the manifest is at generation {}, the last applied generation is {observed}",
                     cluster.generation
                 )
             }
@@ -170,9 +171,9 @@ fn of_operator(seen: &Seen, now: Timestamp) -> Vec<Finding> {
             what: "observedGeneration".to_owned(),
             reason: "NotObserved".to_owned(),
             message,
-            means: "What is reported below may be old.".to_owned(),
+            means: "The status below may be stale.".to_owned(),
             action: format!(
-                "wait a few seconds; if it stays so, {look}, and whether it watches this namespace"
+                "wait a few seconds; if this persists, {check_pods}, and whether it watches this namespace"
             ),
             link: None,
         });
@@ -182,38 +183,42 @@ fn of_operator(seen: &Seen, now: Timestamp) -> Vec<Finding> {
 
 /// Explains a pending deletion. A cluster exists until all of its finalizers are removed, and only the operator removes
 /// its own.
-fn deletion_waits(cluster: &ClusterFacts, look: &str) -> Finding {
+fn pending_deletion(cluster: &ObservedCluster, check_pods: &str) -> Finding {
     let finalizers: Vec<&str> = cluster.finalizers.iter().map(String::as_str).collect();
     let remedy = match cluster.finalizers.contains(FINALIZER) {
         true => format!(
-            "{look}; one that runs, or is installed again, takes the cluster down within seconds. Only if none will: \
-             kubectl patch rktmq NAME -n {} --type merge -p '{{\"metadata\":{{\"finalizers\":null}}}}' lets it go at once; its \
-             volumes stay",
+            "{check_pods}; a running or reinstalled operator deletes the cluster within seconds. Only if no operator will run again: \
+             kubectl patch rktmq NAME -n {} --type merge -p '{{\"metadata\":{{\"finalizers\":null}}}}' deletes it immediately; its \
+             volumes are retained",
             cluster.namespace
         ),
-        false => "whoever has set these finalizers has to take them away".to_owned(),
+        false => "the controllers that added these finalizers must remove them".to_owned(),
     };
     Finding {
         what: "deletionTimestamp".to_owned(),
         reason: "DeletionWaits".to_owned(),
-        message: format!("no operator has taken the deletion up yet; it waits for {}", finalizers.join(", ")),
-        means: "kubectl delete waits as long. Members go on until an operator stops them.".to_owned(),
+        message: format!(
+            "no operator has processed the deletion yet; it waits for {}",
+            finalizers.join(", ")
+        ),
+        means: "kubectl delete blocks until then. Members keep running until an operator stops them."
+            .to_owned(),
         action: remedy,
         link: None,
     }
 }
 
 /// Whether a cluster's rolling restart is waiting for the restarts of other clusters.
-pub fn waits_for_others(cluster: &ClusterFacts) -> bool {
+pub fn waits_for_others(cluster: &ObservedCluster) -> bool {
     cluster.status.conditions.iter().any(|condition| condition.message.contains(OTHERS_FIRST))
 }
 
 /// Returns a finding for each cluster whose rolling restart this cluster is waiting for.
-fn restarts_first(cluster: &ClusterFacts, others: &[ClusterFacts]) -> Vec<Finding> {
+fn blocking_rollouts(cluster: &ObservedCluster, others: &[ObservedCluster]) -> Vec<Finding> {
     if !waits_for_others(cluster) {
         return Vec::new();
     }
-    let restarts = |other: &&ClusterFacts| {
+    let restarts = |other: &&ObservedCluster| {
         let itself = (&other.namespace, &other.name) == (&cluster.namespace, &cluster.name);
         !itself && other.status.rollout.is_some() && !waits_for_others(other)
     };
@@ -222,12 +227,12 @@ fn restarts_first(cluster: &ClusterFacts, others: &[ClusterFacts]) -> Vec<Findin
         Finding {
             what: format!("RocketMQCluster {}/{}", other.namespace, other.name),
             reason: "RestartsFirst".to_owned(),
-            message: progress.map_or_else(|| "its pods restart".to_owned(), |said| said.message.clone()),
-            means: "An operator restarts pods of few clusters at a time; the next one's turn comes when all members are \
-                    back, or when nothing has come of it for five minutes."
+            message: progress.map_or_else(|| "its pods restart".to_owned(), |reported| reported.message.clone()),
+            means: "The operator restarts only a few clusters at a time; the next one starts when all members are \
+                    back, or after five minutes without progress."
                 .to_owned(),
             action: format!(
-                "wait; if it stands still, mend that cluster or set its manifest back: kubectl describe rktmq {} -n {}",
+                "wait; if it makes no progress, fix that cluster or revert its manifest: kubectl describe rktmq {} -n {}",
                 other.name, other.namespace
             ),
             link: None,
@@ -236,14 +241,14 @@ fn restarts_first(cluster: &ClusterFacts, others: &[ClusterFacts]) -> Vec<Findin
     others.iter().filter(restarts).map(finding).collect()
 }
 
-const LOSSY: &str = "status.lossyFailover";
+const LOSSY_FAILOVER_FIELD: &str = "status.lossyFailover";
 
 /// Returns findings for the warnings that brokers report and for a failover that may have lost messages.
-fn of_faults(cluster: &ClusterFacts) -> Vec<Finding> {
+fn fault_findings(cluster: &ObservedCluster) -> Vec<Finding> {
     let lossy = cluster.status.lossy_failover.iter();
-    let mut findings = Vec::from_iter(
-        lossy.map(|lossy| of_reason(LOSSY, faults::POSSIBLE_LOSS, &faults::describe_loss(lossy))),
-    );
+    let mut findings = Vec::from_iter(lossy.map(|lossy| {
+        finding_for_reason(LOSSY_FAILOVER_FIELD, faults::POSSIBLE_LOSS, &faults::describe_loss(lossy))
+    }));
     for member in cluster.status.brokers.group_statuses.iter().flat_map(|group| &group.members) {
         let mut own: Vec<Finding> = Vec::new();
         // The first part of an unready member's message is the reason why it is not ready.
@@ -251,8 +256,8 @@ fn of_faults(cluster: &ClusterFacts) -> Vec<Finding> {
             member.message.iter().flat_map(|message| message.split("; ")).skip(usize::from(!member.ready));
         for part in parts {
             match (faults::parse(part), own.last_mut()) {
-                (Some((reason, words)), _) => {
-                    own.push(of_reason(&format!("Pod {}", member.pod), reason, words))
+                (Some((reason, details)), _) => {
+                    own.push(finding_for_reason(&format!("Pod {}", member.pod), reason, details))
                 }
                 (None, Some(last)) => last.message = format!("{}; {part}", last.message),
                 (None, None) => {}
@@ -268,13 +273,13 @@ fn overdue_s(lease: &Lease, now: Timestamp) -> Option<i64> {
     let spec = lease.spec.as_ref()?;
     let renewed = spec.renew_time.as_ref()?.0.as_second();
     let overdue = now.as_second() - renewed - i64::from(spec.lease_duration_seconds.unwrap_or(0));
-    (overdue > LATE_S).then_some(overdue)
+    (overdue > LEASE_GRACE_S).then_some(overdue)
 }
 
 /// Returns findings for unhealthy conditions, causes before effects. `Ready` is included only if no other condition has
 /// the same information. Conditions that `causes` already explain are omitted.
-fn of_conditions(cluster: &ClusterFacts, causes: &[Finding]) -> Vec<Finding> {
-    let is_trouble = |condition: &&Condition| {
+fn condition_findings(cluster: &ObservedCluster, causes: &[Finding]) -> Vec<Finding> {
+    let is_problem = |condition: &&Condition| {
         let Condition { kind, status, reason, .. } = condition;
         match (kind.as_str(), status.as_str(), reason.as_str()) {
             ("SpecAccepted", status, reason) => status != "True" || reason != "Accepted",
@@ -311,16 +316,16 @@ fn of_conditions(cluster: &ClusterFacts, causes: &[Finding]) -> Vec<Finding> {
     }
     found.dedup_by(|later, earlier| later.reason == earlier.reason && later.message == earlier.message);
     // Omit a generic "not ready" condition if an object's finding gives the cause.
-    let is_said = |condition: &&Condition| {
+    let is_redundant = |condition: &&Condition| {
         let only_members = ["MemberNotReady", "Creating", "PodDoesNotRun", "NoPod", "NoVolume"];
         let only_members = only_members.contains(&condition.reason.as_str());
         only_members && causes.iter().any(|cause| cause.is_about(&condition.message))
     };
     let finding = |condition: &Condition| {
         let what = format!("{}={}", condition.kind, condition.status);
-        of_reason(&what, &condition.reason, &condition.message)
+        finding_for_reason(&what, &condition.reason, &condition.message)
     };
-    found.into_iter().filter(|condition| !is_said(condition)).map(finding).collect()
+    found.into_iter().filter(|condition| !is_redundant(condition)).map(finding).collect()
 }
 
 impl Finding {
@@ -331,58 +336,61 @@ impl Finding {
     }
 }
 
-fn says_the_same(ready: &Condition, other: &Condition) -> bool {
+fn is_duplicate(ready: &Condition, other: &Condition) -> bool {
     ready.reason == other.reason || ready.message == other.message || ready.message.contains(&other.message)
 }
 
 /// Replacement remedies for the reasons whose troubleshooting entry recommends `gantry explain` itself.
-const HERE: [(&str, &str); 9] = [
-    ("Blocked", "Do what the message says: it names the object and the way out."),
-    ("Creating", "Wait. If it takes more than a few minutes, mend what is named above."),
+const ACTION_OVERRIDES: [(&str, &str); 9] = [
+    ("Blocked", "Do what the message says: it names the object and the remedy."),
+    ("Creating", "Wait. If it takes more than a few minutes, fix the problems listed above."),
     (
         "GroupWithoutMaster",
-        "Mend what keeps the master's pod from running. With a fixed mode no other member takes over; the master comes back \
+        "Fix what keeps the master's pod from running. With a fixed mode no other member takes over; the master comes back \
          with its own volume. \
          In mode `Controller` bring back a member that was in sync; if all of those are lost, see the unclean election in \
          docs/day-2.md.",
     ),
     (
         "MemberNotReady",
-        "Mend what keeps its pod from running. A pod on a node that is lost comes back when the node does, or when you \
+        "Fix what keeps its pod from running. A pod on a node that is lost comes back when the node does, or when you \
          delete the node from Kubernetes.",
     ),
     (
         "NoGateway",
         "Fix what keeps their pods from running. A new gateway is ready once a name server has answered it.",
     ),
-    ("NoNameServer", "Mend what keeps their pods from running."),
+    ("NoNameServer", "Fix what keeps their pods from running."),
     (
         "NoProxy",
         "Fix what keeps their pods from running. A new proxy is ready once a name server has answered it.",
     ),
     (
         "RollingOut",
-        "Wait. If it stands still, the first pod that did not come back stops it; setting the manifest back mends it.",
+        "Wait. If it makes no progress, a restarted pod did not become ready; revert the manifest to fix it.",
     ),
     (
         "Upgrading",
-        "Wait. If it stands still, the first pod that did not come back stops it; setting `version` back mends it.",
+        "Wait. If it makes no progress, a restarted pod did not become ready; revert `version` to fix it.",
     ),
 ];
 
-fn of_reason(what: &str, reason: &str, message: &str) -> Finding {
-    let known = manual::reason(reason);
-    let here = HERE.iter().find(|(name, _)| *name == reason).map(|(_, action)| *action);
+fn finding_for_reason(what: &str, reason: &str, message: &str) -> Finding {
+    let known = reasons::reason(reason);
+    let action_override =
+        ACTION_OVERRIDES.iter().find(|(name, _)| *name == reason).map(|(_, action)| *action);
     Finding {
         what: what.to_owned(),
         reason: reason.to_owned(),
         message: message.to_owned(),
         means: known.map(|known| known.means.to_owned()).unwrap_or_default(),
-        action: here
+        action: action_override
             .or(known.map(|known| known.action))
-            .unwrap_or("this version of gantry does not know the reason; use that of the operator")
+            .unwrap_or(
+                "this version of gantry does not know the reason; use the same version as the operator",
+            )
             .to_owned(),
-        link: known.map(manual::Reason::link),
+        link: known.map(reasons::Reason::link),
     }
 }
 
@@ -420,13 +428,13 @@ mod tests {
         "2030-01-01T00:10:00Z".parse().unwrap()
     }
 
-    fn cluster(generation: i64, conditions: &[(&str, &str, &str, &str)]) -> ClusterFacts {
+    fn cluster(generation: i64, conditions: &[(&str, &str, &str, &str)]) -> ObservedCluster {
         let conditions = conditions.iter().map(|(kind, status, reason, message)| {
             json!({ "type": kind, "status": status, "reason": reason, "message": message, "lastTransitionTime": "t" })
         });
         let status = json!({ "observedGeneration": 2, "conditions": conditions.collect::<Vec<_>>() });
         let status: ClusterStatus = serde_json::from_value(status).unwrap();
-        ClusterFacts { name: "mq".to_owned(), generation, status, ..ClusterFacts::default() }
+        ObservedCluster { name: "mq".to_owned(), generation, status, ..ObservedCluster::default() }
     }
 
     fn lease(renewed: &str) -> Lease {
@@ -435,8 +443,8 @@ mod tests {
         serde_json::from_value(lease).unwrap()
     }
 
-    pub(super) fn seen(cluster: &ClusterFacts) -> Seen<'_> {
-        Seen {
+    pub(super) fn input(cluster: &ObservedCluster) -> ExplainInput<'_> {
+        ExplainInput {
             cluster,
             pods: &[],
             claims: &[],
@@ -448,8 +456,8 @@ mod tests {
         }
     }
 
-    fn explained(cluster: &ClusterFacts, lease: Option<Lease>) -> Explanation {
-        explain(&Seen { lease, ..seen(cluster) }, now())
+    fn explained(cluster: &ObservedCluster, lease: Option<Lease>) -> Explanation {
+        explain(&ExplainInput { lease, ..input(cluster) }, now())
     }
 
     fn reasons(explanation: &Explanation) -> Vec<(&str, &str)> {
@@ -466,14 +474,14 @@ mod tests {
     ];
 
     #[test]
-    fn a_cluster_that_is_well_has_no_finding() {
+    fn healthy_cluster_has_no_findings() {
         let explanation = explained(&cluster(2, &GOOD), Some(lease("2030-01-01T00:09:59.000000Z")));
         assert_eq!((explanation.ready, reasons(&explanation)), (true, vec![]));
         assert_eq!(text(&explanation), "mq: it is ready: everything is as the manifest says and in sync\n");
     }
 
     #[test]
-    fn causes_stand_before_what_follows_from_them() {
+    fn causes_are_listed_before_effects() {
         let why = "the master of group 0 is not ready: ImagePullBackOff";
         let bad = [
             ("SpecAccepted", "True", "Accepted", "all checks passed"),
@@ -489,15 +497,15 @@ mod tests {
             ("Progressing=True", "RollingOut"),
         ];
         assert_eq!((explanation.ready, reasons(&explanation)), (false, expected.to_vec()));
-        let words = text(&explanation);
-        assert!(words.starts_with(&format!("mq: it is not ready (Unavailable): {why}\n")), "{words}");
-        assert!(words.contains("more:  docs/troubleshooting.md#groupwithoutmaster\n"), "{words}");
-        assert_eq!(words.matches(why).count(), 1, "said once: {words}");
+        let details = text(&explanation);
+        assert!(details.starts_with(&format!("mq: it is not ready (Unavailable): {why}\n")), "{details}");
+        assert!(details.contains("more:  docs/troubleshooting.md#groupwithoutmaster\n"), "{details}");
+        assert_eq!(details.matches(why).count(), 1, "printed once: {details}");
     }
 
     /// A missing PriorityClass prevents all pods of a group from being created.
     #[test]
-    fn at_night_the_root_cause_is_said_first_and_nothing_twice() {
+    fn root_cause_is_listed_first_without_duplicates() {
         let why = "the master of group 0 is not ready: mq-broker-0-0 is not there";
         let bad = [
             ("Ready", "False", "Creating", why),
@@ -519,12 +527,12 @@ mod tests {
                         forbidden: no PriorityClass with name mq-high was found",
         });
         let explanation = explain(
-            &Seen {
+            &ExplainInput {
                 sets: &[set],
                 claims: &[serde_json::from_value(claim).unwrap()],
                 classes: Some(&[serde_json::from_value(class).unwrap()]),
                 events: &[serde_json::from_value(event).unwrap()],
-                ..seen(&cluster)
+                ..input(&cluster)
             },
             now(),
         );
@@ -537,7 +545,7 @@ StatefulSet mq-broker-0 NoPriorityClass
 
 Available=False GroupWithoutMaster
   means: A group takes no messages: its master is not ready. Slaves that are ready serve consumers meanwhile.
-  do:    Mend what keeps the master's pod from running. With a fixed mode no other member takes over; the master comes back \
+  do:    Fix what keeps the master's pod from running. With a fixed mode no other member takes over; the master comes back \
 with its own volume. In mode `Controller` bring back a member that was in sync; if all of those are \
              lost, see the unclean election in docs/day-2.md.
   more:  docs/troubleshooting.md#groupwithoutmaster
@@ -546,12 +554,12 @@ with its own volume. In mode `Controller` bring back a member that was in sync; 
     }
 
     #[test]
-    fn a_deletion_that_waits_for_an_operator_is_called_so() {
+    fn deletion_waiting_for_operator_is_reported() {
         let mut deleted = cluster(3, &GOOD);
         (deleted.deleting, deleted.namespace) = (true, "ns".to_owned());
         deleted.finalizers.insert(FINALIZER.to_owned());
         let explanation = explained(&deleted, None);
-        assert_eq!(explanation.headline, "it is deleted and still there: its deletion waits");
+        assert_eq!(explanation.headline, "it is marked for deletion, and the deletion is pending");
         let expected = [("deletionTimestamp", "DeletionWaits")];
         assert_eq!((explanation.ready, reasons(&explanation)), (false, expected.to_vec()));
         let message = &explanation.findings[0].message;
@@ -560,7 +568,7 @@ with its own volume. In mode `Controller` bring back a member that was in sync; 
     }
 
     #[test]
-    fn who_holds_up_a_restart_is_named() {
+    fn cluster_that_blocks_a_restart_is_named() {
         let rollout = |name: &str, message: &str| {
             let mut other = cluster(2, &[("Progressing", "True", "RollingOut", message)]);
             (other.name, other.namespace) = (name.to_owned(), "habits".to_owned());
@@ -576,31 +584,31 @@ with its own volume. In mode `Controller` bring back a member that was in sync; 
             cluster(2, &GOOD),
             shop.clone(),
         ];
-        let explanation = explain(&Seen { others: &others, ..seen(&shop) }, now());
+        let explanation = explain(&ExplainInput { others: &others, ..input(&shop) }, now());
         let expected = [("RocketMQCluster habits/a", "RestartsFirst"), ("Progressing=True", "RollingOut")];
         assert_eq!(reasons(&explanation), expected);
         assert!(explanation.findings[0].message.ends_with("a-broker-0-1 is not ready"));
     }
 
     #[test]
-    fn an_operator_that_is_down_is_said_first() {
+    fn operator_down_is_listed_first() {
         let explanation = explained(&cluster(3, &GOOD), Some(lease("2030-01-01T00:00:00.000000Z")));
         let expected = [("Lease ns/gantry-operator", "OperatorDown"), ("observedGeneration", "NotObserved")];
         assert_eq!((explanation.ready, reasons(&explanation)), (false, expected.to_vec()));
         assert_eq!(
             explanation.findings[1].message,
-            "the manifest is at generation 3, what was written and told is of 2"
+            "the manifest is at generation 3, the last applied generation is 2"
         );
         // A small clock skew is not reported as the operator being down.
         let close = (now() - 40.seconds()).to_string();
         assert!(explained(&cluster(2, &GOOD), Some(lease(&close))).ready);
         let mut new = cluster(1, &[]);
         new.status = ClusterStatus::default();
-        assert_eq!(explained(&new, None).headline, "nothing is reported of it yet");
+        assert_eq!(explained(&new, None).headline, "it has no status yet");
     }
 
     #[test]
-    fn messages_that_need_a_person_are_named_though_the_cluster_is_ready() {
+    fn broker_warnings_are_reported_for_a_ready_cluster() {
         let mut cluster = cluster(2, &GOOD);
         let member = |pod: &str, ready: bool, message: &str| json!({ "ordinal": 0, "pod": pod, "ready": ready, "message": message });
         let found = "DeadLetters: consumers of G gave up; TransactionsUndecided: no verdict";
@@ -611,20 +619,20 @@ with its own volume. In mode `Controller` bring back a member that was in sync; 
         let explanation = explained(&cluster, None);
         let expected = ["DeadLetters", "TransactionsUndecided"].map(|reason| ("Pod mq-broker-0-0", reason));
         assert_eq!((explanation.ready, reasons(&explanation)), (true, expected.to_vec()));
-        let words = text(&explanation);
-        assert!(words.contains("\n  consumers of G gave up\n  means: "), "{words}");
-        assert!(words.contains("\n  more:  docs/troubleshooting.md#deadletters\n"), "{words}");
+        let details = text(&explanation);
+        assert!(details.contains("\n  consumers of G gave up\n  means: "), "{details}");
+        assert!(details.contains("\n  more:  docs/troubleshooting.md#deadletters\n"), "{details}");
     }
 
     #[test]
-    fn every_reason_has_its_words_and_its_action() {
+    fn every_reason_has_a_description_and_an_action() {
         for (condition, reasons) in REASONS {
             for reason in *reasons {
-                let finding = of_reason(condition, reason, "");
+                let finding = finding_for_reason(condition, reason, "");
                 assert!(!finding.means.is_empty() && !finding.action.is_empty(), "{condition} {reason}");
                 assert!(
                     !finding.action.contains("gantry explain"),
-                    "{condition} {reason} sends its readers in a circle"
+                    "{condition} {reason} refers back to gantry explain"
                 );
                 assert_eq!(finding.link, Some(format!("docs/troubleshooting.md#{}", reason.to_lowercase())));
             }

@@ -17,7 +17,7 @@ pub(crate) const UNKNOWN: &str = "BrokerFault";
 pub(crate) const LOSS_REPORTED_S: i64 = 3_600;
 
 /// The faults that brokers report, most severe first: reason, alert severity, alert summary.
-pub(crate) const OF_BROKERS: [(&str, &str, &str); 8] = [
+pub(crate) const BROKER_FAULTS: [(&str, &str, &str); 8] = [
     (POSSIBLE_LOSS, "critical", "{{ $labels.pod }} has truncated confirmed messages and set them aside"),
     ("LogDamaged", "critical", "{{ $labels.pod }} has unreadable messages and has found no good copy yet"),
     ("DiskFailing", "critical", "writes to the disk of {{ $labels.pod }} fail or hang"),
@@ -62,7 +62,8 @@ pub(crate) fn all(desired: &Desired, groups: &[GroupStatus], lossy: Option<&Last
 }
 
 fn worst_first(mut found: Vec<Waiting>) -> Vec<Waiting> {
-    let rank = |reason| OF_BROKERS.iter().position(|known| known.0 == reason).unwrap_or(OF_BROKERS.len());
+    let rank =
+        |reason| BROKER_FAULTS.iter().position(|known| known.0 == reason).unwrap_or(BROKER_FAULTS.len());
     found.sort_by_key(|fault| (!fault.blocked, rank(fault.reason)));
     found
 }

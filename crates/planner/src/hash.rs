@@ -60,7 +60,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn the_hash_is_of_the_content_and_stays() {
+    fn hash_depends_only_on_content_and_is_stable() {
         assert_eq!(hash(&json!({ "a": 1, "b": [true, null] })), hash(&json!({ "b": [true, null], "a": 1 })));
         assert_ne!(hash(&json!(["ab", "c"])), hash(&json!(["a", "bc"])));
         assert_ne!(hash(&json!("1")), hash(&json!(1)));

@@ -20,52 +20,52 @@ mod deployments;
 mod written;
 
 /// Placeholder for a generated secret value, in base64.
-const DRAWN: &str = "ZHJhd24=";
+const SECRET_PLACEHOLDER: &str = "ZHJhd24=";
 
 /// The state that an API server stores for one cluster.
 #[derive(Debug, Clone)]
 pub struct Kubernetes {
-    pub cluster: ClusterFacts,
-    pub objects: BTreeMap<ObjectRef, Observed>,
-    pub pods: BTreeMap<String, PodFacts>,
-    pub claims: BTreeMap<String, ClaimFacts>,
+    pub cluster: ObservedCluster,
+    pub objects: BTreeMap<ObjectRef, ObservedObject>,
+    pub pods: BTreeMap<String, ObservedPod>,
+    pub claims: BTreeMap<String, ObservedPvc>,
     /// Default StorageClass for PVCs that name none.
     pub storage_class: String,
     pub addresses: Addresses,
     /// The last number assigned as a uid or resource version.
-    pub last: u64,
+    pub last_id: u64,
     /// Entries that the last write put into maps shared with other writers. The next write removes only these.
     written: BTreeMap<ObjectRef, Value>,
 }
 
 /// The result of executing a step.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Taken {
+pub enum StepResult {
     Done,
     /// The target has changed or was deleted since the step was planned. Nothing was done.
-    TooLate,
+    Conflict,
     /// The named PVC and the data on its volume were deleted.
-    Freed(String),
+    PvcDeleted(String),
     /// Nothing was written. The caller must perform this call on the members.
-    Asks(Errand),
+    Call(MemberCall),
 }
 
 /// A call to members that a step requires.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Errand {
+pub enum MemberCall {
     /// Applies live settings on a broker.
     Push { pod: String, properties: BTreeMap<String, String> },
     /// Copies the topics and subscription groups of other groups to a new group.
     CopyMetadata { from: Vec<u32>, to: u32 },
     /// Copies the topics and subscription groups that exist only on a draining group to the other groups.
-    HandOver { from: u32, what: OnlyHere },
+    CopyExclusiveMetadata { from: u32, what: ExclusiveMetadata },
     /// Sends a command to a controller.
-    Order { pod: String, order: Order },
+    Command { pod: String, command: ControllerCommand },
 }
 
 /// Changes made by the StatefulSet and Deployment controllers, with the names of the created pods and PVCs.
 #[derive(Debug, Default)]
-pub struct Ran {
+pub struct WorkloadChanges {
     pub pods: Vec<String>,
     pub claims: Vec<String>,
     /// Whether anything changed.
@@ -74,7 +74,7 @@ pub struct Ran {
 
 impl Kubernetes {
     /// Creates an instance that contains only the `RocketMQCluster` object.
-    pub fn new(cluster: ClusterFacts, storage_class: &str, addresses: Addresses) -> Kubernetes {
+    pub fn new(cluster: ObservedCluster, storage_class: &str, addresses: Addresses) -> Kubernetes {
         Kubernetes {
             cluster,
             objects: BTreeMap::new(),
@@ -82,36 +82,36 @@ impl Kubernetes {
             claims: BTreeMap::new(),
             storage_class: storage_class.to_owned(),
             addresses,
-            last: 0,
+            last_id: 0,
             written: BTreeMap::new(),
         }
     }
 
     /// Returns the part of the observed state that comes from the API server.
-    pub fn facts(&self) -> Facts {
-        Facts {
+    pub fn observed(&self) -> Observed {
+        Observed {
             cluster: self.cluster.clone(),
             objects: self.objects.clone(),
             pods: self.pods.values().cloned().collect(),
             claims: self.claims.values().cloned().collect(),
-            ..Facts::default()
+            ..Observed::default()
         }
     }
 
     /// Returns a new unique number for a uid or resource version.
-    pub fn fresh(&mut self) -> String {
-        self.last += 1;
-        self.last.to_string()
+    pub fn next_id(&mut self) -> String {
+        self.last_id += 1;
+        self.last_id.to_string()
     }
 
     /// Whether the cluster was deleted and has no finalizers left.
-    pub fn is_gone(&self) -> bool {
+    pub fn is_deleted(&self) -> bool {
         self.cluster.deleting && self.cluster.finalizers.is_empty()
     }
 
     /// Whether the action's preconditions, such as uid and resource version, still hold.
-    pub fn holds(&self, action: &Action) -> bool {
-        let is = |known: Option<(&String, &String)>, uid: &String, version: Option<&String>| {
+    pub fn preconditions_hold(&self, action: &Action) -> bool {
+        let matches = |known: Option<(&String, &String)>, uid: &String, version: Option<&String>| {
             known.is_some_and(|known| known.0 == uid && version.is_none_or(|read| read == known.1))
         };
         let object = |name: &ObjectRef| self.objects.get(name).map(|it| (&it.uid, &it.resource_version));
@@ -119,72 +119,75 @@ impl Kubernetes {
         let claim = |name: &String| self.claims.get(name).map(|it| (&it.uid, &it.resource_version));
         match action {
             Action::AddFinalizer => !self.cluster.deleting,
-            Action::RemoveFinalizer | Action::RecordStatus(_) => !self.is_gone(),
-            Action::Create(made) | Action::CreateSecret { object: made, .. } => {
-                !self.objects.contains_key(&made.reference)
+            Action::RemoveFinalizer | Action::RecordStatus(_) => !self.is_deleted(),
+            Action::Create(created) | Action::CreateSecret { object: created, .. } => {
+                !self.objects.contains_key(&created.reference)
             }
             Action::Apply { object: changed, uid, resource_version } => {
-                is(object(&changed.reference), uid, resource_version.as_ref())
+                matches(object(&changed.reference), uid, resource_version.as_ref())
             }
-            Action::Issue(issue) => self.holds(&issue.with(BTreeMap::new())),
-            Action::Delete { object: gone, uid } => is(object(gone), uid, None),
+            Action::WriteSecret(write) => self.preconditions_hold(&write.to_action(BTreeMap::new())),
+            Action::Delete { object: target, uid } => matches(object(target), uid, None),
             Action::OrphanStatefulSet { name, uid } => {
-                is(object(&ObjectRef::new(Kind::StatefulSet, name)), uid, None)
+                matches(object(&ObjectRef::new(Kind::StatefulSet, name)), uid, None)
             }
-            Action::PushConfig { pod, .. } | Action::Order { pod, .. } => self.pods.contains_key(pod),
-            Action::CopyMetadata { .. } | Action::HandOver { .. } => true,
-            Action::Evict { pod: gone, uid, resource_version }
-            | Action::DeletePod { pod: gone, uid, resource_version } => {
-                is(pod(gone), uid, Some(resource_version))
+            Action::PushConfig { pod, .. } | Action::Command { pod, .. } => self.pods.contains_key(pod),
+            Action::CopyMetadata { .. } | Action::CopyExclusiveMetadata { .. } => true,
+            Action::Evict { pod: target, uid, resource_version }
+            | Action::DeletePod { pod: target, uid, resource_version } => {
+                matches(pod(target), uid, Some(resource_version))
             }
-            Action::PatchPod { pod: changed, uid, .. } => is(pod(changed), uid, None),
-            Action::PatchClaim { claim: changed, uid, .. } => is(claim(changed), uid, None),
-            Action::DeleteClaim { claim: gone, uid, resource_version } => {
-                is(claim(gone), uid, resource_version.as_ref())
+            Action::PatchPod { pod: changed, uid, .. } => matches(pod(changed), uid, None),
+            Action::PatchClaim { claim: changed, uid, .. } => matches(claim(changed), uid, None),
+            Action::DeleteClaim { claim: target, uid, resource_version } => {
+                matches(claim(target), uid, resource_version.as_ref())
             }
         }
     }
 
     /// Executes an action.
-    pub fn take(&mut self, action: &Action, now: Timestamp) -> Taken {
-        if !self.holds(action) {
-            return Taken::TooLate;
+    pub fn execute(&mut self, action: &Action, now: Timestamp) -> StepResult {
+        if !self.preconditions_hold(action) {
+            return StepResult::Conflict;
         }
         match action {
             Action::AddFinalizer => {
                 self.cluster.finalizers.insert(FINALIZER.to_owned());
-                self.cluster.resource_version = self.fresh();
+                self.cluster.resource_version = self.next_id();
             }
             Action::RemoveFinalizer => {
                 self.cluster.finalizers.remove(FINALIZER);
             }
             Action::RecordStatus(status) => {
                 self.cluster.status = (**status).clone();
-                self.cluster.resource_version = self.fresh();
+                self.cluster.resource_version = self.next_id();
             }
             Action::Create(object) | Action::Apply { object, .. } => self.put(object, now),
             Action::CreateSecret { object, keys } => {
                 let mut object = object.clone();
-                keys.iter().for_each(|key| object.json["data"][*key] = json!(DRAWN));
+                keys.iter().for_each(|key| object.json["data"][*key] = json!(SECRET_PLACEHOLDER));
                 self.put(&object, now);
             }
-            Action::Issue(issue) => return self.take(&issue.rehearsed(), now),
+            Action::WriteSecret(write) => return self.execute(&write.with_placeholders(), now),
             Action::Delete { object, .. } => self.remove(object),
             Action::OrphanStatefulSet { name, .. } => {
                 self.objects.remove(&ObjectRef::new(Kind::StatefulSet, name));
             }
             Action::PushConfig { pod, properties, .. } => {
                 let (pod, properties) = (pod.clone(), properties.clone());
-                return Taken::Asks(Errand::Push { pod, properties });
+                return StepResult::Call(MemberCall::Push { pod, properties });
             }
             Action::CopyMetadata { from, to } => {
-                return Taken::Asks(Errand::CopyMetadata { from: from.clone(), to: *to });
+                return StepResult::Call(MemberCall::CopyMetadata { from: from.clone(), to: *to });
             }
-            Action::HandOver { from, what } => {
-                return Taken::Asks(Errand::HandOver { from: *from, what: what.clone() });
+            Action::CopyExclusiveMetadata { from, what } => {
+                return StepResult::Call(MemberCall::CopyExclusiveMetadata {
+                    from: *from,
+                    what: what.clone(),
+                });
             }
-            Action::Order { pod, order } => {
-                return Taken::Asks(Errand::Order { pod: pod.clone(), order: order.clone() });
+            Action::Command { pod, command } => {
+                return StepResult::Call(MemberCall::Command { pod: pod.clone(), command: command.clone() });
             }
             Action::Evict { pod, .. } | Action::DeletePod { pod, .. } => {
                 if let Some(pod) = self.pods.get_mut(pod) {
@@ -192,7 +195,7 @@ impl Kubernetes {
                 }
             }
             Action::PatchPod { pod, patch, .. } => {
-                let version = self.fresh();
+                let version = self.next_id();
                 if let Some(pod) = self.pods.get_mut(pod) {
                     merge(&mut pod.labels, &patch["metadata"]["labels"]);
                     merge(&mut pod.annotations, &patch["metadata"]["annotations"]);
@@ -202,16 +205,16 @@ impl Kubernetes {
             Action::PatchClaim { claim, patch, .. } => self.patch_claim(claim, patch),
             Action::DeleteClaim { claim, .. } => {
                 if self.delete_claim(claim) {
-                    return Taken::Freed(claim.clone());
+                    return StepResult::PvcDeleted(claim.clone());
                 }
             }
         }
-        Taken::Done
+        StepResult::Done
     }
 
     /// Applies a PVC patch. A resize completes immediately.
     fn patch_claim(&mut self, name: &str, patch: &Value) {
-        let version = self.fresh();
+        let version = self.next_id();
         let Some(claim) = self.claims.get_mut(name) else { return };
         merge(&mut claim.annotations, &patch["metadata"]["annotations"]);
         let text = |path: &str| patch.pointer(path).and_then(Value::as_str).map(str::to_owned);
@@ -237,18 +240,18 @@ impl Kubernetes {
 
     /// Removes an object. Removing a StatefulSet or Deployment also terminates its pods.
     pub fn remove(&mut self, reference: &ObjectRef) {
-        if let Some(gone) = self.objects.remove(reference).filter(|_| reference.kind == Kind::Deployment) {
-            self.selected_by(&gone.json).into_iter().for_each(|pod| pod.terminating = true);
+        if let Some(target) = self.objects.remove(reference).filter(|_| reference.kind == Kind::Deployment) {
+            self.selected_by(&target.json).into_iter().for_each(|pod| pod.terminating = true);
         }
         if reference.kind == Kind::StatefulSet {
-            let pods = self.pods.values_mut().filter(|pod| is_of(&pod.name, &reference.name));
+            let pods = self.pods.values_mut().filter(|pod| belongs_to(&pod.name, &reference.name));
             pods.for_each(|pod| pod.terminating = true);
         }
     }
 
     /// Removes a pod that has terminated. If the deletion of its PVC was pending, removes the PVC too and returns its
     /// name.
-    pub fn pod_has_gone(&mut self, name: &str) -> Option<String> {
+    pub fn remove_pod(&mut self, name: &str) -> Option<String> {
         self.pods.remove(name);
         let claim = format!("{DATA}-{name}");
         self.claims.get(&claim).filter(|claim| claim.deleting)?;
@@ -258,21 +261,21 @@ impl Kubernetes {
 
     /// Creates or updates an object.
     fn put(&mut self, object: &Object, now: Timestamp) {
-        let number = self.fresh();
+        let number = self.next_id();
         let reference = &object.reference;
         let before = self.objects.get(reference);
-        let mut json = written::over(object, before.map(|before| &before.json), self.written.get(reference));
+        let mut json = written::merge(object, before.map(|before| &before.json), self.written.get(reference));
         let uid = before.map_or_else(|| format!("uid-{number}"), |before| before.uid.clone());
         let created = before.and_then(|before| before.created).unwrap_or(now);
         if reference.kind == Kind::Service {
-            self.addresses.fill(&mut json, before.map(|before| &before.json), &reference.name, self.last);
+            self.addresses.fill(&mut json, before.map(|before| &before.json), &reference.name, self.last_id);
         }
         json["metadata"]["uid"] = json!(uid);
         json["metadata"]["resourceVersion"] = json!(number);
-        json["metadata"]["generation"] = json!(self.last);
+        json["metadata"]["generation"] = json!(self.last_id);
         json["metadata"]["creationTimestamp"] = json!(created.to_string());
         self.written.insert(reference.clone(), written::shared(&object.json));
-        self.objects.insert(reference.clone(), Observed::read(json, &self.cluster.uid));
+        self.objects.insert(reference.clone(), ObservedObject::read(json, &self.cluster.uid));
     }
 
     /// Makes the pods and claims that are missing and gives up pods that are too many. Those whose template has changed stay
@@ -287,20 +290,20 @@ impl Kubernetes {
         for set in sets {
             self.run_set(&set, &mut ran);
         }
-        self.run_deployments(&mut ran);
-        ran
+        self.run_deployments(&mut changes);
+        changes
     }
 
     fn run_set(&mut self, set: &ObjectRef, ran: &mut Ran) {
         let Some(json) = self.objects.get(set).map(|observed| observed.json.clone()) else { return };
         let replicas = json.pointer("/spec/replicas").and_then(Value::as_u64).unwrap_or(0);
-        let too_many = |pod: &PodFacts| {
-            is_of(&pod.name, &set.name)
-                && ordinal_of(&pod.name).is_some_and(|place| u64::from(place) >= replicas)
+        let too_many = |pod: &ObservedPod| {
+            belongs_to(&pod.name, &set.name)
+                && ordinal_of(&pod.name).is_some_and(|index| u64::from(index) >= replicas)
         };
         for pod in self.pods.values_mut().filter(|pod| !pod.terminating && too_many(pod)) {
             pod.terminating = true;
-            ran.changed = true;
+            changes.changed = true;
         }
         for ordinal in 0..replicas {
             let name = format!("{}-{ordinal}", set.name);
@@ -315,20 +318,20 @@ impl Kubernetes {
                 ran.changed = true;
             }
         }
-        let pods = self.pods.keys().filter(|pod| is_of(pod, &set.name)).count();
+        let pods = self.pods.keys().filter(|pod| belongs_to(pod, &set.name)).count();
         let status = json!({ "replicas": pods, "observedGeneration": json["metadata"]["generation"] });
-        self.set_status(set, status, ran);
+        self.set_status(set, status, changes);
     }
 
-    fn set_status(&mut self, set: &ObjectRef, status: Value, ran: &mut Ran) {
+    fn set_status(&mut self, set: &ObjectRef, status: Value, changes: &mut WorkloadChanges) {
         if self.objects.get(set).is_some_and(|observed| observed.json["status"] != status) {
-            let version = self.fresh();
+            let version = self.next_id();
             if let Some(observed) = self.objects.get_mut(set) {
                 observed.json["status"] = status;
                 observed.json["metadata"]["resourceVersion"] = json!(version);
                 observed.resource_version = version;
             }
-            ran.changed = true;
+            changes.changed = true;
         }
     }
 
@@ -337,16 +340,16 @@ impl Kubernetes {
         if self.claims.contains_key(&claim.name) {
             return;
         }
-        (claim.uid, claim.resource_version) = (self.fresh(), self.fresh());
+        (claim.uid, claim.resource_version) = (self.next_id(), self.next_id());
         claim.storage_class.get_or_insert(self.storage_class.clone());
-        ran.claims.push(claim.name.clone());
-        ran.changed = true;
+        changes.claims.push(claim.name.clone());
+        changes.changed = true;
         self.claims.insert(claim.name.clone(), claim);
     }
 }
 
 /// Whether a pod belongs to a StatefulSet.
-fn is_of(pod: &str, set: &str) -> bool {
+fn belongs_to(pod: &str, set: &str) -> bool {
     pod.rsplit_once('-').is_some_and(|(start, _)| start == set)
 }
 
@@ -363,8 +366,8 @@ fn merge(map: &mut BTreeMap<String, String>, patch: &Value) {
 mod tests {
     use super::*;
 
-    fn world() -> Kubernetes {
-        let cluster = ClusterFacts { uid: "u".to_owned(), ..ClusterFacts::default() };
+    fn kubernetes() -> Kubernetes {
+        let cluster = ObservedCluster { uid: "u".to_owned(), ..ObservedCluster::default() };
         Kubernetes::new(cluster, "usual", Addresses::New)
     }
 
@@ -384,47 +387,53 @@ mod tests {
     }
 
     #[test]
-    fn a_step_that_comes_too_late_does_nothing() {
-        let (mut world, now) = (world(), Timestamp::UNIX_EPOCH);
+    fn step_with_stale_precondition_does_nothing() {
+        let (mut world, now) = (kubernetes(), Timestamp::UNIX_EPOCH);
         let create = Action::Create(set(1));
-        assert_eq!((world.take(&create, now), world.take(&create, now)), (Taken::Done, Taken::TooLate));
+        assert_eq!(
+            (world.execute(&create, now), world.execute(&create, now)),
+            (StepResult::Done, StepResult::Conflict)
+        );
         let observed = world.objects[&set(1).reference].clone();
         let apply = Action::Apply {
             object: set(2),
             uid: observed.uid.clone(),
             resource_version: Some(observed.resource_version),
         };
-        assert_eq!((world.take(&apply, now), world.take(&apply, now)), (Taken::Done, Taken::TooLate));
+        assert_eq!(
+            (world.execute(&apply, now), world.execute(&apply, now)),
+            (StepResult::Done, StepResult::Conflict)
+        );
         let other = Action::Delete { object: set(1).reference, uid: "other".to_owned() };
-        assert_eq!(world.take(&other, now), Taken::TooLate);
+        assert_eq!(world.execute(&other, now), StepResult::Conflict);
     }
 
     #[test]
-    fn pods_come_with_claims_that_outlive_them_and_go_from_the_end() {
-        let (mut world, now) = (world(), Timestamp::UNIX_EPOCH);
-        world.take(&Action::Create(set(2)), now);
-        assert_eq!(world.run_sets().pods, ["s-0", "s-1"]);
-        assert!(!world.run_sets().changed);
+    fn scale_in_removes_highest_ordinal_and_pvc_deletion_waits_for_pod() {
+        let (mut world, now) = (kubernetes(), Timestamp::UNIX_EPOCH);
+        world.execute(&Action::Create(set(2)), now);
+        assert_eq!(world.run_workload_controllers().pods, ["s-0", "s-1"]);
+        assert!(!world.run_workload_controllers().changed);
         let uid = world.objects[&set(1).reference].uid.clone();
-        world.take(&Action::Apply { object: set(1), uid, resource_version: None }, now);
-        world.run_sets();
+        world.execute(&Action::Apply { object: set(1), uid, resource_version: None }, now);
+        world.run_workload_controllers();
         let leaving: Vec<&String> =
             world.pods.values().filter(|pod| pod.terminating).map(|pod| &pod.name).collect();
         assert_eq!(leaving, ["s-1"]);
-        assert!(!world.delete_claim("data-s-1"), "its pod runs with it");
-        assert_eq!(world.pod_has_gone("s-1").as_deref(), Some("data-s-1"));
+        assert!(!world.delete_claim("data-s-1"), "its pod still uses it");
+        assert_eq!(world.remove_pod("s-1").as_deref(), Some("data-s-1"));
         assert_eq!(world.claims.keys().collect::<Vec<_>>(), ["data-s-0"]);
     }
 
     #[test]
-    fn a_write_leaves_what_others_have_put_beside_ours_and_takes_what_was_ours() {
-        let (mut world, now) = (world(), Timestamp::UNIX_EPOCH);
+    fn apply_removes_own_entries_and_keeps_those_of_other_writers() {
+        let (mut world, now) = (kubernetes(), Timestamp::UNIX_EPOCH);
         let map = |data: Value| object(Kind::ConfigMap, "c", json!({ "data": data }));
-        world.take(&Action::Create(map(json!({ "a": "1", "b": "2" }))), now);
+        world.execute(&Action::Create(map(json!({ "a": "1", "b": "2" }))), now);
         let observed = world.objects.get_mut(&map(json!({})).reference).unwrap();
         observed.json["data"]["theirs"] = json!("3");
         let (uid, object) = (observed.uid.clone(), map(json!({ "a": "4" })));
-        world.take(&Action::Apply { object: object.clone(), uid, resource_version: None }, now);
+        world.execute(&Action::Apply { object: object.clone(), uid, resource_version: None }, now);
         assert_eq!(world.objects[&object.reference].json["data"], json!({ "a": "4", "theirs": "3" }));
     }
 }

@@ -18,15 +18,15 @@ pub const OPERATOR: (&str, &str) = ("app.kubernetes.io/name", "gantry-operator")
 pub const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
 
 /// On child resources: hash of the desired object.
-pub const INTENT_HASH: &str = "gantry.rs/intent-hash";
+pub const DESIRED_STATE_HASH: &str = "gantry.rs/intent-hash";
 /// On pod templates: hash of the rest of the template. A pod with a different hash must restart.
 pub const TEMPLATE_HASH: &str = "gantry.rs/template-hash";
 /// On the live settings ConfigMap: when the group's permission last changed.
-pub const PERMISSION_SINCE: &str = "gantry.rs/permission-since";
+pub const PERMISSION_CHANGED_AT: &str = "gantry.rs/permission-since";
 /// On the live settings ConfigMap: when the name server list last changed.
-pub const NAME_SERVERS_SINCE: &str = "gantry.rs/name-servers-since";
+pub const NAME_SERVERS_CHANGED_AT: &str = "gantry.rs/name-servers-since";
 /// On issued Secrets: describes the contents. The expiry for a CA, otherwise a [`crate::access::Record`].
-pub const CONTENTS: &str = "gantry.rs/contents";
+pub const SECRET_CONTENTS: &str = "gantry.rs/contents";
 /// On pods: changed to make the kubelet refresh their volumes.
 pub const REFRESHED: &str = "gantry.rs/refreshed";
 /// On PVCs: uid of the owning cluster.
@@ -34,7 +34,7 @@ pub const CLUSTER_UID: &str = "gantry.rs/cluster-uid";
 /// On PVCs: id of the store on the volume.
 pub const STORE_ID: &str = "gantry.rs/store-id";
 /// On PVCs: which VolumeAttributesClass was requested, and when.
-pub const ATTRIBUTES_ASKED: &str = "gantry.rs/attributes-class-asked";
+pub const ATTRIBUTES_REQUESTED: &str = "gantry.rs/attributes-class-asked";
 
 /// On the cluster: any new value, such as the current time, restarts all members.
 pub const RESTART: &str = "gantry.rs/restart";
@@ -52,9 +52,9 @@ pub const ELECT_UNCLEAN: &str = "gantry.rs/elect-unclean";
 /// On the cluster: identity of the controllers whose lost state is to be discarded.
 pub const REBUILD_CONTROLLERS: &str = "gantry.rs/rebuild-controllers";
 /// On broker pods and their templates: controllers assign the broker's role.
-pub const CONTROLLED: &str = "gantry.rs/controlled";
+pub const CONTROLLER_MODE: &str = "gantry.rs/controlled";
 /// On a member's Service: when it was redirected to the master.
-pub const TURNED_SINCE: &str = "gantry.rs/turned-since";
+pub const REDIRECTED_SINCE: &str = "gantry.rs/turned-since";
 /// On the cluster: the operator that manages it, as the namespace and name of its Lease.
 pub const OPERATED_BY: &str = "gantry.rs/operator";
 
@@ -103,7 +103,7 @@ pub fn labels(cluster: &str, part: Part, version: &str) -> BTreeMap<String, Stri
     let mut labels = selector(cluster, part);
     // Label values cannot contain the `+` of `+build`.
     let version = version.replace('+', "_");
-    let usual = [
+    let recommended = [
         ("name", "gantry"),
         ("instance", cluster),
         ("component", part.component()),
@@ -111,7 +111,8 @@ pub fn labels(cluster: &str, part: Part, version: &str) -> BTreeMap<String, Stri
         ("version", version.as_str()),
     ];
     labels.extend(
-        usual.map(|(name, value)| (format!("app.kubernetes.io/{name}"), value.chars().take(63).collect())),
+        recommended
+            .map(|(name, value)| (format!("app.kubernetes.io/{name}"), value.chars().take(63).collect())),
     );
     labels
 }

@@ -13,7 +13,7 @@ pub struct Names {
 }
 
 /// Formats group indexes as `group 0` or `groups 0, 1`.
-pub fn groups_in_words(groups: &[u32]) -> String {
+pub fn format_groups(groups: &[u32]) -> String {
     let numbers = groups.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
     let plural = if groups.len() == 1 { "" } else { "s" };
     format!("group{plural} {numbers}")

@@ -14,99 +14,99 @@ pub use manifest::cluster::status::{GroupState, GroupStatus};
 
 /// The result of a query that may have failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Answer<T> {
+pub enum Observation<T> {
     #[default]
     Unknown,
     Known(T),
 }
 
-impl<T> Answer<T> {
+impl<T> Observation<T> {
     /// Returns the value, if the query succeeded.
     pub fn known(&self) -> Option<&T> {
         match self {
-            Answer::Known(value) => Some(value),
-            Answer::Unknown => None,
+            Observation::Known(value) => Some(value),
+            Observation::Unknown => None,
         }
     }
 }
 
 /// Which member of a group is its master.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Leader {
+pub enum GroupMaster {
     /// Neither the controllers nor the brokers report a master.
     #[default]
     Unknown,
     /// The group is known to have no master.
-    Nobody,
+    Vacant,
     /// The member with this ordinal.
     Member(u32),
 }
 
-impl Leader {
+impl GroupMaster {
     /// The master in the replication modes without elections.
-    pub const FIXED: Leader = Leader::Member(0);
+    pub const FIXED: GroupMaster = GroupMaster::Member(0);
 
     /// Returns the master's ordinal, if there is one and it is known.
     pub fn ordinal(self) -> Option<u32> {
         match self {
-            Leader::Member(ordinal) => Some(ordinal),
-            Leader::Unknown | Leader::Nobody => None,
+            GroupMaster::Member(ordinal) => Some(ordinal),
+            GroupMaster::Unknown | GroupMaster::Vacant => None,
         }
     }
 
     /// Returns a member's role, if the master is known.
     pub fn role_of(self, ordinal: u32) -> Option<BrokerRole> {
         match self {
-            Leader::Unknown => None,
-            Leader::Member(master) if master == ordinal => Some(BrokerRole::Master),
-            Leader::Member(_) | Leader::Nobody => Some(BrokerRole::Slave),
+            GroupMaster::Unknown => None,
+            GroupMaster::Member(master) if master == ordinal => Some(BrokerRole::Master),
+            GroupMaster::Member(_) | GroupMaster::Vacant => Some(BrokerRole::Slave),
         }
     }
 }
 
 /// The observed state. With the manifest and the time, it is the complete input of a plan.
 #[derive(Debug, Clone, Default)]
-pub struct Facts {
+pub struct Observed {
     pub operator: OperatorSettings,
-    pub cluster: ClusterFacts,
+    pub cluster: ObservedCluster,
     /// Objects that have the cluster's label or the name of one of its child resources (see [`ObservedObject::foreign`]).
     /// Excludes pods and PVCs.
-    pub objects: BTreeMap<ObjectRef, Observed>,
+    pub objects: BTreeMap<ObjectRef, ObservedObject>,
     /// Pods with the cluster's label.
-    pub pods: Vec<PodFacts>,
+    pub pods: Vec<ObservedPod>,
     /// PVCs with the cluster's label.
-    pub claims: Vec<ClaimFacts>,
+    pub claims: Vec<ObservedPvc>,
     /// Each broker's response to `GET /admin/v1/status`, by pod.
-    pub members: BTreeMap<String, Answer<MemberFacts>>,
+    pub members: BTreeMap<String, Observation<ObservedBroker>>,
     /// Each controller's status, by pod.
-    pub controllers: BTreeMap<String, Answer<ControllerFacts>>,
+    pub controllers: BTreeMap<String, Observation<ObservedController>>,
     /// Unknown if the read failed or the operator lacks permission.
-    pub storage_classes: Answer<BTreeMap<String, StorageClassFacts>>,
+    pub storage_classes: Observation<BTreeMap<String, ObservedStorageClass>>,
     /// Nodes by name. Unknown if the read failed or the operator lacks permission.
-    pub nodes: Answer<BTreeMap<String, NodeFacts>>,
+    pub nodes: Observation<BTreeMap<String, ObservedNode>>,
     /// Drain progress of each group in state `Draining`.
-    pub drains: BTreeMap<u32, Answer<DrainFacts>>,
+    pub drains: BTreeMap<u32, Observation<ObservedDrain>>,
     /// For each group in state `Joining`: the number of topics and subscription groups that it still lacks, from a
     /// fresh comparison with the other groups.
-    pub copies: BTreeMap<u32, Answer<u32>>,
+    pub copies: BTreeMap<u32, Observation<u32>>,
     /// The Secrets from [`crate::access::sources`] that were read. `None` if the Secret does not exist.
-    pub secrets: BTreeMap<String, Option<SecretFacts>>,
+    pub secrets: BTreeMap<String, Option<ObservedSecret>>,
     /// The revision of the Secret `<cluster>-access` that each pod has loaded. Queried until all pods have the newest.
-    pub mounted: BTreeMap<String, Answer<i64>>,
+    pub mounted: BTreeMap<String, Observation<i64>>,
 }
 
 /// Validation results for a Secret that the operator does not own: whether it is usable as a certificate and as a user.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SecretFacts {
+pub struct ObservedSecret {
     /// Changes with its content.
     pub version: String,
-    pub certificate: Result<CertificateFacts, String>,
+    pub certificate: Result<ObservedCertificate, String>,
     pub user: Result<(), String>,
 }
 
 /// The validity of a certificate that has a matching key. Times are Unix seconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct CertificateFacts {
+pub struct ObservedCertificate {
     pub since: i64,
     pub until: i64,
     /// Whether the Secret also has a `ca.crt`.
@@ -131,7 +131,7 @@ pub struct OperatorSettings {
     pub certificate_kind: bool,
     /// Clusters (namespace and name) that are restarting pods. Set only while their number prevents this cluster from
     /// starting a rolling restart. One that has already started continues.
-    pub others_first: Vec<String>,
+    pub blocking_clusters: Vec<String>,
 }
 
 impl Default for OperatorSettings {
@@ -144,14 +144,14 @@ impl Default for OperatorSettings {
             pod_labels: BTreeMap::from([("app.kubernetes.io/name".to_owned(), "gantry-operator".to_owned())]),
             monitoring_kinds: false,
             certificate_kind: false,
-            others_first: Vec::new(),
+            blocking_clusters: Vec::new(),
         }
     }
 }
 
 /// The metadata and status of the `RocketMQCluster`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct ClusterFacts {
+pub struct ObservedCluster {
     pub name: String,
     pub namespace: String,
     pub uid: String,
@@ -165,15 +165,15 @@ pub struct ClusterFacts {
     pub status: ClusterStatus,
 }
 
-impl ClusterFacts {
+impl ObservedCluster {
     /// Returns a group's master according to the status, for callers that have not queried the controllers. Without
     /// elections it is always member 0.
-    pub fn leader(&self, group: u32) -> Leader {
+    pub fn master(&self, group: u32) -> GroupMaster {
         match self.group(group).filter(|group| group.epoch.is_some()) {
             Some(group) => {
-                group.master.as_deref().and_then(ordinal_of).map_or(Leader::Unknown, Leader::Member)
+                group.master.as_deref().and_then(ordinal_of).map_or(GroupMaster::Unknown, GroupMaster::Member)
             }
-            None => Leader::FIXED,
+            None => GroupMaster::FIXED,
         }
     }
 
@@ -185,7 +185,7 @@ impl ClusterFacts {
 
 /// A child resource as read from the API server.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct Observed {
+pub struct ObservedObject {
     pub json: Value,
     pub uid: String,
     pub resource_version: String,
@@ -199,7 +199,7 @@ pub struct Observed {
 
 /// The fields of a pod that the planner uses.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct PodFacts {
+pub struct ObservedPod {
     pub name: String,
     pub uid: String,
     pub resource_version: String,
@@ -220,14 +220,14 @@ pub struct PodFacts {
     pub ready_since: Option<Timestamp>,
     pub terminating: bool,
     /// Why it does not run, such as `CrashLoopBackOff`, `ImagePullBackOff` or `Unschedulable`.
-    pub trouble: Option<String>,
+    pub failure_reason: Option<String>,
     /// The scheduler's message, if the pod cannot be scheduled.
-    pub why: Option<String>,
+    pub scheduler_message: Option<String>,
 }
 
 /// The fields of a PersistentVolumeClaim that the planner uses.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct ClaimFacts {
+pub struct ObservedPvc {
     pub name: String,
     pub uid: String,
     pub resource_version: String,
@@ -251,7 +251,7 @@ pub struct ClaimFacts {
 
 /// The status that a broker reports.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct MemberFacts {
+pub struct ObservedBroker {
     pub version: String,
     pub broker_id: i64,
     pub master: bool,
@@ -272,33 +272,33 @@ pub struct MemberFacts {
     pub permission: u8,
     pub disk_used_percent: Option<u32>,
     /// Warnings for an administrator that do not affect readiness, each as `Reason: text`.
-    pub attention: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 /// The status that a controller reports for itself and the broker groups.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct ControllerFacts {
+pub struct ObservedController {
     /// Raft node id, which is tied to the controller's disk.
     pub node_id: String,
     /// Identity of its Raft group, or `None` on an empty disk.
     pub identity: Option<String>,
     /// Whether it is the leader and has a quorum. Only then are the following fields up to date.
-    pub leads: bool,
+    pub is_leader: bool,
     /// The members of the Raft group, by id.
-    pub peers: BTreeMap<String, PeerFacts>,
+    pub peers: BTreeMap<String, ObservedPeer>,
     /// The revision of the live settings it runs with.
     pub config_revision: u64,
     /// Changes whenever the state of a broker group changes.
     pub revision: u64,
     /// The `minInSyncReplicas` in effect.
-    pub floor: u32,
+    pub min_in_sync_replicas: u32,
     /// By broker name.
-    pub groups: BTreeMap<String, ElectionFacts>,
+    pub groups: BTreeMap<String, ObservedElection>,
 }
 
 /// A member of the controllers' Raft group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct PeerFacts {
+pub struct ObservedPeer {
     pub voter: bool,
     /// Whether it responds to the leader and has the leader's log entries.
     pub caught_up: bool,
@@ -306,24 +306,24 @@ pub struct PeerFacts {
 
 /// The controllers' state for a broker group. Members are identified by ordinal.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct ElectionFacts {
+pub struct ObservedElection {
     /// 0 before the first election.
     pub epoch: u64,
     /// The elected master, unless it has restarted since the election.
     pub master: Option<u32>,
-    pub set: BTreeSet<u32>,
+    pub sync_state_set: BTreeSet<u32>,
     /// Members whose heartbeats reach the controllers.
     pub alive: BTreeSet<u32>,
     /// The store id that each member registered with.
     pub stores: BTreeMap<u32, String>,
     /// Why no master can be elected.
     pub waiting_for: Option<String>,
-    pub last_failover: Option<FailoverFacts>,
+    pub last_failover: Option<ObservedFailover>,
 }
 
 /// A change of master. Times are Unix milliseconds.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct FailoverFacts {
+pub struct ObservedFailover {
     pub from: Option<u32>,
     pub to: u32,
     pub epoch: u64,
@@ -349,7 +349,7 @@ pub enum StoreState {
 
 /// The fields of a StorageClass that the planner uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct StorageClassFacts {
+pub struct ObservedStorageClass {
     pub can_expand: bool,
     /// Whether it is the default StorageClass.
     pub is_default: bool,
@@ -357,7 +357,7 @@ pub struct StorageClassFacts {
 
 /// The fields of a node that the planner uses.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct NodeFacts {
+pub struct ObservedNode {
     pub external_ip: Option<String>,
     pub internal_ip: Option<String>,
     pub zone: Option<String>,
@@ -367,7 +367,7 @@ pub struct NodeFacts {
 
 /// The drain progress of a group: everything that still prevents its removal.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct DrainFacts {
+pub struct ObservedDrain {
     /// Whether every name server responded and none routes producers to the group.
     pub routes_are_read_only: bool,
     /// Unread messages of consumer groups that have consumers, including retry and delayed messages.
@@ -380,14 +380,14 @@ pub struct DrainFacts {
     /// to it regardless of routes.
     pub order_configured: Vec<String>,
     /// Metadata that exists on this group but on none of the remaining groups.
-    pub only_here: OnlyHere,
+    pub exclusive: ExclusiveMetadata,
     /// Up to 10 consumer groups with the largest lag, formatted for the status.
     pub top_lags: Vec<String>,
 }
 
 /// Names of topics and subscription groups that no writable group has. They would be lost with the draining group.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct OnlyHere {
+pub struct ExclusiveMetadata {
     pub topics: Vec<String>,
     pub groups: Vec<String>,
 }
@@ -398,5 +398,5 @@ pub struct IdleGroup {
     pub name: String,
     pub remaining: u64,
     /// How long it has been idle, as far as known.
-    pub idle_for: Answer<std::time::Duration>,
+    pub idle_for: Observation<std::time::Duration>,
 }

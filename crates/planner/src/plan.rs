@@ -21,7 +21,7 @@ use crate::seen::Seen;
 use crate::step::{Action, Class, Plan, Step, Waiting};
 use crate::{faults, status, stuck};
 use children::{delete_leftovers, ensure_children};
-use claims::{grow, make_anew, note_on_claims, remove_claims, replace_lost, take_back};
+use claims::{adopt_volumes, annotate_claims, grow, recreate_unbound, remove_claims, replace_lost};
 use groups::Records;
 use initialization::RaftRecord;
 use listeners::report_unreachable;
@@ -32,7 +32,7 @@ use scale_in::Progress;
 use shaping::shape;
 use states::decide_groups;
 
-pub use ensure::{drift, same_amount};
+pub use ensure::{drift, same_quantity};
 pub(crate) use restarts::OTHERS_FIRST;
 pub use window::closed_window;
 
@@ -52,7 +52,7 @@ mod orders;
 mod outdated;
 mod replicas;
 mod restarts;
-mod roll;
+mod rollout;
 pub(crate) mod scale_in;
 mod scale_out;
 pub(crate) mod shaping;
@@ -105,14 +105,14 @@ pub fn plan(validated: &Validated, facts: &Facts, now: Timestamp) -> Plan {
         &status.brokers.group_statuses,
         status.lossy_failover.as_ref(),
     ));
-    Plan { steps: outcome.steps, waiting: outcome.waiting, status, refused: !outcome.refused.is_empty() }
+    Plan { steps: outcome.steps, waiting: outcome.waiting, status, rejected: !outcome.rejections.is_empty() }
 }
 
 fn decide(desired: &Desired, seen: &Seen) -> Outcome {
     let facts = desired.facts;
     let mut outcome = Outcome {
-        records: Records::read(&facts.cluster.status.brokers),
-        raft: RaftRecord::read(&facts.cluster.status),
+        records: Records::read(&observed.cluster.status.brokers),
+        raft: RaftRecord::read(&observed.cluster.status),
         listed: desired.effective.name_servers.replicas,
         ..Outcome::default()
     };
@@ -120,49 +120,52 @@ fn decide(desired: &Desired, seen: &Seen) -> Outcome {
         (outcome.steps, outcome.waiting) = delete::decide(desired, seen);
         return outcome;
     }
-    outcome.waiting.extend(facts.cluster.deleting.then(delete::protected));
+    outcome.waiting.extend(observed.cluster.deleting.then(delete::protected));
     if desired.is_paused() {
         return outcome;
     }
-    outcome.refused = check(desired, seen);
-    if !outcome.refused.is_empty() {
+    outcome.rejections = check(desired, members);
+    if !outcome.rejections.is_empty() {
         return outcome;
     }
-    if !facts.cluster.finalizers.contains(FINALIZER) {
-        outcome.steps.push(Step::quiet(Action::AddFinalizer, "the cluster must not go before its brokers"));
+    if !observed.cluster.finalizers.contains(FINALIZER) {
+        outcome.steps.push(Step::non_disruptive(
+            Action::AddFinalizer,
+            "the cluster must not be deleted before its brokers",
+        ));
         return outcome;
     }
-    if let Some(earlier) = earlier_self(desired, seen) {
-        take_back(desired, seen, earlier, &mut outcome);
+    if let Some(predecessor) = predecessor_uid(desired, members) {
+        adopt_volumes(desired, members, predecessor, &mut outcome);
         return outcome;
     }
     let recorded = outcome.records.clone();
-    decide_groups(desired, seen, &mut outcome);
-    let raft = initialization::decide_record(desired, seen, &outcome.raft);
+    decide_groups(desired, members, &mut outcome);
+    let raft = initialization::decide_record(desired, members, &outcome.raft);
     let raft_before = std::mem::replace(&mut outcome.raft, raft);
     if outcome.records != recorded || outcome.raft != raft_before {
         let what = if outcome.records == recorded {
             "the identity of the controllers"
         } else {
-            "which groups there are"
+            "the list of groups"
         };
         // Persist first. All later steps depend only on what is recorded.
         let status = status::recorded(desired, &outcome);
-        let news = news(&recorded, &outcome.records);
+        let transition = transition_event(&recorded, &outcome.records);
         outcome.steps.push(Step {
             action: Action::RecordStatus(Box::new(status)),
             class: Class::None,
-            event: news.as_ref().map(|(event, _)| *event),
-            reason: news.map_or_else(|| what.to_owned(), |(_, words)| words),
+            event: transition.as_ref().map(|(event, _)| *event),
+            reason: transition.map_or_else(|| what.to_owned(), |(_, text)| text),
         });
         return outcome;
     }
-    reconcile(desired, seen, &mut outcome);
+    reconcile(desired, members, &mut outcome);
     outcome
 }
 
 /// Returns the event reason and message for a change of group states, if it warrants an event.
-fn news(before: &Records, after: &Records) -> Option<(&'static str, String)> {
+fn transition_event(before: &Records, after: &Records) -> Option<(&'static str, String)> {
     let entered = |state| {
         let groups = after.groups.iter().filter(move |(_, record)| record.state == state);
         let entered =
@@ -170,63 +173,65 @@ fn news(before: &Records, after: &Records) -> Option<(&'static str, String)> {
         entered.map(|(index, _)| format!("group {index}")).collect::<Vec<_>>().join(", ")
     };
     [
-        (GroupState::Removing, "DrainCompleted", "goes"),
+        (GroupState::Removing, "DrainCompleted", "is being removed"),
         (
             GroupState::Draining,
             "DrainStarted",
-            "takes no more messages and goes when its consumers have read everything",
+            "accepts no more messages and is removed when its consumers have read everything",
         ),
-        (GroupState::Active, "GroupScaledOut", "takes messages"),
+        (GroupState::Active, "GroupScaledOut", "accepts messages"),
     ]
     .into_iter()
-    .map(|(state, event, words)| (event, entered(state), words))
-    .find_map(|(event, groups, words)| (!groups.is_empty()).then(|| (event, format!("{groups}: {words}"))))
+    .map(|(state, event, text)| (event, entered(state), text))
+    .find_map(|(event, groups, text)| (!groups.is_empty()).then(|| (event, format!("{groups}: {text}"))))
 }
 
-fn reconcile(desired: &Desired, seen: &Seen, outcome: &mut Outcome) {
-    let views = roll_views(desired, seen, &outcome.records);
-    let name_servers = roll_name_servers(desired, seen, &views, outcome);
-    let ahead = controllers::roll(desired, seen, name_servers, outcome);
-    let roll = decide_roll(desired, seen, &views, &ahead, outcome);
-    let (shape, volumes) = shape(desired, seen, outcome, &roll);
-    outcome.listed = shape.name_servers.listed;
-    let built = build::build(desired, &shape);
-    let mut disruptions = orders::requested(desired, seen, outcome);
+fn reconcile(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome) {
+    let views = rollout_views(desired, members, &outcome.records);
+    let name_servers = restart_name_servers(desired, members, &views, outcome);
+    let phase = controllers::plan_restarts(desired, members, name_servers, outcome);
+    let decision = decide_rollout(desired, members, &views, &phase, outcome);
+    let (topology, volumes) = decide_topology(desired, members, outcome, &decision);
+    outcome.listed = topology.name_servers.listed;
+    let built = resources::build(desired, &topology);
+    let mut disruptions = controller_commands::requested(desired, members, outcome);
     let with_volumes =
-        || volumes.iter().filter_map(|(index, volumes)| Some((*index, seen.groups.get(index)?, volumes)));
+        || volumes.iter().filter_map(|(index, volumes)| Some((*index, members.groups.get(index)?, volumes)));
     for (_, group, volumes) in with_volumes() {
-        make_anew(group, volumes, outcome);
+        recreate_unbound(group, volumes, outcome);
     }
-    let access = access::decide(desired, &shape);
+    let access = access::decide(desired, &topology);
     outcome.steps.extend(access.steps);
     outcome.waiting.extend(access.waiting);
     ensure_children(desired, &built, outcome, &mut disruptions);
-    delete_leftovers(desired, seen, &built, outcome);
+    delete_leftovers(desired, members, &built, outcome);
     for (index, group, volumes) in with_volumes() {
         grow(group, desired.names.group(index), volumes, outcome);
     }
-    note_on_claims(desired, seen, &volumes, outcome);
-    label_pods(desired, seen, outcome);
-    // What is told to members holds nothing up but what needs it, and that waits for their answers.
-    let held_up = !outcome.steps.is_empty();
-    push(desired, seen, &built, outcome);
-    outcome.steps.extend(access.touches);
-    outcome.steps.extend(initialization::initialize(desired, seen, &outcome.raft));
-    outcome.waiting.extend(initialization::cannot_elect(desired, seen, &outcome.raft));
-    outcome.steps.extend(orders::forget(desired, seen, &outcome.records));
-    copy_metadata(desired, seen, outcome);
-    hand_over(desired, outcome);
-    report_unreachable(desired, seen, outcome);
-    disruptions.extend(remove_claims(desired, seen, outcome));
-    disruptions.extend(replace_lost(desired, seen, outcome));
-    disruptions.extend(controllers::remove_claim(desired, seen));
-    disruptions.extend(views.iter().find_map(|view| orders::move_master(desired, seen, view)));
-    disruptions.extend(match ahead {
-        Ahead::Restart(step) => step,
-        Ahead::Rest => restart(desired, seen, &roll, outcome),
+    annotate_claims(desired, members, &volumes, outcome);
+    label_pods(desired, members, outcome);
+    // Calls to members do not delay a disruptive step. Steps that depend on such a call wait for the members'
+    // confirmation.
+    let has_other_steps = !outcome.steps.is_empty();
+    push(desired, members, &built, outcome);
+    outcome.steps.extend(access.refreshes);
+    outcome.steps.extend(initialization::initialize(desired, members, &outcome.raft));
+    outcome.waiting.extend(initialization::cannot_elect(desired, members, &outcome.raft));
+    outcome.steps.extend(controller_commands::forget(desired, members, &outcome.records));
+    copy_metadata(desired, members, outcome);
+    copy_exclusive_metadata(desired, outcome);
+    report_unreachable(desired, members, outcome);
+    disruptions.extend(remove_claims(desired, members, outcome));
+    disruptions.extend(replace_lost(desired, members, outcome));
+    disruptions.extend(controllers::remove_claim(desired, members));
+    disruptions
+        .extend(views.iter().find_map(|view| controller_commands::move_master(desired, members, view)));
+    disruptions.extend(match phase {
+        PriorRestarts::InProgress(step) => step,
+        PriorRestarts::Idle => restart(desired, members, &decision, outcome),
     });
-    outcome.waiting.extend(roll.waiting);
-    if !held_up {
+    outcome.waiting.extend(decision.waiting);
+    if !has_other_steps {
         outcome.steps.extend(disruptions.into_iter().take(1));
     }
 }

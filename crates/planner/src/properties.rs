@@ -18,7 +18,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_is_read_again_and_anything_else_is_not() {
+    fn written_settings_round_trip_and_other_text_is_rejected() {
         let settings = BTreeMap::from([
             ("a".to_owned(), "1".to_owned()),
             ("listeners".to_owned(), "x=1,y=2".to_owned()),

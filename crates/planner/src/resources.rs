@@ -57,21 +57,21 @@ pub fn objects(validated: &Validated, facts: &Facts, now: Timestamp) -> Vec<Obje
 /// Returns all objects in the order in which they are made: what others need comes first.
 pub(crate) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
     let mut objects = vec![service_account::build(desired), internal_secret(desired)];
-    objects.extend(name_server_services::build(desired, shape));
-    objects.extend(broker_services::build(desired, shape));
-    objects.extend(certificates::build(desired, shape));
+    objects.extend(name_server_services::build(desired, topology));
+    objects.extend(broker_services::build(desired, topology));
+    objects.extend(certificates::build(desired, topology));
     objects.push(static_config::name_servers(desired));
-    objects.push(client_config::build(desired, shape));
-    objects.extend(network_policies::build(desired, shape));
-    objects.extend(disruption_budgets::build(desired, shape));
-    objects.push(name_servers::build(desired, shape));
-    objects.extend(controllers::build(desired, shape));
-    for (index, group) in &shape.groups {
+    objects.push(client_config::build(desired, topology));
+    objects.extend(network_policies::build(desired, topology));
+    objects.extend(disruption_budgets::build(desired, topology));
+    objects.push(name_servers::build(desired, topology));
+    objects.extend(controllers::build(desired, topology));
+    for (index, group) in &topology.groups {
         objects.push(static_config::group(desired, *index));
-        objects.push(live_config::build(desired, shape, *index, group));
+        objects.push(live_config::build(desired, topology, *index, group));
         objects.push(brokers::build(desired, *index, group));
     }
-    objects.extend(stateless::build(desired, shape));
+    objects.extend(stateless::build(desired, topology));
     objects.extend(monitors::build(desired));
     objects.extend(dashboards::build(desired));
     objects

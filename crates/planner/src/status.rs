@@ -5,7 +5,7 @@ use manifest::cluster::status::{
     OperatorStatus, RolloutStatus, StorageStatus,
 };
 use manifest::cluster::{FlushMode, ReplicationMode, Stateless};
-use manifest::{BrokerRole, REFUSING_AFTER_FORCED};
+use manifest::{BrokerRole, WRITE_STOP_MARGIN_PERCENT};
 
 use crate::build::endpoints::endpoints;
 use crate::conditions::{LONGEST_MESSAGE, ROLLOUT_WAITS, conditions, security};
@@ -25,7 +25,7 @@ mod failover;
 /// Returns the current status with the new group states and Raft identity recorded in it.
 pub(crate) fn recorded(desired: &Desired, outcome: &Outcome) -> ClusterStatus {
     let records = &outcome.records;
-    let mut status = desired.facts.cluster.status.clone();
+    let mut status = desired.observed.cluster.status.clone();
     if outcome.raft.identity.is_some() {
         let controllers = status.controllers.get_or_insert_default();
         (controllers.identity, controllers.initialized) =
@@ -39,53 +39,57 @@ pub(crate) fn recorded(desired: &Desired, outcome: &Outcome) -> ClusterStatus {
         .map(|(index, record)| {
             let known = before.iter().find(|group| group.index == small(*index)).cloned();
             let mut group = known.unwrap_or_else(|| empty(desired, *index));
-            note(&mut group, record);
+            apply_record(&mut group, record);
             group
         })
         .collect();
     status
 }
 
-/// Returns the status by these facts.
-pub(crate) fn status(desired: &Desired, seen: &Seen, outcome: &Outcome) -> ClusterStatus {
-    let facts = desired.facts;
+/// Returns the complete new status.
+pub(crate) fn status(
+    desired: &Desired,
+    observed_members: &ObservedMembers,
+    outcome: &Outcome,
+) -> ClusterStatus {
+    let observed = desired.observed;
     let groups: Vec<GroupStatus> = outcome
         .records
         .groups
         .iter()
-        .map(|(index, record)| group(desired, seen.groups.get(index), *index, record, outcome))
+        .map(|(index, record)| group(desired, observed_members.groups.get(index), *index, record, outcome))
         .collect();
     let set = seen.name_servers.set.map_or(0, |set| set.replicas);
     let ready = (0..set).filter(|ordinal| seen.name_servers.is_ready(*ordinal)).count();
     let lossy_failover = failover::lossy_failover(desired, outcome);
-    let conditions = conditions(desired, seen, outcome, &groups, lossy_failover.as_ref());
+    let conditions = conditions(desired, observed_members, outcome, &groups, lossy_failover.as_ref());
     let version = &desired.effective.version;
-    let before = &facts.cluster.status;
+    let before = &observed.cluster.status;
     // A new cluster gets a version only after it has been ready once.
     let ran = before.version.is_some() || groups.iter().all(is_ready);
     let all_run = outcome.rollout.total > 0 && outcome.rollout.outdated == 0 && ran;
-    let settled = all_run && outcome.refused.is_empty() && !desired.is_paused();
+    let settled = all_run && outcome.rejections.is_empty() && !desired.is_paused();
     ClusterStatus {
         observed_generation: match is_observed(desired, outcome) {
-            true => Some(facts.cluster.generation),
+            true => Some(observed.cluster.generation),
             false => before.observed_generation,
         },
         conditions,
         version: if settled { Some(version.clone()) } else { before.version.clone() },
         target_version: (!settled && before.version.as_ref() != Some(version)).then(|| version.clone()),
         endpoints: endpoints(desired, outcome.listed),
-        name_servers: NameServersStatus { replicas: small(set), ready: count(ready) },
-        controllers: failover::controllers(desired, seen, outcome),
+        name_servers: NameServersStatus { replicas: to_i32(set), ready: to_i32(ready) },
+        controllers: failover::controllers(desired, observed_members, outcome),
         brokers: brokers(desired, outcome, groups),
-        proxy: stateless::status(desired, Stateless::Proxy),
-        gateway: stateless::status(desired, Stateless::Gateway),
-        console: stateless::status(desired, Stateless::Console),
+        proxy: deployments::status(desired, Stateless::Proxy),
+        gateway: deployments::status(desired, Stateless::Gateway),
+        console: deployments::status(desired, Stateless::Console),
         rollout: rollout(outcome),
-        storage: StorageStatus { resizing: outcome.resizing.clone(), lost: lost(seen) },
+        storage: StorageStatus { resizing: outcome.resizing.clone(), lost: lost(observed_members) },
         certificates: security::certificates(desired),
         last_failover: failover::last_failover(desired, outcome),
         lossy_failover,
-        operator: OperatorStatus { version: facts.operator.version.clone() },
+        operator: OperatorStatus { version: observed.operator.version.clone() },
     }
 }
 
@@ -105,15 +109,15 @@ fn brokers(desired: &Desired, outcome: &Outcome, groups: Vec<GroupStatus>) -> Br
     let staying =
         groups.iter().filter(|group| matches!(group.state, GroupState::Joining | GroupState::Active));
     BrokersStatus {
-        groups: count(staying.count()),
+        groups: to_i32(staying.count()),
         selector: Some(selector.join(",")),
-        ready_groups: count(groups.iter().filter(|group| is_ready(group)).count()),
-        writable_groups: count(groups.iter().filter(|group| is_writable(desired, group)).count()),
-        members: count(members().count()),
-        in_sync_members: groups.iter().map(|group| count(group.in_sync.len())).sum(),
-        next_group_index: small(outcome.records.next),
-        durability: match outcome.records.groups.keys().any(|group| desired.is_to_migrate(*group)) {
-            true => desired.facts.cluster.status.brokers.durability.clone(),
+        ready_groups: to_i32(groups.iter().filter(|group| is_ready(group)).count()),
+        writable_groups: to_i32(groups.iter().filter(|group| is_writable(desired, group)).count()),
+        members: to_i32(members().count()),
+        in_sync_members: groups.iter().map(|group| to_i32(group.in_sync.len())).sum(),
+        next_group_index: to_i32(outcome.records.next),
+        durability: match outcome.records.groups.keys().any(|group| desired.needs_migration(*group)) {
+            true => desired.observed.cluster.status.brokers.durability.clone(),
             false => Some(durability(desired).to_owned()),
         },
         group_statuses: groups,
@@ -130,7 +134,7 @@ pub(crate) fn is_writable(desired: &Desired, group: &GroupStatus) -> bool {
     let master = master(group).filter(|master| master.ready);
     let answer = master.and_then(|master| desired.facts.members.get(&master.pod)?.known());
     group.state == GroupState::Active
-        && answer.is_some_and(|answer| answer.permission == READ_WRITE)
+        && response.is_some_and(|response| response.permission == READ_WRITE)
         && full_disk(desired, group).is_none()
 }
 
@@ -158,7 +162,7 @@ fn durability(desired: &Desired) -> &'static str {
 
 fn empty(desired: &Desired, index: u32) -> GroupStatus {
     GroupStatus {
-        index: small(index),
+        index: to_i32(index),
         name: manifest::group_name(desired.validated, index),
         master: None,
         epoch: None,
@@ -169,7 +173,7 @@ fn empty(desired: &Desired, index: u32) -> GroupStatus {
     }
 }
 
-fn note(group: &mut GroupStatus, record: &Record) {
+fn apply_record(group: &mut GroupStatus, record: &Record) {
     group.state = record.state;
     match record.state {
         GroupState::Draining | GroupState::Removing => {
@@ -187,13 +191,13 @@ fn note(group: &mut GroupStatus, record: &Record) {
 
 fn group(
     desired: &Desired,
-    seen: Option<&SeenGroup>,
+    observed: Option<&ObservedGroup>,
     index: u32,
     record: &Record,
     outcome: &Outcome,
 ) -> GroupStatus {
-    let nothing = SeenGroup::default();
-    let seen = seen.unwrap_or(&nothing);
+    let empty_group = ObservedGroup::default();
+    let observed = observed.unwrap_or(&empty_group);
     let mut status = empty(desired, index);
     let before =
         desired.facts.cluster.status.brokers.group_statuses.iter().find(|group| group.index == small(index));
@@ -207,7 +211,7 @@ fn group(
     status.in_sync = (0..present).filter(|ordinal| in_sync(seen, *ordinal)).map(small).collect();
     let master = seen.master().ordinal().and_then(|master| seen.role.pods.get(&master));
     status.epoch =
-        desired.is_controlled(index).then(|| i64::try_from(desired.epoch(index)).unwrap_or(i64::MAX));
+        desired.is_controller_mode(index).then(|| i64::try_from(desired.epoch(index)).unwrap_or(i64::MAX));
     status.master = master.map(|pod| pod.name.clone());
     status
 }
@@ -216,59 +220,62 @@ fn show_drain(desired: &Desired, index: u32, drain: &mut DrainStatus, progress: 
     if let Some(Progress::Waiting { phase, .. }) = progress {
         drain.phase = (*phase).to_owned();
     }
-    if let Some(found) = desired.facts.drains.get(&index).and_then(|answer| answer.known()) {
+    if let Some(found) = desired.observed.drains.get(&index).and_then(|response| response.known()) {
         let idle: u64 = found.idle.iter().map(|group| group.remaining).sum();
         drain.remaining_messages = i64::try_from(found.remaining.saturating_add(idle)).unwrap_or(i64::MAX);
         drain.top_lags = found.top_lags.iter().take(10).cloned().collect();
     }
 }
 
-fn in_sync(seen: &SeenGroup, ordinal: u32) -> bool {
-    seen.role.is_ready(ordinal)
-        && seen.answers.get(&ordinal).is_some_and(|answer| answer.master || answer.in_sync)
+fn in_sync(observed: &ObservedGroup, ordinal: u32) -> bool {
+    observed.workload.is_ready(ordinal)
+        && observed.responses.get(&ordinal).is_some_and(|response| response.master || response.in_sync)
 }
 
-fn member(desired: &Desired, seen: &SeenGroup, group: u32, ordinal: u32) -> MemberStatus {
+fn member(desired: &Desired, observed: &ObservedGroup, group: u32, ordinal: u32) -> MemberStatus {
     let pod = desired.names.broker(group, ordinal);
-    let answer = seen.answers.get(&ordinal);
-    let ready = seen.role.is_ready(ordinal);
-    let trouble = seen.role.pods.get(&ordinal).and_then(|pod| pod.trouble.clone());
+    let response = observed.responses.get(&ordinal);
+    let ready = observed.workload.is_ready(ordinal);
+    let failure_reason = observed.workload.pods.get(&ordinal).and_then(|pod| pod.failure_reason.clone());
     let address = desired.internal().and_then(|listener| {
-        let address = crate::build::addresses::of_broker(desired, group, ordinal, listener).ok()?;
-        (address.host != crate::build::addresses::OWN_POD).then(|| address.to_string())
+        let address = crate::resources::addresses::of_broker(desired, group, ordinal, listener).ok()?;
+        (address.host != crate::resources::addresses::POD_IP_PLACEHOLDER).then(|| address.to_string())
     });
     let not_ready = match ready {
         true => None,
-        false if trouble.is_none() && answer.is_none() && desired.is_missed(group, ordinal) => {
-            Some("controllers do not hear from it".to_owned())
+        false if failure_reason.is_none() && response.is_none() && desired.is_unreachable(group, ordinal) => {
+            Some("controllers get no heartbeats from it".to_owned())
         }
-        false if answer.is_some_and(|answer| answer.ready) && seen.role.out.contains(&ordinal) => {
+        false
+            if response.is_some_and(|response| response.ready)
+                && observed.workload.out_of_sync.contains(&ordinal) =>
+        {
             Some("it is not in the sync state set".to_owned())
         }
-        false => Some(why_not_ready(answer, trouble)),
+        false => Some(why_not_ready(response, failure_reason)),
     };
-    let attention = answer.into_iter().flat_map(|answer| answer.attention.iter().cloned());
-    let message = Vec::from_iter(not_ready.into_iter().chain(attention)).join("; ");
+    let warnings = response.into_iter().flat_map(|response| response.warnings.iter().cloned());
+    let message = Vec::from_iter(not_ready.into_iter().chain(warnings)).join("; ");
     MemberStatus {
-        ordinal: small(ordinal),
-        broker_id: answer.map(|answer| answer.broker_id),
-        store_id: expected_store(desired, seen, group, ordinal)
-            .or_else(|| answer.and_then(|answer| answer.store_id.clone())),
-        role: answer.map(|answer| if answer.master { "master" } else { "slave" }.to_owned()),
+        ordinal: to_i32(ordinal),
+        broker_id: response.map(|response| response.broker_id),
+        store_id: expected_store(desired, observed, group, ordinal)
+            .or_else(|| response.and_then(|response| response.store_id.clone())),
+        role: response.map(|response| if response.master { "master" } else { "slave" }.to_owned()),
         address,
-        lag_bytes: answer.and_then(|answer| answer.lag_bytes).map(magnitude),
-        disk_used_percent: answer.and_then(|answer| answer.disk_used_percent).map(small),
-        config_hash: answer.map(|answer| answer.config_hash.clone()),
+        lag_bytes: response.and_then(|response| response.lag_bytes).map(magnitude),
+        disk_used_percent: response.and_then(|response| response.disk_used_percent).map(to_i32),
+        config_hash: response.map(|response| response.config_hash.clone()),
         ready,
-        message: (!message.is_empty()).then(|| message.chars().take(LONGEST_MESSAGE).collect()),
+        message: (!message.is_empty()).then(|| message.chars().take(MAX_MESSAGE_CHARS).collect()),
         pod,
     }
 }
 
-fn why_not_ready(answer: Option<&&MemberFacts>, trouble: Option<String>) -> String {
-    match (answer, trouble) {
-        (_, Some(trouble)) => trouble,
-        (Some(answer), None) if !answer.reason.is_empty() => answer.reason.clone(),
+fn why_not_ready(response: Option<&&ObservedBroker>, failure_reason: Option<String>) -> String {
+    match (response, failure_reason) {
+        (_, Some(failure_reason)) => failure_reason,
+        (Some(response), None) if !response.reason.is_empty() => response.reason.clone(),
         _ => "its pod is not ready".to_owned(),
     }
 }
@@ -285,8 +292,8 @@ fn rollout(outcome: &Outcome) -> Option<RolloutStatus> {
     (rollout.outdated > 0).then(|| RolloutStatus {
         id: rollout.id.clone(),
         reason: rollout.reason.clone(),
-        done: count(rollout.total - rollout.outdated),
-        total: count(rollout.total),
+        done: to_i32(rollout.total - rollout.outdated),
+        total: to_i32(rollout.total),
         current: rollout.current.clone(),
         waiting_for: outcome
             .waiting
@@ -296,11 +303,12 @@ fn rollout(outcome: &Outcome) -> Option<RolloutStatus> {
     })
 }
 
-fn lost(seen: &Seen) -> Vec<String> {
-    let groups = seen.groups.values();
+fn lost(observed_members: &ObservedMembers) -> Vec<String> {
+    let groups = observed_members.groups.values();
     let lost = groups.flat_map(|group| {
-        let of_answers = group.answers.iter().filter(|(_, answer)| answer.store == StoreState::VolumeLost);
-        let claims = of_answers.filter_map(|(ordinal, _)| group.claims.get(ordinal));
+        let reported_lost =
+            group.responses.iter().filter(|(_, response)| response.store == StoreState::VolumeLost);
+        let claims = reported_lost.filter_map(|(ordinal, _)| group.claims.get(ordinal));
         claims.chain(group.claims.values().filter(|claim| claim.lost)).map(|claim| claim.name.clone())
     });
     let mut lost: Vec<String> = lost.collect();

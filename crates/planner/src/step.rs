@@ -27,7 +27,7 @@ pub struct Plan {
     pub status: ClusterStatus,
     /// Whether the manifest cannot be applied to this cluster. No steps are planned then, and the conditions give the
     /// reason.
-    pub refused: bool,
+    pub rejected: bool,
 }
 
 /// One write to Kubernetes or call to a member.
@@ -72,7 +72,7 @@ pub enum Action {
     /// data.
     CreateSecret { object: Object, keys: Vec<&'static str> },
     /// Creates or updates a Secret with values that are generated, signed or copied from the observed Secrets.
-    Issue(Issue),
+    WriteSecret(SecretWrite),
     /// Updates a child resource with a merge patch, as field manager `gantry-operator/role`.
     Apply {
         object: Object,
@@ -92,9 +92,9 @@ pub enum Action {
     CopyMetadata { from: Vec<u32>, to: u32 },
     /// Copies the metadata that only a draining group has to the masters of all writable groups, without overwriting
     /// existing entries. Idempotent.
-    HandOver { from: u32, what: OnlyHere },
+    CopyExclusiveMetadata { from: u32, what: ExclusiveMetadata },
     /// Sends a command to a controller: `POST /admin/v1/orders`.
-    Order { pod: String, order: Order },
+    Command { pod: String, command: ControllerCommand },
     /// Evicts a pod through the Eviction API, which respects its disruption budget.
     Evict { pod: String, uid: String, resource_version: String },
     /// Deletes a pod that is failing or whose cluster is being deleted. This loses no availability, so the disruption
@@ -115,7 +115,7 @@ pub enum Action {
 
 /// An idempotent command for the controllers. Groups are identified by broker name, and members by ordinal.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Order {
+pub enum ControllerCommand {
     /// Initializes the controllers' Raft group, with `identity` as its unique id.
     Initialize { identity: String },
     /// Switches the master over, if `from` is still the master.
@@ -141,7 +141,7 @@ pub struct Waiting {
 }
 
 /// Event reason of the step that stops a group to restart it in mode `Controller`.
-pub(crate) const MIGRATES: &str = "GroupMigrates";
+pub(crate) const MIGRATION_EVENT: &str = "GroupMigrates";
 
 /// Wait reason of a rolling restart that cannot start because too many other clusters are restarting pods.
 pub(crate) const NOT_ITS_TURN: &str = "NotItsTurn";
@@ -160,8 +160,8 @@ impl Action {
             self,
             Action::PushConfig { .. }
                 | Action::CopyMetadata { .. }
-                | Action::HandOver { .. }
-                | Action::Order { .. }
+                | Action::CopyExclusiveMetadata { .. }
+                | Action::Command { .. }
         )
     }
 }
@@ -173,17 +173,17 @@ impl Step {
     /// - creating a StatefulSet, whose group may have been removed, or deleting one, which may have pods again;
     /// - changes to replica counts and live settings, where a stale status could restore something that was removed;
     /// - updates of a Secret, which could restore an old CA.
-    pub fn looks_again(&self) -> bool {
-        let lasts = match &self.action {
-            Action::RecordStatus(_) | Action::RemoveFinalizer | Action::Order { .. } => true,
+    pub fn needs_fresh_read(&self) -> bool {
+        let is_irreversible = match &self.action {
+            Action::RecordStatus(_) | Action::RemoveFinalizer | Action::Command { .. } => true,
             Action::Create(Object { reference, .. }) | Action::Delete { object: reference, .. } => {
                 reference.kind == Kind::StatefulSet
             }
-            Action::Issue(issue) => issue.over.is_some(),
+            Action::WriteSecret(write) => write.precondition.is_some(),
             Action::Apply { resource_version, .. } => resource_version.is_some(),
             _ => false,
         };
-        self.class != Class::None || lasts
+        self.class != Class::None || is_irreversible
     }
 
     /// Returns a step that disturbs nobody and makes no event.

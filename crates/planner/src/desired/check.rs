@@ -43,11 +43,11 @@ fn version_jump(desired: &Desired) -> Vec<Waiting> {
 
 fn unknown_groups(desired: &Desired, seen: &Seen) -> Vec<Waiting> {
     let known = |index: i32| {
-        let recorded = &desired.facts.cluster.status.brokers.group_statuses;
+        let recorded = &desired.observed.cluster.status.brokers.group_statuses;
         // The index of an already removed group may stay in the list.
-        index < desired.facts.cluster.status.brokers.next_group_index
+        index < desired.observed.cluster.status.brokers.next_group_index
             || recorded.iter().any(|group| group.index == index)
-            || u32::try_from(index).is_ok_and(|index| seen.groups.contains_key(&index))
+            || u32::try_from(index).is_ok_and(|index| members.groups.contains_key(&index))
     };
     let unknown = desired.spec().brokers.remove.iter().filter(|index| !known(**index));
     unknown
@@ -60,20 +60,20 @@ fn unknown_groups(desired: &Desired, seen: &Seen) -> Vec<Waiting> {
 
 /// Rejects PVCs left by an earlier cluster of the same name, unless the adopt annotation names that cluster or it is
 /// being recreated with the same topology.
-fn volumes_of_another(desired: &Desired, seen: &Seen) -> Vec<Waiting> {
-    if earlier_self(desired, seen).is_some() {
+fn foreign_volumes(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting> {
+    if predecessor_uid(desired, members).is_some() {
         return Vec::new();
     }
-    let adopted = desired.facts.cluster.annotations.get(ADOPT);
-    let foreign = claims(seen).filter_map(|claim| {
+    let adopted = desired.observed.cluster.annotations.get(ADOPT);
+    let foreign = claims(members).filter_map(|claim| {
         let uid = claim.annotations.get(CLUSTER_UID)?;
-        (*uid != desired.facts.cluster.uid && Some(uid) != adopted).then_some((claim, uid))
+        (*uid != desired.observed.cluster.uid && Some(uid) != adopted).then_some((claim, uid))
     });
     foreign
         .map(|(claim, uid)| {
             let text = format!(
-                "volume claim {} is of an earlier cluster of another shape (uid {uid}); to go on with its messages annotate \
-                 this cluster with {ADOPT}={uid}, to start empty delete the claim",
+                "volume claim {} belongs to an earlier cluster with another topology (uid {uid}); to keep its messages, annotate \
+                 this cluster with {ADOPT}={uid}; to start empty, delete the claim",
                 claim.name
             );
             refuse("NameCollision", text)
@@ -91,29 +91,29 @@ fn claims<'a>(seen: &'a Seen) -> impl Iterator<Item = &'a ClaimFacts> {
 /// All existing volumes must belong to that cluster and match this topology: the same number of groups, each with a
 /// volume for member 0 and none beyond `replicasPerGroup`. Deleting a cluster and applying its manifest again is taken
 /// to mean the same cluster.
-pub(crate) fn earlier_self<'a>(desired: &Desired, seen: &'a Seen) -> Option<&'a str> {
-    let ours = &desired.facts.cluster.uid;
+pub(crate) fn predecessor_uid<'a>(desired: &Desired, members: &'a ObservedMembers) -> Option<&'a str> {
+    let own_uid = &desired.observed.cluster.uid;
     let mut earlier =
-        claims(seen).filter_map(|claim| claim.annotations.get(CLUSTER_UID)).filter(|uid| *uid != ours);
+        claims(members).filter_map(|claim| claim.annotations.get(CLUSTER_UID)).filter(|uid| *uid != own_uid);
     let uid = earlier.next()?;
-    let stored = || seen.groups.values().filter(|group| group.has_stored());
-    let members = desired.replicas_per_group();
-    let is_whole = |group: &SeenGroup| {
+    let stored = || members.groups.values().filter(|group| group.may_have_data());
+    let replicas = desired.replicas_per_group();
+    let is_complete = |group: &ObservedGroup| {
         let master = group.claims.get(&0).is_some_and(|claim| !claim.unbound);
-        master && group.claims.keys().all(|ordinal| *ordinal < members)
+        master && group.claims.keys().all(|ordinal| *ordinal < replicas)
     };
-    let same = begins(desired, seen)
+    let same = is_new_cluster(desired, members)
         && earlier.all(|other| other == uid)
-        && claims(seen).all(|claim| !claim.deleting && !claim.lost)
+        && claims(members).all(|claim| !claim.deleting && !claim.lost)
         && i32::try_from(stored().count()) == Ok(desired.spec().brokers.groups)
-        && stored().all(is_whole);
+        && stored().all(is_complete);
     same.then_some(uid.as_str())
 }
 
 /// Whether the cluster has no recorded groups and no broker StatefulSets yet.
-fn begins(desired: &Desired, seen: &Seen) -> bool {
-    let recorded = &desired.facts.cluster.status.brokers;
-    let runs = seen.groups.values().any(|group| group.role.set.is_some());
+fn is_new_cluster(desired: &Desired, members: &ObservedMembers) -> bool {
+    let recorded = &desired.observed.cluster.status.brokers;
+    let runs = members.groups.values().any(|group| group.workload.set.is_some());
     recorded.group_statuses.is_empty() && recorded.next_group_index == 0 && !runs
 }
 
@@ -126,7 +126,8 @@ fn volumes_of_more_groups(desired: &Desired, seen: &Seen) -> Option<Waiting> {
         .map(|(index, _)| index.to_string())
         .collect();
     let wanted = desired.spec().brokers.groups;
-    let left_out = begins(desired, seen) && i32::try_from(stored.len()).is_ok_and(|stored| stored > wanted);
+    let left_out =
+        is_new_cluster(desired, members) && i32::try_from(stored.len()).is_ok_and(|stored| stored > wanted);
     left_out.then(|| {
         let text = format!(
             "there are volume claims of groups {}, and spec.brokers.groups is {wanted}: set it to {}, and lower it again \
@@ -139,7 +140,7 @@ fn volumes_of_more_groups(desired: &Desired, seen: &Seen) -> Option<Waiting> {
 }
 
 /// Rejects broker storage changes that the existing volumes do not allow.
-fn held_by_volumes(desired: &Desired, seen: &Seen) -> Option<Waiting> {
+fn broker_storage_conflict(desired: &Desired, members: &ObservedMembers) -> Option<Waiting> {
     let storage = &desired.spec().brokers.storage;
     if storage.kind == StorageType::EmptyDir {
         return None;
@@ -156,8 +157,8 @@ fn held_by_volumes(desired: &Desired, seen: &Seen) -> Option<Waiting> {
 ///
 /// Also rejects a fixed mode for a new cluster that adopts controller volumes: masters were elected, so member 0 may
 /// lack messages.
-fn held_by_controllers(desired: &Desired, seen: &Seen) -> Option<Waiting> {
-    let all = &seen.controllers;
+fn controller_storage_conflict(desired: &Desired, members: &ObservedMembers) -> Option<Waiting> {
+    let all = &members.controllers;
     let Some(spec) = desired.spec().controllers_in_effect() else {
         let text = "spec.brokers.replication.mode: the volume claims are those of a cluster in mode Controller, where the first \
                     member of a group may lack messages; set it to Controller, or delete the claims to start empty";

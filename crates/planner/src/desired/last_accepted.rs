@@ -20,7 +20,7 @@ pub fn reference(cluster: &str) -> ObjectRef {
 }
 
 /// Builds the ConfigMap for an accepted `spec`.
-pub fn object(cluster: &ClusterFacts, spec: &Value) -> Object {
+pub fn object(cluster: &ObservedCluster, spec: &Value) -> Object {
     let reference = reference(&cluster.name);
     let json = json!({
         "apiVersion": Kind::ConfigMap.api_version(),
@@ -44,14 +44,14 @@ pub fn object(cluster: &ClusterFacts, spec: &Value) -> Object {
 }
 
 /// Returns an error message if a newer operator wrote the ConfigMap. This operator must then leave the cluster alone.
-pub fn later(observed: &Value) -> Option<String> {
+pub fn newer_format_error(observed: &Value) -> Option<String> {
     // A missing format key means the oldest format.
     let format = observed["data"][FORMAT_KEY].as_str()?;
     let is_known = format.parse::<u32>().is_ok_and(|format| format <= FORMAT);
     (!is_known).then(|| {
         format!(
-            "a later operator keeps this cluster: its format is {format}, this one knows up to {FORMAT}; run that version of \
-             the operator, or a later one"
+            "a newer operator manages this cluster: its format is {format}, this one knows up to {FORMAT}; run that version of \
+             the operator, or a newer one"
         )
     })
 }
@@ -66,23 +66,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_manifest_is_kept_as_it_was_accepted() {
-        let cluster =
-            ClusterFacts { name: "c".to_owned(), namespace: "ns".to_owned(), ..ClusterFacts::default() };
+    fn accepted_manifest_round_trips() {
+        let cluster = ObservedCluster {
+            name: "c".to_owned(),
+            namespace: "ns".to_owned(),
+            ..ObservedCluster::default()
+        };
         let given =
             json!({ "version": "0.1.0", "brokers": { "groups": 2, "podTemplate": { "x": [1, null] } } });
-        let kept = object(&cluster, &given);
-        assert_eq!(spec(&kept.json), Some(given.clone()));
+        let stored = object(&cluster, &given);
+        assert_eq!(spec(&stored.json), Some(given.clone()));
         assert_eq!(spec(&json!({ "data": { KEY: "{" } })), None);
-        assert_eq!(later(&kept.json), None);
+        assert_eq!(newer_format_error(&stored.json), None);
     }
 
     #[test]
-    fn only_what_a_later_operator_keeps_is_left_alone() {
-        let kept = |format: Value| later(&json!({ "data": { KEY: "{}", FORMAT_KEY: format } }));
-        assert_eq!((kept(Value::Null), kept(json!("1"))), (None, None));
+    fn only_newer_format_is_rejected() {
+        let stored =
+            |format: Value| newer_format_error(&json!({ "data": { KEY: "{}", FORMAT_KEY: format } }));
+        assert_eq!((stored(Value::Null), stored(json!("1"))), (None, None));
         for format in ["2", "2030-01"] {
-            let why = kept(json!(format)).unwrap();
+            let why = stored(json!(format)).unwrap();
             assert!(why.contains(&format!("its format is {format}, this one knows up to 1;")), "{why}");
         }
     }

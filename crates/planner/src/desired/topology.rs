@@ -9,17 +9,17 @@ use crate::desired::Desired;
 
 /// Replica counts and other values that change step by step.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Shape {
+pub(crate) struct Topology {
     /// Groups that have Kubernetes objects, by index.
-    pub(crate) groups: BTreeMap<u32, GroupShape>,
-    pub(crate) name_servers: NameServersShape,
+    pub(crate) groups: BTreeMap<u32, GroupTopology>,
+    pub(crate) name_servers: NameServerTopology,
     /// Only in mode `Controller`.
-    pub(crate) controllers: Option<ControllersShape>,
+    pub(crate) controllers: Option<ControllerTopology>,
 }
 
 /// Current topology of a broker group.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct GroupShape {
+pub(crate) struct GroupTopology {
     /// Replicas of the group's StatefulSet.
     pub(crate) replicas: u32,
     /// Number of members that have Services and settings: `replicas`, plus members that are still terminating.
@@ -29,24 +29,24 @@ pub(crate) struct GroupShape {
     /// Expected store id by ordinal. Members without an entry may have any store.
     pub(crate) stores: BTreeMap<u32, String>,
     /// Maps each member whose Services are redirected to the member that they point to.
-    pub(crate) turned: BTreeMap<u32, u32>,
+    pub(crate) redirects: BTreeMap<u32, u32>,
     /// Volume claim template of the group's StatefulSet.
-    pub(crate) volume: VolumeShape,
+    pub(crate) volume: VolumeTemplate,
 }
 
 /// The fields of a volume claim template that a manifest can change.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct VolumeShape {
+pub(crate) struct VolumeTemplate {
     pub(crate) size: Option<String>,
     /// `None` selects the default StorageClass.
     pub(crate) storage_class: Option<String>,
     pub(crate) attributes_class: Option<String>,
 }
 
-impl VolumeShape {
+impl VolumeTemplate {
     /// Returns the template that the manifest specifies for controllers.
-    pub(crate) fn of_controllers(storage: &ControllerStorage) -> VolumeShape {
-        VolumeShape {
+    pub(crate) fn of_controllers(storage: &ControllerStorage) -> VolumeTemplate {
+        VolumeTemplate {
             size: Some(storage.size.clone()),
             storage_class: storage.storage_class_name.clone(),
             attributes_class: None,
@@ -54,8 +54,8 @@ impl VolumeShape {
     }
 
     /// Returns the template that the manifest specifies for brokers.
-    pub(crate) fn of(storage: &Storage) -> VolumeShape {
-        VolumeShape {
+    pub(crate) fn of(storage: &Storage) -> VolumeTemplate {
+        VolumeTemplate {
             size: storage.size.clone(),
             storage_class: storage.storage_class_name.clone(),
             attributes_class: storage.volume_attributes_class_name.clone(),
@@ -65,7 +65,7 @@ impl VolumeShape {
 
 /// Current topology of the name servers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct NameServersShape {
+pub(crate) struct NameServerTopology {
     pub(crate) replicas: u32,
     /// Number of name servers in the address list of brokers and clients.
     pub(crate) listed: u32,
@@ -75,15 +75,15 @@ pub(crate) struct NameServersShape {
 
 /// Current topology of the controllers.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct ControllersShape {
+pub(crate) struct ControllerTopology {
     pub(crate) replicas: u32,
     /// Number of controllers that should be in the Raft group.
     pub(crate) peers: u32,
     /// Number of controllers that have settings and are in the brokers' address list. This includes one that is being
     /// removed, because it may still be the leader.
     pub(crate) addressed: u32,
-    pub(crate) floor: u32,
-    pub(crate) volume: VolumeShape,
+    pub(crate) min_in_sync_replicas: u32,
+    pub(crate) volume: VolumeTemplate,
 }
 
 /// `brokerPermission` of a group that serves producers and consumers.
@@ -93,31 +93,31 @@ pub(crate) const READ_ONLY: u8 = 4;
 /// `brokerPermission` of a group that is registered with the name servers but appears in no usable route.
 pub(crate) const HIDDEN: u8 = 0;
 
-impl Shape {
+impl Topology {
     /// Returns the topology of a new cluster, which is created in one step.
-    pub(crate) fn fresh(desired: &Desired) -> Shape {
+    pub(crate) fn initial(desired: &Desired) -> Topology {
         let replicas = desired.replicas_per_group();
-        let group = GroupShape {
+        let group = GroupTopology {
             replicas,
             addressed: replicas,
             permission: READ_WRITE,
             stores: BTreeMap::new(),
-            turned: BTreeMap::new(),
-            volume: VolumeShape::of(&desired.spec().brokers.storage),
+            redirects: BTreeMap::new(),
+            volume: VolumeTemplate::of(&desired.spec().brokers.storage),
         };
         let groups = 0..u32::try_from(desired.effective.brokers.group_names.len()).unwrap_or(0);
         let name_servers = desired.effective.name_servers.replicas;
         let controllers = desired.effective.controllers.as_ref().zip(desired.spec().controllers_in_effect());
-        Shape {
-            controllers: controllers.map(|(wanted, spec)| ControllersShape {
+        Topology {
+            controllers: controllers.map(|(wanted, spec)| ControllerTopology {
                 replicas: wanted.replicas,
                 peers: wanted.replicas,
                 addressed: wanted.replicas,
-                floor: wanted.min_in_sync_replicas,
-                volume: VolumeShape::of_controllers(&spec.storage),
+                min_in_sync_replicas: wanted.min_in_sync_replicas,
+                volume: VolumeTemplate::of_controllers(&spec.storage),
             }),
             groups: groups.map(|index| (index, group.clone())).collect(),
-            name_servers: NameServersShape {
+            name_servers: NameServerTopology {
                 replicas: name_servers,
                 listed: name_servers,
                 addressed: name_servers,

@@ -10,7 +10,7 @@ use std::fmt;
 
 use manifest::documents::{Document, Entity, Kind};
 
-use super::{Call, Change, Facts, Reason, Rule, Tables, User, record_name};
+use super::{Call, Change, PlanInput, Reason, Rule, Tables, User, record_name};
 
 const RETRY: &str = "%RETRY%";
 const DEAD_LETTERS: &str = "%DLQ%";
@@ -21,7 +21,7 @@ const DEAD_LETTERS: &str = "%DLQ%";
 pub struct Claims(BTreeMap<Entity, String>);
 
 /// Why a document is not admitted.
-type Refusal = (Reason, String);
+type Rejection = (Reason, String);
 
 impl Claims {
     /// Parses the serialized claims. Malformed lines are ignored.
@@ -45,28 +45,28 @@ impl Claims {
         self.0.values()
     }
 
-    fn holds(&self, namespace: &str, entity: &Entity) -> bool {
+    fn is_owned_by(&self, namespace: &str, entity: &Entity) -> bool {
         self.0.get(entity).is_some_and(|holder| holder == namespace)
     }
 
     /// Removes the user's permissions that exceed the namespace's claims, and returns the removed ones.
     pub(super) fn confine(&self, namespace: &str, user: &mut User) -> Vec<String> {
-        let mut taken = Vec::new();
+        let mut removed = Vec::new();
         if std::mem::take(&mut user.is_super) {
-            taken.push("type Super".to_owned());
+            removed.push("type Super".to_owned());
         }
-        for rules in [&mut user.rights.custom, &mut user.rights.default] {
+        for rules in [&mut user.acl.custom, &mut user.acl.default] {
             rules.retain(|resource, rule| {
-                let stays =
-                    !rule.allows || named_by(resource).is_some_and(|entity| self.holds(namespace, &entity));
-                taken.extend((!stays).then(|| resource.clone()));
+                let stays = !rule.allows
+                    || named_by(resource).is_some_and(|entity| self.is_owned_by(namespace, &entity));
+                removed.extend((!stays).then(|| resource.clone()));
                 stays
             });
         }
         // The cluster's default policy may be Allow.
-        let nothing = Rule { allows: false, actions: ["All".to_owned()].into(), sources: BTreeSet::new() };
-        user.rights.default.insert("*".to_owned(), nothing);
-        taken
+        let deny_all = Rule { allows: false, actions: ["All".to_owned()].into(), sources: BTreeSet::new() };
+        user.acl.default.insert("*".to_owned(), deny_all);
+        removed
     }
 }
 
@@ -88,41 +88,47 @@ fn named_by(resource: &str) -> Option<Entity> {
     }
 }
 
-/// Returns the claims as they are to be, and for each document whether it counts.
-pub(super) fn admit(facts: &Facts) -> (Claims, Vec<Result<(), Refusal>>) {
-    let mut order: Vec<(usize, &Document)> = facts.documents.iter().enumerate().collect();
-    // One that is being deleted comes last, so that a document can be replaced without losing what it declares.
-    order.sort_by_key(|(_, one)| {
-        (facts.is_foreign(one), one.deleting, &one.created, &one.namespace, &one.name)
+/// Returns the updated claims and the admission result of each document.
+pub(super) fn admit(input: &PlanInput) -> (Claims, Vec<Result<(), Rejection>>) {
+    let mut order: Vec<(usize, &Document)> = input.documents.iter().enumerate().collect();
+    // Documents being deleted sort last, so that replacing a document does not delete its entity.
+    order.sort_by_key(|(_, document)| {
+        (
+            input.is_foreign(document),
+            document.deleting,
+            &document.created,
+            &document.namespace,
+            &document.name,
+        )
     });
-    let mut claims = facts.claims.clone();
+    let mut claims = input.claims.clone();
     let mut managers = BTreeMap::new();
     let mut admissions = vec![Ok(()); order.len()];
-    for (at, document) in order {
+    for (index, document) in order {
         let entity = document.entity();
-        admissions[at] = admit_one(facts, &claims, document, managers.get(&entity).copied());
-        if admissions[at].is_ok() && document.is_managed() {
-            match facts.is_foreign(document) {
+        admissions[index] = admit_one(input, &claims, document, managers.get(&entity).copied());
+        if admissions[index].is_ok() && document.is_managed() {
+            match input.is_foreign(document) {
                 true => claims.0.insert(entity.clone(), document.namespace.clone()),
                 false => claims.0.remove(&entity),
             };
             managers.insert(entity, document);
         }
     }
-    if facts.unreached().is_none() {
-        claims.0.retain(|entity, _| managers.contains_key(entity) || is_taken(facts, entity));
+    if input.unreachable_reason().is_none() {
+        claims.0.retain(|entity, _| managers.contains_key(entity) || is_taken(input, entity));
     }
     (claims, admissions)
 }
 
 fn admit_one(
-    facts: &Facts,
+    input: &PlanInput,
     claims: &Claims,
     document: &Document,
     manager: Option<&Document>,
-) -> Result<(), Refusal> {
-    let (entity, namespace, cluster) = (document.entity(), &document.namespace, &facts.cluster);
-    let is_foreign = facts.is_foreign(document);
+) -> Result<(), Rejection> {
+    let (entity, namespace, cluster) = (document.entity(), &document.namespace, &input.cluster);
+    let is_foreign = input.is_foreign(document);
     if is_foreign && !cluster.allowed.contains(namespace) {
         let why = format!(
             "spec.allowedNamespaces of cluster {}/{} does not select namespace {namespace}; labels other than \
@@ -131,7 +137,7 @@ fn admit_one(
         );
         return Err((Reason::NotAllowed, why));
     }
-    if facts.reached().any(|(_, tables)| tables.built_in.contains(&entity)) {
+    if input.reachable_masters().any(|(_, tables)| tables.built_in.contains(&entity)) {
         return Err((
             Reason::NotAllowed,
             format!("{entity} belongs to the cluster itself; choose another name"),
@@ -154,10 +160,10 @@ fn admit_one(
         );
         return Err((Reason::Conflict, why));
     }
-    if !is_foreign || claims.holds(namespace, &entity) {
+    if !is_foreign || claims.is_owned_by(namespace, &entity) {
         return Ok(());
     }
-    if document.deleting || claims.0.contains_key(&entity) || is_taken(facts, &entity) {
+    if document.deleting || claims.0.contains_key(&entity) || is_taken(input, &entity) {
         let why = format!(
             "{entity} does not belong to namespace {namespace}; choose another name, or have the line \"{entity} \
              {namespace}\" added to claims in ConfigMap {}/{}",
@@ -170,36 +176,37 @@ fn admit_one(
         return Err((Reason::Invalid, problem.clone()));
     }
     // The entity may exist on a master that is unreachable.
-    facts.unreached().map_or(Ok(()), |why| Err((Reason::ClusterNotReady, why)))
+    input.unreachable_reason().map_or(Ok(()), |why| Err((Reason::ClusterNotReady, why)))
 }
 
-fn is_taken(facts: &Facts, entity: &Entity) -> bool {
-    facts.reached().any(|(_, tables)| {
-        tables.has(entity) || (entity.kind == Kind::Group && inherits(tables, &entity.name))
+fn is_taken(input: &PlanInput, entity: &Entity) -> bool {
+    input.reachable_masters().any(|(_, tables)| {
+        tables.has(entity) || (entity.kind == Kind::Group && would_inherit_messages(tables, &entity.name))
     })
 }
 
-/// Whether a new group could read messages of another: retries and dead letters outlive their group, and the retries of
-/// group `g` that pops topic `t` are where those of a group `g_t` would be.
-fn inherits(tables: &Tables, group: &str) -> bool {
-    let is_pair =
-        |at: usize| tables.groups.contains_key(&group[..at]) && tables.topics.contains_key(&group[at + 1..]);
+/// Whether a new group could read another group's messages. Retry and dead letter topics outlive their group, and the
+/// POP retry topic of group `g` and topic `t` has the same name as the retry topic of a group `g_t`.
+fn would_inherit_messages(tables: &Tables, group: &str) -> bool {
+    let is_pair = |index: usize| {
+        tables.groups.contains_key(&group[..index]) && tables.topics.contains_key(&group[index + 1..])
+    };
     [RETRY, DEAD_LETTERS].iter().any(|prefix| tables.topics.contains_key(&format!("{prefix}{group}")))
-        || group.match_indices('_').any(|(at, _)| is_pair(at))
+        || group.match_indices('_').any(|(index, _)| is_pair(index))
 }
 
 /// Returns calls that confine the users of other namespaces that `planned` does not cover. An invalid or deleted
 /// document must not preserve permissions.
-pub(super) fn revoke(facts: &Facts, claims: &Claims, planned: &[Call]) -> Vec<Call> {
+pub(super) fn revoke(input: &PlanInput, claims: &Claims, planned: &[Call]) -> Vec<Call> {
     let planned: BTreeSet<(u32, &Entity)> = planned.iter().map(|call| (call.master, &call.entity)).collect();
     let (mut calls, none) = (Vec::new(), Claims::default());
     for (entity, namespace) in claims.0.iter().filter(|(entity, _)| entity.kind == Kind::User) {
-        let reach = if facts.cluster.allowed.contains(namespace) { claims } else { &none };
+        let allowed_claims = if input.cluster.allowed.contains(namespace) { claims } else { &none };
         for (master, tables) in
-            facts.reached().filter(|(master, _)| !planned.contains(&(master.index, entity)))
+            input.reachable_masters().filter(|(master, _)| !planned.contains(&(master.index, entity)))
         {
             let Some(mut user) = tables.users.get(&entity.name).cloned() else { continue };
-            if !reach.confine(namespace, &mut user).is_empty() {
+            if !allowed_claims.confine(namespace, &mut user).is_empty() {
                 calls.push(Call { master: master.index, entity: entity.clone(), change: Change::User(user) });
             }
         }

@@ -2,37 +2,39 @@
 
 use manifest::documents::{ConsumeMode, GroupSpec, RetryPolicy};
 
-use super::{Change, Group, Look, difference, missing};
-use crate::facts::GroupState;
+use super::{Change, Comparison, Group, difference, missing};
+use crate::observed::GroupState;
 
-pub(super) fn compare(look: &mut Look<'_>, spec: &GroupSpec) {
-    if look.document.deleting {
-        return look.delete();
+pub(super) fn compare(comparison: &mut Comparison<'_>, spec: &GroupSpec) {
+    if comparison.document.deleting {
+        return comparison.delete();
     }
-    let wanted = Group {
+    let desired = Group {
         orderly: spec.consume_mode == ConsumeMode::Orderly,
         broadcast: spec.broadcast,
         enabled: spec.enabled,
         max_retries: spec.retry.max_times,
         exponential: spec.retry.policy == RetryPolicy::Exponential,
     };
-    for (master, tables) in look.facts.reached().filter(|(master, _)| master.state != GroupState::Joining) {
-        let found = tables.groups.get(&look.entity.name);
-        look.correct(
+    for (master, tables) in
+        comparison.input.reachable_masters().filter(|(master, _)| master.state != GroupState::Joining)
+    {
+        let observed = tables.groups.get(&comparison.entity.name);
+        comparison.plan_update(
             master,
-            found.map_or_else(missing, |found| differences(found, &wanted)),
-            Change::Group(wanted.clone()),
+            observed.map_or_else(missing, |observed| differences(observed, &desired)),
+            Change::Group(desired.clone()),
         );
     }
 }
 
-fn differences(found: &Group, wanted: &Group) -> Vec<String> {
+fn differences(observed: &Group, desired: &Group) -> Vec<String> {
     let all = [
-        difference("orderly", found.orderly, wanted.orderly),
-        difference("broadcast", found.broadcast, wanted.broadcast),
-        difference("enabled", found.enabled, wanted.enabled),
-        difference("retry.maxTimes", found.max_retries, wanted.max_retries),
-        difference("exponential retry", found.exponential, wanted.exponential),
+        difference("orderly", observed.orderly, desired.orderly),
+        difference("broadcast", observed.broadcast, desired.broadcast),
+        difference("enabled", observed.enabled, desired.enabled),
+        difference("retry.maxTimes", observed.max_retries, desired.max_retries),
+        difference("exponential retry", observed.exponential, desired.exponential),
     ];
     all.into_iter().flatten().collect()
 }

@@ -7,11 +7,11 @@ use std::ops::Range;
 use manifest::documents::{Document, Documents, Entity, Kind, SecretData, Spec};
 
 use super::Claims;
-use crate::facts::GroupState;
+use crate::observed::GroupState;
 
 /// The documents of a cluster and the observed state that they are compared with.
 #[derive(Default)]
-pub struct Facts {
+pub struct PlanInput {
     pub cluster: Cluster,
     pub documents: Vec<Document>,
     /// The existing Secrets among [`Document::secrets`], by namespace and name.
@@ -77,7 +77,7 @@ pub struct User {
     pub is_super: bool,
     pub enabled: bool,
     pub password: Password,
-    pub rights: Rights,
+    pub acl: Acl,
 }
 
 /// The passwords that a user may sign with.
@@ -97,7 +97,7 @@ impl fmt::Debug for Password {
 
 /// A user's ACL: rules by resource.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Rights {
+pub struct Acl {
     pub custom: BTreeMap<String, Rule>,
     /// Rules that apply if no custom rule matches.
     pub default: BTreeMap<String, Rule>,
@@ -123,46 +123,46 @@ pub struct Backlog {
 
 /// Data to query from the masters in addition to their topics and groups.
 #[derive(Debug, Default)]
-pub struct Questions {
+pub struct Queries {
     pub users: bool,
     /// Number of queues that each declared topic retains.
-    pub queues_kept: BTreeMap<String, i32>,
+    pub retained_queues: BTreeMap<String, i32>,
 }
 
-impl Facts {
+impl PlanInput {
     /// Builds the input from a file. Its documents and Secrets are all in the cluster's namespace.
-    pub fn of_file(Documents { declared, secrets }: Documents) -> Facts {
+    pub fn of_file(Documents { declared, secrets }: Documents) -> PlanInput {
         let secrets = secrets.into_iter().map(|(name, data)| ((String::new(), name), data)).collect();
-        Facts { documents: declared, secrets, ..Facts::default() }
+        PlanInput { documents: declared, secrets, ..PlanInput::default() }
     }
 
     /// Returns the additional data that the plan needs from the masters.
-    pub fn questions(&self) -> Questions {
-        let mut questions = Questions { users: !self.claims.is_empty(), ..Questions::default() };
+    pub fn queries(&self) -> Queries {
+        let mut queries = Queries { users: !self.claims.is_empty(), ..Queries::default() };
         for document in &self.documents {
             match &document.spec {
                 Spec::Topic(topic) => {
-                    let kept = if document.deleting { 0 } else { topic.read_queues };
-                    let least = questions.queues_kept.entry(document.entity().name).or_insert(kept);
-                    *least = kept.min(*least);
+                    let retained = if document.deleting { 0 } else { topic.read_queues };
+                    let min = queries.retained_queues.entry(document.entity().name).or_insert(retained);
+                    *min = retained.min(*min);
                 }
                 Spec::Group(_) => {}
-                Spec::User(_) => questions.users = true,
+                Spec::User(_) => queries.users = true,
             }
         }
-        questions
+        queries
     }
 
-    pub(super) fn reached(&self) -> impl Iterator<Item = (&Master, &Tables)> {
+    pub(super) fn reachable_masters(&self) -> impl Iterator<Item = (&Master, &Tables)> {
         self.masters.iter().filter_map(|master| Some((master, master.tables.as_ref().ok()?)))
     }
 
     /// Returns a message if any master is unreachable. The text is independent of the cause, because a change would
     /// rewrite many statuses.
-    pub(super) fn unreached(&self) -> Option<String> {
+    pub(super) fn unreachable_reason(&self) -> Option<String> {
         let name = &self.cluster.name;
         (self.masters.is_empty() || self.masters.iter().any(|master| master.tables.is_err()))
-            .then(|| format!("not every master of cluster {name} answers; gantry status shows which"))
+            .then(|| format!("not every master of cluster {name} responds; gantry status shows which"))
     }
 
     pub(super) fn secret(&self, document: &Document, name: &str) -> Option<&SecretData> {

@@ -10,8 +10,8 @@ use super::RESYNC;
 use crate::Timestamp;
 
 /// Size limits that the CRD sets on a status.
-const LONGEST_TEXT: usize = 1_024;
-const MOST_DRIFT: usize = 64;
+const MAX_TEXT_CHARS: usize = 1_024;
+const MAX_DRIFT_ENTRIES: usize = 64;
 
 /// The reason of the condition `Ready`; `docs/documents.md` explains each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,7 +44,7 @@ impl Reason {
     }
 
     /// Returns the delay until the next reconcile. Some causes can clear without a watch event.
-    pub(super) fn again(self) -> Duration {
+    pub(super) fn requeue_after(self) -> Duration {
         match self {
             Reason::Failed | Reason::ClusterNotReady => Duration::from_secs(10),
             Reason::Blocked | Reason::NotAllowed => Duration::from_secs(30),
@@ -84,7 +84,7 @@ pub struct Outcome {
     /// The new status, without the `Ready` condition.
     pub(super) status: Status,
     pub(super) keeps_status: bool,
-    pub(super) again: Duration,
+    pub(super) requeue_after: Duration,
 }
 
 impl Outcome {
@@ -103,29 +103,30 @@ impl Outcome {
             manages: None,
             status,
             keeps_status: false,
-            again: RESYNC,
+            requeue_after: RESYNC,
         }
     }
 
     /// Returns the outcome of a document whose cluster does not exist, so that nothing is left to delete.
     pub fn without_cluster(document: &Document, cluster: &str) -> Outcome {
         let mut outcome = Outcome { release: document.deleting, ..Outcome::new(document) };
-        outcome.say(Reason::ClusterNotReady, format!("there is no RocketMQCluster {cluster}; create it"));
+        outcome
+            .set_reason(Reason::ClusterNotReady, format!("there is no RocketMQCluster {cluster}; create it"));
         outcome
     }
 
-    pub(super) fn say(&mut self, reason: Reason, message: String) {
+    pub(super) fn set_reason(&mut self, reason: Reason, message: String) {
         (self.reason, self.message) = (reason, message);
-        self.again = self.again.min(reason.again());
+        self.requeue_after = self.requeue_after.min(reason.requeue_after());
     }
 
-    pub(super) fn note_drift(&mut self, differences: Vec<String>) {
-        self.status.drift = differences.iter().take(MOST_DRIFT).map(|text| shortened(text)).collect();
+    pub(super) fn record_drift(&mut self, differences: Vec<String>) {
+        self.status.drift = differences.iter().take(MAX_DRIFT_ENTRIES).map(|text| shortened(text)).collect();
     }
 
     /// Marks the outcome as failed because a write that it depends on failed.
     pub fn fail(&mut self, why: &str) {
-        self.say(Reason::Failed, why.to_owned());
+        self.set_reason(Reason::Failed, why.to_owned());
         (self.secret, self.release, self.keeps_status) = (None, false, false);
     }
 
@@ -134,15 +135,15 @@ impl Outcome {
         if self.keeps_status {
             return document.status.clone();
         }
-        let holds = match self.reason {
+        let condition_status = match self.reason {
             reason if reason.is_ready() => "True",
             Reason::ClusterNotReady => "Unknown",
             _ => "False",
         };
-        let before = document.status.conditions.first().filter(|before| before.status == holds);
+        let before = document.status.conditions.first().filter(|before| before.status == condition_status);
         let ready = Condition {
             kind: "Ready".to_owned(),
-            status: holds.to_owned(),
+            status: condition_status.to_owned(),
             reason: self.reason.to_string(),
             message: shortened(&self.message),
             last_transition_time: before
@@ -158,5 +159,5 @@ impl Outcome {
 }
 
 fn shortened(text: &str) -> String {
-    text.chars().take(LONGEST_TEXT).collect()
+    text.chars().take(MAX_TEXT_CHARS).collect()
 }

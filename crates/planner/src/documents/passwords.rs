@@ -8,7 +8,7 @@ use std::time::Duration;
 use manifest::documents::{self, SecretData, SecretKeyRef};
 use manifest::units::parse_duration;
 
-use super::{Look, Password, Reason, SecretChange, age};
+use super::{Comparison, Password, Reason, SecretChange, age};
 use crate::Timestamp;
 
 const USERNAME: &str = "username";
@@ -30,34 +30,35 @@ struct History {
 
 /// Returns the password to set on the brokers, or `None` to leave it unchanged.
 pub(super) fn decide(
-    look: &mut Look<'_>,
+    comparison: &mut Comparison<'_>,
     spec: &documents::Password,
-    draw: &mut dyn FnMut(usize) -> String,
+    generate_password: &mut dyn FnMut(usize) -> String,
 ) -> Option<Password> {
-    let (document, now) = (look.document, look.now);
+    let (document, now) = (comparison.document, comparison.now);
     if !document.is_managed() {
         return None;
     }
-    let given = spec.secret_ref.as_ref().map(|secret| given(look, secret)).transpose();
-    let given = given.map_err(|why| look.outcome.say(Reason::Blocked, why)).ok()?;
-    let secret = own_secret(look).map_err(|why| look.outcome.say(Reason::Conflict, why)).ok()?;
+    let given = spec.secret_ref.as_ref().map(|secret| given(comparison, secret)).transpose();
+    let given = given.map_err(|why| comparison.outcome.set_reason(Reason::Blocked, why)).ok()?;
+    let secret =
+        own_secret(comparison).map_err(|why| comparison.outcome.set_reason(Reason::Conflict, why)).ok()?;
     let overlap = parse_duration(&spec.overlap).unwrap_or_default();
     let generate = spec.generate.clone().unwrap_or_default();
     let every = generate.rotate_every.as_deref().and_then(parse_duration);
-    let known = secret.and_then(|secret| stored(secret, now)).or_else(|| adopted(look, overlap));
+    let known = secret.and_then(|secret| stored(secret, now)).or_else(|| adopted(comparison, overlap));
 
     let mut rotated_for = secret.map_or(document.rotate.as_ref(), |secret| secret.get(ROTATED_FOR));
-    let is_asked = document.rotate.is_some() && document.rotate.as_ref() != rotated_for;
+    let is_requested = document.rotate.is_some() && document.rotate.as_ref() != rotated_for;
     let is_due = known
         .as_ref()
-        .is_none_or(|known| is_asked || every.is_some_and(|every| age(known.rotated_at, now) >= every));
+        .is_none_or(|known| is_requested || every.is_some_and(|every| age(known.rotated_at, now) >= every));
     let current = match given {
         Some(given) => given,
         // Rotate only when all masters are reachable. An unavailable master would reject the new password when it
         // returns.
-        None if is_due && look.facts.unreached().is_none() => {
+        None if is_due && comparison.input.unreachable_reason().is_none() => {
             rotated_for = document.rotate.as_ref();
-            draw(generate.length.unsigned_abs() as usize)
+            generate_password(generate.length.unsigned_abs() as usize)
         }
         None => known.as_ref()?.current.clone(),
     };
@@ -68,12 +69,13 @@ pub(super) fn decide(
     let age = age(history.rotated_at, now);
     history.previous.take_if(|_| age >= overlap);
     if let Some(left) = every.and_then(|every| every.checked_sub(age)) {
-        look.outcome.again = look.outcome.again.min(left.max(Duration::from_secs(1)));
+        comparison.outcome.requeue_after =
+            comparison.outcome.requeue_after.min(left.max(Duration::from_secs(1)));
     }
-    let wanted = credentials(look, &history, rotated_for);
-    look.outcome.status.secret_name = Some(document.credentials_secret());
-    look.outcome.status.last_rotation = Some(history.rotated_at.to_string());
-    look.outcome.secret = (secret != Some(&wanted)).then_some(SecretChange::Write(wanted));
+    let desired = credentials(comparison, &history, rotated_for);
+    comparison.outcome.status.secret_name = Some(document.credentials_secret());
+    comparison.outcome.status.last_rotation = Some(history.rotated_at.to_string());
+    comparison.outcome.secret = (secret != Some(&desired)).then_some(SecretChange::Write(desired));
     let until_ms = history.rotated_at.as_millisecond().saturating_add(millis(overlap));
     Some(Password {
         current: history.current,
@@ -82,12 +84,12 @@ pub(super) fn decide(
 }
 
 /// Plans the deletion of a deleted user's credentials Secret.
-pub(super) fn forget(look: &mut Look<'_>) {
-    look.outcome.secret = own_secret(look).ok().flatten().map(|_| SecretChange::Delete);
+pub(super) fn delete_secret(comparison: &mut Comparison<'_>) {
+    comparison.outcome.secret = own_secret(comparison).ok().flatten().map(|_| SecretChange::Delete);
 }
 
-fn given(look: &Look<'_>, SecretKeyRef { name, key }: &SecretKeyRef) -> Result<String, String> {
-    let secret = look.facts.secret(look.document, name);
+fn given(comparison: &Comparison<'_>, SecretKeyRef { name, key }: &SecretKeyRef) -> Result<String, String> {
+    let secret = comparison.input.secret(comparison.document, name);
     let secret =
         secret.ok_or_else(|| format!("Secret {name} does not exist; create it beside this document"))?;
     // A Secret created from a file includes the file's trailing newline.
@@ -100,21 +102,22 @@ fn given(look: &Look<'_>, SecretKeyRef { name, key }: &SecretKeyRef) -> Result<S
         .ok_or_else(|| format!("Secret {name} has no text under the key {key}; put the password there"))
 }
 
-fn own_secret<'a>(look: &Look<'a>) -> Result<Option<&'a SecretData>, String> {
-    let name = look.document.credentials_secret();
-    let is_ours = |secret: &SecretData| {
-        secret.get(WRITTEN_FOR) == Some(&cluster(look)) && secret.get(USERNAME) == Some(&look.entity.name)
+fn own_secret<'a>(comparison: &Comparison<'a>) -> Result<Option<&'a SecretData>, String> {
+    let name = comparison.document.credentials_secret();
+    let is_owned = |secret: &SecretData| {
+        secret.get(WRITTEN_FOR) == Some(&cluster(comparison))
+            && secret.get(USERNAME) == Some(&comparison.entity.name)
     };
-    match look.facts.secret(look.document, &name) {
-        Some(secret) if !is_ours(secret) => Err(format!(
+    match comparison.input.secret(comparison.document, &name) {
+        Some(secret) if !is_owned(secret) => Err(format!(
             "Secret {name} exists and was not written for this user; delete it, or rename the document"
         )),
         secret => Ok(secret),
     }
 }
 
-fn cluster(look: &Look<'_>) -> String {
-    format!("{}/{}", look.facts.cluster.namespace, look.facts.cluster.name)
+fn cluster(comparison: &Comparison<'_>) -> String {
+    format!("{}/{}", comparison.input.cluster.namespace, comparison.input.cluster.name)
 }
 
 fn stored(secret: &SecretData, now: Timestamp) -> Option<History> {
@@ -125,22 +128,26 @@ fn stored(secret: &SecretData, now: Timestamp) -> Option<History> {
     })
 }
 
-/// Returns what brokers have, so that neither adopting a user nor losing its Secret locks its clients out.
-fn adopted(look: &Look<'_>, overlap: Duration) -> Option<History> {
-    let mut all = look.facts.reached().filter_map(|(_, tables)| tables.users.get(&look.entity.name));
-    let found = all.find(|user| !user.password.current.is_empty())?;
-    let (previous, until_ms) = found.password.previous.clone().unzip();
+/// Returns the passwords that the brokers have, so that adopting a user or losing its Secret does not lock its clients
+/// out.
+fn adopted(comparison: &Comparison<'_>, overlap: Duration) -> Option<History> {
+    let mut all = comparison
+        .input
+        .reachable_masters()
+        .filter_map(|(_, tables)| tables.users.get(&comparison.entity.name));
+    let observed = all.find(|user| !user.password.current.is_empty())?;
+    let (previous, until_ms) = observed.password.previous.clone().unzip();
     let rotated_at =
         until_ms.and_then(|until| Timestamp::from_millisecond(until.saturating_sub(millis(overlap))).ok());
-    let rotated_at = rotated_at.map_or(look.now, |at| at.min(look.now));
-    Some(History { current: found.password.current.clone(), previous, rotated_at })
+    let rotated_at = rotated_at.map_or(comparison.now, |at| at.min(comparison.now));
+    Some(History { current: observed.password.current.clone(), previous, rotated_at })
 }
 
-fn credentials(look: &Look<'_>, history: &History, rotated_for: Option<&String>) -> SecretData {
-    let mut data = look.facts.cluster.client_config.clone();
+fn credentials(comparison: &Comparison<'_>, history: &History, rotated_for: Option<&String>) -> SecretData {
+    let mut data = comparison.input.cluster.client_config.clone();
     let properties = [
         ("namesrvAddr", data.get("namesrvAddr")),
-        ("accessKey", Some(&look.entity.name)),
+        ("accessKey", Some(&comparison.entity.name)),
         ("secretKey", Some(&history.current)),
     ];
     let properties = properties
@@ -148,13 +155,13 @@ fn credentials(look: &Look<'_>, history: &History, rotated_for: Option<&String>)
         .filter_map(|(key, value)| Some((key.to_owned(), value?.replace('\\', "\\\\"))))
         .collect();
     let own = [
-        (USERNAME, Some(look.entity.name.clone())),
+        (USERNAME, Some(comparison.entity.name.clone())),
         (PASSWORD, Some(history.current.clone())),
         ("client.properties", Some(crate::properties::text(&properties))),
         (PREVIOUS, history.previous.clone()),
         (ROTATED_AT, Some(history.rotated_at.to_string())),
         (ROTATED_FOR, rotated_for.cloned()),
-        (WRITTEN_FOR, Some(cluster(look))),
+        (WRITTEN_FOR, Some(cluster(comparison))),
     ];
     data.extend(own.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))));
     data

@@ -1,25 +1,25 @@
 //! Tests of document planning against two in-memory masters that execute each plan.
 
 use super::*;
-use crate::facts::GroupState;
+use crate::observed::GroupState;
 use Reason::{Blocked, ClusterNotReady, Conflict, Deleted, Draining, Drift, InSync, Invalid, NotAllowed};
 
 const HOUR: u64 = 3600;
 const NO_CALLS: [&str; 0] = [];
 
-struct Stage {
-    facts: Facts,
+struct Fixture {
+    input: PlanInput,
     now: Timestamp,
-    drawn: usize,
+    generated: usize,
     /// Calls of the last reconcile.
     calls: Vec<String>,
     /// A master that rejects every call.
-    refusing: Option<u32>,
+    rejecting: Option<u32>,
 }
 
-impl Stage {
+impl Fixture {
     /// The cluster is in namespace `mq` and allows `shop` and `blog`.
-    fn new() -> Stage {
+    fn new() -> Fixture {
         let master = |index| Master {
             index,
             name: format!("b{index}"),
@@ -28,13 +28,13 @@ impl Stage {
         };
         let allowed = ["shop".to_owned(), "blog".to_owned()].into();
         let cluster = Cluster { namespace: "mq".into(), name: "c".into(), allowed, ..Cluster::default() };
-        let facts = Facts { cluster, masters: vec![master(0), master(1)], ..Facts::default() };
-        Stage {
-            facts,
+        let input = PlanInput { cluster, masters: vec![master(0), master(1)], ..PlanInput::default() };
+        Fixture {
+            input,
             now: Timestamp::from_second(1_800_000_000).unwrap(),
-            drawn: 0,
+            generated: 0,
             calls: Vec::new(),
-            refusing: None,
+            rejecting: None,
         }
     }
 
@@ -42,7 +42,7 @@ impl Stage {
     fn apply(&mut self, kind: Kind, path: &str, mut spec: Value) -> &mut Document {
         let (namespace, name) = path.split_once('/').unwrap();
         spec["clusterRef"] = json!({ "name": "c" });
-        let documents = &mut self.facts.documents;
+        let documents = &mut self.input.documents;
         let at = documents.iter().position(|known| known.path() == path).unwrap_or(documents.len());
         let metadata = json!({ "namespace": namespace, "name": name, "creationTimestamp": at.to_string() });
         let document = Document::read(kind, &json!({ "metadata": metadata, "spec": spec })).unwrap();
@@ -57,15 +57,15 @@ impl Stage {
     }
 
     fn tables(&mut self, master: u32) -> &mut Tables {
-        self.facts.masters[master as usize].tables.as_mut().unwrap()
+        self.input.masters[master as usize].tables.as_mut().unwrap()
     }
 
-    fn has_topic(&mut self, name: &str, topic: Topic) {
+    fn add_topic(&mut self, name: &str, topic: Topic) {
         (0..2).for_each(|master| _ = self.tables(master).topics.insert(name.to_owned(), topic.clone()));
     }
 
     /// Stores five messages in queue 7 of `orders` on the first master.
-    fn has_backlog(&mut self, offset: Option<i64>, timers: u64) {
+    fn set_backlog(&mut self, offset: Option<i64>, timers: u64) {
         let offsets = offset.map(|offset| ("g".to_owned(), [(7, offset)].into())).into_iter().collect();
         self.tables(0)
             .backlogs
@@ -74,21 +74,21 @@ impl Stage {
     }
 
     fn lose_master(&mut self) -> Result<Tables, String> {
-        std::mem::replace(&mut self.facts.masters[1].tables, Err("no answer".to_owned()))
+        std::mem::replace(&mut self.input.masters[1].tables, Err("no answer".to_owned()))
     }
 
-    fn look_after(&mut self, seconds: u64) -> Vec<Reason> {
+    fn reconcile_after(&mut self, seconds: u64) -> Vec<Reason> {
         self.now += Duration::from_secs(seconds);
-        let mut plan = plan(&self.facts, self.now, &mut |_| {
-            self.drawn += 1;
-            format!("drawn-{}", self.drawn)
+        let mut plan = plan(&self.input, self.now, &mut |_| {
+            self.generated += 1;
+            format!("drawn-{}", self.generated)
         });
-        self.facts.claims = Claims::read(&plan.claims.to_string());
+        self.input.claims = Claims::read(&plan.claims.to_string());
         self.calls = plan.calls.iter().map(|call| format!("{} {}", call.master, call.entity)).collect();
         assert!(!format!("{plan:?}").contains("drawn-"), "a password would show in logs or a status");
         for Call { master, entity, change } in plan.calls.clone() {
-            if self.refusing == Some(master) {
-                plan.failed(&entity, "refused");
+            if self.rejecting == Some(master) {
+                plan.mark_failed(&entity, "refused");
                 continue;
             }
             let tables = self.tables(master);
@@ -102,12 +102,12 @@ impl Stage {
             }
         }
         let mut outcomes = plan.outcomes.iter();
-        self.facts.documents.retain_mut(|document| {
+        self.input.documents.retain_mut(|document| {
             let (outcome, key) =
                 (outcomes.next().unwrap(), (document.namespace.clone(), document.credentials_secret()));
             match outcome.secret.clone() {
-                Some(SecretChange::Write(data)) => _ = self.facts.secrets.insert(key, data),
-                Some(SecretChange::Delete) => _ = self.facts.secrets.remove(&key),
+                Some(SecretChange::Write(data)) => _ = self.input.secrets.insert(key, data),
+                Some(SecretChange::Delete) => _ = self.input.secrets.remove(&key),
                 None => {}
             }
             document.status = outcome.status(document, self.now);
@@ -117,11 +117,11 @@ impl Stage {
     }
 
     /// Reconciles, and asserts that a second reconcile would write nothing.
-    fn look(&mut self) -> Vec<Reason> {
-        let reasons = self.look_after(1);
-        let next = plan(&self.facts, self.now + Duration::from_secs(1), &mut |_| unreachable!());
+    fn reconcile(&mut self) -> Vec<Reason> {
+        let reasons = self.reconcile_after(1);
+        let next = plan(&self.input, self.now + Duration::from_secs(1), &mut |_| unreachable!());
         assert_eq!(next.calls, []);
-        for (outcome, document) in next.outcomes.iter().zip(&self.facts.documents) {
+        for (outcome, document) in next.outcomes.iter().zip(&self.input.documents) {
             assert_eq!(
                 (&outcome.status(document, Timestamp::MAX), &outcome.secret),
                 (&document.status, &None)
@@ -144,17 +144,17 @@ impl Stage {
     }
 
     fn published(&self) -> &str {
-        &self.facts.secrets[&("mq".to_owned(), "app-credentials".to_owned())]["password"]
+        &self.input.secrets[&("mq".to_owned(), "app-credentials".to_owned())]["password"]
     }
 
-    fn has_secret(&mut self, namespace: &str, name: &str, password: &str) {
-        self.facts
+    fn add_secret(&mut self, namespace: &str, name: &str, password: &str) {
+        self.input
             .secrets
             .insert((namespace.into(), name.into()), [("password".into(), password.into())].into());
     }
 
     fn granted(&mut self) -> Vec<String> {
-        self.tables(0).users["app"].rights.custom.keys().cloned().collect()
+        self.tables(0).users["app"].acl.custom.keys().cloned().collect()
     }
 }
 
@@ -188,81 +188,81 @@ fn a_topic_is_created_adopted_or_left_alone() {
         (Some(topic(8, 8)), on(1), InSync, 1, [Some((8, 0)), Some((8, 8))]),
         (Some(topic(8, 8)), on(5), Blocked, 0, both(8, 8)),
     ];
-    for (found, spec, reason, calls, queues) in cases {
-        let mut stage = Stage::new();
-        stage.has_topic("undeclared", topic(1, 1));
-        found.iter().for_each(|found| stage.has_topic("orders", found.clone()));
-        stage.apply(Kind::Topic, "mq/orders", spec.clone());
+    for (observed, spec, reason, calls, queues) in cases {
+        let mut fixture = Fixture::new();
+        fixture.add_topic("undeclared", topic(1, 1));
+        observed.iter().for_each(|observed| fixture.add_topic("orders", observed.clone()));
+        fixture.apply(Kind::Topic, "mq/orders", spec.clone());
         assert_eq!(
-            (stage.look(), stage.calls.len(), stage.queues()),
+            (fixture.reconcile(), fixture.calls.len(), fixture.queues()),
             (vec![reason], calls, queues),
-            "{found:?} {spec}"
+            "{observed:?} {spec}"
         );
     }
 }
 
 #[test]
-fn drift_is_corrected_where_it_is_and_stays_in_the_status_until_the_next_edit() {
-    let mut stage = Stage::new();
-    stage.apply(Kind::Group, "mq/billing", json!({}));
-    stage.look();
-    stage.tables(1).groups.get_mut("billing").unwrap().max_retries = 2;
-    assert_eq!(stage.look(), [InSync]);
-    assert_eq!(stage.calls, ["1 group billing"]);
-    assert_eq!(stage.facts.documents[0].status.drift, ["b1: retry.maxTimes is 2 instead of 16"]);
-    stage.apply(Kind::Group, "mq/billing", json!({ "enabled": false }));
-    stage.look();
-    assert!(stage.facts.documents[0].status.drift.is_empty());
+fn drift_is_corrected_per_master_and_reported_until_next_edit() {
+    let mut fixture = Fixture::new();
+    fixture.apply(Kind::Group, "mq/billing", json!({}));
+    fixture.reconcile();
+    fixture.tables(1).groups.get_mut("billing").unwrap().max_retries = 2;
+    assert_eq!(fixture.reconcile(), [InSync]);
+    assert_eq!(fixture.calls, ["1 group billing"]);
+    assert_eq!(fixture.input.documents[0].status.drift, ["b1: retry.maxTimes is 2 instead of 16"]);
+    fixture.apply(Kind::Group, "mq/billing", json!({ "enabled": false }));
+    fixture.reconcile();
+    assert!(fixture.input.documents[0].status.drift.is_empty());
 }
 
 #[test]
-fn surplus_queues_go_only_when_nothing_is_in_them_or_on_its_way() {
+fn surplus_queues_are_removed_only_when_drained() {
     let cases =
         [(2, Some(5), 0, 8), (3, Some(4), 0, 8), (3, None, 0, 8), (3, Some(5), 1, 8), (3, Some(5), 0, 4)];
     for (hours, offset, timers, read_queues) in cases {
-        let mut stage = Stage::new();
-        stage.has_topic("orders", topic(8, 8));
-        stage.has_backlog(offset, timers);
-        stage.apply(Kind::Topic, "mq/orders", json!({ "readQueues": 4, "writeQueues": 4 }));
-        stage.look();
-        stage.look_after(hours * HOUR);
-        assert_eq!(stage.queues(), [Some((read_queues, 4)); 2], "{hours} h, {offset:?}, {timers} timers");
+        let mut fixture = Fixture::new();
+        fixture.add_topic("orders", topic(8, 8));
+        fixture.set_backlog(offset, timers);
+        fixture.apply(Kind::Topic, "mq/orders", json!({ "readQueues": 4, "writeQueues": 4 }));
+        fixture.reconcile();
+        fixture.reconcile_after(hours * HOUR);
+        assert_eq!(fixture.queues(), [Some((read_queues, 4)); 2], "{hours} h, {offset:?}, {timers} timers");
     }
 }
 
 #[test]
-fn a_topic_goes_with_its_document_only_if_that_was_asked_for_and_all_is_read() {
-    type Trouble = fn(&mut Stage);
+fn topic_is_deleted_only_with_delete_policy_and_no_unread_messages() {
+    type Setup = fn(&mut Fixture);
     let delete = || json!({ "reclaimPolicy": "Delete" });
-    let unread: Trouble = |stage| stage.has_backlog(Some(4), 0);
+    let unread: Setup = |fixture| fixture.set_backlog(Some(4), 0);
     // Columns: spec, extra setup, expected reason, whether the topic remains, whether the document remains.
-    let cases: [(Value, Trouble, Reason, bool, bool); 9] = [
+    let cases: [(Value, Setup, Reason, bool, bool); 9] = [
         (json!({}), |_| {}, InSync, true, false),
         (json!({ "reclaimPolicy": "Delete", "management": "Observe" }), |_| {}, InSync, true, false),
         (delete(), |_| {}, Deleted, false, false),
         (delete(), unread, Blocked, true, true),
         (json!({ "reclaimPolicy": "Delete", "force": true }), unread, Deleted, false, false),
-        (delete(), |stage| stage.tables(0).backlogs.clear(), Blocked, true, true),
-        (delete(), |stage| _ = stage.lose_master(), ClusterNotReady, true, true),
-        (delete(), |stage| stage.refusing = Some(0), Reason::Failed, true, true),
+        (delete(), |fixture| fixture.tables(0).backlogs.clear(), Blocked, true, true),
+        (delete(), |fixture| _ = fixture.lose_master(), ClusterNotReady, true, true),
+        (delete(), |fixture| fixture.rejecting = Some(0), Reason::Failed, true, true),
         (
             delete(),
-            |stage| _ = stage.apply(Kind::Topic, "mq/heir", json!({ "topicName": "orders" })),
+            |fixture| _ = fixture.apply(Kind::Topic, "mq/heir", json!({ "topicName": "orders" })),
             Conflict,
             true,
             false,
         ),
     ];
-    for (row, (spec, trouble, reason, topic_stays, document_stays)) in cases.into_iter().enumerate() {
-        let mut stage = Stage::new();
-        stage.has_topic("orders", topic(8, 8));
-        stage.has_backlog(Some(5), 0);
-        stage.apply(Kind::Topic, "mq/orders", spec).deleting = true;
-        trouble(&mut stage);
-        assert_eq!(stage.look_after(1)[0], reason, "row {row}");
-        let document = stage.facts.documents.iter().any(|document| document.name == "orders");
+    for (row, (spec, setup, reason, topic_stays, document_stays)) in cases.into_iter().enumerate() {
+        let mut fixture = Fixture::new();
+        fixture.add_topic("orders", topic(8, 8));
+        fixture.set_backlog(Some(5), 0);
+        fixture.apply(Kind::Topic, "mq/orders", spec).deleting = true;
+        setup(&mut fixture);
+        assert_eq!(fixture.reconcile_after(1)[0], reason, "row {row}");
+        let document = fixture.input.documents.iter().any(|document| document.name == "orders");
         assert_eq!(
-            (stage.tables(0).topics.contains_key("orders"), document),
+            (fixture.tables(0).topics.contains_key("orders"), document),
             (topic_stays, document_stays),
             "row {row}"
         );
@@ -270,101 +270,101 @@ fn a_topic_goes_with_its_document_only_if_that_was_asked_for_and_all_is_read() {
 }
 
 #[test]
-fn a_master_that_is_away_changes_no_settled_status_and_holds_up_no_other_master() {
-    let mut stage = Stage::new();
-    stage.apply(Kind::User, "mq/app", json!({}));
-    stage.look();
-    let (settled, tables) = (stage.facts.documents.clone(), stage.lose_master());
-    stage.look();
-    assert_eq!(stage.facts.documents, settled);
-    stage.apply(Kind::User, "mq/app", json!({ "state": "Disabled" })).rotate = Some("now".into());
-    assert_eq!(stage.look(), [ClusterNotReady]);
-    assert_eq!((stage.tables(0).users["app"].enabled, stage.published()), (false, "drawn-1"));
-    stage.facts.masters[1].tables = tables;
-    assert_eq!((stage.look(), stage.published()), (vec![InSync], "drawn-2"));
+fn unavailable_master_keeps_ready_status_and_does_not_block_other_masters() {
+    let mut fixture = Fixture::new();
+    fixture.apply(Kind::User, "mq/app", json!({}));
+    fixture.reconcile();
+    let (settled, tables) = (fixture.input.documents.clone(), fixture.lose_master());
+    fixture.reconcile();
+    assert_eq!(fixture.input.documents, settled);
+    fixture.apply(Kind::User, "mq/app", json!({ "state": "Disabled" })).rotate = Some("now".into());
+    assert_eq!(fixture.reconcile(), [ClusterNotReady]);
+    assert_eq!((fixture.tables(0).users["app"].enabled, fixture.published()), (false, "drawn-1"));
+    fixture.input.masters[1].tables = tables;
+    assert_eq!((fixture.reconcile(), fixture.published()), (vec![InSync], "drawn-2"));
 }
 
 #[test]
 fn the_published_password_is_valid_throughout_a_rotation_even_one_that_fails() {
-    let mut stage = Stage::new();
-    stage.apply(Kind::User, "mq/app", json!({ "password": { "generate": { "rotateEvery": "24h" } } }));
-    stage.look();
-    stage.refusing = Some(1);
-    stage.look_after(24 * HOUR);
-    assert_eq!((stage.accepted().join(" ").as_str(), stage.published()), ("drawn-2 drawn-1", "drawn-1"));
-    stage.refusing = None;
-    stage.look();
-    assert_eq!((stage.accepted().join(" ").as_str(), stage.published()), ("drawn-3 drawn-1", "drawn-3"));
-    stage.facts.secrets.clear();
-    stage.look();
-    assert_eq!((stage.calls.len(), stage.published()), (0, "drawn-3"), "a lost Secret is restored");
-    stage.look_after(HOUR);
-    assert_eq!(stage.accepted(), ["drawn-3"]);
-    assert_eq!(stage.calls, NO_CALLS);
+    let mut fixture = Fixture::new();
+    fixture.apply(Kind::User, "mq/app", json!({ "password": { "generate": { "rotateEvery": "24h" } } }));
+    fixture.reconcile();
+    fixture.rejecting = Some(1);
+    fixture.reconcile_after(24 * HOUR);
+    assert_eq!((fixture.accepted().join(" ").as_str(), fixture.published()), ("drawn-2 drawn-1", "drawn-1"));
+    fixture.rejecting = None;
+    fixture.reconcile();
+    assert_eq!((fixture.accepted().join(" ").as_str(), fixture.published()), ("drawn-3 drawn-1", "drawn-3"));
+    fixture.input.secrets.clear();
+    fixture.reconcile();
+    assert_eq!((fixture.calls.len(), fixture.published()), (0, "drawn-3"), "a lost Secret is restored");
+    fixture.reconcile_after(HOUR);
+    assert_eq!(fixture.accepted(), ["drawn-3"]);
+    assert_eq!(fixture.calls, NO_CALLS);
 }
 
 #[test]
-fn a_given_password_comes_from_the_documents_namespace_and_no_overlap_ends_the_old_one() {
-    let mut stage = Stage::new();
+fn referenced_password_is_read_from_own_namespace_and_zero_overlap_revokes_old_one() {
+    let mut fixture = Fixture::new();
     let spec = |overlap: &str| json!({ "password": { "secretRef": { "name": "s" }, "overlap": overlap } });
-    stage.apply(Kind::User, "mq/app", spec("1h"));
-    stage.has_secret("shop", "s", "elsewhere");
-    assert_eq!((stage.look(), stage.calls.len()), (vec![Blocked], 0));
+    fixture.apply(Kind::User, "mq/app", spec("1h"));
+    fixture.add_secret("shop", "s", "elsewhere");
+    assert_eq!((fixture.reconcile(), fixture.calls.len()), (vec![Blocked], 0));
     for password in ["first\n", "second"] {
-        stage.has_secret("mq", "s", password);
-        stage.look();
+        fixture.add_secret("mq", "s", password);
+        fixture.reconcile();
     }
-    assert_eq!(stage.accepted(), ["second", "first"]);
-    stage.apply(Kind::User, "mq/app", spec("0s"));
-    stage.look();
-    assert_eq!(stage.accepted(), ["second"]);
+    assert_eq!(fixture.accepted(), ["second", "first"]);
+    fixture.apply(Kind::User, "mq/app", spec("0s"));
+    fixture.reconcile();
+    assert_eq!(fixture.accepted(), ["second"]);
 }
 
 #[test]
-fn somebody_elses_secret_is_neither_overwritten_nor_deleted() {
-    let mut stage = Stage::new();
-    stage.has_secret("mq", "app-credentials", "database");
-    stage.apply(Kind::User, "mq/app", json!({ "reclaimPolicy": "Delete" }));
-    assert_eq!(stage.look(), [Conflict]);
-    stage.facts.documents[0].deleting = true;
-    assert_eq!((stage.look(), stage.published()), (vec![Deleted], "database"));
+fn unrelated_secret_is_neither_overwritten_nor_deleted() {
+    let mut fixture = Fixture::new();
+    fixture.add_secret("mq", "app-credentials", "database");
+    fixture.apply(Kind::User, "mq/app", json!({ "reclaimPolicy": "Delete" }));
+    assert_eq!(fixture.reconcile(), [Conflict]);
+    fixture.input.documents[0].deleting = true;
+    assert_eq!((fixture.reconcile(), fixture.published()), (vec![Deleted], "database"));
 }
 
 #[test]
-fn of_two_documents_the_clusters_namespace_wins_and_then_the_older() {
+fn conflict_is_won_by_cluster_namespace_then_by_older_document() {
     for (paths, reasons) in [
         (["mq/z", "mq/a"], [InSync, Conflict]),
         (["shop/a", "blog/a"], [InSync, Conflict]),
         (["shop/a", "mq/a"], [Conflict, InSync]),
         (["stranger/a", "shop/a"], [NotAllowed, InSync]),
     ] {
-        let mut stage = Stage::new();
-        paths.iter().for_each(|path| _ = stage.apply(Kind::Topic, path, json!({ "topicName": "orders" })));
-        assert_eq!(stage.look(), reasons, "{paths:?}");
+        let mut fixture = Fixture::new();
+        paths.iter().for_each(|path| _ = fixture.apply(Kind::Topic, path, json!({ "topicName": "orders" })));
+        assert_eq!(fixture.reconcile(), reasons, "{paths:?}");
     }
 }
 
 #[test]
-fn taking_a_users_name_first_does_not_earn_another_namespace_the_rights_declared_for_it_later() {
-    let mut stage = Stage::new();
-    stage.apply(Kind::User, "shop/app", json!({}));
-    stage.look();
-    stage.apply(Kind::User, "mq/app", json!({ "type": "Super" }));
-    assert_eq!((stage.look(), stage.calls.len()), (vec![InSync, Conflict], 0));
+fn user_claimed_by_another_namespace_is_not_adopted() {
+    let mut fixture = Fixture::new();
+    fixture.apply(Kind::User, "shop/app", json!({}));
+    fixture.reconcile();
+    fixture.apply(Kind::User, "mq/app", json!({ "type": "Super" }));
+    assert_eq!((fixture.reconcile(), fixture.calls.len()), (vec![InSync, Conflict], 0));
 }
 
 #[test]
-fn another_namespace_neither_adopts_nor_deletes_what_exists() {
+fn another_namespace_cannot_adopt_or_delete_existing_entities() {
     for deleting in [false, true] {
-        let mut stage = Stage::new();
-        stage.apply(Kind::User, "mq/app", json!({}));
-        stage.apply(Kind::Group, "mq/billing", json!({}));
-        stage.apply(Kind::Topic, "blog/posts", json!({}));
-        stage.look();
-        stage.facts.documents.clear();
-        stage.has_topic("%DLQ%gone", topic(1, 1));
-        stage.tables(1).topics.insert("orders".into(), topic(1, 1));
-        stage.tables(0).built_in.insert(Entity::new(Kind::User, "root"));
+        let mut fixture = Fixture::new();
+        fixture.apply(Kind::User, "mq/app", json!({}));
+        fixture.apply(Kind::Group, "mq/billing", json!({}));
+        fixture.apply(Kind::Topic, "blog/posts", json!({}));
+        fixture.reconcile();
+        fixture.input.documents.clear();
+        fixture.add_topic("%DLQ%gone", topic(1, 1));
+        fixture.tables(1).topics.insert("orders".into(), topic(1, 1));
+        fixture.tables(0).built_in.insert(Entity::new(Kind::User, "root"));
         let names = [
             (Kind::Topic, "orders"),
             (Kind::Topic, "posts"),
@@ -376,39 +376,39 @@ fn another_namespace_neither_adopts_nor_deletes_what_exists() {
         ];
         for (at, (kind, name)) in names.into_iter().enumerate() {
             let spec = json!({ format!("{}Name", kind.noun()): name, "reclaimPolicy": "Delete" });
-            stage.apply(kind, &format!("shop/d{at}"), spec).deleting = deleting;
+            fixture.apply(kind, &format!("shop/d{at}"), spec).deleting = deleting;
         }
-        assert_eq!((stage.look(), stage.calls.len()), (vec![NotAllowed; 7], 0));
-        _ = stage.lose_master();
-        stage.look();
-        assert_eq!(stage.facts.claims.to_string(), "topic posts blog\n");
+        assert_eq!((fixture.reconcile(), fixture.calls.len()), (vec![NotAllowed; 7], 0));
+        _ = fixture.lose_master();
+        fixture.reconcile();
+        assert_eq!(fixture.input.claims.to_string(), "topic posts blog\n");
     }
 }
 
 #[test]
-fn a_user_of_another_namespace_has_what_that_holds_and_loses_it_even_without_its_document() {
-    let mut stage = Stage::new();
-    stage.apply(Kind::Topic, "shop/orders", json!({}));
-    stage.apply(Kind::Group, "shop/g", json!({}));
-    stage.apply(Kind::Topic, "blog/posts", json!({}));
+fn user_of_another_namespace_is_confined_to_its_claims_even_without_document() {
+    let mut fixture = Fixture::new();
+    fixture.apply(Kind::Topic, "shop/orders", json!({}));
+    fixture.apply(Kind::Group, "shop/g", json!({}));
+    fixture.apply(Kind::Topic, "blog/posts", json!({}));
     let own = ["Group:g", "Topic:%DLQ%g", "Topic:orders"];
     let others =
         ["*", "Cluster:c", "Topic:*", "Topic:orders*", "Topic:posts", "Topic:future", "Group:orders"];
-    stage.apply(
+    fixture.apply(
         Kind::User,
         "shop/app",
         json!({ "type": "Super", "policies": policies(&[&own[..], &others].concat()) }),
     );
-    assert_eq!(stage.look(), [InSync, InSync, InSync, NotAllowed]);
-    assert_eq!(stage.granted(), own);
-    let user = &stage.tables(0).users["app"];
-    assert_eq!((user.is_super, user.rights.default["*"].allows), (false, false));
+    assert_eq!(fixture.reconcile(), [InSync, InSync, InSync, NotAllowed]);
+    assert_eq!(fixture.granted(), own);
+    let user = &fixture.tables(0).users["app"];
+    assert_eq!((user.is_super, user.acl.default["*"].allows), (false, false));
 
-    stage.facts.documents.pop();
-    stage.apply(Kind::Topic, "mq/orders", json!({}));
-    stage.look();
-    assert_eq!(stage.granted(), own[..2]);
-    stage.facts.cluster.allowed.clear();
-    stage.look();
-    assert!(stage.granted().is_empty());
+    fixture.input.documents.pop();
+    fixture.apply(Kind::Topic, "mq/orders", json!({}));
+    fixture.reconcile();
+    assert_eq!(fixture.granted(), own[..2]);
+    fixture.input.cluster.allowed.clear();
+    fixture.reconcile();
+    assert!(fixture.granted().is_empty());
 }

@@ -5,61 +5,62 @@ use std::collections::BTreeSet;
 
 use manifest::documents::{Action, Effect, Policy, PolicyType, UserSpec, UserState, UserType};
 
-use super::{Change, Claims, Look, Reason, Rights, Rule, User, difference, missing, passwords};
+use super::{Acl, Change, Claims, Comparison, Reason, Rule, User, difference, missing, passwords};
 use crate::Timestamp;
 
 pub(super) fn compare(
-    look: &mut Look<'_>,
+    comparison: &mut Comparison<'_>,
     spec: &UserSpec,
     claims: &Claims,
-    draw: &mut dyn FnMut(usize) -> String,
+    generate_password: &mut dyn FnMut(usize) -> String,
 ) {
-    let (facts, document) = (look.facts, look.document);
+    let (input, document) = (comparison.input, comparison.document);
     if document.deleting {
-        passwords::forget(look);
-        return look.delete();
+        passwords::delete_secret(comparison);
+        return comparison.delete();
     }
-    let password = passwords::decide(look, &spec.password, draw);
-    for (master, tables) in facts.reached() {
-        let found = tables.users.get(&look.entity.name);
-        let Some(password) = password.as_ref().or(found.map(|found| &found.password)) else {
-            look.differences.push(format!("{}: missing", master.name));
+    let password = passwords::decide(comparison, &spec.password, generate_password);
+    for (master, tables) in input.reachable_masters() {
+        let observed = tables.users.get(&comparison.entity.name);
+        let Some(password) = password.as_ref().or(observed.map(|observed| &observed.password)) else {
+            comparison.differences.push(format!("{}: missing", master.name));
             continue;
         };
-        let mut wanted = User {
+        let mut desired = User {
             is_super: spec.kind == UserType::Super,
             enabled: spec.state == UserState::Enabled,
             password: password.clone(),
-            rights: rights(&spec.policies),
+            acl: acl(&spec.policies),
         };
-        let taken = if facts.is_foreign(document) {
-            claims.confine(&document.namespace, &mut wanted)
+        let removed = if input.is_foreign(document) {
+            claims.confine(&document.namespace, &mut desired)
         } else {
             Vec::new()
         };
-        if !taken.is_empty() {
+        if !removed.is_empty() {
             let why = format!(
                 "not granted: {}; a user of namespace {} gets only that namespace's topics and groups, by their exact names",
-                taken.join(", "),
+                removed.join(", "),
                 document.namespace
             );
-            look.outcome.say(Reason::NotAllowed, why);
+            comparison.outcome.set_reason(Reason::NotAllowed, why);
         }
-        let differences = found.map_or_else(missing, |found| differences(found, &wanted, look.now));
-        look.correct(master, differences, Change::User(wanted));
+        let differences =
+            observed.map_or_else(missing, |observed| differences(observed, &desired, comparison.now));
+        comparison.plan_update(master, differences, Change::User(desired));
     }
     // A password rotation is not drift.
-    if look.outcome.status.last_rotation != document.status.last_rotation {
-        look.differences.clear();
+    if comparison.outcome.status.last_rotation != document.status.last_rotation {
+        comparison.differences.clear();
     }
 }
 
-fn rights(policies: &[Policy]) -> Rights {
+fn acl(policies: &[Policy]) -> Acl {
     let of_type = |kind| {
         let policies = policies.iter().filter(|policy| policy.kind == kind);
         policies.map(|policy| (policy.resource.clone(), rule(policy))).collect()
     };
-    Rights { custom: of_type(PolicyType::Custom), default: of_type(PolicyType::Default) }
+    Acl { custom: of_type(PolicyType::Custom), default: of_type(PolicyType::Default) }
 }
 
 fn rule(policy: &Policy) -> Rule {
@@ -71,22 +72,22 @@ fn rule(policy: &Policy) -> Rule {
     }
 }
 
-fn differences(found: &User, wanted: &User, now: Timestamp) -> Vec<String> {
+fn differences(observed: &User, desired: &User, now: Timestamp) -> Vec<String> {
     let previous =
         |user: &User| user.password.previous.clone().filter(|(_, until_ms)| *until_ms > now.as_millisecond());
     let same_password =
-        found.password.current == wanted.password.current && previous(found) == previous(wanted);
+        observed.password.current == desired.password.current && previous(observed) == previous(desired);
     let mut resources = BTreeSet::new();
     for (one, other) in
-        [(&found.rights.custom, &wanted.rights.custom), (&found.rights.default, &wanted.rights.default)]
+        [(&observed.acl.custom, &desired.acl.custom), (&observed.acl.default, &desired.acl.default)]
     {
         resources.extend(
             one.keys().chain(other.keys()).filter(|resource| one.get(*resource) != other.get(*resource)),
         );
     }
     let fields = [
-        difference("super user", found.is_super, wanted.is_super),
-        difference("enabled", found.enabled, wanted.enabled),
+        difference("super user", observed.is_super, desired.is_super),
+        difference("enabled", observed.enabled, desired.enabled),
         (!same_password).then(|| "the password differs".to_owned()),
     ];
     fields

@@ -17,29 +17,31 @@ pub(super) struct Controllers {
     /// Pod name of the Raft leader.
     leader: Option<String>,
     /// By broker name.
-    pub(super) groups: BTreeMap<String, ElectionFacts>,
+    pub(super) groups: BTreeMap<String, ObservedElection>,
 }
 
 impl Controllers {
-    /// Begins with what controllers say. Whoever looks from outside cannot ask them, and has the status.
-    pub(super) fn new(facts: &Facts) -> Controllers {
-        let answers = facts.controllers.iter().filter_map(|(pod, answer)| Some((pod, answer.known()?)));
-        if let Some((pod, answer)) =
-            answers.max_by_key(|(_, answer)| (answer.leads, answer.identity.is_some()))
+    /// Starts from the controllers' responses. Falls back to the cluster's status, because a caller outside Kubernetes
+    /// cannot query them.
+    pub(super) fn new(observed: &Observed) -> Controllers {
+        let responses =
+            observed.controllers.iter().filter_map(|(pod, response)| Some((pod, response.known()?)));
+        if let Some((pod, response)) =
+            responses.max_by_key(|(_, response)| (response.is_leader, response.identity.is_some()))
         {
             return Controllers {
-                identity: answer.identity.clone(),
+                identity: response.identity.clone(),
                 leader: Some(pod.clone()),
-                groups: answer.groups.clone(),
+                groups: response.groups.clone(),
             };
         }
-        let status = &facts.cluster.status;
+        let status = &observed.cluster.status;
         let groups = status.brokers.group_statuses.iter().filter_map(|group| {
-            let election = ElectionFacts {
+            let election = ObservedElection {
                 epoch: group.epoch?.unsigned_abs(),
                 master: group.master.as_deref().and_then(ordinal_of),
-                set: group.in_sync.iter().map(|ordinal| ordinal.unsigned_abs()).collect(),
-                ..ElectionFacts::default()
+                sync_state_set: group.in_sync.iter().map(|ordinal| ordinal.unsigned_abs()).collect(),
+                ..ObservedElection::default()
             };
             Some((group.name.clone(), election))
         });
@@ -54,18 +56,19 @@ impl Controllers {
     /// Runs the elections and returns each running controller's status.
     pub(super) fn run(
         &mut self,
-        world: &Kubernetes,
+        kubernetes: &Kubernetes,
         names: &Names,
-        members: &BTreeMap<String, Answer<MemberFacts>>,
-    ) -> BTreeMap<String, Answer<ControllerFacts>> {
-        let live = world.objects.get(&ObjectRef::new(Kind::ConfigMap, names.controllers_live_config()));
+        members: &BTreeMap<String, Observation<ObservedBroker>>,
+    ) -> BTreeMap<String, Observation<ObservedController>> {
+        let live = kubernetes.objects.get(&ObjectRef::new(Kind::ConfigMap, names.controllers_live_config()));
         let Some(settings) = live.and_then(|live| live_config::read(&live.json, &names.controller(0))) else {
             return BTreeMap::new();
         };
         let running: Vec<&String> =
-            running(world, COMPONENT, Part::Controllers.component()).map(|pod| &pod.name).collect();
+            running(kubernetes, COMPONENT, Part::Controllers.component()).map(|pod| &pod.name).collect();
         let listed = settings.get("controllerPeers").into_iter().flat_map(|list| list.split(';'));
-        let peer = |pod: String| (pod.clone(), PeerFacts { voter: true, caught_up: running.contains(&&pod) });
+        let peer =
+            |pod: String| (pod.clone(), ObservedPeer { voter: true, caught_up: running.contains(&&pod) });
         let peers: BTreeMap<_, _> =
             (0..).zip(listed).map(|(ordinal, _)| peer(names.controller(ordinal))).collect();
         let voters: Vec<&String> = peers.keys().filter(|pod| running.contains(pod)).collect();
@@ -73,27 +76,32 @@ impl Controllers {
             self.leader.as_ref().filter(|leader| voters.contains(leader)).or(voters.first().copied());
         self.leader = leader.filter(|_| self.identity.is_some() && voters.len() > peers.len() / 2).cloned();
         if self.leader.is_some() {
-            self.elect(world, members);
+            self.elect(kubernetes, members);
         }
-        let answer = |pod: &String| ControllerFacts {
+        let response = |pod: &String| ObservedController {
             node_id: pod.clone(),
             identity: self.identity.clone(),
-            leads: self.leader.as_ref() == Some(pod),
+            is_leader: self.leader.as_ref() == Some(pod),
             peers: peers.clone(),
             config_revision: live_config::revision_of(&settings).unwrap_or(0),
             revision: 0,
-            floor: settings.get("minInSyncReplicas").and_then(|floor| floor.parse().ok()).unwrap_or(1),
+            min_in_sync_replicas: settings
+                .get("minInSyncReplicas")
+                .and_then(|value| value.parse().ok())
+                .unwrap_or(1),
             groups: self.groups.clone(),
         };
-        running.into_iter().map(|pod| (pod.clone(), Answer::Known(answer(pod)))).collect()
+        running.into_iter().map(|pod| (pod.clone(), Observation::Known(response(pod)))).collect()
     }
 
-    fn elect(&mut self, world: &Kubernetes, members: &BTreeMap<String, Answer<MemberFacts>>) {
+    fn elect(&mut self, kubernetes: &Kubernetes, members: &BTreeMap<String, Observation<ObservedBroker>>) {
         self.groups.values_mut().for_each(|election| election.alive.clear());
-        for group in &world.cluster.status.brokers.group_statuses {
+        for group in &kubernetes.cluster.status.brokers.group_statuses {
             let label = group.index.to_string();
-            for pod in running(world, GROUP, &label).filter(|pod| pod.annotations.contains_key(CONTROLLED)) {
-                let store = members.get(&pod.name).and_then(|answer| answer.known()?.store_id.clone());
+            for pod in
+                running(kubernetes, GROUP, &label).filter(|pod| pod.annotations.contains_key(CONTROLLER_MODE))
+            {
+                let store = members.get(&pod.name).and_then(|response| response.known()?.store_id.clone());
                 let (Some(ordinal), Some(store)) = (ordinal_of(&pod.name), store) else { continue };
                 let election = self.groups.entry(group.name.clone()).or_default();
                 if *election.stores.entry(ordinal).or_insert_with(|| store.clone()) == store {
@@ -103,34 +111,41 @@ impl Controllers {
         }
         for election in self.groups.values_mut() {
             if election.master.is_none_or(|master| !election.alive.contains(&master)) {
-                let is_candidate = |member: &u32| election.set.is_empty() || election.set.contains(member);
+                let is_candidate = |member: &u32| {
+                    election.sync_state_set.is_empty() || election.sync_state_set.contains(member)
+                };
                 election.master = election.alive.iter().copied().find(is_candidate);
                 election.epoch += u64::from(election.master.is_some());
             }
             if election.master.is_some() {
-                election.set.clone_from(&election.alive);
+                election.sync_state_set.clone_from(&election.alive);
             }
         }
     }
 
-    /// Carries an order out.
-    pub(super) fn obey(&mut self, order: Order) {
-        match order {
-            Order::Initialize { identity } => self.identity = Some(identity),
-            Order::Switchover { group, to: member, .. } | Order::ElectUnclean { group, member } => {
+    /// Executes a controller command.
+    pub(super) fn execute(&mut self, command: ControllerCommand) {
+        match command {
+            ControllerCommand::Initialize { identity } => self.identity = Some(identity),
+            ControllerCommand::Switchover { group, to: member, .. }
+            | ControllerCommand::ElectUnclean { group, member } => {
                 let election = self.groups.entry(group).or_default();
                 (election.master, election.epoch) = (Some(member), election.epoch + 1);
             }
-            Order::Forget { group, member, .. } => {
+            ControllerCommand::Forget { group, member, .. } => {
                 drop(self.groups.entry(group).or_default().stores.remove(&member))
             }
-            Order::ForgetGroup { group } => drop(self.groups.remove(&group)),
+            ControllerCommand::ForgetGroup { group } => drop(self.groups.remove(&group)),
         }
     }
 }
 
-fn running<'a>(world: &'a Kubernetes, label: &'a str, value: &'a str) -> impl Iterator<Item = &'a PodFacts> {
-    world.pods.values().filter(move |pod| {
+fn running<'a>(
+    kubernetes: &'a Kubernetes,
+    label: &'a str,
+    value: &'a str,
+) -> impl Iterator<Item = &'a ObservedPod> {
+    kubernetes.pods.values().filter(move |pod| {
         pod.ready && !pod.terminating && pod.labels.get(label).is_some_and(|has| has == value)
     })
 }

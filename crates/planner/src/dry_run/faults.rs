@@ -5,16 +5,16 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::facts::PodFacts;
-use crate::labels::CONTROLLED;
-use crate::step::Order;
+use crate::labels::CONTROLLER_MODE;
+use crate::observed::ObservedPod;
+use crate::step::ControllerCommand;
 
 /// Each seed takes about a second. Try more after changing the planner.
 const SEEDS: u64 = 2;
-const LOOKS: usize = 120;
+const RECONCILES: usize = 120;
 
 #[test]
-fn whatever_fails_modes_never_mix_and_one_member_restarts_at_a_time() {
+fn modes_never_mix_and_members_restart_one_at_a_time_under_faults() {
     (1..=SEEDS).for_each(run);
 }
 
@@ -28,11 +28,11 @@ fn run(seed: u64) {
     let brokers = json!({ "groups": 1 + seed % 2, "storage": { "size": "1Gi" } });
     let mut spec = json!({ "version": "0.1.0", "nameServers": { "replicas": 1 }, "brokers": brokers });
     let now: Timestamp = "2030-01-01T00:00:00Z".parse().unwrap();
-    let facts = settled(&read(&spec), &OperatorSettings::default(), now);
+    let observed = settled(&read(&spec), &OperatorSettings::default(), now);
     spec["brokers"]["replication"]["mode"] = json!("Controller");
     let mut manifest = read(&spec);
-    let mut stage = Stage::new(&manifest, facts, now);
-    for _ in 0..LOOKS {
+    let mut simulator = Simulator::new(&manifest, observed, now);
+    for _ in 0..RECONCILES {
         if below(15) == 0 {
             match below(5) {
                 0 => spec["brokers"]["replicasPerGroup"] = json!(1 + below(3)),
@@ -43,55 +43,65 @@ fn run(seed: u64) {
             }
             manifest = read(&spec);
         }
-        stage.world.pods.values_mut().for_each(|pod| pod.terminating |= below(100) == 0);
-        stage.pass(4 * LOOK);
-        stage.tick();
-        let mut facts = stage.facts();
-        facts.controllers.retain(|_, _| below(12) > 0);
-        facts.members.retain(|_, _| below(20) > 0);
-        let plan = plan(&manifest, &facts, stage.now);
-        let ends_after = (below(5) == 0).then(|| below(plan.steps.len() + 1));
-        for step in plan.steps.iter().take(ends_after.unwrap_or(usize::MAX)) {
-            assert_eq!(broken_rule(&stage.facts(), &step.action), None, "seed {seed}: {}", step.reason);
-            stage.take(step);
+        simulator.kubernetes.pods.values_mut().for_each(|pod| pod.terminating |= below(100) == 0);
+        simulator.advance(4 * RECONCILE_INTERVAL);
+        simulator.tick();
+        let mut observed = simulator.observed();
+        observed.controllers.retain(|_, _| below(12) > 0);
+        observed.members.retain(|_, _| below(20) > 0);
+        let plan = plan(&manifest, &observed, simulator.now);
+        let crash_after = (below(5) == 0).then(|| below(plan.steps.len() + 1));
+        for step in plan.steps.iter().take(crash_after.unwrap_or(usize::MAX)) {
+            assert_eq!(
+                violated_invariant(&simulator.observed(), &step.action),
+                None,
+                "seed {seed}: {}",
+                step.reason
+            );
+            simulator.execute(step);
         }
-        if ends_after.is_none() {
-            stage.world.cluster.status = plan.status;
+        if crash_after.is_none() {
+            simulator.kubernetes.cluster.status = plan.status;
         }
     }
     spec["stopped"] = json!(false);
-    stage.tick();
-    let conditions = rehearse(&read(&spec), &stage.facts(), stage.now).after.cluster.status.conditions;
-    assert!(conditions.iter().any(|said| said.reason == "AllInSync"), "seed {seed}: {spec} {conditions:?}");
+    simulator.tick();
+    let conditions =
+        simulate(&read(&spec), &simulator.observed(), simulator.now).after.cluster.status.conditions;
+    assert!(
+        conditions.iter().any(|condition| condition.reason == "AllInSync"),
+        "seed {seed}: {spec} {conditions:?}"
+    );
 }
 
 /// Returns the safety rule that an action violates. Uses the actual state, not the incomplete one that the planner saw.
-fn broken_rule(truth: &Facts, action: &Action) -> Option<&'static str> {
-    let is_controlled = |pod: &PodFacts| pod.annotations.contains_key(CONTROLLED);
+fn violated_invariant(actual: &Observed, action: &Action) -> Option<&'static str> {
+    let is_controller_mode = |pod: &ObservedPod| pod.annotations.contains_key(CONTROLLER_MODE);
     let set_of = |pod: &str| pod.rsplit_once('-').unwrap().0.to_owned();
-    let pods_of = |set: String| truth.pods.iter().filter(move |pod| set_of(&pod.name) == set);
-    let mut controllers = truth.controllers.values().filter_map(Answer::known);
+    let pods_of = |set: String| actual.pods.iter().filter(move |pod| set_of(&pod.name) == set);
+    let mut controllers = actual.controllers.values().filter_map(Observation::known);
     match action {
         Action::Apply { object, .. } if object.json["spec"]["template"].is_object() => {
             let controlled =
-                object.json["spec"]["template"]["metadata"]["annotations"].get(CONTROLLED).is_some();
+                object.json["spec"]["template"]["metadata"]["annotations"].get(CONTROLLER_MODE).is_some();
             pods_of(object.reference.name.clone())
-                .any(|pod| is_controlled(pod) != controlled)
+                .any(|pod| is_controller_mode(pod) != controlled)
                 .then_some("two modes in one group")
         }
         Action::Evict { pod, .. } => {
-            let others: Vec<&PodFacts> = pods_of(set_of(pod)).filter(|other| other.name != *pod).collect();
-            let is_elected = others.iter().any(|other| is_controlled(other));
+            let others: Vec<&ObservedPod> = pods_of(set_of(pod)).filter(|other| other.name != *pod).collect();
+            let is_elected = others.iter().any(|other| is_controller_mode(other));
             if others.iter().any(|other| !other.ready) {
-                return Some("another member is away");
+                return Some("another member is unavailable");
             }
-            (is_elected && truth.members.get(pod)?.known()?.master).then_some("it has not handed over")
+            (is_elected && actual.members.get(pod)?.known()?.master)
+                .then_some("the master was not switched over")
         }
-        Action::Order { order: Order::Initialize { .. }, .. } => {
+        Action::Command { command: ControllerCommand::Initialize { .. }, .. } => {
             controllers.any(|controller| controller.identity.is_some()).then_some("a second Raft group")
         }
-        Action::Order { order: Order::Forget { group, member, .. }, .. } => {
-            truth.pods.iter().any(|pod| pod.name == format!("{group}-{member}")).then_some("it still runs")
+        Action::Command { command: ControllerCommand::Forget { group, member, .. }, .. } => {
+            actual.pods.iter().any(|pod| pod.name == format!("{group}-{member}")).then_some("it still runs")
         }
         _ => None,
     }

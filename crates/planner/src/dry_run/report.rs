@@ -63,7 +63,7 @@ pub struct Wait {
 }
 
 /// Reasons that reject a change, because it cannot complete.
-const REFUSALS: [&str; 11] = [
+const REJECTION_REASONS: [&str; 11] = [
     "InvalidSpec",
     "UnknownConfigKey",
     "ForbiddenConfigKey",
@@ -80,8 +80,8 @@ const REFUSALS: [&str; 11] = [
 impl Report {
     /// Builds the report of a dry run from the state that it started with.
     pub fn of(
-        facts: &Facts,
-        rehearsal: &Rehearsal,
+        initial: &Observed,
+        dry_run: &DryRun,
         fields: Vec<FieldChange>,
         objects: Vec<ObjectChange>,
     ) -> Report {
@@ -90,15 +90,15 @@ impl Report {
         let mut refused: Vec<String> = not_accepted(&rehearsal.after.cluster.status).chain(refused).collect();
         refused.dedup();
         Report {
-            cluster: facts.cluster.name.clone(),
+            cluster: initial.cluster.name.clone(),
             refused,
             fields,
             objects,
-            restarts: restarts(facts, rehearsal),
-            write_pauses: rehearsal.pauses.iter().map(write_pause).collect(),
-            steps: steps(facts, rehearsal),
-            waits: waits(rehearsal),
-            notes: rehearsal.limits.clone(),
+            restarts: restarts(initial, dry_run),
+            write_pauses: dry_run.pauses.iter().map(write_pause).collect(),
+            steps: steps(initial, dry_run),
+            waits: waits(dry_run),
+            notes: dry_run.limits.clone(),
         }
     }
 
@@ -116,14 +116,14 @@ fn not_accepted(status: &ClusterStatus) -> impl Iterator<Item = String> + '_ {
     status.conditions.iter().filter(refused).map(|condition| condition.message.clone())
 }
 
-fn taken(rehearsal: &Rehearsal) -> impl Iterator<Item = &Step> {
-    rehearsal.moments.iter().filter_map(|moment| match moment {
-        Moment::Step(step) => Some(step),
-        Moment::Waits(_) => None,
+fn executed_steps(dry_run: &DryRun) -> impl Iterator<Item = &Step> {
+    dry_run.timeline.iter().filter_map(|entry| match entry {
+        TimelineEntry::Step(step) => Some(step),
+        TimelineEntry::Wait(_) => None,
     })
 }
 
-fn restarts(facts: &Facts, rehearsal: &Rehearsal) -> Vec<Restart> {
+fn restarts(initial: &Observed, dry_run: &DryRun) -> Vec<Restart> {
     let restart = |step: &Step| match &step.action {
         Action::Evict { pod, .. } | Action::DeletePod { pod, .. } => {
             let start = format!("{pod} restarts: ");
@@ -131,7 +131,7 @@ fn restarts(facts: &Facts, rehearsal: &Rehearsal) -> Vec<Restart> {
             Some(Restart { pod: pod.clone(), why })
         }
         Action::Apply { object, .. } if object.reference.kind == Kind::Deployment => {
-            let before = &facts.objects.get(&object.reference)?.json;
+            let before = &initial.objects.get(&object.reference)?.json;
             (template_hash(before) != template_hash(&object.json)).then(|| Restart {
                 pod: format!("{}-*", object.reference.name),
                 why: "their template changes; Kubernetes replaces them one by one".to_owned(),
@@ -139,17 +139,17 @@ fn restarts(facts: &Facts, rehearsal: &Rehearsal) -> Vec<Restart> {
         }
         _ => None,
     };
-    taken(rehearsal).filter_map(restart).collect()
+    executed_steps(dry_run).filter_map(restart).collect()
 }
 
 fn write_pause(pause: &Pause) -> WritePause {
-    let Pause { group, restarts, others_take, ends } = pause;
+    let Pause { group, restarts, others_writable, ends } = pause;
     let restart = match restarts.as_slice() {
         [] => None,
         [pod] => Some(format!("{pod} restarts")),
         pods => Some(format!("{} restart", pods.join(" and then "))),
     };
-    let why = match (restart, ends, others_take) {
+    let why = match (restart, ends, others_writable) {
         (Some(restart), true, true) => format!(
             "group {group} takes no messages while {restart}; producers are led to other groups about a minute before"
         ),
@@ -163,96 +163,102 @@ fn write_pause(pause: &Pause) -> WritePause {
         }
         (None, false, _) => format!("group {group} takes no messages any more"),
     };
-    WritePause { group: *group, others_take: *others_take, why }
+    WritePause { group: *group, others_take: *others_writable, why }
 }
 
 /// Describes the steps that matter to an administrator.
-fn steps(facts: &Facts, rehearsal: &Rehearsal) -> Vec<String> {
-    let mut told = Vec::new();
-    let mut states = states(&facts.cluster.status);
+fn steps(initial: &Observed, dry_run: &DryRun) -> Vec<String> {
+    let mut lines = Vec::new();
+    let mut states = states(&initial.cluster.status);
     let new = states.is_empty();
-    for step in taken(rehearsal) {
+    for step in executed_steps(dry_run) {
         match &step.action {
             Action::RecordStatus(status) => {
                 let next = self::states(status);
-                told.extend(between(&states, &next).into_iter().filter(|_| !(new && states.is_empty())));
+                lines.extend(
+                    describe_transitions(&states, &next).into_iter().filter(|_| !(new && states.is_empty())),
+                );
                 states = next;
             }
             Action::CopyMetadata { from, to } => {
-                let others = groups_in_words(from);
-                told.push(format!("group {to} gets the topics and subscription groups of {others}"));
+                let others = format_groups(from);
+                lines.push(format!("group {to} gets the topics and subscription groups of {others}"));
             }
             // The step's reason contains the identity, which the real run generates differently.
-            Action::Order { order: Order::Initialize { .. }, .. } => {
-                told.push("the controllers begin their Raft group".to_owned())
+            Action::Command { command: ControllerCommand::Initialize { .. }, .. } => {
+                lines.push("the controllers initialize their Raft group".to_owned())
             }
-            Action::Issue(_) if step.event.is_some() && !new => told.push(step.reason.clone()),
-            Action::Order { .. } => told.push(step.reason.clone()),
-            Action::Apply { .. } if step.event == Some(MIGRATES) => told.push(step.reason.clone()),
-            Action::DeleteClaim { .. } if step.class == Class::MemberLoss => told.push(step.reason.clone()),
-            Action::PatchClaim { claim, patch, .. } => told.extend(of_claim(facts, claim, patch)),
+            Action::WriteSecret(_) if step.event.is_some() && !new => lines.push(step.reason.clone()),
+            Action::Command { .. } => lines.push(step.reason.clone()),
+            Action::Apply { .. } if step.event == Some(MIGRATION_EVENT) => lines.push(step.reason.clone()),
+            Action::DeleteClaim { .. } if step.class == Class::MemberLoss => lines.push(step.reason.clone()),
+            Action::PatchClaim { claim, patch, .. } => {
+                lines.extend(describe_pvc_patch(initial, claim, patch))
+            }
             Action::DeleteClaim { claim, resource_version: Some(_), .. } => {
-                told.push(format!("volume claim {claim}, which never had a volume, is made again"));
+                lines.push(format!("volume claim {claim}, which never had a volume, is recreated"));
             }
             Action::DeleteClaim { claim, .. } => {
-                told.push(format!(
+                lines.push(format!(
                     "volume claim {claim} is deleted, and its messages with it: {}",
                     step.reason
                 ));
             }
             Action::OrphanStatefulSet { name, .. } => {
-                told.push(format!("StatefulSet {name} is made again for other volumes; its pods go on"));
+                lines.push(format!("StatefulSet {name} is made again for other volumes; its pods go on"));
             }
             Action::Apply { object, .. } if step.class != Class::None => {
-                told.push(goes_to(object));
+                lines.push(describe_scaling(object));
             }
             Action::Apply { object, .. } if object.reference.kind == Kind::Deployment => {
                 let before =
-                    facts.objects.get(&object.reference).map(|before| &before.json["spec"]["replicas"]);
-                told.extend((before != Some(&object.json["spec"]["replicas"])).then(|| goes_to(object)));
+                    initial.objects.get(&object.reference).map(|before| &before.json["spec"]["replicas"]);
+                lines.extend(
+                    (before != Some(&object.json["spec"]["replicas"])).then(|| describe_scaling(object)),
+                );
             }
             Action::Apply { object, .. } if object.reference.kind == Kind::StatefulSet => {
-                told.extend(more_pods(facts, object));
+                lines.extend(describe_scale_out(initial, object));
             }
             _ => {}
         }
     }
-    told.dedup();
-    told.extend(left(facts, rehearsal));
-    told
+    lines.dedup();
+    lines.extend(retained_pvcs(initial, dry_run));
+    lines
 }
 
-fn more_pods(facts: &Facts, object: &Object) -> Option<String> {
+fn describe_scale_out(initial: &Observed, object: &Object) -> Option<String> {
     let replicas = |json: &serde_json::Value| json["spec"]["replicas"].as_u64();
-    let before = facts.objects.get(&object.reference).and_then(|observed| replicas(&observed.json))?;
-    (replicas(&object.json)? > before).then(|| goes_to(object))
+    let before = initial.objects.get(&object.reference).and_then(|observed| replicas(&observed.json))?;
+    (replicas(&object.json)? > before).then(|| describe_scaling(object))
 }
 
-fn goes_to(object: &Object) -> String {
+fn describe_scaling(object: &Object) -> String {
     let replicas = object.json["spec"]["replicas"].as_u64().unwrap_or(0);
     format!("{} goes to {replicas} {}", object.reference, if replicas == 1 { "pod" } else { "pods" })
 }
 
 /// Lists the PVCs that are retained after their members are removed.
-fn left(facts: &Facts, rehearsal: &Rehearsal) -> Option<String> {
-    let has_pod = |facts: &Facts, claim: &str| {
+fn retained_pvcs(initial: &Observed, dry_run: &DryRun) -> Option<String> {
+    let has_pod = |initial: &Observed, claim: &str| {
         let pod = claim.strip_prefix("data-").unwrap_or(claim);
-        facts.pods.iter().any(|known| known.name == pod)
+        initial.pods.iter().any(|known| known.name == pod)
     };
-    let after = &rehearsal.after;
+    let after = &dry_run.after;
     let left = after.claims.iter().map(|claim| claim.name.as_str());
-    let left: Vec<&str> = left.filter(|claim| has_pod(facts, claim) && !has_pod(after, claim)).collect();
+    let left: Vec<&str> = left.filter(|claim| has_pod(initial, claim) && !has_pod(after, claim)).collect();
     (!left.is_empty()).then(|| format!("volume claims that stay, with what is on them: {}", left.join(", ")))
 }
 
-fn of_claim(facts: &Facts, claim: &str, patch: &serde_json::Value) -> Option<String> {
-    let before = facts.claims.iter().find(|known| known.name == claim)?;
+fn describe_pvc_patch(initial: &Observed, claim: &str, patch: &serde_json::Value) -> Option<String> {
+    let before = initial.claims.iter().find(|known| known.name == claim)?;
     if let Some(size) = patch.pointer("/spec/resources/requests/storage").and_then(serde_json::Value::as_str)
     {
         let lower = parse_quantity(size) < parse_quantity(&before.requested);
         return Some(match lower {
             true => format!(
-                "volume claim {claim} asks for {size} instead of {}, which it never got",
+                "volume claim {claim} requests {size} instead of {}, which it never got",
                 before.requested
             ),
             false => format!("volume claim {claim} grows from {} to {size}", before.requested),
@@ -263,22 +269,25 @@ fn of_claim(facts: &Facts, claim: &str, patch: &serde_json::Value) -> Option<Str
         return Some(format!("volume claim {claim} gets the attributes class {class}"));
     }
     let adopted = patch["metadata"]["annotations"].get(CLUSTER_UID).is_some();
-    adopted.then(|| format!("volume claim {claim} and its messages become this cluster's"))
+    adopted.then(|| format!("volume claim {claim} and its messages are adopted by this cluster"))
 }
 
 fn states(status: &ClusterStatus) -> BTreeMap<i32, GroupState> {
     status.brokers.group_statuses.iter().map(|group| (group.index, group.state)).collect()
 }
 
-fn between(before: &BTreeMap<i32, GroupState>, after: &BTreeMap<i32, GroupState>) -> Vec<String> {
-    let mut told = Vec::new();
+fn describe_transitions(
+    before: &BTreeMap<i32, GroupState>,
+    after: &BTreeMap<i32, GroupState>,
+) -> Vec<String> {
+    let mut lines = Vec::new();
     for (group, state) in after {
         if before.get(group) == Some(state) {
             continue;
         }
-        told.push(match (before.get(group), state) {
+        lines.push(match (before.get(group), state) {
             (_, GroupState::Joining) => format!("group {group} joins; no route leads to it until it has the topics of the others, and consumers come before producers"),
-            (Some(GroupState::Draining), GroupState::Active) => format!("group {group} takes messages again: its drain is taken back"),
+            (Some(GroupState::Draining), GroupState::Active) => format!("group {group} takes messages again: its drain is canceled"),
             (_, GroupState::Active) => format!("group {group} takes messages"),
             (_, GroupState::Draining) => {
                 format!("group {group} takes no messages any more and waits until its consumers have read everything")
@@ -286,13 +295,13 @@ fn between(before: &BTreeMap<i32, GroupState>, after: &BTreeMap<i32, GroupState>
             (_, GroupState::Removing) => format!("group {group} goes"),
         });
     }
-    told.extend(
+    lines.extend(
         before
             .keys()
             .filter(|group| !after.contains_key(group))
             .map(|group| format!("group {group} is gone")),
     );
-    told
+    lines
 }
 
 /// What a person has to do on the way, and what never came to its end.
@@ -306,9 +315,9 @@ fn waits(rehearsal: &Rehearsal) -> Vec<Wait> {
         _ => None,
     });
     let mut waits: Vec<Wait> = Vec::new();
-    for waiting in on_the_way.chain(window).chain(&rehearsal.waiting) {
+    for waiting in blocked.chain(window).chain(&dry_run.waiting) {
         let wait = Wait { reason: waiting.reason.to_owned(), message: waiting.message.clone() };
-        if !REFUSALS.contains(&waiting.reason) && !waits.contains(&wait) {
+        if !REJECTION_REASONS.contains(&waiting.reason) && !waits.contains(&wait) {
             waits.push(wait);
         }
     }

@@ -8,7 +8,7 @@ use manifest::cluster::status::GroupState;
 use manifest::{Validated, resolve};
 
 use super::controllers::Controllers;
-use super::is_slow;
+use super::start_timed_out;
 use crate::access::Record;
 use crate::build::live_config;
 use crate::facts::{Answer, DrainFacts, ElectionFacts, Facts, Leader, MemberFacts, PodFacts, StoreState};
@@ -25,10 +25,10 @@ pub(super) const NODE: &str = "a-node";
 pub(super) const STORAGE_CLASS: &str = "the-default";
 
 /// An in-memory Kubernetes with simulated members.
-pub(super) struct Stage {
-    pub(super) world: Kubernetes,
+pub(super) struct Simulator {
+    pub(super) kubernetes: Kubernetes,
     /// Observed state that does not come from the cluster's objects, such as member responses and operator settings.
-    beside: Facts,
+    external: Observed,
     pub(super) now: Timestamp,
     names: Names,
     controllers: Controllers,
@@ -38,7 +38,7 @@ pub(super) struct Stage {
     /// Store id on each volume, by PVC name.
     stores: BTreeMap<String, String>,
     /// Last node and host IP of each pod. A recreated pod is scheduled there again.
-    places: BTreeMap<String, (Option<String>, Option<String>)>,
+    placements: BTreeMap<String, (Option<String>, Option<String>)>,
     /// Pods that do not start, by uid.
     stuck: BTreeSet<String>,
     /// Pods that were not ready at the last tick, by uid.
@@ -84,103 +84,110 @@ impl Stage {
             version: validated.cluster().spec.version.clone(),
             acks: usize::try_from(resolve(validated).brokers.required_acks).unwrap_or(usize::MAX),
             stores,
-            places: BTreeMap::new(),
+            placements: BTreeMap::new(),
             stuck,
             starting: BTreeSet::new(),
             now,
         };
-        stage.assume_answers();
-        stage
+        simulator.assume_responses();
+        simulator
     }
 
     /// Returns the observed state for the next plan.
-    pub(super) fn facts(&self) -> Facts {
-        let Facts { cluster, objects, pods, claims, .. } = self.world.facts();
-        Facts { cluster, objects, pods, claims, ..self.beside.clone() }
+    pub(super) fn observed(&self) -> Observed {
+        let Observed { cluster, objects, pods, claims, .. } = self.kubernetes.observed();
+        Observed { cluster, objects, pods, claims, ..self.external.clone() }
     }
 
-    /// Whoever looks from outside cannot ask members: those that are ready are taken to run as they were told.
-    fn assume_answers(&mut self) {
-        let silent = |pod: &&PodFacts| {
-            pod.ready && self.beside.members.get(&pod.name).is_none_or(|answer| answer.known().is_none())
+    /// Fills in missing member responses, because a caller outside Kubernetes cannot query members. Ready members are
+    /// assumed to run with their configured settings.
+    fn assume_responses(&mut self) {
+        let unobserved = |pod: &&ObservedPod| {
+            pod.ready
+                && self.external.members.get(&pod.name).is_none_or(|response| response.known().is_none())
         };
-        let silent = self.world.pods.values().filter(silent);
-        let silent: Vec<(String, u32)> =
-            silent.filter_map(|pod| Some((pod.name.clone(), group_label(&pod.labels)?))).collect();
-        for (pod, group) in silent {
+        let unobserved = self.kubernetes.pods.values().filter(unobserved);
+        let unobserved: Vec<(String, u32)> =
+            unobserved.filter_map(|pod| Some((pod.name.clone(), group_label(&pod.labels)?))).collect();
+        for (pod, group) in unobserved {
             let member = self.member(&pod, group);
-            self.beside.members.insert(pod, Answer::Known(member));
+            self.external.members.insert(pod, Observation::Known(member));
         }
     }
 
     /// Advances the simulated clock.
-    pub(super) fn pass(&mut self, time: Duration) {
+    pub(super) fn advance(&mut self, time: Duration) {
         let seconds = i64::try_from(time.as_secs()).unwrap_or(i64::MAX);
         self.now = Timestamp::from_second(self.now.as_second().saturating_add(seconds)).unwrap_or(self.now);
     }
 
     /// Runs one round of every component except the operator.
     pub(super) fn tick(&mut self) {
-        for pod in self.world.pods.values() {
-            self.places.insert(pod.name.clone(), (pod.node.clone(), pod.host_ip.clone()));
+        for pod in self.kubernetes.pods.values() {
+            self.placements.insert(pod.name.clone(), (pod.node.clone(), pod.host_ip.clone()));
         }
-        self.end_pods();
-        let starts = |pod: &&PodFacts| self.starting.contains(&pod.uid);
-        let ready = self.world.pods.values().filter(starts).map(|pod| pod.name.clone());
+        self.remove_terminating_pods();
+        let starts = |pod: &&ObservedPod| self.starting.contains(&pod.uid);
+        let ready = self.kubernetes.pods.values().filter(starts).map(|pod| pod.name.clone());
         for pod in ready.collect::<Vec<_>>() {
             self.become_ready(&pod);
         }
-        self.run_sets();
-        let pods = &self.world.pods;
-        self.beside.members.retain(|pod, _| pods.contains_key(pod));
+        self.run_workload_controllers();
+        let pods = &self.kubernetes.pods;
+        self.external.members.retain(|pod, _| pods.contains_key(pod));
         let starting = pods.values().filter(|pod| !pod.ready && !self.stuck.contains(&pod.uid));
         self.starting = starting.map(|pod| pod.uid.clone()).collect();
         self.run_controllers();
         self.update_volumes();
-        for group in &self.world.cluster.status.brokers.group_statuses {
+        for group in &self.kubernetes.cluster.status.brokers.group_statuses {
             let Ok(index) = u32::try_from(group.index) else { continue };
             if group.state == GroupState::Joining {
-                self.beside.copies.entry(index).or_insert(Answer::Known(1));
+                self.external.copies.entry(index).or_insert(Observation::Known(1));
             }
             // Consumers read everything at once.
-            let read = DrainFacts { routes_are_read_only: true, ..DrainFacts::default() };
-            self.beside.drains.insert(index, Answer::Known(read));
+            let read = ObservedDrain { routes_are_read_only: true, ..ObservedDrain::default() };
+            self.external.drains.insert(index, Observation::Known(read));
         }
     }
 
     /// Simulates the kubelets delivering the access Secret to all pods.
     fn update_volumes(&mut self) {
-        let secret = self.world.objects.get(&ObjectRef::new(Kind::Secret, self.names.access_secret()));
+        let secret = self.kubernetes.objects.get(&ObjectRef::new(Kind::Secret, self.names.access_secret()));
         let Some(record) = secret.and_then(|secret| Record::read(&secret.json)) else { return };
-        let pods = self.world.pods.values().filter(|pod| pod.mounts_access);
-        self.beside.mounted = pods.map(|pod| (pod.name.clone(), Answer::Known(record.revision))).collect();
+        let pods = self.kubernetes.pods.values().filter(|pod| pod.mounts_access);
+        self.external.mounted =
+            pods.map(|pod| (pod.name.clone(), Observation::Known(record.revision))).collect();
     }
 
     /// Runs the elections and updates the brokers' roles.
     fn run_controllers(&mut self) {
-        self.beside.controllers = self.controllers.run(&self.world, &self.names, &self.beside.members);
-        for pod in self.world.pods.values() {
+        self.external.controllers =
+            self.controllers.run(&self.kubernetes, &self.names, &self.external.members);
+        for pod in self.kubernetes.pods.values() {
             let election = group_label(&pod.labels).and_then(|group| self.election(group));
             let Some(role) =
                 election.map(|election| (election.master == ordinal_of(&pod.name), election.epoch))
             else {
                 continue;
             };
-            if let Some(Answer::Known(member)) = self.beside.members.get_mut(&pod.name) {
+            if let Some(Observation::Known(member)) = self.external.members.get_mut(&pod.name) {
                 (member.master, member.epoch) = role;
             }
         }
     }
 
-    fn election(&self, group: u32) -> Option<&ElectionFacts> {
-        self.controllers.groups.get(&self.world.cluster.group(group)?.name)
+    fn election(&self, group: u32) -> Option<&ObservedElection> {
+        self.controllers.groups.get(&self.kubernetes.cluster.group(group)?.name)
     }
 
     /// Returns how many members of a group must be ready for it to accept messages.
     fn acks(&self, group: u32) -> usize {
-        let floor =
-            self.beside.controllers.values().find_map(|answer| usize::try_from(answer.known()?.floor).ok());
-        self.election(group).and(floor).unwrap_or(self.acks)
+        let min_in_sync = self
+            .external
+            .controllers
+            .values()
+            .find_map(|response| usize::try_from(response.known()?.min_in_sync_replicas).ok());
+        self.election(group).and(min_in_sync).unwrap_or(self.acks)
     }
 
     /// Returns the name of the group's StatefulSet if `action` updates it.
@@ -189,134 +196,135 @@ impl Stage {
         matches!(action, Action::Apply { object, .. } if object.reference.name == set).then_some(set)
     }
 
-    /// Pods that are to go have gone. Returns whether there were any.
-    fn end_pods(&mut self) -> bool {
-        let going = self.world.pods.values().filter(|pod| pod.terminating).map(|pod| pod.name.clone());
-        let going: Vec<String> = going.collect();
-        for pod in &going {
-            if let Some(claim) = self.world.pod_has_gone(pod) {
+    /// Removes terminating pods. Returns whether there were any.
+    fn remove_terminating_pods(&mut self) -> bool {
+        let terminating =
+            self.kubernetes.pods.values().filter(|pod| pod.terminating).map(|pod| pod.name.clone());
+        let terminating: Vec<String> = terminating.collect();
+        for pod in &terminating {
+            if let Some(claim) = self.kubernetes.remove_pod(pod) {
                 self.stores.remove(&claim);
             }
         }
-        !going.is_empty()
+        !terminating.is_empty()
     }
 
-    fn run_sets(&mut self) {
-        let ran = self.world.run_sets();
-        for claim in &ran.claims {
+    fn run_workload_controllers(&mut self) {
+        let changes = self.kubernetes.run_workload_controllers();
+        for claim in &changes.claims {
             self.stores.remove(claim);
             // A pod that was stuck on its PVC may start with the new one.
             let name = claim.strip_prefix(DATA).unwrap_or_default().trim_start_matches('-');
-            if let Some(pod) = self.world.pods.get(name) {
+            if let Some(pod) = self.kubernetes.pods.get(name) {
                 self.stuck.remove(&pod.uid);
             }
         }
-        for name in &ran.pods {
-            if !self.world.claims.contains_key(&format!("{DATA}-{name}")) {
+        for name in &changes.pods {
+            if !self.kubernetes.claims.contains_key(&format!("{DATA}-{name}")) {
                 self.stores.remove(&format!("{DATA}-{name}"));
             }
-            let place = self.places.get(name).cloned().unwrap_or_else(|| self.some_node());
-            if let Some(pod) = self.world.pods.get_mut(name) {
-                (pod.node, pod.host_ip) = place;
+            let placement = self.placements.get(name).cloned().unwrap_or_else(|| self.some_node());
+            if let Some(pod) = self.kubernetes.pods.get_mut(name) {
+                (pod.node, pod.host_ip) = placement;
             }
         }
         // Surplus pods terminate immediately.
-        if self.end_pods() {
-            self.world.run_sets();
+        if self.remove_terminating_pods() {
+            self.kubernetes.run_workload_controllers();
         }
     }
 
     fn some_node(&self) -> (Option<String>, Option<String>) {
-        let node = self.beside.nodes.known().and_then(|nodes| nodes.iter().next());
+        let node = self.external.nodes.known().and_then(|nodes| nodes.iter().next());
         node.map(|(name, node)| (Some(name.clone()), node.internal_ip.clone())).unwrap_or_default()
     }
 
     fn become_ready(&mut self, name: &str) {
-        let version = self.world.fresh();
-        let Some(pod) = self.world.pods.get_mut(name) else { return };
+        let version = self.kubernetes.next_id();
+        let Some(pod) = self.kubernetes.pods.get_mut(name) else { return };
         (pod.ready, pod.ready_since, pod.resource_version) = (true, Some(self.now), version);
         if let Some(group) = group_label(&pod.labels) {
             let member = self.member(name, group);
-            self.beside.members.insert(name.to_owned(), Answer::Known(member));
+            self.external.members.insert(name.to_owned(), Observation::Known(member));
         }
     }
 
     /// Returns the status of a broker that has just started with the mounted settings and is caught up.
-    fn member(&mut self, pod: &str, group: u32) -> MemberFacts {
+    fn member(&mut self, pod: &str, group: u32) -> ObservedBroker {
         let claim = format!("{DATA}-{pod}");
         if !self.stores.contains_key(&claim) {
-            let store = format!("store-{}", self.world.fresh());
+            let store = format!("store-{}", self.kubernetes.next_id());
             self.stores.insert(claim.clone(), store);
         }
         let ordinal = ordinal_of(pod).unwrap_or(0);
-        let mut member = MemberFacts {
+        let mut member = ObservedBroker {
             version: self.version.clone(),
             broker_id: i64::from(ordinal),
-            master: self.leads(group, pod),
+            master: self.is_master(group, pod),
             store_id: self.stores.get(&claim).cloned(),
             store: StoreState::Ok,
             ready: true,
             lag_bytes: Some(0),
             in_sync: true,
             permission: READ_WRITE,
-            ..MemberFacts::default()
+            ..ObservedBroker::default()
         };
         let settings = ObjectRef::new(Kind::ConfigMap, self.names.live_config(group));
-        let mounted = self.world.objects.get(&settings);
+        let mounted = self.kubernetes.objects.get(&settings);
         if let Some(settings) = mounted.and_then(|mounted| live_config::read(&mounted.json, pod)) {
-            take_over(&mut member, &settings);
+            apply_settings(&mut member, &settings);
         }
         member
     }
 
     /// Executes a step.
-    pub(super) fn take(&mut self, step: &Step) {
-        match self.world.take(&step.action, self.now) {
-            Taken::Done | Taken::TooLate => {}
-            Taken::Freed(claim) => drop(self.stores.remove(&claim)),
-            Taken::Asks(Errand::Push { pod, properties }) => {
-                if let Some(Answer::Known(member)) = self.beside.members.get_mut(&pod) {
-                    take_over(member, &properties);
+    pub(super) fn execute(&mut self, step: &Step) {
+        match self.kubernetes.execute(&step.action, self.now) {
+            StepResult::Done | StepResult::Conflict => {}
+            StepResult::PvcDeleted(claim) => drop(self.stores.remove(&claim)),
+            StepResult::Call(MemberCall::Push { pod, properties }) => {
+                if let Some(Observation::Known(member)) = self.external.members.get_mut(&pod) {
+                    apply_settings(member, &properties);
                 }
             }
-            Taken::Asks(Errand::CopyMetadata { to, .. }) => {
-                self.beside.copies.insert(to, Answer::Known(0));
+            StepResult::Call(MemberCall::CopyMetadata { to, .. }) => {
+                self.external.copies.insert(to, Observation::Known(0));
             }
-            Taken::Asks(Errand::Order { order, .. }) => self.controllers.obey(order),
+            StepResult::Call(MemberCall::Command { command, .. }) => self.controllers.execute(command),
             // The simulation does not track which topics and subscription groups exist on only one group.
-            Taken::Asks(Errand::HandOver { .. }) => {}
+            StepResult::Call(MemberCall::CopyExclusiveMetadata { .. }) => {}
         }
     }
 
     /// Whether any pod is starting or terminating.
     pub(super) fn is_about_to_change(&self) -> bool {
-        !self.starting.is_empty() || self.world.pods.values().any(|pod| pod.terminating)
+        !self.starting.is_empty() || self.kubernetes.pods.values().any(|pod| pod.terminating)
     }
 
     /// Whether any pod is unable to start.
     pub(super) fn is_stuck(&self) -> bool {
-        self.world.pods.values().any(|pod| self.stuck.contains(&pod.uid))
+        self.kubernetes.pods.values().any(|pod| self.stuck.contains(&pod.uid))
     }
 
     /// Whether writes to a group need this pod: it is the fixed (not elected) master, or the group has no spare member
     /// for the required acknowledgements.
-    pub(super) fn waits_for(&self, group: u32, pod: &str) -> bool {
-        let members: Vec<&PodFacts> = self.members_of(group).collect();
+    pub(super) fn writes_depend_on(&self, group: u32, pod: &str) -> bool {
+        let members: Vec<&ObservedPod> = self.members_of(group).collect();
         let of_group = members.iter().any(|member| member.name == pod);
-        let is_fixed_master = self.leads(group, pod) && self.election(group).is_none();
+        let is_fixed_master = self.is_master(group, pod) && self.election(group).is_none();
         of_group && (is_fixed_master || members.len() <= self.acks(group))
     }
 
-    fn leads(&self, group: u32, pod: &str) -> bool {
-        let master = match self.members_of(group).any(|pod| pod.annotations.contains_key(CONTROLLED)) {
+    fn is_master(&self, group: u32, pod: &str) -> bool {
+        let master = match self.members_of(group).any(|pod| pod.annotations.contains_key(CONTROLLER_MODE)) {
             true => self.election(group).and_then(|election| election.master),
-            false => Leader::FIXED.ordinal(),
+            false => GroupMaster::FIXED.ordinal(),
         };
         master.is_some() && ordinal_of(pod) == master
     }
 
-    fn members_of(&self, group: u32) -> impl Iterator<Item = &PodFacts> {
-        self.world.pods.values().filter(move |pod| group_label(&pod.labels) == Some(group))
+    fn members_of(&self, group: u32) -> impl Iterator<Item = &ObservedPod> {
+        self.kubernetes.pods.values().filter(move |pod| group_label(&pod.labels) == Some(group))
     }
 
     /// Whether the group's recorded state is `Active`.
@@ -328,22 +336,22 @@ impl Stage {
     }
 
     /// Returns the groups that currently accept messages.
-    pub(super) fn groups_that_take(&self) -> BTreeSet<u32> {
-        let groups = &self.world.cluster.status.brokers.group_statuses;
+    pub(super) fn writable_groups(&self) -> BTreeSet<u32> {
+        let groups = &self.kubernetes.cluster.status.brokers.group_statuses;
         let indices = groups.iter().filter_map(|group| u32::try_from(group.index).ok());
-        indices.filter(|group| self.is_active(*group) && self.takes(*group)).collect()
+        indices.filter(|group| self.is_active(*group) && self.is_writable(*group)).collect()
     }
 
-    fn takes(&self, group: u32) -> bool {
-        let ready: Vec<&PodFacts> =
+    fn is_writable(&self, group: u32) -> bool {
+        let ready: Vec<&ObservedPod> =
             self.members_of(group).filter(|pod| pod.ready && !pod.terminating).collect();
-        let master = ready.iter().find(|pod| self.leads(group, &pod.name));
-        let answer = master.and_then(|master| self.beside.members.get(&master.name)?.known());
-        ready.len() >= self.acks(group) && answer.is_some_and(|member| member.permission == READ_WRITE)
+        let master = ready.iter().find(|pod| self.is_master(group, &pod.name));
+        let response = master.and_then(|master| self.external.members.get(&master.name)?.known());
+        ready.len() >= self.acks(group) && response.is_some_and(|member| member.permission == READ_WRITE)
     }
 }
 
-fn take_over(member: &mut MemberFacts, settings: &BTreeMap<String, String>) {
+fn apply_settings(member: &mut ObservedBroker, settings: &BTreeMap<String, String>) {
     member.config_revision = live_config::revision_of(settings).unwrap_or(0);
     let permission = settings.get("brokerPermission").and_then(|text| text.parse().ok());
     member.permission = permission.unwrap_or(READ_WRITE);

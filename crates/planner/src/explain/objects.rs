@@ -4,18 +4,18 @@ use k8s_openapi::api::core::v1::{ContainerStatus, Event, PersistentVolumeClaim, 
 use k8s_openapi::api::storage::v1::StorageClass;
 use serde_json::Value;
 
-use super::{Finding, Seen};
+use super::{ExplainInput, Finding};
 use crate::labels::{COMPONENT, Part};
 
 /// Returns a finding for each unhealthy object: root causes first, then objects that are only waiting. Objects with the
 /// same cause share a finding.
-pub fn findings(seen: &Seen) -> Vec<Finding> {
-    let claims: Vec<Finding> = seen.claims.iter().filter_map(|claim| of_claim(claim, seen)).collect();
-    let sets = seen.sets.iter().filter_map(|set| of_set(set, seen.events));
-    let pods = seen.pods.iter().filter_map(|pod| of_pod(pod, seen));
+pub fn findings(input: &ExplainInput) -> Vec<Finding> {
+    let claims: Vec<Finding> = input.claims.iter().filter_map(|claim| pvc_finding(claim, input)).collect();
+    let sets = input.sets.iter().filter_map(|set| stateful_set_finding(set, input.events));
+    let pods = input.pods.iter().filter_map(|pod| pod_finding(pod, input));
     // A pod that waits for an unbound PVC adds nothing to the PVC's finding.
-    let is_said = |pod: &Finding| !claims.is_empty() && pod.message.contains("unbound immediate");
-    let others: Vec<Finding> = sets.chain(pods).filter(|finding| !is_said(finding)).collect();
+    let is_redundant = |pod: &Finding| !claims.is_empty() && pod.message.contains("unbound immediate");
+    let others: Vec<Finding> = sets.chain(pods).filter(|finding| !is_redundant(finding)).collect();
     let mut findings: Vec<Finding> = Vec::new();
     for finding in claims.into_iter().chain(others) {
         match findings.iter_mut().find(|known| has_same_cause(known, &finding)) {
@@ -37,11 +37,12 @@ fn name(finding: &Finding) -> &str {
 /// Whether two findings differ only by the names of their objects, which end in numbers.
 fn has_same_cause(one: &Finding, other: &Finding) -> bool {
     let kind = |finding: &Finding| finding.what.split(' ').next().map(str::to_owned);
-    let words = |text: &str| text.chars().filter(|letter| !letter.is_ascii_digit()).collect::<String>();
+    let without_digits =
+        |text: &str| text.chars().filter(|letter| !letter.is_ascii_digit()).collect::<String>();
     kind(one) == kind(other)
         && one.reason == other.reason
-        && words(&one.message) == words(&other.message)
-        && words(&one.action) == words(&other.action)
+        && without_digits(&one.message) == without_digits(&other.message)
+        && without_digits(&one.action) == without_digits(&other.action)
 }
 
 /// Remedy for each pod failure reason.
@@ -59,21 +60,21 @@ const POD_ACTIONS: [(&str, &str); 11] = [
         "`image.pullPolicy` is Never and the node has no such image: load it there, or set another policy",
     ),
     ("InvalidImageName", "check `image.prefix` and `image.overrides`"),
-    ("CrashLoopBackOff", "its log says why it ends: kubectl logs POD --previous"),
+    ("CrashLoopBackOff", "its log says why it exits: kubectl logs POD --previous"),
     ("RunContainerError", "the node cannot run it: kubectl describe pod POD"),
     ("CreateContainerConfigError", "something it mounts or reads is missing: kubectl describe pod POD"),
-    ("CreateContainerError", "the node cannot make its container: kubectl describe pod POD"),
+    ("CreateContainerError", "the node cannot create its container: kubectl describe pod POD"),
     ("OOMKilled", "it needed more memory than `resources.limits.memory` allows; raise it"),
     (
         "Unschedulable",
         "make room, or change `resources.requests` or `scheduling`; antiAffinity Required needs a node per member",
     ),
-    ("Evicted", "its node was short of something; it is made again elsewhere"),
+    ("Evicted", "its node ran out of a resource; the pod is recreated elsewhere"),
 ];
 /// Remedy for a pod that is not ready for any other reason.
 const NOT_READY: &str = "if it does not become ready by itself, its log says more: kubectl logs POD";
 
-fn of_pod(pod: &Pod, seen: &Seen) -> Option<Finding> {
+fn pod_finding(pod: &Pod, input: &ExplainInput) -> Option<Finding> {
     let name = pod.metadata.name.as_deref()?;
     let status = pod.status.as_ref();
     let conditions = || status.and_then(|status| status.conditions.as_ref()).into_iter().flatten();
@@ -84,14 +85,14 @@ fn of_pod(pod: &Pod, seen: &Seen) -> Option<Finding> {
     let unschedulable =
         conditions().find(|condition| condition.type_ == "PodScheduled" && condition.status == "False");
     let (reason, message) = if pod.metadata.deletion_timestamp.is_some() {
-        ("Terminating".to_owned(), "it stops; a new one follows".to_owned())
+        ("Terminating".to_owned(), "it is terminating and will be recreated".to_owned())
     } else if let Some(condition) = unschedulable {
         let reason = condition.reason.clone().unwrap_or_else(|| "Unschedulable".to_owned());
         (reason, condition.message.clone().unwrap_or_default())
-    } else if let Some(trouble) = container.and_then(of_container) {
-        trouble
+    } else if let Some(failure) = container.and_then(container_failure) {
+        failure
     } else {
-        ("NotReady".to_owned(), said_by_operator(seen, name).unwrap_or_else(|| "it is not ready".to_owned()))
+        ("NotReady".to_owned(), member_message(input, name).unwrap_or_else(|| "it is not ready".to_owned()))
     };
     let action = match POD_ACTIONS.iter().find(|(known, _)| *known == reason) {
         Some((_, action)) => action,
@@ -110,12 +111,12 @@ fn of_pod(pod: &Pod, seen: &Seen) -> Option<Finding> {
     })
 }
 
-fn of_container(container: &ContainerStatus) -> Option<(String, String)> {
+fn container_failure(container: &ContainerStatus) -> Option<(String, String)> {
     let ended = |state: Option<&k8s_openapi::api::core::v1::ContainerState>| {
         let ended = state?.terminated.as_ref()?;
         let reason = ended.reason.clone().unwrap_or_else(|| "Error".to_owned());
-        let said = ended.message.as_deref().map(|text| format!(": {}", text.trim())).unwrap_or_default();
-        Some((reason, format!("it ended with status {}{said}", ended.exit_code)))
+        let reported = ended.message.as_deref().map(|text| format!(": {}", text.trim())).unwrap_or_default();
+        Some((reason, format!("it ended with status {}{reported}", ended.exit_code)))
     };
     let last = ended(container.last_state.as_ref());
     let waiting = container.state.as_ref().and_then(|state| state.waiting.as_ref());
@@ -135,14 +136,14 @@ fn of_container(container: &ContainerStatus) -> Option<(String, String)> {
 }
 
 /// Returns the member's own reason for not being ready, as recorded in the cluster's status.
-fn said_by_operator(seen: &Seen, pod: &str) -> Option<String> {
-    let groups = &seen.cluster.status.brokers.group_statuses;
+fn member_message(input: &ExplainInput, pod: &str) -> Option<String> {
+    let groups = &input.cluster.status.brokers.group_statuses;
     groups.iter().flat_map(|group| &group.members).find(|member| member.pod == pod)?.message.clone()
 }
 
 /// Explains why a PVC has no volume. A PVC that waits for its first consumer gets no finding, because the cause is with
 /// its pod.
-fn of_claim(claim: &PersistentVolumeClaim, seen: &Seen) -> Option<Finding> {
+fn pvc_finding(claim: &PersistentVolumeClaim, input: &ExplainInput) -> Option<Finding> {
     let component = claim.metadata.labels.as_ref().and_then(|labels| labels.get(COMPONENT));
     let of_controller = component.is_some_and(|component| component == Part::Controllers.component());
     let field =
@@ -151,10 +152,10 @@ fn of_claim(claim: &PersistentVolumeClaim, seen: &Seen) -> Option<Finding> {
     let phase = claim.status.as_ref().and_then(|status| status.phase.as_deref()).unwrap_or("Pending");
     let class = claim.spec.as_ref().and_then(|spec| spec.storage_class_name.as_deref());
     let known = class
-        .and_then(|class| seen.classes?.iter().find(|known| known.metadata.name.as_deref() == Some(class)));
+        .and_then(|class| input.classes?.iter().find(|known| known.metadata.name.as_deref() == Some(class)));
     let kind = "PersistentVolumeClaim";
-    let warning = warning(seen.events, kind, name);
-    let (reason, message, action) = match (phase, class, seen.classes) {
+    let warning = warning(input.events, kind, name);
+    let (reason, message, action) = match (phase, class, input.classes) {
         ("Bound", ..) => return None,
         ("Lost", ..) if of_controller => (
             "Lost",
@@ -165,18 +166,18 @@ fn of_claim(claim: &PersistentVolumeClaim, seen: &Seen) -> Option<Finding> {
             "Lost",
             "its volume is gone from Kubernetes".to_owned(),
             format!(
-                "bring the volume back; if that is impossible, give up what was on it: gantry replace-store NAME {} --yes",
+                "restore the volume; if that is impossible, discard its data: gantry replace-store NAME {} --yes",
                 name.trim_start_matches("data-")
             ),
         ),
         (_, Some(class), Some(classes)) if known.is_none() && !class.is_empty() => {
             let names: Vec<&str> =
                 classes.iter().filter_map(|class| class.metadata.name.as_deref()).collect();
-            let there = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+            let existing = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
             (
                 "NoStorageClass",
-                format!("its storage class {class} does not exist; there: {there}"),
-                format!("make a storage class of that name, or name another one in {field}"),
+                format!("its storage class {class} does not exist; available: {existing}"),
+                format!("create a storage class of that name, or name another one in {field}"),
             )
         }
         (_, None, _) => (
@@ -184,12 +185,12 @@ fn of_claim(claim: &PersistentVolumeClaim, seen: &Seen) -> Option<Finding> {
             "it names no storage class, and Kubernetes has no default one".to_owned(),
             format!("make one the default, or name one in {field}"),
         ),
-        _ if warning.is_none() && waits_for_its_pod(known, seen.events, name) => return None,
+        _ if warning.is_none() && waits_for_its_pod(known, input.events, name) => return None,
         (_, Some(class), _) => (
             "Pending",
             format!("storage class {class} has no volume for it yet"),
             format!(
-                "look whether the driver of the class runs and has room (kubectl describe storageclass {class})"
+                "check that the provisioner of the class runs and has capacity (kubectl describe storageclass {class})"
             ),
         ),
     };
@@ -206,49 +207,55 @@ fn of_claim(claim: &PersistentVolumeClaim, seen: &Seen) -> Option<Finding> {
 fn waits_for_its_pod(class: Option<&StorageClass>, events: &[Event], claim: &str) -> bool {
     const MODE: &str = "WaitForFirstConsumer";
     let by_class = class.is_some_and(|class| class.volume_binding_mode.as_deref() == Some(MODE));
-    // Who may not read classes sees it by what is said of the claim.
-    let mut said = events.iter().filter(|event| event.involved_object.name.as_deref() == Some(claim));
-    by_class || said.any(|event| [Some(MODE), Some("WaitForPodScheduled")].contains(&event.reason.as_deref()))
+    // Without permission to read StorageClasses, the PVC's events show the binding mode.
+    let mut reported = events.iter().filter(|event| event.involved_object.name.as_deref() == Some(claim));
+    by_class
+        || reported.any(|event| [Some(MODE), Some("WaitForPodScheduled")].contains(&event.reason.as_deref()))
 }
 
 /// Causes of rejected pod creations: text to find in the event, reason, remedy.
-const REFUSED_PODS: [(&str, &str, &str); 4] = [
+const POD_REJECTIONS: [(&str, &str, &str); 4] = [
     (
         "PriorityClass",
         "NoPriorityClass",
-        "make that PriorityClass, or name another one in `scheduling.priorityClassName`",
+        "create that PriorityClass, or name another one in `scheduling.priorityClassName`",
     ),
     (
         "exceeded quota",
         "QuotaExceeded",
-        "raise the ResourceQuota of the namespace, or ask for less in `resources` and `brokers.groups`",
+        "raise the ResourceQuota of the namespace, or request less in `resources` and `brokers.groups`",
     ),
     (
         "violates PodSecurity",
         "PodSecurity",
-        "members keep the level restricted by themselves: take out what `podTemplate` adds",
+        "members meet the restricted Pod Security level by default: remove what `podTemplate` adds",
     ),
-    ("admission webhook", "RefusedByWebhook", "the webhook that is named refuses the pods: ask who runs it"),
+    (
+        "admission webhook",
+        "RefusedByWebhook",
+        "the named webhook rejects the pods: contact its administrator",
+    ),
 ];
 
 /// Explains why a StatefulSet lacks pods, for example because of a quota or an admission policy.
-fn of_set(set: &Value, events: &[Event]) -> Option<Finding> {
+fn stateful_set_finding(set: &Value, events: &[Event]) -> Option<Finding> {
     let name = set.pointer("/metadata/name")?.as_str()?;
     let number = |path: &str| set.pointer(path).and_then(Value::as_u64).unwrap_or(0);
-    let (wanted, there) = (number("/spec/replicas"), number("/status/replicas"));
-    if there >= wanted {
+    let (wanted, existing) = (number("/spec/replicas"), number("/status/replicas"));
+    if existing >= wanted {
         return None;
     }
-    let missing = format!("{there} of {wanted} pods are there");
-    let refusal = warning(events, "StatefulSet", name);
+    let missing = format!("{existing} of {wanted} pods exist");
+    let rejection = warning(events, "StatefulSet", name);
     // Drop the prefix, which only repeats the pod's name.
-    let refusal = refusal.map(|text| text.rsplit_once(" is forbidden: ").map_or(text, |(_, why)| why));
-    let refused = refusal.and_then(|text| REFUSED_PODS.iter().find(|(word, ..)| text.contains(word)));
-    let (reason, action) = match refused {
+    let rejection = rejection.map(|text| text.rsplit_once(" is forbidden: ").map_or(text, |(_, why)| why));
+    let matched = rejection.and_then(|text| POD_REJECTIONS.iter().find(|(word, ..)| text.contains(word)));
+    let (reason, action) = match matched {
         Some((_, reason, action)) => (*reason, *action),
-        None => {
-            ("MissingPods", "wait; if it stays so, kubectl describe statefulset says what refuses its pods")
-        }
+        None => (
+            "MissingPods",
+            "wait; if this persists, kubectl describe statefulset shows why its pods are not created",
+        ),
     };
     Some(Finding {
         what: format!("StatefulSet {name}"),
@@ -276,7 +283,7 @@ fn warning<'a>(events: &'a [Event], kind: &str, name: &str) -> Option<&'a str> {
 }
 
 /// Appends a warning to a message, unless the message already contains it.
-fn with(message: &str, warning: Option<&str>) -> String {
+fn with_warning(message: &str, warning: Option<&str>) -> String {
     match warning.filter(|text| !message.contains(text)) {
         Some(text) if message.is_empty() => text.to_owned(),
         Some(text) => format!("{message} ({text})"),
@@ -289,7 +296,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::facts::ClusterFacts;
+    use crate::observed::ObservedCluster;
 
     fn pod(status: Value) -> Pod {
         serde_json::from_value(json!({ "metadata": { "name": "mq-broker-0-1" }, "status": status })).unwrap()
@@ -312,14 +319,14 @@ mod tests {
             { "ordinal": 1, "pod": "mq-broker-0-1", "message": "it copies from its master" },
         ] }] } });
         let cluster =
-            ClusterFacts { status: serde_json::from_value(status).unwrap(), ..ClusterFacts::default() };
-        let seen = Seen { pods, claims, sets, events, ..super::super::tests::seen(&cluster) };
+            ObservedCluster { status: serde_json::from_value(status).unwrap(), ..ObservedCluster::default() };
+        let input = ExplainInput { pods, claims, sets, events, ..super::super::tests::input(&cluster) };
         let short = |finding: Finding| (finding.what, finding.reason, finding.message);
-        findings(&seen).into_iter().map(short).collect()
+        findings(&input).into_iter().map(short).collect()
     }
 
     #[test]
-    fn a_pod_says_in_kubernetes_words_why_it_does_not_run() {
+    fn pod_finding_uses_kubernetes_reason_and_message() {
         let ready = json!({ "conditions": [{ "type": "Ready", "status": "True" }] });
         let unschedulable = json!({ "conditions": [
             { "type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": "0/3 nodes are available" },
@@ -374,32 +381,32 @@ mod tests {
         ];
         let set = json!({ "metadata": { "name": "mq-broker-0" }, "spec": { "replicas": 2 }, "status": { "replicas": 1 } });
         let found = found(&[], &[claim("Pending"), claim("Lost"), claim("Bound")], &[set], &events);
-        let said: Vec<(&str, &str)> =
+        let reported: Vec<(&str, &str)> =
             found.iter().map(|(_, reason, message)| (reason.as_str(), message.as_str())).collect();
         assert_eq!(
-            said,
+            reported,
             [
                 ("Pending", "storage class fast has no volume for it yet (no such class)"),
                 ("Lost", "its volume is gone from Kubernetes (no such class)"),
-                ("QuotaExceeded", "1 of 2 pods are there: exceeded quota"),
+                ("QuotaExceeded", "1 of 2 pods exist: exceeded quota"),
             ]
         );
     }
 
     #[test]
-    fn a_claim_names_its_class_only_where_that_is_the_cause() {
+    fn pvc_finding_names_its_class_only_if_that_is_the_cause() {
         let class = |name: &str, mode: &str| -> StorageClass {
             let class =
                 json!({ "metadata": { "name": name }, "provisioner": "x", "volumeBindingMode": mode });
             serde_json::from_value(class).unwrap()
         };
         let classes = [class("late", "WaitForFirstConsumer"), class("now", "Immediate")];
-        let said = |class: Option<&str>, classes: Option<&[StorageClass]>| {
+        let reported = |class: Option<&str>, classes: Option<&[StorageClass]>| {
             let claim = json!({ "metadata": { "name": "data-mq-broker-0-0" }, "spec": { "storageClassName": class } });
-            let cluster = ClusterFacts::default();
+            let cluster = ObservedCluster::default();
             let claims = [serde_json::from_value(claim).unwrap()];
-            let seen = Seen { claims: &claims, classes, ..super::super::tests::seen(&cluster) };
-            findings(&seen).pop().map(|finding| format!("{}: {}", finding.reason, finding.message))
+            let input = ExplainInput { claims: &claims, classes, ..super::super::tests::input(&cluster) };
+            findings(&input).pop().map(|finding| format!("{}: {}", finding.reason, finding.message))
         };
         let known = Some(&classes[..]);
         let cases = [
@@ -408,7 +415,7 @@ mod tests {
             (
                 Some("lost"),
                 known,
-                Some("NoStorageClass: its storage class lost does not exist; there: late, now"),
+                Some("NoStorageClass: its storage class lost does not exist; available: late, now"),
             ),
             (
                 None,
@@ -418,7 +425,7 @@ mod tests {
             (Some("lost"), None, Some("Pending: storage class lost has no volume for it yet")),
         ];
         for (class, classes, expected) in cases {
-            assert_eq!(said(class, classes).as_deref(), expected, "{class:?}");
+            assert_eq!(reported(class, classes).as_deref(), expected, "{class:?}");
         }
     }
 
@@ -434,7 +441,7 @@ mod tests {
         }
         let set = json!({ "metadata": { "name": "mq-broker-9" }, "spec": { "replicas": 1 }, "status": {} });
         let found = found(&pods, &[], &[set], &[]);
-        let whats: Vec<&str> = found.iter().map(|(what, ..)| what.as_str()).collect();
-        assert_eq!(whats, ["Pod mq-broker-0-0, mq-broker-1-0, mq-broker-2-0", "StatefulSet mq-broker-9"]);
+        let subjects: Vec<&str> = found.iter().map(|(what, ..)| what.as_str()).collect();
+        assert_eq!(subjects, ["Pod mq-broker-0-0, mq-broker-1-0, mq-broker-2-0", "StatefulSet mq-broker-9"]);
     }
 }

@@ -20,19 +20,19 @@ impl Kubernetes {
         for (name, json) in ours {
             let replicas =
                 json["spec"]["replicas"].as_u64().and_then(|count| count.try_into().ok()).unwrap_or(0);
-            self.add_pods(&name.name, &json, replicas, ran);
-            ran.changed |= retire(self.selected_by(&json), &json, replicas);
+            self.add_pods(&name.name, &json, replicas, changes);
+            changes.changed |= terminate_pods(self.selected_by(&json), &json, replicas);
             let status = status(&self.selected_by(&json), &json);
-            self.set_status(&name, status, ran);
+            self.set_status(&name, status, changes);
         }
     }
 
     /// Returns the pods of a Deployment, ordered by number.
-    pub(super) fn selected_by(&mut self, deployment: &Value) -> Vec<&mut PodFacts> {
+    pub(super) fn selected_by(&mut self, deployment: &Value) -> Vec<&mut ObservedPod> {
         let Some(selector) = deployment["spec"]["selector"]["matchLabels"].as_object() else {
             return Vec::new();
         };
-        let matches = |pod: &PodFacts| {
+        let matches = |pod: &ObservedPod| {
             selector.iter().all(|(key, value)| pod.labels.get(key).is_some_and(|has| value == has))
         };
         let mut pods: Vec<_> = self.pods.values_mut().filter(|pod| matches(pod)).collect();
@@ -40,7 +40,7 @@ impl Kubernetes {
         pods
     }
 
-    fn add_pods(&mut self, deployment: &str, json: &Value, replicas: usize, ran: &mut Ran) {
+    fn add_pods(&mut self, deployment: &str, json: &Value, replicas: usize, changes: &mut WorkloadChanges) {
         let missing = replicas.saturating_sub(self.selected_by(json).len());
         let names = (0..replicas).map(|ordinal| format!("{deployment}-{ordinal}"));
         let free: Vec<String> = names.filter(|name| !self.pods.contains_key(name)).take(missing).collect();
@@ -58,18 +58,18 @@ impl Kubernetes {
 
 /// Terminates surplus pods, outdated pods that are not ready, and one outdated ready pod if all pods are ready. Returns
 /// whether it terminated any.
-fn retire(pods: Vec<&mut PodFacts>, deployment: &Value, replicas: usize) -> bool {
+fn terminate_pods(pods: Vec<&mut ObservedPod>, deployment: &Value, replicas: usize) -> bool {
     let all_serve = pods.iter().all(|pod| serves(pod));
-    let mut retired = false;
-    for (place, pod) in pods.into_iter().filter(|pod| !pod.terminating).enumerate() {
-        let can_go = !pod.ready || (all_serve && !retired);
-        pod.terminating = place >= replicas || (can_go && !is_current(pod, deployment));
-        retired |= pod.terminating;
+    let mut terminated = false;
+    for (index, pod) in pods.into_iter().filter(|pod| !pod.terminating).enumerate() {
+        let can_terminate = !pod.ready || (all_serve && !terminated);
+        pod.terminating = index >= replicas || (can_terminate && !is_current(pod, deployment));
+        terminated |= pod.terminating;
     }
-    retired
+    terminated
 }
 
-fn status(pods: &[&mut PodFacts], deployment: &Value) -> Value {
+fn status(pods: &[&mut ObservedPod], deployment: &Value) -> Value {
     json!({
         "observedGeneration": deployment["metadata"]["generation"],
         "replicas": pods.len(),
@@ -78,10 +78,10 @@ fn status(pods: &[&mut PodFacts], deployment: &Value) -> Value {
     })
 }
 
-fn serves(pod: &PodFacts) -> bool {
+fn serves(pod: &ObservedPod) -> bool {
     pod.ready && !pod.terminating
 }
 
-fn is_current(pod: &PodFacts, deployment: &Value) -> bool {
+fn is_current(pod: &ObservedPod, deployment: &Value) -> bool {
     pod.annotations.get(TEMPLATE_HASH).map(String::as_str) == template_hash(deployment)
 }

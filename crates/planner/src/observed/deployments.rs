@@ -14,31 +14,31 @@ use crate::object::Kind;
 use crate::seen::child;
 
 /// The Deployment and pods of an enabled stateless role.
-pub(crate) struct SeenDeployment<'a> {
+pub(crate) struct ObservedDeployment<'a> {
     spec: StatelessSpec<'a>,
     name: String,
     /// Null until it is created.
     json: &'a Value,
-    pub(crate) pods: Vec<&'a PodFacts>,
+    pub(crate) pods: Vec<&'a ObservedPod>,
 }
 
 /// Returns the Deployments of all enabled roles.
-pub(crate) fn deployments<'a>(desired: &Desired<'a>) -> impl Iterator<Item = SeenDeployment<'a>> {
+pub(crate) fn deployments<'a>(desired: &Desired<'a>) -> impl Iterator<Item = ObservedDeployment<'a>> {
     desired.spec().stateless_in_effect().map(|spec| {
         let name = desired.names.stateless(spec.role);
         let json = child(desired, Kind::Deployment, &name).map_or(&Value::Null, |observed| &observed.json);
         let of_role =
-            |pod: &&PodFacts| pod.labels.get(COMPONENT).is_some_and(|role| role == spec.role.as_str());
-        SeenDeployment { spec, name, json, pods: desired.facts.pods.iter().filter(of_role).collect() }
+            |pod: &&ObservedPod| pod.labels.get(COMPONENT).is_some_and(|role| role == spec.role.as_str());
+        ObservedDeployment { spec, name, json, pods: desired.observed.pods.iter().filter(of_role).collect() }
     })
 }
 
 /// Returns a role's part of the status, if it is enabled.
 pub(crate) fn status(desired: &Desired, role: Stateless) -> Option<StatelessStatus> {
-    let seen = deployments(desired).find(|seen| seen.spec.role == role)?;
+    let deployment = deployments(desired).find(|deployment| deployment.spec.role == role)?;
     Some(StatelessStatus {
-        replicas: seen.number("/spec/replicas"),
-        ready: seen.number("/status/readyReplicas"),
+        replicas: deployment.number("/spec/replicas"),
+        ready: deployment.number("/status/readyReplicas"),
     })
 }
 
@@ -48,7 +48,7 @@ pub(crate) fn is_disabled(desired: &Desired, child: &Value) -> bool {
     desired.spec().stateless().iter().any(|spec| !spec.enabled && component == spec.role.as_str())
 }
 
-impl SeenDeployment<'_> {
+impl ObservedDeployment<'_> {
     /// Describes the progress of a rollout, if one is running.
     pub(crate) fn rollout(&self) -> Option<String> {
         if self.number("/status/observedGeneration") < self.number("/metadata/generation") {
@@ -65,8 +65,10 @@ impl SeenDeployment<'_> {
         if ready >= needed {
             return None;
         }
-        let trouble =
-            self.pods.iter().find_map(|pod| Some(format!("; {}: {}", pod.name, pod.trouble.as_ref()?)));
+        let failure = self
+            .pods
+            .iter()
+            .find_map(|pod| Some(format!("; {}: {}", pod.name, pod.failure_reason.as_ref()?)));
         let reason = match (ready, self.spec.role) {
             (0, Stateless::Proxy) => "NoProxy",
             (0, Stateless::Gateway) => "NoGateway",
@@ -77,13 +79,13 @@ impl SeenDeployment<'_> {
             format!(
                 "{ready} of {needed} pods of Deployment {} are ready{}",
                 self.name,
-                trouble.unwrap_or_default()
+                failure.unwrap_or_default()
             ),
         ))
     }
 
     /// Returns why Kubernetes rejects the Deployment's pods, if it does.
-    pub(crate) fn refusal(&self) -> Option<String> {
+    pub(crate) fn replica_failure(&self) -> Option<String> {
         let mut conditions = self.json["status"]["conditions"].as_array()?.iter();
         let failure = conditions
             .find(|condition| condition["type"] == "ReplicaFailure" && condition["status"] == "True")?;

@@ -22,64 +22,68 @@ impl<'a> Desired<'a> {
     /// counts, then the one that knows of more elections.
     pub(crate) fn leading_controller(&self) -> Option<(u32, &'a ControllerFacts)> {
         let recorded =
-            self.facts.cluster.status.controllers.as_ref().and_then(|status| status.identity.as_ref());
-        let answers = self
-            .facts
+            self.observed.cluster.status.controllers.as_ref().and_then(|status| status.identity.as_ref());
+        let responses = self
+            .observed
             .controllers
             .iter()
-            .filter_map(|(pod, answer)| Some((ordinal_of(pod)?, answer.known()?)));
-        answers.filter(|(_, answer)| answer.leads).max_by_key(|(_, answer)| {
-            let elections = answer.groups.values().map(|group| group.epoch).fold(0, u64::saturating_add);
-            (answer.identity.as_ref() == recorded, elections)
+            .filter_map(|(pod, response)| Some((ordinal_of(pod)?, response.known()?)));
+        responses.filter(|(_, response)| response.is_leader).max_by_key(|(_, response)| {
+            let elections = response.groups.values().map(|group| group.epoch).fold(0, u64::saturating_add);
+            (response.identity.as_ref() == recorded, elections)
         })
     }
 
     /// Returns the state of a group according to the controllers' leader.
-    pub(crate) fn election(&self, group: u32) -> Option<&'a ElectionFacts> {
+    pub(crate) fn election(&self, group: u32) -> Option<&'a ObservedElection> {
         self.leading_controller()?.1.groups.get(&manifest::group_name(self.validated, group))
     }
 
     /// Whether controllers assign the roles in a group. A group in a fixed mode stays in it until all its members have
     /// stopped, because a fixed master and an elected master must never run at the same time.
-    pub(crate) fn is_controlled(&self, group: u32) -> bool {
+    pub(crate) fn is_controller_mode(&self, group: u32) -> bool {
         if self.effective.controllers.is_none() {
             return false;
         }
         let set = child(self, Kind::StatefulSet, &self.names.group(group));
         let is_marked = set.is_some_and(|set| {
-            set.json["spec"]["template"]["metadata"]["annotations"].get(CONTROLLED).is_some()
+            set.json["spec"]["template"]["metadata"]["annotations"].get(CONTROLLER_MODE).is_some()
         });
         let has_stopped = || {
             self.pods_of(group).next().is_none()
-                && set.map(SeenSet::of).is_none_or(|set| set.replicas == 0 && set.pods == 0 && set.settled)
+                && set
+                    .map(ObservedStatefulSet::of)
+                    .is_none_or(|set| set.replicas == 0 && set.pods == 0 && set.settled)
         };
         // Any one indicator is enough, so that editing a child resource cannot bring a fixed master back.
         is_marked
-            || self.pods_of(group).any(|pod| pod.annotations.contains_key(CONTROLLED))
-            || live_config::told(self, group).is_some_and(|told| told.contains_key("controllerAddr"))
+            || self.pods_of(group).any(|pod| pod.annotations.contains_key(CONTROLLER_MODE))
+            || live_config::configured(self, group)
+                .is_some_and(|settings| settings.contains_key("controllerAddr"))
             || has_stopped()
     }
 
     /// Whether a group still runs in a fixed mode although the manifest specifies mode `Controller`.
-    pub(crate) fn is_to_migrate(&self, group: u32) -> bool {
-        self.effective.controllers.is_some() && !self.is_controlled(group)
+    pub(crate) fn needs_migration(&self, group: u32) -> bool {
+        self.effective.controllers.is_some() && !self.is_controller_mode(group)
     }
 
     /// Returns which member of a group is its master.
-    pub(crate) fn leader(&self, group: u32) -> Leader {
-        if !self.is_controlled(group) {
-            return Leader::FIXED;
+    pub(crate) fn master(&self, group: u32) -> GroupMaster {
+        if !self.is_controller_mode(group) {
+            return GroupMaster::FIXED;
         }
         if self.leading_controller().is_some() {
             let master = self.election(group).and_then(|election| election.master);
             return master
-                .filter(|master| !self.is_missed(group, *master))
-                .map_or(Leader::Nobody, Leader::Member);
+                .filter(|master| !self.is_unreachable(group, *master))
+                .map_or(GroupMaster::Vacant, GroupMaster::Member);
         }
         let epoch = self.epoch(group);
-        let master =
-            self.answers_of(group).find(|(_, answer)| answer.master && epoch > 0 && answer.epoch == epoch);
-        master.map_or(Leader::Unknown, |(ordinal, _)| Leader::Member(ordinal))
+        let master = self
+            .responses_of(group)
+            .find(|(_, response)| response.master && epoch > 0 && response.epoch == epoch);
+        master.map_or(GroupMaster::Unknown, |(ordinal, _)| GroupMaster::Member(ordinal))
     }
 
     /// Returns the latest epoch that a group is known to have had.
@@ -87,8 +91,9 @@ impl<'a> Desired<'a> {
         if let Some(election) = self.election(group) {
             return election.epoch;
         }
-        let recorded = self.facts.cluster.group(group).and_then(|group| group.epoch).map(i64::unsigned_abs);
-        self.answers_of(group).map(|(_, answer)| answer.epoch).chain(recorded).max().unwrap_or(0)
+        let recorded =
+            self.observed.cluster.group(group).and_then(|group| group.epoch).map(i64::unsigned_abs);
+        self.responses_of(group).map(|(_, response)| response.epoch).chain(recorded).max().unwrap_or(0)
     }
 
     /// Returns the controllers' epoch for a group if a broker has seen a later one, which means that their state was
@@ -97,25 +102,25 @@ impl<'a> Desired<'a> {
         // Rebuilt controllers are at epoch 0 until all members have registered.
         let known = self.election(group).map(|election| election.epoch).filter(|epoch| *epoch > 0)?;
         let is_ahead =
-            |answer: &MemberFacts| answer.epoch > known || answer.reason.contains(REJECTED_AS_AHEAD);
-        self.answers_of(group).any(|(_, answer)| is_ahead(answer)).then_some(known)
+            |response: &ObservedBroker| response.epoch > known || response.reason.contains(REJECTED_AS_AHEAD);
+        self.responses_of(group).any(|(_, response)| is_ahead(response)).then_some(known)
     }
 
     /// Whether the controllers get no heartbeats from a member. They detect failures long before Kubernetes does. A new
     /// Raft leader has not received any heartbeats yet, so a member that reports ready in the current epoch counts as
     /// alive.
-    pub(crate) fn is_missed(&self, group: u32, ordinal: u32) -> bool {
+    pub(crate) fn is_unreachable(&self, group: u32, ordinal: u32) -> bool {
         self.election(group).is_some_and(|election| {
-            let is_well = |(other, answer): (u32, &MemberFacts)| {
-                other == ordinal && answer.ready && answer.epoch == election.epoch
+            let is_healthy = |(other, response): (u32, &ObservedBroker)| {
+                other == ordinal && response.ready && response.epoch == election.epoch
             };
-            !election.alive.contains(&ordinal) && !self.answers_of(group).any(is_well)
+            !election.alive.contains(&ordinal) && !self.responses_of(group).any(is_healthy)
         })
     }
 
-    fn pods_of(&self, group: u32) -> impl Iterator<Item = &'a PodFacts> {
+    fn pods_of(&self, group: u32) -> impl Iterator<Item = &'a ObservedPod> {
         let label = group.to_string();
-        self.facts.pods.iter().filter(move |pod| pod.labels.get(GROUP) == Some(&label))
+        self.observed.pods.iter().filter(move |pod| pod.labels.get(GROUP) == Some(&label))
     }
 
     fn answers_of(&self, group: u32) -> impl Iterator<Item = (u32, &'a MemberFacts)> {

@@ -12,40 +12,40 @@ use crate::names::ordinal_of;
 use crate::object::{Kind, ObjectRef};
 
 /// The StatefulSets, pods and PVCs of all members.
-pub(crate) struct Seen<'a> {
+pub(crate) struct ObservedMembers<'a> {
     /// Groups that have a StatefulSet, pod or PVC, by index.
-    pub(crate) groups: BTreeMap<u32, SeenGroup<'a>>,
-    pub(crate) name_servers: SeenRole<'a>,
+    pub(crate) groups: BTreeMap<u32, ObservedGroup<'a>>,
+    pub(crate) name_servers: ObservedWorkload<'a>,
     /// The controllers' pods and PVCs. Their responses are evaluated in `masters.rs`.
-    pub(crate) controllers: SeenGroup<'a>,
+    pub(crate) controllers: ObservedGroup<'a>,
 }
 
 /// A StatefulSet and its pods.
 #[derive(Default)]
-pub(crate) struct SeenRole<'a> {
-    pub(crate) set: Option<SeenSet<'a>>,
+pub(crate) struct ObservedWorkload<'a> {
+    pub(crate) set: Option<ObservedStatefulSet<'a>>,
     /// By ordinal.
-    pub(crate) pods: BTreeMap<u32, &'a PodFacts>,
+    pub(crate) pods: BTreeMap<u32, &'a ObservedPod>,
     /// Members that the controllers consider unreachable or outside the sync state set, even if their pods are still
     /// ready.
-    pub(crate) out: BTreeSet<u32>,
+    pub(crate) out_of_sync: BTreeSet<u32>,
 }
 
 /// The StatefulSet, pods, PVCs and broker responses of one group.
 #[derive(Default)]
-pub(crate) struct SeenGroup<'a> {
-    pub(crate) role: SeenRole<'a>,
+pub(crate) struct ObservedGroup<'a> {
+    pub(crate) workload: ObservedWorkload<'a>,
     /// By ordinal.
-    pub(crate) claims: BTreeMap<u32, &'a ClaimFacts>,
+    pub(crate) claims: BTreeMap<u32, &'a ObservedPvc>,
     /// The brokers' responses to the operator's status request, by ordinal. A broker that did not respond is absent.
-    pub(crate) answers: BTreeMap<u32, &'a MemberFacts>,
-    leader: Leader,
+    pub(crate) responses: BTreeMap<u32, &'a ObservedBroker>,
+    master: GroupMaster,
 }
 
 /// The fields of a StatefulSet that the planner uses.
 #[derive(Clone, Copy)]
-pub(crate) struct SeenSet<'a> {
-    pub(crate) observed: &'a Observed,
+pub(crate) struct ObservedStatefulSet<'a> {
+    pub(crate) object: &'a ObservedObject,
     pub(crate) replicas: u32,
     /// Whether the StatefulSet controller has observed the latest generation, so that new pods use the current
     /// template.
@@ -56,29 +56,29 @@ pub(crate) struct SeenSet<'a> {
     pub(crate) template: Option<&'a str>,
 }
 
-impl<'a> Seen<'a> {
-    pub(crate) fn of(desired: &Desired<'a>) -> Seen<'a> {
-        let facts = desired.facts;
-        let mut groups: BTreeMap<u32, SeenGroup<'a>> = BTreeMap::new();
-        let mut name_servers = SeenRole::default();
-        let mut controllers = SeenGroup::default();
+impl<'a> ObservedMembers<'a> {
+    pub(crate) fn of(desired: &Desired<'a>) -> ObservedMembers<'a> {
+        let state = desired.observed;
+        let mut groups: BTreeMap<u32, ObservedGroup<'a>> = BTreeMap::new();
+        let mut name_servers = ObservedWorkload::default();
+        let mut controllers = ObservedGroup::default();
         let of_controller = |labels: &BTreeMap<String, String>| {
             labels.get(COMPONENT).is_some_and(|component| component == Part::Controllers.component())
         };
         let set_name = desired.names.name_servers();
-        for (reference, observed) in &facts.objects {
-            if reference.kind != Kind::StatefulSet || observed.foreign {
+        for (reference, object) in &state.objects {
+            if reference.kind != Kind::StatefulSet || object.foreign {
                 continue;
             }
             if reference.name == set_name {
-                name_servers.set = Some(SeenSet::of(observed));
+                name_servers.set = Some(ObservedStatefulSet::of(object));
             } else if reference.name == desired.names.controllers() {
                 controllers.role.set = Some(SeenSet::of(observed));
             } else if let Some(group) = group_label(observed.json.pointer("/metadata/labels")) {
                 groups.entry(group).or_default().role.set = Some(SeenSet::of(observed));
             }
         }
-        for pod in &facts.pods {
+        for pod in &state.pods {
             let Some(ordinal) = ordinal_of(&pod.name) else { continue };
             match pod.labels.get(GROUP).and_then(|group| group.parse().ok()) {
                 Some(group) => {
@@ -92,12 +92,12 @@ impl<'a> Seen<'a> {
                     name_servers.pods.insert(ordinal, pod);
                 }
                 None if of_controller(&pod.labels) => {
-                    controllers.role.pods.insert(ordinal, pod);
+                    controllers.workload.pods.insert(ordinal, pod);
                 }
                 None => {}
             }
         }
-        for claim in &facts.claims {
+        for claim in &state.claims {
             let group = claim.labels.get(GROUP).and_then(|group| group.parse().ok());
             if let (Some(group), Some(ordinal)) = (group, ordinal_of(&claim.name)) {
                 groups.entry(group).or_default().claims.insert(ordinal, claim);
@@ -106,14 +106,15 @@ impl<'a> Seen<'a> {
             }
         }
         for (index, group) in &mut groups {
-            group.leader = desired.leader(*index);
+            group.master = desired.master(*index);
             if let Some(election) = desired.election(*index) {
-                let is_out =
-                    |ordinal: &u32| !election.set.contains(ordinal) || desired.is_missed(*index, *ordinal);
-                group.role.out = group.role.pods.keys().copied().filter(is_out).collect();
+                let is_out = |ordinal: &u32| {
+                    !election.sync_state_set.contains(ordinal) || desired.is_unreachable(*index, *ordinal)
+                };
+                group.workload.out_of_sync = group.workload.pods.keys().copied().filter(is_out).collect();
             }
         }
-        Seen { groups, name_servers, controllers }
+        ObservedMembers { groups, name_servers, controllers }
     }
 
     /// Whether any broker pod exists.
@@ -122,25 +123,25 @@ impl<'a> Seen<'a> {
     }
 }
 
-impl<'a> SeenSet<'a> {
-    pub(crate) fn of(observed: &'a Observed) -> SeenSet<'a> {
-        let number = |path: &str| observed.json.pointer(path).and_then(Value::as_u64);
+impl<'a> ObservedStatefulSet<'a> {
+    pub(crate) fn of(object: &'a ObservedObject) -> ObservedStatefulSet<'a> {
+        let number = |path: &str| object.json.pointer(path).and_then(Value::as_u64);
         let small = |path: &str| u32::try_from(number(path).unwrap_or(0)).unwrap_or(u32::MAX);
-        SeenSet {
-            observed,
+        ObservedStatefulSet {
+            object,
             replicas: small("/spec/replicas"),
             settled: number("/status/observedGeneration") >= number("/metadata/generation"),
             pods: small("/status/replicas"),
-            template: template_hash(&observed.json),
+            template: template_hash(&object.json),
         }
     }
 }
 
-impl SeenRole<'_> {
+impl ObservedWorkload<'_> {
     /// Whether a member's pod is ready, not terminating and not out of sync.
     pub(crate) fn is_ready(&self, ordinal: u32) -> bool {
         self.pods.get(&ordinal).is_some_and(|pod| pod.ready && !pod.terminating)
-            && !self.out.contains(&ordinal)
+            && !self.out_of_sync.contains(&ordinal)
     }
 
     /// Returns the StatefulSet's current `spec.replicas`.
@@ -170,60 +171,67 @@ impl SeenRole<'_> {
     }
 }
 
-impl SeenGroup<'_> {
-    pub(crate) fn master(&self) -> Leader {
-        self.leader
+impl ObservedGroup<'_> {
+    pub(crate) fn master(&self) -> GroupMaster {
+        self.master
     }
 
     /// Whether the group has a known master whose pod is ready.
     pub(crate) fn master_is_ready(&self) -> bool {
-        self.leader.ordinal().is_some_and(|master| self.role.is_ready(master))
+        self.master.ordinal().is_some_and(|master| self.workload.is_ready(master))
     }
 
     /// Whether the master is ready, or the master is unknown and some member is ready.
     pub(crate) fn master_may_be_ready(&self) -> bool {
-        self.master_is_ready() || (self.leader == Leader::Unknown && self.role.ready().next().is_some())
+        self.master_is_ready()
+            || (self.master == GroupMaster::Unknown && self.workload.ready().next().is_some())
     }
 
     /// Whether the master and all ready members run with this settings revision or a later one.
     pub(crate) fn confirmed(&self, revision: u64) -> bool {
-        self.all_say(|answer| answer.config_revision >= revision)
+        self.all_report(|response| response.config_revision >= revision)
     }
 
     /// Whether the master and all ready members have this permission.
     pub(crate) fn has_permission(&self, permission: u8) -> bool {
-        self.all_say(|answer| answer.permission == permission)
+        self.all_report(|response| response.permission == permission)
     }
 
-    /// Nobody speaks for a group whose master is not known: it may be one that does not answer.
-    fn all_say(&self, what: impl Fn(&MemberFacts) -> bool) -> bool {
-        self.leader.ordinal().is_some()
-            && self.asked().all(|ordinal| self.answers.get(&ordinal).is_some_and(|answer| what(answer)))
+    /// Whether the master and all ready members satisfy `predicate`. False if the master is unknown, because it may be
+    /// a member that did not respond.
+    fn all_report(&self, predicate: impl Fn(&ObservedBroker) -> bool) -> bool {
+        self.master.ordinal().is_some()
+            && self
+                .master_and_ready_members()
+                .all(|ordinal| self.responses.get(&ordinal).is_some_and(|response| predicate(response)))
     }
 
     /// Returns the first of the master and the ready members that does not report this permission at this revision or a
     /// later one.
     pub(crate) fn first_without(&self, permission: u8, revision: u64) -> Option<u32> {
-        self.asked().find(|ordinal| {
-            let answer = self.answers.get(ordinal);
-            answer.is_none_or(|answer| answer.permission != permission || answer.config_revision < revision)
+        self.master_and_ready_members().find(|ordinal| {
+            let response = self.responses.get(ordinal);
+            response.is_none_or(|response| {
+                response.permission != permission || response.config_revision < revision
+            })
         })
     }
 
-    /// Whether all slaves that are ready have everything.
-    pub(crate) fn slaves_equal(&self) -> bool {
-        let Some(master) = self.leader.ordinal() else { return false };
-        let mut slaves = self.asked().filter(|ordinal| *ordinal != master);
-        slaves.all(|ordinal| self.answers.get(&ordinal).is_some_and(|answer| answer.lag_bytes == Some(0)))
+    /// Whether all ready slaves are caught up.
+    pub(crate) fn slaves_caught_up(&self) -> bool {
+        let Some(master) = self.master.ordinal() else { return false };
+        let mut slaves = self.master_and_ready_members().filter(|ordinal| *ordinal != master);
+        slaves
+            .all(|ordinal| self.responses.get(&ordinal).is_some_and(|response| response.lag_bytes == Some(0)))
     }
 
     /// Whether the group has a volume that may contain messages.
-    pub(crate) fn has_stored(&self) -> bool {
+    pub(crate) fn may_have_data(&self) -> bool {
         self.claims.values().any(|claim| !claim.unbound)
     }
 
     pub(crate) fn store_state(&self, ordinal: u32) -> Option<StoreState> {
-        self.answers.get(&ordinal).map(|answer| answer.store)
+        self.responses.get(&ordinal).map(|response| response.store)
     }
 
     fn asked(&self) -> impl Iterator<Item = u32> {

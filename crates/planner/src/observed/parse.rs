@@ -14,20 +14,20 @@ use crate::names::DATA;
 const DEFAULT_CLASS: &str = "storageclass.kubernetes.io/is-default-class";
 const ZONE: &str = "topology.kubernetes.io/zone";
 /// Container waiting reasons that are part of a normal start.
-const USUAL_WAITS: [&str; 2] = ["ContainerCreating", "PodInitializing"];
+const STARTUP_WAIT_REASONS: [&str; 2] = ["ContainerCreating", "PodInitializing"];
 
-impl ClusterFacts {
+impl ObservedCluster {
     /// Parses a `RocketMQCluster` object.
     ///
     /// # Errors
     /// Fails if this version cannot parse the status, because a newer operator or a manual edit wrote it.
-    pub fn read(json: &Value) -> Result<ClusterFacts, serde_json::Error> {
+    pub fn read(json: &Value) -> Result<ObservedCluster, serde_json::Error> {
         let text = |path: &str| json.pointer(path).and_then(Value::as_str).unwrap_or_default().to_owned();
         let status = json.get("status").filter(|status| !status.is_null());
         let list = json.pointer("/metadata/finalizers").and_then(Value::as_array).into_iter().flatten();
         let annotations =
             json.pointer("/metadata/annotations").and_then(Value::as_object).into_iter().flatten();
-        Ok(ClusterFacts {
+        Ok(ObservedCluster {
             name: text("/metadata/name"),
             namespace: text("/metadata/namespace"),
             uid: text("/metadata/uid"),
@@ -46,25 +46,25 @@ impl ClusterFacts {
     }
 }
 
-impl Observed {
+impl ObservedObject {
     /// Parses a child resource. It is foreign unless its controller reference is the cluster with this uid.
-    pub fn read(json: Value, cluster_uid: &str) -> Observed {
+    pub fn read(json: Value, cluster_uid: &str) -> ObservedObject {
         let text = |path: &str| json.pointer(path).and_then(Value::as_str).map(str::to_owned);
         let owners = json.pointer("/metadata/ownerReferences").and_then(Value::as_array);
-        let ours = |owner: &Value| owner["controller"] == true && owner["uid"] == cluster_uid;
-        Observed {
+        let is_owner = |owner: &Value| owner["controller"] == true && owner["uid"] == cluster_uid;
+        ObservedObject {
             uid: text("/metadata/uid").unwrap_or_default(),
             resource_version: text("/metadata/resourceVersion").unwrap_or_default(),
             created: text("/metadata/creationTimestamp").and_then(|time| time.parse().ok()),
             deleting: text("/metadata/deletionTimestamp").is_some(),
-            foreign: !owners.into_iter().flatten().any(ours),
+            foreign: !owners.into_iter().flatten().any(is_owner),
             json,
         }
     }
 }
 
-impl PodFacts {
-    pub fn read(pod: &Pod) -> PodFacts {
+impl ObservedPod {
+    pub fn read(pod: &Pod) -> ObservedPod {
         let metadata = &pod.metadata;
         let spec = pod.spec.as_ref();
         let status = pod.status.as_ref();
@@ -74,7 +74,7 @@ impl PodFacts {
         let containers = status.and_then(|status| status.container_statuses.as_ref()).into_iter().flatten();
         let scheduled = conditions().find(|condition| condition.type_ == "PodScheduled");
         let unschedulable = scheduled.filter(|condition| condition.status == "False");
-        PodFacts {
+        ObservedPod {
             name: metadata.name.clone().unwrap_or_default(),
             uid: metadata.uid.clone().unwrap_or_default(),
             resource_version: metadata.resource_version.clone().unwrap_or_default(),
@@ -91,44 +91,44 @@ impl PodFacts {
             ready: ready.is_some_and(|condition| condition.status == "True"),
             ready_since: ready.and_then(|condition| Some(condition.last_transition_time.as_ref()?.0)),
             terminating: metadata.deletion_timestamp.is_some(),
-            trouble: containers
-                .filter_map(waits_for)
+            failure_reason: containers
+                .filter_map(waiting_reason)
                 .next()
                 .or_else(|| unschedulable.and_then(|condition| condition.reason.clone())),
-            why: unschedulable.and_then(|condition| condition.message.clone()),
+            scheduler_message: unschedulable.and_then(|condition| condition.message.clone()),
         }
     }
 
     /// Returns the pod that a workload's template creates under this name, without a uid, node or status.
-    pub fn of_template(set: &Value, name: &str) -> PodFacts {
+    pub fn of_template(set: &Value, name: &str) -> ObservedPod {
         let template = &set["spec"]["template"];
         let volumes = template["spec"]["volumes"].as_array().into_iter().flatten();
-        PodFacts {
+        ObservedPod {
             name: name.to_owned(),
-            labels: texts(&template["metadata"]["labels"]),
-            annotations: texts(&template["metadata"]["annotations"]),
+            labels: string_map(&template["metadata"]["labels"]),
+            annotations: string_map(&template["metadata"]["annotations"]),
             image: template["spec"]["containers"][0]["image"].as_str().unwrap_or_default().to_owned(),
             mounts_access: volumes.clone().any(|volume| volume["name"] == VOLUME),
             config_maps: volumes
                 .filter_map(|volume| volume["configMap"]["name"].as_str().map(str::to_owned))
                 .collect(),
-            ..PodFacts::default()
+            ..ObservedPod::default()
         }
     }
 }
 
-fn texts(map: &Value) -> BTreeMap<String, String> {
+fn string_map(map: &Value) -> BTreeMap<String, String> {
     serde_json::from_value(map.clone()).unwrap_or_default()
 }
 
 /// Returns why a container is not running, unless it is starting normally.
-fn waits_for(container: &ContainerStatus) -> Option<String> {
+fn waiting_reason(container: &ContainerStatus) -> Option<String> {
     let reason = container.state.as_ref()?.waiting.as_ref()?.reason.clone()?;
-    (!USUAL_WAITS.contains(&reason.as_str())).then_some(reason)
+    (!STARTUP_WAIT_REASONS.contains(&reason.as_str())).then_some(reason)
 }
 
-impl ClaimFacts {
-    pub fn read(claim: &PersistentVolumeClaim) -> ClaimFacts {
+impl ObservedPvc {
+    pub fn read(claim: &PersistentVolumeClaim) -> ObservedPvc {
         let metadata = &claim.metadata;
         let spec = claim.spec.as_ref();
         let status = claim.status.as_ref();
@@ -136,7 +136,7 @@ impl ClaimFacts {
         let conditions = status.and_then(|status| status.conditions.as_ref()).into_iter().flatten();
         let phase = status.and_then(|status| status.phase.as_deref());
         let volume = spec.and_then(|spec| spec.volume_name.as_deref()).unwrap_or_default();
-        ClaimFacts {
+        ObservedPvc {
             name: metadata.name.clone().unwrap_or_default(),
             uid: metadata.uid.clone().unwrap_or_default(),
             resource_version: metadata.resource_version.clone().unwrap_or_default(),
@@ -160,41 +160,41 @@ impl ClaimFacts {
 
     /// Returns the PVC that a StatefulSet creates for a pod, with the requested capacity and no uid. Returns `None` if
     /// the StatefulSet has no volume claim template.
-    pub fn of_template(set: &Value, pod: &str) -> Option<ClaimFacts> {
+    pub fn of_template(set: &Value, pod: &str) -> Option<ObservedPvc> {
         let template = set.pointer("/spec/volumeClaimTemplates/0")?;
         let text = |path: &str| template.pointer(path).and_then(Value::as_str).map(str::to_owned);
         let size = text("/spec/resources/requests/storage").unwrap_or_default();
-        Some(ClaimFacts {
+        Some(ObservedPvc {
             name: format!("{DATA}-{pod}"),
-            labels: texts(&template["metadata"]["labels"]),
-            annotations: texts(&template["metadata"]["annotations"]),
+            labels: string_map(&template["metadata"]["labels"]),
+            annotations: string_map(&template["metadata"]["annotations"]),
             capacity: Some(size.clone()),
             requested: size,
             storage_class: text("/spec/storageClassName"),
             attributes_class: text("/spec/volumeAttributesClassName"),
-            ..ClaimFacts::default()
+            ..ObservedPvc::default()
         })
     }
 }
 
-impl StorageClassFacts {
-    pub fn read(class: &StorageClass) -> StorageClassFacts {
+impl ObservedStorageClass {
+    pub fn read(class: &StorageClass) -> ObservedStorageClass {
         let annotations = class.metadata.annotations.as_ref();
-        StorageClassFacts {
+        ObservedStorageClass {
             can_expand: class.allow_volume_expansion.unwrap_or(false),
             is_default: annotations.and_then(|all| all.get(DEFAULT_CLASS)).is_some_and(|text| text == "true"),
         }
     }
 }
 
-impl NodeFacts {
-    pub fn read(node: &Node) -> NodeFacts {
+impl ObservedNode {
+    pub fn read(node: &Node) -> ObservedNode {
         let addresses = node.status.as_ref().and_then(|status| status.addresses.as_ref());
         let address = |kind: &str| {
             let found = addresses.into_iter().flatten().find(|address| address.type_ == kind)?;
             Some(found.address.clone())
         };
-        NodeFacts {
+        ObservedNode {
             external_ip: address("ExternalIP"),
             internal_ip: address("InternalIP"),
             zone: node.metadata.labels.as_ref().and_then(|labels| labels.get(ZONE).cloned()),
@@ -216,19 +216,19 @@ mod tests {
                 "ownerReferences": [{ "uid": "mine", "controller": controller }],
             } })
         };
-        let read = Observed::read(child(true), "mine");
+        let read = ObservedObject::read(child(true), "mine");
         assert_eq!((read.uid.as_str(), read.resource_version.as_str(), read.foreign), ("u", "7", false));
         assert!(read.created.is_some() && !read.deleting);
-        assert!(Observed::read(child(true), "other").foreign);
-        assert!(Observed::read(child(false), "mine").foreign);
+        assert!(ObservedObject::read(child(true), "other").foreign);
+        assert!(ObservedObject::read(child(false), "mine").foreign);
     }
 
     #[test]
-    fn only_a_claim_that_says_that_it_waits_for_its_first_volume_never_had_one() {
+    fn only_pending_pvc_without_volume_is_unbound() {
         let claim = |phase: Value, volume: &str| {
             let claim =
                 json!({ "metadata": {}, "spec": { "volumeName": volume }, "status": { "phase": phase } });
-            let read = ClaimFacts::read(&serde_json::from_value(claim).unwrap());
+            let read = ObservedPvc::read(&serde_json::from_value(claim).unwrap());
             (read.unbound, read.lost)
         };
         assert_eq!(claim(json!("Pending"), ""), (true, false));
@@ -239,8 +239,8 @@ mod tests {
     }
 
     #[test]
-    fn a_pod_says_why_it_does_not_run() {
-        let pod = |status: Value| -> PodFacts {
+    fn pod_failure_reason_is_parsed() {
+        let pod = |status: Value| -> ObservedPod {
             let pod = json!({
                 "metadata": { "name": "p", "uid": "u", "resourceVersion": "1" },
                 "spec": {
@@ -250,7 +250,7 @@ mod tests {
                 },
                 "status": status,
             });
-            PodFacts::read(&serde_json::from_value(pod).unwrap())
+            ObservedPod::read(&serde_json::from_value(pod).unwrap())
         };
         let waiting = |reason: &str| {
             json!({ "containerStatuses": [{
@@ -264,8 +264,8 @@ mod tests {
             (waiting("CrashLoopBackOff"), Some("CrashLoopBackOff")),
             (unschedulable, Some("Unschedulable")),
         ];
-        for (status, trouble) in cases {
-            assert_eq!(pod(status).trouble.as_deref(), trouble);
+        for (status, failure_reason) in cases {
+            assert_eq!(pod(status).failure_reason.as_deref(), failure_reason);
         }
         let ready = pod(json!({ "conditions": [
             { "type": "Ready", "status": "True", "lastTransitionTime": "2030-01-01T00:00:00Z" },

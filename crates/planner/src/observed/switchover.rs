@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_request_is_read_as_it_is_written_and_nothing_else_is() {
+    fn request_round_trips_and_malformed_text_is_rejected() {
         for (text, to) in [("1@7", None), ("1@7=2", Some(2))] {
             let request = Request { group: 1, epoch: 7, to };
             assert_eq!((Request::read(text), request.to_string().as_str()), (Some(request), text));

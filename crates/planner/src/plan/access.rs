@@ -20,13 +20,14 @@ use crate::labels::{CONTENTS, Part};
 use crate::object::{Kind, Object, ObjectRef};
 use crate::shape::Shape;
 use crate::step::{Action, Step, Waiting};
-use posture::Given;
-pub(crate) use posture::wanted;
+use modes::Prerequisites;
+
+pub(crate) use modes::wanted;
 
 mod chain;
 mod delivery;
 mod issuers;
-mod posture;
+mod modes;
 mod users;
 
 /// The plan for the access Secret and its sources.
@@ -36,29 +37,29 @@ pub(crate) struct Decision {
     pub(crate) objects: Vec<Object>,
     pub(crate) steps: Vec<Step>,
     /// Steps that make kubelets refresh volumes sooner. They never delay other steps.
-    pub(crate) touches: Vec<Step>,
+    pub(crate) refreshes: Vec<Step>,
     pub(crate) waiting: Vec<Waiting>,
 }
 
-pub(crate) fn decide(desired: &Desired, shape: &Shape) -> Decision {
+pub(crate) fn decide(desired: &Desired, topology: &Topology) -> Decision {
     let mut decision = Decision::default();
     let name = desired.names.access_secret();
     let observed = secret(desired, &name);
-    let before = intact(desired.access.clone().unwrap_or_default(), observed);
-    let (mut next, mut entries) = contents(desired, shape, &before, &mut decision);
+    let before = without_deleted_keys(desired.access.clone().unwrap_or_default(), observed);
+    let (mut next, mut entries) = contents(desired, topology, &before, &mut decision);
     let reason = if next != before || !entries.is_empty() || !has_settings(desired, &next, observed) {
         revise(desired, &before, &mut next);
         entries.extend(
             access_files::texts(desired, &next).into_iter().map(|(key, text)| Entry::Text { key, text }),
         );
-        in_words(&name, &before, &next)
+        describe_change(&name, &before, &next)
     } else {
         deliver(desired, &mut next, &mut decision);
         format!("Secret {name} is at revision {}", next.revision)
     };
     decision.waiting.extend(progress(desired, &next, &decision));
     let event = match observed {
-        Some(_) if next.posture != before.posture => Some("AccessChanged"),
+        Some(_) if next.modes != before.modes => Some("AccessChanged"),
         Some(_) if is_renewed(&before, &next) => Some("CertificateRenewed"),
         _ => None,
     };
@@ -74,14 +75,14 @@ pub(crate) fn decide(desired: &Desired, shape: &Shape) -> Decision {
 /// Whether this module manages the object. A CA is retained while TLS is off, because clients still trust it.
 pub(super) fn owns(desired: &Desired, reference: &ObjectRef) -> bool {
     let names = &desired.names;
-    let ours = [names.access_secret(), names.authority(), names.members_authority()];
-    reference.kind == Kind::Secret && ours.contains(&reference.name)
+    let owned = [names.access_secret(), names.authority(), names.members_authority()];
+    reference.kind == Kind::Secret && owned.contains(&reference.name)
 }
 
 /// Returns the next record, and the entries for everything except the settings files.
 fn contents(
     desired: &Desired,
-    shape: &Shape,
+    topology: &Topology,
     before: &Record,
     decision: &mut Decision,
 ) -> (Record, Vec<Entry>) {
@@ -90,26 +91,26 @@ fn contents(
     entries.extend(users::inner_user(desired, &mut next, decision));
     entries.extend(users::super_user(desired, &mut next, decision));
     let tls = desired.spec().tls.as_ref();
-    let of_servers = tls.and_then(|tls| issuers::of_servers(desired, shape, tls, decision));
+    let server_origin = tls.and_then(|tls| issuers::server_origin(desired, topology, tls, decision));
     let (settled, all_mount) =
         (delivery::is_settled(desired, before), delivery::without_mount(desired).is_none());
-    let wanted = posture::wanted(desired.spec());
-    let needs_members = wanted.internal.max(before.posture.internal) != TlsMode::Disabled;
-    let of_members = needs_members.then(|| issuers::of_members(desired, decision)).flatten();
-    let given = Given {
+    let wanted = modes::wanted(desired.spec());
+    let needs_members = wanted.internal.max(before.modes.internal) != TlsMode::Disabled;
+    let member_origin = needs_members.then(|| issuers::member_origin(desired, decision)).flatten();
+    let prerequisites = Prerequisites {
         settled: settled && before.member.is_some(),
-        certificate: of_servers.is_some(),
+        certificate: server_origin.is_some(),
         users: next.super_user.is_some() && all_mount,
     };
-    next.posture = match desired.access {
+    next.modes = match desired.access {
         // A new cluster, or one whose Secret was deleted, starts with the final modes even if prerequisites are
         // missing, so that it is never temporarily unprotected.
         None if all_mount => wanted,
-        _ => posture::decide(&before.posture, &wanted, given),
+        _ => modes::decide(&before.modes, &wanted, prerequisites),
     };
     let chains = [
-        (SERVER, &mut next.server, of_servers, tls.is_some()),
-        (MEMBER, &mut next.member, of_members, next.posture.internal != TlsMode::Disabled),
+        (SERVER, &mut next.server, server_origin, tls.is_some()),
+        (MEMBER, &mut next.member, member_origin, next.modes.internal != TlsMode::Disabled),
     ];
     for (keys, state, origin, is_used) in chains {
         if !is_used {
@@ -126,16 +127,16 @@ fn contents(
 }
 
 /// Removes the parts of a record whose keys were deleted from the Secret.
-fn intact(mut record: Record, observed: Option<&Observed>) -> Record {
-    let is_gone = |key: &str| observed.is_none_or(|observed| lacks(observed, key));
-    let is_broken = |keys: Keys| is_gone(keys.certificate) || is_gone(keys.key);
+fn without_deleted_keys(mut record: Record, observed: Option<&ObservedObject>) -> Record {
+    let is_missing = |key: &str| observed.is_none_or(|observed| lacks(observed, key));
+    let is_broken = |keys: Keys| is_missing(keys.certificate) || is_missing(keys.key);
     record.server.take_if(|_| is_broken(SERVER));
-    record.member.take_if(|_| is_broken(MEMBER) || is_gone(MEMBER.authorities));
-    record.super_user.take_if(|_| is_gone(SUPER_USERS));
+    record.member.take_if(|_| is_broken(MEMBER) || is_missing(MEMBER.authorities));
+    record.super_user.take_if(|_| is_missing(SUPER_USERS));
     record
 }
 
-fn has_settings(desired: &Desired, record: &Record, observed: Option<&Observed>) -> bool {
+fn has_settings(desired: &Desired, record: &Record, observed: Option<&ObservedObject>) -> bool {
     let Some(observed) = observed.filter(|_| desired.access.is_some()) else { return false };
     let mut texts = access_files::texts(desired, record).into_iter();
     !is_read(observed) || texts.all(|(key, wanted)| text(&observed.json, &key) == Some(wanted))
@@ -144,14 +145,14 @@ fn has_settings(desired: &Desired, record: &Record, observed: Option<&Observed>)
 /// Makes `next` a new revision.
 fn revise(desired: &Desired, before: &Record, next: &mut Record) {
     let is_open = |record: &Record| {
-        record.posture == Posture::default() && record.server.is_none() && record.super_user.is_none()
+        record.modes == SecurityModes::default() && record.server.is_none() && record.super_user.is_none()
     };
-    let concerns_nobody = delivery::servers(desired).next().is_none()
+    let affects_no_member = delivery::servers(desired).next().is_none()
         || (is_open(before) && is_open(next) && !before.switching);
-    let switches = next.posture != before.posture || next.super_user != before.super_user;
+    let switches = next.modes != before.modes || next.super_user != before.super_user;
     next.revision = desired.now.as_second().max(before.revision.saturating_add(1));
-    next.delivered = concerns_nobody.then_some(0);
-    next.switching = !concerns_nobody && (before.switching || switches);
+    next.delivered = affects_no_member.then_some(0);
+    next.switching = !affects_no_member && (before.switching || switches);
 }
 
 /// Records that all members have the revision, or triggers a volume refresh on those that do not.
@@ -162,15 +163,15 @@ fn deliver(desired: &Desired, record: &mut Record, decision: &mut Decision) {
         record.switching = false;
         return;
     };
-    decision.touches.extend(behind.iter().filter_map(|pod| delivery::touch(desired, record, pod)));
-    if desired.now.as_second() - record.revision > delivery::SLOW_S
+    decision.refreshes.extend(behind.iter().filter_map(|pod| delivery::touch(desired, record, pod)));
+    if desired.now.as_second() - record.revision > delivery::DELIVERY_TIMEOUT_S
         && delivery::without_mount(desired).is_none()
     {
         let message = format!(
-            "{} has not taken over Secret {} for more than {}s; its log and its events say why",
+            "{} has not loaded Secret {} for more than {}s; check its log and its events",
             first.name,
             desired.names.access_secret(),
-            delivery::SLOW_S
+            delivery::DELIVERY_TIMEOUT_S
         );
         decision.waiting.push(Waiting { reason: "StepFailed", message, blocked: true });
     }
@@ -179,12 +180,12 @@ fn deliver(desired: &Desired, record: &mut Record, decision: &mut Decision) {
 /// Returns what a change of modes, users or CA is waiting for, unless it is already blocked on an administrator.
 fn progress(desired: &Desired, record: &Record, decision: &Decision) -> Option<Waiting> {
     let rotates = [&record.server, &record.member].into_iter().flatten().any(|chain| chain.trusts_former);
-    let goes_on = record.switching || rotates || record.posture != posture::wanted(desired.spec());
-    (goes_on && decision.waiting.is_empty()).then(|| {
+    let in_progress = record.switching || rotates || record.modes != modes::wanted(desired.spec());
+    (in_progress && decision.waiting.is_empty()).then(|| {
         let name = desired.names.access_secret();
         let message = match delivery::without_mount(desired) {
             Some(pod) => format!("{} has to restart before it gets Secret {name}", pod.name),
-            None => format!("members take over TLS and access control from Secret {name}, step by step"),
+            None => format!("members load TLS and access control from Secret {name}, step by step"),
         };
         Waiting { reason: "Securing", message, blocked: false }
     })
@@ -197,9 +198,9 @@ fn is_renewed(before: &Record, next: &Record) -> bool {
     differ(&before.server, &next.server) || differ(&before.member, &next.member)
 }
 
-fn in_words(name: &str, before: &Record, next: &Record) -> String {
-    if next.posture != before.posture {
-        format!("members switch to: {}", next.posture)
+fn describe_change(name: &str, before: &Record, next: &Record) -> String {
+    if next.modes != before.modes {
+        format!("members switch to: {}", next.modes)
     } else if is_renewed(before, next) {
         format!("Secret {name} gets a new certificate")
     } else {
@@ -217,7 +218,7 @@ impl Decision {
         reason: String,
         event: Option<&'static str>,
     ) -> bool {
-        let observed = desired.facts.objects.get(&object.reference);
+        let observed = desired.observed.objects.get(&object.reference);
         if observed.is_some_and(|observed| observed.foreign) {
             self.waiting.push(collision(&object.reference));
             return false;
@@ -242,20 +243,20 @@ impl Decision {
 }
 
 fn object(desired: &Desired, name: &str, contents: &Value) -> Object {
-    let annotations = json!({ CONTENTS: contents.to_string() });
+    let annotations = json!({ SECRET_CONTENTS: contents.to_string() });
     annotated(desired, Part::Cluster, Kind::Secret, name, annotations, json!({ "type": "Opaque" }))
 }
 
-fn secret<'a>(desired: &Desired<'a>, name: &str) -> Option<&'a Observed> {
-    desired.facts.objects.get(&ObjectRef::new(Kind::Secret, name))
+fn secret<'a>(desired: &Desired<'a>, name: &str) -> Option<&'a ObservedObject> {
+    desired.observed.objects.get(&ObjectRef::new(Kind::Secret, name))
 }
 
 /// Whether the Secret's data was read. `gantry plan` reads only the metadata of Secrets.
-fn is_read(secret: &Observed) -> bool {
+fn is_read(secret: &ObservedObject) -> bool {
     secret.json["type"].is_string()
 }
 
-fn lacks(secret: &Observed, key: &str) -> bool {
+fn lacks(secret: &ObservedObject, key: &str) -> bool {
     is_read(secret) && secret.json["data"][key].as_str().is_none_or(str::is_empty)
 }
 

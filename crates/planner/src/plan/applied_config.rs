@@ -14,54 +14,56 @@ use crate::seen::Seen;
 /// member on an older one may still apply an intermediate revision with another permission.
 pub(super) fn permission_since(
     desired: &Desired,
-    seen: &Seen,
+    members: &ObservedMembers,
     group: u32,
     permission: u8,
 ) -> Option<Timestamp> {
-    let all_have_it = seen.groups.get(&group).is_some_and(|group| group.has_permission(permission));
-    let told = told_permission(desired, group) == Some(permission);
-    let since = || live_config::time_of(&live_config::observed(desired, group)?.json, PERMISSION_SINCE);
-    (all_have_it && told && is_confirmed(desired, seen, group)).then(since).flatten()
+    let all_have_it = members.groups.get(&group).is_some_and(|group| group.has_permission(permission));
+    let configured = configured_permission(desired, group) == Some(permission);
+    let since = || live_config::time_of(&live_config::observed(desired, group)?.json, PERMISSION_CHANGED_AT);
+    (all_have_it && configured && is_confirmed(desired, members, group)).then(since).flatten()
 }
 
 /// Returns the permission in a group's live settings.
-pub(super) fn told_permission(desired: &Desired, group: u32) -> Option<u8> {
-    told(desired, group)?.get("brokerPermission")?.parse().ok()
+pub(super) fn configured_permission(desired: &Desired, group: u32) -> Option<u8> {
+    configured(desired, group)?.get("brokerPermission")?.parse().ok()
 }
 
 /// Whether the master and all ready members run with the group's live settings.
-pub(super) fn is_confirmed(desired: &Desired, seen: &Seen, group: u32) -> bool {
-    match (told_revision(desired, group), seen.groups.get(&group)) {
+pub(super) fn is_confirmed(desired: &Desired, members: &ObservedMembers, group: u32) -> bool {
+    match (configured_revision(desired, group), members.groups.get(&group)) {
         (Some(revision), Some(group)) => group.confirmed(revision),
         _ => false,
     }
 }
 
 /// Returns the first member that has not confirmed this permission at the current settings revision.
-pub(super) fn unconfirmed(desired: &Desired, seen: &Seen, group: u32, permission: u8) -> u32 {
-    let revision = told_revision(desired, group).unwrap_or(0);
-    seen.groups.get(&group).and_then(|group| group.first_without(permission, revision)).unwrap_or(0)
+pub(super) fn unconfirmed(desired: &Desired, members: &ObservedMembers, group: u32, permission: u8) -> u32 {
+    let revision = configured_revision(desired, group).unwrap_or(0);
+    members.groups.get(&group).and_then(|group| group.first_without(permission, revision)).unwrap_or(0)
 }
 
-fn told_revision(desired: &Desired, group: u32) -> Option<u64> {
-    live_config::revision_of(&told(desired, group)?)
+fn configured_revision(desired: &Desired, group: u32) -> Option<u64> {
+    live_config::revision_of(&configured(desired, group)?)
 }
 
 /// Returns since when all brokers have been configured with exactly the first `listed` name servers.
 pub(super) fn name_servers_since(
     desired: &Desired,
-    seen: &Seen,
+    members: &ObservedMembers,
     records: &Records,
     listed: u32,
 ) -> Option<Timestamp> {
-    let list = build::endpoints::for_brokers(desired, listed);
+    let list = resources::endpoints::for_brokers(desired, listed);
     let mut latest = Timestamp::UNIX_EPOCH;
-    for index in groups_that_run(records) {
+    for index in running_groups(records) {
         let observed = live_config::observed(desired, index)?;
-        if told(desired, index)?.get("namesrvAddr") != Some(&list) || !is_confirmed(desired, seen, index) {
+        if configured(desired, index)?.get("namesrvAddr") != Some(&list)
+            || !is_confirmed(desired, members, index)
+        {
             return None;
         }
-        latest = latest.max(live_config::time_of(&observed.json, crate::labels::NAME_SERVERS_SINCE)?);
+        latest = latest.max(live_config::time_of(&observed.json, crate::labels::NAME_SERVERS_CHANGED_AT)?);
     }
     Some(latest)
 }

@@ -17,7 +17,7 @@ use crate::step::{Action, Class, MIGRATES, Step, Waiting};
 use manifest::cluster::status::GroupState;
 
 /// Number of static ConfigMap versions that are retained for a rollback.
-const KEPT_STATIC_CONFIGS: usize = 3;
+const RETAINED_STATIC_CONFIGS: usize = 3;
 
 /// Plans the writes of child resources. Non-disruptive ones go to `outcome.steps`, the others to `disruptions`.
 pub(super) fn ensure_children(
@@ -29,9 +29,9 @@ pub(super) fn ensure_children(
     for object in built {
         let is_set = object.reference.kind == Kind::StatefulSet;
         let number = |json: &Value| json.pointer("/spec/replicas").and_then(Value::as_u64);
-        let Some(observed) = desired.facts.objects.get(&object.reference) else {
-            let none = is_set && number(&object.json) == Some(0);
-            if !none || may_be_for_none(desired, outcome, object) {
+        let Some(observed) = desired.observed.objects.get(&object.reference) else {
+            let is_empty_set = is_set && number(&object.json) == Some(0);
+            if !is_empty_set || may_create_empty(desired, outcome, object) {
                 outcome.steps.push(create(object));
             }
             continue;
@@ -47,9 +47,9 @@ pub(super) fn ensure_children(
         }
         if is_secret && let Some(key) = secret_keys(object).into_iter().find(|key| !has_key(observed, key)) {
             // The content is generated only on creation, so an apply would not restore it.
-            let reason = format!("{} has no {key}: it is made again", object.reference);
+            let reason = format!("{} has no {key}: it is recreated", object.reference);
             let action = Action::Delete { object: object.reference.clone(), uid: observed.uid.clone() };
-            outcome.steps.push(Step::quiet(action, reason));
+            outcome.steps.push(Step::non_disruptive(action, reason));
             continue;
         }
         let Some(why) = ensure::difference(object, observed) else { continue };
@@ -73,16 +73,16 @@ pub(super) fn ensure_children(
         let migrates = |group: &u32| {
             stops
                 && !desired.spec().stopped
-                && desired.is_to_migrate(*group)
-                && groups_that_run(&outcome.records).any(|runs| runs == *group)
+                && desired.needs_migration(*group)
+                && running_groups(&outcome.records).any(|runs| runs == *group)
         };
         if let Some(group) = group.filter(migrates) {
             step.reason = format!("all members of group {group} stop, and start again in mode Controller");
-            step.event = Some(MIGRATES);
+            step.event = Some(MIGRATION_EVENT);
         }
         match fewer {
             true => disruptions.push(step),
-            false if !is_remade(desired, object) => outcome.steps.push(step),
+            false if !needs_recreation(desired, object) => outcome.steps.push(step),
             false => {}
         }
     }
@@ -111,10 +111,12 @@ fn has_key(secret: &Observed, key: &str) -> bool {
 }
 
 /// Whether a StatefulSet must be recreated because its volume claim templates, which are immutable, differ.
-fn is_remade(desired: &Desired, object: &Object) -> bool {
+fn needs_recreation(desired: &Desired, object: &Object) -> bool {
     let observed = child(desired, Kind::StatefulSet, &object.reference.name);
     object.reference.kind == Kind::StatefulSet
-        && observed.is_some_and(|observed| volumes::made(&observed.json) != volumes::made(&object.json))
+        && observed.is_some_and(|observed| {
+            volumes::current_template(&observed.json) != volumes::current_template(&object.json)
+        })
 }
 
 /// Whether a StatefulSet that is made anew may be for no pods: those of its group go, or the cluster stops and it has
@@ -124,7 +126,7 @@ fn may_be_for_none(desired: &Desired, outcome: &Outcome, set: &Object) -> bool {
     let record = group().and_then(|group| outcome.records.groups.get(&group));
     let removed = record.is_some_and(|record| record.state == GroupState::Removing);
     let start = format!("{}-", set.reference.name);
-    let has_pods = desired.facts.pods.iter().any(|pod| pod.name.starts_with(&start));
+    let has_pods = desired.observed.pods.iter().any(|pod| pod.name.starts_with(&start));
     removed || (desired.spec().stopped && !has_pods)
 }
 
@@ -135,51 +137,57 @@ fn is_guarded(object: &Object) -> bool {
     matches!(object.reference.kind, Kind::StatefulSet | Kind::Deployment) || is_live
 }
 
-/// Children that are not wanted any more. A StatefulSet goes only without pods; settings only when nobody has them.
-pub(super) fn delete_leftovers(desired: &Desired, seen: &Seen, built: &[Object], outcome: &mut Outcome) {
+/// Deletes child resources that are not desired. A StatefulSet is deleted only if it has no pods, and a static
+/// ConfigMap only if no pod mounts it.
+pub(super) fn delete_leftovers(
+    desired: &Desired,
+    members: &ObservedMembers,
+    built: &[Object],
+    outcome: &mut Outcome,
+) {
     let wanted: BTreeSet<&ObjectRef> = built.iter().map(|object| &object.reference).collect();
-    let mounted: BTreeSet<&String> = desired.facts.pods.iter().flat_map(|pod| &pod.config_maps).collect();
+    let mounted: BTreeSet<&String> = desired.observed.pods.iter().flat_map(|pod| &pod.config_maps).collect();
     let mut former: BTreeMap<String, Vec<(&ObjectRef, Option<Timestamp>)>> = BTreeMap::new();
-    let mut gone = Vec::new();
-    for (reference, observed) in &desired.facts.objects {
+    let mut obsolete = Vec::new();
+    for (reference, observed) in &desired.observed.objects {
         if wanted.contains(reference) || observed.foreign || observed.deleting {
             continue;
         }
         match reference.kind {
             Kind::StatefulSet => {
-                let mut sets = seen.groups.values().filter_map(|group| group.role.set);
-                let set = sets.find(|set| set.observed.uid == observed.uid);
+                let mut sets = members.groups.values().filter_map(|group| group.workload.set);
+                let set = sets.find(|set| set.object.uid == observed.uid);
                 if set.is_some_and(|set| set.replicas == 0 && set.pods == 0) {
-                    gone.push(reference);
+                    obsolete.push(reference);
                 } else if !outcome.waiting.iter().any(|waiting| waiting.reason == "Creating") {
                     let message = format!("{reference} is of no group; scale it to 0 if it is not needed");
                     outcome.waiting.push(Waiting { reason: "Blocked", message, blocked: true });
                 }
             }
             Kind::ConfigMap if observed.json.get("immutable") == Some(&json!(true)) => {
-                let of = reference.name.rsplit_once('-').map_or("", |(start, _)| start);
+                let prefix = reference.name.rsplit_once('-').map_or("", |(start, _)| start);
                 let still_used = mounted.contains(&reference.name);
                 let group = observed.json.pointer("/metadata/labels").and_then(|all| all.get(GROUP));
                 let known = group.and_then(Value::as_str).and_then(|group| group.parse().ok());
                 let of_removed = known.is_some_and(|group: u32| !outcome.records.groups.contains_key(&group));
                 if (of_removed || is_disabled(desired, &observed.json)) && !still_used {
-                    gone.push(reference);
+                    obsolete.push(reference);
                 } else if !still_used {
-                    former.entry(of.to_owned()).or_default().push((reference, observed.created));
+                    former.entry(prefix.to_owned()).or_default().push((reference, observed.created));
                 }
             }
             _ if access::owns(desired, reference) => {}
-            _ => gone.push(reference),
+            _ => obsolete.push(reference),
         }
     }
     for configs in former.values_mut() {
         configs.sort_by_key(|(reference, created)| (std::cmp::Reverse(*created), reference.name.clone()));
-        gone.extend(configs.iter().skip(KEPT_STATIC_CONFIGS - 1).map(|(reference, _)| *reference));
+        obsolete.extend(configs.iter().skip(RETAINED_STATIC_CONFIGS - 1).map(|(reference, _)| *reference));
     }
     for reference in gone {
         let uid =
             desired.facts.objects.get(reference).map(|observed| observed.uid.clone()).unwrap_or_default();
         let reason = format!("{reference} is not needed any more");
-        outcome.steps.push(Step::quiet(Action::Delete { object: reference.clone(), uid }, reason));
+        outcome.steps.push(Step::non_disruptive(Action::Delete { object: reference.clone(), uid }, reason));
     }
 }

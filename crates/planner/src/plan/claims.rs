@@ -12,7 +12,7 @@ use crate::seen::{Seen, SeenGroup};
 use crate::step::{Action, Class, Step, Waiting};
 use manifest::cluster::status::GroupState;
 
-pub(super) fn grow(group: &SeenGroup, name: String, volumes: &volumes::Volumes, outcome: &mut Outcome) {
+pub(super) fn grow(group: &ObservedGroup, name: String, volumes: &volumes::Volumes, outcome: &mut Outcome) {
     for (name, patch) in &volumes.patches {
         let Some(claim) = group.claims.values().find(|claim| claim.name == *name) else { continue };
         let action = Action::PatchClaim { claim: name.clone(), uid: claim.uid.clone(), patch: patch.clone() };
@@ -22,26 +22,28 @@ pub(super) fn grow(group: &SeenGroup, name: String, volumes: &volumes::Volumes, 
     let claims = group.claims.values();
     let pending = claims.filter(|claim| {
         let capacity = claim.capacity.as_deref().and_then(manifest::units::parse_quantity);
-        let asked = manifest::units::parse_quantity(&claim.requested);
-        claim.file_system_resize_pending.is_some() || (capacity.is_some() && capacity < asked)
+        let requested = manifest::units::parse_quantity(&claim.requested);
+        claim.file_system_resize_pending.is_some() || (capacity.is_some() && capacity < requested)
     });
     outcome.resizing.extend(pending.map(|claim| claim.name.clone()));
-    if let Some(set) = group.role.set.filter(|set| volumes.remake && !set.observed.deleting) {
+    if let Some(set) = group.workload.set.filter(|set| volumes.recreate_set && !set.object.deleting) {
         let reason = format!("{name} is made again for other volumes; its pods go on");
-        let uid = set.observed.uid.clone();
-        outcome.steps.push(Step::quiet(Action::OrphanStatefulSet { name, uid }, reason));
+        let uid = set.object.uid.clone();
+        outcome.steps.push(Step::non_disruptive(Action::OrphanStatefulSet { name, uid }, reason));
     }
 }
 
 /// Deletes unbound PVCs whose request is outdated. This happens while their StatefulSet is absent, because it creates
 /// missing PVCs from its template only when it is created.
-pub(super) fn make_anew(group: &SeenGroup, volumes: &volumes::Volumes, outcome: &mut Outcome) {
-    for claim in group.claims.values().filter(|claim| volumes.anew.contains(&claim.name)) {
+pub(super) fn recreate_unbound(group: &ObservedGroup, volumes: &volumes::Volumes, outcome: &mut Outcome) {
+    for claim in group.claims.values().filter(|claim| volumes.recreate_claims.contains(&claim.name)) {
         let reason =
-            format!("volume claim {} never had a volume; it is made again as the manifest says", claim.name);
+            format!("volume claim {} never had a volume; it is recreated to match the manifest", claim.name);
         let (name, uid) = (claim.name.clone(), claim.uid.clone());
         let resource_version = Some(claim.resource_version.clone());
-        outcome.steps.push(Step::quiet(Action::DeleteClaim { claim: name, uid, resource_version }, reason));
+        outcome
+            .steps
+            .push(Step::non_disruptive(Action::DeleteClaim { claim: name, uid, resource_version }, reason));
     }
 }
 
@@ -56,11 +58,11 @@ pub(super) fn take_back(desired: &Desired, seen: &Seen, earlier: &str, outcome: 
              messages",
             claim.name
         );
-        outcome.steps.push(Step { event: Some("VolumesTakenBack"), ..Step::quiet(action, reason) });
+        outcome.steps.push(Step { event: Some("VolumesTakenBack"), ..Step::non_disruptive(action, reason) });
     }
 }
 
-pub(super) fn delete_claim(claim: &ClaimFacts) -> Action {
+pub(super) fn delete_claim(claim: &ObservedPvc) -> Action {
     Action::DeleteClaim { claim: claim.name.clone(), uid: claim.uid.clone(), resource_version: None }
 }
 
@@ -76,11 +78,13 @@ pub(super) fn note_on_claims(desired: &Desired, seen: &Seen, volumes: &AllVolume
             if of != Some(uid) && (of.is_none() || adopted || claim.unbound) {
                 notes[CLUSTER_UID] = json!(uid);
             }
-            let answer =
-                group.answers.get(ordinal).filter(|answer| answer.store == StoreState::Ok && answer.ready);
-            let store = answer.and_then(|answer| answer.store_id.as_ref());
+            let response = group
+                .responses
+                .get(ordinal)
+                .filter(|response| response.store == StoreState::Ok && response.ready);
+            let store = response.and_then(|response| response.store_id.as_ref());
             if store.is_some() && claim.annotations.get(STORE_ID) != store {
-                notes[STORE_ID] = json!(store);
+                annotations[STORE_ID] = json!(store);
             }
             if notes != json!({}) {
                 let action = Action::PatchClaim {
@@ -95,24 +99,27 @@ pub(super) fn note_on_claims(desired: &Desired, seen: &Seen, volumes: &AllVolume
 }
 
 /// Deletes the PVC of a permanently removed member, if `storage.whenScaled` is `Delete`.
-pub(super) fn remove_claims(desired: &Desired, seen: &Seen, outcome: &Outcome) -> Option<Step> {
+pub(super) fn remove_claims(desired: &Desired, members: &ObservedMembers, outcome: &Outcome) -> Option<Step> {
     if desired.spec().brokers.storage.when_scaled != WhenScaled::Delete {
         return None;
     }
-    let uid = Some(&desired.facts.cluster.uid);
-    for (index, group) in &seen.groups {
+    let uid = Some(&desired.observed.cluster.uid);
+    for (index, group) in &members.groups {
         let Some(record) = outcome.records.groups.get(index) else { continue };
-        let first_gone = match (record.state, group.role.set) {
+        let first_removed = match (record.state, group.workload.set) {
             (GroupState::Removing, None) => 0,
             (GroupState::Active, Some(set))
-                if set.settled && set.replicas > 0 && group.role.all_ready() && !desired.spec().stopped =>
+                if set.settled
+                    && set.replicas > 0
+                    && group.workload.all_ready()
+                    && !desired.spec().stopped =>
             {
                 set.replicas.max(desired.replicas_per_group())
             }
             _ => continue,
         };
         let mut claims = group.claims.iter().filter(|(ordinal, claim)| {
-            let unused = **ordinal >= first_gone && !group.role.pods.contains_key(ordinal);
+            let unused = **ordinal >= first_removed && !group.workload.pods.contains_key(ordinal);
             unused && !claim.deleting && claim.annotations.get(CLUSTER_UID) == uid
         });
         if let Some((_, claim)) = claims.next() {
@@ -130,16 +137,20 @@ pub(super) fn remove_claims(desired: &Desired, seen: &Seen, outcome: &Outcome) -
     None
 }
 
-/// Claims whose volume is gone from Kubernetes' own sight: their pods cannot start. They go when what was on them is given
-/// up, then their pods, and both come again empty.
-pub(super) fn replace_lost(desired: &Desired, seen: &Seen, outcome: &mut Outcome) -> Option<Step> {
-    for (index, group) in &seen.groups {
+/// Handles PVCs in phase `Lost`, whose pods cannot start. Once the store is discarded, deletes the PVC and then the
+/// pod, so that both are recreated empty.
+pub(super) fn replace_lost(
+    desired: &Desired,
+    members: &ObservedMembers,
+    outcome: &mut Outcome,
+) -> Option<Step> {
+    for (index, group) in &members.groups {
         for (ordinal, claim) in group.claims.iter().filter(|(_, claim)| claim.lost) {
             let name = &claim.name;
-            if !is_given_up(desired, group, *index, *ordinal) {
+            if !is_discarded(desired, group, *index, *ordinal) {
                 let message = format!(
-                    "the volume of claim {name} is gone; bring it back, or give up what was on it: {}",
-                    how_to_give_up(desired, group, *index, *ordinal)
+                    "the volume of claim {name} is gone; restore it, or discard its data: {}",
+                    discard_instructions(desired, group, *index, *ordinal)
                 );
                 outcome.waiting.push(Waiting { reason: "VolumeLost", message, blocked: true });
                 continue;

@@ -26,47 +26,53 @@ pub(super) fn switchover(desired: &Desired, index: u32, from: u32, to: u32, why:
     order(desired, Order::Switchover { group, from, to }, Class::WritePause, "Switchover", reason)
 }
 
-/// Returns the members that a master can hand over to, the best first: those that are in sync and stay.
-pub(super) fn heirs(desired: &Desired, group: &SeenGroup) -> Vec<u32> {
-    let can_lead =
-        |ordinal: &u32| group.master() != Leader::Member(*ordinal) && *ordinal < desired.replicas_per_group();
-    let mut heirs: Vec<u32> = group.role.ready().filter(can_lead).collect();
-    heirs.sort_by_key(|ordinal| is_cordoned(desired, group, *ordinal));
-    heirs
+/// Returns the members that can become the master, best first. They must be in sync and not about to be scaled in.
+pub(super) fn successors(desired: &Desired, group: &ObservedGroup) -> Vec<u32> {
+    let is_candidate = |ordinal: &u32| {
+        group.master() != GroupMaster::Member(*ordinal) && *ordinal < desired.replicas_per_group()
+    };
+    let mut successors: Vec<u32> = group.workload.ready().filter(is_candidate).collect();
+    successors.sort_by_key(|ordinal| is_cordoned(desired, group, *ordinal));
+    successors
 }
 
-fn is_cordoned(desired: &Desired, group: &SeenGroup, ordinal: u32) -> bool {
-    let node = || desired.facts.nodes.known()?.get(group.role.pods.get(&ordinal)?.node.as_ref()?);
+fn is_cordoned(desired: &Desired, group: &ObservedGroup, ordinal: u32) -> bool {
+    let node = || desired.observed.nodes.known()?.get(group.workload.pods.get(&ordinal)?.node.as_ref()?);
     node().is_some_and(|node| node.cordoned)
 }
 
-/// Moves a master that is about to lose its place: its group shrinks, or its node is drained.
-pub(super) fn move_master(desired: &Desired, seen: &Seen, view: &roll::Group) -> Option<Step> {
+/// Switches a master over if a scale-in would remove it or its node is cordoned.
+pub(super) fn move_master(
+    desired: &Desired,
+    members: &ObservedMembers,
+    view: &rollout::Group,
+) -> Option<Step> {
     let group =
-        seen.groups.get(&view.index).filter(|group| group.master_is_ready() && !desired.spec().stopped)?;
-    let master = view.master.filter(|_| view.floor.is_some())?;
-    let heirs = heirs(desired, group);
+        members.groups.get(&view.index).filter(|group| group.master_is_ready() && !desired.spec().stopped)?;
+    let master = view.master.filter(|_| view.min_in_sync.is_some())?;
+    let candidates = successors(desired, group);
     if master >= desired.replicas_per_group() {
-        return switchover(desired, view.index, master, *heirs.first()?, "its group gets fewer members");
+        return switchover(desired, view.index, master, *candidates.first()?, "its group gets fewer members");
     }
     // Avoid an outdated successor. The rolling restart would switch back, and the two would alternate forever.
     let is_outdated = |ordinal: u32| {
         (0..).zip(&view.members).any(|(at, member)| at == ordinal && member.outdated.is_some())
     };
-    let is_better =
-        |heir: &u32| !is_cordoned(desired, group, *heir) && (is_outdated(master) || !is_outdated(*heir));
-    let heir = heirs.into_iter().find(is_better).filter(|_| is_cordoned(desired, group, master))?;
-    switchover(desired, view.index, master, heir, "its node is cordoned")
+    let is_better = |successor: &u32| {
+        !is_cordoned(desired, group, *successor) && (is_outdated(master) || !is_outdated(*successor))
+    };
+    let successor = candidates.into_iter().find(is_better).filter(|_| is_cordoned(desired, group, master))?;
+    switchover(desired, view.index, master, successor, "its node is cordoned")
 }
 
 /// Returns the steps that an administrator requested through annotations, and reports invalid requests.
-pub(super) fn requested(desired: &Desired, seen: &Seen, outcome: &mut Outcome) -> Vec<Step> {
+pub(super) fn requested(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome) -> Vec<Step> {
     let mut steps = Vec::new();
     for annotation in [ELECT_UNCLEAN, SWITCHOVER] {
         let entries =
-            desired.facts.cluster.annotations.get(annotation).into_iter().flat_map(|list| list.split(','));
+            desired.observed.cluster.annotations.get(annotation).into_iter().flat_map(|list| list.split(','));
         for entry in entries.filter(|entry| !entry.trim().is_empty() && !desired.spec().stopped) {
-            match decide_request(desired, seen, &outcome.records, annotation, entry) {
+            match decide_request(desired, members, &outcome.records, annotation, entry) {
                 Ok(step) => steps.extend(step),
                 Err(why) => {
                     let message = format!("{annotation}={entry}: {why}; change the annotation, or remove it");
@@ -81,7 +87,7 @@ pub(super) fn requested(desired: &Desired, seen: &Seen, outcome: &mut Outcome) -
 /// Validates one request. Returns no step if it is already done or must wait for the controllers.
 fn decide_request(
     desired: &Desired,
-    seen: &Seen,
+    members: &ObservedMembers,
     records: &Records,
     annotation: &str,
     entry: &str,
@@ -91,10 +97,10 @@ fn decide_request(
     if index >= records.next {
         return Err(format!("there is no group {index}"));
     }
-    if !desired.is_controlled(index) {
+    if !desired.is_controller_mode(index) {
         return Err(format!("group {index} does not run in mode Controller"));
     }
-    let (Some(group), Some(election)) = (seen.groups.get(&index), desired.election(index)) else {
+    let (Some(group), Some(election)) = (members.groups.get(&index), desired.election(index)) else {
         return Ok(None);
     };
     if request.epoch > election.epoch && election.epoch > 0 {
@@ -106,12 +112,14 @@ fn decide_request(
     }
     if annotation == SWITCHOVER {
         let master = master.ok_or_else(|| format!("group {index} has no master that could hand over"))?;
-        let heir = heirs(desired, group).into_iter().find(|heir| request.to.is_none_or(|to| to == *heir));
-        let heir = heir.ok_or_else(|| match request.to {
+        let successor = successors(desired, group)
+            .into_iter()
+            .find(|successor| request.to.is_none_or(|to| to == *successor));
+        let successor = successor.ok_or_else(|| match request.to {
             Some(to) => format!("{} is no member in sync", desired.names.broker(index, to)),
             None => format!("no other member of group {index} is in sync"),
         })?;
-        return Ok(switchover(desired, index, master, heir, &format!("asked for by {SWITCHOVER}")));
+        return Ok(switchover(desired, index, master, successor, &format!("requested by {SWITCHOVER}")));
     }
     let member = request.to.ok_or("must name the member, as GROUP@EPOCH=ORDINAL")?;
     let pod = desired.names.broker(index, member);
@@ -122,45 +130,50 @@ fn decide_request(
         return Err(format!("group {index} has a master"));
     }
     if !election.alive.contains(&member) {
-        return Err(format!("controllers do not hear from {pod}"));
+        return Err(format!("controllers get no heartbeats from {pod}"));
     }
     let reason =
-        format!("{pod} is elected although it may lack acknowledged messages: asked for by {ELECT_UNCLEAN}");
+        format!("{pod} is elected although it may lack acknowledged messages: requested by {ELECT_UNCLEAN}");
     let group = manifest::group_name(desired.validated, index);
     Ok(order(desired, Order::ElectUnclean { group, member }, Class::DataRemoval, "UncleanElection", reason))
 }
 
 /// Removes deleted groups, removed members and discarded stores from the controllers' state.
-pub(super) fn forget(desired: &Desired, seen: &Seen, records: &Records) -> Vec<Step> {
+pub(super) fn forget(desired: &Desired, members: &ObservedMembers, records: &Records) -> Vec<Step> {
     let mut steps = Vec::new();
     let mut tell = |what, reason| steps.extend(order(desired, what, Class::None, "MemberForgotten", reason));
     for (index, election) in (0..records.next).filter_map(|index| Some((index, desired.election(index)?))) {
         let name = manifest::group_name(desired.validated, index);
         if !records.groups.contains_key(&index) {
             if election.alive.is_empty() {
-                tell(
-                    Order::ForgetGroup { group: name },
-                    format!("controllers forget group {index}, which has gone"),
+                send(
+                    ControllerCommand::ForgetGroup { group: name },
+                    format!("controllers forget group {index}, which was removed"),
                 );
             }
             continue;
         }
-        let Some(group) = seen.groups.get(&index) else { continue };
-        let stay = group.role.replicas().max(group.role.highest()).max(desired.replicas_per_group());
+        let Some(group) = members.groups.get(&index) else { continue };
+        let remaining =
+            group.workload.replicas().max(group.workload.highest()).max(desired.replicas_per_group());
         for (member, store_id) in
             election.stores.iter().filter(|(member, _)| !election.alive.contains(member))
         {
             // `identity.rs` decides whether a member may run with another store, and writes that to its live settings.
-            let answer = group.answers.get(member).filter(|answer| answer.store == StoreState::Ok);
-            let other = answer.and_then(|answer| answer.store_id.clone()).filter(|own| own != store_id);
+            let response = group.responses.get(member).filter(|response| response.store == StoreState::Ok);
+            let other = response.and_then(|response| response.store_id.clone()).filter(|own| own != store_id);
             let is_replaced = other.is_some() && other == expected_store(desired, group, index, *member);
-            if is_replaced || (*member >= stay && group.master_is_ready()) {
+            if is_replaced || (*member >= remaining && group.master_is_ready()) {
                 let reason = format!(
                     "controllers forget store {store_id} of {}",
                     desired.names.broker(index, *member)
                 );
-                tell(
-                    Order::Forget { group: name.clone(), member: *member, store_id: store_id.clone() },
+                send(
+                    ControllerCommand::Forget {
+                        group: name.clone(),
+                        member: *member,
+                        store_id: store_id.clone(),
+                    },
                     reason,
                 );
             }

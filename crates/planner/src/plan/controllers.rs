@@ -12,29 +12,33 @@ use crate::seen::{Seen, child};
 use crate::shape::{ControllersShape, VolumeShape};
 use crate::step::{Class, Step, Waiting};
 
-/// Returns the controllers for now, and adds the steps for their volumes.
-pub(super) fn shape(desired: &Desired, seen: &Seen, outcome: &mut Outcome) -> Option<ControllersShape> {
+/// Returns the current controller topology, and adds the steps for the controllers' volumes.
+pub(super) fn topology(
+    desired: &Desired,
+    members: &ObservedMembers,
+    outcome: &mut Outcome,
+) -> Option<ControllerTopology> {
     let (effective, spec) =
         desired.effective.controllers.as_ref().zip(desired.spec().controllers_in_effect())?;
-    let (wanted, all) = (effective.replicas, &seen.controllers);
+    let (wanted, all) = (effective.replicas, &members.controllers);
     // After a stop, every controller that has a volume may still be needed for a quorum.
     let stored = all.claims.iter().filter(|(_, claim)| !claim.deleting).map(|(ordinal, _)| ordinal + 1).max();
-    let now = match all.role.replicas() {
-        0 => stored.unwrap_or(0).max(all.role.highest()),
-        now => now,
+    let current = match all.workload.replicas() {
+        0 => stored.unwrap_or(0).max(all.workload.highest()),
+        current => current,
     };
     let is_stored = |ordinal| all.claims.get(&ordinal).is_some_and(|claim| !claim.unbound);
-    let may_shrink = are_the_group(desired, wanted) || !(wanted..now).any(is_stored);
-    let running = if may_shrink { wanted } else { now.max(wanted) };
+    let may_shrink = raft_group_is_first(desired, wanted) || !(wanted..current).any(is_stored);
+    let running = if may_shrink { wanted } else { current.max(wanted) };
     let listed =
-        told(desired, "controllerPeers").and_then(|list| u32::try_from(list.split(';').count()).ok());
+        configured(desired, "controllerPeers").and_then(|list| u32::try_from(list.split(';').count()).ok());
     // The remaining controllers must form a quorum on their own.
-    let peers = match (0..wanted).all(|ordinal| is_sound(desired, seen, ordinal)) {
+    let peers = match (0..wanted).all(|ordinal| is_healthy(desired, members, ordinal)) {
         true => wanted,
         false => listed.unwrap_or(running).clamp(wanted, running),
     };
     let replicas = match desired.spec().stopped {
-        true if seen.has_brokers() => all.role.set.map_or(all.role.highest(), |set| set.replicas),
+        true if members.has_brokers() => all.workload.set.map_or(all.workload.highest(), |set| set.replicas),
         true => 0,
         false => running,
     };
@@ -53,7 +57,9 @@ pub(super) fn shape(desired: &Desired, seen: &Seen, outcome: &mut Outcome) -> Op
     make_anew(all, &volumes, outcome);
     grow(all, desired.names.controllers(), &volumes, outcome);
     outcome.waiting.extend(
-        volumes.waiting.map(|waiting| Waiting { message: of_controllers(&waiting.message), ..waiting }),
+        volumes
+            .waiting
+            .map(|waiting| Waiting { message: for_controller_storage(&waiting.message), ..waiting }),
     );
     let floor = floor(desired, seen, effective.min_in_sync_replicas);
     Some(ControllersShape {
@@ -80,46 +86,54 @@ fn floor(desired: &Desired, seen: &Seen, wanted: u32) -> u32 {
     wanted.min(before.max(in_sync)).max(1)
 }
 
-fn told(desired: &Desired, key: &str) -> Option<String> {
+fn configured(desired: &Desired, key: &str) -> Option<String> {
     let observed = child(desired, Kind::ConfigMap, &desired.names.controllers_live_config())?;
     live_config::read(&observed.json, &desired.names.controller(0))?.remove(key)
 }
 
 /// Returns the leader's view of a controller that responded.
-pub(crate) fn peer(desired: &Desired, ordinal: u32) -> Option<PeerFacts> {
+pub(crate) fn peer(desired: &Desired, ordinal: u32) -> Option<ObservedPeer> {
     desired.leading_controller()?.1.peers.get(&desired.controller(ordinal)?.node_id).copied()
 }
 
 /// Whether a controller currently counts towards the quorum.
-pub(crate) fn is_sound(desired: &Desired, seen: &Seen, ordinal: u32) -> bool {
-    seen.controllers.role.is_ready(ordinal)
+pub(crate) fn is_healthy(desired: &Desired, members: &ObservedMembers, ordinal: u32) -> bool {
+    members.controllers.workload.is_ready(ordinal)
         && peer(desired, ordinal).is_some_and(|peer| peer.voter && peer.caught_up)
 }
 
 /// Whether the Raft group consists of exactly the first `count` controllers, and one of them is the leader.
-fn are_the_group(desired: &Desired, count: u32) -> bool {
+fn raft_group_is_first(desired: &Desired, count: u32) -> bool {
     let leader = desired.leading_controller();
     leader.is_some_and(|(ordinal, leader)| ordinal < count && u32::try_from(leader.peers.len()) == Ok(count))
         && (0..count).all(|ordinal| peer(desired, ordinal).is_some_and(|peer| peer.voter))
 }
 
-/// The volume of a controller that has left is of no use: one that comes later is a new member.
-pub(super) fn remove_claim(desired: &Desired, seen: &Seen) -> Option<Step> {
-    let (wanted, all) = (desired.effective.controllers.as_ref()?.replicas, &seen.controllers);
-    let have_left =
-        all.role.replicas() == wanted && all.role.highest() <= wanted && are_the_group(desired, wanted);
+/// Deletes the PVC of a controller that has left the Raft group. It cannot be reused, because a later controller joins
+/// as a new member.
+pub(super) fn remove_claim(desired: &Desired, members: &ObservedMembers) -> Option<Step> {
+    let (wanted, all) = (desired.effective.controllers.as_ref()?.replicas, &members.controllers);
+    let have_left = all.workload.replicas() == wanted
+        && all.workload.highest() <= wanted
+        && raft_group_is_first(desired, wanted);
     let (_, claim) = all.claims.range(wanted..).find(|(_, claim)| have_left && !claim.deleting)?;
     let reason = format!("volume claim {} goes with its controller; it holds no messages", claim.name);
     Some(Step { class: Class::MemberLoss, ..Step::quiet(delete_claim(claim), reason) })
 }
 
-/// Decides about restarts: one at a time while all others are sound, the leader last. `before` is where name servers are.
-pub(super) fn roll(desired: &Desired, seen: &Seen, before: Ahead, outcome: &mut Outcome) -> Ahead {
-    let role = &seen.controllers.role;
-    let set = role.set.filter(|_| !desired.spec().stopped);
+/// Plans controller restarts: one at a time while all others are healthy, and the leader last. `before` is the result
+/// for the name servers.
+pub(super) fn plan_restarts(
+    desired: &Desired,
+    members: &ObservedMembers,
+    before: PriorRestarts,
+    outcome: &mut Outcome,
+) -> PriorRestarts {
+    let workload = &members.controllers.workload;
+    let set = workload.set.filter(|_| !desired.spec().stopped);
     let (Some(spec), Some(set)) = (desired.spec().controllers_in_effect(), set) else { return before };
-    let template = build::controllers::template(desired, spec);
-    let pods = role.pods.range(..set.replicas);
+    let template = resources::controllers::template(desired, spec);
+    let pods = workload.pods.range(..set.replicas);
     let outdated: Vec<_> = pods
         .filter_map(|(ordinal, pod)| Some((*ordinal, *pod, outdated::reason(pod, &template, false)?)))
         .collect();
@@ -129,31 +143,31 @@ pub(super) fn roll(desired: &Desired, seen: &Seen, before: Ahead, outcome: &mut 
     let leader = desired.leading_controller().map(|(ordinal, _)| ordinal);
     let next = outdated
         .iter()
-        .min_by_key(|(ordinal, ..)| (is_sound(desired, seen, *ordinal), Some(*ordinal) == leader));
-    let (Ahead::Rest, Some((ordinal, pod, reason))) = (&before, next) else { return before };
+        .min_by_key(|(ordinal, ..)| (is_healthy(desired, members, *ordinal), Some(*ordinal) == leader));
+    let (PriorRestarts::Idle, Some((ordinal, pod, reason))) = (&before, next) else { return before };
     if let Some(hold) = hold(desired).filter(|_| outdated.len() == replicas && pod.ready) {
         outcome.waiting.push(hold);
-        return Ahead::Rest;
+        return PriorRestarts::Idle;
     }
-    if !set.settled || set.template != Some(template_of(&template)) {
-        return Ahead::Restart(None);
+    if !set.settled || set.template != Some(hash_of_template(&template)) {
+        return PriorRestarts::InProgress(None);
     }
     // A controller that is failing or is not a Raft member does not count towards the quorum, and a restart may fix it.
     let broken = outdated.iter().find(|(ordinal, pod, _)| {
-        let is_empty = desired.controller(*ordinal).is_some_and(|answer| answer.identity.is_none());
-        !pod.ready && !pod.terminating && (pod.trouble.is_some() || is_empty)
+        let is_empty = desired.controller(*ordinal).is_some_and(|response| response.identity.is_none());
+        !pod.ready && !pod.terminating && (pod.failure_reason.is_some() || is_empty)
     });
     if let Some((_, pod, reason)) = broken {
         outcome.rollout.current = Some(pod.name.clone());
-        return Ahead::Restart(Some(restart_step(pod, true, Class::MemberLoss, reason)));
+        return PriorRestarts::InProgress(Some(restart_step(pod, true, Class::MemberLoss, reason)));
     }
-    let unsound = (0..set.replicas).find(|other| other != ordinal && !is_sound(desired, seen, *other));
-    if let Some(other) = unsound {
+    let unhealthy = (0..set.replicas).find(|other| other != ordinal && !is_healthy(desired, members, *other));
+    if let Some(other) = unhealthy {
         let message =
             format!("{} has not caught up with the other controllers", desired.names.controller(other));
         outcome.waiting.push(Waiting { reason: "RollingOut", message, blocked: false });
         return Ahead::Restart(None);
     }
     outcome.rollout.current = Some(pod.name.clone());
-    Ahead::Restart((!pod.terminating).then(|| restart_step(pod, false, Class::MemberLoss, reason)))
+    PriorRestarts::InProgress((!pod.terminating).then(|| restart_step(pod, false, Class::MemberLoss, reason)))
 }

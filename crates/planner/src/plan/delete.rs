@@ -23,12 +23,12 @@ pub(crate) fn decide(desired: &Desired, seen: &Seen) -> (Vec<Step>, Vec<Waiting>
         return (Vec::new(), vec![protected()]);
     }
     let mut steps = stop_deployments(desired);
-    steps.extend(seen.groups.values().flat_map(|group| stop(desired, &group.role)));
+    steps.extend(members.groups.values().flat_map(|group| stop(desired, &group.workload)));
     if !steps.is_empty() {
         return (steps, Vec::new());
     }
-    if seen.has_brokers() {
-        return wait("brokers hand over what they have and stop");
+    if members.has_brokers() {
+        return wait("brokers finish replication and stop");
     }
     let steps = stop(desired, &seen.controllers.role);
     if !steps.is_empty() {
@@ -41,7 +41,7 @@ pub(crate) fn decide(desired: &Desired, seen: &Seen) -> (Vec<Step>, Vec<Waiting>
     if !seen.name_servers.pods.is_empty() {
         return wait("name servers stop");
     }
-    if !seen.controllers.role.pods.is_empty() {
+    if !members.controllers.workload.pods.is_empty() {
         return wait("controllers stop");
     }
     if desired.spec().deletion.policy == DeletionPolicy::Delete {
@@ -82,13 +82,13 @@ pub(crate) fn protected() -> Waiting {
 
 /// Deletes the Deployments. Their pods hold no state, so the deletion does not wait for them.
 fn stop_deployments(desired: &Desired) -> Vec<Step> {
-    let all = desired.facts.objects.iter();
+    let all = desired.observed.objects.iter();
     all.filter(|(object, observed)| {
         object.kind == Kind::Deployment && !observed.foreign && !observed.deleting
     })
     .map(|(object, observed)| {
         let reason = format!("{} is deleted: {} stops", desired.names.cluster, object.name);
-        Step::quiet(Action::Delete { object: object.clone(), uid: observed.uid.clone() }, reason)
+        Step::non_disruptive(Action::Delete { object: object.clone(), uid: observed.uid.clone() }, reason)
     })
     .collect()
 }
@@ -111,7 +111,7 @@ fn stop(desired: &Desired, role: &SeenRole) -> Vec<Step> {
     let name = set.observed.json.pointer("/metadata/name").and_then(serde_json::Value::as_str);
     let delete = |name| {
         let object = ObjectRef::new(Kind::StatefulSet, name);
-        step(name, Action::Delete { object, uid: set.observed.uid.clone() })
+        step(name, Action::Delete { object, uid: set.object.uid.clone() })
     };
-    name.filter(|_| !set.observed.deleting).map(delete).into_iter().collect()
+    name.filter(|_| !set.object.deleting).map(delete).into_iter().collect()
 }

@@ -16,8 +16,8 @@ pub(crate) fn difference(object: &Object, observed: &Observed) -> Option<String>
     if hash(&object.json) != hash(&observed.json) {
         return Some(format!("{} is to be different", object.reference));
     }
-    let place = first_difference(&object.json, &observed.json, "")?;
-    Some(format!("{}: somebody changed {place}", object.reference))
+    let location = first_difference(&object.json, &observed.json, "")?;
+    Some(format!("{}: another writer changed {location}", object.reference))
 }
 
 /// Returns the path of the first field where `json` differs from the desired object. Extra fields are ignored.
@@ -33,8 +33,8 @@ pub(crate) fn first_difference(wanted: &Value, observed: &Value, path: &str) -> 
             first_difference(value, observed.get(key).unwrap_or(&Value::Null), &path)
         }),
         // Other writers may add entries to a keyed list, and its order is irrelevant.
-        (Value::Array(wanted), Value::Array(observed)) if key_of(wanted).is_some() => {
-            let key = key_of(wanted).unwrap_or_default();
+        (Value::Array(wanted), Value::Array(observed)) if merge_key(wanted).is_some() => {
+            let key = merge_key(wanted).unwrap_or_default();
             wanted.iter().find_map(|wanted| {
                 let path = format!("{path}[{}]", wanted[key].as_str().unwrap_or_default());
                 let same = observed.iter().find(|observed| observed[key] == wanted[key]);
@@ -43,20 +43,20 @@ pub(crate) fn first_difference(wanted: &Value, observed: &Value, path: &str) -> 
         }
         (Value::Array(wanted), Value::Array(observed)) if wanted.len() == observed.len() => {
             let pairs = wanted.iter().zip(observed).enumerate();
-            pairs.into_iter().find_map(|(place, (wanted, observed))| {
-                first_difference(wanted, observed, &format!("{path}[{place}]"))
+            pairs.into_iter().find_map(|(index, (wanted, observed))| {
+                first_difference(wanted, observed, &format!("{path}[{index}]"))
             })
         }
         // Kubernetes omits empty values.
         (wanted, Value::Null) if is_empty(wanted) => None,
-        (Value::String(wanted), Value::String(observed)) if same_amount(wanted, observed) => None,
+        (Value::String(wanted), Value::String(observed)) if same_quantity(wanted, observed) => None,
         _ if wanted == observed => None,
         _ => Some(path.to_owned()),
     }
 }
 
 /// Returns the merge key of a list that Kubernetes merges entry by entry. Other lists are replaced as a whole.
-fn key_of(list: &[Value]) -> Option<&'static str> {
+fn merge_key(list: &[Value]) -> Option<&'static str> {
     let keys = ["mountPath", "uid", "name"];
     let is_key = |key: &&str| {
         let values: BTreeSet<&str> = list.iter().filter_map(|entry| entry.get(*key)?.as_str()).collect();
@@ -102,7 +102,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn others_may_add_to_a_list_whose_entries_have_names() {
+    fn extra_entries_in_keyed_lists_are_ignored() {
         let port = |name: &str, port: u16| json!({ "name": name, "port": port });
         let wanted = json!([port("a", 1), port("b", 2)]);
         let cases = [
@@ -113,8 +113,8 @@ mod tests {
             (json!([port("a", 1)]), Some("ports[b]")),
             (json!([port("a", 1), port("b", 3)]), Some("ports[b].port")),
         ];
-        for (observed, place) in cases {
-            assert_eq!(first_difference(&wanted, &observed, "ports").as_deref(), place, "{observed}");
+        for (observed, location) in cases {
+            assert_eq!(first_difference(&wanted, &observed, "ports").as_deref(), location, "{observed}");
         }
         let mounts = json!([{ "name": "v", "mountPath": "/a" }, { "name": "v", "mountPath": "/b" }]);
         assert_eq!(first_difference(&mounts, &mounts, ""), None);
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_we_have_a_say_in_is_compared() {
+    fn only_owned_fields_are_compared() {
         let wanted =
             json!({ "a": { "b": [{ "c": 1 }], "empty": {}, "no": false }, "cpu": "0.5", "memory": "1024Mi" });
         let same =
@@ -137,8 +137,8 @@ mod tests {
             (json!({ "a": { "b": [{ "c": 1 }], "no": true }, "cpu": "0.5", "memory": "1Gi" }), "a.no"),
             (json!({ "cpu": "0.5", "memory": "1Gi" }), "a"),
         ];
-        for (observed, place) in cases {
-            assert_eq!(first_difference(&wanted, &observed, "").as_deref(), Some(place), "{observed}");
+        for (observed, location) in cases {
+            assert_eq!(first_difference(&wanted, &observed, "").as_deref(), Some(location), "{observed}");
         }
     }
 }

@@ -10,7 +10,7 @@ use manifest::cluster::status::{BrokersStatus, GroupState};
 
 use crate::step::Waiting;
 
-const HIGHEST: u32 = 999;
+const MAX_GROUP_INDEX: u32 = 999;
 
 /// The recorded state of a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,13 +58,13 @@ pub(crate) struct Input<'a> {
     /// Draining groups that have nothing left to read, or whose removal is forced.
     pub(crate) drained: BTreeSet<u32>,
     /// Removing groups whose objects are all deleted.
-    pub(crate) gone: BTreeSet<u32>,
+    pub(crate) deleted: BTreeSet<u32>,
     pub(crate) now: Timestamp,
 }
 
 /// Returns the next records, and the reasons why a change cannot proceed.
 pub(crate) fn decide(input: &Input) -> (Records, Vec<Waiting>) {
-    let mut records = found(input);
+    let mut records = recover_records(input);
     let mut waiting = Vec::new();
     advance(input, &mut records);
     let staying = |records: &Records| {
@@ -74,13 +74,13 @@ pub(crate) fn decide(input: &Input) -> (Records, Vec<Waiting>) {
     let missing = input.wanted.saturating_sub(staying(&records));
     let surplus = staying(&records).saturating_sub(input.wanted);
     add(input, missing, &mut records, &mut waiting);
-    take(input, surplus, &mut records, &mut waiting);
+    remove_surplus(input, surplus, &mut records, &mut waiting);
     (records, waiting)
 }
 
 /// Returns the records, plus running groups that are unrecorded because the status was lost. A group with an index
 /// below `next` is not added: it was removed, and the observation is stale.
-fn found(input: &Input) -> Records {
+fn recover_records(input: &Input) -> Records {
     let mut records = input.recorded.clone();
     let lost = records.groups.is_empty() && records.next == 0;
     for index in input.running.iter().filter(|index| **index >= records.next) {
@@ -103,7 +103,7 @@ fn found(input: &Input) -> Records {
 fn advance(input: &Input, records: &mut Records) {
     records
         .groups
-        .retain(|index, record| record.state != GroupState::Removing || !input.gone.contains(index));
+        .retain(|index, record| record.state != GroupState::Removing || !input.deleted.contains(index));
     for (index, record) in &mut records.groups {
         match record.state {
             GroupState::Joining if input.joined.contains(index) => record.state = GroupState::Active,
@@ -149,7 +149,7 @@ fn add(input: &Input, missing: u32, records: &mut Records, waiting: &mut Vec<Wai
 
 /// Removes `surplus` groups: first those in `remove`, then joining ones, then the highest indexes. One writable group
 /// always remains.
-fn take(input: &Input, surplus: u32, records: &mut Records, waiting: &mut Vec<Waiting>) {
+fn remove_surplus(input: &Input, surplus: u32, records: &mut Records, waiting: &mut Vec<Waiting>) {
     if surplus == 0 {
         return;
     }
@@ -217,7 +217,7 @@ mod tests {
             writable: (0..9).collect(),
             joined: BTreeSet::new(),
             drained: BTreeSet::new(),
-            gone: BTreeSet::new(),
+            deleted: BTreeSet::new(),
             now: now(),
         }
     }
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn groups_come_and_go_one_state_at_a_time() {
+    fn groups_advance_one_state_at_a_time() {
         type Row = (&'static str, Input<'static>, Vec<(u32, GroupState)>, u32, Vec<&'static str>);
         let two = [(0, Active), (1, Active)];
         let cases: Vec<Row> = vec![
@@ -259,21 +259,21 @@ mod tests {
                 vec!["LastWritableGroup"],
             ),
             (
-                "none goes while the others take no messages",
+                "no drain while no other group is writable",
                 Input { writable: BTreeSet::from([1]), ..input(1, &two, 2) },
                 two.to_vec(),
                 2,
                 vec!["ScalingIn"],
             ),
             (
-                "one that takes none may go",
+                "an unwritable group may drain",
                 Input { writable: BTreeSet::from([0]), ..input(1, &two, 2) },
                 vec![(0, Active), (1, Draining)],
                 2,
                 vec![],
             ),
             (
-                "none goes where none may",
+                "policy Refuse blocks the drain",
                 Input { policy: ScaleInPolicy::Refuse, ..input(1, &two, 2) },
                 two.to_vec(),
                 2,
@@ -281,36 +281,36 @@ mod tests {
             ),
             ("a drain is cancelled", input(2, &[(0, Active), (1, Draining)], 2), two.to_vec(), 2, vec![]),
             (
-                "a removal is not",
+                "a removal is not cancelled",
                 input(2, &[(0, Active), (1, Removing)], 2),
                 vec![(0, Active), (1, Removing), (2, Joining)],
                 3,
                 vec![],
             ),
             (
-                "what joins goes first and at once",
+                "a joining group is removed first, without a drain",
                 input(1, &[(0, Active), (1, Joining), (2, Active)], 3),
                 vec![(0, Active), (1, Removing), (2, Draining)],
                 3,
                 vec![],
             ),
             (
-                "what has joined takes messages",
+                "a joined group becomes active",
                 Input { joined: BTreeSet::from([1]), ..input(2, &[(0, Active), (1, Joining)], 2) },
                 two.to_vec(),
                 2,
                 vec![],
             ),
             (
-                "what is drained is removed",
+                "a drained group is removed",
                 Input { drained: BTreeSet::from([1]), ..input(1, &[(0, Active), (1, Draining)], 2) },
                 vec![(0, Active), (1, Removing)],
                 2,
                 vec![],
             ),
             (
-                "what is gone is forgotten, but for its number",
-                Input { gone: BTreeSet::from([1]), ..input(1, &[(0, Active), (1, Removing)], 2) },
+                "a deleted group is dropped, and its index stays used",
+                Input { deleted: BTreeSet::from([1]), ..input(1, &[(0, Active), (1, Removing)], 2) },
                 vec![(0, Active)],
                 2,
                 vec![],
@@ -327,20 +327,26 @@ mod tests {
                 vec![],
             ),
             (
-                "an old view brings no removed group back",
+                "a stale cache does not restore a removed group",
                 Input { running: BTreeSet::from([0, 1]), ..input(1, &[(0, Active)], 2) },
                 vec![(0, Active)],
                 2,
                 vec![],
             ),
             (
-                "volumes of the predecessor are taken",
+                "volumes of the predecessor are adopted",
                 Input { stored: BTreeSet::from([3, 5]), ..input(3, &[], 0) },
                 vec![(3, Active), (5, Active), (6, Joining)],
                 7,
                 vec![],
             ),
-            ("numbers end", input(2, &[(0, Active)], 1000), vec![(0, Active)], 1000, vec!["Blocked"]),
+            (
+                "indexes are exhausted",
+                input(2, &[(0, Active)], 1000),
+                vec![(0, Active)],
+                1000,
+                vec!["Blocked"],
+            ),
         ];
         for (name, input, groups, next, waiting) in cases {
             assert_eq!(states(&input), (groups, next, waiting), "{name}");

@@ -26,24 +26,32 @@ impl RaftRecord {
     }
 }
 
-/// Decides what to record next.
-pub(super) fn decide_record(desired: &Desired, seen: &Seen, recorded: &RaftRecord) -> RaftRecord {
-    let cluster = &desired.facts.cluster;
+/// Returns the Raft state to record next.
+pub(super) fn decide_record(
+    desired: &Desired,
+    members: &ObservedMembers,
+    recorded: &RaftRecord,
+) -> RaftRecord {
+    let cluster = &desired.observed.cluster;
     // This also adopts an unrecorded group, after the status was lost or with a predecessor's volumes.
     if let Some((_, leader)) = desired.leading_controller() {
         return RaftRecord { identity: leader.identity.clone(), initialized: true };
     }
     let is_free = recorded.identity.is_none()
         || cluster.annotations.get(REBUILD_CONTROLLERS) == recorded.identity.as_ref();
-    if is_free && all_are_empty(desired, seen) {
+    if is_free && all_are_empty(desired, members) {
         let identity = hash8(&json!([cluster.uid, recorded.identity, desired.now.as_second()]));
         return RaftRecord { identity: Some(identity), initialized: false };
     }
     recorded.clone()
 }
 
-/// Tells the first controller to begin the group that is recorded; it brings the others in.
-pub(super) fn initialize(desired: &Desired, seen: &Seen, recorded: &RaftRecord) -> Option<Step> {
+/// Sends the first controller the command to initialize the recorded Raft group. It then adds the others.
+pub(super) fn initialize(
+    desired: &Desired,
+    members: &ObservedMembers,
+    recorded: &RaftRecord,
+) -> Option<Step> {
     let identity =
         recorded.identity.clone().filter(|_| !recorded.initialized && all_are_empty(desired, seen))?;
     let reason = format!("the controllers begin Raft group {identity}");
@@ -51,14 +59,18 @@ pub(super) fn initialize(desired: &Desired, seen: &Seen, recorded: &RaftRecord) 
     Some(Step { event: Some("ControllersInitialized"), ..Step::quiet(action, reason) })
 }
 
-/// Returns why the controllers could not replace a master, where they should.
-pub(crate) fn cannot_elect(desired: &Desired, seen: &Seen, recorded: &RaftRecord) -> Option<Waiting> {
+/// Returns why the controllers cannot replace a failed master. Returns `None` if they can or are not needed.
+pub(crate) fn cannot_elect(
+    desired: &Desired,
+    members: &ObservedMembers,
+    recorded: &RaftRecord,
+) -> Option<Waiting> {
     if desired.effective.controllers.is_none() || desired.spec().stopped {
         return None;
     }
     if desired.leading_controller().is_some() {
         let (group, known) =
-            seen.groups.keys().find_map(|group| Some((group, desired.outdated_epoch(*group)?)))?;
+            members.groups.keys().find_map(|group| Some((group, desired.outdated_epoch(*group)?)))?;
         let message = format!(
             "the controllers know epoch {known} of group {group} and its brokers a later one, so a master that fails is not \
              replaced; bring the current volumes of the controllers back, or empty all of them and rebuild the state from \
@@ -69,15 +81,18 @@ pub(crate) fn cannot_elect(desired: &Desired, seen: &Seen, recorded: &RaftRecord
     let waits =
         |message: &str| Waiting { reason: "NoControllerLeader", message: message.to_owned(), blocked: false };
     let Some(identity) = recorded.identity.as_ref().filter(|_| recorded.initialized) else {
-        return Some(waits("the controllers begin when all of them run and answer the operator"));
+        return Some(waits(
+            "the controllers are initialized when all of them run and respond to the operator",
+        ));
     };
-    let answers = desired.facts.controllers.values().filter_map(|answer| answer.known());
-    let (empty, intact): (Vec<_>, Vec<_>) = answers.partition(|answer| answer.identity.is_none());
-    let voters = intact.iter().map(|answer| answer.peers.values().filter(|peer| peer.voter).count()).max();
-    let may_have_state = (0..seen.controllers.role.replicas()).count().saturating_sub(empty.len());
+    let responses = desired.observed.controllers.values().filter_map(|response| response.known());
+    let (empty, intact): (Vec<_>, Vec<_>) = responses.partition(|response| response.identity.is_none());
+    let voters =
+        intact.iter().map(|response| response.peers.values().filter(|peer| peer.voter).count()).max();
+    let may_have_state = (0..members.controllers.workload.replicas()).count().saturating_sub(empty.len());
     let rebuild =
         format!("gantry controllers rebuild, or annotate this cluster with {REBUILD_CONTROLLERS}={identity}");
-    let message = if all_are_empty(desired, seen) {
+    let message = if all_are_empty(desired, members) {
         format!(
             "all controllers have lost their state; bring their volumes back, or rebuild it from the brokers' logs: {rebuild}"
         )
@@ -87,16 +102,14 @@ pub(crate) fn cannot_elect(desired: &Desired, seen: &Seen, recorded: &RaftRecord
              of the others too and rebuild it from the brokers' logs: {rebuild}"
         )
     } else {
-        return Some(waits(
-            "no controller says that it leads a majority: a master that fails is not replaced",
-        ));
+        return Some(waits("no controller is the leader of a majority: a master that fails is not replaced"));
     };
     Some(Waiting { reason: "StateLost", message, blocked: true })
 }
 
 /// Whether every controller reports an empty disk. One that does not respond may have state.
-fn all_are_empty(desired: &Desired, seen: &Seen) -> bool {
-    let role = &seen.controllers.role;
-    let is_empty = |ordinal| desired.controller(ordinal).is_some_and(|answer| answer.identity.is_none());
-    role.replicas() > 0 && (0..role.replicas().max(role.highest())).all(is_empty)
+fn all_are_empty(desired: &Desired, members: &ObservedMembers) -> bool {
+    let workload = &members.controllers.workload;
+    let is_empty = |ordinal| desired.controller(ordinal).is_some_and(|response| response.identity.is_none());
+    workload.replicas() > 0 && (0..workload.replicas().max(workload.highest())).all(is_empty)
 }

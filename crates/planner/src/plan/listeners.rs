@@ -17,18 +17,18 @@ use crate::seen::Seen;
 use crate::step::Waiting;
 
 /// A load balancer that has no address after this time needs an administrator.
-const SLOWEST_BALANCER: Duration = Duration::from_secs(300);
+const LOAD_BALANCER_TIMEOUT: Duration = Duration::from_secs(300);
 /// Maximum number of nodes or Services listed in a message.
-const NAMED: usize = 3;
+const MAX_LISTED_NAMES: usize = 3;
 
 /// Reports missing addresses, once per listener and cause.
-pub(super) fn report_unreachable(desired: &Desired, seen: &Seen, outcome: &mut Outcome) {
+pub(super) fn report_unreachable(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome) {
     for (listener, port) in desired.listeners() {
-        let missing = missing(desired, seen, outcome, listener, port);
-        let mut told = BTreeSet::new();
+        let missing = missing(desired, members, outcome, listener, port);
+        let mut reported = BTreeSet::new();
         for cause in &missing {
-            let Some((message, blocked)) = in_words(desired, listener, cause, &missing) else { continue };
-            if told.insert(message.clone()) {
+            let Some((message, blocked)) = describe(desired, listener, cause, &missing) else { continue };
+            if reported.insert(message.clone()) {
                 let message = format!("listener {}: {message}", listener.name);
                 outcome.waiting.push(Waiting { reason: "ListenerWithoutAddress", message, blocked });
             }
@@ -39,7 +39,7 @@ pub(super) fn report_unreachable(desired: &Desired, seen: &Seen, outcome: &mut O
 /// Returns the causes of the ready members' unknown addresses.
 fn missing(
     desired: &Desired,
-    seen: &Seen,
+    members: &ObservedMembers,
     outcome: &Outcome,
     listener: &Listener,
     port: i32,
@@ -53,13 +53,13 @@ fn missing(
     });
     let brokers = ready.filter_map(|(group, ordinal)| of_broker(desired, group, ordinal, listener).err());
     let listed = (0..outcome.listed)
-        .filter(|ordinal| listener.name != INTERNAL && seen.name_servers.is_ready(*ordinal));
+        .filter(|ordinal| listener.name != INTERNAL && members.name_servers.is_ready(*ordinal));
     let name_servers = listed.filter_map(|ordinal| of_name_server(desired, ordinal, listener, port).err());
     brokers.chain(name_servers).collect()
 }
 
 /// Returns a message that covers all causes of the same kind, and whether an administrator must act.
-fn in_words(
+fn describe(
     desired: &Desired,
     listener: &Listener,
     cause: &Missing,
@@ -70,7 +70,7 @@ fn in_words(
     match cause {
         Missing::NotYet => None,
         Missing::Nodes => {
-            let text = "nodes cannot be read, so nobody knows their addresses; set rbac.nodes=true in the chart of the operator";
+            let text = "nodes cannot be read, so their addresses are unknown; set rbac.nodes=true in the chart of the operator";
             Some((text.to_owned(), true))
         }
         Missing::NodeAddress { kind, .. } => {
@@ -81,7 +81,7 @@ fn in_words(
             let other = if *kind == "ExternalIP" { "InternalIP" } else { "ExternalIP" };
             let text = format!(
                 "{} no {kind}; set its nodePort.addressType: {other}, or give nodes such an address",
-                have("node", nodes)
+                subject_and_verb("node", names)
             );
             Some((text, true))
         }
@@ -92,7 +92,7 @@ fn in_words(
             });
             let text = format!(
                 "{} no zone; label nodes with topology.kubernetes.io/zone, or take {{zone}} out of {field}.advertised",
-                have("node", nodes)
+                subject_and_verb("node", names)
             );
             Some((text, true))
         }
@@ -104,27 +104,29 @@ fn in_words(
             let late = services.clone().any(|service| {
                 let observed = desired.facts.objects.get(&ObjectRef::new(Kind::Service, service));
                 let created = observed.and_then(|observed| observed.created);
-                created.is_none_or(|created| elapsed(created, desired.now) >= SLOWEST_BALANCER)
+                created.is_none_or(|created| elapsed(created, desired.now) >= LOAD_BALANCER_TIMEOUT)
             });
             let text = format!(
                 "{} no load balancer address yet; does this Kubernetes have a load balancer controller?",
-                have("service", services)
+                subject_and_verb("service", names)
             );
             Some((text, late))
         }
         Missing::Port(port) => {
-            Some((format!("{port} is no port; change {field}.advertised.portTemplate"), true))
+            Some((format!("{port} is not a valid port; change {field}.advertised.portTemplate"), true))
         }
     }
 }
 
 /// Formats a subject and verb such as `node a has` or `nodes a, b, c and 2 more have`.
-fn have<'a>(what: &str, names: impl Iterator<Item = &'a str>) -> String {
+fn subject_and_verb<'a>(what: &str, names: impl Iterator<Item = &'a str>) -> String {
     let names: Vec<&str> = names.collect();
-    let shown = names.iter().take(NAMED).copied().collect::<Vec<_>>().join(", ");
+    let shown = names.iter().take(MAX_LISTED_NAMES).copied().collect::<Vec<_>>().join(", ");
     match names.len() {
         1 => format!("{what} {shown} has"),
-        count if count > NAMED => format!("{what}s {shown} and {} more have", count - NAMED),
+        count if count > MAX_LISTED_NAMES => {
+            format!("{what}s {shown} and {} more have", count - MAX_LISTED_NAMES)
+        }
         _ => format!("{what}s {shown} have"),
     }
 }

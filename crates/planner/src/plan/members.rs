@@ -12,19 +12,19 @@ use crate::build::live_config;
 use crate::desired::Desired;
 use crate::facts::{Answer, OnlyHere};
 use crate::labels::ROLE;
-use crate::names::groups_in_words;
+use crate::names::format_groups;
 use crate::object::{Kind, Object, ObjectRef};
 use crate::seen::{Seen, SeenGroup, child};
 use crate::step::{Action, Step, Waiting};
 use manifest::cluster::status::GroupState;
 
 /// A running member that has not applied its settings after this time is reported.
-const SLOW_PUSH: Duration = Duration::from_secs(60);
+const PUSH_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Pushes the stored live settings to members. Their mounted file gets the same content only about a minute later.
-pub(super) fn push(desired: &Desired, seen: &Seen, built: &[Object], outcome: &mut Outcome) {
-    let groups = seen.groups.iter().map(|(index, group)| (desired.names.live_config(*index), group));
-    for (name, group) in groups.chain([(desired.names.controllers_live_config(), &seen.controllers)]) {
+pub(super) fn push(desired: &Desired, members: &ObservedMembers, built: &[Object], outcome: &mut Outcome) {
+    let groups = members.groups.iter().map(|(index, group)| (desired.names.live_config(*index), group));
+    for (name, group) in groups.chain([(desired.names.controllers_live_config(), &members.controllers)]) {
         let Some(object) =
             built.iter().find(|object| object.reference == ObjectRef::new(Kind::ConfigMap, &name))
         else {
@@ -34,40 +34,41 @@ pub(super) fn push(desired: &Desired, seen: &Seen, built: &[Object], outcome: &m
         if ensure::difference(object, observed).is_some() {
             continue;
         }
-        for member in group.role.pods.values() {
+        for member in group.workload.pods.values() {
             let pod = member.name.clone();
             let Some(properties) = live_config::read(&observed.json, &pod) else { continue };
             let revision = live_config::revision_of(&properties).unwrap_or(0);
-            if live_config::taken_over(desired, &pod).is_none_or(|taken| taken >= revision) {
+            if live_config::applied_revision(desired, &pod).is_none_or(|applied| applied >= revision) {
                 continue;
             }
             let age = u64::try_from(desired.now.as_second()).unwrap_or(0).saturating_sub(revision);
             let runs_for =
                 member.ready_since.filter(|_| member.ready).map(|since| elapsed(since, desired.now));
-            if age > SLOW_PUSH.as_secs() && runs_for.is_some_and(|time| time > SLOW_PUSH) {
+            if age > PUSH_TIMEOUT.as_secs() && runs_for.is_some_and(|time| time > PUSH_TIMEOUT) {
                 let message = format!(
-                    "{pod} has not taken over revision {revision} of its settings for more than {}s; its log and the \
-                     operator's say why",
-                    SLOW_PUSH.as_secs()
+                    "{pod} has not applied revision {revision} of its settings for more than {}s; check its log and the \
+                     operator's log",
+                    PUSH_TIMEOUT.as_secs()
                 );
                 outcome.waiting.push(Waiting { reason: "StepFailed", message, blocked: true });
             }
-            let reason = format!("{pod} takes over revision {revision} of its settings");
+            let reason = format!("{pod} applies revision {revision} of its settings");
             let action = Action::PushConfig { pod, revision, properties };
-            outcome.steps.push(Step { event: Some("ConfigApplied"), ..Step::quiet(action, reason) });
+            outcome.steps.push(Step { event: Some("ConfigApplied"), ..Step::non_disruptive(action, reason) });
         }
     }
 }
 
-pub(super) fn label_pods(desired: &Desired, seen: &Seen, outcome: &mut Outcome) {
-    for (index, group) in &seen.groups {
-        for (ordinal, pod) in group.role.pods.iter().filter(|(_, pod)| !pod.terminating) {
+pub(super) fn label_pods(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome) {
+    for (index, group) in &members.groups {
+        for (ordinal, pod) in group.workload.pods.iter().filter(|(_, pod)| !pod.terminating) {
             let Some(role) = group.master().role_of(*ordinal).map(BrokerRole::as_str) else { continue };
             if pod.labels.get(ROLE).map(String::as_str) != Some(role) {
                 let patch = json!({ "metadata": { "labels": { ROLE: role } } });
                 let action = Action::PatchPod { pod: pod.name.clone(), uid: pod.uid.clone(), patch };
-                let is_elected = desired.is_controlled(*index) && group.master().ordinal() == Some(*ordinal);
-                let step = Step::quiet(action, format!("{} is a {role}", pod.name));
+                let is_elected =
+                    desired.is_controller_mode(*index) && group.master().ordinal() == Some(*ordinal);
+                let step = Step::non_disruptive(action, format!("{} is a {role}", pod.name));
                 outcome.steps.push(Step { event: is_elected.then_some("MasterElected"), ..step });
             }
         }
@@ -85,10 +86,10 @@ pub(super) fn hand_over(desired: &Desired, outcome: &mut Outcome) {
         let count = topics.len() + groups.len();
         if count > 0 {
             let reason = format!(
-                "{count} topics and subscription groups that only group {from} has are made on the others"
+                "{count} topics and subscription groups that only group {from} has are created on the others"
             );
-            let action = Action::HandOver { from, what: OnlyHere { topics, groups } };
-            outcome.steps.push(Step::quiet(action, reason));
+            let action = Action::CopyExclusiveMetadata { from, what: ExclusiveMetadata { topics, groups } };
+            outcome.steps.push(Step::non_disruptive(action, reason));
         }
     }
 }
@@ -99,7 +100,7 @@ pub(super) fn inherits(desired: &Desired) -> bool {
     spec.brokers.topic_inheritance != TopicInheritance::None || spec.acl.super_user_secret_ref.is_some()
 }
 
-pub(super) fn copy_metadata(desired: &Desired, seen: &Seen, outcome: &mut Outcome) {
+pub(super) fn copy_metadata(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome) {
     if !inherits(desired) {
         return;
     }
@@ -117,9 +118,9 @@ pub(super) fn copy_metadata(desired: &Desired, seen: &Seen, outcome: &mut Outcom
         if let Some(Answer::Known(missing)) = desired.facts.copies.get(&to)
             && *missing > 0
         {
-            let others = groups_in_words(&from);
+            let others = format_groups(&from);
             let reason = format!("group {to} gets {missing} topics and subscription groups of {others}");
-            outcome.steps.push(Step::quiet(Action::CopyMetadata { from: from.clone(), to }, reason));
+            outcome.steps.push(Step::non_disruptive(Action::CopyMetadata { from: from.clone(), to }, reason));
         }
     }
 }

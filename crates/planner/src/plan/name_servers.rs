@@ -10,12 +10,12 @@ use crate::shape::NameServersShape;
 
 /// How long clients may keep using a name server after it is unlisted. They refresh the list every two minutes, and try
 /// the next name server when a connection is refused.
-const CLIENTS_LEAVE: Duration = Duration::from_secs(60);
+const CLIENT_GRACE_PERIOD: Duration = Duration::from_secs(60);
 
 /// The input of the name server scaling decision.
 pub(crate) struct NameServers {
     /// Replicas of the StatefulSet, if it exists.
-    pub(crate) now: Option<u32>,
+    pub(crate) current: Option<u32>,
     pub(crate) wanted: u32,
     /// The highest pod ordinal plus one.
     pub(crate) pods: u32,
@@ -23,27 +23,27 @@ pub(crate) struct NameServers {
     pub(crate) confirmed_since: Option<Timestamp>,
     /// Whether one of the remaining name servers is ready.
     pub(crate) one_stays_ready: bool,
-    pub(crate) time: Timestamp,
+    pub(crate) now: Timestamp,
 }
 
 /// Returns the next topology, and what a scale-in is waiting for.
-pub(crate) fn decide(servers: &NameServers) -> (NameServersShape, Option<&'static str>) {
+pub(crate) fn decide(servers: &NameServers) -> (NameServerTopology, Option<&'static str>) {
     let wanted = servers.wanted;
-    let (replicas, waiting) = match servers.now {
+    let (replicas, waiting) = match servers.current {
         None => (wanted.max(servers.pods), None),
-        Some(now) if now <= wanted => (wanted, None),
-        Some(now) => match servers.confirmed_since {
-            None => (now, Some("brokers take over the shorter list of name servers")),
-            Some(since) if elapsed(since, servers.time) < CLIENTS_LEAVE => {
-                (now, Some("clients leave the name servers that go"))
+        Some(current) if current <= wanted => (wanted, None),
+        Some(current) => match servers.confirmed_since {
+            None => (current, Some("brokers apply the shorter list of name servers")),
+            Some(since) if elapsed(since, servers.now) < CLIENT_GRACE_PERIOD => {
+                (current, Some("clients leave the name servers that are being removed"))
             }
-            Some(_) if !servers.one_stays_ready => (now, Some("no name server that stays is ready")),
+            Some(_) if !servers.one_stays_ready => (current, Some("no name server that stays is ready")),
             Some(_) => (wanted, None),
         },
     };
     // A new name server is listed only after the StatefulSet includes it.
-    let listed = servers.now.filter(|now| *now > 0).map_or(wanted, |now| now.min(wanted));
-    (NameServersShape { replicas, listed, addressed: replicas.max(wanted).max(servers.pods) }, waiting)
+    let listed = servers.current.filter(|current| *current > 0).map_or(wanted, |current| current.min(wanted));
+    (NameServerTopology { replicas, listed, addressed: replicas.max(wanted).max(servers.pods) }, waiting)
 }
 
 #[cfg(test)]
@@ -51,31 +51,31 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lists_grow_after_name_servers_and_shrink_before_them() {
+    fn address_list_grows_after_scale_out_and_shrinks_before_scale_in() {
         let at = |second: i64| Timestamp::from_second(1_900_000_000 + second).unwrap();
-        let usual = |now, wanted| NameServers {
-            now,
+        let input = |current, wanted| NameServers {
+            current,
             wanted,
-            pods: now.unwrap_or(0),
+            pods: current.unwrap_or(0),
             confirmed_since: Some(at(0)),
             one_stays_ready: true,
-            time: at(60),
+            now: at(60),
         };
         let cases = [
-            ("made", usual(None, 3), (3, 3, 3)),
-            ("as it should be", usual(Some(3), 3), (3, 3, 3)),
-            ("more", usual(Some(1), 3), (3, 1, 3)),
-            ("fewer", usual(Some(3), 1), (1, 1, 3)),
-            ("not confirmed", NameServers { confirmed_since: None, ..usual(Some(3), 1) }, (3, 1, 3)),
-            ("clients still ask", NameServers { time: at(59), ..usual(Some(3), 1) }, (3, 1, 3)),
+            ("new", input(None, 3), (3, 3, 3)),
+            ("as it should be", input(Some(3), 3), (3, 3, 3)),
+            ("more", input(Some(1), 3), (3, 1, 3)),
+            ("fewer", input(Some(3), 1), (1, 1, 3)),
+            ("not confirmed", NameServers { confirmed_since: None, ..input(Some(3), 1) }, (3, 1, 3)),
+            ("clients still ask", NameServers { now: at(59), ..input(Some(3), 1) }, (3, 1, 3)),
             (
                 "the one that stays is down",
-                NameServers { one_stays_ready: false, ..usual(Some(3), 1) },
+                NameServers { one_stays_ready: false, ..input(Some(3), 1) },
                 (3, 1, 3),
             ),
         ];
         for (name, servers, (replicas, listed, addressed)) in cases {
-            assert_eq!(decide(&servers).0, NameServersShape { replicas, listed, addressed }, "{name}");
+            assert_eq!(decide(&servers).0, NameServerTopology { replicas, listed, addressed }, "{name}");
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::facts::PodFacts;
 use crate::labels::{RESTART, TEMPLATE_HASH};
 
 /// Returns a message with the reasons, or `None` if the pod is up to date.
-pub(crate) fn reason(pod: &PodFacts, template: &Value, volume_waits: bool) -> Option<String> {
+pub(crate) fn reason(pod: &ObservedPod, template: &Value, resize_pending: bool) -> Option<String> {
     let annotation = |key: &str| template.pointer("/metadata/annotations")?.get(key)?.as_str();
     let mut reasons = Vec::new();
     if pod.annotations.get(TEMPLATE_HASH).map(String::as_str) != annotation(TEMPLATE_HASH) {
@@ -20,16 +20,16 @@ pub(crate) fn reason(pod: &PodFacts, template: &Value, volume_waits: bool) -> Op
             reasons.push("settings that need a restart".to_owned());
         }
         if annotation(RESTART)
-            .is_some_and(|asked| pod.annotations.get(RESTART).map(String::as_str) != Some(asked))
+            .is_some_and(|requested| pod.annotations.get(RESTART).map(String::as_str) != Some(requested))
         {
-            reasons.push(format!("asked for by {RESTART}"));
+            reasons.push(format!("requested by {RESTART}"));
         }
         if reasons.is_empty() {
             reasons.push("another pod template".to_owned());
         }
     }
-    if volume_waits {
-        reasons.push("its file system grows at a start".to_owned());
+    if resize_pending {
+        reasons.push("its file system resize needs a restart".to_owned());
     }
     (!reasons.is_empty()).then(|| format!("{} restarts: {}", pod.name, reasons.join(", ")))
 }

@@ -4,7 +4,7 @@
 /// The input of the replica count decision.
 pub(crate) struct Replicas {
     /// Replicas of the StatefulSet, if it exists.
-    pub(crate) now: Option<u32>,
+    pub(crate) current: Option<u32>,
     pub(crate) wanted: u32,
     /// The highest pod ordinal plus one.
     pub(crate) pods: u32,
@@ -19,15 +19,17 @@ pub(crate) struct Replicas {
 /// Returns the next replica count, and what a change is waiting for.
 pub(crate) fn decide(replicas: &Replicas) -> (u32, Option<&'static str>) {
     let wanted = replicas.wanted;
-    match replicas.now {
+    match replicas.current {
         // Orphaned pods keep running when the StatefulSet is recreated.
         None => (wanted.max(replicas.pods), None),
         Some(0) => (wanted, None),
-        Some(now) if now == wanted => (now, None),
-        Some(now) if now > wanted && replicas.others_ready => (now - 1, None),
-        Some(now) if now > wanted || !replicas.all_ready => (now, Some("a member is not ready")),
-        Some(now) if replicas.another_grows => (now, Some("another group gets its new members first")),
-        Some(now) => (now + 1, None),
+        Some(current) if current == wanted => (current, None),
+        Some(current) if current > wanted && replicas.others_ready => (current - 1, None),
+        Some(current) if current > wanted || !replicas.all_ready => (current, Some("a member is not ready")),
+        Some(current) if replicas.another_grows => {
+            (current, Some("another group gets its new members first"))
+        }
+        Some(current) => (current + 1, None),
     }
 }
 
@@ -36,9 +38,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn members_come_and_go_one_by_one_while_all_others_are_ready() {
-        let usual = |now, wanted| Replicas {
-            now,
+    fn members_scale_one_at_a_time_while_others_are_ready() {
+        let input = |current, wanted| Replicas {
+            current,
             wanted,
             pods: 0,
             all_ready: true,
@@ -46,18 +48,18 @@ mod tests {
             another_grows: false,
         };
         let cases = [
-            ("made at once", usual(None, 3), 3),
-            ("made again for the pods there are", Replicas { pods: 4, ..usual(None, 3) }, 4),
-            ("started again at once", usual(Some(0), 3), 3),
-            ("as it should be", Replicas { all_ready: false, ..usual(Some(3), 3) }, 3),
-            ("one more", usual(Some(1), 3), 2),
-            ("not before the last is in sync", Replicas { all_ready: false, ..usual(Some(2), 3) }, 2),
-            ("group by group", Replicas { another_grows: true, ..usual(Some(1), 3) }, 1),
-            ("one less", usual(Some(3), 1), 2),
-            ("also when it has not come yet", Replicas { all_ready: false, ..usual(Some(3), 2) }, 2),
+            ("created with all members", input(None, 3), 3),
+            ("recreated for the existing pods", Replicas { pods: 4, ..input(None, 3) }, 4),
+            ("started again at once", input(Some(0), 3), 3),
+            ("as it should be", Replicas { all_ready: false, ..input(Some(3), 3) }, 3),
+            ("one more", input(Some(1), 3), 2),
+            ("not before the last is in sync", Replicas { all_ready: false, ..input(Some(2), 3) }, 2),
+            ("group by group", Replicas { another_grows: true, ..input(Some(1), 3) }, 1),
+            ("one less", input(Some(3), 1), 2),
+            ("even if the last one is not ready", Replicas { all_ready: false, ..input(Some(3), 2) }, 2),
             (
                 "not while another one is down",
-                Replicas { all_ready: false, others_ready: false, ..usual(Some(3), 1) },
+                Replicas { all_ready: false, others_ready: false, ..input(Some(3), 1) },
                 3,
             ),
         ];

@@ -24,35 +24,39 @@ use crate::step::{Action, Class, NOT_ITS_TURN, Step, Waiting};
 use manifest::cluster::status::GroupState;
 
 /// Time for all nodes to route Service traffic to a pod after it becomes ready.
-const SERVICES_LEAD_THERE: Duration = Duration::from_secs(5);
+const ENDPOINT_PROPAGATION_DELAY: Duration = Duration::from_secs(5);
 
 /// How long a file system may take to grow online before its pod is restarted. Most drivers need no restart.
-const FILE_SYSTEMS_GROW_MOUNTED: Duration = Duration::from_secs(180);
+const ONLINE_RESIZE_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Message prefix for a cluster that waits for the restarts of other clusters. Their names follow it.
 pub(crate) const OTHERS_FIRST: &str = "other clusters restart first";
 
-/// Returns what decides about restarts of each group that runs.
-pub(super) fn roll_views(desired: &Desired, seen: &Seen, records: &Records) -> Vec<roll::Group> {
-    groups_that_run(records).map(|index| roll_view(desired, seen, records, index)).collect()
+/// Returns the rolling restart input of each running group.
+pub(super) fn rollout_views(
+    desired: &Desired,
+    observed: &ObservedMembers,
+    records: &Records,
+) -> Vec<rollout::Group> {
+    running_groups(records).map(|index| rollout_view(desired, observed, records, index)).collect()
 }
 
 /// Decides the broker restarts, which follow those of name servers and controllers.
-pub(super) fn decide_roll(
+pub(super) fn decide_rollout(
     desired: &Desired,
-    seen: &Seen,
-    views: &[roll::Group],
-    ahead: &Ahead,
+    observed: &ObservedMembers,
+    views: &[rollout::Group],
+    phase: &PriorRestarts,
     outcome: &mut Outcome,
-) -> Roll {
+) -> RolloutDecision {
     let spec = desired.spec();
     if spec.stopped {
-        return Roll::default();
+        return RolloutDecision::default();
     }
     let members = || views.iter().flat_map(|group| &group.members);
     let templates: Vec<Value> = views
         .iter()
-        .map(|group| json!(template_of(&build::brokers::template(desired, group.index))))
+        .map(|group| json!(hash_of_template(&resources::brokers::template(desired, group.index))))
         .collect();
     let (total, outdated) = (members().count(), members().filter(|member| member.outdated.is_some()).count());
     outcome.rollout.id = hash8(&json!(templates));
@@ -60,8 +64,8 @@ pub(super) fn decide_roll(
     outcome.rollout.outdated += outdated;
     outcome.rollout.reason = members().find_map(|member| member.outdated.clone()).unwrap_or_default();
     let rollout = &spec.brokers.rollout;
-    let begun = outdated < total || views.iter().any(|group| group.quiet);
-    let approved = desired.facts.cluster.annotations.get(APPROVE) == Some(&outcome.rollout.id);
+    let begun = outdated < total || views.iter().any(|group| group.read_only);
+    let approved = desired.observed.cluster.annotations.get(APPROVE) == Some(&outcome.rollout.id);
     let hold_masters = match rollout.approval {
         Approval::Supervised if !approved => Some(Waiting {
             reason: "AwaitingApproval",
@@ -73,32 +77,32 @@ pub(super) fn decide_roll(
         }),
         _ => None,
     };
-    let rules = roll::Rules {
-        most_groups: usize::try_from(rollout.max_groups_in_parallel).unwrap_or(1),
+    let rules = rollout::Rules {
+        max_groups: usize::try_from(rollout.max_groups_in_parallel).unwrap_or(1),
         acks: usize::try_from(desired.effective.brokers.required_acks).unwrap_or(usize::MAX),
         hold: others_restart(desired).filter(|_| !begun).or_else(|| window_is_closed(desired)),
         hold_masters,
         pause: desired.validated.times().pause_between,
-        routes_since: routes_since(seen, ahead),
+        routes_since: routes_since(observed, phase),
         now: desired.now,
     };
-    let mut roll = roll::decide(views, &rules);
+    let mut decision = rollout::decide(views, &rules);
     if outcome.rollout.current.is_none()
-        && let Some(restart) = &roll.restart
+        && let Some(restart) = &decision.restart
     {
         outcome.rollout.current = Some(desired.names.broker(restart.group, restart.ordinal));
     }
-    roll.restart.take_if(|_| !matches!(ahead, Ahead::Rest));
-    roll
+    decision.restart.take_if(|_| !matches!(phase, PriorRestarts::Idle));
+    decision
 }
 
 /// Returns when the longest-running ready name server became ready, or `None` while name servers or controllers
 /// restart.
-fn routes_since(seen: &Seen, ahead: &Ahead) -> Option<Timestamp> {
-    let role = &seen.name_servers;
-    let ready = role.pods.iter().filter(|(ordinal, _)| role.is_ready(**ordinal));
+fn routes_since(observed: &ObservedMembers, phase: &PriorRestarts) -> Option<Timestamp> {
+    let workload = &observed.name_servers;
+    let ready = workload.pods.iter().filter(|(ordinal, _)| workload.is_ready(**ordinal));
     let since = ready.map(|(_, pod)| pod.ready_since.unwrap_or(Timestamp::UNIX_EPOCH)).min();
-    since.filter(|_| matches!(ahead, Ahead::Rest))
+    since.filter(|_| matches!(phase, PriorRestarts::Idle))
 }
 
 /// Returns why no restart may begin at this time.
@@ -125,65 +129,72 @@ fn window_is_closed(desired: &Desired) -> Option<Waiting> {
     Some(Waiting { reason, message, blocked: reason == "InvalidSpec" })
 }
 
-fn roll_view(desired: &Desired, seen: &Seen, records: &Records, index: u32) -> roll::Group {
-    let nothing = SeenGroup::default();
-    let group = seen.groups.get(&index).unwrap_or(&nothing);
-    let template = build::brokers::template(desired, index);
+fn rollout_view(
+    desired: &Desired,
+    observed: &ObservedMembers,
+    records: &Records,
+    index: u32,
+) -> rollout::Group {
+    let empty = ObservedGroup::default();
+    let group = observed.groups.get(&index).unwrap_or(&empty);
+    let template = resources::brokers::template(desired, index);
     let active = records.groups.get(&index).is_some_and(|record| record.state == GroupState::Active);
-    let told = told_permission(desired, index);
-    let can_be_asked = active && group.master_is_ready();
+    let configured = configured_permission(desired, index);
+    let is_serving = active && group.master_is_ready();
     let controllers = desired.effective.controllers.as_ref();
-    let floor =
-        controllers.filter(|_| desired.is_controlled(index)).map(|wanted| wanted.min_in_sync_replicas);
+    let min_in_sync =
+        controllers.filter(|_| desired.is_controller_mode(index)).map(|wanted| wanted.min_in_sync_replicas);
     let can_elect = desired.leading_controller().is_some() && desired.outdated_epoch(index).is_none();
-    let is_whole = group.role.all_ready() && group.claims.values().all(|claim| !claim.deleting);
-    let migrates = desired.is_to_migrate(index) && can_elect && is_whole;
-    let hands_over =
-        floor.is_some() && desired.spec().brokers.rollout.primary_update == PrimaryUpdate::Switchover;
-    let ordinals = match group.role.replicas() {
+    let is_complete = group.workload.all_ready() && group.claims.values().all(|claim| !claim.deleting);
+    let migrates = desired.needs_migration(index) && can_elect && is_complete;
+    let switches_over =
+        min_in_sync.is_some() && desired.spec().brokers.rollout.primary_update == PrimaryUpdate::Switchover;
+    let ordinals = match group.workload.replicas() {
         // A group that has stopped for its migration counts as having unready members, so that no other group begins.
         0 if controllers.is_some() => 0..desired.replicas_per_group(),
         replicas => 0..replicas,
     };
-    let reason = |pod: &PodFacts, grows| match migrates {
+    let reason = |pod: &ObservedPod, grows| match migrates {
         true => Some(format!("{} restarts: mode Controller", pod.name)),
         false => outdated::reason(pod, &template, grows),
     };
     let member = |ordinal: u32| {
-        let pod = group.role.pods.get(&ordinal).filter(|pod| !pod.terminating);
+        let pod = group.workload.pods.get(&ordinal).filter(|pod| !pod.terminating);
         let pending = group.claims.get(&ordinal).and_then(|claim| claim.file_system_resize_pending);
         // A pod created after the resize became pending has already had its restart.
         let is_older = |since| pod.and_then(|pod| pod.created).is_some_and(|created| created < since);
         let grows = pending
-            .is_some_and(|since| is_older(since) && elapsed(since, desired.now) >= FILE_SYSTEMS_GROW_MOUNTED);
-        roll::Member {
-            ready: group.role.is_ready(ordinal),
+            .is_some_and(|since| is_older(since) && elapsed(since, desired.now) >= ONLINE_RESIZE_TIMEOUT);
+        rollout::Member {
+            ready: group.workload.is_ready(ordinal),
             ready_since: pod.and_then(|pod| pod.ready_since),
             outdated: pod.and_then(|pod| reason(pod, grows)),
-            trouble: pod.and_then(|pod| pod.trouble.clone()),
-            lag: match floor {
+            failure_reason: pod.and_then(|pod| pod.failure_reason.clone()),
+            lag: match min_in_sync {
                 // Every member of the sync state set has all acknowledged messages. A constant lag also keeps the
                 // choice stable while a Service is redirected.
-                Some(_) => group.role.is_ready(ordinal).then_some(0),
-                None => group.answers.get(&ordinal).and_then(|answer| answer.lag_bytes),
+                Some(_) => group.workload.is_ready(ordinal).then_some(0),
+                None => group.responses.get(&ordinal).and_then(|response| response.lag_bytes),
             },
         }
     };
-    roll::Group {
+    rollout::Group {
         index,
-        // Without controllers nobody leaves the set: every message would wait for a member that restarts.
-        master: group.master().ordinal().filter(|_| floor.is_none() || can_elect),
-        floor: floor.and_then(|floor| usize::try_from(floor).ok()),
-        heir: hands_over.then(|| orders::heirs(desired, group).first().copied()).flatten(),
+        // Without controllers the sync state set cannot shrink, so every write would wait for the restarting member.
+        master: group.master().ordinal().filter(|_| min_in_sync.is_none() || can_elect),
+        min_in_sync: min_in_sync.and_then(|min_in_sync| usize::try_from(min_in_sync).ok()),
+        successor: switches_over
+            .then(|| controller_commands::successors(desired, group).first().copied())
+            .flatten(),
         migrates,
         serves: records.groups.get(&index).is_some_and(|record| record.state != GroupState::Joining),
         active,
-        writable: can_be_asked && told == Some(READ_WRITE) && group.has_permission(READ_WRITE),
-        quiet: active && told == Some(READ_ONLY),
-        quiet_since: permission_since(desired, seen, index, READ_ONLY),
-        returns: can_be_asked
-            && told == Some(READ_WRITE)
-            && group.answers.values().any(|answer| answer.permission != READ_WRITE),
+        writable: is_serving && configured == Some(READ_WRITE) && group.has_permission(READ_WRITE),
+        read_only: active && configured == Some(READ_ONLY),
+        read_only_since: permission_since(desired, observed, index, READ_ONLY),
+        resuming: is_serving
+            && configured == Some(READ_WRITE)
+            && group.responses.values().any(|response| response.permission != READ_WRITE),
         members: ordinals.map(member).collect(),
     }
 }
@@ -197,49 +208,49 @@ pub(super) fn template_of(template: &Value) -> &str {
 }
 
 /// The progress of the restarts that precede those of brokers: name servers, then controllers.
-pub(super) enum Ahead {
+pub(super) enum PriorRestarts {
     /// All are up to date, or their restarts may not begin yet. Brokers can proceed.
-    Rest,
+    Idle,
     /// Brokers must wait. Holds the next step, if any. These pods restart one at a time while all others are ready.
-    Restart(Option<Step>),
+    InProgress(Option<Step>),
 }
 
 /// Plans name server restarts. They precede broker restarts, so that a name server is available when a group's
 /// producers must get new routes.
-pub(super) fn roll_name_servers(
+pub(super) fn restart_name_servers(
     desired: &Desired,
-    seen: &Seen,
-    views: &[roll::Group],
+    observed: &ObservedMembers,
+    views: &[rollout::Group],
     outcome: &mut Outcome,
-) -> Ahead {
-    let role = &seen.name_servers;
-    let set = role.set.filter(|set| set.replicas > 0 && !desired.spec().stopped);
-    let Some(set) = set else { return Ahead::Rest };
-    let template = build::name_servers::template(desired);
+) -> PriorRestarts {
+    let workload = &observed.name_servers;
+    let set = workload.set.filter(|set| set.replicas > 0 && !desired.spec().stopped);
+    let Some(set) = set else { return PriorRestarts::Idle };
+    let template = resources::name_servers::template(desired);
     let reason = |ordinal: u32| {
-        let pod = *role.pods.get(&ordinal)?;
+        let pod = *workload.pods.get(&ordinal)?;
         Some((ordinal, (pod, outdated::reason(pod, &template, false)?)))
     };
-    let outdated: BTreeMap<u32, (&PodFacts, String)> = (0..set.replicas).filter_map(reason).collect();
+    let outdated: BTreeMap<u32, (&ObservedPod, String)> = (0..set.replicas).filter_map(reason).collect();
     let replicas = usize::try_from(set.replicas).unwrap_or(usize::MAX);
     outcome.rollout.total += replicas;
     outcome.rollout.outdated += outdated.len();
     // Restart an unready one first, because the restart may fix it.
-    let down = outdated.iter().find(|(ordinal, _)| !role.is_ready(**ordinal));
-    let Some((ordinal, (pod, reason))) = down.or(outdated.iter().next()) else { return Ahead::Rest };
+    let down = outdated.iter().find(|(ordinal, _)| !workload.is_ready(**ordinal));
+    let Some((ordinal, (pod, reason))) = down.or(outdated.iter().next()) else { return PriorRestarts::Idle };
     let begun = outdated.len() < replicas || down.is_some();
     if let Some(hold) = hold(desired).filter(|_| !begun) {
         outcome.waiting.push(hold);
-        return Ahead::Rest;
+        return PriorRestarts::Idle;
     }
-    if !set.settled || set.template != Some(template_of(&template)) {
-        return Ahead::Restart(None);
+    if !set.settled || set.template != Some(hash_of_template(&template)) {
+        return PriorRestarts::InProgress(None);
     }
-    let broken = pod.trouble.is_some() && !pod.ready;
-    let others_serve = role.others_ready(*ordinal) && {
+    let broken = pod.failure_reason.is_some() && !pod.ready;
+    let others_serve = workload.others_ready(*ordinal) && {
         let others = (0..set.replicas).filter(|other| other != ordinal);
-        let last = others.filter_map(|other| role.pods.get(&other)?.ready_since).max();
-        last.is_none_or(|last| elapsed(last, desired.now) >= SERVICES_LEAD_THERE)
+        let last = others.filter_map(|other| workload.pods.get(&other)?.ready_since).max();
+        last.is_none_or(|last| elapsed(last, desired.now) >= ENDPOINT_PROPAGATION_DELAY)
     };
     if pod.terminating || (!broken && !others_serve) {
         if pod.terminating {
@@ -249,7 +260,7 @@ pub(super) fn roll_name_servers(
         outcome.waiting.push(Waiting { reason: "RollingOut", message, blocked: false });
         return Ahead::Restart(None);
     }
-    let is_last = !(0..set.replicas).any(|other| other != *ordinal && role.is_ready(other));
+    let is_last = !(0..set.replicas).any(|other| other != *ordinal && workload.is_ready(other));
     if is_last
         && pod.ready
         && let Some(group) = producers_move(desired, views, outcome)
@@ -260,31 +271,37 @@ pub(super) fn roll_name_servers(
         return Ahead::Restart(None);
     }
     outcome.rollout.current = Some(pod.name.clone());
-    Ahead::Restart(Some(restart_step(pod, broken, Class::MemberLoss, reason)))
+    PriorRestarts::InProgress(Some(restart_step(pod, broken, Class::MemberLoss, reason)))
 }
 
-/// Returns a group that producers are leaving, or coming back to.
-fn producers_move(desired: &Desired, views: &[roll::Group], outcome: &Outcome) -> Option<u32> {
-    let moved = views.iter().find(|group| group.returns || group.is_only_quiet()).map(|group| group.index);
+/// Returns a group that producers are currently leaving or returning to.
+fn producers_move(desired: &Desired, views: &[rollout::Group], outcome: &Outcome) -> Option<u32> {
+    let moved =
+        views.iter().find(|group| group.resuming || group.is_read_only_and_ready()).map(|group| group.index);
     let drains = outcome.records.groups.iter().find(|(_, record)| {
-        let is_recent = |since| elapsed(since, desired.now) < roll::PRODUCERS_LEAVE;
+        let is_recent = |since| elapsed(since, desired.now) < rollout::PRODUCER_GRACE_PERIOD;
         record.state == GroupState::Draining && record.since.is_some_and(is_recent)
     });
     moved.or(drains.map(|(index, _)| *index))
 }
 
-pub(super) fn restart(desired: &Desired, seen: &Seen, roll: &Roll, outcome: &mut Outcome) -> Option<Step> {
-    let restart = roll.restart.as_ref()?;
-    let group = seen.groups.get(&restart.group)?;
-    let set = group.role.set?;
-    let template = build::brokers::template(desired, restart.group);
-    if !set.settled || set.template != Some(template_of(&template)) || set.observed.deleting {
+pub(super) fn restart(
+    desired: &Desired,
+    observed: &ObservedMembers,
+    decision: &RolloutDecision,
+    outcome: &mut Outcome,
+) -> Option<Step> {
+    let restart = decision.restart.as_ref()?;
+    let group = observed.groups.get(&restart.group)?;
+    let set = group.workload.set?;
+    let template = resources::brokers::template(desired, restart.group);
+    if !set.settled || set.template != Some(hash_of_template(&template)) || set.object.deleting {
         let message = format!("{} is not up to date yet", desired.names.group(restart.group));
         outcome.waiting.push(Waiting { reason: "RollingOut", message, blocked: false });
         return None;
     }
-    let doomed = group.claims.get(&restart.ordinal).filter(|claim| claim.deleting && !claim.lost);
-    if let Some(claim) = doomed {
+    let deleting = group.claims.get(&restart.ordinal).filter(|claim| claim.deleting && !claim.lost);
+    if let Some(claim) = deleting {
         let message = format!(
             "volume claim {} is being deleted and goes with its messages when its pod stops; copy what is on it first, \
              then delete the pod",
@@ -305,11 +322,11 @@ pub(super) fn restart(desired: &Desired, seen: &Seen, roll: &Roll, outcome: &mut
             outcome.waiting.push(Waiting { reason: "RollingOut", message, blocked: false });
             None
         }
-        how => Some(restart_step(pod, how == How::Delete, restart.class, &restart.reason)),
+        method => Some(restart_step(pod, method == RestartMethod::Delete, restart.class, &restart.reason)),
     }
 }
 
-pub(super) fn restart_step(pod: &PodFacts, broken: bool, class: Class, reason: &str) -> Step {
+pub(super) fn restart_step(pod: &ObservedPod, broken: bool, class: Class, reason: &str) -> Step {
     let (pod, uid, resource_version) = (pod.name.clone(), pod.uid.clone(), pod.resource_version.clone());
     let action = match broken {
         true => Action::DeletePod { pod, uid, resource_version },

@@ -14,7 +14,7 @@ use crate::step::{Class, Waiting};
 
 /// How long producers take to leave a read-only group. Clients refresh routes every 30 s, and one refresh may hit a
 /// slow name server. Brokers keep accepting messages for the same time (`writeGraceMillis`).
-pub(crate) const PRODUCERS_LEAVE: Duration = Duration::from_secs(60);
+pub(crate) const PRODUCER_GRACE_PERIOD: Duration = Duration::from_secs(60);
 
 /// The state of a group that is relevant to a rolling restart.
 #[derive(Debug, Clone, Default)]
@@ -23,9 +23,9 @@ pub(crate) struct Group {
     /// The ordinal of its master, if there is one and it is known.
     pub(crate) master: Option<u32>,
     /// `minInSyncReplicas`, if the group's master is elected.
-    pub(crate) floor: Option<usize>,
+    pub(crate) min_in_sync: Option<usize>,
     /// The member that the master is switched over to before it restarts.
-    pub(crate) heir: Option<u32>,
+    pub(crate) successor: Option<u32>,
     /// Whether all members restart together to migrate to mode `Controller`.
     pub(crate) migrates: bool,
     /// Whether clients are routed to the group. A joining group is not, so its failures disrupt no client.
@@ -35,19 +35,19 @@ pub(crate) struct Group {
     /// Whether it accepts messages: its permission is read-write and its master is ready.
     pub(crate) writable: bool,
     /// Whether it is active but configured as read-only for a restart.
-    pub(crate) quiet: bool,
+    pub(crate) read_only: bool,
     /// Since when all its members have been read-only.
-    pub(crate) quiet_since: Option<Timestamp>,
+    pub(crate) read_only_since: Option<Timestamp>,
     /// Whether it is configured as read-write again, but a member has not applied that yet.
-    pub(crate) returns: bool,
+    pub(crate) resuming: bool,
     /// The expected members, by ordinal.
     pub(crate) members: Vec<Member>,
 }
 
 impl Group {
     /// Whether the group is read-only while all its members are ready.
-    pub(crate) fn is_only_quiet(&self) -> bool {
-        self.quiet && self.members.iter().all(|member| member.ready)
+    pub(crate) fn is_read_only_and_ready(&self) -> bool {
+        self.read_only && self.members.iter().all(|member| member.ready)
     }
 }
 
@@ -59,7 +59,7 @@ pub(crate) struct Member {
     /// Why its pod has to restart.
     pub(crate) outdated: Option<String>,
     /// Why its pod is failing, if it is.
-    pub(crate) trouble: Option<String>,
+    pub(crate) failure_reason: Option<String>,
     /// Replication lag in bytes. 0 for a master.
     pub(crate) lag: Option<u64>,
 }
@@ -68,7 +68,7 @@ pub(crate) struct Member {
 #[derive(Debug, Clone)]
 pub(crate) struct Rules {
     /// Maximum number of groups that may have a member down at the same time.
-    pub(crate) most_groups: usize,
+    pub(crate) max_groups: usize,
     /// How many members of a group must have a message before it is acknowledged.
     pub(crate) acks: usize,
     /// Why no group may begin now.
@@ -85,9 +85,9 @@ pub(crate) struct Rules {
 
 /// The next action of a rolling restart.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct Roll {
+pub(crate) struct RolloutDecision {
     /// Groups that must currently be read-only.
-    pub(crate) quiet: BTreeSet<u32>,
+    pub(crate) read_only: BTreeSet<u32>,
     pub(crate) restart: Option<Restart>,
     pub(crate) waiting: Vec<Waiting>,
 }
@@ -98,13 +98,13 @@ pub(crate) struct Restart {
     pub(crate) group: u32,
     pub(crate) ordinal: u32,
     pub(crate) class: Class,
-    pub(crate) how: How,
+    pub(crate) method: RestartMethod,
     pub(crate) reason: String,
 }
 
 /// How a restart is initiated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum How {
+pub(crate) enum RestartMethod {
     Evict,
     /// Deletes the pod. It is failing anyway, so the disruption budget is bypassed.
     Delete,
@@ -129,20 +129,20 @@ pub(crate) fn decide(groups: &[Group], rules: &Rules) -> Roll {
     let disturbed =
         |group: &&Group| group.quiet || group.returns || group.members.iter().any(|member| !member.ready);
     let serving = groups.iter().filter(|group| group.serves);
-    let mut busy: BTreeSet<u32> = serving.filter(disturbed).map(|group| group.index).collect();
+    let mut busy: BTreeSet<u32> = serving.filter(is_disrupted).map(|group| group.index).collect();
     // Finish groups in progress first, starting with those that have a member down.
-    let place = |group: &Group| (group.is_only_quiet(), group.index);
+    let priority = |group: &Group| (group.is_read_only_and_ready(), group.index);
     let mut order: Vec<&Group> = groups.iter().collect();
-    order.sort_by_key(|group| (!busy.contains(&group.index), place(group)));
+    order.sort_by_key(|group| (!busy.contains(&group.index), priority(group)));
     for group in
         order.into_iter().filter(|group| group.members.iter().any(|member| member.outdated.is_some()))
     {
-        if roll.restart.is_some() {
+        if decision.restart.is_some() {
             break;
         }
         // More groups may be read-only than the current limit allows. Earlier ones do not wait for later ones.
         let waits_itself = |other: &&Group| {
-            busy.contains(&group.index) && other.is_only_quiet() && place(other) > place(group)
+            busy.contains(&group.index) && other.is_read_only_and_ready() && priority(other) > priority(group)
         };
         let others = groups.iter().filter(|other| other.index != group.index && busy.contains(&other.index));
         let others = others.filter(|other| !waits_itself(other)).count();
@@ -156,29 +156,29 @@ pub(crate) fn decide(groups: &[Group], rules: &Rules) -> Roll {
         let begun =
             busy.contains(&group.index) || group.members.iter().any(|member| member.outdated.is_none());
         if !begun && let Some(why) = hold(groups, group, rules) {
-            roll.waiting.push(why);
+            decision.waiting.push(why);
             continue;
         }
-        match next(groups, group, rules, &roll.quiet) {
-            Next::Restart(restart) => roll.restart = Some(restart),
-            Next::Quiet(waiting) => {
-                roll.quiet.insert(group.index);
+        match next(groups, group, rules, &decision.read_only) {
+            Next::Restart(restart) => decision.restart = Some(restart),
+            Next::ReadOnly(waiting) => {
+                decision.read_only.insert(group.index);
                 busy.insert(group.index);
-                roll.waiting.push(waiting);
+                decision.waiting.push(waiting);
             }
             Next::Stay(waiting) => {
                 busy.insert(group.index);
-                roll.waiting.push(waiting);
+                decision.waiting.push(waiting);
             }
-            Next::Wait(waiting) => roll.waiting.push(waiting),
+            Next::Wait(waiting) => decision.waiting.push(waiting),
         }
     }
-    roll
+    decision
 }
 
 enum Next {
     Restart(Restart),
-    Quiet(Waiting),
+    ReadOnly(Waiting),
     /// The group keeps its turn, but there is nothing to do yet.
     Stay(Waiting),
     Wait(Waiting),
@@ -189,22 +189,22 @@ enum Next {
 fn broken(group: &Group) -> Option<Restart> {
     let (ordinal, member) = (0..)
         .zip(&group.members)
-        .find(|(_, member)| !member.ready && member.outdated.is_some() && member.trouble.is_some())?;
+        .find(|(_, member)| !member.ready && member.outdated.is_some() && member.failure_reason.is_some())?;
     Some(Restart {
         group: group.index,
         ordinal,
         class: Class::MemberLoss,
-        how: How::Delete,
+        method: RestartMethod::Delete,
         reason: format!(
             "{}; it does not run ({})",
             member.outdated.as_deref().unwrap_or_default(),
-            member.trouble.as_deref().unwrap_or_default()
+            member.failure_reason.as_deref().unwrap_or_default()
         ),
     })
 }
 
 /// Decides the next action for one group. `read_only` holds the groups already chosen to be read-only.
-fn next(groups: &[Group], group: &Group, rules: &Rules, quiet: &BTreeSet<u32>) -> Next {
+fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32>) -> Next {
     let Some(master) = group.master else {
         return Next::Wait(wait("RollingOut", format!("nobody knows who leads group {}", group.index)));
     };
@@ -224,17 +224,20 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, quiet: &BTreeSet<u32>) -
         let text = format!("member {other} of group {} is not ready", group.index);
         return Next::Wait(wait("RollingOut", text));
     }
-    let how = match group.heir.filter(|_| ordinal == master && member.ready) {
-        Some(heir) => How::Switchover(heir),
-        None if group.migrates => How::StopGroup,
-        None => How::Evict,
+    let method = match group.successor.filter(|_| ordinal == master && member.ready) {
+        Some(successor) => RestartMethod::Switchover(successor),
+        None if group.migrates => RestartMethod::StopGroup,
+        None => RestartMethod::Evict,
     };
     let restart =
-        |class| Next::Restart(Restart { group: group.index, ordinal, class, how, reason: reason.clone() });
+        |class| Next::Restart(Restart { group: group.index, ordinal, class, method, reason: reason.clone() });
     if let Some(why) = rules.hold_masters.clone().filter(|_| ordinal == master && member.ready) {
         return Next::Wait(why);
     }
-    if !group.active || matches!(how, How::Switchover(_)) || !pauses_writes(group, ordinal, rules) {
+    if !group.active
+        || matches!(method, RestartMethod::Switchover(_))
+        || !pauses_writes(group, ordinal, rules)
+    {
         return restart(Class::MemberLoss);
     }
     if !member.ready {
@@ -252,43 +255,47 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, quiet: &BTreeSet<u32>) -
             None => restart(Class::WritePause),
         };
     }
-    let Some(routes_since) = rules.routes_since.filter(|since| group.quiet || has_left(*since, rules)) else {
+    let Some(routes_since) =
+        rules.routes_since.filter(|since| group.read_only || routes_refreshed_since(*since, rules))
+    else {
         let text = format!(
-            "group {} takes messages until clients can hear from a name server where else to go",
+            "group {} accepts messages until clients can get other routes from a name server",
             group.index
         );
         return Next::Stay(wait("RollingOut", text));
     };
     let mut slaves = (0..).zip(&group.members).filter(|(ordinal, _)| *ordinal != master);
     let behind = slaves.any(|(_, slave)| slave.lag != Some(0));
-    let text = match group.quiet_since {
-        _ if !group.quiet && ordinal == master => {
-            format!("group {} stops taking messages before its master restarts", group.index)
+    let text = match group.read_only_since {
+        _ if !group.read_only && ordinal == master => {
+            format!("group {} stops accepting messages before its master restarts", group.index)
         }
-        _ if !group.quiet => format!(
-            "group {} stops taking messages before member {ordinal} restarts: without it none is acknowledged in time",
+        _ if !group.read_only => format!(
+            "group {} stops accepting messages before member {ordinal} restarts: without it none is acknowledged in time",
             group.index
         ),
-        Some(since) if has_left(since.max(routes_since), rules) => match behind && ordinal == master {
-            true => format!("slaves of group {} still copy from its master", group.index),
-            false => return restart(Class::MemberLoss),
-        },
+        Some(since) if routes_refreshed_since(since.max(routes_since), rules) => {
+            match behind && ordinal == master {
+                true => format!("slaves of group {} still copy from its master", group.index),
+                false => return restart(Class::MemberLoss),
+            }
+        }
         _ => format!("producers leave group {}", group.index),
     };
     Next::Quiet(wait("RollingOut", text))
 }
 
 /// Whether every client has refreshed its routes since the given time.
-fn has_left(since: Timestamp, rules: &Rules) -> bool {
-    elapsed(since, rules.now) >= PRODUCERS_LEAVE
+fn routes_refreshed_since(since: Timestamp, rules: &Rules) -> bool {
+    elapsed(since, rules.now) >= PRODUCER_GRACE_PERIOD
 }
 
 /// Whether a member's restart blocks the group's writes. Without the master, sends fail. Without a slave that is
 /// required for acknowledgements, they time out. All other members are ready and in sync when a member restarts.
 fn pauses_writes(group: &Group, ordinal: u32, rules: &Rules) -> bool {
-    match group.floor {
+    match group.min_in_sync {
         // An elected master switches over on its own when it shuts down.
-        Some(floor) => group.members.len() <= floor,
+        Some(min_in_sync) => group.members.len() <= min_in_sync,
         None => group.master == Some(ordinal) || group.members.len() <= rules.acks,
     }
 }
@@ -308,7 +315,7 @@ fn hold(groups: &[Group], group: &Group, rules: &Rules) -> Option<Waiting> {
 /// Whether all members that writes depend on are ready and not about to restart.
 fn is_done(group: &Group, rules: &Rules) -> bool {
     // After a migration the first election waits for all members.
-    if group.floor.is_some() && group.members.iter().any(|member| !member.ready) {
+    if group.min_in_sync.is_some() && group.members.iter().any(|member| !member.ready) {
         return false;
     }
     let awaited = (0..).zip(&group.members).filter(|(ordinal, _)| pauses_writes(group, *ordinal, rules));
@@ -336,7 +343,7 @@ mod tests {
 
     fn rules() -> Rules {
         Rules {
-            most_groups: 1,
+            max_groups: 1,
             acks: 1,
             hold: None,
             hold_masters: None,
@@ -359,7 +366,7 @@ mod tests {
     }
 
     fn broken(member: Member) -> Member {
-        Member { trouble: Some("ImagePullBackOff".to_owned()), ..down(member) }
+        Member { failure_reason: Some("ImagePullBackOff".to_owned()), ..down(member) }
     }
 
     fn group(index: u32, members: Vec<Member>) -> Group {
@@ -367,19 +374,19 @@ mod tests {
         Group { index, master: Some(0), serves: true, active: true, writable, members, ..Group::default() }
     }
 
-    fn quiet(group: Group, since: Option<i64>) -> Group {
-        Group { writable: false, quiet: true, quiet_since: since.map(at), ..group }
+    fn read_only(group: Group, since: Option<i64>) -> Group {
+        Group { writable: false, read_only: true, read_only_since: since.map(at), ..group }
     }
 
     /// Returns the restart and the read-only groups.
-    fn short(groups: &[Group], rules: &Rules) -> (Option<(u32, u32, Class)>, Vec<u32>) {
-        let roll = decide(groups, rules);
-        let restart = roll.restart.map(|restart| (restart.group, restart.ordinal, restart.class));
-        (restart, roll.quiet.into_iter().collect())
+    fn summary(groups: &[Group], rules: &Rules) -> (Option<(u32, u32, Class)>, Vec<u32>) {
+        let decision = decide(groups, rules);
+        let restart = decision.restart.map(|restart| (restart.group, restart.ordinal, restart.class));
+        (restart, decision.read_only.into_iter().collect())
     }
 
     #[test]
-    fn slaves_go_first_and_a_master_only_when_its_producers_have_left() {
+    fn slaves_restart_first_and_master_only_after_producers_have_left() {
         use Class::{MemberLoss, WritePause};
         let far = Member { lag: Some(9), ..old() };
         let held = Waiting { reason: "AwaitingApproval", message: String::new(), blocked: true };
@@ -408,7 +415,7 @@ mod tests {
                 vec![],
             ),
             (
-                "those that do not run go whatever the others do",
+                "failing pods restart regardless of the others",
                 vec![group(0, vec![broken(old()), broken(old())])],
                 rules(),
                 Some((0, 0, MemberLoss)),
@@ -422,7 +429,7 @@ mod tests {
                 vec![],
             ),
             (
-                "a group that joins holds nobody up",
+                "a joining group blocks no other",
                 vec![Group { serves: false, ..group(0, vec![down(good())]) }, group(1, vec![good(), old()])],
                 rules(),
                 Some((1, 1, MemberLoss)),
@@ -431,19 +438,19 @@ mod tests {
             (
                 "but in as many as allowed",
                 vec![group(0, vec![good(), down(good())]), group(1, vec![good(), old()])],
-                Rules { most_groups: 2, ..rules() },
+                Rules { max_groups: 2, ..rules() },
                 Some((1, 1, MemberLoss)),
                 vec![],
             ),
             (
-                "the master last, whoever it is",
+                "the master last, regardless of its ordinal",
                 vec![Group { master: Some(1), ..group(0, vec![old(), old()]) }],
                 rules(),
                 Some((0, 0, MemberLoss)),
                 vec![],
             ),
             (
-                "nobody while it is not known who leads",
+                "no restart while the master is unknown",
                 vec![Group { master: None, ..group(0, vec![old(), old()]) }],
                 rules(),
                 None,
@@ -464,10 +471,10 @@ mod tests {
                 vec![0],
             ),
             (
-                "the first of those that are quiet, though fewer may be by now",
+                "the first read-only group, even above the limit",
                 vec![
-                    quiet(group(0, vec![old(), good()]), Some(0)),
-                    quiet(group(1, vec![old(), good()]), Some(0)),
+                    read_only(group(0, vec![old(), good()]), Some(0)),
+                    read_only(group(1, vec![old(), good()]), Some(0)),
                     group(2, vec![good()]),
                 ],
                 rules(),
@@ -477,7 +484,7 @@ mod tests {
             (
                 "but before them one with a member down",
                 vec![
-                    quiet(group(0, vec![old(), good()]), Some(0)),
+                    read_only(group(0, vec![old(), good()]), Some(0)),
                     group(1, vec![good(), down(old())]),
                     group(2, vec![good()]),
                 ],
@@ -488,42 +495,42 @@ mod tests {
             (
                 "never all groups at once",
                 vec![group(0, vec![old(), good()]), group(1, vec![old(), good()])],
-                Rules { most_groups: 2, ..rules() },
+                Rules { max_groups: 2, ..rules() },
                 None,
                 vec![0],
             ),
             (
                 "nor one while the other's master restarts",
-                vec![quiet(group(0, vec![old(), good()]), Some(0)), group(1, vec![old(), good()])],
-                Rules { most_groups: 2, ..rules() },
+                vec![read_only(group(0, vec![old(), good()]), Some(0)), group(1, vec![old(), good()])],
+                Rules { max_groups: 2, ..rules() },
                 Some((0, 0, MemberLoss)),
                 vec![0],
             ),
             (
                 "nor one that is the last to take messages",
-                vec![quiet(group(0, vec![down(good()), good()]), Some(0)), group(1, vec![old(), good()])],
-                Rules { most_groups: 2, ..rules() },
+                vec![read_only(group(0, vec![down(good()), good()]), Some(0)), group(1, vec![old(), good()])],
+                Rules { max_groups: 2, ..rules() },
                 None,
                 vec![0],
             ),
             (
                 "which takes a while",
-                vec![quiet(group(0, vec![old(), good()]), Some(41)), group(1, vec![old()])],
+                vec![read_only(group(0, vec![old(), good()]), Some(41)), group(1, vec![old()])],
                 rules(),
                 None,
                 vec![0],
             ),
             (
-                "then it goes",
-                vec![quiet(group(0, vec![old(), good()]), Some(40)), group(1, vec![old()])],
+                "then the master restarts",
+                vec![read_only(group(0, vec![old(), good()]), Some(40)), group(1, vec![old()])],
                 rules(),
                 Some((0, 0, MemberLoss)),
                 vec![0],
             ),
             (
-                "unless a slave has not everything",
+                "unless a slave is not caught up",
                 vec![
-                    quiet(group(0, vec![old(), Member { lag: Some(1), ..good() }]), Some(0)),
+                    read_only(group(0, vec![old(), Member { lag: Some(1), ..good() }]), Some(0)),
                     group(1, vec![old()]),
                 ],
                 rules(),
@@ -531,30 +538,30 @@ mod tests {
                 vec![0],
             ),
             (
-                "quiet until the master is back",
-                vec![quiet(group(0, vec![down(good()), good()]), Some(0)), group(1, vec![old()])],
+                "read-only until the master is back",
+                vec![read_only(group(0, vec![down(good()), good()]), Some(0)), group(1, vec![old()])],
                 rules(),
                 None,
                 vec![0],
             ),
             (
                 "and no longer",
-                vec![quiet(group(0, vec![good(), good()]), Some(0)), group(1, vec![old()])],
+                vec![read_only(group(0, vec![good(), good()]), Some(0)), group(1, vec![old()])],
                 rules(),
                 None,
                 vec![],
             ),
             (
-                "not quiet when no other group takes messages",
-                vec![quiet(group(0, vec![down(old()), good()]), Some(0)), group(1, vec![down(good())])],
-                Rules { most_groups: 2, ..rules() },
+                "not read-only when no other group takes messages",
+                vec![read_only(group(0, vec![down(old()), good()]), Some(0)), group(1, vec![down(good())])],
+                Rules { max_groups: 2, ..rules() },
                 Some((0, 0, WritePause)),
                 vec![],
             ),
             (
                 "another one waits until it takes messages again",
                 vec![
-                    Group { returns: true, writable: false, ..group(0, vec![good()]) },
+                    Group { resuming: true, writable: false, ..group(0, vec![good()]) },
                     group(1, vec![old()]),
                 ],
                 rules(),
@@ -569,14 +576,14 @@ mod tests {
                 vec![],
             ),
             (
-                "what has begun goes on",
+                "a started group continues",
                 vec![group(0, vec![old(), good()])],
                 Rules { hold: Some(held.clone()), ..rules() },
                 Some((0, 0, WritePause)),
                 vec![],
             ),
             (
-                "one that goes or comes has nobody to be led away",
+                "a draining or joining group has no producers to move",
                 vec![
                     Group { active: false, writable: false, ..group(0, vec![old(), good()]) },
                     group(1, vec![old()]),
@@ -601,39 +608,44 @@ mod tests {
             ),
         ];
         for (name, groups, rules, restart, quiet) in cases {
-            assert_eq!(short(&groups, &rules), (restart, quiet), "{name}");
+            assert_eq!(summary(&groups, &rules), (restart, quiet), "{name}");
         }
     }
 
     #[test]
-    fn producers_are_sent_away_only_while_name_servers_tell_them_where_to() {
+    fn group_becomes_read_only_only_while_name_servers_serve_routes() {
         let routes = |since: Option<i64>| Rules { routes_since: since.map(at), ..rules() };
         let other = || group(1, vec![good(), good()]);
         let of = |master, slave| group(0, vec![master, slave]);
-        let leaving = || quiet(of(old(), good()), Some(0));
-        let gone = Some((0, 0, Class::MemberLoss));
+        let leaving = || read_only(of(old(), good()), Some(0));
+        let restarted = Some((0, 0, Class::MemberLoss));
         let cases = [
-            ("nobody tells them", of(old(), good()), None, (None, vec![])),
-            ("some have not asked yet", of(old(), good()), Some(41), (None, vec![])),
-            ("all have asked", of(old(), good()), Some(40), (None, vec![0])),
-            ("those on their way come back", leaving(), None, (None, vec![])),
-            ("some may not have heard", leaving(), Some(41), (None, vec![0])),
-            ("all have", leaving(), Some(40), (gone, vec![0])),
+            ("no name server is ready", of(old(), good()), None, (None, vec![])),
+            ("some clients have no routes yet", of(old(), good()), Some(41), (None, vec![])),
+            ("all clients have routes", of(old(), good()), Some(40), (None, vec![0])),
+            ("writable again without name servers", leaving(), None, (None, vec![])),
+            ("some producers may have old routes", leaving(), Some(41), (None, vec![0])),
+            ("all producers have new routes", leaving(), Some(40), (restarted, vec![0])),
             (
-                "a master that is away brings nobody back",
-                quiet(of(down(good()), good()), Some(0)),
+                "read-only while the master is down",
+                read_only(of(down(good()), good()), Some(0)),
                 None,
                 (None, vec![0]),
             ),
-            ("nobody waits for a slave", of(good(), old()), None, (Some((0, 1, Class::MemberLoss)), vec![])),
+            (
+                "a slave restarts without waiting",
+                of(good(), old()),
+                None,
+                (Some((0, 1, Class::MemberLoss)), vec![]),
+            ),
         ];
         for (name, group, since, expected) in cases {
-            assert_eq!(short(&[group, other()], &routes(since)), expected, "{name}");
+            assert_eq!(summary(&[group, other()], &routes(since)), expected, "{name}");
         }
     }
 
     #[test]
-    fn a_slave_that_every_message_waits_for_goes_like_a_master() {
+    fn slave_required_for_acks_restarts_like_a_master() {
         use Class::{MemberLoss, WritePause};
         let two = || Rules { acks: 2, ..rules() };
         let held = Waiting { reason: "AwaitingApproval", message: String::new(), blocked: true };
@@ -652,30 +664,30 @@ mod tests {
                 vec![0],
             ),
             (
-                "quiet until it is back",
-                vec![quiet(of(old(), down(good())), Some(0)), other()],
+                "read-only until it is back",
+                vec![read_only(of(old(), down(good())), Some(0)), other()],
                 two(),
                 None,
                 vec![0],
             ),
             (
                 "also when the master stays",
-                vec![quiet(of(good(), down(good())), Some(0)), other()],
+                vec![read_only(of(good(), down(good())), Some(0)), other()],
                 two(),
                 None,
                 vec![0],
             ),
             (
                 "then the master at once",
-                vec![quiet(of(old(), good()), Some(0)), other()],
+                vec![read_only(of(old(), good()), Some(0)), other()],
                 two(),
                 Some((0, 0, MemberLoss)),
                 vec![0],
             ),
-            ("and no longer", vec![quiet(of(good(), good()), Some(0)), other()], two(), None, vec![]),
+            ("and no longer", vec![read_only(of(good(), good()), Some(0)), other()], two(), None, vec![]),
             (
-                "nor while the master waits for a person",
-                vec![quiet(of(old(), good()), Some(0)), other()],
+                "nor while the master waits for approval",
+                vec![read_only(of(old(), good()), Some(0)), other()],
                 supervised(),
                 None,
                 vec![],
@@ -683,20 +695,20 @@ mod tests {
             ("alone it pauses writes", vec![of(old(), old())], two(), Some((0, 1, WritePause)), vec![]),
             (
                 "not while the only other group comes back",
-                vec![of(old(), old()), Group { returns: true, writable: false, ..other() }],
-                Rules { most_groups: 2, ..two() },
+                vec![of(old(), old()), Group { resuming: true, writable: false, ..other() }],
+                Rules { max_groups: 2, ..two() },
                 None,
                 vec![],
             ),
             (
-                "with a third member nobody waits for it",
+                "with a third member it is not required",
                 vec![group(0, vec![old(), old(), good()]), other()],
                 two(),
                 Some((0, 1, MemberLoss)),
                 vec![],
             ),
             (
-                "nobody sends to a group that goes or comes",
+                "a draining or joining group has no producers",
                 vec![Group { active: false, writable: false, ..of(old(), old()) }, other()],
                 two(),
                 Some((0, 1, MemberLoss)),
@@ -704,7 +716,7 @@ mod tests {
             ),
         ];
         for (name, groups, rules, restart, quiet) in cases {
-            assert_eq!(short(&groups, &rules), (restart, quiet), "{name}");
+            assert_eq!(summary(&groups, &rules), (restart, quiet), "{name}");
         }
     }
 }

@@ -6,13 +6,13 @@ use std::time::Duration;
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::{IdleGroups, ScaleInPolicy};
 
-use crate::facts::{Answer, DrainFacts};
+use crate::observed::{Observation, ObservedDrain};
 
 /// With policy `Force`: how long members have to confirm that they are read-only.
-const FORCED_WAITS: Duration = Duration::from_secs(60);
+const FORCED_DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Maximum number of topics and groups listed in a message.
-const NAMED: usize = 3;
+const MAX_LISTED_NAMES: usize = 3;
 
 /// The input of the drain decision.
 pub(crate) struct Drain<'a> {
@@ -28,10 +28,10 @@ pub(crate) struct Drain<'a> {
     /// Pod name of the first member that has not confirmed it.
     pub(crate) unconfirmed: String,
     /// Whether the `unconfirmed` member is ready but does not respond.
-    pub(crate) is_silent: bool,
+    pub(crate) is_unresponsive: bool,
     /// Whether the master's pod is ready.
     pub(crate) master_runs: bool,
-    pub(crate) found: Answer<&'a DrainFacts>,
+    pub(crate) observed: Observation<&'a ObservedDrain>,
     pub(crate) now: Timestamp,
 }
 
@@ -50,11 +50,11 @@ pub(crate) enum Progress {
 /// Decides whether the group can be removed.
 pub(crate) fn decide(drain: &Drain) -> Progress {
     let forced = drain.policy == ScaleInPolicy::Force;
-    let patience = if forced { drain.timeout.min(FORCED_WAITS) } else { drain.timeout };
-    let late = elapsed(drain.started, drain.now) > patience;
+    let timeout = if forced { drain.timeout.min(FORCED_DRAIN_TIMEOUT) } else { drain.timeout };
+    let late = elapsed(drain.started, drain.now) > timeout;
     let waiting = |reason, phase, message: String| Progress::Waiting { reason, phase, message };
-    let for_now = |reason, phase, text: &str, remedy: &str| match late {
-        true => waiting("TimedOut", phase, format!("{text}, after {}s: {remedy}", patience.as_secs())),
+    let until_timeout = |reason, phase, text: &str, remedy: &str| match late {
+        true => waiting("TimedOut", phase, format!("{text}, after {}s: {remedy}", timeout.as_secs())),
         false => waiting(reason, phase, text.to_owned()),
     };
     let Some(since) = drain.read_only_since else {
@@ -64,46 +64,49 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
             return Progress::Drained;
         }
         let remedy = format!(
-            "{} does not say that it refuses messages: start it, and let the operator reach port 5558 of its pod; scaleIn.policy Force gives up \
-             what is on a master that does not run",
+            "{} has not confirmed that it is read-only: start it, and let the operator reach port 5558 of its pod; scaleIn.policy Force discards \
+             the data of a master that does not run",
             drain.unconfirmed
         );
-        return match drain.is_silent {
-            true => {
-                for_now("ObservationFailed", "Requested", "a member does not answer the operator", &remedy)
-            }
-            false => for_now("Draining", "Requested", "its members are told to refuse messages", &remedy),
+        return match drain.is_unresponsive {
+            true => until_timeout(
+                "ObservationFailed",
+                "Requested",
+                "a member does not respond to the operator",
+                &remedy,
+            ),
+            false => until_timeout("Draining", "Requested", "its members are being made read-only", &remedy),
         };
     };
     if forced {
         return Progress::Drained;
     }
-    let Answer::Known(found) = drain.found else {
+    let Observation::Known(observed) = drain.observed else {
         let remedy = "start its master, and let the operator reach its port for clients; scaleIn.policy Force skips the whole \
                       drain: messages that nobody read stay behind or are deleted";
         let text = "what its consumers have read is not known yet";
-        return for_now("ObservationFailed", "WriteDisabled", text, remedy);
+        return until_timeout("ObservationFailed", "WriteDisabled", text, remedy);
     };
-    if let Some(topic) = found.order_configured.first() {
+    if let Some(topic) = observed.order_configured.first() {
         let text = format!(
             "the order configuration of topic {topic} names it, so producers of {topic} send to it; take it out with mqadmin \
              updateOrderConf"
         );
         return waiting("OrderedTopic", "WriteDisabled", text);
     }
-    if !found.routes_are_read_only {
-        let text = "a name server still leads producers to it, or does not answer";
+    if !observed.routes_are_read_only {
+        let text = "a name server still routes producers to it, or does not respond";
         let remedy = "start name servers that are not ready, and let the operator reach their ports";
-        return for_now("Draining", "WriteDisabled", text, remedy);
+        return until_timeout("Draining", "WriteDisabled", text, remedy);
     }
-    if found.remaining > 0 {
-        let text = format!("consumers have {} messages to read", found.remaining);
-        return match found.unread_ordered.first().filter(|_| !late) {
-            Some(topic) => waiting("OrderedTopic", "Draining", unread_ordered(topic, found)),
-            None => for_now("Draining", "Draining", &text, "start them"),
+    if observed.remaining > 0 {
+        let text = format!("consumers have {} messages to read", observed.remaining);
+        return match observed.unread_ordered.first().filter(|_| !late) {
+            Some(topic) => waiting("OrderedTopic", "Draining", unread_ordered(topic, observed)),
+            None => until_timeout("Draining", "Draining", &text, "start them"),
         };
     }
-    if let Some(idle) = found.idle.iter().find(|idle| !is_ignored(drain, idle.idle_for)) {
+    if let Some(idle) = observed.idle.iter().find(|idle| !is_ignored(drain, idle.idle_for)) {
         let text = format!(
             "consumer group {} has {} messages to read and no members; start one, delete the group, or set \
              scaleIn.idleGroups to Drop",
@@ -111,18 +114,18 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
         );
         return waiting("IdleGroup", "Draining", text);
     }
-    let only_here = &found.only_here;
-    let topics = only_here.topics.iter().map(|topic| format!("topic {topic}"));
+    let exclusive = &observed.exclusive;
+    let topics = exclusive.topics.iter().map(|topic| format!("topic {topic}"));
     let names: Vec<String> =
-        topics.chain(only_here.groups.iter().map(|group| format!("subscription group {group}"))).collect();
+        topics.chain(exclusive.groups.iter().map(|group| format!("subscription group {group}"))).collect();
     if !names.is_empty() {
         let text = format!(
             "{} topics and subscription groups are on no group that stays ({})",
             names.len(),
-            names.iter().take(NAMED).map(String::as_str).collect::<Vec<_>>().join(", ")
+            names.iter().take(MAX_LISTED_NAMES).map(String::as_str).collect::<Vec<_>>().join(", ")
         );
-        let remedy = "the operator's log says why they cannot be made there; make them with mqadmin, or delete them here";
-        return for_now("Draining", "Draining", &text, remedy);
+        let remedy = "the operator's log says why they cannot be created there; create them with mqadmin, or delete them here";
+        return until_timeout("Draining", "Draining", &text, remedy);
     }
     let passed = elapsed(since, drain.now);
     if passed < drain.min_time {
@@ -130,16 +133,17 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
         return waiting(
             "Draining",
             "Draining",
-            format!("everything is read; {left}s more for clients to look for routes"),
+            format!("everything is read; {left}s more for clients to refresh their routes"),
         );
     }
     Progress::Drained
 }
 
-/// Says what keeps the order: that of messages with one key is the order of one queue, and without this group they go to
-/// another one, where they may be read before those that are left here.
-fn unread_ordered(topic: &str, found: &DrainFacts) -> String {
-    let unread = found.idle.iter().map(|idle| idle.remaining).fold(found.remaining, u64::saturating_add);
+/// Explains how to preserve ordering. Messages with one key are ordered within one queue. Without this group, new ones
+/// go to another queue and may be read before those that remain here.
+fn unread_ordered(topic: &str, observed: &ObservedDrain) -> String {
+    let unread =
+        observed.idle.iter().map(|idle| idle.remaining).fold(observed.remaining, u64::saturating_add);
     format!(
         "topic {topic} is ordered and has messages to read: stop its producers until they are read, and the group goes by \
          itself; scaleIn.policy Force skips the whole drain: {unread} unread messages of all topics stay behind or are \
@@ -147,8 +151,8 @@ fn unread_ordered(topic: &str, found: &DrainFacts) -> String {
     )
 }
 
-fn is_ignored(drain: &Drain, idle_for: Answer<Duration>) -> bool {
-    let long_enough = matches!(idle_for, Answer::Known(time) if time >= drain.ignore_idle_after);
+fn is_ignored(drain: &Drain, idle_for: Observation<Duration>) -> bool {
+    let long_enough = matches!(idle_for, Observation::Known(time) if time >= drain.ignore_idle_after);
     drain.idle_groups == IdleGroups::Drop && !drain.ignore_idle_after.is_zero() && long_enough
 }
 
@@ -160,13 +164,13 @@ pub(crate) fn elapsed(from: Timestamp, to: Timestamp) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::facts::{IdleGroup, OnlyHere};
+    use crate::observed::{ExclusiveMetadata, IdleGroup};
 
     fn at(second: i64) -> Timestamp {
         Timestamp::from_second(1_900_000_000 + second).unwrap()
     }
 
-    fn drain(found: Answer<&DrainFacts>, now: i64) -> Drain<'_> {
+    fn drain(observed: Observation<&ObservedDrain>, now: i64) -> Drain<'_> {
         Drain {
             policy: ScaleInPolicy::Drain,
             idle_groups: IdleGroups::Block,
@@ -176,14 +180,14 @@ mod tests {
             started: at(0),
             read_only_since: Some(at(0)),
             unconfirmed: "b-0".to_owned(),
-            is_silent: false,
+            is_unresponsive: false,
             master_runs: true,
-            found,
+            observed,
             now: at(now),
         }
     }
 
-    fn short(progress: &Progress) -> (&'static str, &'static str) {
+    fn summary(progress: &Progress) -> (&'static str, &'static str) {
         match progress {
             Progress::Waiting { reason, phase, .. } => (reason, phase),
             Progress::Drained => ("Done", ""),
@@ -191,59 +195,63 @@ mod tests {
     }
 
     #[test]
-    fn a_group_goes_only_when_nothing_is_left_to_read() {
-        let empty = DrainFacts { routes_are_read_only: true, ..DrainFacts::default() };
-        let led_to = DrainFacts::default();
+    fn group_is_removed_only_when_nothing_is_left_to_read() {
+        let empty = ObservedDrain { routes_are_read_only: true, ..ObservedDrain::default() };
+        let routed = ObservedDrain::default();
         let topics = vec!["t".to_owned()];
-        let only_here = DrainFacts { only_here: OnlyHere { topics, ..OnlyHere::default() }, ..empty.clone() };
-        let full = DrainFacts { remaining: 5, ..empty.clone() };
-        let ordered = DrainFacts { unread_ordered: vec!["t".to_owned()], ..full.clone() };
-        let configured = DrainFacts { order_configured: vec!["t".to_owned()], ..empty.clone() };
-        let idle = |idle_for| DrainFacts {
+        let exclusive = ObservedDrain {
+            exclusive: ExclusiveMetadata { topics, ..ExclusiveMetadata::default() },
+            ..empty.clone()
+        };
+        let full = ObservedDrain { remaining: 5, ..empty.clone() };
+        let ordered = ObservedDrain { unread_ordered: vec!["t".to_owned()], ..full.clone() };
+        let configured = ObservedDrain { order_configured: vec!["t".to_owned()], ..empty.clone() };
+        let idle = |idle_for| ObservedDrain {
             idle: vec![IdleGroup { name: "g".to_owned(), remaining: 3, idle_for }],
             ..empty.clone()
         };
-        let (unknown, hour) = (idle(Answer::Unknown), idle(Answer::Known(Duration::from_secs(3_600))));
-        let drop = |found, after| Drain {
+        let (unknown, hour) =
+            (idle(Observation::Unknown), idle(Observation::Known(Duration::from_secs(3_600))));
+        let drop = |observed, after| Drain {
             idle_groups: IdleGroups::Drop,
             ignore_idle_after: Duration::from_secs(after),
-            ..drain(Answer::Known(found), 90)
+            ..drain(Observation::Known(observed), 90)
         };
         let forced = |now| Drain {
             policy: ScaleInPolicy::Force,
             read_only_since: None,
-            ..drain(Answer::Unknown, now)
+            ..drain(Observation::Unknown, now)
         };
         let cases = [
             (
                 "writes are on",
-                Drain { read_only_since: None, ..drain(Answer::Known(&empty), 90) },
+                Drain { read_only_since: None, ..drain(Observation::Known(&empty), 90) },
                 "Draining",
             ),
-            ("nothing is known", drain(Answer::Unknown, 90), "ObservationFailed"),
-            ("routes lead to it", drain(Answer::Known(&led_to), 90), "Draining"),
-            ("messages are left", drain(Answer::Known(&full), 90), "Draining"),
-            ("for too long", drain(Answer::Known(&full), 2_000), "TimedOut"),
-            ("order would break", drain(Answer::Known(&ordered), 90), "OrderedTopic"),
-            ("order would break for too long", drain(Answer::Known(&ordered), 2_000), "TimedOut"),
-            ("an order names it", drain(Answer::Known(&configured), 90), "OrderedTopic"),
-            ("an idle group", drain(Answer::Known(&hour), 90), "IdleGroup"),
+            ("nothing is known", drain(Observation::Unknown, 90), "ObservationFailed"),
+            ("routes lead to it", drain(Observation::Known(&routed), 90), "Draining"),
+            ("messages are left", drain(Observation::Known(&full), 90), "Draining"),
+            ("for too long", drain(Observation::Known(&full), 2_000), "TimedOut"),
+            ("order would break", drain(Observation::Known(&ordered), 90), "OrderedTopic"),
+            ("order would break for too long", drain(Observation::Known(&ordered), 2_000), "TimedOut"),
+            ("an order names it", drain(Observation::Known(&configured), 90), "OrderedTopic"),
+            ("an idle group", drain(Observation::Known(&hour), 90), "IdleGroup"),
             ("an idle group, too short", drop(&hour, 7_200), "IdleGroup"),
-            ("an idle group, nobody knows how long", drop(&unknown, 60), "IdleGroup"),
+            ("an idle group, for an unknown time", drop(&unknown, 60), "IdleGroup"),
             ("an idle group, 0s is never", drop(&hour, 0), "IdleGroup"),
             ("an idle group, long enough", drop(&hour, 60), "Done"),
-            ("nothing is known for too long", drain(Answer::Unknown, 2_000), "TimedOut"),
-            ("routes lead to it for too long", drain(Answer::Known(&led_to), 2_000), "TimedOut"),
+            ("nothing is known for too long", drain(Observation::Unknown, 2_000), "TimedOut"),
+            ("routes lead to it for too long", drain(Observation::Known(&routed), 2_000), "TimedOut"),
             (
                 "writes are on for too long",
-                Drain { read_only_since: None, ..drain(Answer::Known(&empty), 2_000) },
+                Drain { read_only_since: None, ..drain(Observation::Known(&empty), 2_000) },
                 "TimedOut",
             ),
-            ("a topic that no other group has", drain(Answer::Known(&only_here), 90), "Draining"),
-            ("for too long", drain(Answer::Known(&only_here), 2_000), "TimedOut"),
-            ("too early", drain(Answer::Known(&empty), 59), "Draining"),
-            ("empty", drain(Answer::Known(&empty), 60), "Done"),
-            ("forced", Drain { policy: ScaleInPolicy::Force, ..drain(Answer::Unknown, 0) }, "Done"),
+            ("a topic that no other group has", drain(Observation::Known(&exclusive), 90), "Draining"),
+            ("for too long", drain(Observation::Known(&exclusive), 2_000), "TimedOut"),
+            ("too early", drain(Observation::Known(&empty), 59), "Draining"),
+            ("empty", drain(Observation::Known(&empty), 60), "Done"),
+            ("forced", Drain { policy: ScaleInPolicy::Force, ..drain(Observation::Unknown, 0) }, "Done"),
             ("forced, but writes are on", forced(59), "Draining"),
             ("forced, and its master is silent", forced(61), "TimedOut"),
             ("forced, and its master does not run", Drain { master_runs: false, ..forced(59) }, "Draining"),
@@ -254,32 +262,32 @@ mod tests {
             ),
         ];
         for (name, drain, expected) in cases {
-            assert_eq!(short(&decide(&drain)).0, expected, "{name}");
+            assert_eq!(summary(&decide(&drain)).0, expected, "{name}");
         }
     }
 
     #[test]
-    fn what_waits_for_an_order_names_the_topic_the_way_out_and_what_force_gives_up() {
-        let idle = IdleGroup { name: "g".to_owned(), remaining: 3, idle_for: Answer::Unknown };
-        let unread = DrainFacts {
+    fn ordered_topic_message_names_topic_remedy_and_cost_of_force() {
+        let idle = IdleGroup { name: "g".to_owned(), remaining: 3, idle_for: Observation::Unknown };
+        let unread = ObservedDrain {
             routes_are_read_only: true,
             remaining: 5,
             idle: vec![idle],
             unread_ordered: vec!["orders".to_owned()],
-            ..DrainFacts::default()
+            ..ObservedDrain::default()
         };
-        let configured = DrainFacts { order_configured: vec!["orders".to_owned()], ..unread.clone() };
-        let said = |found| match decide(&drain(Answer::Known(found), 90)) {
+        let configured = ObservedDrain { order_configured: vec!["orders".to_owned()], ..unread.clone() };
+        let message_for = |observed| match decide(&drain(Observation::Known(observed), 90)) {
             Progress::Waiting { message, .. } => message,
             Progress::Drained => panic!("it waits"),
         };
         assert_eq!(
-            said(&unread),
+            message_for(&unread),
             "topic orders is ordered and has messages to read: stop its producers until they are read, and the group goes by \
              itself; scaleIn.policy Force skips the whole drain: 8 unread messages of all topics stay behind or are deleted"
         );
         assert_eq!(
-            said(&configured),
+            message_for(&configured),
             "the order configuration of topic orders names it, so producers of orders send to it; take it out with mqadmin \
              updateOrderConf"
         );

@@ -14,16 +14,23 @@ use crate::shape::{HIDDEN, READ_ONLY};
 use crate::step::Waiting;
 
 /// Whether the group can become active.
-pub(super) fn has_joined(desired: &Desired, seen: &Seen, group: u32) -> bool {
+pub(super) fn has_joined(desired: &Desired, members: &ObservedMembers, group: u32) -> bool {
     let time = desired.validated.times().read_only;
     let until =
-        permission_since(desired, seen, group, READ_ONLY).and_then(|since| since.checked_add(time).ok());
-    is_complete(desired, seen, group) && (time.is_zero() || until.is_some_and(|until| until <= desired.now))
+        permission_since(desired, members, group, READ_ONLY).and_then(|since| since.checked_add(time).ok());
+    is_complete(desired, members, group)
+        && (time.is_zero() || until.is_some_and(|until| until <= desired.now))
 }
 
-/// Returns its permission until then. Once readable it stays so: a topic that is new elsewhere must not restart the wait.
-pub(super) fn permission(desired: &Desired, seen: &Seen, group: u32, outcome: &mut Outcome) -> u8 {
-    if told_permission(desired, group) != Some(READ_ONLY) && !is_complete(desired, seen, group) {
+/// Returns the permission of a joining group. Once it is readable it stays readable, so that a new topic on another
+/// group does not restart the wait.
+pub(super) fn permission(
+    desired: &Desired,
+    members: &ObservedMembers,
+    group: u32,
+    outcome: &mut Outcome,
+) -> u8 {
+    if configured_permission(desired, group) != Some(READ_ONLY) && !is_complete(desired, members, group) {
         return HIDDEN;
     }
     let time = &desired.spec().brokers.scale_out.read_only_time;
@@ -35,9 +42,9 @@ pub(super) fn permission(desired: &Desired, seen: &Seen, group: u32, outcome: &m
 }
 
 /// Whether the group has all its members and topics, and runs with its live settings.
-fn is_complete(desired: &Desired, seen: &Seen, group: u32) -> bool {
-    let complete = !inherits(desired) || desired.facts.copies.get(&group) == Some(&Answer::Known(0));
+fn is_complete(desired: &Desired, members: &ObservedMembers, group: u32) -> bool {
+    let complete = !inherits(desired) || desired.observed.copies.get(&group) == Some(&Observation::Known(0));
     complete
-        && seen.groups.get(&group).is_some_and(|group| group.role.all_ready())
-        && is_confirmed(desired, seen, group)
+        && members.groups.get(&group).is_some_and(|group| group.workload.all_ready())
+        && is_confirmed(desired, members, group)
 }

@@ -6,44 +6,48 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::roll::{How, Roll};
+use super::rollout::{RestartMethod, RolloutDecision};
 use super::scale_in::elapsed;
 use crate::build::broker_services::{can_turn, turned_since};
 use crate::desired::Desired;
 use crate::seen::SeenGroup;
 
 /// Time for all nodes to apply a Service redirect. It includes a margin, because times are recorded in whole seconds.
-const NODES_FOLLOW: Duration = Duration::from_secs(3);
+const PROPAGATION_DELAY: Duration = Duration::from_secs(3);
 
 /// Returns the members whose Services are redirected, each mapped to the master's ordinal.
 pub(super) fn decide(
     desired: &Desired,
-    group: &SeenGroup,
-    index: u32,
-    members: u32,
-    roll: &Roll,
+    group: &ObservedGroup,
+    group_index: u32,
+    replicas: u32,
+    decision: &RolloutDecision,
 ) -> BTreeMap<u32, u32> {
-    let Some(master) = group.master().ordinal().filter(|_| desired.is_controlled(index)) else {
+    let Some(master) = group.master().ordinal().filter(|_| desired.is_controller_mode(group_index)) else {
         return BTreeMap::new();
     };
-    let restart = roll.restart.as_ref().filter(|restart| restart.group == index && restart.how == How::Evict);
-    let is_away = |ordinal: &u32| {
-        let pod = group.role.pods.get(ordinal);
-        pod.is_none_or(|pod| pod.terminating || (!pod.ready && !group.answers.contains_key(ordinal)))
-            || desired.is_missed(index, *ordinal)
+    let restart = decision
+        .restart
+        .as_ref()
+        .filter(|restart| restart.group == group_index && restart.method == RestartMethod::Evict);
+    let is_unavailable = |ordinal: &u32| {
+        let pod = group.workload.pods.get(ordinal);
+        pod.is_none_or(|pod| pod.terminating || (!pod.ready && !group.responses.contains_key(ordinal)))
+            || desired.is_unreachable(group_index, *ordinal)
             || restart.is_some_and(|restart| restart.ordinal == *ordinal)
     };
-    (0..members)
+    (0..replicas)
         .filter(|ordinal| *ordinal != master)
-        .filter(is_away)
+        .filter(is_unavailable)
         .map(|ordinal| (ordinal, master))
         .collect()
 }
 
-/// Whether new connections to a member's addresses reach the master by now.
-pub(super) fn has_turned(desired: &Desired, index: u32, ordinal: u32) -> bool {
-    desired.spec().listeners.iter().filter(|listener| can_turn(listener)).all(|listener| {
-        let since = turned_since(desired, &desired.names.broker_listener(index, ordinal, &listener.name));
-        since.is_some_and(|since| elapsed(since, desired.now) >= NODES_FOLLOW)
+/// Whether new connections to a member's addresses already reach the master.
+pub(super) fn is_redirected(desired: &Desired, group_index: u32, ordinal: u32) -> bool {
+    desired.spec().listeners.iter().filter(|listener| can_redirect(listener)).all(|listener| {
+        let since =
+            redirected_since(desired, &desired.names.broker_listener(group_index, ordinal, &listener.name));
+        since.is_some_and(|since| elapsed(since, desired.now) >= PROPAGATION_DELAY)
     })
 }

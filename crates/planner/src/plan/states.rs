@@ -28,10 +28,10 @@ pub(super) fn decide_groups(desired: &Desired, seen: &Seen, outcome: &mut Outcom
         wanted: brokers.groups.unsigned_abs(),
         remove: &brokers.remove,
         policy: brokers.scale_in.policy,
-        running: seen
+        running: members
             .groups
             .iter()
-            .filter(|(_, group)| group.role.set.is_some())
+            .filter(|(_, group)| group.workload.set.is_some())
             .map(|(index, _)| *index)
             .collect(),
         stored: seen.groups.iter().filter(|(_, group)| group.has_stored()).map(|(index, _)| *index).collect(),
@@ -63,16 +63,22 @@ pub(super) fn decide_groups(desired: &Desired, seen: &Seen, outcome: &mut Outcom
     }
 }
 
-pub(super) fn drain(desired: &Desired, seen: &Seen, group: u32, started: Option<Timestamp>) -> Progress {
+pub(super) fn drain(
+    desired: &Desired,
+    members: &ObservedMembers,
+    group: u32,
+    started: Option<Timestamp>,
+) -> Progress {
     let settings = &desired.spec().brokers.scale_in;
     let times = desired.validated.times();
-    // The master that the status names was asked; one that leads no more may lack messages.
-    let of_master = desired.facts.cluster.leader(group) == desired.leader(group);
-    let found = desired.facts.drains.get(&group).and_then(Answer::known).filter(|_| of_master);
-    let unconfirmed = unconfirmed(desired, seen, group, READ_ONLY);
-    let of_group = seen.groups.get(&group);
-    let is_ready = |ordinal| of_group.is_some_and(|group| group.role.is_ready(ordinal));
-    let answers = of_group.is_some_and(|group| group.answers.contains_key(&unconfirmed));
+    // The drain was measured on the master in the status. If that is not the current master, it may lack messages.
+    let is_from_master = desired.observed.cluster.master(group) == desired.master(group);
+    let observed =
+        desired.observed.drains.get(&group).and_then(Observation::known).filter(|_| is_from_master);
+    let unconfirmed = unconfirmed(desired, members, group, READ_ONLY);
+    let of_group = members.groups.get(&group);
+    let is_ready = |ordinal| of_group.is_some_and(|group| group.workload.is_ready(ordinal));
+    let responds = of_group.is_some_and(|group| group.responses.contains_key(&unconfirmed));
     scale_in::decide(&scale_in::Drain {
         policy: settings.policy,
         idle_groups: settings.idle_groups,
@@ -80,26 +86,28 @@ pub(super) fn drain(desired: &Desired, seen: &Seen, group: u32, started: Option<
         min_time: times.min_drain,
         timeout: times.drain_timeout,
         started: started.unwrap_or(desired.now),
-        read_only_since: permission_since(desired, seen, group, READ_ONLY),
+        read_only_since: permission_since(desired, members, group, READ_ONLY),
         unconfirmed: desired.names.broker(group, unconfirmed),
-        is_silent: is_ready(unconfirmed) && !answers,
-        master_runs: of_group.is_some_and(SeenGroup::master_may_be_ready),
-        found: found.map_or(Answer::Unknown, Answer::Known),
+        is_unresponsive: is_ready(unconfirmed) && !responds,
+        master_runs: of_group.is_some_and(ObservedGroup::master_may_be_ready),
+        observed: observed.map_or(Observation::Unknown, Observation::Known),
         now: desired.now,
     })
 }
 
-fn takes_messages(desired: &Desired, seen: &Seen, group: u32) -> bool {
-    told_permission(desired, group) == Some(READ_WRITE)
-        && seen
+fn is_writable(desired: &Desired, members: &ObservedMembers, group: u32) -> bool {
+    configured_permission(desired, group) == Some(READ_WRITE)
+        && members
             .groups
             .get(&group)
             .is_some_and(|group| group.master_is_ready() && group.has_permission(READ_WRITE))
 }
 
-pub(super) fn is_gone(desired: &Desired, seen: &Seen, group: u32) -> bool {
-    let keeps = desired.spec().brokers.storage.when_scaled == WhenScaled::Retain;
-    seen.groups.get(&group).is_none_or(|group| {
-        group.role.set.is_none() && group.role.pods.is_empty() && (keeps || group.claims.is_empty())
+pub(super) fn is_deleted(desired: &Desired, members: &ObservedMembers, group: u32) -> bool {
+    let retains_claims = desired.spec().brokers.storage.when_scaled == WhenScaled::Retain;
+    members.groups.get(&group).is_none_or(|group| {
+        group.workload.set.is_none()
+            && group.workload.pods.is_empty()
+            && (retains_claims || group.claims.is_empty())
     })
 }

@@ -19,34 +19,34 @@ use crate::shape::VolumeShape;
 use crate::step::Waiting;
 
 /// Interval for requesting a VolumeAttributesClass that Kubernetes ignored. It may have been upgraded since.
-const ASKED_AGAIN: Duration = Duration::from_secs(86_400);
+const ATTRIBUTES_RETRY_INTERVAL: Duration = Duration::from_secs(86_400);
 
 /// The planned changes to a group's volumes.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub(crate) struct Volumes {
     /// The volume claim template that the StatefulSet should currently have.
-    pub(crate) shape: VolumeShape,
+    pub(crate) template: VolumeTemplate,
     /// Merge patches, each with its PVC's name.
     pub(crate) patches: Vec<(String, Value)>,
     /// Unbound PVCs to delete, so that they are recreated from the new template.
-    pub(crate) anew: Vec<String>,
+    pub(crate) recreate_claims: Vec<String>,
     /// Whether the StatefulSet must be recreated.
-    pub(crate) remake: bool,
+    pub(crate) recreate_set: bool,
     pub(crate) waiting: Option<Waiting>,
 }
 
 /// A group's existing PVCs and the available StorageClasses.
-pub(crate) struct There<'a> {
-    claims: Vec<&'a ClaimFacts>,
+pub(crate) struct ExistingVolumes<'a> {
+    claims: Vec<&'a ObservedPvc>,
     /// `None` if the StorageClasses could not be read.
-    classes: Option<&'a BTreeMap<String, StorageClassFacts>>,
+    classes: Option<&'a BTreeMap<String, ObservedStorageClass>>,
 }
 
-impl<'a> There<'a> {
-    pub(crate) fn of(desired: &Desired<'a>, group: &SeenGroup<'a>) -> There<'a> {
-        There {
+impl<'a> ExistingVolumes<'a> {
+    pub(crate) fn of(desired: &Desired<'a>, group: &ObservedGroup<'a>) -> ExistingVolumes<'a> {
+        ExistingVolumes {
             claims: group.claims.values().copied().filter(|claim| !claim.deleting).collect(),
-            classes: desired.facts.storage_classes.known(),
+            classes: desired.observed.storage_classes.known(),
         }
     }
 
@@ -60,12 +60,12 @@ impl<'a> There<'a> {
         self.classes.is_some_and(|classes| !classes.values().any(|class| class.is_default))
     }
 
-    fn bound(&self) -> impl Iterator<Item = &'a ClaimFacts> {
+    fn bound(&self) -> impl Iterator<Item = &'a ObservedPvc> {
         self.claims.iter().copied().filter(|claim| !claim.unbound)
     }
 
     /// Whether a PVC has the desired StorageClass. If none is specified, any default class matches.
-    fn has_class(&self, claim: &ClaimFacts, wanted: Option<&String>) -> bool {
+    fn has_class(&self, claim: &ObservedPvc, wanted: Option<&String>) -> bool {
         let is_default = |class: &String| {
             let classes = self.classes.filter(|classes| classes.values().any(|class| class.is_default));
             classes.is_none_or(|classes| classes.get(class).is_some_and(|class| class.is_default))
@@ -79,83 +79,88 @@ impl<'a> There<'a> {
 
 /// Plans the volume changes of one group. `current` is `None` if its StatefulSet does not exist.
 pub(crate) fn decide(
-    wanted: &VolumeShape,
-    made: Option<VolumeShape>,
-    there: &There,
+    wanted: &VolumeTemplate,
+    current: Option<VolumeTemplate>,
+    existing: &ExistingVolumes,
     now: Timestamp,
 ) -> Volumes {
-    let keep =
-        |waiting| Volumes { shape: made.clone().unwrap_or(wanted.clone()), waiting, ..Volumes::default() };
+    let keep = |waiting| Volumes {
+        template: current.clone().unwrap_or(wanted.clone()),
+        waiting,
+        ..Volumes::default()
+    };
     let (Some(size), Some(bytes)) = (&wanted.size, bytes(wanted.size.as_deref())) else { return keep(None) };
-    if let Some(class) = class_that_cannot_grow(there, bytes) {
+    if let Some(class) = class_that_cannot_grow(existing, bytes) {
         let message = format!(
             "volumes of storage class {class} cannot grow; set its allowVolumeExpansion, or spec.brokers.storage.size \
              back to what it was"
         );
         return keep(Some(Waiting { reason: "ExpansionUnsupported", message, blocked: true }));
     }
-    let is_lower = made.as_ref().is_some_and(|made| self::bytes(made.size.as_deref()) > Some(bytes));
+    let is_lower = current.as_ref().is_some_and(|current| self::bytes(current.size.as_deref()) > Some(bytes));
     let mut patches = Vec::new();
-    for claim in there.bound() {
+    for claim in existing.bound() {
         let mut patch = json!({});
-        let asked = self::bytes(Some(&claim.requested)).unwrap_or(bytes);
-        if asked < bytes || (is_lower && asked > bytes && can_lower(claim, bytes)) {
+        let requested = self::bytes(Some(&claim.requested)).unwrap_or(bytes);
+        if requested < bytes || (is_lower && requested > bytes && can_lower(claim, bytes)) {
             patch["spec"]["resources"]["requests"]["storage"] = json!(size);
         }
         if let Some(class) =
-            wanted.attributes_class.as_ref().filter(|_| asks_for_attributes(claim, wanted, now))
+            wanted.attributes_class.as_ref().filter(|_| needs_attributes_patch(claim, wanted, now))
         {
             patch["spec"]["volumeAttributesClassName"] = json!(class);
-            patch["metadata"]["annotations"][ATTRIBUTES_ASKED] = json!(format!("{class} {now}"));
+            patch["metadata"]["annotations"][ATTRIBUTES_REQUESTED] = json!(format!("{class} {now}"));
         }
         if patch != json!({}) {
             patches.push((claim.name.clone(), patch));
         }
     }
-    let is_wrong = |claim: &&&ClaimFacts| {
+    let is_wrong = |claim: &&&ObservedPvc| {
         let same_size = self::bytes(Some(&claim.requested)) == Some(bytes);
-        claim.unbound && !(same_size && there.has_class(claim, wanted.storage_class.as_ref()))
+        claim.unbound && !(same_size && existing.has_class(claim, wanted.storage_class.as_ref()))
     };
-    let anew: Vec<String> = there.claims.iter().filter(is_wrong).map(|claim| claim.name.clone()).collect();
-    let same = |made: &VolumeShape| {
-        self::bytes(made.size.as_deref()) == Some(bytes)
-            && made.storage_class == wanted.storage_class
-            && (made.attributes_class == wanted.attributes_class
-                || there.bound().any(|claim| ignores_attributes(claim, wanted, now)))
+    let recreate_claims: Vec<String> =
+        existing.claims.iter().filter(is_wrong).map(|claim| claim.name.clone()).collect();
+    let same = |current: &VolumeTemplate| {
+        self::bytes(current.size.as_deref()) == Some(bytes)
+            && current.storage_class == wanted.storage_class
+            && (current.attributes_class == wanted.attributes_class
+                || existing.bound().any(|claim| ignores_attributes(claim, wanted, now)))
     };
-    match made {
+    match current {
         // Keep the existing notation of an equal size.
-        Some(made) if !patches.is_empty() || (anew.is_empty() && same(&made)) => {
-            Volumes { shape: made, patches, ..Volumes::default() }
+        Some(current) if !patches.is_empty() || (recreate_claims.is_empty() && same(&current)) => {
+            Volumes { template: current, patches, ..Volumes::default() }
         }
-        Some(_) => Volumes { shape: wanted.clone(), remake: true, ..Volumes::default() },
-        None => Volumes { shape: wanted.clone(), patches, anew, ..Volumes::default() },
+        Some(_) => Volumes { template: wanted.clone(), recreate_set: true, ..Volumes::default() },
+        None => Volumes { template: wanted.clone(), patches, recreate_claims, ..Volumes::default() },
     }
 }
 
 /// Returns the reason and message if the existing volumes do not allow a change.
-pub(crate) fn refusal(
-    wanted: &VolumeShape,
-    made: &VolumeShape,
-    there: &There,
+pub(crate) fn check_change(
+    wanted: &VolumeTemplate,
+    current: &VolumeTemplate,
+    existing: &ExistingVolumes,
 ) -> Option<(&'static str, String)> {
-    let held = |field, was: &Option<String>, asked: &Option<String>| {
-        Some(manifest::held_by_volumes(field, was.as_deref(), asked.as_deref())?.to_string())
+    let conflict = |field, was: &Option<String>, requested: &Option<String>| {
+        Some(manifest::volume_conflict(field, was.as_deref(), requested.as_deref())?.to_string())
     };
     let class = wanted.storage_class.as_ref();
-    if made.storage_class != wanted.storage_class && there.bound().any(|claim| !there.has_class(claim, class))
+    if current.storage_class != wanted.storage_class
+        && existing.bound().any(|claim| !existing.has_class(claim, class))
     {
-        let text = held("storageClassName", &made.storage_class, &wanted.storage_class)?;
+        let text = conflict("storageClassName", &current.storage_class, &wanted.storage_class)?;
         return Some(("InvalidSpec", text));
     }
-    let (before, size) = (bytes(made.size.as_deref())?, bytes(wanted.size.as_deref())?);
-    let holds = |claim: &&ClaimFacts| {
-        bytes(Some(&claim.requested)).is_some_and(|asked| asked > size) && !can_lower(claim, size)
+    let (before, size) = (bytes(current.size.as_deref())?, bytes(wanted.size.as_deref())?);
+    let blocks = |claim: &&ObservedPvc| {
+        bytes(Some(&claim.requested)).is_some_and(|requested| requested > size) && !can_lower(claim, size)
     };
-    let claim = there.bound().find(holds).filter(|_| before > size)?;
+    let claim = existing.bound().find(blocks).filter(|_| before > size)?;
     let has = claim.capacity.as_ref().filter(|has| bytes(Some(has)) < bytes(Some(&claim.requested)));
     let text = match has {
-        None => held("size", &made.size, &wanted.size)?,
+        None => conflict("size", &current.size, &wanted.size)?,
         // The PVC has a pending request for a larger size.
         Some(has) => format!(
             "spec.brokers.storage.size: {:?}: volume claim {} has {has}, and Kubernetes takes back what it could not get only \
@@ -168,36 +173,38 @@ pub(crate) fn refusal(
 }
 
 /// Whether Kubernetes allows lowering a PVC's request to `bytes`. The request must stay above the volume's capacity.
-fn can_lower(claim: &ClaimFacts, bytes: u64) -> bool {
+fn can_lower(claim: &ObservedPvc, bytes: u64) -> bool {
     self::bytes(claim.capacity.as_deref()).is_some_and(|has| has < bytes)
 }
 
-fn class_that_cannot_grow<'a>(there: &There<'a>, bytes: u64) -> Option<&'a String> {
-    let is_smaller = |claim: &&ClaimFacts| self::bytes(Some(&claim.requested)).is_some_and(|now| now < bytes);
-    let mut smaller = there.bound().filter(is_smaller);
+fn class_that_cannot_grow<'a>(existing: &ExistingVolumes<'a>, bytes: u64) -> Option<&'a String> {
+    let is_smaller =
+        |claim: &&ObservedPvc| self::bytes(Some(&claim.requested)).is_some_and(|now| now < bytes);
+    let mut smaller = existing.bound().filter(is_smaller);
     let class = smaller.find_map(|claim| claim.storage_class.as_ref())?;
-    there.classes?.get(class).is_some_and(|class| !class.can_expand).then_some(class)
+    existing.classes?.get(class).is_some_and(|class| !class.can_expand).then_some(class)
 }
 
-fn asks_for_attributes(claim: &ClaimFacts, wanted: &VolumeShape, now: Timestamp) -> bool {
+fn needs_attributes_patch(claim: &ObservedPvc, wanted: &VolumeTemplate, now: Timestamp) -> bool {
     wanted.attributes_class.is_some()
         && claim.attributes_class != wanted.attributes_class
         && !ignores_attributes(claim, wanted, now)
 }
 
-/// Whether Kubernetes was asked for an attributes class and has left the field out: the answer is a success.
-pub(crate) fn ignores_attributes(claim: &ClaimFacts, wanted: &VolumeShape, now: Timestamp) -> bool {
-    let asked = claim.annotations.get(ATTRIBUTES_ASKED).and_then(|asked| asked.split_once(' '));
-    let (Some((class, at)), Some(wanted)) = (asked, &wanted.attributes_class) else { return false };
-    let is_recent = at.parse::<Timestamp>().is_ok_and(|at| elapsed(at, now) < ASKED_AGAIN);
+/// Whether Kubernetes recently accepted a VolumeAttributesClass patch but silently dropped the field.
+pub(crate) fn ignores_attributes(claim: &ObservedPvc, wanted: &VolumeTemplate, now: Timestamp) -> bool {
+    let requested =
+        claim.annotations.get(ATTRIBUTES_REQUESTED).and_then(|requested| requested.split_once(' '));
+    let (Some((class, at)), Some(wanted)) = (requested, &wanted.attributes_class) else { return false };
+    let is_recent = at.parse::<Timestamp>().is_ok_and(|at| elapsed(at, now) < ATTRIBUTES_RETRY_INTERVAL);
     class == wanted && claim.attributes_class.as_ref() != Some(wanted) && is_recent
 }
 
 /// Returns the volume claim template of a StatefulSet.
-pub(crate) fn made(set: &Value) -> Option<VolumeShape> {
+pub(crate) fn current_template(set: &Value) -> Option<VolumeTemplate> {
     let claim = set.pointer("/spec/volumeClaimTemplates/0/spec")?;
     let text = |path: &str| claim.pointer(path).and_then(Value::as_str).map(str::to_owned);
-    Some(VolumeShape {
+    Some(VolumeTemplate {
         size: text("/resources/requests/storage"),
         storage_class: text("/storageClassName"),
         attributes_class: text("/volumeAttributesClassName"),
@@ -212,32 +219,32 @@ fn bytes(text: Option<&str>) -> Option<u64> {
 mod tests {
     use super::*;
 
-    fn shape(size: &str) -> VolumeShape {
-        VolumeShape { size: Some(size.to_owned()), ..VolumeShape::default() }
+    fn template(size: &str) -> VolumeTemplate {
+        VolumeTemplate { size: Some(size.to_owned()), ..VolumeTemplate::default() }
     }
 
-    fn of_class(class: Option<&str>) -> VolumeShape {
-        VolumeShape { storage_class: class.map(str::to_owned), ..shape("10Gi") }
+    fn of_class(class: Option<&str>) -> VolumeTemplate {
+        VolumeTemplate { storage_class: class.map(str::to_owned), ..template("10Gi") }
     }
 
     /// Returns a PVC with the given request and capacity.
-    fn claim(asks: &str, has: &str) -> ClaimFacts {
-        ClaimFacts {
+    fn claim(request: &str, has: &str) -> ObservedPvc {
+        ObservedPvc {
             name: "data-x".to_owned(),
-            requested: asks.to_owned(),
+            requested: request.to_owned(),
             capacity: Some(has.to_owned()),
             storage_class: Some("usual".to_owned()),
-            ..ClaimFacts::default()
+            ..ObservedPvc::default()
         }
     }
 
-    fn waits(asks: &str) -> ClaimFacts {
-        ClaimFacts { unbound: true, capacity: None, ..claim(asks, "") }
+    fn unbound_claim(request: &str) -> ObservedPvc {
+        ObservedPvc { unbound: true, capacity: None, ..claim(request, "") }
     }
 
-    fn classes(can_expand: bool) -> BTreeMap<String, StorageClassFacts> {
-        let usual = StorageClassFacts { can_expand, is_default: true };
-        let other = StorageClassFacts { can_expand, is_default: false };
+    fn classes(can_expand: bool) -> BTreeMap<String, ObservedStorageClass> {
+        let usual = ObservedStorageClass { can_expand, is_default: true };
+        let other = ObservedStorageClass { can_expand, is_default: false };
         BTreeMap::from([("usual".to_owned(), usual), ("other".to_owned(), other)])
     }
 
@@ -302,69 +309,90 @@ mod tests {
             (
                 "one that waits for a volume",
                 Some("5Gi"),
-                vec![waits("5Gi")],
+                vec![unbound_claim("5Gi")],
                 Some(&stays),
                 ("10Gi", 0, true, ""),
             ),
-            ("and has what it should", Some("10Gi"), vec![waits("10Gi")], None, ("10Gi", 0, false, "")),
+            (
+                "and has what it should",
+                Some("10Gi"),
+                vec![unbound_claim("10Gi")],
+                None,
+                ("10Gi", 0, false, ""),
+            ),
         ];
-        for (name, made, claims, classes, expected) in cases {
-            let there = There { claims: claims.iter().collect(), classes };
-            let found = decide(&shape("10Gi"), made.map(shape), &there, now());
+        for (name, current, claims, classes, expected) in cases {
+            let existing = ExistingVolumes { claims: claims.iter().collect(), classes };
+            let found = decide(&template("10Gi"), current.map(template), &existing, now());
             let waiting = found.waiting.map_or("", |waiting| waiting.reason);
-            let size = found.shape.size.unwrap();
-            assert_eq!((size.as_str(), found.patches.len(), found.remake, waiting), expected, "{name}");
+            let size = found.template.size.unwrap();
+            assert_eq!((size.as_str(), found.patches.len(), found.recreate_set, waiting), expected, "{name}");
         }
     }
 
     #[test]
-    fn claims_that_never_had_a_volume_are_made_again_while_their_set_is_away() {
+    fn unbound_pvcs_are_recreated_while_stateful_set_is_absent() {
         let known = classes(true);
-        let anew = |wanted: Option<&str>, class: &str| {
-            let claim = ClaimFacts { storage_class: Some(class.to_owned()), ..waits("10Gi") };
-            let there = There { claims: vec![&claim], classes: Some(&known) };
-            let with = decide(&of_class(wanted), Some(of_class(wanted)), &there, now());
-            let without = decide(&of_class(wanted), None, &there, now());
-            assert_eq!((with.anew.len(), with.remake), (0, !without.anew.is_empty()));
-            without.anew.len()
+        let recreate_claims = |wanted: Option<&str>, class: &str| {
+            let claim = ObservedPvc { storage_class: Some(class.to_owned()), ..unbound_claim("10Gi") };
+            let existing = ExistingVolumes { claims: vec![&claim], classes: Some(&known) };
+            let with = decide(&of_class(wanted), Some(of_class(wanted)), &existing, now());
+            let without = decide(&of_class(wanted), None, &existing, now());
+            assert_eq!(
+                (with.recreate_claims.len(), with.recreate_set),
+                (0, !without.recreate_claims.is_empty())
+            );
+            without.recreate_claims.len()
         };
-        assert_eq!(anew(Some("other"), "misspelt"), 1);
-        assert_eq!(anew(Some("other"), "other"), 0);
-        assert_eq!(anew(None, "misspelt"), 1);
-        assert_eq!(anew(None, "usual"), 0);
+        assert_eq!(recreate_claims(Some("other"), "misspelt"), 1);
+        assert_eq!(recreate_claims(Some("other"), "other"), 0);
+        assert_eq!(recreate_claims(None, "misspelt"), 1);
+        assert_eq!(recreate_claims(None, "usual"), 0);
     }
 
     #[test]
-    fn what_volumes_have_decides_whether_an_edit_can_be() {
+    fn existing_volumes_decide_whether_a_change_is_allowed() {
         let known = classes(true);
-        let refused = |made: VolumeShape, wanted: VolumeShape, claim: ClaimFacts| {
-            let there = There { claims: vec![&claim], classes: Some(&known) };
-            refusal(&wanted, &made, &there).map(|(_, text)| text).unwrap_or_default()
+        let rejected = |current: VolumeTemplate, wanted: VolumeTemplate, claim: ObservedPvc| {
+            let existing = ExistingVolumes { claims: vec![&claim], classes: Some(&known) };
+            check_change(&wanted, &current, &existing).map(|(_, text)| text).unwrap_or_default()
         };
         let cases = [
-            ("back to what volumes have", refused(shape("3Gi"), shape("1Gi"), claim("1Gi", "1Gi")), ""),
-            ("less than asked for in vain", refused(shape("1Pi"), shape("20Gi"), claim("1Pi", "10Gi")), ""),
-            ("not yet there", refused(shape("20Gi"), shape("10Gi"), waits("20Gi")), ""),
+            (
+                "back to what volumes have",
+                rejected(template("3Gi"), template("1Gi"), claim("1Gi", "1Gi")),
+                "",
+            ),
+            (
+                "less than a failed expansion",
+                rejected(template("1Pi"), template("20Gi"), claim("1Pi", "10Gi")),
+                "",
+            ),
+            ("not yet there", rejected(template("20Gi"), template("10Gi"), unbound_claim("20Gi")), ""),
             (
                 "smaller",
-                refused(shape("20Gi"), shape("10Gi"), claim("20Gi", "20Gi")),
+                rejected(template("20Gi"), template("10Gi"), claim("20Gi", "20Gi")),
                 "spec.brokers.storage.size: \"10Gi\": cannot shrink: volumes only grow; set it back to \"20Gi\"",
             ),
             (
                 "just what it has",
-                refused(shape("1Pi"), shape("10Gi"), claim("1Pi", "10Gi")),
-                "spec.brokers.storage.size: \"10Gi\": volume claim data-x has 10Gi, and Kubernetes takes back what it could \
-                 not get only to more than that; set it to more than 10Gi",
+                rejected(template("1Pi"), template("10Gi"), claim("1Pi", "10Gi")),
+                "spec.brokers.storage.size: \"10Gi\": volume claim data-x has 10Gi, and Kubernetes can lower a pending \
+                 expansion only to more than that; set it to more than 10Gi",
             ),
-            ("a misspelt class", refused(of_class(Some("fsat")), of_class(Some("fast")), waits("10Gi")), ""),
+            (
+                "a misspelt class",
+                rejected(of_class(Some("fsat")), of_class(Some("fast")), unbound_claim("10Gi")),
+                "",
+            ),
             (
                 "the same by its name",
-                refused(of_class(None), of_class(Some("usual")), claim("10Gi", "10Gi")),
+                rejected(of_class(None), of_class(Some("usual")), claim("10Gi", "10Gi")),
                 "",
             ),
             (
                 "another class",
-                refused(of_class(Some("usual")), of_class(Some("other")), claim("10Gi", "10Gi")),
+                rejected(of_class(Some("usual")), of_class(Some("other")), claim("10Gi", "10Gi")),
                 "spec.brokers.storage.storageClassName: \"other\": cannot change: volumes keep their class; set it back to \
                  \"usual\"",
             ),
@@ -375,22 +403,22 @@ mod tests {
     }
 
     #[test]
-    fn an_attributes_class_that_kubernetes_ignores_is_asked_for_once_a_day() {
-        let wanted = VolumeShape { attributes_class: Some("gold".to_owned()), ..shape("10Gi") };
+    fn ignored_attributes_class_is_retried_once_a_day() {
+        let wanted = VolumeTemplate { attributes_class: Some("gold".to_owned()), ..template("10Gi") };
         let mut known = claim("10Gi", "10Gi");
-        let asks = |claim: &ClaimFacts, at: &str| {
-            let there = There { claims: vec![claim], classes: None };
-            decide(&wanted, Some(shape("10Gi")), &there, at.parse().unwrap())
+        let request = |claim: &ObservedPvc, at: &str| {
+            let existing = ExistingVolumes { claims: vec![claim], classes: None };
+            decide(&wanted, Some(template("10Gi")), &existing, at.parse().unwrap())
         };
-        let asked = asks(&known, "2030-01-01T00:00:00Z");
-        assert_eq!(asked.patches[0].1["spec"], json!({ "volumeAttributesClassName": "gold" }));
+        let requested = request(&known, "2030-01-01T00:00:00Z");
+        assert_eq!(requested.patches[0].1["spec"], json!({ "volumeAttributesClassName": "gold" }));
         // The patch succeeded, but the field was dropped.
-        let note = asked.patches[0].1["metadata"]["annotations"][ATTRIBUTES_ASKED].as_str().unwrap();
-        known.annotations.insert(ATTRIBUTES_ASKED.to_owned(), note.to_owned());
-        let ignored = asks(&known, "2030-01-01T23:00:00Z");
-        assert_eq!((ignored.patches.len(), ignored.remake), (0, false));
-        assert_eq!(asks(&known, "2030-01-02T00:00:00Z").patches.len(), 1);
+        let note = requested.patches[0].1["metadata"]["annotations"][ATTRIBUTES_REQUESTED].as_str().unwrap();
+        known.annotations.insert(ATTRIBUTES_REQUESTED.to_owned(), note.to_owned());
+        let ignored = request(&known, "2030-01-01T23:00:00Z");
+        assert_eq!((ignored.patches.len(), ignored.recreate_set), (0, false));
+        assert_eq!(request(&known, "2030-01-02T00:00:00Z").patches.len(), 1);
         known.attributes_class = Some("gold".to_owned());
-        assert!(asks(&known, "2030-01-01T23:00:00Z").remake);
+        assert!(request(&known, "2030-01-01T23:00:00Z").recreate_set);
     }
 }

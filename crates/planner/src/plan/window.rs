@@ -9,7 +9,7 @@ use manifest::schedule::Schedule;
 use manifest::units::{DURATION_FORM, parse_duration};
 
 /// Upper limit of a window's duration.
-const LONGEST_MINUTES: u64 = 7 * 24 * 60;
+const MAX_WINDOW_MINUTES: u64 = 7 * 24 * 60;
 
 /// How far ahead to search for the next opening. Four years cover a schedule for February 29.
 const DAYS_AHEAD: usize = 4 * 366;
@@ -59,7 +59,7 @@ fn began_within(window: &RolloutWindow, now: Timestamp) -> Result<bool, String> 
     })?;
     let duration =
         parse_duration(&window.duration).ok_or_else(|| format!("{:?} {DURATION_FORM}", window.duration))?;
-    let minutes = duration.as_secs().div_ceil(60).min(LONGEST_MINUTES);
+    let minutes = duration.as_secs().div_ceil(60).min(MAX_WINDOW_MINUTES);
     let minute = now.as_second().div_euclid(60);
     let began = (0..minutes).any(|back| {
         let start = Timestamp::from_second((minute - i64::try_from(back).unwrap_or(0)) * 60);
@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_window_is_open_from_its_schedule_on_for_its_duration() {
+    fn window_is_open_from_scheduled_time_for_its_duration() {
         // A Tuesday.
         let cases = [
             ("0 2 * * *", "1h", "2030-01-01T02:00:00Z", Some(true)),
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn a_closed_window_says_when_the_next_one_opens() {
+    fn closed_window_reports_next_opening() {
         // A Tuesday.
         let now = "2030-01-01T03:30:20Z".parse().unwrap();
         let cases: [(&[&str], &str); 7] = [

@@ -6,14 +6,14 @@ use manifest::cluster::{AclPolicy, ClientAuth, Enforcement, TlsMode};
 use serde_json::{Value, json};
 
 use crate::access::{
-    CONSOLE_TLS, FOLDER, INNER_USERS, Keys, MEMBER, Posture, Record, SERVER, SUPER_USERS, VOLUME,
+    CONSOLE_TLS, INNER_USERS, Keys, MEMBER, MOUNT_PATH, Record, SERVER, SUPER_USERS, SecurityModes, VOLUME,
 };
 use crate::desired::Desired;
 use crate::names::INTERNAL;
 use crate::properties;
 
 /// The volume's name and mount path.
-pub(super) const MOUNT: (&str, &str) = (VOLUME, FOLDER);
+pub(super) const MOUNT: (&str, &str) = (VOLUME, MOUNT_PATH);
 /// Proxies and gateways share the TLS settings of this name.
 pub(super) const FRONTENDS: &str = "proxy";
 const ACL: &str = "acl.properties";
@@ -43,33 +43,33 @@ pub(super) fn settings(component: &str) -> [(String, String); 4] {
         ("superUserFile", SUPER_USERS),
         ("tls.config.file", &tls),
     ]
-    .map(|(key, file)| (key.to_owned(), format!("{FOLDER}/{file}")))
+    .map(|(key, file)| (key.to_owned(), format!("{MOUNT_PATH}/{file}")))
 }
 
 /// Returns the contents of all settings files, by Secret key.
 pub(crate) fn texts(desired: &Desired, record: &Record) -> BTreeMap<String, String> {
     let of_tls = ["broker", "controller", "namesrv", FRONTENDS]
         .map(|component| (tls_file(component), tls(desired, record, component)));
-    of_tls.into_iter().chain([(ACL.to_owned(), acl(&record.posture))]).collect()
+    of_tls.into_iter().chain([(ACL.to_owned(), acl(&record.modes))]).collect()
 }
 
 /// Whether the Secret's files, given by key, require TLS between members.
 pub fn requires_member_tls(files: &BTreeMap<String, String>) -> bool {
     let settings = files.get(&tls_file("broker")).and_then(|text| properties::read(text)).unwrap_or_default();
-    settings.get("tls.internal.mode").is_some_and(|mode| mode == word(TlsMode::Required))
+    settings.get("tls.internal.mode").is_some_and(|mode| mode == mode_name(TlsMode::Required))
 }
 
 fn tls_file(component: &str) -> String {
     format!("tls-{component}.properties")
 }
 
-fn acl(posture: &Posture) -> String {
-    let mode = match posture.acl {
+fn acl(security: &SecurityModes) -> String {
+    let mode = match security.acl {
         None => "off",
         Some(Enforcement::Report) => "report",
         Some(Enforcement::Enforce) => "enforce",
     };
-    let policy = match posture.default_policy {
+    let policy = match security.default_policy {
         AclPolicy::Deny => "deny",
         AclPolicy::Allow => "allow",
     };
@@ -77,30 +77,31 @@ fn acl(posture: &Posture) -> String {
 }
 
 fn tls(desired: &Desired, record: &Record, component: &str) -> String {
-    let posture = &record.posture;
+    let security = &record.modes;
     let mut settings = BTreeMap::from([("tls.revision".to_owned(), record.revision.to_string())]);
     let mut put = |key: &str, value: &str| drop(settings.insert(format!("tls.{key}"), value.to_owned()));
-    if posture.internal != TlsMode::Disabled {
+    if security.internal != TlsMode::Disabled {
         let Keys { certificate, key, authorities } = MEMBER;
-        put("internal.mode", word(posture.internal));
+        put("internal.mode", mode_name(security.internal));
         put("internal.certPath", certificate);
         put("internal.keyPath", key);
         put("internal.trustCertPath", authorities);
     }
-    if record.server.is_none() && posture.listeners.is_empty() {
+    if record.server.is_none() && security.listeners.is_empty() {
         return properties::text(&settings);
     }
-    put("server.mode", word(main_mode(desired, posture, component)));
+    put("server.mode", mode_name(main_mode(desired, security, component)));
     put("server.certPath", SERVER.certificate);
     put("server.keyPath", SERVER.key);
-    if posture.client_auth != ClientAuth::None {
-        let need = if posture.client_auth == ClientAuth::Required { "require" } else { "optional" };
+    if security.client_auth != ClientAuth::None {
+        let need = if security.client_auth == ClientAuth::Required { "require" } else { "optional" };
         put("server.need.client.auth", need);
         put("server.trustCertPath", SERVER.authorities);
     }
     let others =
         desired.spec().listeners.iter().map(|listener| &listener.name).filter(|name| *name != INTERNAL);
-    let modes: Vec<String> = others.map(|name| format!("{name}={}", word(posture.mode(name)))).collect();
+    let modes: Vec<String> =
+        others.map(|name| format!("{name}={}", mode_name(security.mode(name)))).collect();
     if component == "namesrv" && !modes.is_empty() {
         put("server.listenerModes", &modes.join(","));
     }
@@ -111,9 +112,9 @@ fn tls(desired: &Desired, record: &Record, component: &str) -> String {
 ///
 /// A broker's main port serves all listeners, and the Services of `Required` listeners target its TLS-only port. A
 /// proxy always accepts TLS, because gRPC clients use it by default.
-fn main_mode(desired: &Desired, posture: &Posture, component: &str) -> TlsMode {
-    let internal = posture.mode(INTERNAL);
-    let differ = || desired.spec().listeners.iter().any(|listener| posture.mode(&listener.name) != internal);
+fn main_mode(desired: &Desired, security: &SecurityModes, component: &str) -> TlsMode {
+    let internal = security.mode(INTERNAL);
+    let differ = || desired.spec().listeners.iter().any(|listener| security.mode(&listener.name) != internal);
     match component {
         "broker" if differ() => TlsMode::Permissive,
         FRONTENDS => internal.max(TlsMode::Permissive),
@@ -121,7 +122,7 @@ fn main_mode(desired: &Desired, posture: &Posture, component: &str) -> TlsMode {
     }
 }
 
-fn word(mode: TlsMode) -> &'static str {
+fn mode_name(mode: TlsMode) -> &'static str {
     match mode {
         TlsMode::Disabled => "disabled",
         TlsMode::Permissive => "permissive",

@@ -47,7 +47,7 @@ pub(crate) enum Missing {
 }
 
 /// Placeholder that a broker replaces with its own pod IP.
-pub(crate) const OWN_POD: &str = "{podIP}";
+pub(crate) const POD_IP_PLACEHOLDER: &str = "{podIP}";
 
 /// Returns the address that a broker registers for a listener.
 pub(crate) fn of_broker(
@@ -59,9 +59,9 @@ pub(crate) fn of_broker(
     let vars = Vars::of(desired, group, ordinal);
     let service = desired.names.broker_listener(group, ordinal, &listener.name);
     let listen = desired.ports(group).listen;
-    let pod = || desired.facts.pods.iter().find(|pod| pod.name == desired.names.broker(group, ordinal));
+    let pod = || desired.observed.pods.iter().find(|pod| pod.name == desired.names.broker(group, ordinal));
     let found = match listener.kind {
-        ListenerType::PodIP => Ok(Address { host: OWN_POD.to_owned(), port: listen }),
+        ListenerType::PodIP => Ok(Address { host: POD_IP_PLACEHOLDER.to_owned(), port: listen }),
         ListenerType::PodService => {
             let host = cluster_ip(desired, &service).or_else(|| lost_ip(desired, group, ordinal, listener));
             host.map(|host| Address { host, port: listener.port }).ok_or(Missing::NotYet)
@@ -82,7 +82,7 @@ pub(crate) fn of_broker(
 
 /// Returns the cluster IP of a Service.
 pub(crate) fn cluster_ip(desired: &Desired, service: &str) -> Option<String> {
-    let service = desired.facts.objects.get(&ObjectRef::new(Kind::Service, service))?;
+    let service = desired.observed.objects.get(&ObjectRef::new(Kind::Service, service))?;
     let address = service.json.pointer("/spec/clusterIP")?.as_str()?;
     (!service.foreign && !address.is_empty() && address != "None").then(|| address.to_owned())
 }
@@ -91,8 +91,8 @@ pub(crate) fn cluster_ip(desired: &Desired, service: &str) -> Option<String> {
 /// new Service requests it again.
 pub(crate) fn lost_ip(desired: &Desired, group: u32, ordinal: u32, listener: &Listener) -> Option<String> {
     let service = desired.names.broker_listener(group, ordinal, &listener.name);
-    let is_there = desired.facts.objects.contains_key(&ObjectRef::new(Kind::Service, service));
-    if is_there || listener.advertised.is_some() {
+    let exists = desired.observed.objects.contains_key(&ObjectRef::new(Kind::Service, service));
+    if exists || listener.advertised.is_some() {
         return None;
     }
     let live = live_config::observed(desired, group)?;
@@ -106,7 +106,7 @@ pub(crate) fn lost_ip(desired: &Desired, group: u32, ordinal: u32, listener: &Li
 /// Returns the IP or host name assigned to a load balancer.
 pub(crate) fn balancer_host(desired: &Desired, service: &str) -> Result<String, Missing> {
     let observed =
-        desired.facts.objects.get(&ObjectRef::new(Kind::Service, service)).ok_or(Missing::NotYet)?;
+        desired.observed.objects.get(&ObjectRef::new(Kind::Service, service)).ok_or(Missing::NotYet)?;
     let first = observed.json.pointer("/status/loadBalancer/ingress/0");
     let host = first.and_then(|first| first.get("ip").or_else(|| first.get("hostname"))?.as_str());
     host.map(str::to_owned).ok_or_else(|| Missing::Balancer { service: service.to_owned() })
@@ -115,11 +115,11 @@ pub(crate) fn balancer_host(desired: &Desired, service: &str) -> Result<String, 
 /// Returns the address of the pod's node and the Service's node port.
 pub(crate) fn node_port(
     desired: &Desired,
-    pod: Option<&PodFacts>,
+    pod: Option<&ObservedPod>,
     service: &str,
     listener: &Listener,
 ) -> Result<Address, Missing> {
-    let service = desired.facts.objects.get(&ObjectRef::new(Kind::Service, service));
+    let service = desired.observed.objects.get(&ObjectRef::new(Kind::Service, service));
     let port = service.and_then(|service| service.json.pointer("/spec/ports/0/nodePort")?.as_i64());
     let port = port.and_then(|port| i32::try_from(port).ok()).ok_or(Missing::NotYet)?;
     let (name, node) = node_of(desired, pod.ok_or(Missing::NotYet)?)?;
@@ -135,7 +135,7 @@ pub(crate) fn node_port(
 fn advertised(
     pattern: Option<&Advertised>,
     found: Result<Address, Missing>,
-    usual_port: i32,
+    default_port: i32,
     vars: &Vars,
 ) -> Result<Address, Missing> {
     let Some(pattern) = pattern else { return found };
@@ -150,7 +150,7 @@ fn advertised(
             let text = fill(template, vars)?;
             i32::from(text.parse::<NonZeroU16>().map_err(|_| Missing::Port(text))?.get())
         }
-        None => found.map_or(usual_port, |found| found.port),
+        None => found.map_or(default_port, |found| found.port),
     };
     Ok(Address { host, port })
 }
@@ -202,17 +202,17 @@ impl Vars {
 /// Expands a template. Fails if a placeholder that it uses has no value yet.
 pub(crate) fn fill(pattern: &str, vars: &Vars) -> Result<String, Missing> {
     let mut text = pattern.to_owned();
-    for (word, value) in &vars.values {
-        if text.contains(word) {
-            text = text.replace(word, value.as_ref().map_err(Clone::clone)?);
+    for (placeholder, value) in &vars.values {
+        if text.contains(placeholder) {
+            text = text.replace(placeholder, value.as_ref().map_err(Clone::clone)?);
         }
     }
     Ok(text)
 }
 
-fn node_of<'a>(desired: &'a Desired, pod: &'a PodFacts) -> Result<(&'a str, &'a NodeFacts), Missing> {
+fn node_of<'a>(desired: &'a Desired, pod: &'a ObservedPod) -> Result<(&'a str, &'a ObservedNode), Missing> {
     let name = pod.node.as_ref().ok_or(Missing::NotYet)?;
-    let node = desired.facts.nodes.known().ok_or(Missing::Nodes)?.get(name).ok_or(Missing::NotYet)?;
+    let node = desired.observed.nodes.known().ok_or(Missing::Nodes)?.get(name).ok_or(Missing::NotYet)?;
     Ok((name, node))
 }
 
@@ -221,7 +221,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_is_written_so_that_brokers_read_it_and_is_left_out_otherwise() {
+    fn advertised_address_is_parsable_by_brokers_or_omitted() {
         let address = |host: &str, port_template: &str, group: &str| {
             let vars = Vars { values: vec![("{group}", Ok(group.to_owned()))] };
             let pattern = Advertised {

@@ -19,14 +19,15 @@ use crate::object::{Kind, Object};
 use crate::seen::child;
 use crate::shape::Shape;
 
-pub(super) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
-    let mut objects = vec![all(desired)];
-    for (group, of_group) in &shape.groups {
-        for ordinal in 0..of_group.addressed {
+pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
+    let mut objects = vec![headless_service(desired)];
+    for (group, group_topology) in &topology.groups {
+        for ordinal in 0..group_topology.addressed {
             let listeners = desired.spec().listeners.iter();
-            let turned = of_group.turned.get(&ordinal).copied();
-            objects
-                .extend(listeners.filter_map(|listener| of_pod(desired, *group, ordinal, turned, listener)));
+            let redirect = group_topology.redirects.get(&ordinal).copied();
+            objects.extend(
+                listeners.filter_map(|listener| pod_service(desired, *group, ordinal, redirect, listener)),
+            );
         }
         if desired.spec().master_service.enabled {
             objects.push(master(desired, *group));
@@ -37,7 +38,7 @@ pub(super) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
 
 /// Returns the headless Service used for replication. Its ports are informational, because it resolves directly to
 /// pods.
-fn all(desired: &Desired) -> Object {
+fn headless_service(desired: &Desired) -> Object {
     let selector = desired.selector(Part::Brokers);
     let ports = desired.ports(0);
     let body =
@@ -46,20 +47,20 @@ fn all(desired: &Desired) -> Object {
 }
 
 /// Whether a listener's addresses can be redirected to another pod. Pod and node addresses cannot.
-pub(crate) fn can_turn(listener: &Listener) -> bool {
+pub(crate) fn can_redirect(listener: &Listener) -> bool {
     matches!(listener.kind, ListenerType::PodService | ListenerType::Template | ListenerType::LoadBalancer)
 }
 
 /// Returns when a Service was redirected, if it is.
-pub(crate) fn turned_since(desired: &Desired, service: &str) -> Option<Timestamp> {
-    live_config::time_of(&child(desired, Kind::Service, service)?.json, TURNED_SINCE)
+pub(crate) fn redirected_since(desired: &Desired, service: &str) -> Option<Timestamp> {
+    live_config::time_of(&child(desired, Kind::Service, service)?.json, REDIRECTED_SINCE)
 }
 
-fn of_pod(
+fn pod_service(
     desired: &Desired,
     group: u32,
     ordinal: u32,
-    turned: Option<u32>,
+    redirect: Option<u32>,
     listener: &Listener,
 ) -> Option<Object> {
     let ports = both_ports(desired, group, listener);
@@ -79,10 +80,10 @@ fn of_pod(
         }
         ListenerType::Template => cluster_ip(&selector, ports.to_vec(), true),
         ListenerType::NodePort => {
-            let own = listener.node_port.base.map(|base| {
+            let fixed = listener.node_port.base.map(|base| {
                 base + 10 * i32::try_from(group).unwrap_or(0) + i32::try_from(ordinal).unwrap_or(0)
             });
-            node_port(&selector, ports[0].clone(), own)
+            node_port(&selector, ports[0].clone(), fixed)
         }
         ListenerType::LoadBalancer => {
             let vars = Vars::of(desired, group, ordinal);
@@ -90,8 +91,9 @@ fn of_pod(
             balancer(&selector, ports.to_vec(), &listener.load_balancer)
         }
     };
-    if turned.is_some() {
-        annotations[TURNED_SINCE] = json!(turned_since(desired, &name).unwrap_or(desired.now).to_string());
+    if redirect.is_some() {
+        annotations[REDIRECTED_SINCE] =
+            json!(redirected_since(desired, &name).unwrap_or(desired.now).to_string());
     }
     Some(annotated(desired, part, Kind::Service, &name, annotations, body))
 }
@@ -101,7 +103,7 @@ fn master(desired: &Desired, group: u32) -> Object {
     let name = desired.names.master_service(group);
     let before =
         || ordinal_of(child(desired, Kind::Service, &name)?.json["spec"]["selector"][POD_NAME].as_str()?);
-    let master = desired.leader(group).ordinal().or_else(before).unwrap_or(0);
+    let master = desired.master(group).ordinal().or_else(before).unwrap_or(0);
     let Some(internal) = desired.internal() else {
         unreachable!("a validated manifest has a listener named {INTERNAL}")
     };
@@ -128,9 +130,9 @@ fn both_ports(desired: &Desired, group: u32, listener: &Listener) -> [Value; 2] 
 }
 
 /// Returns a NodePort Service that is reachable only on the pod's own node.
-pub(super) fn node_port(selector: &BTreeMap<String, String>, mut port: Value, own: Option<i32>) -> Value {
-    if let Some(own) = own {
-        port["nodePort"] = json!(own);
+pub(super) fn node_port(selector: &BTreeMap<String, String>, mut port: Value, fixed: Option<i32>) -> Value {
+    if let Some(fixed) = fixed {
+        port["nodePort"] = json!(fixed);
     }
     json!({ "spec": {
         "type": "NodePort",

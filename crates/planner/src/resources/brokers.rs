@@ -17,7 +17,7 @@ use crate::shape::{GroupShape, VolumeShape};
 /// A subdirectory, because the file system may have its own entries in the volume's root.
 const STORE: &str = "/data/store";
 
-pub(super) fn build(desired: &Desired, group: u32, shape: &GroupShape) -> Object {
+pub(super) fn build(desired: &Desired, group: u32, topology: &GroupTopology) -> Object {
     let spec = &desired.spec().brokers;
     let part = Part::Group(group);
     let template = template(desired, group);
@@ -28,7 +28,7 @@ pub(super) fn build(desired: &Desired, group: u32, shape: &GroupShape) -> Object
     let claim = (spec.storage.kind == StorageType::PersistentVolumeClaim)
         .then(|| claim_template(desired, part, access_mode, &shape.volume));
     let headless = desired.names.brokers_headless();
-    let body = stateful_set(desired, part, shape.replicas, &headless, template, claim);
+    let body = stateful_set(desired, part, topology.replicas, &headless, template, claim);
     object(desired, part, Kind::StatefulSet, &desired.names.group(group), body)
 }
 
@@ -40,7 +40,7 @@ pub(crate) fn template(desired: &Desired, group: u32) -> Value {
         desired,
         Pod {
             part: Part::Group(group),
-            annotations: if desired.is_controlled(group) { &[(CONTROLLED, "true")] } else { &[] },
+            annotations: if desired.is_controller_mode(group) { &[(CONTROLLER_MODE, "true")] } else { &[] },
             container: broker_container(desired, group),
             volumes: volumes(desired, group),
             grace_s: desired.validated.times().grace_period.as_secs(),
@@ -78,7 +78,7 @@ fn broker_container(desired: &Desired, group: u32) -> Value {
 
 /// Returns the arguments of a member with a store and live settings.
 pub(super) fn arguments() -> Vec<String> {
-    let file = |folder: &str| format!("/etc/gantry/{folder}/$(POD_NAME).properties");
+    let file = |dir: &str| format!("/etc/gantry/{dir}/$(POD_NAME).properties");
     vec![
         "run".to_owned(),
         format!("--config={}", file("static")),
@@ -93,7 +93,7 @@ pub(super) fn mounts() -> Vec<(&'static str, &'static str)> {
         (DATA, "/data"),
         ("static", "/etc/gantry/static"),
         ("live", "/etc/gantry/live"),
-        ("internal", INTERNAL_FOLDER),
+        ("internal", INTERNAL_DIR),
         access_files::MOUNT,
     ]
 }
@@ -114,11 +114,11 @@ fn volumes(desired: &Desired, group: u32) -> Vec<Value> {
     let mut volumes = settings_volumes(desired, &static_config, &desired.names.live_config(group));
     let storage = &desired.spec().brokers.storage;
     if storage.kind == StorageType::EmptyDir {
-        let mut folder = json!({});
+        let mut dir = json!({});
         if let Some(size) = &storage.size {
-            folder["sizeLimit"] = json!(size);
+            dir["sizeLimit"] = json!(size);
         }
-        volumes.push(json!({ "name": DATA, "emptyDir": folder }));
+        volumes.push(json!({ "name": DATA, "emptyDir": dir }));
     }
     volumes
 }
@@ -136,7 +136,7 @@ pub(super) fn claim_template(
         "metadata": {
             "name": DATA,
             "labels": desired.selector(part),
-            "annotations": { CLUSTER_UID: desired.facts.cluster.uid },
+            "annotations": { CLUSTER_UID: desired.observed.cluster.uid },
         },
         "spec": {
             "accessModes": [access_mode],

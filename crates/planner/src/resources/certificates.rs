@@ -15,15 +15,15 @@ use crate::seen::child;
 use crate::shape::Shape;
 
 /// Returns all known advertised hosts and Service names. Pod IPs are excluded, because they change with every restart.
-pub(crate) fn names(desired: &Desired, shape: &Shape) -> BTreeSet<String> {
+pub(crate) fn names(desired: &Desired, topology: &Topology) -> BTreeSet<String> {
     let names = &desired.names;
-    let name_servers = 0..shape.name_servers.addressed;
+    let name_servers = 0..topology.name_servers.addressed;
     let mut services: Vec<String> = name_servers.clone().map(|ordinal| names.name_server(ordinal)).collect();
     services.push(names.name_servers());
     let frontends = desired.spec().stateless_in_effect().filter(|spec| spec.role != Stateless::Console);
     services.extend(frontends.map(|spec| names.stateless(spec.role)));
     if desired.spec().master_service.enabled {
-        services.extend(shape.groups.keys().map(|group| names.master_service(*group)));
+        services.extend(topology.groups.keys().map(|group| names.master_service(*group)));
     }
     let mut hosts = BTreeSet::new();
     for service in services {
@@ -35,25 +35,25 @@ pub(crate) fn names(desired: &Desired, shape: &Shape) -> BTreeSet<String> {
     let headless = [names.name_servers_headless(), names.brokers_headless(), names.controllers_headless()];
     hosts.extend(headless.map(|service| names.pod_host("*", &service)));
     for (listener, port) in desired.listeners() {
-        let brokers = shape.groups.iter().flat_map(|(group, of_group)| {
-            (0..of_group.addressed).map(|ordinal| of_broker(desired, *group, ordinal, listener))
+        let brokers = topology.groups.iter().flat_map(|(group, group_topology)| {
+            (0..group_topology.addressed).map(|ordinal| of_broker(desired, *group, ordinal, listener))
         });
         let of_name_servers =
             name_servers.clone().map(|ordinal| endpoints::of_name_server(desired, ordinal, listener, port));
         hosts.extend(brokers.chain(of_name_servers).flatten().map(|address| address.host));
     }
-    hosts.retain(|host| host != OWN_POD && host.is_ascii());
+    hosts.retain(|host| host != POD_IP_PLACEHOLDER && host.is_ascii());
     hosts
 }
 
 /// Returns the Certificate, if cert-manager is the issuer and is installed.
-pub(super) fn build(desired: &Desired, shape: &Shape) -> Option<Object> {
-    let tls = desired.spec().tls.as_ref().filter(|_| desired.facts.operator.certificate_kind)?;
+pub(super) fn build(desired: &Desired, topology: &Topology) -> Option<Object> {
+    let tls = desired.spec().tls.as_ref().filter(|_| desired.observed.operator.certificate_kind)?;
     let issuer = tls.issuer.issuer_ref.as_ref()?;
     let name = desired.names.certificate();
-    let (wanted, asked) = (names(desired, shape), asked(desired, &name));
+    let (wanted, requested) = (names(desired, topology), requested_hosts(desired, &name));
     // A node's address is unknown while its pod restarts. Keep the old hosts to avoid reissuing the certificate twice.
-    let hosts = if wanted.is_subset(&asked) { asked } else { wanted };
+    let hosts = if wanted.is_subset(&requested) { requested } else { wanted };
     let (addresses, hosts): (Vec<String>, Vec<String>) =
         hosts.into_iter().partition(|host| host.parse::<IpAddr>().is_ok());
     let times = desired.validated.times();
@@ -71,7 +71,7 @@ pub(super) fn build(desired: &Desired, shape: &Shape) -> Option<Object> {
     Some(object(desired, Part::Cluster, Kind::Certificate, &name, body))
 }
 
-fn asked(desired: &Desired, name: &str) -> BTreeSet<String> {
+fn requested_hosts(desired: &Desired, name: &str) -> BTreeSet<String> {
     let Some(observed) = child(desired, Kind::Certificate, name) else { return BTreeSet::new() };
     let lists = ["dnsNames", "ipAddresses"].map(|field| observed.json["spec"][field].as_array());
     lists.into_iter().flatten().flatten().filter_map(|host| host.as_str().map(str::to_owned)).collect()

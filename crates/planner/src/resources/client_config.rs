@@ -14,8 +14,8 @@ use crate::shape::Shape;
 
 /// Builds the ConfigMap. `namesrvAddr` has DNS names, `namesrvAddr.ips` has IPs, and `namesrvAddr.<listener>` covers
 /// other listeners. TLS adds `ca.crt`, proxies add `endpoints`, and gateways add `mqtt` and `amqp`.
-pub(super) fn build(desired: &Desired, shape: &Shape) -> Object {
-    let found = endpoints::endpoints(desired, shape.name_servers.listed);
+pub(super) fn build(desired: &Desired, topology: &Topology) -> Object {
+    let found = endpoints::endpoints(desired, topology.name_servers.listed);
     let mut data = BTreeMap::from([("clusterName".to_owned(), desired.effective.cluster_name.clone())]);
     let mut put = |key: &str, value: Option<String>| {
         if let Some(value) = value.filter(|value| !value.is_empty()) {

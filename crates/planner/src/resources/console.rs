@@ -6,7 +6,7 @@ use serde_json::json;
 use super::access_files;
 use super::container::{self, Container};
 use super::stateless::{Workload, of_role};
-use crate::access::{CONSOLE_TLS, FOLDER};
+use crate::access::{CONSOLE_TLS, MOUNT_PATH};
 use crate::desired::Desired;
 use crate::documents::{OWNERS, record_name};
 use crate::names::{CONSOLE_LOGIN, CONSOLE_PASSWORD};
@@ -61,7 +61,7 @@ fn args(desired: &Desired, spec: &StatelessSpec, name_servers: &str) -> Vec<Stri
     let mut args = ["console", "-n", name_servers].map(str::to_owned).to_vec();
     args.push(format!("--listen=0.0.0.0:{}", PORT.1));
     args.push(format!("--owners-file={}/{OWNERS}", DOCUMENTS.1));
-    args.push(format!("--member-tls={FOLDER}/{CONSOLE_TLS}"));
+    args.push(format!("--member-tls={MOUNT_PATH}/{CONSOLE_TLS}"));
     // With access control, the console has no user of its own to sign sampling requests.
     args.extend((!desired.spec().acl.enabled).then(|| "--sample".to_owned()));
     let own = [

@@ -51,7 +51,7 @@ pub(super) fn build(desired: &Desired, container: &Container) -> Value {
             "capabilities": { "drop": ["ALL"] },
         },
         "volumeMounts": mounts
-            .map(|(name, folder)| json!({ "name": name, "mountPath": folder }))
+            .map(|(name, dir)| json!({ "name": name, "mountPath": dir }))
             .collect::<Vec<_>>(),
     });
     let Resources { requests, limits } = container.resources;
@@ -67,7 +67,7 @@ fn image(desired: &Desired, container: &Container) -> String {
     if let Some(image) = container.image {
         return image.to_owned();
     }
-    let prefix = desired.spec().image.prefix.as_ref().unwrap_or(&desired.facts.operator.image_prefix);
+    let prefix = desired.spec().image.prefix.as_ref().unwrap_or(&desired.observed.operator.image_prefix);
     // An image tag cannot contain the `+` of `+build`.
     let tag = desired.effective.version.replace('+', "_");
     match container.component {

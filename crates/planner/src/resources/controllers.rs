@@ -17,8 +17,8 @@ use crate::shape::Shape;
 /// Termination grace period. A controller has nothing to flush, because everything that it acknowledged is on disk.
 const GRACE_S: u64 = 30;
 
-pub(super) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
-    let (Some(spec), Some(shape)) = (desired.spec().controllers_in_effect(), &shape.controllers) else {
+pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
+    let (Some(spec), Some(topology)) = (desired.spec().controllers_in_effect(), &topology.controllers) else {
         return Vec::new();
     };
     let (part, names) = (Part::Controllers, &desired.names);
@@ -36,7 +36,7 @@ pub(super) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
     vec![
         object(desired, part, Kind::Service, &names.controllers_headless(), service),
         static_config::controllers(desired),
-        live_config::controllers(desired, shape),
+        live_config::controllers(desired, topology),
         object(desired, part, Kind::StatefulSet, &names.controllers(), set),
     ]
 }

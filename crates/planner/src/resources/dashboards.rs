@@ -9,7 +9,7 @@ use crate::hash::hash8;
 use crate::labels::Part;
 use crate::object::{Kind, Object};
 
-const DASHBOARD: &str = include_str!("../../../deploy/dashboards/gantry.json");
+const DASHBOARD: &str = include_str!("../../../../deploy/dashboards/gantry.json");
 /// The label that Grafana's sidecar watches by default.
 const LABEL: &str = "grafana_dashboard";
 
@@ -48,10 +48,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_dashboard_of_a_cluster_is_the_projects_with_its_own_name_and_choice() {
-        let made = dashboard("mq", "ns");
-        let mut made: Value = serde_json::from_str(&made).unwrap();
-        let variables = made["templating"]["list"].as_array_mut().unwrap();
+    fn dashboard_differs_only_in_uid_title_and_selection() {
+        let built = dashboard("mq", "ns");
+        let mut built: Value = serde_json::from_str(&built).unwrap();
+        let variables = built["templating"]["list"].as_array_mut().unwrap();
         let chosen: Vec<Value> = variables
             .iter_mut()
             .map(|variable| variable.as_object_mut().unwrap().remove("current").into())
@@ -60,12 +60,12 @@ mod tests {
             chosen,
             [json!(null), json!({ "text": "ns", "value": "ns" }), json!({ "text": "mq", "value": "mq" })]
         );
-        let uid = made["uid"].take();
-        assert!(uid.as_str().unwrap().len() <= 40 && made["title"] == "Gantry cluster ns/mq");
+        let uid = built["uid"].take();
+        assert!(uid.as_str().unwrap().len() <= 40 && built["title"] == "Gantry cluster ns/mq");
         let mut project: Value = serde_json::from_str(DASHBOARD).unwrap();
         project["uid"].take();
-        project["title"] = made["title"].clone();
-        assert_eq!(made, project);
+        project["title"] = built["title"].clone();
+        assert_eq!(built, project);
         assert!(!dashboard("mq", "other").contains(uid.as_str().unwrap()));
     }
 }

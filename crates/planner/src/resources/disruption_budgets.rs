@@ -12,7 +12,7 @@ use crate::labels::{GROUP, Part};
 use crate::object::{Kind, Object};
 use crate::shape::{HIDDEN, Shape};
 
-pub(super) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
+pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     if !desired.spec().pod_disruption_budget.enabled {
         return Vec::new();
     }
@@ -23,17 +23,17 @@ pub(super) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
     if desired.effective.name_servers.replicas > 1 {
         wanted.push((Part::NameServers, names.name_servers(), of(Part::NameServers)));
     }
-    let minority = shape.controllers.as_ref().map_or(0, |controllers| controllers.peers / 2);
+    let minority = topology.controllers.as_ref().map_or(0, |controllers| controllers.peers / 2);
     if minority > 0 {
         wanted.push((Part::Controllers, names.controllers(), of(Part::Controllers)));
     }
     let replicas = desired.replicas_per_group();
-    let groups = u32::try_from(shape.groups.len()).unwrap_or(u32::MAX);
+    let groups = u32::try_from(topology.groups.len()).unwrap_or(u32::MAX);
     if desired.spec().brokers.rollout.max_groups_in_parallel > 1 {
-        let each = shape.groups.keys().filter(|_| replicas > 1);
+        let each = topology.groups.keys().filter(|_| replicas > 1);
         wanted.extend(each.map(|group| (Part::Group(*group), names.group(*group), of(Part::Group(*group)))));
     } else if replicas.saturating_mul(groups) > 1 {
-        wanted.push((Part::Brokers, names.brokers(), all_that_serve(shape, of(Part::Brokers))));
+        wanted.push((Part::Brokers, names.brokers(), without_hidden_groups(topology, of(Part::Brokers))));
     }
     let budget = |(part, name, selector): (Part, String, Value)| {
         let body = json!({ "spec": {
@@ -48,8 +48,8 @@ pub(super) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
 
 /// Excludes hidden groups from the selector. A joining group may wait a long time for its volumes. It serves no clients
 /// yet, and must not block evictions.
-fn all_that_serve(shape: &Shape, mut selector: Value) -> Value {
-    let hidden = shape.groups.iter().filter(|(_, group)| group.permission == HIDDEN);
+fn without_hidden_groups(topology: &Topology, mut selector: Value) -> Value {
+    let hidden = topology.groups.iter().filter(|(_, group)| group.permission == HIDDEN);
     let hidden: Vec<String> = hidden.map(|(index, _)| index.to_string()).collect();
     if !hidden.is_empty() {
         selector["matchExpressions"] = json!([{ "key": GROUP, "operator": "NotIn", "values": hidden }]);
@@ -69,18 +69,18 @@ mod tests {
             "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: c }}\nspec: {{ version: 0.1.0, \
              nameServers: {{ replicas: 1 }}, brokers: {{ storage: {{ size: 1Gi }}, {brokers} }} }}\n"
         );
-        let (validated, facts) = (manifest::load(&text).unwrap(), Facts::default());
-        let desired = Desired::new(&validated, &facts, k8s_openapi::jiff::Timestamp::UNIX_EPOCH);
-        let mut shape = Shape::fresh(&desired);
-        if let Some(group) = hide.and_then(|group| shape.groups.get_mut(&group)) {
+        let (validated, observed) = (manifest::load(&text).unwrap(), Observed::default());
+        let desired = Desired::new(&validated, &observed, k8s_openapi::jiff::Timestamp::UNIX_EPOCH);
+        let mut topology = Topology::initial(&desired);
+        if let Some(group) = hide.and_then(|group| topology.groups.get_mut(&group)) {
             group.permission = HIDDEN;
         }
-        let made = build(&desired, &shape).into_iter();
-        made.map(|object| (object.reference.name, object.json["spec"]["selector"].clone())).collect()
+        let built = build(&desired, &topology).into_iter();
+        built.map(|object| (object.reference.name, object.json["spec"]["selector"].clone())).collect()
     }
 
     #[test]
-    fn a_drained_node_takes_one_broker_of_a_cluster_at_a_time_and_not_every_slave() {
+    fn budget_allows_one_broker_eviction_per_cluster() {
         let all = json!({ "matchLabels": { "gantry.rs/cluster": "c", "gantry.rs/component": "broker" } });
         assert_eq!(budgets("groups: 3", None), [("c-broker".to_owned(), all.clone())]);
         assert_eq!(budgets("groups: 2, replicasPerGroup: 1", None), [("c-broker".to_owned(), all.clone())]);

@@ -65,7 +65,7 @@ pub(crate) fn of_name_server(
 ) -> Result<Address, Missing> {
     let names = &desired.names;
     let service = names.name_server_listener(ordinal, &listener.name);
-    let pod = desired.facts.pods.iter().find(|pod| pod.name == names.name_server(ordinal));
+    let pod = desired.observed.pods.iter().find(|pod| pod.name == names.name_server(ordinal));
     let found = match listener.kind {
         ListenerType::NodePort => node_port(desired, pod, &service, listener)?,
         ListenerType::LoadBalancer => Address { host: balancer_host(desired, &service)?, port },

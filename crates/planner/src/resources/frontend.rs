@@ -29,7 +29,7 @@ const KEYS: [(&str, Port); 5] = [
 /// The shutdown phases with their defaults: first Services stop sending new connections, then open calls finish.
 const SHUTDOWN: [(&str, u64); 2] = [("shutdownDelayMillis", 5_000), ("shutdownTimeoutMillis", 30_000)];
 /// Margin that the termination grace period adds to the shutdown phases.
-const SPARE_S: u64 = 10;
+const GRACE_MARGIN_S: u64 = 10;
 
 pub(super) fn workload(
     desired: &Desired,
@@ -59,7 +59,7 @@ pub(super) fn workload(
             access_files::volume(desired),
         ],
         mounted: vec![config],
-        grace_s: shutdown_ms.div_ceil(1_000) + SPARE_S,
+        grace_s: shutdown_ms.div_ceil(1_000) + GRACE_MARGIN_S,
     }
 }
 
@@ -70,7 +70,7 @@ fn settings(
     name_servers: &str,
 ) -> BTreeMap<String, String> {
     let mut settings = BTreeMap::from(logging(desired));
-    SHUTDOWN.iter().for_each(|(key, usual)| put(&mut settings, key, usual));
+    SHUTDOWN.iter().for_each(|(key, default)| put(&mut settings, key, default));
     settings.extend(given.config.clone());
     settings.extend(access_files::settings(access_files::FRONTENDS));
     put(&mut settings, "bindAddress", "0.0.0.0");

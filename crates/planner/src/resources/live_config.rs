@@ -53,22 +53,27 @@ pub(crate) fn is_live(key: &str) -> bool {
 }
 
 /// Returns a group's live settings.
-pub(super) fn build(desired: &Desired, shape: &Shape, group: u32, of_group: &GroupShape) -> Object {
+pub(super) fn build(
+    desired: &Desired,
+    topology: &Topology,
+    group: u32,
+    group_topology: &GroupTopology,
+) -> Object {
     let name = desired.names.live_config(group);
     let observed = observed(desired, group);
-    let file = |ordinal| (desired.names.broker(group, ordinal), settings(desired, shape, group, ordinal));
-    let files: Files = (0..of_group.addressed).map(file).collect();
+    let file = |ordinal| (desired.names.broker(group, ordinal), settings(desired, topology, group, ordinal));
+    let files: Files = (0..group_topology.addressed).map(file).collect();
     let before = before(observed, &files);
     let annotations = json!({
-        PERMISSION_SINCE: since(desired, observed, PERMISSION_SINCE, same("brokerPermission", &files, &before)),
-        NAME_SERVERS_SINCE: since(desired, observed, NAME_SERVERS_SINCE, same("namesrvAddr", &files, &before)),
+        PERMISSION_CHANGED_AT: since(desired, observed, PERMISSION_CHANGED_AT, same("brokerPermission", &files, &before)),
+        NAME_SERVERS_CHANGED_AT: since(desired, observed, NAME_SERVERS_CHANGED_AT, same("namesrvAddr", &files, &before)),
     });
     let data = data(desired, files, &before);
     annotated(desired, Part::Group(group), Kind::ConfigMap, &name, annotations, json!({ "data": data }))
 }
 
 /// Returns the controllers' live settings, which are the same for all of them.
-pub(super) fn controllers(desired: &Desired, shape: &ControllersShape) -> Object {
+pub(super) fn controllers(desired: &Desired, topology: &ControllerTopology) -> Object {
     let (effective, name) = (&desired.effective, desired.names.controllers_live_config());
     let mut settings = effective
         .controllers
@@ -76,11 +81,12 @@ pub(super) fn controllers(desired: &Desired, shape: &ControllersShape) -> Object
         .map(|wanted| manifest::controller(effective, wanted))
         .unwrap_or_default();
     let mut put = |key: &str, value: String| settings.insert(key.to_owned(), value);
-    put("controllerPeers", controllers::addresses(desired, shape.peers));
+    put("controllerPeers", controllers::addresses(desired, topology.peers));
     put("logLevel", desired.spec().logging.level.as_str().to_owned());
-    put("minInSyncReplicas", shape.floor.to_string());
-    let files: Files =
-        (0..shape.addressed).map(|ordinal| (desired.names.controller(ordinal), settings.clone())).collect();
+    put("minInSyncReplicas", topology.min_in_sync_replicas.to_string());
+    let files: Files = (0..topology.addressed)
+        .map(|ordinal| (desired.names.controller(ordinal), settings.clone()))
+        .collect();
     let before = before(child(desired, Kind::ConfigMap, &name), &files);
     object(
         desired,
@@ -92,7 +98,7 @@ pub(super) fn controllers(desired: &Desired, shape: &ControllersShape) -> Object
 }
 
 /// Returns the stored files of the given pods. Other keys in the ConfigMap are ignored and left in place.
-fn before(observed: Option<&Observed>, files: &Files) -> Files {
+fn before(observed: Option<&ObservedObject>, files: &Files) -> Files {
     files.keys().filter_map(|pod| Some((pod.clone(), read(&observed?.json, pod)?))).collect()
 }
 
@@ -108,19 +114,19 @@ fn data(desired: &Desired, files: Files, before: &Files) -> BTreeMap<String, Str
 
 /// Returns `brokerRole` and `inSyncReplicas` for a group that has not migrated yet, since the manifest does not specify
 /// them any more. If its settings were deleted, it waits for all slaves, which is never weaker than before.
-fn of_former_mode(desired: &Desired, group: u32, members: u32) -> (String, String) {
-    let told = told(desired, group)
-        .and_then(|mut told| told.remove("brokerRole").zip(told.remove("inSyncReplicas")));
+fn fixed_mode_settings(desired: &Desired, group: u32, members: u32) -> (String, String) {
+    let stored = configured(desired, group)
+        .and_then(|mut stored| stored.remove("brokerRole").zip(stored.remove("inSyncReplicas")));
     let (role, acks) = if members > 1 { ("SYNC_MASTER", members) } else { ("ASYNC_MASTER", 1) };
-    told.unwrap_or_else(|| (role.to_owned(), acks.to_string()))
+    stored.unwrap_or_else(|| (role.to_owned(), acks.to_string()))
 }
 
-fn settings(desired: &Desired, shape: &Shape, group: u32, ordinal: u32) -> BTreeMap<String, String> {
+fn settings(desired: &Desired, topology: &Topology, group: u32, ordinal: u32) -> BTreeMap<String, String> {
     let mut settings = broker(desired, group, ordinal);
     settings.retain(|key, _| is_live(key));
     let mut put = |key: &str, value: String| settings.insert(key.to_owned(), value);
     put("logLevel", desired.spec().logging.level.as_str().to_owned());
-    put("namesrvAddr", endpoints::for_brokers(desired, shape.name_servers.listed));
+    put("namesrvAddr", endpoints::for_brokers(desired, topology.name_servers.listed));
     let name_servers = &desired.spec().name_servers;
     if !name_servers.external.is_empty() {
         put("externalNamesrvAddr", name_servers.external.join(";"));
@@ -131,14 +137,14 @@ fn settings(desired: &Desired, shape: &Shape, group: u32, ordinal: u32) -> BTree
     if name_servers.external_access == ExternalAccess::ReadWrite {
         put("externalPermission", READ_WRITE.to_string());
     }
-    if desired.is_to_migrate(group) {
-        let members = shape.groups.get(&group).map_or(1, |group| group.replicas);
-        let (role, acks) = of_former_mode(desired, group, members);
+    if desired.needs_migration(group) {
+        let members = topology.groups.get(&group).map_or(1, |group| group.replicas);
+        let (role, acks) = fixed_mode_settings(desired, group, members);
         put("inSyncReplicas", acks);
-        if Leader::FIXED.ordinal() == Some(ordinal) {
+        if GroupMaster::FIXED.ordinal() == Some(ordinal) {
             put("brokerRole", role);
         }
-    } else if let Some(of_controllers) = &shape.controllers {
+    } else if let Some(of_controllers) = &topology.controllers {
         put("controllerAddr", controllers::addresses(desired, of_controllers.addressed));
     }
     let mut listeners = Vec::new();
@@ -151,9 +157,9 @@ fn settings(desired: &Desired, shape: &Shape, group: u32, ordinal: u32) -> BTree
         listeners.push(format!("{}={address}", listener.name));
     }
     put("listeners", listeners.join(","));
-    if let Some(of_group) = shape.groups.get(&group) {
-        put("brokerPermission", of_group.permission.to_string());
-        if let Some(store) = of_group.stores.get(&ordinal) {
+    if let Some(group_topology) = topology.groups.get(&group) {
+        put("brokerPermission", group_topology.permission.to_string());
+        if let Some(store) = group_topology.stores.get(&ordinal) {
             put("expectedStoreId", store.clone());
         }
     }
@@ -167,7 +173,7 @@ pub(crate) fn observed<'a>(desired: &Desired<'a>, group: u32) -> Option<&'a Obse
 }
 
 /// Returns the stored live settings of member 0. Use it only for settings that all members of the group share.
-pub(crate) fn told(desired: &Desired, group: u32) -> Option<BTreeMap<String, String>> {
+pub(crate) fn configured(desired: &Desired, group: u32) -> Option<BTreeMap<String, String>> {
     read(&observed(desired, group)?.json, &desired.names.broker(group, 0))
 }
 
@@ -205,10 +211,10 @@ fn revision(desired: &Desired, files: &Files, before: &Files) -> u64 {
         with_revision.extend(old.map(|old| (REVISION.to_owned(), old.to_string())));
         before.get(pod) == Some(&with_revision)
     });
-    let taken_over = files.keys().filter_map(|pod| taken_over(desired, pod)).max();
+    let applied = files.keys().filter_map(|pod| applied_revision(desired, pod)).max();
     match old {
-        Some(old) if unchanged && taken_over.is_none_or(|taken_over| taken_over <= old) => old,
-        old => next_revision(old.max(taken_over), u64::try_from(desired.now.as_second()).unwrap_or(0)),
+        Some(old) if unchanged && applied.is_none_or(|applied| applied <= old) => old,
+        old => next_revision(old.max(applied), u64::try_from(desired.now.as_second()).unwrap_or(0)),
     }
 }
 
@@ -224,9 +230,9 @@ fn same(key: &str, files: &Files, before: &Files) -> bool {
     before.values().all(|file| file.get(key) == new)
 }
 
-fn since(desired: &Desired, observed: Option<&Observed>, annotation: &str, same: bool) -> String {
-    let noted = observed.and_then(|observed| time_of(&observed.json, annotation));
-    noted.filter(|_| same).unwrap_or(desired.now).to_string()
+fn since(desired: &Desired, observed: Option<&ObservedObject>, annotation: &str, same: bool) -> String {
+    let recorded = observed.and_then(|observed| time_of(&observed.json, annotation));
+    recorded.filter(|_| same).unwrap_or(desired.now).to_string()
 }
 
 #[cfg(test)]
@@ -234,7 +240,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_revision_is_never_less_than_the_one_before() {
+    fn revision_never_decreases() {
         let cases = [(None, 7), (Some(3), 7), (Some(7), 8), (Some(9), 10), (Some(u64::MAX), u64::MAX)];
         for (old, next) in cases {
             assert_eq!(next_revision(old, 7), next, "{old:?}");

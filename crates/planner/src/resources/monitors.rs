@@ -13,7 +13,7 @@ use crate::manual;
 use crate::object::{Kind, Object};
 
 pub(super) fn build(desired: &Desired) -> Vec<Object> {
-    if !desired.facts.operator.monitoring_kinds {
+    if !desired.observed.operator.monitoring_kinds {
         return Vec::new();
     }
     let monitoring = &desired.spec().monitoring;
@@ -57,7 +57,7 @@ const LATE_SECONDS: u32 = 60;
 const UNDECIDED_SECONDS: u32 = 600;
 
 /// Maximum normal number of master changes in 15 minutes. Draining all nodes moves the master once per member.
-const USUAL_ELECTIONS: u32 = 6;
+const MAX_NORMAL_ELECTIONS: u32 = 6;
 
 /// Returns the alert rules, based on kube-state-metrics and the members' own metrics.
 fn alerts(desired: &Desired) -> Value {
@@ -160,16 +160,18 @@ fn alerts(desired: &Desired) -> Value {
     let attention = |matcher: String| {
         format!("gantry_broker_attention{{namespace=\"{namespace}\",pod=~\"{brokers}\",{matcher}}} == 1")
     };
-    let names = faults::OF_BROKERS.map(|(reason, ..)| format!("Gantry{reason}"));
-    alerts.extend(faults::OF_BROKERS.iter().zip(&names).map(|((reason, severity, summary), name)| Alert {
-        name,
-        reason,
-        severity,
-        after: if *severity == "critical" { "0s" } else { "5m" },
-        expression: attention(format!("reason=\"{reason}\"")),
-        summary,
+    let names = faults::BROKER_FAULTS.map(|(reason, ..)| format!("Gantry{reason}"));
+    alerts.extend(faults::BROKER_FAULTS.iter().zip(&names).map(|((reason, severity, summary), name)| {
+        Alert {
+            name,
+            reason,
+            severity,
+            after: if *severity == "critical" { "0s" } else { "5m" },
+            expression: attention(format!("reason=\"{reason}\"")),
+            summary,
+        }
     }));
-    let known = [&faults::OF_BROKERS.map(|(reason, ..)| reason)[..], &faults::ADVISORY].concat().join("|");
+    let known = [&faults::BROKER_FAULTS.map(|(reason, ..)| reason)[..], &faults::ADVISORY].concat().join("|");
     alerts.push(Alert {
         name: "GantryBrokerFault",
         reason: faults::UNKNOWN,
@@ -178,7 +180,7 @@ fn alerts(desired: &Desired) -> Value {
         expression: attention(format!("reason!~\"{known}\"")),
         summary: "{{ $labels.pod }} reports {{ $labels.reason }}; see kubectl gantry explain",
     });
-    alerts.extend(of_access(desired));
+    alerts.extend(access_alerts(desired));
     let summary = format!("no name server of {namespace}/{cluster} is ready: clients find no routes");
     if !desired.spec().stopped {
         alerts.push(Alert {
@@ -194,18 +196,18 @@ fn alerts(desired: &Desired) -> Value {
         let pods_of = |role: &str| format!("{cluster}-{role}-[a-z0-9]+-[a-z0-9]{{5}}");
         if desired.spec().proxy.enabled {
             let pods = pods_of("proxy");
-            alerts.extend(of_proxies(namespace, &pods, &ready(&pods)));
+            alerts.extend(proxy_alerts(namespace, &pods, &ready(&pods)));
         }
         if desired.spec().gateway.enabled {
             let pods = pods_of("gateway");
-            alerts.extend(of_gateways(namespace, &pods, &ready(&pods)));
+            alerts.extend(gateway_alerts(namespace, &pods, &ready(&pods)));
         }
     }
     alerts.into_iter().map(|alert| alert.json(cluster)).collect()
 }
 
 /// Returns the alerts for TLS and access control, if the manifest enables them.
-fn of_access(desired: &Desired) -> Vec<Alert<'static>> {
+fn access_alerts(desired: &Desired) -> Vec<Alert<'static>> {
     let (cluster, namespace) = (&desired.names.cluster, &desired.names.namespace);
     let servers = Vec::from_iter(
         SERVERS.into_iter().filter(|role| *role != "gateway" || desired.spec().gateway.enabled),
@@ -222,7 +224,7 @@ fn of_access(desired: &Desired) -> Vec<Alert<'static>> {
         ),
         summary: "the {{ $labels.certificate }} certificate of {{ $labels.pod }} expires in {{ $value | humanizeDuration }}",
     });
-    let guessed = desired.spec().acl.enabled.then(|| Alert {
+    let wrong_signatures = desired.spec().acl.enabled.then(|| Alert {
         name: "GantryWrongSignatures",
         reason: "WrongSignatures",
         severity: "warning",
@@ -232,12 +234,12 @@ fn of_access(desired: &Desired) -> Vec<Alert<'static>> {
         ),
         summary: "requests keep coming with a wrong password",
     });
-    expiring.into_iter().chain(guessed).collect()
+    expiring.into_iter().chain(wrong_signatures).collect()
 }
 
 /// Returns the alerts based on controller metrics. Only the leader exports group metrics. `ready` covers controllers
 /// that are not running.
-fn of_failover(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 4] {
+fn failover_alerts(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 4] {
     let metric =
         |name: &str| format!("gantry_controller_{name}{{namespace=\"{namespace}\",pod=~\"{pods}\"}}");
     [
@@ -264,7 +266,7 @@ fn of_failover(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 4] 
             after: "0s",
             // Aggregate across controllers, because each exports the epoch only while it is the leader.
             expression: format!(
-                "max by (group) (max_over_time({0}[15m])) - min by (group) (min_over_time({0}[15m])) > {USUAL_ELECTIONS}",
+                "max by (group) (max_over_time({0}[15m])) - min by (group) (min_over_time({0}[15m])) > {MAX_NORMAL_ELECTIONS}",
                 metric("group_epoch")
             ),
             summary: "the master of {{ $labels.group }} changes again and again",
@@ -337,7 +339,7 @@ fn of_proxies(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 2] {
     ]
 }
 
-fn of_gateways(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 3] {
+fn gateway_alerts(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 3] {
     let metric = |name: &str, more: &str| {
         format!("gantry_gateway_{name}{{namespace=\"{namespace}\",pod=~\"{pods}\"{more}}}")
     };
@@ -384,7 +386,7 @@ struct Alert<'a> {
 
 impl Alert<'_> {
     fn json(self, cluster: &str) -> Value {
-        let reason = manual::reason(self.reason).expect("a test looks for every one");
+        let reason = reasons::reason(self.reason).expect("every alert's reason has a troubleshooting entry");
         json!({
             "alert": self.name,
             "expr": self.expression,

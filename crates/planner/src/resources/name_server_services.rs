@@ -22,7 +22,7 @@ use crate::labels::{CLUSTER, POD_NAME, Part};
 use crate::object::{Kind, Object};
 use crate::shape::Shape;
 
-pub(super) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
+pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     let all = desired.selector(Part::NameServers);
     let names = &desired.names;
     let make = |name: &str, body| object(desired, Part::NameServers, Kind::Service, name, body);
@@ -34,13 +34,13 @@ pub(super) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
         let selector = pod_selector(desired, ordinal);
         objects.push(make(&names.name_server(ordinal), cluster_ip(&selector, ports(desired), false)));
         let outside =
-            desired.listeners().filter_map(|(listener, port)| outside(desired, ordinal, listener, port));
+            desired.listeners().filter_map(|(listener, port)| external(desired, ordinal, listener, port));
         objects.extend(outside);
     }
     objects
 }
 
-fn outside(desired: &Desired, ordinal: u32, listener: &Listener, own_port: i32) -> Option<Object> {
+fn external(desired: &Desired, ordinal: u32, listener: &Listener, own_port: i32) -> Option<Object> {
     let name = desired.names.name_server_listener(ordinal, &listener.name);
     let selector = pod_selector(desired, ordinal);
     let port = port("remoting", own_port, own_port);

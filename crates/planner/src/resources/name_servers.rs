@@ -14,13 +14,13 @@ use crate::shape::Shape;
 const GRACE_S: u64 = 30;
 
 /// The cluster autoscaler does not remove nodes whose pods have local volumes, unless this annotation lists them.
-const MAY_GO: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes";
+const SAFE_TO_EVICT_VOLUMES: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes";
 
-pub(super) fn build(desired: &Desired, shape: &Shape) -> Object {
+pub(super) fn build(desired: &Desired, topology: &Topology) -> Object {
     let template = template(desired);
     let headless = desired.names.name_servers_headless();
     let body =
-        stateful_set(desired, Part::NameServers, shape.name_servers.replicas, &headless, template, None);
+        stateful_set(desired, Part::NameServers, topology.name_servers.replicas, &headless, template, None);
     object(desired, Part::NameServers, Kind::StatefulSet, &desired.names.name_servers(), body)
 }
 
@@ -46,7 +46,7 @@ pub(crate) fn template(desired: &Desired) -> Value {
         desired,
         Pod {
             part: Part::NameServers,
-            annotations: &[(MAY_GO, "data")],
+            annotations: &[(SAFE_TO_EVICT_VOLUMES, "data")],
             container,
             volumes: vec![
                 json!({ "name": "static", "configMap": { "name": static_config } }),

@@ -10,24 +10,25 @@ use crate::labels::Part;
 use crate::object::{Kind, Object};
 use crate::shape::Shape;
 
-pub(super) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
+pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     if !desired.spec().network_policy.enabled {
         return Vec::new();
     }
     let mut objects = vec![name_servers(desired)];
-    objects.extend(shape.controllers.as_ref().map(|_| controllers(desired)));
-    objects.extend(shape.groups.keys().map(|group| brokers(desired, *group)));
-    objects.extend(desired.spec().stateless_in_effect().map(|spec| of_stateless(desired, &spec)));
+    objects.extend(topology.controllers.as_ref().map(|_| controllers(desired)));
+    objects.extend(topology.groups.keys().map(|group| brokers(desired, *group)));
+    objects.extend(desired.spec().stateless_in_effect().map(|spec| stateless_policy(desired, &spec)));
     objects
 }
 
 /// Brokers, the operator and other name servers connect to the port of the `internal` listener.
 fn name_servers(desired: &Desired) -> Object {
     let pods = |part| json!({ "podSelector": { "matchLabels": desired.selector(part) } });
-    let ours = with_stateless(desired, vec![pods(Part::Brokers), pods(Part::NameServers), operator(desired)]);
+    let own_pods =
+        with_stateless(desired, vec![pods(Part::Brokers), pods(Part::NameServers), operator(desired)]);
     let mut rules: Vec<Value> = Vec::new();
     for (listener, port) in desired.listeners() {
-        let peers = peers(&listener.network_policy_peers, &ours);
+        let peers = peers(&listener.network_policy_peers, &own_pods);
         rules.push(rule(&[port], peers));
     }
     rules.push(rule(&[HEALTH], Vec::new()));
@@ -71,7 +72,7 @@ fn brokers(desired: &Desired, group: u32) -> Object {
 }
 
 /// A role without its own peers uses those of the `internal` listener, so that it cannot be used to bypass them.
-fn of_stateless(desired: &Desired, spec: &StatelessSpec) -> Object {
+fn stateless_policy(desired: &Desired, spec: &StatelessSpec) -> Object {
     let given = match (spec.network_policy_peers, desired.internal()) {
         ([], Some(listener)) => &listener.network_policy_peers,
         (own, _) => own,
@@ -82,21 +83,21 @@ fn of_stateless(desired: &Desired, spec: &StatelessSpec) -> Object {
 }
 
 /// Adds the pods of the cluster's stateless roles, which are clients too.
-fn with_stateless(desired: &Desired, mut ours: Vec<Value>) -> Vec<Value> {
+fn with_stateless(desired: &Desired, mut own_pods: Vec<Value>) -> Vec<Value> {
     let parts = desired.spec().stateless_in_effect().map(|spec| Part::Stateless(spec.role));
-    ours.extend(parts.map(|part| json!({ "podSelector": { "matchLabels": desired.selector(part) } })));
-    ours
+    own_pods.extend(parts.map(|part| json!({ "podSelector": { "matchLabels": desired.selector(part) } })));
+    own_pods
 }
 
-fn peers(given: &[manifest::cluster::Object], ours: &[Value]) -> Vec<Value> {
+fn peers(given: &[manifest::cluster::Object], own_pods: &[Value]) -> Vec<Value> {
     match given.is_empty() {
         true => Vec::new(),
-        false => given.iter().map(|peer| json!(peer)).chain(ours.iter().cloned()).collect(),
+        false => given.iter().map(|peer| json!(peer)).chain(own_pods.iter().cloned()).collect(),
     }
 }
 
 fn operator(desired: &Desired) -> Value {
-    let operator = &desired.facts.operator;
+    let operator = &desired.observed.operator;
     json!({
         "namespaceSelector": { "matchLabels": { "kubernetes.io/metadata.name": operator.namespace } },
         "podSelector": { "matchLabels": operator.pod_labels },

@@ -13,7 +13,7 @@ use crate::object::Kind;
 use crate::seen::child;
 
 /// The non-root user and group id of all containers.
-const NOBODY: i64 = 65_532;
+const NON_ROOT_ID: i64 = 65_532;
 
 /// The role-specific parts of a pod template.
 pub(super) struct Pod<'a> {
@@ -50,7 +50,7 @@ pub(super) fn build(desired: &Desired, pod: Pod) -> Value {
     }
     if desired.spec().user_ids == UserIds::Fixed {
         for id in ["runAsUser", "runAsGroup", "fsGroup"] {
-            spec["securityContext"][id] = json!(NOBODY);
+            spec["securityContext"][id] = json!(NON_ROOT_ID);
         }
     }
     let secrets = pull_secrets(desired);
@@ -83,9 +83,9 @@ pub(super) fn build(desired: &Desired, pod: Pod) -> Value {
 /// Removing the annotation from the cluster must not cause another restart, so the workload keeps its previous value. A
 /// StatefulSet that is being recreated takes the value from its newest pod.
 fn request_to_restart<'a>(desired: &Desired<'a>, part: Part) -> Option<&'a str> {
-    let facts = desired.facts;
-    if let Some(asked) = facts.cluster.annotations.get(RESTART) {
-        return Some(asked);
+    let observed = desired.observed;
+    if let Some(requested) = observed.cluster.annotations.get(RESTART) {
+        return Some(requested);
     }
     let (kind, set) = match part {
         Part::Group(group) => (Kind::StatefulSet, desired.names.group(group)),
@@ -97,8 +97,8 @@ fn request_to_restart<'a>(desired: &Desired<'a>, part: Part) -> Option<&'a str> 
         return set.json.pointer("/spec/template/metadata/annotations")?.get(RESTART)?.as_str();
     }
     let selector = desired.selector(part);
-    let of_part = |pod: &&PodFacts| selector.iter().all(|(key, value)| pod.labels.get(key) == Some(value));
-    let last = facts.pods.iter().filter(of_part).max_by_key(|pod| pod.created)?;
+    let of_part = |pod: &&ObservedPod| selector.iter().all(|(key, value)| pod.labels.get(key) == Some(value));
+    let last = observed.pods.iter().filter(of_part).max_by_key(|pod| pod.created)?;
     last.annotations.get(RESTART).map(String::as_str)
 }
 
@@ -111,6 +111,6 @@ fn pull_secrets(desired: &Desired) -> Vec<Value> {
     let named = &desired.spec().image.pull_secrets;
     match named.is_empty() {
         false => named.iter().map(|secret| json!({ "name": secret.name })).collect(),
-        true => desired.facts.operator.pull_secrets.iter().map(|name| json!({ "name": name })).collect(),
+        true => desired.observed.operator.pull_secrets.iter().map(|name| json!({ "name": name })).collect(),
     }
 }

@@ -8,7 +8,7 @@ use crate::labels::Part;
 
 const HOST: &str = "kubernetes.io/hostname";
 /// Anti-affinity weight against brokers of any group. Members of the same group have weight 100.
-const AMONG_ALL: i32 = 50;
+const ALL_BROKERS_WEIGHT: i32 = 50;
 const ZONE: &str = "topology.kubernetes.io/zone";
 
 /// Adds all scheduling fields to a pod spec.
@@ -61,7 +61,7 @@ fn affinity(desired: &Desired, part: Part, scheduling: &Scheduling, selector: &V
     if matches!(part, Part::Group(_)) && scheduling.anti_affinity != Spread::Disabled {
         // Otherwise the slaves of all groups could be scheduled on one node.
         let all = json!({ "labelSelector": { "matchLabels": desired.selector(Part::Brokers) }, "topologyKey": HOST });
-        let term = json!({ "weight": AMONG_ALL, "podAffinityTerm": all });
+        let term = json!({ "weight": ALL_BROKERS_WEIGHT, "podAffinityTerm": all });
         push(&mut affinity, "podAntiAffinity", "preferredDuringSchedulingIgnoredDuringExecution", term);
     }
     let zones = zones(part, &scheduling.zones);
@@ -75,8 +75,8 @@ fn affinity(desired: &Desired, part: Part, scheduling: &Scheduling, selector: &V
 fn zones(part: Part, zones: &[String]) -> Vec<String> {
     match part {
         Part::Group(group) if !zones.is_empty() => {
-            let place = usize::try_from(group).unwrap_or(0) % zones.len();
-            vec![zones[place].clone()]
+            let index = usize::try_from(group).unwrap_or(0) % zones.len();
+            vec![zones[index].clone()]
         }
         _ => zones.to_vec(),
     }

@@ -13,13 +13,13 @@ pub(super) fn port(name: &str, port: i32, target: i32) -> Value {
 pub(super) fn cluster_ip(
     selector: &BTreeMap<String, String>,
     ports: Vec<Value>,
-    not_ready_too: bool,
+    publish_not_ready: bool,
 ) -> Value {
     json!({ "spec": {
         "type": "ClusterIP",
         "selector": selector,
         "ports": ports,
-        "publishNotReadyAddresses": not_ready_too,
+        "publishNotReadyAddresses": publish_not_ready,
     } })
 }
 

@@ -24,11 +24,11 @@ pub(super) struct Workload {
     pub(super) grace_s: u64,
 }
 
-pub(super) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
+pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     let mut objects = Vec::new();
     for spec in desired.spec().stateless_in_effect() {
         let name_servers =
-            endpoints::endpoints(desired, shape.name_servers.listed).name_servers.unwrap_or_default();
+            endpoints::endpoints(desired, topology.name_servers.listed).name_servers.unwrap_or_default();
         let mut workload = match spec.role {
             Stateless::Proxy => frontend::workload(desired, &spec, &desired.spec().proxy, &name_servers),
             Stateless::Gateway => frontend::workload(desired, &spec, &desired.spec().gateway, &name_servers),
@@ -119,14 +119,14 @@ fn replicas(desired: &Desired, spec: &StatelessSpec) -> i64 {
 }
 
 fn budget(desired: &Desired, spec: &StatelessSpec) -> Option<Object> {
-    let most = spec.autoscaling.map_or(spec.replicas, |autoscaling| autoscaling.max);
+    let max_replicas = spec.autoscaling.map_or(spec.replicas, |autoscaling| autoscaling.max);
     let body = json!({ "spec": {
         "maxUnavailable": 1,
         // An unready pod holds no state that a node drain should wait for.
         "unhealthyPodEvictionPolicy": "AlwaysAllow",
         "selector": { "matchLabels": desired.selector(Part::Stateless(spec.role)) },
     } });
-    let wanted = desired.spec().pod_disruption_budget.enabled && most > 1;
+    let wanted = desired.spec().pod_disruption_budget.enabled && max_replicas > 1;
     wanted.then(|| of_role(desired, spec.role, Kind::PodDisruptionBudget, body))
 }
 

@@ -19,11 +19,11 @@ use crate::names::INTERNAL;
 use crate::object::{Kind, Object};
 use crate::properties;
 
-const MOST_MEMBERS: u32 = 5;
-const MOST_CONTROLLERS: u32 = 5;
-const MOST_NAME_SERVERS: u32 = 9;
+const MAX_MEMBERS: u32 = 5;
+const MAX_CONTROLLERS: u32 = 5;
+const MAX_NAME_SERVERS: u32 = 9;
 /// Where the internal secret is mounted.
-pub(super) const INTERNAL_FOLDER: &str = "/etc/gantry/internal";
+pub(super) const INTERNAL_DIR: &str = "/etc/gantry/internal";
 
 /// Returns the name servers' settings. They have no live settings, because restarting them one at a time does not
 /// affect clients.
@@ -34,7 +34,7 @@ pub(crate) fn name_servers(desired: &Desired) -> Object {
         .map(|(listener, port)| format!("{}={port}", listener.name))
         .collect();
     let warm_up = desired.validated.times().warm_up;
-    let files = (0..MOST_NAME_SERVERS).map(|ordinal| {
+    let files = (0..MAX_NAME_SERVERS).map(|ordinal| {
         let mut settings = desired.effective.name_servers.config.clone();
         settings.extend(logging(desired));
         settings.extend(access_files::settings("namesrv"));
@@ -54,11 +54,11 @@ pub(crate) fn name_servers(desired: &Desired) -> Object {
 
 /// Returns the settings of all controllers that are not live.
 pub(super) fn controllers(desired: &Desired) -> Object {
-    let files = (0..MOST_CONTROLLERS).map(|ordinal| {
+    let files = (0..MAX_CONTROLLERS).map(|ordinal| {
         let mut settings = BTreeMap::from(logging(desired));
         settings.extend(access_files::settings("controller"));
         put(&mut settings, "adminPort", ADMIN);
-        put(&mut settings, "adminTokenFile", format!("{INTERNAL_FOLDER}/token"));
+        put(&mut settings, "adminTokenFile", format!("{INTERNAL_DIR}/token"));
         put(&mut settings, "bindAddress", "0.0.0.0");
         put(&mut settings, "brokerClusterName", &desired.effective.cluster_name);
         put(&mut settings, "controllerAddress", controllers::address(desired, ordinal));
@@ -73,16 +73,16 @@ pub(super) fn controllers(desired: &Desired) -> Object {
 pub(crate) fn group(desired: &Desired, group: u32) -> Object {
     let ports = desired.ports(group);
     let names = &desired.names;
-    let fixed_master = Leader::FIXED.ordinal().filter(|_| !desired.is_controlled(group));
-    let files = (0..MOST_MEMBERS).map(|ordinal| {
+    let fixed_master = GroupMaster::FIXED.ordinal().filter(|_| !desired.is_controller_mode(group));
+    let files = (0..MAX_MEMBERS).map(|ordinal| {
         let mut settings = broker(desired, group, ordinal);
         settings.retain(|key, _| !is_live(key));
         settings.extend(logging(desired));
         if !settings.contains_key("drainTimeoutMillis") {
-            put(&mut settings, "drainTimeoutMillis", usual_drain_ms(desired));
+            put(&mut settings, "drainTimeoutMillis", default_drain_ms(desired));
         }
         put(&mut settings, "adminPort", ports.admin);
-        put(&mut settings, "adminTokenFile", format!("{INTERNAL_FOLDER}/token"));
+        put(&mut settings, "adminTokenFile", format!("{INTERNAL_DIR}/token"));
         put(&mut settings, "bindAddress", "0.0.0.0");
         put(&mut settings, "haListenPort", ports.ha);
         put(&mut settings, "healthPort", ports.health);
@@ -91,7 +91,7 @@ pub(crate) fn group(desired: &Desired, group: u32) -> Object {
         if let Some(port) = desired.secure_port(group) {
             put(&mut settings, "secureListenPort", port);
         }
-        if let Some(bytes) = space(desired) {
+        if let Some(bytes) = store_size_limit(desired) {
             put(&mut settings, "storeSpaceBytes", bytes);
         }
         if let Some(master) = fixed_master.filter(|master| *master != ordinal) {
@@ -106,13 +106,13 @@ pub(crate) fn group(desired: &Desired, group: u32) -> Object {
 /// Returns the broker settings that are derived from the manifest.
 pub(super) fn broker(desired: &Desired, group: u32, ordinal: u32) -> BTreeMap<String, String> {
     let name = manifest::group_name(desired.validated, group);
-    let role = Leader::FIXED.role_of(ordinal).filter(|_| !desired.is_controlled(group));
+    let role = GroupMaster::FIXED.role_of(ordinal).filter(|_| !desired.is_controller_mode(group));
     manifest::broker(&desired.effective, &name, ordinal, role)
 }
 
 /// Returns the size limit of a store on an `emptyDir` volume. Exceeding it evicts the pod and loses all messages, and
 /// the file system does not report the limit.
-fn space(desired: &Desired) -> Option<u64> {
+fn store_size_limit(desired: &Desired) -> Option<u64> {
     let brokers = &desired.spec().brokers;
     let limits = [brokers.storage.size.as_ref(), brokers.resources.limits.get("ephemeral-storage")];
     let bytes = limits.into_iter().flatten().filter_map(|text| Some(parse_quantity(text)?.0));
@@ -127,11 +127,11 @@ pub(crate) fn file_name(pod: &str) -> String {
 pub(super) fn config_map(
     desired: &Desired,
     part: Part,
-    start: &str,
+    prefix: &str,
     files: BTreeMap<String, String>,
 ) -> Object {
     let data = json!(files);
-    let name = format!("{start}-{}", hash8(&data));
+    let name = format!("{prefix}-{}", hash8(&data));
     object(desired, part, Kind::ConfigMap, &name, json!({ "data": data, "immutable": true }))
 }
 
@@ -144,7 +144,7 @@ pub(super) fn logging(desired: &Desired) -> [(String, String); 1] {
 }
 
 /// Returns half of the termination grace period. The other half is for flushing and shutting down.
-fn usual_drain_ms(desired: &Desired) -> u128 {
+fn default_drain_ms(desired: &Desired) -> u128 {
     let grace = desired.validated.times().grace_period;
     (grace.as_millis() / 2).min(600_000)
 }

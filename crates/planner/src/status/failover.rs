@@ -14,31 +14,38 @@ use crate::plan::Outcome;
 use crate::plan::controllers::is_sound;
 use crate::seen::Seen;
 
-pub(super) fn controllers(desired: &Desired, seen: &Seen, outcome: &Outcome) -> Option<ControllersStatus> {
+pub(super) fn controllers(
+    desired: &Desired,
+    observed: &ObservedMembers,
+    outcome: &Outcome,
+) -> Option<ControllersStatus> {
     desired.effective.controllers.as_ref()?;
     let leader = desired.leading_controller().map(|(ordinal, _)| ordinal);
     let member = |ordinal| {
-        let answer = desired.controller(ordinal);
-        let role = match answer {
+        let response = desired.controller(ordinal);
+        let role = match response {
             None => "unknown",
             Some(_) if leader == Some(ordinal) => "leader",
-            Some(answer) if answer.identity.is_none() => "empty",
-            Some(answer) if answer.peers.get(&answer.node_id).is_some_and(|peer| peer.voter) => "follower",
+            Some(response) if response.identity.is_none() => "empty",
+            Some(response) if response.peers.get(&response.node_id).is_some_and(|peer| peer.voter) => {
+                "follower"
+            }
             Some(_) => "learner",
         };
         ControllerMember {
             pod: desired.names.controller(ordinal),
-            node_id: answer.map(|answer| answer.node_id.clone()).unwrap_or_default(),
+            node_id: response.map(|response| response.node_id.clone()).unwrap_or_default(),
             role: role.to_owned(),
             last_contact: None,
-            ready: is_sound(desired, seen, ordinal),
+            ready: is_healthy(desired, observed, ordinal),
         }
     };
-    // The definition takes no more, whatever somebody has scaled the StatefulSet to.
-    let members: Vec<ControllerMember> = (0..seen.controllers.role.replicas().min(5)).map(member).collect();
+    // The CRD allows at most five entries, even if the StatefulSet was scaled higher manually.
+    let members: Vec<ControllerMember> =
+        (0..observed.controllers.workload.replicas().min(5)).map(member).collect();
     Some(ControllersStatus {
-        replicas: count(members.len()),
-        ready: count(members.iter().filter(|member| member.ready).count()),
+        replicas: to_i32(members.len()),
+        ready: to_i32(members.iter().filter(|member| member.ready).count()),
         leader: leader.map(|ordinal| desired.names.controller(ordinal)),
         term: None,
         identity: outcome.raft.identity.clone(),
@@ -50,7 +57,7 @@ pub(super) fn controllers(desired: &Desired, seen: &Seen, outcome: &Outcome) -> 
 /// Returns the latest failover of any group. The previous status is kept if the controllers report none, or have less
 /// detail about the same one.
 pub(super) fn last_failover(desired: &Desired, outcome: &Outcome) -> Option<LastFailover> {
-    let before = desired.facts.cluster.status.last_failover.clone();
+    let before = desired.observed.cluster.status.last_failover.clone();
     let Some(found) = latest(desired, outcome, |_| true) else { return before };
     let is_complete = |before: &LastFailover| {
         (before.group, before.epoch) == (found.group, found.epoch) && !before.writable.is_empty()
@@ -61,7 +68,7 @@ pub(super) fn last_failover(desired: &Desired, outcome: &Outcome) -> Option<Last
 /// Returns the latest recent failover that may have lost messages. Controllers keep only the last failover of each
 /// group, so the status retains it.
 pub(super) fn lossy_failover(desired: &Desired, outcome: &Outcome) -> Option<LastFailover> {
-    let before = desired.facts.cluster.status.lossy_failover.clone();
+    let before = desired.observed.cluster.status.lossy_failover.clone();
     // Use the election time, because a group may have had no master for hours before an administrator forced an
     // election.
     let elected_s = |lossy: &LastFailover| {
@@ -79,14 +86,18 @@ pub(super) fn lossy_failover(desired: &Desired, outcome: &Outcome) -> Option<Las
         .max_by_key(elected_s)
 }
 
-fn latest(desired: &Desired, outcome: &Outcome, wanted: fn(&FailoverFacts) -> bool) -> Option<LastFailover> {
+fn latest(
+    desired: &Desired,
+    outcome: &Outcome,
+    wanted: fn(&ObservedFailover) -> bool,
+) -> Option<LastFailover> {
     let groups = outcome.records.groups.keys();
     let all = groups.filter_map(|group| Some((*group, desired.election(*group)?.last_failover.as_ref()?)));
     let (group, last) = all.filter(|(_, last)| wanted(last)).max_by_key(|(_, last)| last.elected_ms)?;
     let after = |time_ms: u64| format_duration(Duration::from_millis(time_ms.saturating_sub(last.missed_ms)));
     let at = i64::try_from(last.missed_ms).ok().and_then(|time_ms| Timestamp::from_millisecond(time_ms).ok());
     Some(LastFailover {
-        group: small(group),
+        group: to_i32(group),
         from: last.from.map(|from| desired.names.broker(group, from)).unwrap_or_default(),
         to: desired.names.broker(group, last.to),
         epoch: i64::try_from(last.epoch).unwrap_or(i64::MAX),

@@ -70,11 +70,7 @@ const fn entry(name: &'static str, means: &'static str, action: &'static str) ->
 
 /// All reasons, ordered by name.
 pub const MANUAL: &[Reason] = &[
-    entry(
-        "Accepted",
-        "The manifest keeps all rules and is what runs, or is being brought about.",
-        "Nothing.",
-    ),
+    entry("Accepted", "The manifest is valid, and it is applied or being applied.", "Nothing."),
     entry(
         "AllGroupsRedundant",
         "Each group survives the loss of one member without losing an acknowledged message.",
@@ -82,27 +78,27 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "AllGroupsWritable",
-        "Every group has a master that takes messages, and a name server is ready.",
+        "Every group has a master that accepts messages, and a name server is ready.",
         "Nothing.",
     ),
     entry("AllInSync", "Everything is as the manifest says, and all members are in sync.", "Nothing."),
     entry("AsExpected", "No redundancy is lost: every member is ready and in sync.", "Nothing."),
     entry(
         "AsyncReplication",
-        "A master acknowledges a message before its slaves have it: what it had not sent goes with its disk.",
+        "A master acknowledges a message before its slaves have it: unreplicated messages are lost with its disk.",
         "Nothing, if that is what you want. Otherwise set `brokers.replication.mode: Sync`; it changes live and needs at \
          least two members per group.",
     ),
     entry(
         "AwaitingApproval",
-        "Slaves have restarted, and `brokers.rollout.approval: Supervised` lets masters wait for a person.",
-        "Look at the cluster, then `gantry approve NAME`. To go on without asking, set the approval to `Automatic`.",
+        "Slaves have restarted, and `brokers.rollout.approval: Supervised` makes masters wait for approval.",
+        "Check the cluster, then run `gantry approve NAME`. To restart without approval, set the approval to `Automatic`.",
     ),
     entry(
         "Blocked",
-        "Something that a person has to do stands in the way of what the manifest asks for.",
-        "Read the condition's message: it names the object and the way out. `gantry explain NAME` lists everything that \
-         waits.",
+        "The manifest cannot be applied completely until an administrator acts.",
+        "Read the condition's message: it names the object and the remedy. `gantry explain NAME` lists everything that \
+         is blocked.",
     ),
     entry(
         "BrokerFault",
@@ -122,49 +118,49 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "ConnectionLimit",
-        "A broker has refused client connections within the last minute, because it has reached `maxConnections` or its limit \
+        "A broker has rejected client connections within the last minute, because it has reached `maxConnections` or its limit \
          on open files. Connected clients and the other members are still served.",
         "Look for a client that leaks connections. Otherwise raise `maxConnections` in `brokers.config`; the broker's log says \
          whether the limit on open files is the cause instead.",
     ),
     entry(
         "ConsumersFail",
-        "The consumers of a group fail on nearly every message that they get. Each comes again, later every time, and is a dead \
-         letter after 16 tries, by default within five hours.",
+        "The consumers of a group fail on nearly every message. Each message is retried with a growing delay, and becomes a dead \
+         letter after 16 attempts, by default within five hours.",
         "`gantry group describe GROUP` shows who consumes; the logs of these clients say why they fail. When it is mended, \
          messages that wait come by themselves, and `gantry dead-letters resend GROUP` sends those again that were given up.",
     ),
     entry(
         "Creating",
-        "The cluster is made for the first time: objects, pods, then everything in sync.",
+        "The cluster is being created: first its objects, then its pods, until all members are in sync.",
         "Wait. If it takes more than a few minutes, `gantry explain NAME` names the pod or volume that it waits for: most \
-         often an image that cannot be pulled, a volume that no storage class provides, or a node without room.",
+         often an image that cannot be pulled, a volume that no storage class provides, or a node without capacity.",
     ),
     entry(
         "DeadLetters",
-        "The consumers of a group gave up on messages after as many tries as they may make, 16 by default. Such messages are kept \
-         in the topic `%DLQ%GROUP`, for as long as all others, and nobody gets them.",
+        "The consumers of a group failed on messages in every allowed attempt, 16 by default. Such messages are kept \
+         in the topic `%DLQ%GROUP`, with the normal retention time, and are not delivered.",
         "`gantry dead-letters show GROUP` lists them, `gantry message show ID` has all of one; the logs of the consumers say why \
          they failed. When that is mended, `gantry dead-letters resend GROUP` sends them again.",
     ),
     entry(
         "Degraded",
-        "The cluster works, but redundancy is lost or something waits for a person.",
-        "Look at the condition `Degraded` and its reason. Members that restart come back by themselves.",
+        "The cluster works, but redundancy is lost or something needs an administrator.",
+        "Check the condition `Degraded` and its reason. Members that are restarting recover on their own.",
     ),
     entry(
         "DelayedMessagesLate",
-        "For five minutes delayed messages and retries have come more than a minute after their time. None is lost.",
+        "For five minutes, delayed messages and retries have been delivered more than a minute late. None is lost.",
         "If the broker's disk takes nothing, its log says `delayed messages are late` and why. Without such a line more are due \
          than it can write: most often retries of a group that fails on everything, which `gantry group describe GROUP` shows.",
     ),
     entry(
         "Deleting",
-        "The cluster is being deleted: brokers go first, then name servers, then, if `deletion.policy: Delete`, volumes.",
-        "Wait. If `deletion.protection` is true, the cluster is looked after as ever until you set that to false; the deletion \
-         itself cannot be taken back. Only if the operator is gone for good: \
-         `kubectl patch rktmq NAME --type merge -p '{\"metadata\":{\"finalizers\":null}}'` gives up the order, and Kubernetes \
-         takes what the cluster made, without its volumes.",
+        "The cluster is being deleted: brokers first, then name servers, then, if `deletion.policy: Delete`, volumes.",
+        "Wait. If `deletion.protection` is true, the cluster is reconciled normally until you set that to false; the deletion \
+         itself cannot be undone. Only if the operator is permanently removed: \
+         `kubectl patch rktmq NAME --type merge -p '{\"metadata\":{\"finalizers\":null}}'` skips the ordered shutdown, and Kubernetes \
+         deletes the cluster's objects, except its volumes.",
     ),
     entry(
         "DiskFailing",
@@ -173,12 +169,12 @@ pub const MANUAL: &[Reason] = &[
         "Check the volume and the kernel log of its node. To replace the disk while another replica is in sync, run \
          `gantry replace-store NAME POD --yes`, then delete the pod and its volume claim.",
     ),
-    entry("Done", "The groups that had to go have gone.", "Nothing."),
+    entry("Done", "All surplus groups are removed.", "Nothing."),
     entry(
         "Draining",
-        "A group that goes takes no messages any more and waits until its consumers have read everything.",
-        "Wait, and keep its consumers running. `gantry status NAME` shows how many messages are left and whose. To take \
-         the group back, raise `brokers.groups` again.",
+        "A group that is being removed takes no messages any more and waits until its consumers have read everything.",
+        "Wait, and keep its consumers running. `gantry status NAME` shows how many messages are left and for which groups. To cancel \
+         the drain, raise `brokers.groups` again.",
     ),
     entry(
         "EphemeralStorage",
@@ -188,20 +184,20 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "ExpansionUnsupported",
-        "The manifest asks for larger volumes, and their storage class does not let volumes grow.",
+        "The manifest requests larger volumes, and their storage class does not let volumes grow.",
         "Set `allowVolumeExpansion: true` on the storage class if its driver can do it, or set `brokers.storage.size` back \
          to what it was.",
     ),
     entry(
         "Expiring",
-        "A certificate has less than half of `tls.renewBefore` left. Once it has expired, nobody can connect.",
+        "A certificate has less than half of `tls.renewBefore` left. Once it has expired, no client can connect.",
         "With issuer `Secret`, put a new certificate into your Secret. With `CertManager`, see `kubectl describe \
          certificate NAME-tls`. With any issuer, the operator must be running and the cluster not paused.",
     ),
     entry(
         "FieldIgnored",
         "The manifest is applied, but a field in it has no effect here; the message names it.",
-        "Remove the field, or provide what it needs, such as the kinds of the Prometheus operator for `monitoring`.",
+        "Remove the field, or provide what it needs, such as the CRDs of the Prometheus operator for `monitoring`.",
     ),
     entry(
         "FileSystemResizePending",
@@ -213,22 +209,22 @@ pub const MANUAL: &[Reason] = &[
     entry(
         "ForbiddenConfigKey",
         "A `config` map has a key that another field sets, or that follows from who the member is.",
-        "Remove the key; the message names the field that sets it, if there is one. What runs is left as it is.",
+        "Remove the key; the message names the field that sets it, if there is one. The running cluster is unchanged.",
     ),
     entry(
         "FrequentFailovers",
-        "The master of a group changes again and again. Each change costs a pause of writes.",
+        "The master of a group changes repeatedly. Each change pauses writes.",
         "`status.lastFailover.cause` says why. `MasterEnded`: look for crashes and memory limits. `MasterSilent`: give \
          brokers and controllers CPU requests, look at the network, or raise `controllers.failover.electionTimeout`.",
     ),
     entry(
         "GatewayFull",
-        "A gateway has reached `maxConnections` and refuses new clients.",
+        "A gateway has reached `maxConnections` and rejects new clients.",
         "Add gateways, or raise `maxConnections` in `gateway.config`. Clients that are connected stay where they are.",
     ),
     entry(
         "GatewaySendsFail",
-        "Brokers refuse or do not confirm more than 5 % of the messages that a gateway sends for its clients.",
+        "Brokers reject or do not confirm more than 5 % of the messages that a gateway sends for its clients.",
         "Check the brokers with `gantry status NAME`, and that the topics are writable.",
     ),
     entry(
@@ -248,20 +244,20 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "InvalidSpec",
-        "The manifest breaks a rule. What ran before goes on as it is.",
-        "Mend the fields that the message names, and apply it again. `gantry plan FILE --live` checks before you apply.",
+        "The manifest is invalid. The running cluster is unchanged.",
+        "Fix the fields that the message names, and apply it again. `gantry plan FILE --live` checks before you apply.",
     ),
     entry(
         "LastWritableGroup",
-        "The last group that takes messages would go.",
+        "The last group that takes messages would be removed.",
         "Set `brokers.groups` to 1 or more. To stop everything and keep the volumes, set `stopped: true`.",
     ),
     entry(
         "ListenerWithoutAddress",
-        "Members are ready, and nobody knows at which address the clients of a listener reach them: routes leave them out, so \
-         these clients find no broker. Clients of other listeners notice nothing.",
-        "Do what the message says. Of `NodePort`: nodes need an address of the type in `listeners[].nodePort.addressType`, and \
-         the operator must be allowed to read nodes. Of `LoadBalancer`: Kubernetes needs a controller that makes load \
+        "Members are ready, but their addresses on a listener are unknown. Routes omit them, so \
+         the clients of that listener find no broker. Clients of other listeners are not affected.",
+        "Do what the message says. For `NodePort`: nodes need an address of the type in `listeners[].nodePort.addressType`, and \
+         the operator must be allowed to read nodes. For `LoadBalancer`: Kubernetes needs a controller that creates load \
          balancers; events of the service (`kubectl describe service`) say what it waits for.",
     ),
     entry(
@@ -293,22 +289,22 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "Migrating",
-        "The cluster changes from a fixed mode to `Controller`: controllers start, then one group after the other sends \
-         its producers away and restarts as a whole.",
+        "The cluster is migrating from a fixed mode to `Controller`: the controllers start, then one group at a time moves \
+         its producers to other groups and restarts all its members.",
         "Wait. A group begins when controllers have a leader and all of its own members are ready; `brokers.rollout` \
-         holds as for any restart.",
+         applies as for any restart.",
     ),
     entry(
         "NameCollision",
         "An object that the cluster needs exists and belongs to someone else, or volumes are left of an earlier cluster of \
          this name with other groups or fewer members.",
-        "Of an object: delete or rename it, or name the cluster differently. Of volumes: to go on with their messages \
-         annotate the cluster with `gantry.rs/adopt` and the uid from the message; to start empty delete the claims.",
+        "For an object: delete or rename it, or rename the cluster. For volumes: to keep their messages, \
+         annotate the cluster with `gantry.rs/adopt` and the uid from the message; to start empty, delete the claims.",
     ),
     entry(
         "NoControllerLeader",
-        "No controller leads a majority. Masters go on as long as all members in sync answer, unless one is alone in sync \
-         or `onControllerLoss` is `StopWrites`; none is replaced, and the operator restarts no broker.",
+        "The controllers have no leader. Masters keep working while all in-sync members respond, unless only one is in sync \
+         or `onControllerLoss` is `StopWrites`. No master is replaced, and the operator restarts no broker.",
         "For a few seconds that is an election. Otherwise mend what keeps the controllers' pods from running or from \
          reaching each other at port 9878.",
     ),
@@ -319,14 +315,14 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "NoNameServer",
-        "No name server is ready: clients that start find no routes. Those that run go on with what they know.",
+        "No name server is ready, so new clients get no routes. Running clients keep using their cached routes.",
         "`gantry explain NAME` says why their pods do not run.",
     ),
     entry(
         "NoPod",
-        "Kubernetes does not let a StatefulSet make one of its pods: a quota, a policy, a PriorityClass that does not exist, or \
+        "Kubernetes does not let a StatefulSet create one of its pods: a quota, a policy, a PriorityClass that does not exist, or \
          something in `podTemplate`.",
-        "The events of the StatefulSet say which: `kubectl describe statefulset`. Mend that, or take it out of the manifest.",
+        "The events of the StatefulSet say which: `kubectl describe statefulset`. Fix that, or remove it from the manifest.",
     ),
     entry(
         "NoProxy",
@@ -337,19 +333,19 @@ pub const MANUAL: &[Reason] = &[
         "NotItsTurn",
         "Pods have to restart, and those of other clusters do: an operator restarts pods of few clusters at a time \
          (`rollout.maxClusters` of its chart). The message names them.",
-        "Wait. A cluster that stands still for five minutes, because a pod does not come back, gives up its place; `gantry \
-         explain` says of it what is to be mended.",
+        "Wait. A cluster that makes no progress for five minutes, because a pod does not become ready, loses its turn; `gantry \
+         explain` shows what to fix in that cluster.",
     ),
     entry(
         "NoVolume",
         "A volume claim waits for a storage class that does not exist.",
-        "Correct `brokers.storage.storageClassName`, or make the class. Claims that never had a volume are made again.",
+        "Correct `brokers.storage.storageClassName`, or create the class. Claims that were never bound are recreated.",
     ),
     entry(
         "ObservationFailed",
-        "A broker runs and does not answer the operator: how far it is, or what its consumers have read, nobody knows.",
-        "Look whether the operator's pods reach port 5558 of the brokers' pods: a NetworkPolicy of your own, or a node's \
-         network. The broker's log (`kubectl logs`) says if it refuses the operator's token.",
+        "A running broker does not respond to the operator, so its replication lag and its consumers' progress are unknown.",
+        "Check that the operator's pods reach port 5558 of the brokers' pods: a NetworkPolicy of your own, or a node's \
+         network. The broker's log (`kubectl logs`) shows whether it rejects the operator's token.",
     ),
     entry(
         "OrderedTopic",
@@ -365,9 +361,9 @@ pub const MANUAL: &[Reason] = &[
         "OtherOperator",
         "Two operators watch this cluster. It belongs to the one that its annotation `gantry.rs/operator` names; the other one \
          leaves it alone.",
-        "Remove the operator that is one too many, or let each watch other namespaces (`watch.mode` of the chart). To hand \
-         the cluster over, set the annotation as the event says. An operator that is gone for five minutes loses its clusters \
-         by itself, if the other one may read leases everywhere.",
+        "Remove the extra operator, or let each watch other namespaces (`watch.mode` of the chart). To hand \
+         the cluster over, set the annotation as the event says. An operator that is down for five minutes loses its clusters \
+         automatically, if the other one may read leases everywhere.",
     ),
     entry(
         "PartlyOpen",
@@ -376,16 +372,16 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "Paused",
-        "`paused: true`: the operator writes nothing. Members go on, and pods that die are started again. A cluster that is \
-         deleted goes all the same.",
+        "`paused: true`: the operator writes nothing. Members keep running, and pods that die are started again. A cluster that is \
+         deleted is still removed.",
         "Set `paused: false` when you are done.",
     ),
     entry(
         "PodDoesNotRun",
         "A pod has not run for a minute, for a reason that does not go away by itself.",
         "`Unschedulable`: make room, or change `resources` or `scheduling`. `ImagePullBackOff`: check `version` and `image`. \
-         `CrashLoopBackOff`: `kubectl logs POD --previous` says why it ends. Setting the manifest back mends what an edit \
-         broke.",
+         `CrashLoopBackOff`: `kubectl logs POD --previous` shows why it exits. If an edit caused the failure, revert the \
+         manifest.",
     ),
     entry(
         "PossibleLoss",
@@ -397,54 +393,54 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "Protected",
-        "All listeners and the links between members require TLS, and clients must say who they are.",
+        "All listeners and the links between members require TLS, and clients must authenticate.",
         "Nothing.",
     ),
     entry(
         "ProxyRequestsFail",
-        "A proxy answers more than 5 % of its calls with a server error, or refuses them because it has reached a limit.",
+        "A proxy fails more than 5 % of its calls with a server error, or rejects them because it has reached a limit.",
         "See the label `code` of `gantry_proxy_requests_total`. For 42900, add proxies or raise the limit in `proxy.config`. \
          For 50000 and above, check the brokers with `gantry status NAME`.",
     ),
     entry(
         "Refused",
-        "Fewer groups are asked for, and `brokers.scaleIn.policy: Refuse` lets none go.",
+        "The manifest has fewer groups, and `brokers.scaleIn.policy: Refuse` forbids removing any.",
         "Raise `brokers.groups` again, or set the policy to `Drain`.",
     ),
     entry(
         "ReplicaOutOfSync",
-        "A slave has not all of its master's messages.",
+        "A slave does not have all of its master's messages.",
         "Wait: it catches up by itself, `gantry status NAME` shows how far it is. If it never does, its disk or network is \
          slower than what producers send, or `brokers.replication.catchUpBytesPerSecond` holds it back.",
     ),
     entry(
         "Requested",
-        "The manifest asks for it (`paused` or `stopped`).",
+        "The manifest requests it (`paused` or `stopped`).",
         "Set the field to false when you are done.",
     ),
     entry(
         "RequestRefused",
-        "An annotation asks for a switchover or an unclean election that cannot be carried out now. It would be as soon \
-         as it can, as long as the group is in the epoch that it names.",
+        "An annotation requests a switchover or an unclean election that is currently impossible. It is executed as soon \
+         as possible, provided that the group is still in the epoch that it names.",
         "The message says why. Correct the annotation, or remove it: `kubectl annotate rktmq NAME gantry.rs/switchover- \
          gantry.rs/elect-unclean-`.",
     ),
-    entry("ResizePending", "Volumes grow.", "Wait; events of the volume claims say how the storage does."),
-    entry("ResizingStorage", "Volumes grow.", "Wait; events of the volume claims say how the storage does."),
+    entry("ResizePending", "Volumes grow.", "Wait; events of the volume claims show the progress."),
+    entry("ResizingStorage", "Volumes grow.", "Wait; events of the volume claims show the progress."),
     entry(
         "RollingOut",
-        "Pods restart one by one because what they are made of has changed: slaves first, then masters.",
-        "Wait. If it stands still, the first pod that did not come back stops it: `gantry explain NAME` names it, and \
-         setting the manifest back mends it.",
+        "Pods restart one by one because their template has changed: slaves first, then masters.",
+        "Wait. If it makes no progress, a restarted pod did not become ready: `gantry explain NAME` names it, and \
+         reverting the manifest fixes it.",
     ),
     entry(
         "ScalingIn",
-        "Groups, members or name servers go.",
-        "Wait; of a group that drains, `gantry status NAME` shows how many messages are left to read.",
+        "Groups, members or name servers are being removed.",
+        "Wait; for a draining group, `gantry status NAME` shows how many messages are left to read.",
     ),
     entry(
         "ScalingOut",
-        "Groups or members come: their pods start, copy what they need, and then take part.",
+        "Groups or members are being added: their pods start, copy the data that they need, and then serve clients.",
         "Wait. A new slave copies all of its master's messages first.",
     ),
     entry(
@@ -461,25 +457,25 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "Securing",
-        "TLS or access control is being switched. Each step waits until all members have taken over the one before.",
+        "TLS or access control is being switched. Each step waits until all members have applied the previous one.",
         "Wait. A member that is still behind after three minutes is named in the conditions.",
     ),
     entry(
         "ShrinkRefused",
-        "The manifest asks for smaller volumes than there are, and volumes only grow.",
-        "Set `brokers.storage.size` back. What volumes asked for and never got is taken back: set the size to anything above \
-         what they have. For smaller volumes make a second cluster with them, move producers to it, let \
-         consumers read the old one empty, and delete it.",
+        "The manifest requests volumes that are smaller than the existing ones, and volumes cannot shrink.",
+        "Revert `brokers.storage.size`. To cancel an expansion that never completed, set the size to any value above \
+         the current capacity. For smaller volumes, create a second cluster, move the producers to it, let \
+         the consumers drain the old one, and delete it.",
     ),
     entry(
         "SingleReplica",
-        "Each group has one member: with its disk its messages go, and while it restarts its group takes none.",
+        "Each group has one member. Its messages are lost with its disk, and the group accepts none while it restarts.",
         "Nothing, if that is what you want. Otherwise set `brokers.replicasPerGroup` to 2 or more.",
     ),
     entry(
         "SpecIgnored",
-        "The manifest as it was edited last cannot be applied. What ran before goes on as it is.",
-        "Mend what the event names; the condition `SpecAccepted` says it too.",
+        "The last edit of the manifest cannot be applied. The cluster keeps running with the previous manifest.",
+        "Fix what the event names; the condition `SpecAccepted` says it too.",
     ),
     entry(
         "StateLost",
@@ -492,9 +488,9 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "StepFailed",
-        "A broker that is ready has not taken over its settings for more than a minute. The operator goes on trying.",
-        "Look at the broker's log and the operator's: most often the operator does not reach port 5558 of the broker's pod. \
-         Nothing restarts for it; `kubectl delete pod POD` makes the broker read its settings anew.",
+        "A broker that is ready has not applied its settings for more than a minute. The operator keeps retrying.",
+        "Check the broker's log and the operator's: most often the operator does not reach port 5558 of the broker's pod. \
+         Nothing restarts for it; `kubectl delete pod POD` makes the broker read its settings again.",
     ),
     entry(
         "Stopped",
@@ -517,8 +513,8 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "Stuck",
-        "The cluster is on its way to what the manifest says, and for a minute something has kept it from there that does not \
-         mend by waiting. The word behind the colon is the cause, as in `Stuck:Unschedulable`.",
+        "For at least a minute, the cluster has been unable to reach the state in the manifest, for a reason that waiting does not \
+         fix. The word after the colon is the cause, as in `Stuck:Unschedulable`.",
         "Do what the message says; the condition `Stuck` has it too.",
     ),
     entry(
@@ -529,7 +525,7 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "TableNearLimit",
-        "A broker has at least 80 % of the topics, consumer groups or consumer offsets that it allows. At the limit it refuses \
+        "A broker has at least 80 % of the topics, consumer groups or consumer offsets that it allows. At the limit it rejects \
          new ones; existing ones keep working.",
         "Delete unused topics and groups, or raise the setting that the message names in `brokers.config`: `maxTopics`, \
          `maxConsumerGroups` or `maxConsumerOffsets`.",
@@ -537,55 +533,55 @@ pub const MANUAL: &[Reason] = &[
     entry(
         "TimedOut",
         "A group drains for longer than `brokers.scaleIn.drainTimeout` (with policy `Force`, a minute): consumers have \
-         messages to read, or a member or a name server does not answer. Nothing is removed.",
+         messages to read, or a member or a name server does not respond. Nothing is removed.",
         "The message names what is missing: start the consumers that `gantry status NAME` names, or the member; or raise \
          `brokers.groups` to take the group back. A group whose master is gone for good goes with `brokers.scaleIn.policy: \
          Force`, which gives up what is on it.",
     ),
     entry(
         "TransactionsUndecided",
-        "Producers have not said for ten minutes whether messages of theirs are to be delivered, or the broker gave up asking. \
-         Most often no producer of the group is connected; or those that are answer that they do not know.",
+        "Producers have not committed or rolled back transactions for ten minutes, or the broker has stopped checking them. \
+         Most often no producer of the group is connected, or the connected ones report the state as unknown.",
         "`gantry transaction list` shows the messages and their groups. Start a producer of the group: it is asked within half a \
          minute. What was given up is kept in the topic `TRANS_CHECK_MAX_TIME_TOPIC`, and nobody gets it.",
     ),
     entry(
         "Unavailable",
-        "A group takes no messages, or no name server is ready.",
-        "Look at the condition `Available` and its reason.",
+        "A group accepts no messages, or no name server is ready.",
+        "Check the condition `Available` and its reason.",
     ),
     entry(
         "UnknownConfigKey",
-        "A `config` map has a key that nobody knows.",
-        "Correct the key (the message has a guess), or remove it. What runs is left as it is.",
+        "A `config` map has an unknown key.",
+        "Correct the key (the message suggests one), or remove it. The running cluster is unchanged.",
     ),
     entry(
         "UnknownGroupIndex",
-        "`brokers.remove` names a group that there has never been.",
-        "Take the number out of the list; `gantry status NAME` shows the groups there are.",
+        "`brokers.remove` names a group that never existed.",
+        "Remove the index from the list; `gantry status NAME` shows the existing groups.",
     ),
     entry(
         "UnsupportedVersionJump",
-        "The manifest asks for a version that is too far from the one that runs.",
+        "The manifest requests a version that is too far from the running one.",
         "Go one minor version at a time; the message names both.",
     ),
     entry(
         "Upgrading",
         "Pods restart one by one with another version: slaves first, then masters.",
-        "Wait. If it stands still, the first pod that did not come back stops it: `gantry explain NAME` names it, and \
-         setting `version` back mends it.",
+        "Wait. If it makes no progress, a restarted pod did not become ready: `gantry explain NAME` names it, and \
+         reverting `version` fixes it.",
     ),
     entry("Valid", "No certificate is about to expire.", "Nothing."),
     entry(
         "VolumeLost",
-        "A member's volume is gone, or empty although it had a store. The member is held: what was on it might come back.",
-        "Bring the volume back. If that is impossible, `gantry replace-store NAME POD --yes` gives up what was on it: a slave \
-         copies from its master; of a master what only it had is lost. `brokers.storage.onLostVolume: Replace` does so for \
-         slaves by itself.",
+        "A member's volume is gone, or empty although it had a store. The member stays out of service, in case the data can be restored.",
+        "Restore the volume. If that is impossible, `gantry replace-store NAME POD --yes` discards its data: a slave \
+         copies from its master, and a master loses its unreplicated messages. `brokers.storage.onLostVolume: Replace` does so for \
+         slaves automatically.",
     ),
     entry(
         "WindowClosed",
-        "Pods have to restart, and no window of `brokers.rollout.window` is open. Groups that have begun go on.",
+        "Pods have to restart, and no window of `brokers.rollout.window` is open. Groups that have started continue.",
         "Wait. To restart them now, take the windows out of the manifest, and put them back when all is done.",
     ),
     entry(
@@ -616,7 +612,7 @@ kubectl logs -n gantry-system -l app.kubernetes.io/name=gantry-operator --prefix
 kubectl get pods -n gantry-system
 ```
 
-| Condition | Asks | Reasons |
+| Condition | Question | Reasons |
 |---|---|---|
 ";
 
@@ -624,23 +620,20 @@ kubectl get pods -n gantry-system
 const QUESTIONS: [(&str, &str); 13] = [
     ("SpecAccepted", "Is the manifest one that can be applied?"),
     ("Ready", "Is everything as the manifest says, and in sync?"),
-    ("Available", "Does every group take messages, and are routes to be found?"),
+    ("Available", "Does every group accept messages, and are routes available?"),
     ("Progressing", "Is the operator changing something?"),
     ("Degraded", "Is redundancy lost, a listener unreachable, or data damaged or at risk?"),
     ("Redundant", "Does each group survive the loss of a member without loss of an acknowledged message?"),
-    ("ScaleIn", "Have the groups gone that had to go? Only while it was asked for"),
+    ("ScaleIn", "Have the surplus groups been removed? Only after a scale-in was requested"),
     ("StorageResized", "Are the volumes as large as the manifest says?"),
-    (
-        "Secured",
-        "Is all traffic encrypted, and must clients say who they are? Only with `tls` or `acl.enabled`",
-    ),
+    ("Secured", "Is all traffic encrypted, and must clients authenticate? Only with `tls` or `acl.enabled`"),
     ("CertificatesValid", "Do members have certificates that are not about to expire? Only with `tls`"),
     (
         "Stuck",
-        "Does something keep the cluster back that does not mend by waiting? `False` for its first minute, absent otherwise",
+        "Is the cluster blocked by something that waiting does not fix? `False` for its first minute, absent otherwise",
     ),
-    ("Paused", "Is the operator told to keep its hands off? Absent otherwise"),
-    ("Stopped", "Are all members told to stop? Absent otherwise"),
+    ("Paused", "Is reconciliation paused? Absent otherwise"),
+    ("Stopped", "Is the cluster stopped? Absent otherwise"),
 ];
 
 /// Returns the troubleshooting page as Markdown.
@@ -653,7 +646,7 @@ pub fn page() -> String {
             reasons.iter().map(|reason| format!("[{reason}](#{})", reason.to_lowercase())).collect();
         let _ = writeln!(page, "| `{condition}` | {question} | {} |", links.join(", "));
     }
-    page.push_str("\n## Reasons that need nothing\n\n| Reason | Means | Stands in |\n|---|---|---|\n");
+    page.push_str("\n## Reasons that need nothing\n\n| Reason | Means | Appears in |\n|---|---|---|\n");
     for reason in MANUAL.iter().filter(|reason| reason.action == NOTHING) {
         let (name, places) = (reason.name, reason.places());
         let _ =
@@ -662,7 +655,7 @@ pub fn page() -> String {
     for reason in MANUAL.iter().filter(|reason| reason.action != NOTHING) {
         let _ = write!(
             page,
-            "\n## {}\n\n{}\n\n**What to do.** {}\n\nStands in: {}.\n",
+            "\n## {}\n\n{}\n\n**What to do.** {}\n\nAppears in: {}.\n",
             reason.name,
             reason.means,
             reason.action,
@@ -685,18 +678,18 @@ mod tests {
         let known: BTreeSet<&str> = in_conditions.chain(elsewhere).collect();
         let written: BTreeSet<&str> = MANUAL.iter().map(|reason| reason.name).collect();
         assert_eq!(written, known);
-        assert_eq!(written.len(), MANUAL.len(), "one stands twice");
+        assert_eq!(written.len(), MANUAL.len(), "duplicate entry");
     }
 
     #[test]
     fn every_condition_has_its_question() {
-        let asked: BTreeSet<&str> = QUESTIONS.iter().map(|(condition, _)| *condition).collect();
-        assert_eq!(asked, REASONS.iter().map(|(condition, _)| *condition).collect());
+        let documented: BTreeSet<&str> = QUESTIONS.iter().map(|(condition, _)| *condition).collect();
+        assert_eq!(documented, REASONS.iter().map(|(condition, _)| *condition).collect());
     }
 
     #[test]
-    fn the_committed_page_is_current_and_links_of_reasons_lead_to_their_sections() {
-        let committed = include_str!("../../docs/troubleshooting.md");
+    fn committed_page_is_current_and_reason_links_resolve() {
+        let committed = include_str!("../../../../docs/troubleshooting.md");
         assert!(committed == page(), "docs/troubleshooting.md is stale: run make generate");
         let headings = committed.lines().filter_map(|line| line.strip_prefix("## ")).map(str::to_lowercase);
         let rows = committed.split("<a id=\"").skip(1).filter_map(|row| row.split('"').next());

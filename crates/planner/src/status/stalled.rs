@@ -22,82 +22,87 @@ use crate::step::Waiting;
 /// The condition type. Other conditions use it as a reason prefix.
 pub(crate) const STUCK: &str = "Stuck";
 /// How long a cause must persist before the cluster is reported as stuck.
-const PATIENCE: Duration = Duration::from_secs(60);
+const STUCK_AFTER: Duration = Duration::from_secs(60);
 /// Maximum length of a condition reason.
-const LONGEST_REASON: usize = 63;
+const MAX_REASON_CHARS: usize = 63;
 /// Reasons that only indicate an operation in progress.
-const SLOW: [&str; 5] = ["Creating", "Migrating", "RollingOut", "ScalingOut", "Upgrading"];
+const IN_PROGRESS_REASONS: [&str; 5] = ["Creating", "Migrating", "RollingOut", "ScalingOut", "Upgrading"];
 
 /// A failure that waiting does not fix.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Cause {
     reason: &'static str,
     /// One-word cause, from Kubernetes if it provides one.
-    word: String,
+    detail: String,
     message: String,
 }
 
 /// Returns the first cause, if there is any.
-pub(crate) fn find(desired: &Desired, seen: &Seen) -> Option<Cause> {
-    if desired.spec().stopped || desired.is_paused() || desired.facts.cluster.deleting {
+pub(crate) fn find(desired: &Desired, observed: &ObservedMembers) -> Option<Cause> {
+    if desired.spec().stopped || desired.is_paused() || desired.observed.cluster.deleting {
         return None;
     }
-    let groups = || seen.groups.values();
-    let roles =
-        || [&seen.name_servers, &seen.controllers.role].into_iter().chain(groups().map(|group| &group.role));
-    let volume = |group: &SeenGroup| {
-        let there = There::of(desired, group);
-        group.claims.values().filter(|claim| claim.unbound).find_map(|claim| no_volume(claim, &there))
+    let groups = || observed.groups.values();
+    let workloads = || {
+        [&observed.name_servers, &observed.controllers.workload]
+            .into_iter()
+            .chain(groups().map(|group| &group.workload))
+    };
+    let volume = |group: &ObservedGroup| {
+        let existing = ExistingVolumes::of(desired, group);
+        group.claims.values().filter(|claim| claim.unbound).find_map(|claim| no_volume(claim, &existing))
     };
     groups()
         .find_map(volume)
         .or_else(|| {
-            volume(&seen.controllers).map(|cause| Cause { message: of_controllers(&cause.message), ..cause })
+            volume(&observed.controllers)
+                .map(|cause| Cause { message: for_controller_storage(&cause.message), ..cause })
         })
-        .or_else(|| roles().flat_map(|role| role.pods.values()).find_map(|pod| does_not_run(pod)))
-        .or_else(|| roles().find_map(no_pod))
-        .or_else(|| deployments(desired).find_map(|seen| of_deployment(&seen)))
+        .or_else(|| workloads().flat_map(|workload| workload.pods.values()).find_map(|pod| does_not_run(pod)))
+        .or_else(|| workloads().find_map(no_pod))
+        .or_else(|| deployments(desired).find_map(|observed| of_deployment(&observed)))
 }
 
-fn of_deployment(seen: &SeenDeployment) -> Option<Cause> {
-    let refused = || Some(Cause { reason: "NoPod", word: "NoPod".to_owned(), message: seen.refusal()? });
-    seen.pods.iter().find_map(|pod| does_not_run(pod)).or_else(refused)
+fn of_deployment(observed: &ObservedDeployment) -> Option<Cause> {
+    let rejected =
+        || Some(Cause { reason: "NoPod", detail: "NoPod".to_owned(), message: observed.replica_failure()? });
+    observed.pods.iter().find_map(|pod| does_not_run(pod)).or_else(rejected)
 }
 
-fn no_volume(claim: &ClaimFacts, there: &There) -> Option<Cause> {
+fn no_volume(claim: &ObservedPvc, existing: &ExistingVolumes) -> Option<Cause> {
     let class = claim.storage_class.as_deref().filter(|class| !class.is_empty());
     let message = match class {
-        Some(class) if there.lacks_class(class) => format!(
+        Some(class) if existing.lacks_class(class) => format!(
             "volume claim {} waits for storage class {class}, which does not exist; correct \
-             spec.brokers.storage.storageClassName, or make the class",
+             spec.brokers.storage.storageClassName, or create the class",
             claim.name
         ),
-        None if there.lacks_default() => format!(
+        None if existing.lacks_default() => format!(
             "volume claim {} names no storage class, and Kubernetes has no default one; set \
              spec.brokers.storage.storageClassName",
             claim.name
         ),
         _ => return None,
     };
-    Some(Cause { reason: "NoVolume", word: "NoStorageClass".to_owned(), message })
+    Some(Cause { reason: "NoVolume", detail: "NoStorageClass".to_owned(), message })
 }
 
-fn does_not_run(pod: &PodFacts) -> Option<Cause> {
-    let trouble = pod.trouble.as_ref().filter(|_| !pod.ready && !pod.terminating)?;
-    let why = pod.why.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
-    let message = format!("{} does not run: {trouble}{why}", pod.name);
-    Some(Cause { reason: "PodDoesNotRun", word: trouble.clone(), message })
+fn does_not_run(pod: &ObservedPod) -> Option<Cause> {
+    let failure_reason = pod.failure_reason.as_ref().filter(|_| !pod.ready && !pod.terminating)?;
+    let why = pod.scheduler_message.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
+    let message = format!("{} does not run: {failure_reason}{why}", pod.name);
+    Some(Cause { reason: "PodDoesNotRun", detail: failure_reason.clone(), message })
 }
 
-fn no_pod(role: &SeenRole) -> Option<Cause> {
-    let set = role.set.filter(|set| set.settled && !set.observed.deleting)?;
-    let name = set.observed.json.pointer("/metadata/name")?.as_str()?;
-    let missing = (0..set.replicas).find(|ordinal| !role.pods.contains_key(ordinal))?;
+fn no_pod(workload: &ObservedWorkload) -> Option<Cause> {
+    let set = workload.set.filter(|set| set.settled && !set.object.deleting)?;
+    let name = set.object.json.pointer("/metadata/name")?.as_str()?;
+    let missing = (0..set.replicas).find(|ordinal| !workload.pods.contains_key(ordinal))?;
     let message = format!(
         "{name}-{missing} is not there: Kubernetes does not let StatefulSet {name} make it, because of a quota, a policy, its \
          template or a PriorityClass; its events say why (kubectl describe statefulset {name})"
     );
-    Some(Cause { reason: "NoPod", word: "NoPod".to_owned(), message })
+    Some(Cause { reason: "NoPod", detail: "NoPod".to_owned(), message })
 }
 
 impl Cause {
@@ -111,7 +116,7 @@ impl Cause {
         let reason: String = format!("{STUCK}:{}", self.word).chars().take(LONGEST_REASON).collect();
         for condition in conditions.iter_mut().filter(|_| lasts) {
             if ["Ready", "Progressing"].contains(&condition.kind.as_str())
-                && SLOW.contains(&condition.reason.as_str())
+                && IN_PROGRESS_REASONS.contains(&condition.reason.as_str())
             {
                 (condition.reason, condition.message) = (reason.clone(), message.clone());
             }
@@ -138,7 +143,7 @@ impl Cause {
         let before = desired.facts.cluster.status.conditions.iter().find(|known| known.kind == STUCK);
         before.is_some_and(|before| {
             let since = before.last_transition_time.parse::<Timestamp>();
-            before.status == "True" || since.is_ok_and(|since| elapsed(since, desired.now) >= PATIENCE)
+            before.status == "True" || since.is_ok_and(|since| elapsed(since, desired.now) >= STUCK_AFTER)
         })
     }
 }

@@ -4,16 +4,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use manifest::Validated;
-use manifest::marks::{Mark, fields, mark_of};
-use planner::labels::{ATTRIBUTES_ASKED, INTENT_HASH, NAME_SERVERS_SINCE, PERMISSION_SINCE};
+use manifest::change_class::{ChangeClass, change_class_of, fields};
+use planner::labels::{
+    ATTRIBUTES_REQUESTED, DESIRED_STATE_HASH, NAME_SERVERS_CHANGED_AT, PERMISSION_CHANGED_AT,
+};
 use planner::object::{Kind, Object};
 use serde_json::{Value, json};
 
 use crate::model::kubernetes::World;
 use crate::model::operator::settle;
-use Effect::{Fixed, Later, Live, Nothing, Objects, Pods, Restart, Volumes};
+use Effect::{Immutable, Live, Nothing, Objects, Pods, Restart, Unsupported, Volumes};
 
-use crate::world::{known_addresses, new_cluster, now};
+use crate::world::{assign_addresses, new_cluster, now};
 
 /// The effect of a field change on the generated objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,9 +33,9 @@ enum Effect {
     /// Affects only the operator's behavior.
     Nothing,
     /// The API server rejects a change, so the objects are not compared.
-    Fixed,
+    Immutable,
     /// Rejected as not supported yet.
-    Later,
+    Unsupported,
 }
 
 const BROKER: Effect = Restart(&["broker"]);
@@ -48,7 +50,7 @@ const ALL: Effect = Restart(&["broker", "namesrv"]);
 fn rows() -> Vec<(&'static str, Value, Effect)> {
     let pod = || json!({ "metadata": { "annotations": { "a": "b" } } });
     let mut rows = vec![
-        ("clusterName", json!("other"), Fixed),
+        ("clusterName", json!("other"), Immutable),
         ("version", json!("0.1.1"), ALL),
         ("image.prefix", json!("example.com/"), ALL),
         ("image.pullPolicy", json!("Never"), ALL),
@@ -73,7 +75,7 @@ fn rows() -> Vec<(&'static str, Value, Effect)> {
         ("brokers.groups", json!(3), Pods),
         ("brokers.replicasPerGroup", json!(3), Pods),
         ("brokers.remove", json!([0]), Nothing),
-        ("brokers.groupNameTemplate", json!("x-{group}"), Fixed),
+        ("brokers.groupNameTemplate", json!("x-{group}"), Immutable),
         ("brokers.slaveRead", json!(false), Live),
         ("brokers.replication.mode", json!("Async"), Live),
         ("brokers.replication.requiredAcks", json!(2), Nothing),
@@ -81,12 +83,12 @@ fn rows() -> Vec<(&'static str, Value, Effect)> {
         ("brokers.replication.catchUpBytesPerSecond", json!("1Mi"), Live),
         ("brokers.flush.mode", json!("Sync"), Live),
         ("brokers.flush.interval", json!("100ms"), Live),
-        ("brokers.storage.type", json!("EmptyDir"), Fixed),
+        ("brokers.storage.type", json!("EmptyDir"), Immutable),
         ("brokers.storage.size", json!("20Gi"), Volumes),
-        ("brokers.storage.storageClassName", json!("x"), Fixed),
+        ("brokers.storage.storageClassName", json!("x"), Immutable),
         ("brokers.storage.volumeAttributesClassName", json!("x"), Volumes),
-        ("brokers.storage.accessMode", json!("ReadWriteOncePod"), Fixed),
-        ("brokers.storage.commitLog", json!({ "size": "1Gi" }), Later),
+        ("brokers.storage.accessMode", json!("ReadWriteOncePod"), Immutable),
+        ("brokers.storage.commitLog", json!({ "size": "1Gi" }), Unsupported),
         ("brokers.storage.whenScaled", json!("Delete"), Nothing),
         ("brokers.storage.onLostVolume", json!("Replace"), Nothing),
         ("brokers.storage.fileReservedTime", json!("48h"), Live),
@@ -102,18 +104,18 @@ fn rows() -> Vec<(&'static str, Value, Effect)> {
         ("brokers.scaleIn.minDrainTime", json!("90s"), Nothing),
         ("brokers.scaleIn.idleGroups", json!("Drop"), Nothing),
         ("brokers.scaleIn.ignoreIdleGroupsAfter", json!("1h"), Nothing),
-        ("brokers.scaleIn.migrateRemaining", json!(true), Later),
+        ("brokers.scaleIn.migrateRemaining", json!(true), Unsupported),
         ("brokers.rollout.primaryUpdate", json!("Restart"), Nothing),
         ("brokers.rollout.approval", json!("Supervised"), Nothing),
         ("brokers.rollout.maxGroupsInParallel", json!(2), Objects),
         ("brokers.rollout.pauseBetween", json!("5s"), Nothing),
-        ("brokers.rollout.preferredMaster", json!("0"), Later),
+        ("brokers.rollout.preferredMaster", json!("0"), Unsupported),
         ("brokers.rollout.window", json!([{ "schedule": "0 2 * * *", "duration": "1h" }]), Nothing),
-        ("brokers.fenced", json!([{ "group": 0, "ordinal": 0 }]), Later),
+        ("brokers.fenced", json!([{ "group": 0, "ordinal": 0 }]), Unsupported),
         ("brokers.terminationGracePeriod", json!("60s"), BROKER),
         ("brokers.podTemplate", pod(), BROKER),
         ("masterService.enabled", json!(true), Objects),
-        ("acl.version", json!("V2"), Fixed),
+        ("acl.version", json!("V2"), Immutable),
         ("networkPolicy.enabled", json!(false), Objects),
         ("podDisruptionBudget.enabled", json!(false), Objects),
         ("monitoring.podMonitor.enabled", json!(true), Objects),
@@ -125,7 +127,7 @@ fn rows() -> Vec<(&'static str, Value, Effect)> {
         // Name servers have no live settings; they restart one by one.
         ("logging.level", json!("debug"), NAMESRV),
         ("logging.format", json!("Text"), ALL),
-        ("logging.targets", json!({ "a": "debug" }), Later),
+        ("logging.targets", json!({ "a": "debug" }), Unsupported),
     ];
     rows.extend(pod_rows("nameServers", NAMESRV).chain(pod_rows("brokers", BROKER)));
     rows
@@ -136,16 +138,16 @@ fn controller_rows() -> Vec<(&'static str, Value, Effect)> {
     let mut rows = vec![
         ("image.overrides.controller", json!("x:1"), CONTROLLER),
         ("brokers.replication.minInSyncReplicas", json!(2), Live),
-        ("brokers.replication.allAckInSyncStateSet", json!(false), Later),
+        ("brokers.replication.allAckInSyncStateSet", json!(false), Unsupported),
         ("controllers.replicas", json!(5), Pods),
         ("controllers.storage.size", json!("4Gi"), Volumes),
-        ("controllers.storage.storageClassName", json!("x"), Fixed),
+        ("controllers.storage.storageClassName", json!("x"), Immutable),
         ("controllers.failover.heartbeatInterval", json!("200ms"), Live),
         ("controllers.failover.leaseDuration", json!("1s"), Live),
         ("controllers.failover.electionTimeout", json!("5s"), Live),
         ("controllers.failover.unclean", json!("Manual"), Live),
         ("controllers.failover.onControllerLoss", json!("StopWrites"), Live),
-        ("controllers.config", json!({ "a": "b" }), Later),
+        ("controllers.config", json!({ "a": "b" }), Unsupported),
         ("controllers.podTemplate", json!({ "metadata": { "annotations": { "a": "b" } } }), CONTROLLER),
     ];
     rows.extend(pod_rows("controllers", CONTROLLER));
@@ -232,12 +234,12 @@ fn listener_rows() -> Vec<(&'static str, Value, Effect)> {
 }
 
 #[test]
-fn every_field_does_what_the_manual_says() {
+fn every_field_has_its_documented_effect() {
     for (base, rows) in
         [(base(), rows()), (with_controllers(), controller_rows()), (with_all_roles(), stateless_rows())]
     {
         for (path, value, expected) in rows {
-            check_mark(path, &value, expected);
+            check_change_class(path, &value, expected);
             let mut changed = base.clone();
             *at(&mut changed["spec"], path) = value.clone();
             check_from(&base, &format!("{path}: {value}"), &changed, expected);
@@ -277,40 +279,40 @@ fn no_field_of_tls_or_access_control_restarts_a_member() {
 
 /// Checks that the effect matches the change class in the field's description, which the documentation and
 /// `gantry plan` use.
-fn check_mark(path: &str, value: &Value, effect: Effect) {
+fn check_change_class(path: &str, value: &Value, effect: Effect) {
     let mut path = format!("spec.{path}");
     if path.ends_with(".config") {
         path = format!("{path}.{}", value.as_object().unwrap().keys().next().unwrap());
     }
-    let marks: &[Mark] = match effect {
-        Live | Objects => &[Mark::Live],
-        Restart(_) => &[Mark::Restart],
-        Pods => &[Mark::Staged],
+    let classes: &[ChangeClass] = match effect {
+        Live | Objects => &[ChangeClass::Live],
+        Restart(_) => &[ChangeClass::Restart],
+        Pods => &[ChangeClass::Staged],
         // A change of the volume attributes class is applied in place.
-        Volumes => &[Mark::Staged, Mark::Live],
-        Nothing if DOES_NOTHING_HERE.contains(&&path["spec.".len()..]) => return,
-        Nothing => &[Mark::Operator],
-        Fixed => &[Mark::Fixed],
-        Later => return,
+        Volumes => &[ChangeClass::Staged, ChangeClass::Live],
+        Nothing if NO_EFFECT_IN_FIXTURE.contains(&&path["spec.".len()..]) => return,
+        Nothing => &[ChangeClass::Operator],
+        Immutable => &[ChangeClass::Fixed],
+        Unsupported => return,
     };
     // For an object, check the change class of all its fields.
-    let known: Vec<Mark> = match mark_of(&path) {
-        Some(mark) => vec![mark],
+    let known: Vec<ChangeClass> = match change_class_of(&path) {
+        Some(class) => vec![class],
         None => fields()
             .into_iter()
             .filter(|field| field.path.starts_with(&path))
-            .map(|field| field.mark)
+            .map(|field| field.class)
             .collect(),
     };
     assert!(
-        !known.is_empty() && known.iter().all(|mark| marks.contains(mark)),
+        !known.is_empty() && known.iter().all(|class| classes.contains(class)),
         "{path}: {known:?}, {effect:?}"
     );
 }
 
 /// Fields that have no effect in this test. They need another role, a third member or monitoring, and `stopped` removes
 /// pods in later steps.
-const DOES_NOTHING_HERE: &[&str] = &[
+const NO_EFFECT_IN_FIXTURE: &[&str] = &[
     "brokers.replication.requiredAcks",
     "monitoring.podMonitor.interval",
     "monitoring.podMonitor.labels",
@@ -319,11 +321,11 @@ const DOES_NOTHING_HERE: &[&str] = &[
 ];
 
 #[test]
-fn every_field_of_a_listener_does_what_the_manual_says() {
+fn every_listener_field_has_its_documented_effect() {
     for (field, value, expected) in listener_rows() {
         // The descriptions of these fields list two change classes.
         if value != json!("HostNetwork") && field != "port" {
-            check_mark(&format!("listeners[].{field}"), &value, expected);
+            check_change_class(&format!("listeners[].{field}"), &value, expected);
         }
         let mut changed = base();
         changed["spec"]["listeners"][1][field] = value.clone();
@@ -334,10 +336,10 @@ fn every_field_of_a_listener_does_what_the_manual_says() {
     }
     let mut changed = base();
     changed["spec"]["listeners"][0]["port"] = json!(12911);
-    check("the port that brokers listen at", &changed, BROKER);
+    check("internal listener port", &changed, BROKER);
     let mut changed = base();
     changed["spec"]["listeners"][0]["type"] = json!("PodIP");
-    check("the way inside", &changed, Live);
+    check("internal listener type", &changed, Live);
     for (field, value) in [
         ("class", json!("x")),
         ("sourceRanges", json!(["10.0.0.0/8"])),
@@ -353,7 +355,7 @@ fn every_field_of_a_listener_does_what_the_manual_says() {
 
 /// Tests only one field for each set of restarted roles, unless `FIELDS=all` is set.
 #[test]
-fn what_is_changed_and_changed_back_is_as_it_was() {
+fn reverting_a_change_restores_the_original_state() {
     let all = std::env::var("FIELDS").is_ok_and(|fields| fields == "all");
     let mut restarted = BTreeSet::new();
     let mut changes = Vec::new();
@@ -376,9 +378,10 @@ fn what_is_changed_and_changed_back_is_as_it_was() {
     settle(&mut first);
     for (name, changed, effect) in changes {
         // Volumes never shrink.
-        let goes_back = !matches!(effect, Fixed | Later) && !name.starts_with("brokers.storage.size");
+        let is_reversible =
+            !matches!(effect, Immutable | Unsupported) && !name.starts_with("brokers.storage.size");
         let is_known = matches!(effect, Restart(roles) if !restarted.insert(roles));
-        if !goes_back || (is_known && !all) {
+        if !is_reversible || (is_known && !all) {
             continue;
         }
         let mut world = first.clone();
@@ -387,27 +390,28 @@ fn what_is_changed_and_changed_back_is_as_it_was() {
             world.cluster.generation += 1;
             settle(&mut world);
         }
-        let (before, after) = (shown(&first), shown(&world));
+        let (before, after) = (normalized_state(&first), normalized_state(&world));
         let differ = before.keys().chain(after.keys()).find(|key| before.get(*key) != after.get(*key));
         assert_eq!(differ.map(|key| (key, before.get(key), after.get(key))), None, "{name}");
     }
 }
 
 /// Returns the cluster's state, with generated addresses, versions and timestamps normalized.
-fn shown(world: &World) -> BTreeMap<String, String> {
-    let mut drawn: Vec<(String, String)> =
+fn normalized_state(world: &World) -> BTreeMap<String, String> {
+    let mut generated: Vec<(String, String)> =
         (1..=3).map(|node| (format!("198.51.100.{node}"), "NODE".to_owned())).collect();
     for (reference, service) in world.objects.iter().filter(|(of, _)| of.kind == Kind::Service) {
         let spec = &service.json["spec"];
-        drawn.extend(spec["clusterIP"].as_str().map(|ip| (ip.to_owned(), format!("IP-{}", reference.name))));
+        generated
+            .extend(spec["clusterIP"].as_str().map(|ip| (ip.to_owned(), format!("IP-{}", reference.name))));
         for port in spec["ports"].as_array().into_iter().flatten() {
             let opened = port["nodePort"].as_u64();
-            drawn.extend(opened.map(|port| (port.to_string(), format!("\"PORT-{}\"", reference.name))));
+            generated.extend(opened.map(|port| (port.to_string(), format!("\"PORT-{}\"", reference.name))));
         }
     }
     // Replace the longest first, because some are prefixes of others.
-    drawn.sort_by_key(|(text, _)| std::cmp::Reverse(text.len()));
-    let plain = |text: String| drawn.iter().fold(text, |text, (from, to)| text.replace(from, to));
+    generated.sort_by_key(|(text, _)| std::cmp::Reverse(text.len()));
+    let plain = |text: String| generated.iter().fold(text, |text, (from, to)| text.replace(from, to));
     let without_revision = |text: &str| {
         let lines = text.lines().filter(|line| !line.starts_with("configRevision="));
         lines.collect::<Vec<_>>().join("\n")
@@ -421,12 +425,12 @@ fn shown(world: &World) -> BTreeMap<String, String> {
         }
         let mut json = object.json.clone();
         json["status"].take();
-        for drawn in ["generation", "uid", "resourceVersion", "creationTimestamp"] {
-            json["metadata"][drawn].take();
+        for generated in ["generation", "uid", "resourceVersion", "creationTimestamp"] {
+            json["metadata"][generated].take();
         }
-        json["metadata"]["annotations"][INTENT_HASH].take();
+        json["metadata"]["annotations"][DESIRED_STATE_HASH].take();
         if reference.name.ends_with("-live") {
-            for key in [PERMISSION_SINCE, NAME_SERVERS_SINCE] {
+            for key in [PERMISSION_CHANGED_AT, NAME_SERVERS_CHANGED_AT] {
                 json["metadata"]["annotations"][key].take();
             }
             for text in json["data"].as_object_mut().unwrap().values_mut() {
@@ -448,14 +452,14 @@ fn shown(world: &World) -> BTreeMap<String, String> {
     let in_use = |claim: &str| claim.strip_prefix("data-").is_some_and(|pod| world.pods.contains_key(pod));
     for (name, claim) in world.claims.iter().filter(|(name, _)| in_use(name)) {
         let mut annotations = claim.annotations.clone();
-        annotations.remove(ATTRIBUTES_ASKED);
+        annotations.remove(ATTRIBUTES_REQUESTED);
         all.insert(format!("claim {name}"), format!("{} {annotations:?}", claim.requested));
     }
     all
 }
 
 #[test]
-fn no_field_is_forgotten() {
+fn every_field_is_covered() {
     let schema = &manifest::crd::definition()["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
     let mut leaves = BTreeSet::new();
     collect(&schema["properties"]["spec"], "", &mut leaves);
@@ -467,18 +471,18 @@ fn no_field_is_forgotten() {
             || leaf.ends_with("scheduling.zones")
             || leaf == "listeners"
     };
-    let forgotten: Vec<&String> = leaves.iter().filter(|leaf| !known(leaf)).collect();
-    assert_eq!(forgotten, Vec::<&String>::new());
+    let uncovered: Vec<&String> = leaves.iter().filter(|leaf| !known(leaf)).collect();
+    assert_eq!(uncovered, Vec::<&String>::new());
     let fields =
         schema["properties"]["spec"]["properties"]["listeners"]["items"]["properties"].as_object().unwrap();
-    let of_listeners: BTreeSet<&str> =
+    let listener_fields: BTreeSet<&str> =
         listener_rows().iter().map(|(field, ..)| *field).chain(["loadBalancer", "tls"]).collect();
-    assert_eq!(fields.keys().map(String::as_str).collect::<BTreeSet<_>>(), of_listeners);
+    assert_eq!(fields.keys().map(String::as_str).collect::<BTreeSet<_>>(), listener_fields);
 }
 
 /// Many namespaces admit only pods that meet the restricted Pod Security Standard.
 #[test]
-fn pods_keep_to_the_restricted_profile() {
+fn pods_meet_the_restricted_security_profile() {
     let manifest = load(&with_all_roles()).unwrap();
     let objects = objects_of(&manifest);
     let sets =
@@ -487,15 +491,18 @@ fn pods_keep_to_the_restricted_profile() {
         let pod = &set.json["spec"]["template"]["spec"];
         let container = &pod["containers"][0];
         let rules = [
-            ("runs as nobody", pod["securityContext"]["runAsNonRoot"] == true),
+            ("runs as non-root", pod["securityContext"]["runAsNonRoot"] == true),
             ("with a user", pod["securityContext"]["runAsUser"] == 65_532),
             ("with seccomp", pod["securityContext"]["seccompProfile"]["type"] == "RuntimeDefault"),
-            ("gains nothing", container["securityContext"]["allowPrivilegeEscalation"] == false),
+            (
+                "forbids privilege escalation",
+                container["securityContext"]["allowPrivilegeEscalation"] == false,
+            ),
             ("drops all", container["securityContext"]["capabilities"] == json!({ "drop": ["ALL"] })),
             ("writes only to volumes", container["securityContext"]["readOnlyRootFilesystem"] == true),
             ("is not on the host", pod.get("hostNetwork").is_none() && pod.get("hostPID").is_none()),
             ("gets no token", pod["automountServiceAccountToken"] == false),
-            ("gets no addresses of others", pod["enableServiceLinks"] == false),
+            ("disables service links", pod["enableServiceLinks"] == false),
             ("has one container", pod["containers"].as_array().unwrap().len() == 1),
         ];
         for (rule, holds) in rules {
@@ -560,20 +567,20 @@ fn check(name: &str, changed: &Value, expected: Effect) {
 
 fn check_from(base: &Value, name: &str, changed: &Value, expected: Effect) {
     match (load(changed), expected) {
-        (Err(problems), Later) => assert!(problems.contains("not supported yet"), "{name}: {problems}"),
+        (Err(problems), Unsupported) => assert!(problems.contains("not supported yet"), "{name}: {problems}"),
         (Err(problems), _) => panic!("{name}: {problems}"),
-        (Ok(_), Later) => panic!("{name} is supported now: say what it does"),
-        (Ok(_), Fixed) => {}
+        (Ok(_), Unsupported) => panic!("{name} is supported now: say what it does"),
+        (Ok(_), Immutable) => {}
         (Ok(changed), _) => assert_eq!(effect(&load(base).unwrap(), &changed), expected, "{name}"),
     }
 }
 
 fn objects_of(manifest: &Validated) -> Vec<Object> {
-    let mut facts = new_cluster(manifest);
-    facts.operator.monitoring_kinds = true;
-    let first = planner::objects(manifest, &facts, now());
-    known_addresses(&mut facts, &first);
-    planner::objects(manifest, &facts, now())
+    let mut observed = new_cluster(manifest);
+    observed.operator.monitoring_kinds = true;
+    let first = planner::objects(manifest, &observed, now());
+    assign_addresses(&mut observed, &first);
+    planner::objects(manifest, &observed, now())
 }
 
 fn effect(before: &Validated, after: &Validated) -> Effect {

@@ -9,16 +9,16 @@ use planner::object::{Kind, Object};
 use serde_json::{Value, json};
 
 use crate::world;
-use crate::world::{find, known_addresses, now};
+use crate::world::{assign_addresses, find, now};
 
 #[test]
-fn the_objects_of_every_example_are_the_committed_ones() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
+fn generated_objects_match_the_golden_files() {
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut seen = Vec::new();
     let mut stale = Vec::new();
     for path in examples() {
         let name = path.file_name().unwrap().to_str().unwrap();
-        let golden = folder.join("tests/golden").join(name);
+        let golden = dir.join("tests/golden").join(name);
         let text = objects_as_yaml(&fs::read_to_string(&path).unwrap());
         seen.push(golden.clone());
         if std::env::var("GOLDEN").as_deref() == Ok("write") {
@@ -28,8 +28,8 @@ fn the_objects_of_every_example_are_the_committed_ones() {
             stale.push(golden.display().to_string());
         }
     }
-    let there = fs::read_dir(folder.join("tests/golden")).unwrap().map(|entry| entry.unwrap().path());
-    stale.extend(there.filter(|path| !seen.contains(path)).map(|path| path.display().to_string()));
+    let existing = fs::read_dir(dir.join("tests/golden")).unwrap().map(|entry| entry.unwrap().path());
+    stale.extend(existing.filter(|path| !seen.contains(path)).map(|path| path.display().to_string()));
     assert_eq!(
         stale,
         Vec::<String>::new(),
@@ -38,10 +38,10 @@ fn the_objects_of_every_example_are_the_committed_ones() {
 }
 
 #[test]
-fn every_object_is_what_kubernetes_own_types_read() {
+fn every_object_round_trips_through_the_kubernetes_types() {
     for path in examples() {
         for object in objects(&fs::read_to_string(&path).unwrap()) {
-            if let Some(read) = through_types(object.reference.kind, &object.json) {
+            if let Some(read) = round_trip(object.reference.kind, &object.json) {
                 assert_eq!(read, object.json, "{}", object.reference);
             }
         }
@@ -49,9 +49,9 @@ fn every_object_is_what_kubernetes_own_types_read() {
 }
 
 #[test]
-fn a_missing_name_server_is_an_alert_also_without_any_pod_and_not_of_a_stopped_cluster() {
-    let text =
-        fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/production.yaml")).unwrap();
+fn no_name_server_alert_fires_without_pods_and_is_omitted_for_a_stopped_cluster() {
+    let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/production.yaml"))
+        .unwrap();
     let expression = |text: &str| {
         let objects = objects(text);
         let rules = find(&objects, Kind::PrometheusRule, "orders").json["spec"]["groups"][0]["rules"].clone();
@@ -64,18 +64,18 @@ fn a_missing_name_server_is_an_alert_also_without_any_pod_and_not_of_a_stopped_c
 }
 
 #[test]
-fn pods_name_no_user_or_group_where_the_platform_assigns_them() {
-    for (who, sets) in [("Fixed", 2), ("Platform", 0)] {
+fn pods_set_no_user_or_group_when_the_platform_assigns_them() {
+    for (user_ids, sets) in [("Fixed", 2), ("Platform", 0)] {
         let yaml = objects_as_yaml(&with_spec(&format!(
-            "userIds: {who}, brokers: {{ groups: 1, storage: {{ size: 4Gi }} }}"
+            "userIds: {user_ids}, brokers: {{ groups: 1, storage: {{ size: 4Gi }} }}"
         )));
         let named = ["runAsUser:", "runAsGroup:", "fsGroup:"].map(|id| yaml.matches(id).count());
-        assert_eq!(named, [sets; 3], "{who}");
+        assert_eq!(named, [sets; 3], "{user_ids}");
     }
 }
 
 #[test]
-fn a_broker_on_an_empty_dir_is_told_the_limit_at_which_its_pod_is_evicted() {
+fn broker_on_an_empty_dir_is_configured_with_its_eviction_limit() {
     let limited = "resources: { limits: { ephemeral-storage: 6Gi } }";
     for (brokers, gib) in [
         ("storage: { type: EmptyDir, size: 8Gi }".to_owned(), Some(8_u64)),
@@ -84,54 +84,59 @@ fn a_broker_on_an_empty_dir_is_told_the_limit_at_which_its_pod_is_evicted() {
         (format!("storage: {{ size: 8Gi }}, {limited}"), None),
     ] {
         let yaml = objects_as_yaml(&with_spec(&format!("brokers: {{ {brokers} }}")));
-        let told = yaml.lines().find_map(|line| line.trim().strip_prefix("storeSpaceBytes=")?.parse().ok());
-        assert_eq!(told, gib.map(|gib| gib << 30), "{brokers}");
+        let configured =
+            yaml.lines().find_map(|line| line.trim().strip_prefix("storeSpaceBytes=")?.parse().ok());
+        assert_eq!(configured, gib.map(|gib| gib << 30), "{brokers}");
     }
 }
 
 /// Tests the alert rules with Prometheus' `promtool`, which must be on the `PATH`.
 #[test]
-fn alerts_fire_when_somebody_is_needed_and_not_otherwise() {
-    try_alerts("../deploy/production.yaml", "orders", "tests/alerts.yaml");
-    try_alerts("tests/manifests/stateless.yaml", "mq", "tests/frontend-alerts.yaml");
+fn alerts_fire_only_when_action_is_needed() {
+    run_alert_tests("../../deploy/production.yaml", "orders", "tests/alerts.yaml");
+    run_alert_tests("tests/manifests/stateless.yaml", "mq", "tests/frontend-alerts.yaml");
 }
 
-fn try_alerts(manifest: &str, cluster: &str, cases: &str) {
-    let (folder, scratch) =
+fn run_alert_tests(manifest: &str, cluster: &str, cases: &str) {
+    let (dir, scratch) =
         (Path::new(env!("CARGO_MANIFEST_DIR")), Path::new(env!("CARGO_TARGET_TMPDIR")).join("alerts"));
     let secured = "\nspec:\n  tls: {}\n  acl: { enabled: true, superUserSecretRef: { name: admin } }\n";
-    let objects = objects(&fs::read_to_string(folder.join(manifest)).unwrap().replace("\nspec:\n", secured));
+    let objects = objects(&fs::read_to_string(dir.join(manifest)).unwrap().replace("\nspec:\n", secured));
     fs::create_dir_all(&scratch).unwrap();
     let rules = &find(&objects, Kind::PrometheusRule, cluster).json["spec"];
     fs::write(scratch.join("alerts.json"), rules.to_string()).unwrap();
-    fs::copy(folder.join(cases), scratch.join("alerts.yaml")).unwrap();
-    let tried = testkit::tools::tool("promtool")
+    fs::copy(dir.join(cases), scratch.join("alerts.yaml")).unwrap();
+    let output = testkit::tools::tool("promtool")
         .args(["test", "rules"])
         .arg(scratch.join("alerts.yaml"))
         .output()
         .unwrap();
-    assert!(tried.status.success(), "{}", String::from_utf8_lossy(&tried.stderr));
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
 #[test]
-fn clients_are_told_addresses_of_name_servers_that_lead_there() {
+fn client_config_has_reachable_name_server_addresses() {
     let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/manifests/outside.yaml"));
     let objects = objects(&text.unwrap());
-    let told = &find(&objects, Kind::ConfigMap, "outside-client").json["data"];
-    // Where a node's port leads is Kubernetes' decision; the world knows it when the objects are made again.
-    let port = told["namesrvAddr.node"].as_str().unwrap().rsplit_once(':').unwrap().1.parse::<u16>().unwrap();
+    let configured = &find(&objects, Kind::ConfigMap, "outside-client").json["data"];
+    // Kubernetes assigns the node port, so it is known only when the objects are generated a second time.
+    let port =
+        configured["namesrvAddr.node"].as_str().unwrap().rsplit_once(':').unwrap().1.parse::<u16>().unwrap();
     assert!((30_000..32_768).contains(&port), "a port of the node, not the name server's own: {port}");
-    assert_eq!(told["namesrvAddr.named"], "outside-namesrv-0.a.example.com:19876", "not a broker's port");
-    let leads_there = &find(&objects, Kind::Service, "outside-namesrv-0-named").json["spec"]["ports"][0];
-    assert_eq!((&leads_there["port"], &leads_there["targetPort"]), (&json!(19876), &json!(19876)));
+    assert_eq!(
+        configured["namesrvAddr.named"], "outside-namesrv-0.a.example.com:19876",
+        "not a broker's port"
+    );
+    let service_port = &find(&objects, Kind::Service, "outside-namesrv-0-named").json["spec"]["ports"][0];
+    assert_eq!((&service_port["port"], &service_port["targetPort"]), (&json!(19876), &json!(19876)));
 }
 
 /// Returns the manifests in `deploy/` and `tests/manifests/`.
 fn examples() -> Vec<PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let mut files = vec![folder.join("../deploy/security/secured.yaml")];
-    for place in ["../deploy", "tests/manifests"] {
-        let entries = fs::read_dir(folder.join(place)).unwrap().map(|entry| entry.unwrap().path());
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let mut files = vec![dir.join("../../deploy/security/secured.yaml")];
+    for subdir in ["../../deploy", "tests/manifests"] {
+        let entries = fs::read_dir(dir.join(subdir)).unwrap().map(|entry| entry.unwrap().path());
         files.extend(entries.filter(|path| path.extension().is_some_and(|extension| extension == "yaml")));
     }
     files.sort();
@@ -140,12 +145,12 @@ fn examples() -> Vec<PathBuf> {
 
 fn objects(manifest: &str) -> Vec<Object> {
     let validated = manifest::load(manifest).unwrap();
-    let mut facts = world::new_cluster(&validated);
-    facts.operator.monitoring_kinds = true;
-    facts.operator.certificate_kind = true;
-    let first = planner::objects(&validated, &facts, now());
-    known_addresses(&mut facts, &first);
-    planner::objects(&validated, &facts, now())
+    let mut observed = world::new_cluster(&validated);
+    observed.operator.monitoring_kinds = true;
+    observed.operator.certificate_kind = true;
+    let first = planner::objects(&validated, &observed, now());
+    assign_addresses(&mut observed, &first);
+    planner::objects(&validated, &observed, now())
 }
 
 fn with_spec(fields: &str) -> String {
@@ -156,17 +161,18 @@ fn with_spec(fields: &str) -> String {
 }
 
 fn objects_as_yaml(manifest: &str) -> String {
-    let documents = objects(manifest).into_iter().map(|object| manifest::to_yaml(&in_order(&object.json)));
+    let documents =
+        objects(manifest).into_iter().map(|object| manifest::to_yaml(&with_sorted_keys(&object.json)));
     documents.collect::<Vec<_>>().join("---\n")
 }
 
 /// Sorts the top-level keys, so that `apiVersion` comes first.
-fn in_order(json: &Value) -> Value {
+fn with_sorted_keys(json: &Value) -> Value {
     let sorted: BTreeMap<&String, &Value> = json.as_object().unwrap().iter().collect();
     json!(sorted)
 }
 
-fn through_types(kind: Kind, json: &Value) -> Option<Value> {
+fn round_trip(kind: Kind, json: &Value) -> Option<Value> {
     use k8s_openapi::api::{apps, autoscaling, core, networking, policy};
     fn through<T: serde::Serialize + serde::de::DeserializeOwned>(json: &Value) -> Option<Value> {
         Some(serde_json::to_value(serde_json::from_value::<T>(json.clone()).unwrap()).unwrap())

@@ -12,7 +12,7 @@ mod failover;
 pub mod kubernetes;
 pub mod operator;
 pub mod random;
-mod stories;
+mod scenarios;
 mod user;
 
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -22,45 +22,47 @@ use random::Random;
 use user::User;
 
 /// Number of schedules to run by default, which takes at most about 20 s.
-const USUAL_SEEDS: u64 = 20;
+const DEFAULT_SEEDS: u64 = 20;
 
 #[test]
-fn whatever_goes_wrong_nothing_is_lost_and_all_ends_as_the_manifest_says() {
+fn cluster_loses_no_data_and_converges_under_random_faults() {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let first = number("MODEL_FIRST").unwrap_or(1);
     let verbose = number("MODEL_SEED");
     let seeds: Vec<u64> = match verbose {
         Some(seed) => vec![seed],
-        None => known_seeds().chain(first..first + number("MODEL_SEEDS").unwrap_or(USUAL_SEEDS)).collect(),
+        None => {
+            regression_seeds().chain(first..first + number("MODEL_SEEDS").unwrap_or(DEFAULT_SEEDS)).collect()
+        }
     };
     let next = AtomicUsize::new(0);
-    let lane = || {
+    let worker = || {
         let mut failures = Vec::new();
         while let Some(seed) = seeds.get(next.fetch_add(1, Ordering::Relaxed)) {
-            let why = schedule(*seed, verbose.is_some()).err();
-            failures.extend(why.map(|why| {
+            let error = run_schedule(*seed, verbose.is_some()).err();
+            failures.extend(error.map(|error| {
                 format!(
-                    "{why}\nseed {seed}: MODEL_SEED={seed} make test ONLY='package(planner) & test(/^model::/)' ARGS=--no-capture"
+                    "{error}\nseed {seed}: MODEL_SEED={seed} make test ONLY='package(planner) & test(/^model::/)' ARGS=--no-capture"
                 )
             }));
         }
         failures
     };
-    let lanes = std::thread::available_parallelism().map_or(1, usize::from);
+    let workers = std::thread::available_parallelism().map_or(1, usize::from);
     let failures: Vec<String> = std::thread::scope(|scope| {
-        let lanes: Vec<_> = (0..lanes).map(|_| scope.spawn(lane)).collect();
-        lanes.into_iter().flat_map(|lane| lane.join().unwrap()).collect()
+        let workers: Vec<_> = (0..workers).map(|_| scope.spawn(worker)).collect();
+        workers.into_iter().flat_map(|worker| worker.join().unwrap()).collect()
     });
     println!("{} schedules, {} failed", seeds.len(), failures.len());
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
 /// Returns the seeds that have failed in the past.
-fn known_seeds() -> impl Iterator<Item = u64> {
+fn regression_seeds() -> impl Iterator<Item = u64> {
     include_str!("model/seeds.txt").lines().filter_map(|line| line.parse().ok())
 }
 
-fn schedule(seed: u64, verbose: bool) -> Result<(), String> {
+fn run_schedule(seed: u64, verbose: bool) -> Result<(), String> {
     let mut random = Random::new(seed);
     let mut user = User::new(&mut random);
     let mut world = World::new(user.manifest(), verbose);
@@ -69,12 +71,12 @@ fn schedule(seed: u64, verbose: bool) -> Result<(), String> {
         world.tick(&mut random, true);
         operator::reconcile(&mut world, &mut random, true)?;
     }
-    user.settle(&mut world, &mut random);
+    user.finish(&mut world, &mut random);
     for _ in 0..600 {
         world.tick(&mut random, false);
-        let nothing = operator::reconcile(&mut world, &mut random, false)?;
-        if !user.help(&mut world) && nothing && world.is_quiet() {
-            return world.is_as_wanted();
+        let is_idle = operator::reconcile(&mut world, &mut random, false)?;
+        if !user.unblock(&mut world) && is_idle && world.is_stable() {
+            return world.check_converged();
         }
     }
     let plan = world.live_plan();

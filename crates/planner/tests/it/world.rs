@@ -13,22 +13,22 @@ pub fn now() -> Timestamp {
 }
 
 /// Returns the state of a cluster that has no child resources.
-pub fn new_cluster(validated: &Validated) -> Facts {
+pub fn new_cluster(validated: &Validated) -> Observed {
     let metadata = &validated.cluster().metadata;
-    Facts {
-        cluster: ClusterFacts {
+    Observed {
+        cluster: ObservedCluster {
             name: validated.name().to_owned(),
             namespace: metadata.namespace.clone().unwrap_or_else(|| "default".to_owned()),
             uid: "11111111-2222-3333-4444-555555555555".to_owned(),
             generation: 1,
-            ..ClusterFacts::default()
+            ..ObservedCluster::default()
         },
-        ..Facts::default()
+        ..Observed::default()
     }
 }
 
 /// Assigns an address to every Service, and a node to every StatefulSet pod.
-pub fn known_addresses(facts: &mut Facts, objects: &[Object]) {
+pub fn assign_addresses(observed: &mut Observed, objects: &[Object]) {
     let services = objects.iter().filter(|object| object.reference.kind == Kind::Service);
     for object in services {
         // Derive the address from the name, so that adding a Service does not change the others.
@@ -45,22 +45,24 @@ pub fn known_addresses(facts: &mut Facts, objects: &[Object]) {
             json["status"]["loadBalancer"]["ingress"] =
                 json!([{ "ip": format!("203.0.113.{}", 1 + next % 250) }]);
         }
-        facts.objects.insert(object.reference.clone(), Observed { json, ..Observed::default() });
+        observed
+            .objects
+            .insert(object.reference.clone(), ObservedObject { json, ..ObservedObject::default() });
     }
-    let node = NodeFacts {
+    let node = ObservedNode {
         external_ip: Some("198.51.100.7".to_owned()),
         internal_ip: Some("192.168.0.7".to_owned()),
         zone: Some("a".to_owned()),
         cordoned: false,
     };
-    facts.nodes = Answer::Known(BTreeMap::from([("node-1".to_owned(), node)]));
+    observed.nodes = Observation::Known(BTreeMap::from([("node-1".to_owned(), node)]));
     for object in objects.iter().filter(|object| object.reference.kind == Kind::StatefulSet) {
         for ordinal in 0..object.json["spec"]["replicas"].as_u64().unwrap() {
-            facts.pods.push(PodFacts {
+            observed.pods.push(ObservedPod {
                 name: format!("{}-{ordinal}", object.reference.name),
                 node: Some("node-1".to_owned()),
                 host_ip: Some("192.168.0.7".to_owned()),
-                ..PodFacts::default()
+                ..ObservedPod::default()
             });
         }
     }

@@ -10,7 +10,7 @@ use crate::labels::{CONTENTS, INTENT_HASH, NAME_SERVERS_SINCE, PERMISSION_SINCE,
 use crate::object::ObjectRef;
 use crate::{properties, same_amount};
 
-type Objects = BTreeMap<ObjectRef, Observed>;
+type Objects = BTreeMap<ObjectRef, ObservedObject>;
 
 /// The change to one object.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -41,8 +41,9 @@ pub struct PathChange {
     pub after: Option<Value>,
 }
 
-/// Annotations that follow from the rest of their object, or from the time.
-const BOOKKEEPING: [&str; 5] = [CONTENTS, INTENT_HASH, TEMPLATE_HASH, PERMISSION_SINCE, NAME_SERVERS_SINCE];
+/// Annotations that are derived from the rest of the object or from the time. They are not reported.
+const IGNORED_ANNOTATIONS: [&str; 5] =
+    [SECRET_CONTENTS, DESIRED_STATE_HASH, TEMPLATE_HASH, PERMISSION_CHANGED_AT, NAME_SERVERS_CHANGED_AT];
 /// A derived setting that is not reported.
 const REVISION: &str = "configRevision";
 
@@ -57,12 +58,12 @@ pub fn changes(before: &Objects, after: &Objects, owned: &BTreeMap<ObjectRef, Va
             (Some(before), Some(after)) => {
                 let mut paths = Vec::new();
                 let owned = owned.get(reference).unwrap_or(&Value::Null);
-                of_object(&before.json, &after.json, owned, &mut paths);
+                diff_object(&before.json, &after.json, owned, &mut paths);
                 (Change::Changed, paths)
             }
         };
-        let nothing = change == Change::Changed && paths.is_empty();
-        (!nothing).then(|| ObjectChange {
+        let is_unchanged = change == Change::Changed && paths.is_empty();
+        (!is_unchanged).then(|| ObjectChange {
             kind: reference.kind.as_str(),
             name: reference.name.clone(),
             change,
@@ -75,15 +76,15 @@ pub fn changes(before: &Objects, after: &Objects, owned: &BTreeMap<ObjectRef, Va
 /// Returns the differences between two values that contain no fields from other writers.
 pub fn differences(path: &str, before: &Value, after: &Value) -> Vec<PathChange> {
     let mut paths = Vec::new();
-    differ(path, before, after, before, &mut paths);
+    diff_value(path, before, after, before, &mut paths);
     paths
 }
 
 /// Compares two objects. Of the metadata, only labels and annotations are compared.
-fn of_object(before: &Value, after: &Value, owned: &Value, paths: &mut Vec<PathChange>) {
+fn diff_object(before: &Value, after: &Value, owned: &Value, paths: &mut Vec<PathChange>) {
     for part in ["labels", "annotations"] {
-        let of = |json: &Value| json["metadata"][part].clone();
-        differ(&format!("metadata.{part}"), &of(before), &of(after), &of(owned), paths);
+        let metadata = |json: &Value| json["metadata"][part].clone();
+        diff_value(&format!("metadata.{part}"), &metadata(before), &metadata(after), &metadata(owned), paths);
     }
     // The data of a Secret is never read or shown.
     if after["kind"] == "Secret" {
@@ -98,13 +99,13 @@ fn of_object(before: &Value, after: &Value, owned: &Value, paths: &mut Vec<PathC
     }
 }
 
-fn differ(path: &str, before: &Value, after: &Value, owned: &Value, paths: &mut Vec<PathChange>) {
+fn diff_value(path: &str, before: &Value, after: &Value, owned: &Value, paths: &mut Vec<PathChange>) {
     // Kubernetes omits empty values and normalizes quantities.
     if before == after || (is_empty(before) && is_empty(after)) {
         return;
     }
     match (before, after) {
-        (Value::String(before), Value::String(after)) if same_amount(before, after) => {}
+        (Value::String(before), Value::String(after)) if same_quantity(before, after) => {}
         (Value::Object(old), Value::Object(new)) => {
             let names: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
             for name in names.into_iter().filter(|name| !BOOKKEEPING.contains(&name.as_str())) {
@@ -121,7 +122,7 @@ fn differ(path: &str, before: &Value, after: &Value, owned: &Value, paths: &mut 
         // A field that Kubernetes added.
         (_, Value::Null) if owned.is_null() => {}
         (Value::String(old), Value::String(new)) if path.ends_with(".properties\"]") => {
-            of_settings(path, old, new, paths);
+            diff_settings(path, old, new, paths);
         }
         _ => paths.push(PathChange {
             path: path.to_owned(),
@@ -157,7 +158,7 @@ fn of_settings(path: &str, before: &str, after: &str, paths: &mut Vec<PathChange
     }
 }
 
-fn child(path: &str, name: &str) -> String {
+fn child_path(path: &str, name: &str) -> String {
     match name.contains(['.', '/']) {
         true => format!("{path}[\"{name}\"]"),
         false => format!("{path}.{name}"),
@@ -172,7 +173,7 @@ mod tests {
     use crate::object::Kind;
 
     fn one(json: Value) -> Objects {
-        let observed = Observed { json, ..Observed::default() };
+        let observed = ObservedObject { json, ..ObservedObject::default() };
         BTreeMap::from([(ObjectRef::new(Kind::ConfigMap, "x"), observed)])
     }
 
@@ -186,29 +187,29 @@ mod tests {
     }
 
     #[test]
-    fn an_object_is_made_changed_or_removed() {
+    fn object_is_created_changed_or_removed() {
         let object = one(json!({ "spec": 1 }));
-        let nothing = Objects::new();
+        let is_unchanged = Objects::new();
         let kinds = |before: &Objects, after: &Objects| -> Vec<Change> {
             changes(before, after, &BTreeMap::new()).iter().map(|change| change.change).collect()
         };
-        assert_eq!(kinds(&nothing, &object), [Change::Created]);
-        assert_eq!(kinds(&object, &nothing), [Change::Removed]);
+        assert_eq!(kinds(&is_unchanged, &object), [Change::Created]);
+        assert_eq!(kinds(&object, &is_unchanged), [Change::Removed]);
         assert_eq!(kinds(&object, &one(json!({ "spec": 2 }))), [Change::Changed]);
         assert_eq!(kinds(&object, &object), []);
     }
 
     #[test]
-    fn what_kubernetes_or_bookkeeping_adds_is_no_change() {
+    fn fields_added_by_kubernetes_or_bookkeeping_are_ignored() {
         let before = json!({
-            "metadata": { "uid": "u", "annotations": { INTENT_HASH: "a" }, "labels": { "a": "1", "b": "2" } },
+            "metadata": { "uid": "u", "annotations": { DESIRED_STATE_HASH: "a" }, "labels": { "a": "1", "b": "2" } },
             "spec": {
                 "replicas": 1, "revisionHistoryLimit": 10, "list": [1, 2], "nodeSelector": { "x": "y" }, "cpu": "500m",
             },
             "status": { "replicas": 1 },
         });
         let after = json!({
-            "metadata": { "annotations": { INTENT_HASH: "b" }, "labels": { "a": "1" } },
+            "metadata": { "annotations": { DESIRED_STATE_HASH: "b" }, "labels": { "a": "1" } },
             "spec": { "replicas": 2, "list": [1, 3], "cpu": "0.5", "publishNotReadyAddresses": false },
         });
         let owned =

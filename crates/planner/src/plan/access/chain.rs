@@ -16,7 +16,7 @@ pub(super) struct Origin {
     pub(super) version: String,
     /// Expiry of the externally issued certificate in `secret`. `None` if the Secret holds a CA that the operator
     /// manages.
-    pub(super) ready_made: Option<i64>,
+    pub(super) external_expiry: Option<i64>,
     /// Host names of a certificate that the operator's CA signs.
     pub(super) names: BTreeSet<String>,
 }
@@ -37,7 +37,7 @@ pub(super) fn decide(
     }
     (next.trusted, next.version) = (origin.id.clone(), origin.version.clone());
     if before != Some(&next) {
-        let key = if origin.ready_made.is_some() { SERVER.authorities } else { SERVER.certificate };
+        let key = if origin.external_expiry.is_some() { SERVER.authorities } else { SERVER.certificate };
         let former = next.trusts_former.then(|| (desired.names.access_secret(), keys.authorities));
         let from = former.into_iter().chain([(origin.secret.clone(), key)]).collect();
         entries.push(Entry::Copy { key: keys.authorities, from });
@@ -45,9 +45,9 @@ pub(super) fn decide(
     if before.is_none_or(|before| is_due(desired, before, origin, settled)) {
         (next.issuer, next.names, next.validity_s) =
             (origin.id.clone(), origin.names.clone(), desired.validity_s());
-        next.until = origin.ready_made.unwrap_or(desired.now.as_second() + next.validity_s);
+        next.until = origin.external_expiry.unwrap_or(desired.now.as_second() + next.validity_s);
         let copy = |key, from| Entry::Copy { key, from: vec![(origin.secret.clone(), from)] };
-        match origin.ready_made {
+        match origin.external_expiry {
             Some(_) => {
                 entries.extend([copy(keys.certificate, SERVER.certificate), copy(keys.key, SERVER.key)])
             }
@@ -68,7 +68,7 @@ fn is_due(desired: &Desired, chain: &Chain, origin: &Origin, settled: bool) -> b
         // A member that never loads the Secret must not keep all others on an expired certificate.
         return chain.trusted == origin.id && (settled || left_s <= 0);
     }
-    match origin.ready_made {
+    match origin.external_expiry {
         Some(_) => chain.version != origin.version,
         None => {
             left_s <= desired.renew_before_s()

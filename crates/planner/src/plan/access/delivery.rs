@@ -16,25 +16,25 @@ const RECONNECT_S: i64 = 3;
 /// Interval for touching a pod that is still behind. Its kubelet may have seen the pod update before the Secret update.
 const TOUCH_AGAIN_S: i64 = 10;
 /// A member that is still behind after this time needs an administrator.
-pub(super) const SLOW_S: i64 = 180;
+pub(super) const DELIVERY_TIMEOUT_S: i64 = 180;
 
-pub(super) fn servers<'a>(desired: &Desired<'a>) -> impl Iterator<Item = &'a PodFacts> + use<'a> {
-    desired.facts.pods.iter().filter(|pod| is_server(pod))
+pub(super) fn servers<'a>(desired: &Desired<'a>) -> impl Iterator<Item = &'a ObservedPod> + use<'a> {
+    desired.observed.pods.iter().filter(|pod| is_server(pod))
 }
 
 /// Returns a pod that does not mount the Secret, because an older operator created it.
-pub(super) fn without_mount<'a>(desired: &Desired<'a>) -> Option<&'a PodFacts> {
+pub(super) fn without_mount<'a>(desired: &Desired<'a>) -> Option<&'a ObservedPod> {
     servers(desired).find(|pod| !pod.mounts_access)
 }
 
 /// Returns the pods that have not loaded the revision yet. Failing pods are skipped, because they load the current
 /// Secret when they start.
-pub(super) fn behind<'a>(desired: &Desired<'a>, record: &Record) -> Vec<&'a PodFacts> {
-    let starts = |pod: &PodFacts| {
+pub(super) fn behind<'a>(desired: &Desired<'a>, record: &Record) -> Vec<&'a ObservedPod> {
+    let starts = |pod: &ObservedPod| {
         let since = pod.ready_since.or(pod.created);
-        pod.trouble.is_none() && since.is_none_or(|since| elapsed(since, desired.now) < SLOWEST_START)
+        pod.failure_reason.is_none() && since.is_none_or(|since| elapsed(since, desired.now) < START_TIMEOUT)
     };
-    let is_behind = |pod: &&PodFacts| match taken_over(desired, pod) {
+    let is_behind = |pod: &&ObservedPod| match loaded_revision(desired, pod) {
         Some(revision) => revision != record.revision,
         None => !pod.terminating && (pod.ready || starts(pod)),
     };
@@ -43,22 +43,26 @@ pub(super) fn behind<'a>(desired: &Desired<'a>, record: &Record) -> Vec<&'a PodF
 
 /// Whether the next step may rely on this revision.
 pub(super) fn is_settled(desired: &Desired, record: &Record) -> bool {
-    let has_rested = record.delivered.is_some_and(|at| desired.now.as_second() - at >= RECONNECT_S);
-    servers(desired).next().is_none() || (has_rested && without_mount(desired).is_none())
+    let has_reconnected = record.delivered.is_some_and(|at| desired.now.as_second() - at >= RECONNECT_S);
+    servers(desired).next().is_none() || (has_reconnected && without_mount(desired).is_none())
 }
 
 /// Returns a step that annotates a pod so that its kubelet refreshes its volumes, if that is due.
-pub(super) fn touch(desired: &Desired, record: &Record, pod: &PodFacts) -> Option<Step> {
+pub(super) fn touch(desired: &Desired, record: &Record, pod: &ObservedPod) -> Option<Step> {
     let now = desired.now.as_second();
-    let mark = format!("{}/{}", record.revision, (now - record.revision).clamp(0, SLOW_S) / TOUCH_AGAIN_S);
+    let mark = format!(
+        "{}/{}",
+        record.revision,
+        (now - record.revision).clamp(0, DELIVERY_TIMEOUT_S) / TOUCH_AGAIN_S
+    );
     let is_due = pod.mounts_access && !pod.terminating && pod.annotations.get(REFRESHED) != Some(&mark);
-    (is_due && taken_over(desired, pod).is_some()).then(|| {
+    (is_due && loaded_revision(desired, pod).is_some()).then(|| {
         let patch = json!({ "metadata": { "annotations": { REFRESHED: mark } } });
         let reason = format!("{} gets revision {} of its Secret", pod.name, record.revision);
-        Step::quiet(Action::PatchPod { pod: pod.name.clone(), uid: pod.uid.clone(), patch }, reason)
+        Step::non_disruptive(Action::PatchPod { pod: pod.name.clone(), uid: pod.uid.clone(), patch }, reason)
     })
 }
 
-fn taken_over(desired: &Desired, pod: &PodFacts) -> Option<i64> {
-    desired.facts.mounted.get(&pod.name).and_then(Answer::known).copied()
+fn loaded_revision(desired: &Desired, pod: &ObservedPod) -> Option<i64> {
+    desired.observed.mounted.get(&pod.name).and_then(Observation::known).copied()
 }

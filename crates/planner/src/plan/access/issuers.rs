@@ -16,34 +16,34 @@ use crate::step::{Action, Step, Waiting};
 
 /// A CA's validity as a multiple of the certificate validity. The CA is renewed at half of it, because clients keep
 /// copies.
-const AUTHORITY_LIVES: i64 = 20;
+const CA_VALIDITY_FACTOR: i64 = 20;
 
 /// Returns the source of the client-facing certificate, if it is usable.
-pub(super) fn of_servers(
+pub(super) fn server_origin(
     desired: &Desired,
-    shape: &Shape,
+    topology: &Topology,
     tls: &Tls,
     decision: &mut Decision,
 ) -> Option<Origin> {
-    let mut names = certificates::names(desired, shape);
+    let mut names = certificates::names(desired, topology);
     if tls.issuer.kind == IssuerType::SelfSigned {
         // For `gantry up` and forwarded ports.
         names.extend(["localhost", "127.0.0.1"].map(str::to_owned));
         return authority(desired, desired.names.authority(), names, decision);
     }
     let name = tls.issuer.secret_name.clone().unwrap_or_else(|| desired.names.certificate());
-    ready_made(desired, tls, name).map_err(|waiting| decision.waiting.push(waiting)).ok()
+    external_origin(desired, tls, name).map_err(|waiting| decision.waiting.push(waiting)).ok()
 }
 
 /// Returns the source of the members' certificate. Members have a dedicated CA, because a company CA would authenticate
 /// everyone in the company.
-pub(super) fn of_members(desired: &Desired, decision: &mut Decision) -> Option<Origin> {
+pub(super) fn member_origin(desired: &Desired, decision: &mut Decision) -> Option<Origin> {
     authority(desired, desired.names.members_authority(), BTreeSet::from([MEMBER_NAME.to_owned()]), decision)
 }
 
-fn ready_made(desired: &Desired, tls: &Tls, name: String) -> Result<Origin, Waiting> {
+fn external_origin(desired: &Desired, tls: &Tls, name: String) -> Result<Origin, Waiting> {
     const FIELD: &str = "spec.tls.issuer";
-    let remedy = match (tls.issuer.kind, desired.facts.operator.certificate_kind) {
+    let remedy = match (tls.issuer.kind, desired.observed.operator.certificate_kind) {
         (IssuerType::CertManager, true) => {
             "cert-manager has not issued it yet; see the Certificate of that name"
         }
@@ -69,7 +69,13 @@ fn ready_made(desired: &Desired, tls: &Tls, name: String) -> Result<Origin, Wait
             (known.map(|chain| chain.version.clone()).unwrap_or_default(), now + desired.validity_s())
         }
     };
-    Ok(Origin { id: name.clone(), secret: name, version, ready_made: Some(until), names: BTreeSet::new() })
+    Ok(Origin {
+        id: name.clone(),
+        secret: name,
+        version,
+        external_expiry: Some(until),
+        names: BTreeSet::new(),
+    })
 }
 
 /// Creates or renews a self-signed CA. A renewal keeps the name and key, so the old and the new CA certificate verify
@@ -90,15 +96,16 @@ fn authority(
     let object = super::object(desired, &name, &json!(until));
     if let Some(broken) = observed.filter(|it| !it.foreign && !it.deleting && lacks(it, SERVER.key)) {
         let action = Action::Delete { object: object.reference, uid: broken.uid.clone() };
-        decision
-            .steps
-            .push(Step::quiet(action, format!("Secret {name} has no {}: it is made again", SERVER.key)));
+        decision.steps.push(Step::non_disruptive(
+            action,
+            format!("Secret {name} has no {}: it is recreated", SERVER.key),
+        ));
         return None;
     }
     let entry = lasting.is_none().then(|| Entry::Authority { name: name.clone(), until });
     let event = (observed.is_some() && entry.is_some()).then_some("CertificateRenewed");
     let reason = format!("the authority in Secret {name} is issued");
-    let is_ours = decision.write(desired, object, entry.into_iter().collect(), reason, event);
+    let is_owned = decision.write(desired, object, entry.into_iter().collect(), reason, event);
     let id = observed.map(|observed| observed.uid.clone()).unwrap_or_default();
-    is_ours.then(|| Origin { secret: name, id, version: until.to_string(), ready_made: None, names })
+    is_owned.then(|| Origin { secret: name, id, version: until.to_string(), external_expiry: None, names })
 }

@@ -4,12 +4,12 @@
 use manifest::cluster::TlsMode::{Disabled, Permissive, Required};
 use manifest::cluster::{ClusterSpec, InternalTls};
 
-use crate::access::Posture;
+use crate::access::SecurityModes;
 use crate::names::INTERNAL;
 
 /// The conditions that the next step can rely on.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Given {
+pub(super) struct Prerequisites {
     /// Every member runs with the current modes.
     pub(super) settled: bool,
     /// The listeners' certificate is available.
@@ -19,45 +19,49 @@ pub(super) struct Given {
 }
 
 /// Returns the modes that the manifest specifies.
-pub(crate) fn wanted(spec: &ClusterSpec) -> Posture {
+pub(crate) fn wanted(spec: &ClusterSpec) -> SecurityModes {
     let modes = spec.listeners.iter().map(|listener| (listener.name.clone(), listener.tls.mode));
     let tls = spec.tls.clone().unwrap_or_default();
-    let mut posture = Posture {
+    let mut security = SecurityModes {
         listeners: modes.filter(|(_, mode)| *mode != Disabled).collect(),
         client_auth: tls.client_auth,
         internal: Disabled,
         acl: spec.acl.enabled.then_some(spec.acl.enforcement),
         default_policy: spec.acl.default_policy,
     };
-    posture.internal = match tls.internal {
+    security.internal = match tls.internal {
         InternalTls::Required => Required,
         // Members use this listener too, and must be able to connect regardless of which CA issues its certificate.
-        InternalTls::Disabled if posture.mode(INTERNAL) == Required => Permissive,
+        InternalTls::Disabled if security.mode(INTERNAL) == Required => Permissive,
         InternalTls::Disabled => Disabled,
     };
-    posture
+    security
 }
 
-pub(super) fn decide(now: &Posture, wanted: &Posture, given: Given) -> Posture {
+pub(super) fn decide(
+    current: &SecurityModes,
+    wanted: &SecurityModes,
+    prerequisites: Prerequisites,
+) -> SecurityModes {
     let mut next = wanted.clone();
-    if !given.certificate {
+    if !prerequisites.certificate {
         // Keep `internal` usable for members and in-cluster clients. Other listeners fail closed.
-        next.client_auth = next.client_auth.min(now.client_auth);
-        next.listeners.insert(INTERNAL.to_owned(), now.mode(INTERNAL).min(wanted.mode(INTERNAL)));
+        next.client_auth = next.client_auth.min(current.client_auth);
+        next.listeners.insert(INTERNAL.to_owned(), current.mode(INTERNAL).min(wanted.mode(INTERNAL)));
         next.listeners.retain(|_, mode| *mode != Disabled);
     }
-    let members_use_tls = given.settled && now.internal != Disabled;
-    if next.mode(INTERNAL) == Required && now.mode(INTERNAL) != Required && !members_use_tls {
+    let members_use_tls = prerequisites.settled && current.internal != Disabled;
+    if next.mode(INTERNAL) == Required && current.mode(INTERNAL) != Required && !members_use_tls {
         next.listeners.insert(INTERNAL.to_owned(), Permissive);
     }
-    next.internal = match (now.internal, wanted.internal) {
+    next.internal = match (current.internal, wanted.internal) {
         (Disabled, Disabled) => Disabled,
         (Required, Required) => Required,
-        (Permissive, Required) if given.settled => Required,
-        (Permissive, Disabled) if given.settled && now.mode(INTERNAL) != Required => Disabled,
+        (Permissive, Required) if prerequisites.settled => Required,
+        (Permissive, Disabled) if prerequisites.settled && current.mode(INTERNAL) != Required => Disabled,
         _ => Permissive,
     };
-    if now.acl.is_none() && !given.users {
+    if current.acl.is_none() && !prerequisites.users {
         next.acl = None;
     }
     next

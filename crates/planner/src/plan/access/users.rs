@@ -38,7 +38,7 @@ pub(super) fn inner_user(desired: &Desired, record: &mut Record, decision: &mut 
     let (access, name) = (desired.names.access_secret(), desired.names.inner_user_secret());
     let is_missing = secret(desired, &access).is_none_or(|access| lacks(access, INNER_USERS));
     let copy = |from: String| Entry::Copy { key: INNER_USERS, from: vec![(from, INNER_USERS)] };
-    let Some(kept) = secret(desired, &name) else {
+    let Some(saved) = secret(desired, &name) else {
         if desired.spec().acl.super_user_secret_ref.is_some() && !is_missing {
             let mut object = super::object(desired, &name, &json!(null));
             object.json["metadata"]["ownerReferences"] = json!([]);
@@ -53,14 +53,14 @@ pub(super) fn inner_user(desired: &Desired, record: &mut Record, decision: &mut 
         }
         return is_missing.then_some(Entry::InnerUser);
     };
-    if lacks(kept, INNER_USERS)
-        || text(&kept.json, INNER_USERS).is_some_and(|text| !text.lines().all(is_user))
+    if lacks(saved, INNER_USERS)
+        || text(&saved.json, INNER_USERS).is_some_and(|text| !text.lines().all(is_user))
     {
         let why = format!("each line of {INNER_USERS} must be name:secret");
         decision.waiting.push(unusable("the inner user", &name, &why));
         return is_missing.then_some(Entry::InnerUser);
     }
-    let version = format!("{}/{}", kept.uid, kept.resource_version);
+    let version = format!("{}/{}", saved.uid, saved.resource_version);
     (record.inner_user.replace(version.clone()) != Some(version) || is_missing).then(|| copy(name))
 }
 

@@ -4,51 +4,51 @@ use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::status::Certificate;
 use manifest::cluster::{AclPolicy, ClientAuth, ClusterSpec, Enforcement, InternalTls, TlsMode};
 
-use super::{Said, View, said};
+use super::{ConditionState, View, state};
 use crate::access::{Chain, MEMBER, SERVER};
 use crate::desired::Desired;
 
-const OF_SECRETS: [&str; 2] = ["SecretMissing", "SecretUnusable"];
+const SECRET_REASONS: [&str; 2] = ["SecretMissing", "SecretUnusable"];
 
 impl View<'_, '_> {
-    pub(super) fn secured(&self) -> Option<Said> {
+    pub(super) fn secured(&self) -> Option<ConditionState> {
         let gaps = gaps(self.desired.spec())?;
-        if let Some(waiting) = self.waiting(&OF_SECRETS).or_else(|| self.waiting(&["Securing"])) {
-            return Some(said("False", waiting.reason, waiting.message.clone()));
+        if let Some(waiting) = self.waiting(&SECRET_REASONS).or_else(|| self.waiting(&["Securing"])) {
+            return Some(state("False", waiting.reason, waiting.message.clone()));
         }
-        let posture = crate::plan::access::wanted(self.desired.spec());
-        let holds =
-            self.desired.access.as_ref().is_some_and(|record| record.posture == posture && !record.switching);
-        Some(match (holds, gaps.is_empty()) {
-            (false, _) => said("False", "Securing", "not all members run as spec.tls and spec.acl say"),
-            (true, false) => said("False", "PartlyOpen", gaps.join("; ")),
-            (true, true) => said("True", "Protected", posture.to_string()),
+        let modes = crate::plan::access::wanted(self.desired.spec());
+        let is_applied =
+            self.desired.access.as_ref().is_some_and(|record| record.modes == modes && !record.switching);
+        Some(match (is_applied, gaps.is_empty()) {
+            (false, _) => state("False", "Securing", "not all members run as spec.tls and spec.acl say"),
+            (true, false) => state("False", "PartlyOpen", gaps.join("; ")),
+            (true, true) => state("True", "Protected", modes.to_string()),
         })
     }
 
-    pub(super) fn certificates_valid(&self) -> Option<Said> {
+    pub(super) fn certificates_valid(&self) -> Option<ConditionState> {
         let desired = self.desired;
         desired.spec().tls.as_ref()?;
         let mut of_secrets =
-            self.outcome.waiting.iter().filter(|waiting| OF_SECRETS.contains(&waiting.reason));
+            self.outcome.waiting.iter().filter(|waiting| SECRET_REASONS.contains(&waiting.reason));
         if let Some(waiting) = of_secrets.find(|waiting| waiting.message.starts_with("spec.tls")) {
-            return Some(said("False", waiting.reason, waiting.message.clone()));
+            return Some(state("False", waiting.reason, waiting.message.clone()));
         }
         let Some((name, first)) = chains(desired).min_by_key(|(_, chain)| chain.until) else {
-            return Some(said("False", "Securing", "no certificate has been issued yet"));
+            return Some(state("False", "Securing", "no certificate has been issued yet"));
         };
         let end = format!("{name} expires at {}", time(first.until));
         // A renewal begins at `renewBefore`; it is overdue when half of that has passed.
         Some(if first.until - desired.now.as_second() < desired.renew_before_s() / 2 {
-            said("False", "Expiring", end)
+            state("False", "Expiring", end)
         } else if chains(desired).any(|(_, chain)| chain.trusts_former) {
-            said(
+            state(
                 "False",
                 "CARotation",
                 "members trust the former authority and the new one, until all use the new one",
             )
         } else {
-            said("True", "Valid", end)
+            state("True", "Valid", end)
         })
     }
 }
@@ -67,7 +67,7 @@ pub(crate) fn gaps(spec: &ClusterSpec) -> Option<Vec<String>> {
     let others = [
         (
             spec.gateway.enabled && tls.is_none() && !allows_plain_passwords,
-            "nobody can log in at the gateway, which takes passwords only over TLS: set spec.tls",
+            "no client can log in at the gateway, which accepts passwords only over TLS: set spec.tls",
         ),
         (
             tls.is_none_or(|tls| tls.internal == InternalTls::Disabled),
@@ -75,11 +75,11 @@ pub(crate) fn gaps(spec: &ClusterSpec) -> Option<Vec<String>> {
         ),
         (
             !acl.enabled && tls.is_none_or(|tls| tls.client_auth != ClientAuth::Required),
-            "spec.acl.enabled is false: whoever connects may do everything",
+            "spec.acl.enabled is false: any client that connects may do everything",
         ),
         (
             acl.enabled && acl.enforcement == Enforcement::Report,
-            "spec.acl.enforcement is Report: requests without the right are logged, and served",
+            "spec.acl.enforcement is Report: requests without permission are logged, and served",
         ),
         (
             acl.enabled && acl.default_policy == AclPolicy::Allow,

@@ -17,19 +17,19 @@ use crate::model::kubernetes::World;
 use crate::model::operator::{reconcile, settle};
 
 const ACL: &str = "acl: { enabled: true, superUserSecretRef: { name: admin } },";
-const MINE: &str = "tls: { issuer: { type: Secret, secretName: mine } },";
+const USER_CERTIFICATE: &str = "tls: { issuer: { type: Secret, secretName: mine } },";
 const INTERNAL: &str = "tls: { internal: Required },";
 
 #[test]
-fn members_reach_each_other_whatever_is_switched_and_however_late_each_hears_of_it() {
+fn members_stay_connected_during_any_switch_with_any_propagation_delay() {
     let edits = [
         ("Disabled", ""),
         ("Permissive", "tls: {},"),
-        ("Required", MINE),
+        ("Required", USER_CERTIFICATE),
         ("Disabled", INTERNAL),
         ("Required", INTERNAL),
     ];
-    let edits = edits.map(|(mode, more)| manifest(mode, more));
+    let edits = edits.map(|(mode, extra)| manifest(mode, extra));
     let first = running("Disabled", "");
     for seed in 1..=std::env::var("MODEL_SEEDS").map_or(4, |seeds| 4 + seeds.parse::<u64>().unwrap() / 10) {
         let (mut world, mut random) = (first.clone(), Random::new(seed));
@@ -44,19 +44,20 @@ fn members_reach_each_other_whatever_is_switched_and_however_late_each_hears_of_
                 world.remove(&secret("mq-members-ca"));
             }
             world.tick(&mut random, false);
-            world.late = pods.iter().map(|(pod, has)| (pod.clone(), has.record.revision)).collect();
+            world.stale_revisions =
+                pods.iter().map(|(pod, mounted)| (pod.clone(), mounted.record.revision)).collect();
             reconcile(&mut world, &mut random, round % 3 == 0).unwrap();
             newest.follow(world.access().unwrap());
-            pods.values_mut().filter(|_| random.one_in(3)).for_each(|has| *has = newest.clone());
+            pods.values_mut().filter(|_| random.one_in(3)).for_each(|mounted| *mounted = newest.clone());
             // The operator connects with the newest revision.
             for (a, b) in pods.values().chain([&newest]).flat_map(|a| pods.values().map(move |b| (a, b))) {
                 assert!(a.reaches(b), "seed {seed}, round {round}: {a:#?} does not reach {b:#?}");
             }
         }
-        world.late.clear();
+        world.stale_revisions.clear();
         edit(&mut world, "Required", &format!("{INTERNAL} {ACL}"));
-        let said = ["Ready", "Secured", "CertificatesValid"].map(|kind| reason(&world, kind));
-        assert_eq!(said, ["AllInSync", "Protected", "Valid"], "seed {seed}");
+        let reported = ["Ready", "Secured", "CertificatesValid"].map(|kind| reason(&world, kind));
+        assert_eq!(reported, ["AllInSync", "Protected", "Valid"], "seed {seed}");
         assert!(
             world.pods.values().all(|pod| first.pods[&pod.name].uid == pod.uid),
             "seed {seed}: a pod restarted"
@@ -81,8 +82,8 @@ impl Mounted {
     fn reaches(&self, other: &Mounted) -> bool {
         let trusts =
             |a: &Mounted, b: &Mounted| b.record.member.iter().any(|chain| a.trusted.contains(&chain.issuer));
-        let (own, its) = (&self.record.posture, &other.record.posture);
-        ![own.internal, its.internal, its.mode("internal")].contains(&TlsMode::Required)
+        let (own, peer) = (&self.record.modes, &other.record.modes);
+        ![own.internal, peer.internal, peer.mode("internal")].contains(&TlsMode::Required)
             || (trusts(self, other) && trusts(other, self))
     }
 }
@@ -93,7 +94,7 @@ fn certificates_and_their_authority_are_renewed_in_time_and_the_cluster_stays_re
     let authority = world.objects[&secret("mq-ca")].clone();
     let mut ends = BTreeSet::new();
     for _ in 0..130 {
-        pass(&mut world, 10);
+        advance(&mut world, 10);
         let Record { server, member, .. } = world.access().unwrap();
         let end = server.unwrap().until.min(member.unwrap().until);
         assert!(end - world.now.as_second() >= 50);
@@ -102,74 +103,80 @@ fn certificates_and_their_authority_are_renewed_in_time_and_the_cluster_stays_re
     }
     assert!((20..50).contains(&ends.len()), "{ends:?}");
     let renewed = &world.objects[&secret("mq-ca")];
-    let end = |json: &Value| json["metadata"]["annotations"][CONTENTS].clone();
+    let end = |json: &Value| json["metadata"]["annotations"][SECRET_CONTENTS].clone();
     assert!(renewed.uid == authority.uid && end(&renewed.json) != end(&authority.json));
 }
 
 #[test]
-fn without_its_secrets_a_running_cluster_serves_on_and_a_new_one_is_closed() {
+fn missing_secrets_leave_a_running_cluster_unchanged_and_a_new_one_locked() {
     let mut world = running("Disabled", "");
     let mut new = World::new(world.manifest.clone(), false);
     for world in [&mut world, &mut new] {
         world.secrets = ["mine", "admin"].map(|name| (name.to_owned(), None)).into();
-        edit(world, "Required", &format!("{MINE} {ACL}"));
+        edit(world, "Required", &format!("{USER_CERTIFICATE} {ACL}"));
         assert_eq!(["Ready", "Secured"].map(|kind| reason(world, kind)), ["Degraded", "SecretMissing"]);
     }
     let (open, closed) = ((TlsMode::Disabled, None), (TlsMode::Required, Some(Enforcement::Enforce)));
     assert_eq!([modes(&world), modes(&new)], [open, closed]);
-    assert_eq!([targets(&world), targets(&new)], [[10911, 10909], [10910, 10910]]);
+    assert_eq!([target_ports(&world), target_ports(&new)], [[10911, 10909], [10910, 10910]]);
 
-    for (left_s, expected, said) in
+    for (left_s, expected, reported) in
         [(-1, open.0, "SecretUnusable"), (86_400, closed.0, "Expiring"), (1 << 24, closed.0, "Valid")]
     {
         let certificate =
-            Ok(CertificateFacts { since: 0, until: world.now.as_second() + left_s, has_authority: false });
-        let found = SecretFacts { version: left_s.to_string(), certificate, user: Ok(()) };
+            Ok(ObservedCertificate { since: 0, until: world.now.as_second() + left_s, has_authority: false });
+        let found = ObservedSecret { version: left_s.to_string(), certificate, user: Ok(()) };
         world.secrets.values_mut().for_each(|secret| *secret = Some(found.clone()));
         settle(&mut world);
-        assert_eq!((modes(&world).0, reason(&world, "CertificatesValid").as_str()), (expected, said));
+        assert_eq!((modes(&world).0, reason(&world, "CertificatesValid").as_str()), (expected, reported));
     }
     let before = world.access();
     world.secrets = new.secrets;
     settle(&mut world);
-    assert_eq!((modes(&world), world.access()), (closed, before), "a Secret that goes opens nothing");
+    assert_eq!(
+        (modes(&world), world.access()),
+        (closed, before),
+        "deleting a Secret must not disable security"
+    );
 }
 
 #[test]
-fn the_members_secret_comes_back_closed_and_with_the_same_inner_user() {
+fn access_secret_is_recreated_with_the_same_modes_and_inner_user() {
     let mut world = running("Required", &format!("{INTERNAL} {ACL}"));
-    let (access, posture) = (secret("mq-access"), world.access().unwrap().posture);
+    let (access, modes) = (secret("mq-access"), world.access().unwrap().modes);
     assert!(world.objects[&secret("mq-inner-user")].foreign, "it has no owner, and so outlives the cluster");
     world.objects.get_mut(&access).unwrap().json["data"]["acl.properties"] = json!("");
     settle(&mut world);
     assert!(text(&world.objects[&access].json, "acl.properties").unwrap().contains("aclMode=enforce"));
 
     world.remove(&access);
-    let Action::Issue(issue) = &world.live_plan().steps[0].action else { panic!("it is made first") };
-    assert_eq!(Record::read(&issue.object.json).unwrap().posture, posture);
+    let Action::WriteSecret(issue) = &world.live_plan().steps[0].action else {
+        panic!("the Secret must be issued first")
+    };
+    assert_eq!(Record::read(&issue.object.json).unwrap().modes, modes);
     let from = vec![("mq-inner-user".to_owned(), INNER_USERS)];
     assert_eq!(issue.entries[0], planner::access::Entry::Copy { key: INNER_USERS, from });
 }
 
 #[test]
-fn a_pod_that_is_behind_is_hurried_and_then_named_and_one_without_the_volume_is_waited_for() {
+fn outdated_pod_is_refreshed_then_reported_and_pod_without_the_volume_is_awaited() {
     let mut world = running("Disabled", "");
     world.pods.get_mut("mq-broker-0-1").unwrap().mounts_access = false;
-    world.late.insert("mq-namesrv-0".to_owned(), 0);
+    world.stale_revisions.insert("mq-namesrv-0".to_owned(), 0);
     world.manifest = manifest("Disabled", ACL);
-    (0..5).for_each(|_| pass(&mut world, 1));
+    (0..5).for_each(|_| advance(&mut world, 1));
     assert_eq!((modes(&world).1, reason(&world, "Ready").as_str()), (None, "Securing"));
     let touched = world.pods.values().filter(|pod| pod.annotations.contains_key(REFRESHED));
     assert_eq!(touched.map(|pod| &pod.name).collect::<Vec<_>>(), ["mq-namesrv-0"]);
 
     world.pods.get_mut("mq-broker-0-1").unwrap().mounts_access = true;
-    (0..2).for_each(|_| pass(&mut world, 200));
+    (0..2).for_each(|_| advance(&mut world, 200));
     assert_eq!(modes(&world).1, Some(Enforcement::Enforce));
-    assert!(world.waiting[0].message.starts_with("mq-namesrv-0 has not taken over"), "{:?}", world.waiting);
+    assert!(world.waiting[0].message.starts_with("mq-namesrv-0 has not loaded"), "{:?}", world.waiting);
 }
 
 #[test]
-fn whoever_reads_only_the_metadata_of_secrets_plans_nothing_for_them() {
+fn no_steps_are_planned_when_only_secret_metadata_is_visible() {
     let mut world = running("Required", &format!("{INTERNAL} {ACL}"));
     for (_, secret) in world.objects.iter_mut().filter(|(reference, _)| reference.kind == Kind::Secret) {
         secret.json = json!({ "metadata": secret.json["metadata"] });
@@ -177,29 +184,29 @@ fn whoever_reads_only_the_metadata_of_secrets_plans_nothing_for_them() {
     assert_eq!(world.live_plan().steps, []);
 }
 
-fn manifest(mode: &str, more: &str) -> Validated {
+fn manifest(mode: &str, extra: &str) -> Validated {
     let text = format!(
         "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: mq }}\n\
-         spec: {{ version: 0.1.0, {more} nameServers: {{ replicas: 1 }}, \
+         spec: {{ version: 0.1.0, {extra} nameServers: {{ replicas: 1 }}, \
          brokers: {{ groups: 1, replicasPerGroup: 2, storage: {{ size: 4Gi }} }}, \
          listeners: [{{ name: internal, type: PodService, port: 10911, tls: {{ mode: {mode} }} }}] }}"
     );
     manifest::load(&text).unwrap()
 }
 
-fn running(mode: &str, more: &str) -> World {
-    let mut world = World::new(manifest(mode, more), false);
+fn running(mode: &str, extra: &str) -> World {
+    let mut world = World::new(manifest(mode, extra), false);
     settle(&mut world);
     world
 }
 
-fn edit(world: &mut World, mode: &str, more: &str) {
-    world.manifest = manifest(mode, more);
+fn edit(world: &mut World, mode: &str, extra: &str) {
+    world.manifest = manifest(mode, extra);
     settle(world);
 }
 
 /// Advances the clock and reconciles once.
-fn pass(world: &mut World, seconds: i64) {
+fn advance(world: &mut World, seconds: i64) {
     world.now = Timestamp::from_second(world.now.as_second() + seconds).unwrap();
     reconcile(world, &mut Random::with_state(1), false).unwrap();
 }
@@ -213,12 +220,12 @@ fn reason(world: &World, kind: &str) -> String {
 }
 
 fn modes(world: &World) -> (TlsMode, Option<Enforcement>) {
-    let posture = world.access().unwrap().posture;
-    (posture.mode("internal"), posture.acl)
+    let modes = world.access().unwrap().modes;
+    (modes.mode("internal"), modes.acl)
 }
 
 /// Returns the two target ports of a broker's Service.
-fn targets(world: &World) -> [u64; 2] {
+fn target_ports(world: &World) -> [u64; 2] {
     let ports = &world.objects[&ObjectRef::new(Kind::Service, "mq-broker-0-0")].json["spec"]["ports"];
-    [0, 1].map(|place| ports[place]["targetPort"].as_u64().unwrap())
+    [0, 1].map(|index| ports[index]["targetPort"].as_u64().unwrap())
 }

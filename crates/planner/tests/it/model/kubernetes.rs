@@ -24,7 +24,7 @@ use crate::model::Random;
 pub const BAD_VERSION: &str = "0.1.666";
 const NODES: u64 = 3;
 /// Number of past views that the operator's caches may return.
-const OLDEST_VIEW: usize = 12;
+const MAX_STALE_VIEWS: usize = 12;
 
 /// The process in a pod.
 #[derive(Clone)]
@@ -38,10 +38,10 @@ pub struct Member {
 
 /// A value that another writer added to a child resource, at the JSON pointer `pointer`.
 #[derive(Debug, Clone)]
-pub struct Foreign {
-    pub of: ObjectRef,
+pub struct ExternalEdit {
+    pub object: ObjectRef,
     pub uid: String,
-    pub place: String,
+    pub pointer: String,
 }
 
 #[derive(Clone)]
@@ -54,7 +54,7 @@ pub struct World {
     /// Indexed by pod name.
     pub members: BTreeMap<String, Member>,
     /// Returns whether a volume can be provisioned for the PVC.
-    pub provides: fn(&ClaimFacts) -> bool,
+    pub can_provision: fn(&ObservedPvc) -> bool,
     /// Store id by PVC name.
     pub stores: BTreeMap<String, String>,
     /// Unconsumed messages and topic counts, by group.
@@ -65,14 +65,14 @@ pub struct World {
     /// Removed groups, whose indexes must never be reused.
     pub removed: BTreeSet<u32>,
     /// Values that other writers added to child resources.
-    pub foreign: Vec<Foreign>,
+    pub external_edits: Vec<ExternalEdit>,
     /// The steps that the operator executed, and what it is waiting for.
     pub history: Vec<String>,
     pub waiting: Vec<Waiting>,
     /// Pods that lag behind the newest revision of the access Secret, with the revision that they have.
-    pub late: BTreeMap<String, i64>,
-    pub secrets: BTreeMap<String, Option<SecretFacts>>,
-    views: Vec<(Validated, Facts)>,
+    pub stale_revisions: BTreeMap<String, i64>,
+    pub secrets: BTreeMap<String, Option<ObservedSecret>>,
+    views: Vec<(Validated, Observed)>,
 }
 
 impl Deref for World {
@@ -91,12 +91,12 @@ impl DerefMut for World {
 
 impl World {
     pub fn new(manifest: Validated, verbose: bool) -> World {
-        let cluster = ClusterFacts {
+        let cluster = ObservedCluster {
             name: manifest.name().to_owned(),
             namespace: "default".to_owned(),
             uid: "cluster-uid".to_owned(),
             generation: 1,
-            ..ClusterFacts::default()
+            ..ObservedCluster::default()
         };
         World {
             verbose,
@@ -105,16 +105,16 @@ impl World {
             manifest,
             kubernetes: Kubernetes::new(cluster, "usual", Addresses::New),
             members: BTreeMap::new(),
-            provides: |_| true,
+            can_provision: |_| true,
             stores: BTreeMap::new(),
             unread: BTreeMap::new(),
             topics: BTreeMap::new(),
             handed_over: BTreeSet::new(),
             removed: BTreeSet::new(),
-            foreign: Vec::new(),
+            external_edits: Vec::new(),
             history: Vec::new(),
             waiting: Vec::new(),
-            late: BTreeMap::new(),
+            stale_revisions: BTreeMap::new(),
             secrets: BTreeMap::new(),
             views: Vec::new(),
         }
@@ -134,15 +134,15 @@ impl World {
         self.run_sets(random);
         self.run_pods(random, faults);
         self.run_consumers(random);
-        self.keep_view();
+        self.record_view();
     }
 
     /// Simulates garbage collection of owned objects, and the completion of pending deletions.
     fn run_deletions(&mut self, random: &mut Random) {
-        let gone = self.is_gone();
-        let going = self.objects.iter().filter(|(_, object)| gone || object.deleting);
-        let going: Vec<ObjectRef> = going.map(|(reference, _)| reference.clone()).collect();
-        for reference in going {
+        let gone = self.is_deleted();
+        let deleting = self.objects.iter().filter(|(_, object)| gone || object.deleting);
+        let deleting: Vec<ObjectRef> = deleting.map(|(reference, _)| reference.clone()).collect();
+        for reference in deleting {
             if gone || random.one_in(3) {
                 self.remove(&reference);
             }
@@ -158,16 +158,16 @@ impl World {
 
     /// Marks the cluster as deleted. It disappears when its finalizers are removed.
     pub fn delete_cluster(&mut self) {
-        self.log(|| "somebody deletes the cluster".to_owned());
+        self.log(|| "a user deletes the cluster".to_owned());
         self.cluster.deleting = true;
-        self.cluster.resource_version = self.fresh();
+        self.cluster.resource_version = self.next_id();
     }
 
     fn run_sets(&mut self, random: &mut Random) {
-        let ran = self.kubernetes.run_sets();
+        let ran = self.kubernetes.run_workload_controllers();
         for claim in &ran.claims {
             let claim = self.kubernetes.claims.get_mut(claim).unwrap();
-            claim.unbound = !(self.provides)(claim);
+            claim.unbound = !(self.can_provision)(claim);
         }
         for pod in &ran.pods {
             self.start_pod(pod, random);
@@ -183,9 +183,9 @@ impl World {
     fn start_with_volume(&mut self, pod: &str, is_new: bool, random: &mut Random) {
         let Some(claim) = self.kubernetes.claims.get_mut(&format!("data-{pod}")) else { return };
         let waited = is_new || claim.unbound;
-        claim.unbound &= !(self.provides)(claim);
+        claim.unbound &= !(self.can_provision)(claim);
         let has_volume = waited && !claim.unbound && !claim.lost && !claim.deleting;
-        if has_volume && self.pods[pod].trouble.is_none() {
+        if has_volume && self.pods[pod].failure_reason.is_none() {
             self.members.get_mut(pod).unwrap().starts_in = 1 + random.below(3);
         }
     }
@@ -196,7 +196,7 @@ impl World {
         let bad = pod.image.ends_with(BAD_VERSION);
         pod.node = Some(format!("node-{node}"));
         pod.host_ip = Some(format!("192.168.0.{node}"));
-        pod.trouble = bad.then(|| "ImagePullBackOff".to_owned());
+        pod.failure_reason = bad.then(|| "ImagePullBackOff".to_owned());
         let claim = self.claims.get(&format!("data-{name}"));
         let waits = claim.is_some_and(|claim| claim.lost || claim.deleting || claim.unbound);
         let starts_in = if bad || waits { u64::MAX } else { 1 + random.below(3) };
@@ -206,10 +206,11 @@ impl World {
     fn run_pods(&mut self, random: &mut Random, faults: bool) {
         let gone = self.pods.values().filter(|pod| pod.terminating).map(|pod| pod.name.clone());
         let gone: Vec<String> = gone.collect();
-        let is_kept = self.manifest.cluster().spec.brokers.storage.kind == StorageType::PersistentVolumeClaim;
+        let is_persistent =
+            self.manifest.cluster().spec.brokers.storage.kind == StorageType::PersistentVolumeClaim;
         for pod in gone {
             self.members.remove(&pod);
-            if self.pod_has_gone(&pod).is_some() || !is_kept {
+            if self.remove_pod(&pod).is_some() || !is_persistent {
                 self.stores.remove(&format!("data-{pod}"));
             }
         }
@@ -224,9 +225,9 @@ impl World {
                 // Updates of the mounted file are delayed, but a new process reads it at startup.
                 let first = self.members[&name].settings.is_empty();
                 if let Some(mounted) = self.mounted(&name).filter(|_| first || random.one_in(5)) {
-                    self.hand_over(&name, mounted);
+                    self.apply_settings(&name, mounted);
                 }
-                self.make_store(&name);
+                self.create_store(&name);
             }
             let healthy = !broker || self.store_state(&name) == StoreState::Ok;
             let crash = faults && random.one_in(60);
@@ -235,7 +236,7 @@ impl World {
             member.starts_in = if crash { 1 + random.below(4) } else { starts_in };
             member.lag = if member.starts_in == 0 { member.lag / 40 } else { 1_000 };
             let ready = member.starts_in == 0 && healthy && member.lag < 100;
-            let version = self.fresh();
+            let version = self.next_id();
             let pod = self.pods.get_mut(&name).unwrap();
             if ready != pod.ready {
                 (pod.ready, pod.ready_since, pod.resource_version) = (ready, Some(now), version);
@@ -258,7 +259,7 @@ impl World {
     }
 
     /// Applies live settings to a member. Like the daemon, ignores revisions that are not newer.
-    pub fn hand_over(&mut self, pod: &str, settings: BTreeMap<String, String>) {
+    pub fn apply_settings(&mut self, pod: &str, settings: BTreeMap<String, String>) {
         let revision = |settings: &BTreeMap<String, String>| {
             settings.get("configRevision").and_then(|text| text.parse::<u64>().ok()).unwrap_or(0)
         };
@@ -269,11 +270,11 @@ impl World {
         }
     }
 
-    fn make_store(&mut self, pod: &str) {
+    fn create_store(&mut self, pod: &str) {
         let claim = format!("data-{pod}");
         let expected = self.members[pod].settings.get("expectedStoreId");
         if expected.is_none() && !self.members[pod].settings.is_empty() && !self.stores.contains_key(&claim) {
-            let store = format!("store-{}", self.fresh());
+            let store = format!("store-{}", self.next_id());
             self.stores.insert(claim, store);
         }
     }
@@ -293,12 +294,12 @@ impl World {
             if self.pods.get(&master).is_none_or(|pod| !pod.ready) {
                 continue;
             }
-            let takes = self.members[&master]
+            let is_writable = self.members[&master]
                 .settings
                 .get("brokerPermission")
                 .is_some_and(|permission| permission == "6");
             let unread = self.unread.entry(group).or_default();
-            *unread = if takes { *unread + random.below(50) } else { *unread / 2 };
+            *unread = if is_writable { *unread + random.below(50) } else { *unread / 2 };
         }
     }
 
@@ -321,42 +322,50 @@ impl World {
     }
 
     /// Returns the current observed state. With `faults`, members randomly fail to respond.
-    pub fn facts(&self, random: &mut Random, faults: bool) -> Facts {
-        let mut facts = Facts { secrets: self.secrets.clone(), ..self.state() };
+    pub fn observed(&self, random: &mut Random, faults: bool) -> Observed {
+        let mut observed = Observed { secrets: self.secrets.clone(), ..self.state() };
         let newest = self.access().map(|record| record.revision);
         for (pod, member) in &self.members {
-            let silent = member.starts_in > 0 || (faults && random.one_in(15));
-            let revision = self.late.get(pod).copied().or(newest).filter(|_| !silent);
-            facts.mounted.insert(pod.clone(), revision.map_or(Answer::Unknown, Answer::Known));
+            let unresponsive = member.starts_in > 0 || (faults && random.one_in(15));
+            let revision = self.stale_revisions.get(pod).copied().or(newest).filter(|_| !unresponsive);
+            observed.mounted.insert(pod.clone(), revision.map_or(Observation::Unknown, Observation::Known));
             if self.group_of(pod).is_some() {
-                let answer = if silent { Answer::Unknown } else { Answer::Known(self.answer(pod, member)) };
-                facts.members.insert(pod.clone(), answer);
+                let response = if unresponsive {
+                    Observation::Unknown
+                } else {
+                    Observation::Known(self.member_state(pod, member))
+                };
+                observed.members.insert(pod.clone(), response);
             }
         }
         for group in &self.cluster.status.brokers.group_statuses {
             let index = u32::try_from(group.index).unwrap();
-            let silent = faults && random.one_in(15);
+            let unresponsive = faults && random.one_in(15);
             // Each group has a topic that no other group has.
             let topics = if self.handed_over.contains(&index) { vec![] } else { vec![format!("of-{index}")] };
-            let drain = DrainFacts {
+            let drain = ObservedDrain {
                 routes_are_read_only: true,
-                only_here: OnlyHere { topics, ..OnlyHere::default() },
+                exclusive: ExclusiveMetadata { topics, ..ExclusiveMetadata::default() },
                 remaining: self.unread.get(&index).copied().unwrap_or(0),
-                ..DrainFacts::default()
+                ..ObservedDrain::default()
             };
-            facts.drains.insert(index, if silent { Answer::Unknown } else { Answer::Known(drain) });
+            observed
+                .drains
+                .insert(index, if unresponsive { Observation::Unknown } else { Observation::Known(drain) });
             let missing = 5 - self.topics.get(&index).copied().unwrap_or(0).min(5);
-            facts.copies.insert(index, if silent { Answer::Unknown } else { Answer::Known(missing) });
+            observed
+                .copies
+                .insert(index, if unresponsive { Observation::Unknown } else { Observation::Known(missing) });
         }
-        facts
+        observed
     }
 
-    fn answer(&self, name: &str, member: &Member) -> MemberFacts {
+    fn member_state(&self, name: &str, member: &Member) -> ObservedBroker {
         let ready = self.pods[name].ready;
         let setting =
             |key: &str| member.settings.get(key).and_then(|text| text.parse::<u64>().ok()).unwrap_or(0);
         let master = name.ends_with("-0");
-        MemberFacts {
+        ObservedBroker {
             master,
             store_id: self.stores.get(&format!("data-{name}")).cloned(),
             store: self.store_state(name),
@@ -365,39 +374,39 @@ impl World {
             in_sync: ready,
             config_revision: setting("configRevision"),
             permission: u8::try_from(setting("brokerPermission")).unwrap(),
-            ..MemberFacts::default()
+            ..ObservedBroker::default()
         }
     }
 
     /// Returns the state that the API server holds.
-    fn state(&self) -> Facts {
-        let mut facts = Facts { operator: self.operator.clone(), ..self.kubernetes.facts() };
-        let class = |is_default| StorageClassFacts { can_expand: true, is_default };
+    fn state(&self) -> Observed {
+        let mut observed = Observed { operator: self.operator.clone(), ..self.kubernetes.observed() };
+        let class = |is_default| ObservedStorageClass { can_expand: true, is_default };
         let node = |number| {
             let external_ip = Some(format!("198.51.100.{number}"));
             let internal_ip = Some(format!("192.168.0.{number}"));
             (
                 format!("node-{number}"),
-                NodeFacts { external_ip, internal_ip, zone: Some("a".to_owned()), cordoned: false },
+                ObservedNode { external_ip, internal_ip, zone: Some("a".to_owned()), cordoned: false },
             )
         };
-        facts.nodes = Answer::Known((1..=NODES).map(node).collect());
-        facts.storage_classes = Answer::Known(BTreeMap::from([
+        observed.nodes = Observation::Known((1..=NODES).map(node).collect());
+        observed.storage_classes = Observation::Known(BTreeMap::from([
             ("usual".to_owned(), class(true)),
             ("fast".to_owned(), class(false)),
         ]));
-        facts
+        observed
     }
 
-    fn keep_view(&mut self) {
+    fn record_view(&mut self) {
         self.views.push((self.manifest.clone(), self.state()));
-        if self.views.len() > OLDEST_VIEW {
+        if self.views.len() > MAX_STALE_VIEWS {
             self.views.remove(0);
         }
     }
 
     /// Returns whether the predicate holds for the current manifest or a recent one.
-    pub fn said(&self, what: impl Fn(&ClusterSpec) -> bool) -> bool {
+    pub fn any_recent_spec(&self, what: impl Fn(&ClusterSpec) -> bool) -> bool {
         let views = self.views.iter().map(|(manifest, _)| manifest);
         views.chain([&self.manifest]).any(|manifest| what(&manifest.cluster().spec))
     }
@@ -409,37 +418,37 @@ impl World {
     }
 
     /// Simulates the operator's caches. Each kind is stale by an independent random amount.
-    pub fn cached(&self, random: &mut Random) -> (Validated, Facts) {
-        let (mut manifest, mut facts) = (self.manifest.clone(), self.facts(random, true));
+    pub fn cached(&self, random: &mut Random) -> (Validated, Observed) {
+        let (mut manifest, mut observed) = (self.manifest.clone(), self.observed(random, true));
         let mut old = || {
             let place = random.below(2 * self.views.len() as u64) as usize;
             self.views.get(place)
         };
         if let Some((old_manifest, view)) = old() {
             manifest = old_manifest.clone();
-            facts.cluster = view.cluster.clone();
+            observed.cluster = view.cluster.clone();
         }
         if let Some((_, view)) = old() {
-            facts.objects = view.objects.clone();
+            observed.objects = view.objects.clone();
         }
         if let Some((_, view)) = old() {
-            facts.pods = view.pods.clone();
+            observed.pods = view.pods.clone();
         }
         if let Some((_, view)) = old() {
-            facts.claims = view.claims.clone();
+            observed.claims = view.claims.clone();
         }
-        (manifest, facts)
+        (manifest, observed)
     }
 
     pub fn live_plan(&self) -> Plan {
-        planner::plan(&self.manifest, &self.facts(&mut Random::with_state(1), false), self.now)
+        planner::plan(&self.manifest, &self.observed(&mut Random::with_state(1), false), self.now)
     }
 
     /// Returns whether every pod exists and is ready, or the cluster's deletion is complete.
-    pub fn is_quiet(&self) -> bool {
+    pub fn is_stable(&self) -> bool {
         let protected = self.manifest.cluster().spec.deletion.protection;
         if self.cluster.deleting && !protected {
-            return self.is_gone() && self.pods.is_empty() && self.objects.is_empty();
+            return self.is_deleted() && self.pods.is_empty() && self.objects.is_empty();
         }
         if self.objects.values().any(|object| object.deleting) {
             return false;
@@ -453,11 +462,12 @@ impl World {
     }
 
     /// Checks that the cluster matches the manifest.
-    pub fn is_as_wanted(&self) -> Result<(), String> {
+    pub fn check_converged(&self) -> Result<(), String> {
         let spec = &self.manifest.cluster().spec;
-        if self.is_gone() {
-            let ours = |claim: &&ClaimFacts| claim.annotations.get(CLUSTER_UID) == Some(&self.cluster.uid);
-            let left: Vec<&ClaimFacts> = self.claims.values().filter(ours).collect();
+        if self.is_deleted() {
+            let is_owned =
+                |claim: &&ObservedPvc| claim.annotations.get(CLUSTER_UID) == Some(&self.cluster.uid);
+            let left: Vec<&ObservedPvc> = self.claims.values().filter(is_owned).collect();
             return match spec.deletion.policy == DeletionPolicy::Retain || left.is_empty() {
                 true => Ok(()),
                 false => Err(format!("volumes outlive their cluster: {left:?}")),
@@ -469,10 +479,10 @@ impl World {
         if groups.len() != usize::try_from(spec.brokers.groups).unwrap() {
             return fail(format!("groups {groups:?}, wanted {}", spec.brokers.groups));
         }
-        for foreign in &self.foreign {
-            let object = self.objects.get(&foreign.of).filter(|object| object.uid == foreign.uid);
-            if object.is_some_and(|object| object.json.pointer(&foreign.place) != Some(&json!("theirs"))) {
-                return fail(format!("{foreign:?} has gone"));
+        for foreign in &self.external_edits {
+            let object = self.objects.get(&foreign.object).filter(|object| object.uid == foreign.uid);
+            if object.is_some_and(|object| object.json.pointer(&foreign.pointer) != Some(&json!("theirs"))) {
+                return fail(format!("{foreign:?} was removed"));
             }
         }
         let brokers = spec.brokers.groups * spec.brokers.replicas_per_group;
@@ -487,7 +497,7 @@ impl World {
             if broker
                 && self.members[&pod.name].settings.get("brokerPermission").map(String::as_str) != Some("6")
             {
-                return fail(format!("{} takes no messages", pod.name));
+                return fail(format!("{} is not writable", pod.name));
             }
             let size = spec.brokers.storage.size.as_ref();
             if broker

@@ -21,15 +21,15 @@ pub const WINDOW_MINUTES: i64 = 4;
 
 /// Reconciles once. Returns whether there was nothing to do.
 pub fn reconcile(world: &mut World, random: &mut Random, faults: bool) -> Result<bool, String> {
-    if world.is_gone() && !faults {
+    if world.is_deleted() && !faults {
         return Ok(true);
     }
-    let (manifest, facts) = match faults {
+    let (manifest, observed) = match faults {
         true => world.cached(random),
-        false => (world.manifest.clone(), world.facts(random, false)),
+        false => (world.manifest.clone(), world.observed(random, false)),
     };
-    let plan = planner::plan(&manifest, &facts, world.now);
-    if manifest.cluster().spec.paused && !facts.cluster.deleting && !plan.steps.is_empty() {
+    let plan = planner::plan(&manifest, &observed, world.now);
+    if manifest.cluster().spec.paused && !observed.cluster.deleting && !plan.steps.is_empty() {
         return Err(format!("I8: steps while paused: {:?}", plan.steps));
     }
     for condition in &plan.status.conditions {
@@ -40,38 +40,38 @@ pub fn reconcile(world: &mut World, random: &mut Random, faults: bool) -> Result
         }
     }
     let disruptions = plan.steps.iter().filter(|step| step.class != Class::None).count();
-    if disruptions > 1 && !facts.cluster.deleting {
+    if disruptions > 1 && !observed.cluster.deleting {
         return Err(format!("more than one disruption in a plan: {:?}", plan.steps));
     }
     world.waiting = plan.waiting.clone();
-    let nothing = plan.steps.is_empty() && plan.waiting.iter().all(|waiting| waiting.blocked);
+    let is_idle = plan.steps.is_empty() && plan.waiting.iter().all(|waiting| waiting.blocked);
     for step in plan.steps {
         if faults && random.one_in(12) {
             // The operator crashes before the write, and another pod becomes the leader.
             return Ok(false);
         }
-        if step.looks_again() && !still_planned(world, random, faults, &step) {
+        if step.needs_fresh_read() && !still_planned(world, random, faults, &step) {
             return Ok(false);
         }
         if faults && random.one_in(15) {
             return Ok(false);
         }
-        let done = take(world, &step, &facts.cluster.resource_version)?;
+        let done = execute(world, &step, &observed.cluster.resource_version)?;
         world.log(|| {
-            format!("{} {:?} {}", if done { "did" } else { "failed" }, short(&step.action), step.reason)
+            format!("{} {:?} {}", if done { "did" } else { "failed" }, summarize(&step.action), step.reason)
         });
         if !done {
             return Ok(false);
         }
-        world.history.push(short(&step.action));
+        world.history.push(summarize(&step.action));
     }
-    if nothing && !faults {
+    if is_idle && !faults {
         world.cluster.status = plan.status;
-    } else if random.one_in(3) && facts.cluster.resource_version == world.cluster.resource_version {
+    } else if random.one_in(3) && observed.cluster.resource_version == world.cluster.resource_version {
         world.cluster.status = plan.status;
-        world.cluster.resource_version = world.fresh();
+        world.cluster.resource_version = world.next_id();
     }
-    Ok(nothing)
+    Ok(is_idle)
 }
 
 /// Reconciles until nothing is left to do and every pod is ready.
@@ -79,7 +79,7 @@ pub fn settle(world: &mut World) {
     let mut random = Random::with_state(11);
     for _ in 0..300 {
         world.tick(&mut random, false);
-        if reconcile(world, &mut random, false).unwrap() && world.is_quiet() {
+        if reconcile(world, &mut random, false).unwrap() && world.is_stable() {
             return;
         }
     }
@@ -89,20 +89,20 @@ pub fn settle(world: &mut World) {
 
 /// Returns whether the step is still planned from the live state, bypassing the caches.
 fn still_planned(world: &World, random: &mut Random, faults: bool, step: &Step) -> bool {
-    let plan = planner::plan(&world.manifest, &world.facts(random, faults), world.now);
-    !world.is_gone() && plan.steps.iter().any(|planned| planned.action == step.action)
+    let plan = planner::plan(&world.manifest, &world.observed(random, faults), world.now);
+    !world.is_deleted() && plan.steps.iter().any(|planned| planned.action == step.action)
 }
 
 /// Executes a step if its preconditions hold, and fails if it is unsafe. `read_at` is the cluster's resource version at
 /// planning time.
-fn take(world: &mut World, step: &Step, read_at: &str) -> Result<bool, String> {
-    if world.is_gone() || !world.holds(&step.action) {
+fn execute(world: &mut World, step: &Step, read_at: &str) -> Result<bool, String> {
+    if world.is_deleted() || !world.preconditions_hold(&step.action) {
         return Ok(false);
     }
     match &step.action {
         Action::RecordStatus(_) if read_at != world.cluster.resource_version => return Ok(false),
         Action::PushConfig { pod, .. } if world.members[pod].starts_in > 0 => return Ok(false),
-        _ => check(world, step)?,
+        _ => check_safety(world, step)?,
     }
     let now = world.now;
     match world.take(&step.action, now) {
@@ -118,12 +118,15 @@ fn take(world: &mut World, step: &Step, read_at: &str) -> Result<bool, String> {
 }
 
 /// Checks the safety invariants, which must hold however stale the planner's input was.
-fn check(world: &mut World, step: &Step) -> Result<(), String> {
+fn check_safety(world: &mut World, step: &Step) -> Result<(), String> {
     match &step.action {
         Action::RemoveFinalizer => {
             let left = world.objects.keys().any(|reference| reference.kind == Kind::StatefulSet);
             match left || !world.pods.is_empty() {
-                true => Err(format!("the cluster goes before {:?}", world.pods.keys().collect::<Vec<_>>())),
+                true => Err(format!(
+                    "the cluster is removed before its pods {:?}",
+                    world.pods.keys().collect::<Vec<_>>()
+                )),
                 false => Ok(()),
             }
         }
@@ -131,8 +134,8 @@ fn check(world: &mut World, step: &Step) -> Result<(), String> {
         Action::Create(object) if object.reference.kind == Kind::StatefulSet => {
             let group = world.group_of(&object.reference.name);
             match group.filter(|group| world.removed.contains(group)) {
-                Some(group) => Err(format!("I9: group {group} comes again")),
-                None => check_made(world, &object.reference, &object.json),
+                Some(group) => Err(format!("I9: group {group} is recreated")),
+                None => check_created_set(world, &object.reference, &object.json),
             }
         }
         Action::Apply { object, .. } if object.reference.kind == Kind::StatefulSet => {
@@ -143,8 +146,8 @@ fn check(world: &mut World, step: &Step) -> Result<(), String> {
         }
         Action::Delete { object, .. } if object.kind == Kind::StatefulSet => {
             let start = format!("{}-", object.name);
-            let ends = world.cluster.deleting && !world.manifest.cluster().spec.deletion.protection;
-            match !ends && world.pods.keys().any(|pod| pod.starts_with(&start)) {
+            let is_finalizing = world.cluster.deleting && !world.manifest.cluster().spec.deletion.protection;
+            match !is_finalizing && world.pods.keys().any(|pod| pod.starts_with(&start)) {
                 true => Err(format!("{object} is deleted with its pods")),
                 false => Ok(()),
             }
@@ -169,19 +172,19 @@ fn check_record(world: &mut World, status: &ClusterStatus) -> Result<(), String>
     for group in &status.brokers.group_statuses {
         let index = u32::try_from(group.index).unwrap();
         if world.removed.contains(&index) {
-            return Err(format!("I9: group {index} comes again"));
+            return Err(format!("I9: group {index} is recreated"));
         }
         let force = world.manifest.cluster().spec.brokers.scale_in.policy == ScaleInPolicy::Force;
         let unread = world.unread.get(&index).copied().unwrap_or(0);
         if group.state == Removing && state(&old, group.index) == Some(Draining) && unread > 0 && !force {
-            return Err(format!("I3: group {index} goes with {unread} messages to read"));
+            return Err(format!("I3: group {index} is removed with {unread} unconsumed messages"));
         }
         let alone = state(&old, group.index) == Some(Draining) && !world.handed_over.contains(&index);
         if group.state == Removing && alone && !force {
-            return Err(format!("I3: group {index} goes with a topic that no other one has"));
+            return Err(format!("I3: group {index} is removed with a topic that no other group has"));
         }
         if group.state == Removing && state(&old, group.index) == Some(Active) {
-            return Err(format!("I3: group {index} goes without a drain"));
+            return Err(format!("I3: group {index} is removed without a drain"));
         }
     }
     for group in &old.brokers.group_statuses {
@@ -207,7 +210,7 @@ fn check_set(
         return Ok(());
     }
     if step.class == Class::None {
-        return Err(format!("{set} loses pods without saying so"));
+        return Err(format!("{set} loses pods in a step that is not marked as disruptive"));
     }
     let Some(group) = world.group_of(&set.name) else { return Ok(()) };
     let state = world.cluster.status.brokers.group_statuses.iter().find(|known| known.index == group as i32);
@@ -220,7 +223,7 @@ fn check_set(
 }
 
 /// Checks that a new StatefulSet does not remove existing pods by having too few replicas.
-fn check_made(world: &World, set: &ObjectRef, json: &Value) -> Result<(), String> {
+fn check_created_set(world: &World, set: &ObjectRef, json: &Value) -> Result<(), String> {
     let replicas = json["spec"]["replicas"].as_u64().unwrap();
     let start = format!("{}-", set.name);
     let ordinals = world
@@ -235,15 +238,15 @@ fn check_made(world: &World, set: &ObjectRef, json: &Value) -> Result<(), String
         known.filter(|known| u32::try_from(known.index).ok() == group).map(|known| known.state).next();
     match more == 0 || state == Some(Removing) {
         true => Ok(()),
-        false => Err(format!("{set} is made for {replicas} pods and takes {more} away")),
+        false => Err(format!("{set} is created with {replicas} replicas and removes {more} pods")),
     }
 }
 
 fn check_restart(world: &World, pod: &str, step: &Step) -> Result<(), String> {
     let known = &world.pods[pod];
     if matches!(step.action, Action::DeletePod { .. }) {
-        let ends = world.cluster.deleting && !world.manifest.cluster().spec.deletion.protection;
-        return match known.ready && !ends {
+        let is_finalizing = world.cluster.deleting && !world.manifest.cluster().spec.deletion.protection;
+        return match known.ready && !is_finalizing {
             true => Err(format!("{pod} is deleted although it runs")),
             false => Ok(()),
         };
@@ -255,8 +258,8 @@ fn check_restart(world: &World, pod: &str, step: &Step) -> Result<(), String> {
         // Nodes route to a pod only a few seconds after it becomes ready.
         let served = |since: Timestamp| world.now.as_second() - since.as_second() >= 5;
         let ready = |other: &&String| {
-            let facts = &world.pods[*other];
-            *other != pod && facts.ready && facts.ready_since.is_some_and(served)
+            let observed = &world.pods[*other];
+            *other != pod && observed.ready && observed.ready_since.is_some_and(served)
         };
         let names: Vec<&String> = world.pods.keys().filter(|name| name.contains("-namesrv-")).collect();
         let alone = names.len() == 1 || !known.ready;
@@ -269,16 +272,16 @@ fn check_restart(world: &World, pod: &str, step: &Step) -> Result<(), String> {
     // A master may restart only if another group can accept its writes.
     let writable = |other: u32| {
         let master = format!("{}-broker-{other}-0", world.cluster.name);
-        world.pods.get(&master).is_some_and(|pod| pod.ready) && is_told(world, &master, "6")
+        world.pods.get(&master).is_some_and(|pod| pod.ready) && has_permission(world, &master, "6")
     };
     let others = world.groups().into_iter().filter(|other| *other != group);
-    let quiet = is_told(world, pod, "4") || is_told(world, pod, "0");
+    let is_read_only = has_permission(world, pod, "4") || has_permission(world, pod, "0");
     // The same applies to a slave that must acknowledge every message.
     let brokers = &world.manifest.cluster().spec.brokers;
     let awaited = brokers.replication.mode == ReplicationMode::Sync
         && brokers.replicas_per_group <= brokers.replication.required_acks.unwrap_or(2);
     if (awaited || pod.ends_with("-0")) && known.ready && step.class == Class::MemberLoss {
-        if !quiet {
+        if !is_read_only {
             return Err(format!("{pod} restarts while producers send to it"));
         }
         let groups = &world.cluster.status.brokers.group_statuses;
@@ -291,9 +294,9 @@ fn check_restart(world: &World, pod: &str, step: &Step) -> Result<(), String> {
 }
 
 /// Returns whether a broker runs with this `brokerPermission`.
-fn is_told(world: &World, pod: &str, permission: &str) -> bool {
+fn has_permission(world: &World, pod: &str, permission: &str) -> bool {
     let settings = world.members.get(pod).map(|member| &member.settings);
-    settings.and_then(|settings| settings.get("brokerPermission")).is_some_and(|told| told == permission)
+    settings.and_then(|settings| settings.get("brokerPermission")).is_some_and(|actual| actual == permission)
 }
 
 fn others_are_ready(world: &World, group: u32, pod: &str) -> Result<(), String> {
@@ -302,7 +305,7 @@ fn others_are_ready(world: &World, group: u32, pod: &str) -> Result<(), String> 
         other.name.starts_with(&start) && other.name != pod && (!other.ready || other.terminating)
     });
     match down {
-        Some(down) => Err(format!("I1: {pod} goes while {} is down", down.name)),
+        Some(down) => Err(format!("I1: {pod} is stopped while {} is down", down.name)),
         None => Ok(()),
     }
 }
@@ -313,7 +316,7 @@ fn check_removal(world: &World, claim: &str) -> Result<(), String> {
         return Ok(());
     }
     if world.pods.contains_key(pod) {
-        return Err(format!("I3: {claim} goes while {pod} runs"));
+        return Err(format!("I3: {claim} is deleted while {pod} runs"));
     }
     let deletion = &world.manifest.cluster().spec.deletion;
     if world.cluster.deleting && !deletion.protection {
@@ -328,7 +331,7 @@ fn check_removal(world: &World, claim: &str) -> Result<(), String> {
     let copies = master.is_some_and(|master| master.ready) && !pod.ends_with("-0");
     match removing || copies {
         true => Ok(()),
-        false => Err(format!("I2: {claim} is the last of its messages")),
+        false => Err(format!("I2: {claim} holds the last copy of its messages")),
     }
 }
 
@@ -339,19 +342,19 @@ fn check_stores(world: &World, before: &Value, after: &Value) -> Result<(), Stri
         let text = json["data"][file].as_str()?;
         text.lines().find_map(|line| line.strip_prefix("expectedStoreId=")).map(str::to_owned)
     };
-    let replaces = world.said(|spec| spec.brokers.storage.on_lost_volume == LostVolume::Replace);
-    let given_up = world.cluster.annotations.get(REPLACE).map(String::as_str).unwrap_or_default();
+    let replaces = world.any_recent_spec(|spec| spec.brokers.storage.on_lost_volume == LostVolume::Replace);
+    let replaced = world.cluster.annotations.get(REPLACE).map(String::as_str).unwrap_or_default();
     for file in before["data"].as_object().into_iter().flatten().map(|(file, _)| file) {
         let Some(pod) = file.strip_suffix(".properties").filter(|_| after["data"].get(file).is_some()) else {
             continue;
         };
         let (old, new) = (expected(before, file), expected(after, file));
         let Some(old) = old.filter(|old| new.as_ref() != Some(old)) else { continue };
-        let by_name = given_up.split(',').any(|entry| entry == format!("{pod}={old}"));
+        let by_name = replaced.split(',').any(|entry| entry == format!("{pod}={old}"));
         let is_gone = world.stores.get(&format!("data-{pod}")) != Some(&old);
         let by_manifest = replaces && is_gone && !pod.ends_with("-0");
         if !by_name && !by_manifest {
-            return Err(format!("I2: {pod} is not held to store {old} any more, but to {new:?}"));
+            return Err(format!("I2: {pod} changes its expected store from {old} to {new:?}"));
         }
     }
     Ok(())
@@ -386,13 +389,13 @@ fn check_rollout(world: &World, pod: &str) -> Result<(), String> {
     let hash = template["metadata"]["annotations"][TEMPLATE_HASH].as_str();
     let begun = members_of(set).any(|pod| {
         let is_new = pod.annotations.get(TEMPLATE_HASH).map(String::as_str) == hash;
-        is_new || !pod.ready || is_told(world, &pod.name, "4") || is_told(world, &pod.name, "0")
+        is_new || !pod.ready || has_permission(world, &pod.name, "4") || has_permission(world, &pod.name, "0")
     });
     if is_closed && !begun {
         return Err(format!("{set} begins to restart outside of its window"));
     }
     let Some(group) = world.group_of(pod) else { return Ok(()) };
-    let is_disturbed = |other: &u32| {
+    let is_disrupted = |other: &u32| {
         let set = format!("{}-broker-{other}", world.cluster.name);
         let json = &world.objects[&ObjectRef::new(Kind::StatefulSet, &set)].json;
         let ready = members_of(&set).filter(|pod| pod.ready && !pod.terminating).count() as u64;
@@ -400,14 +403,14 @@ fn check_rollout(world: &World, pod: &str) -> Result<(), String> {
             && matches!(state_of(world, *other), Some(Active | Draining))
             && Some(ready) < json["spec"]["replicas"].as_u64()
     };
-    let others = world.groups().iter().filter(|other| is_disturbed(other)).count();
+    let others = world.groups().iter().filter(|other| is_disrupted(other)).count();
     match others < rollout.max_groups_in_parallel as usize {
         true => Ok(()),
-        false => Err(format!("{pod} restarts while members of {others} other groups are away")),
+        false => Err(format!("{pod} restarts while members of {others} other groups are unavailable")),
     }
 }
 
-fn short(action: &Action) -> String {
+fn summarize(action: &Action) -> String {
     match action {
         Action::Create(object) | Action::CreateSecret { object, .. } => {
             format!("Create {}", object.reference)
@@ -433,9 +436,9 @@ fn short(action: &Action) -> String {
         Action::PatchClaim { claim, patch, .. } => format!("PatchClaim {claim} {patch}"),
         Action::DeleteClaim { claim, .. } => format!("DeleteClaim {claim}"),
         Action::CopyMetadata { from, to } => format!("CopyMetadata {from:?} {to}"),
-        Action::Order { order, .. } => format!("{order:?}"),
-        Action::HandOver { from, .. } => format!("HandOver {from}"),
-        Action::Issue(issue) => format!("Issue {}", issue.object.reference),
+        Action::Command { command, .. } => format!("{command:?}"),
+        Action::CopyExclusiveMetadata { from, .. } => format!("HandOver {from}"),
+        Action::WriteSecret(issue) => format!("Issue {}", issue.object.reference),
         Action::AddFinalizer => "AddFinalizer".to_owned(),
         Action::RemoveFinalizer => "RemoveFinalizer".to_owned(),
     }

@@ -29,14 +29,14 @@ spec:
 ";
 
 #[test]
-fn a_new_cluster_is_recorded_first_and_no_pod_starts_before_its_address_is_known() {
+fn new_cluster_records_its_groups_first_and_creates_services_before_pods() {
     let world = settled(TWO_BY_TWO);
     assert_eq!(world.history[..2], ["AddFinalizer", "Record [\"0:Active\", \"1:Active\"]"]);
-    let of = |what: &str| world.history.iter().position(|done| done == what).unwrap();
+    let position_of = |what: &str| world.history.iter().position(|done| done == what).unwrap();
     for group in 0..2 {
         for ordinal in 0..2 {
-            let service = of(&format!("Create Service mq-broker-{group}-{ordinal}"));
-            assert!(service < of(&format!("Create StatefulSet mq-broker-{group}")));
+            let service = position_of(&format!("Create Service mq-broker-{group}-{ordinal}"));
+            assert!(service < position_of(&format!("Create StatefulSet mq-broker-{group}")));
         }
         let live = &world.objects[&ObjectRef::new(Kind::ConfigMap, format!("mq-broker-{group}-live"))];
         let text = live.json["data"][format!("mq-broker-{group}-1.properties")].as_str().unwrap();
@@ -46,20 +46,20 @@ fn a_new_cluster_is_recorded_first_and_no_pod_starts_before_its_address_is_known
 }
 
 #[test]
-fn a_service_that_was_deleted_comes_back_with_the_address_that_clients_know() {
+fn deleted_service_is_recreated_with_the_same_cluster_ip() {
     let mut world = settled(TWO_BY_TWO);
     let lost = ObjectRef::new(Kind::Service, "mq-broker-1-0");
     let before = world.objects.remove(&lost).unwrap();
-    let told = world.objects[&ObjectRef::new(Kind::ConfigMap, "mq-broker-1-live")].json.clone();
+    let applied = world.objects[&ObjectRef::new(Kind::ConfigMap, "mq-broker-1-live")].json.clone();
     world.history.clear();
     settle(&mut world);
     assert!(world.history.iter().all(|done| done.contains("Service mq-broker-1-0")), "{:?}", world.history);
     assert_eq!(world.objects[&lost].json["spec"]["clusterIP"], before.json["spec"]["clusterIP"]);
-    assert_eq!(world.objects[&ObjectRef::new(Kind::ConfigMap, "mq-broker-1-live")].json, told);
+    assert_eq!(world.objects[&ObjectRef::new(Kind::ConfigMap, "mq-broker-1-live")].json, applied);
 }
 
 #[test]
-fn a_secret_without_its_token_is_made_again_and_one_that_reads_otherwise_keeps_it() {
+fn secret_without_a_token_is_recreated_and_other_drift_preserves_the_token() {
     let mut world = settled(TWO_BY_TWO);
     let secret = ObjectRef::new(Kind::Secret, "mq-internal");
     for broken in [json!({ "token": "" }), json!({ "other": "dA==" }), json!(null)] {
@@ -76,9 +76,9 @@ fn a_secret_without_its_token_is_made_again_and_one_that_reads_otherwise_keeps_i
     world.history.clear();
     settle(&mut world);
     assert_eq!(world.history, ["Apply Secret mq-internal null"]);
-    let mended = &world.objects[&secret].json;
-    assert_eq!(mended["metadata"]["labels"]["gantry.rs/cluster"], "mq");
-    assert_eq!((&mended["data"]["token"], &mended["data"]["theirs"]), (&token["token"], &json!("dA==")));
+    let repaired = &world.objects[&secret].json;
+    assert_eq!(repaired["metadata"]["labels"]["gantry.rs/cluster"], "mq");
+    assert_eq!((&repaired["data"]["token"], &repaired["data"]["theirs"]), (&token["token"], &json!("dA==")));
     // A caller that cannot read the Secret's data, such as `gantry plan`, plans no step for it.
     let known = world.objects.get_mut(&secret).unwrap();
     known.json = json!({ "metadata": known.json["metadata"] });
@@ -86,7 +86,7 @@ fn a_secret_without_its_token_is_made_again_and_one_that_reads_otherwise_keeps_i
 }
 
 #[test]
-fn a_settled_cluster_asks_for_no_write_not_even_of_its_status() {
+fn converged_cluster_needs_no_writes_including_status() {
     let mut world = settled(TWO_BY_TWO);
     for _ in 0..3 {
         let plan = world.live_plan();
@@ -106,13 +106,13 @@ fn a_settled_cluster_asks_for_no_write_not_even_of_its_status() {
     let selected =
         world.pods.values().filter(|pod| pod.labels.get(ROLE).is_some_and(|role| role == "master"));
     assert_eq!(selected.count(), 2);
-    let said: Vec<String> = status
+    let conditions: Vec<String> = status
         .conditions
         .iter()
         .map(|Condition { kind, status, reason, .. }| format!("{kind}={status} {reason}"))
         .collect();
     assert_eq!(
-        said,
+        conditions,
         [
             "SpecAccepted=True Accepted",
             "Ready=True AllInSync",
@@ -126,7 +126,7 @@ fn a_settled_cluster_asks_for_no_write_not_even_of_its_status() {
 }
 
 #[test]
-fn a_new_version_reaches_slaves_before_masters_and_masters_without_producers() {
+fn upgrade_restarts_slaves_first_and_masters_only_when_read_only() {
     let mut world = settled(TWO_BY_TWO);
     change(&mut world, &TWO_BY_TWO.replace("version: 0.1.0", "version: 0.1.1"));
     assert_eq!(
@@ -155,7 +155,7 @@ fn a_new_version_reaches_slaves_before_masters_and_masters_without_producers() {
 }
 
 #[test]
-fn a_request_to_restart_is_done_once_and_taking_it_away_restarts_nobody() {
+fn restart_annotation_applies_once_and_removing_it_restarts_nothing() {
     let mut world = settled(TWO_BY_TWO);
     let restarts_with = |world: &mut World, request: Option<&str>, manifest: &str| {
         world.cluster.annotations.remove(RESTART);
@@ -174,7 +174,7 @@ fn a_request_to_restart_is_done_once_and_taking_it_away_restarts_nobody() {
 }
 
 #[test]
-fn a_live_setting_restarts_nobody() {
+fn live_setting_restarts_nothing() {
     let mut world = settled(TWO_BY_TWO);
     let changed =
         TWO_BY_TWO.replace("groups: 2", "groups: 2\n    flush: { mode: Sync }\n    autoCreateTopics: true");
@@ -184,7 +184,7 @@ fn a_live_setting_restarts_nobody() {
 }
 
 #[test]
-fn a_broker_on_another_node_is_told_of_there_and_nobody_restarts() {
+fn advertised_address_follows_the_node_without_a_restart() {
     let node_port = TWO_BY_TWO.replace(
         "  brokers:",
         "  listeners:
@@ -193,24 +193,24 @@ fn a_broker_on_another_node_is_told_of_there_and_nobody_restarts() {
   brokers:",
     );
     let mut world = settled(&node_port);
-    let told = |world: &World| {
+    let applied = |world: &World| {
         let listeners = &world.members["mq-broker-1-1"].settings["listeners"];
         let out = listeners.split(',').find_map(|listener| listener.strip_prefix("out="));
         out.map(str::to_owned)
     };
     for node in ["1", "2", "3"] {
-        let facts = world.pods.get_mut("mq-broker-1-1").unwrap();
-        facts.node = Some(format!("node-{node}"));
-        facts.host_ip = Some(format!("192.168.0.{node}"));
+        let observed = world.pods.get_mut("mq-broker-1-1").unwrap();
+        observed.node = Some(format!("node-{node}"));
+        observed.host_ip = Some(format!("192.168.0.{node}"));
         world.history.clear();
         settle(&mut world);
-        assert_eq!(told(&world), Some(format!("192.168.0.{node}:30111")));
+        assert_eq!(applied(&world), Some(format!("192.168.0.{node}:30111")));
         assert_eq!(restarts(&world), Vec::<String>::new());
     }
 }
 
 #[test]
-fn name_servers_come_and_go_and_no_broker_restarts() {
+fn scaling_name_servers_restarts_no_broker() {
     let mut world = settled(TWO_BY_TWO);
     change(&mut world, &TWO_BY_TWO.replace("replicas: 3", "replicas: 1"));
     assert_eq!(restarts(&world), Vec::<String>::new());
@@ -234,31 +234,33 @@ fn a_name_server_restarts_only_while_clients_reach_another_one() {
 /// Producers learn from the name server that a group is read-only. Without it, they would find out only through failed
 /// sends.
 #[test]
-fn the_only_name_server_is_there_while_producers_are_sent_away() {
+fn single_name_server_is_available_while_a_group_becomes_read_only() {
     let one = TWO_BY_TWO.replace("replicas: 3", "replicas: 1");
     let mut world = settled(&one);
     world.manifest = manifest::load(&one.replace("version: 0.1.0", "version: 0.1.1")).unwrap();
     world.history.clear();
     let mut random = Random::with_state(11);
-    let mut quiet = 0;
+    let mut read_only = 0;
     while world.cluster.status.version.as_deref() != Some("0.1.1") {
         world.tick(&mut random, false);
-        let before: Vec<bool> = [0, 1].map(|group| is_told_to_refuse(&world, group)).to_vec();
+        let before: Vec<bool> = [0, 1].map(|group| is_configured_read_only(&world, group)).to_vec();
         reconcile(&mut world, &mut random, false).unwrap();
-        for group in (0..2).filter(|group| !before[*group as usize] && is_told_to_refuse(&world, *group)) {
+        for group in
+            (0..2).filter(|group| !before[*group as usize] && is_configured_read_only(&world, *group))
+        {
             let server = &world.pods["mq-namesrv-0"];
             let served = server.ready_since.map(|since| world.now.as_second() - since.as_second());
             assert!(
                 server.ready && !server.terminating && served >= Some(35),
                 "group {group} after {served:?} s"
             );
-            quiet += 1;
+            read_only += 1;
         }
     }
-    assert_eq!((quiet, restarts(&world)[0].as_str()), (2, "mq-namesrv-0"));
+    assert_eq!((read_only, restarts(&world)[0].as_str()), (2, "mq-namesrv-0"));
 }
 
-fn is_told_to_refuse(world: &World, group: u32) -> bool {
+fn is_configured_read_only(world: &World, group: u32) -> bool {
     let live = &world.objects[&ObjectRef::new(Kind::ConfigMap, format!("mq-broker-{group}-live"))];
     live.json["data"][format!("mq-broker-{group}-0.properties")]
         .as_str()
@@ -267,26 +269,26 @@ fn is_told_to_refuse(world: &World, group: u32) -> bool {
 }
 
 #[test]
-fn the_only_name_server_restarts_when_no_group_is_about_to_lose_its_producers() {
+fn single_name_server_restarts_only_when_no_group_is_read_only() {
     let one = TWO_BY_TWO.replace("replicas: 3", "replicas: 1");
     let mut world = settled(&one);
     // The name server's settings change after a broker's restart has started.
     let broker = one.replace("groups: 2", "groups: 2\n    config: { maxMessageSize: 8MiB }");
     world.manifest = manifest::load(&broker).unwrap();
-    while !is_told_to_refuse(&world, 0) {
+    while !is_configured_read_only(&world, 0) {
         run(&mut world, 1);
     }
     world.history.clear();
     change(&mut world, &broker.replace("replicas: 1 }", "replicas: 1, warmUp: 11s }"));
-    let told =
+    let applied =
         world.history.iter().position(|done| done.starts_with("Push mq-broker-0-") && done.contains("\"6\""));
     let restarted = world.history.iter().position(|done| done == "Evict mq-namesrv-0");
-    assert!(told.is_some() && told < restarted, "{:#?}", world.history);
-    world.is_as_wanted().unwrap();
+    assert!(applied.is_some() && applied < restarted, "{:#?}", world.history);
+    world.check_converged().unwrap();
 }
 
 #[test]
-fn name_servers_begin_to_restart_only_within_a_window_and_go_on_when_it_closes() {
+fn name_server_rollout_starts_only_in_a_window_and_continues_after_it() {
     let weekly = "groups: 2\n    rollout: { window: [{ schedule: \"0 3 * * 6\", duration: 1h }] }";
     let weekly = TWO_BY_TWO.replace("groups: 2", weekly);
     let mut world = settled(&weekly);
@@ -300,9 +302,10 @@ fn name_servers_begin_to_restart_only_within_a_window_and_go_on_when_it_closes()
     // A crashing pod is restarted outside the window, because the new version may fix it.
     let broken = world.pods.get_mut("mq-namesrv-2").unwrap();
     let before = broken.clone();
-    (broken.ready, broken.trouble) = (false, Some("CrashLoopBackOff".to_owned()));
-    let mends = |step: &Step| matches!(&step.action, Action::DeletePod { pod, .. } if pod == "mq-namesrv-2");
-    assert!(world.live_plan().steps.iter().any(mends));
+    (broken.ready, broken.failure_reason) = (false, Some("CrashLoopBackOff".to_owned()));
+    let restarts_broken_pod =
+        |step: &Step| matches!(&step.action, Action::DeletePod { pod, .. } if pod == "mq-namesrv-2");
+    assert!(world.live_plan().steps.iter().any(restarts_broken_pod));
     world.pods.insert(before.name.clone(), before);
     world.now = "2030-01-05T03:30:00Z".parse().unwrap();
     run(&mut world, 1);
@@ -313,26 +316,27 @@ fn name_servers_begin_to_restart_only_within_a_window_and_go_on_when_it_closes()
 }
 
 #[test]
-fn name_servers_wait_while_other_clusters_restart_and_their_own_restart_takes_a_place() {
+fn name_server_rollout_waits_for_other_clusters_and_takes_a_slot() {
     let mut world = settled(TWO_BY_TWO);
     let warmer = TWO_BY_TWO.replace("replicas: 3", "replicas: 3, warmUp: 11s");
     world.manifest = manifest::load(&warmer).unwrap();
     run(&mut world, 1);
     world.tick(&mut Random::with_state(11), false);
     let plan = |world: &World, may_roll: bool| {
-        let mut facts = world.facts(&mut Random::with_state(1), false);
-        facts.operator.others_first = if may_roll { vec![] } else { vec!["habits/a".to_owned()] };
-        planner::plan(&world.manifest, &facts, world.now)
+        let mut observed = world.observed(&mut Random::with_state(1), false);
+        observed.operator.blocking_clusters = if may_roll { vec![] } else { vec!["habits/a".to_owned()] };
+        planner::plan(&world.manifest, &observed, world.now)
     };
     let restarts_now = |plan: &Plan| plan.status.rollout.as_ref().and_then(|rollout| rollout.current.clone());
     let evicts = |plan: &Plan| plan.steps.iter().any(|step| matches!(step.action, Action::Evict { .. }));
-    let held = plan(&world, false);
+    let blocked_plan = plan(&world, false);
     let waits = "other clusters restart first: habits/a";
-    assert!(held.waiting.iter().any(|waiting| waiting.message == waits && waiting.is_news()));
-    assert_eq!(held.status.rollout.as_ref().unwrap().waiting_for.as_deref(), Some(waits));
-    let progress = held.status.conditions.iter().find(|condition| condition.kind == "Progressing").unwrap();
+    assert!(blocked_plan.waiting.iter().any(|waiting| waiting.message == waits && waiting.needs_event()));
+    assert_eq!(blocked_plan.status.rollout.as_ref().unwrap().waiting_for.as_deref(), Some(waits));
+    let progress =
+        blocked_plan.status.conditions.iter().find(|condition| condition.kind == "Progressing").unwrap();
     assert!(progress.message.ends_with(waits), "{}", progress.message);
-    assert_eq!((evicts(&held), restarts_now(&held)), (false, None));
+    assert_eq!((evicts(&blocked_plan), restarts_now(&blocked_plan)), (false, None));
     let begins = plan(&world, true);
     assert_eq!((evicts(&begins), restarts_now(&begins).as_deref()), (true, Some("mq-namesrv-0")));
     // A rollout that has started continues.
@@ -345,7 +349,7 @@ fn name_servers_wait_while_other_clusters_restart_and_their_own_restart_takes_a_
 }
 
 #[test]
-fn groups_come_with_topics_and_go_without_messages() {
+fn new_groups_get_topics_and_removed_groups_are_drained() {
     let mut world = settled(TWO_BY_TWO);
     let three = TWO_BY_TWO.replace("groups: 2", "groups: 3");
     change(&mut world, &three);
@@ -363,17 +367,17 @@ fn groups_come_with_topics_and_go_without_messages() {
 }
 
 #[test]
-fn a_group_goes_only_when_its_members_run_with_what_they_were_told_last() {
+fn group_is_removed_only_when_its_members_have_the_latest_settings() {
     let mut world = settled(TWO_BY_TWO);
     world.manifest = manifest::load(&TWO_BY_TWO.replace("groups: 2", "groups: 1")).unwrap();
-    let goes = |world: &World| {
+    let is_being_removed = |world: &World| {
         world.live_plan().steps.iter().any(|step| match &step.action {
             Action::RecordStatus(status) => status.brokers.group_statuses[1].state == GroupState::Removing,
             _ => false,
         })
     };
     let mut random = Random::with_state(17);
-    while !goes(&world) {
+    while !is_being_removed(&world) {
         reconcile(&mut world, &mut random, false).unwrap();
         world.tick(&mut random, false);
     }
@@ -381,23 +385,23 @@ fn a_group_goes_only_when_its_members_run_with_what_they_were_told_last() {
     let settings = &mut world.members.get_mut("mq-broker-1-0").unwrap().settings;
     settings.insert("configRevision".to_owned(), "1".to_owned());
     assert_eq!(settings["brokerPermission"], "4");
-    assert!(!goes(&world));
+    assert!(!is_being_removed(&world));
 }
 
 #[test]
-fn a_group_whose_master_is_gone_for_good_says_what_to_do_and_goes_when_it_is_given_up() {
+fn drain_of_a_group_without_a_master_times_out_and_can_be_forced() {
     let mut world = settled(TWO_BY_TWO);
     world.pods.get_mut("mq-broker-1-0").unwrap().ready = false;
     world.members.get_mut("mq-broker-1-0").unwrap().starts_in = u64::MAX;
     let one = TWO_BY_TWO.replace("groups: 2", "groups: 1\n    scaleIn: { drainTimeout: 10m }");
     world.manifest = manifest::load(&one).unwrap();
     run(&mut world, 10);
-    assert_eq!(said(&world.live_plan().status, "ScaleIn"), "False Draining");
+    assert_eq!(condition_of(&world.live_plan().status, "ScaleIn"), "False Draining");
     world.now = Timestamp::from_second(world.now.as_second() + 600).unwrap();
     let plan = world.live_plan();
-    assert_eq!(said(&plan.status, "ScaleIn"), "False TimedOut");
-    let late = plan.waiting.iter().find(|waiting| waiting.reason == "TimedOut").unwrap();
-    assert!(late.blocked && late.message.contains("mq-broker-1-0"), "{late:?}");
+    assert_eq!(condition_of(&plan.status, "ScaleIn"), "False TimedOut");
+    let timed_out = plan.waiting.iter().find(|waiting| waiting.reason == "TimedOut").unwrap();
+    assert!(timed_out.blocked && timed_out.message.contains("mq-broker-1-0"), "{timed_out:?}");
     world.manifest = manifest::load(&one.replace("scaleIn: {", "scaleIn: { policy: Force,")).unwrap();
     settle(&mut world);
     assert_eq!(world.groups(), [0]);
@@ -405,23 +409,23 @@ fn a_group_whose_master_is_gone_for_good_says_what_to_do_and_goes_when_it_is_giv
 
 /// After the API server is restored from a backup, the members have a newer settings revision than it does.
 #[test]
-fn members_take_over_settings_that_a_backup_brought_back() {
+fn members_apply_settings_restored_from_a_backup() {
     let mut world = settled(TWO_BY_TWO);
     let backup = world.objects.clone();
-    let told = world.members["mq-broker-1-0"].settings.clone();
+    let applied = world.members["mq-broker-1-0"].settings.clone();
     world.now = Timestamp::from_second(world.now.as_second() + 60).unwrap();
     change(&mut world, &TWO_BY_TWO.replace("10Gi", "10Gi, fileReservedTime: 71h"));
     assert_eq!(world.members["mq-broker-1-0"].settings["fileReservedTime"], "71");
     world.objects = backup;
     change(&mut world, TWO_BY_TWO);
     let mut settings = world.members["mq-broker-1-0"].settings.clone();
-    settings.insert("configRevision".to_owned(), told["configRevision"].clone());
-    assert_eq!(settings, told);
+    settings.insert("configRevision".to_owned(), applied["configRevision"].clone());
+    assert_eq!(settings, applied);
     assert_eq!(restarts(&world), Vec::<String>::new());
 }
 
 #[test]
-fn a_foreign_key_in_live_settings_is_left_there_and_changes_nothing() {
+fn unknown_key_in_live_settings_is_ignored() {
     let live = ObjectRef::new(Kind::ConfigMap, "mq-broker-0-live");
     for (key, text) in [("theirs", ""), ("theirs", "a=b"), ("mq-broker-0-7.properties", "a=b")] {
         let mut world = settled(TWO_BY_TWO);
@@ -432,7 +436,7 @@ fn a_foreign_key_in_live_settings_is_left_there_and_changes_nothing() {
 }
 
 #[test]
-fn a_manifest_counts_as_observed_when_nothing_of_it_is_left_to_be_written_or_told() {
+fn observed_generation_advances_only_when_the_manifest_is_fully_applied() {
     let mut world = settled(TWO_BY_TWO);
     let before = world.cluster.generation;
     assert_eq!(world.cluster.status.observed_generation, Some(before));
@@ -450,13 +454,13 @@ fn a_manifest_counts_as_observed_when_nothing_of_it_is_left_to_be_written_or_tol
 }
 
 #[test]
-fn a_member_that_runs_and_takes_no_settings_is_reported() {
+fn running_member_that_does_not_apply_settings_is_reported() {
     let mut world = settled(TWO_BY_TWO);
     let settings = &mut world.members.get_mut("mq-broker-1-0").unwrap().settings;
     settings.insert("configRevision".to_owned(), "1".to_owned());
     world.now = Timestamp::from_second(world.now.as_second() + 61).unwrap();
     let plan = world.live_plan();
-    assert_eq!(said(&plan.status, "Ready"), "False Degraded");
+    assert_eq!(condition_of(&plan.status, "Ready"), "False Degraded");
     assert!(plan.waiting.iter().any(|waiting| waiting.blocked && waiting.message.contains("mq-broker-1-0")));
     // A member that has just started gets a grace period.
     world.pods.get_mut("mq-broker-1-0").unwrap().ready_since = Some(world.now);
@@ -464,37 +468,38 @@ fn a_member_that_runs_and_takes_no_settings_is_reported() {
 }
 
 #[test]
-fn groups_that_are_quiet_together_go_on_when_fewer_may_be() {
-    let with = |version: &str, most: u32| {
-        let groups = format!("groups: 4\n    rollout: {{ maxGroupsInParallel: {most} }}");
+fn rollout_continues_when_max_groups_in_parallel_is_lowered() {
+    let with = |version: &str, max_parallel: u32| {
+        let groups = format!("groups: 4\n    rollout: {{ maxGroupsInParallel: {max_parallel} }}");
         TWO_BY_TWO.replace("groups: 2", &groups).replace("version: 0.1.0", &format!("version: {version}"))
     };
     let mut world = settled(&with("0.1.0", 2));
     world.manifest = manifest::load(&with("0.1.1", 2)).unwrap();
-    let quiet = |world: &World| {
+    let read_only = |world: &World| {
         let masters = (0..4).map(|group| format!("mq-broker-{group}-0"));
-        let is_quiet = |master: &String| {
+        let is_read_only = |master: &String| {
             world.pods[master].ready && world.members[master].settings["brokerPermission"] == "4"
         };
-        masters.filter(is_quiet).count()
+        masters.filter(is_read_only).count()
     };
     let mut random = Random::with_state(13);
     for _ in 0..200 {
-        if (0..4).all(|group| world.pods.contains_key(&format!("mq-broker-{group}-0"))) && quiet(&world) == 2
+        if (0..4).all(|group| world.pods.contains_key(&format!("mq-broker-{group}-0")))
+            && read_only(&world) == 2
         {
             break;
         }
         world.tick(&mut random, false);
         reconcile(&mut world, &mut random, false).unwrap();
     }
-    assert_eq!(quiet(&world), 2);
+    assert_eq!(read_only(&world), 2);
     change(&mut world, &with("0.1.1", 1));
     assert_eq!(world.cluster.status.version.as_deref(), Some("0.1.1"));
 }
 
 /// The model fails if a volume is deleted while no other member has its messages.
 #[test]
-fn volumes_of_members_that_do_not_come_back_from_a_stop_are_kept_until_the_master_runs() {
+fn volumes_of_members_removed_during_a_stop_are_retained_until_the_master_runs() {
     let two = TWO_BY_TWO.replace("10Gi", "10Gi, whenScaled: Delete");
     let mut world = settled(&two);
     change(&mut world, &two.replace("version:", "stopped: true\n  version:"));
@@ -511,7 +516,7 @@ fn volumes_of_members_that_do_not_come_back_from_a_stop_are_kept_until_the_maste
 }
 
 #[test]
-fn a_stateful_set_is_taken_away_only_after_a_last_look() {
+fn stateful_set_is_deleted_only_after_a_live_check() {
     let mut world = settled(TWO_BY_TWO);
     world.manifest = manifest::load(&TWO_BY_TWO.replace("groups: 2", "groups: 1")).unwrap();
     let set = ObjectRef::new(Kind::StatefulSet, "mq-broker-1");
@@ -522,14 +527,14 @@ fn a_stateful_set_is_taken_away_only_after_a_last_look() {
         let steps = world.live_plan().steps;
         reconcile(&mut world, &mut Random::with_state(13), false).unwrap();
         let found: Vec<&Step> = steps.iter().filter(|step| deletes(step)).collect();
-        assert!(found.iter().all(|step| step.looks_again()));
+        assert!(found.iter().all(|step| step.needs_fresh_read()));
         seen += found.len();
     }
     assert_eq!((seen > 0, world.groups()), (true, vec![0]));
 }
 
 #[test]
-fn volumes_grow_under_running_pods() {
+fn volumes_are_expanded_without_restarting_pods() {
     let mut world = settled(TWO_BY_TWO);
     let pods: Vec<String> = world.pods.values().map(|pod| pod.uid.clone()).collect();
     change(&mut world, &TWO_BY_TWO.replace("10Gi", "20Gi"));
@@ -539,19 +544,19 @@ fn volumes_grow_under_running_pods() {
         .iter()
         .filter(|done| done.contains("mq-broker-0") && !done.starts_with("Apply"))
         .collect();
-    let places = [
+    let expected_steps = [
         "PatchClaim data-mq-broker-0-0",
         "PatchClaim data-mq-broker-0-1",
         "Orphan mq-broker-0",
         "Create StatefulSet",
     ];
-    for (done, start) in of_first.iter().zip(places) {
+    for (done, start) in of_first.iter().zip(expected_steps) {
         assert!(done.starts_with(start), "{of_first:#?}");
     }
 }
 
 #[test]
-fn a_file_system_that_does_not_grow_costs_one_restart() {
+fn pending_file_system_resize_causes_one_restart() {
     let mut world = settled(TWO_BY_TWO);
     let created = world.now;
     let at = |seconds: i64| Timestamp::from_second(created.as_second() + seconds).unwrap();
@@ -578,7 +583,7 @@ fn a_cluster_stops_without_losing_messages_and_starts_again() {
     assert_eq!((world.pods.len(), world.claims.len()), (0, 4));
     assert_eq!(reason(&world.live_plan(), "Ready"), "Stopped");
     change(&mut world, TWO_BY_TWO);
-    world.is_as_wanted().unwrap();
+    world.check_converged().unwrap();
 }
 
 #[test]
@@ -592,7 +597,7 @@ fn nothing_is_written_while_a_cluster_is_paused() {
 }
 
 #[test]
-fn an_edit_that_cannot_be_leaves_all_as_it_is() {
+fn rejected_edit_changes_nothing() {
     let mut world = settled(TWO_BY_TWO);
     for (edit, expected) in [
         (TWO_BY_TWO.replace("0.1.0", "0.7.0"), "UnsupportedVersionJump"),
@@ -606,13 +611,14 @@ fn an_edit_that_cannot_be_leaves_all_as_it_is() {
 }
 
 #[test]
-fn an_object_of_someone_else_is_left_alone() {
+fn object_of_another_owner_is_not_modified() {
     let mut world = new(TWO_BY_TWO);
     let service = ObjectRef::new(Kind::Service, "mq-broker-0-0");
     let json = json!({ "spec": { "clusterIP": "10.96.9.9" } });
-    world
-        .objects
-        .insert(service.clone(), Observed { json: json.clone(), foreign: true, ..Observed::default() });
+    world.objects.insert(
+        service.clone(),
+        ObservedObject { json: json.clone(), foreign: true, ..ObservedObject::default() },
+    );
     for _ in 0..20 {
         world.tick(&mut Random::with_state(3), false);
         reconcile(&mut world, &mut Random::with_state(3), false).unwrap();
@@ -624,24 +630,24 @@ fn an_object_of_someone_else_is_left_alone() {
 }
 
 #[test]
-fn an_empty_volume_is_held_until_it_is_given_up() {
+fn lost_volume_blocks_the_member_until_replacement_is_requested() {
     let mut world = settled(TWO_BY_TWO);
-    lose(&mut world, "mq-broker-1-1");
+    lose_volume(&mut world, "mq-broker-1-1");
     run(&mut world, 20);
     assert_eq!(reason(&world.live_plan(), "Degraded"), "VolumeLost");
     assert_eq!(world.live_plan().status.storage.lost, ["data-mq-broker-1-1"]);
     assert!(!world.history.iter().any(|done| done.starts_with("DeleteClaim")));
-    give_up(&mut world, "mq-broker-1-1");
+    request_replacement(&mut world, "mq-broker-1-1");
     settle(&mut world);
     assert_eq!(reason(&world.live_plan(), "Ready"), "AllInSync");
     // The annotation applies to one store id only.
-    lose(&mut world, "mq-broker-1-1");
+    lose_volume(&mut world, "mq-broker-1-1");
     run(&mut world, 20);
     assert_eq!(reason(&world.live_plan(), "Degraded"), "VolumeLost");
 }
 
 /// Sets the replace annotation that the blocked step's message suggests.
-fn give_up(world: &mut World, pod: &str) {
+fn request_replacement(world: &mut World, pod: &str) {
     let plan = world.live_plan();
     let entry = |text: &str| {
         let from = text.find(&format!("{REPLACE}={pod}="))? + REPLACE.len() + 1;
@@ -652,13 +658,13 @@ fn give_up(world: &mut World, pod: &str) {
 }
 
 #[test]
-fn replace_is_for_slaves_whose_master_has_everything() {
+fn replace_policy_applies_to_slaves_but_not_masters() {
     let replace = TWO_BY_TWO.replace("10Gi", "10Gi, onLostVolume: Replace");
     let mut world = settled(&replace);
-    lose(&mut world, "mq-broker-1-1");
+    lose_volume(&mut world, "mq-broker-1-1");
     settle(&mut world);
     assert_eq!(reason(&world.live_plan(), "Ready"), "AllInSync");
-    lose(&mut world, "mq-broker-0-0");
+    lose_volume(&mut world, "mq-broker-0-0");
     run(&mut world, 20);
     assert_eq!(reason(&world.live_plan(), "Degraded"), "VolumeLost");
 }
@@ -678,7 +684,7 @@ fn a_pod_whose_volume_claim_is_being_deleted_is_not_restarted() {
 }
 
 #[test]
-fn a_claim_without_a_volume_goes_only_when_its_messages_are_given_up() {
+fn lost_pvc_is_deleted_only_when_replacement_is_requested() {
     let mut world = settled(TWO_BY_TWO);
     world.claims.get_mut("data-mq-broker-0-1").unwrap().lost = true;
     world.pods.get_mut("mq-broker-0-1").unwrap().ready = false;
@@ -687,14 +693,14 @@ fn a_claim_without_a_volume_goes_only_when_its_messages_are_given_up() {
     run(&mut world, 5);
     assert_eq!(reason(&world.live_plan(), "Degraded"), "VolumeLost");
     assert_eq!(world.history, Vec::<String>::new());
-    give_up(&mut world, "mq-broker-0-1");
+    request_replacement(&mut world, "mq-broker-0-1");
     let plan = world.live_plan();
     let reasons: Vec<&str> = plan.steps.iter().map(|step| step.reason.as_str()).collect();
-    assert_eq!(reasons, ["the volume of claim data-mq-broker-0-1 is gone and given up"]);
+    assert_eq!(reasons, ["the volume of claim data-mq-broker-0-1 is gone and its data is discarded"]);
 }
 
 #[test]
-fn two_swapped_volumes_are_both_refused() {
+fn swapped_volumes_are_both_rejected() {
     let mut world = settled(TWO_BY_TWO);
     let claims = ["data-mq-broker-0-0", "data-mq-broker-1-0"];
     let stores = claims.map(|claim| world.stores[claim].clone());
@@ -708,9 +714,9 @@ fn two_swapped_volumes_are_both_refused() {
 }
 
 /// Returns a new cluster with the retained volumes of an earlier one of the same name.
-fn after(earlier: &World, manifest: &str) -> World {
+fn recreated(earlier: &World, manifest: &str) -> World {
     let mut world = new(manifest);
-    let left = |claim: &ClaimFacts| {
+    let left = |claim: &ObservedPvc| {
         let mut claim = claim.clone();
         claim.annotations.insert(CLUSTER_UID.to_owned(), "earlier".to_owned());
         (claim.name.clone(), claim)
@@ -721,18 +727,18 @@ fn after(earlier: &World, manifest: &str) -> World {
 }
 
 #[test]
-fn a_cluster_that_is_deleted_and_applied_again_goes_on_with_its_own_messages() {
+fn recreated_cluster_reuses_its_volumes() {
     let earlier = settled(TWO_BY_TWO);
-    let mut world = after(&earlier, TWO_BY_TWO);
+    let mut world = recreated(&earlier, TWO_BY_TWO);
     settle(&mut world);
     assert_eq!(world.stores, earlier.stores);
-    let whose = world.claims.values().map(|claim| &claim.annotations[CLUSTER_UID]);
-    assert_eq!(whose.collect::<Vec<_>>(), [&world.cluster.uid; 4]);
+    let owners = world.claims.values().map(|claim| &claim.annotations[CLUSTER_UID]);
+    assert_eq!(owners.collect::<Vec<_>>(), [&world.cluster.uid; 4]);
 }
 
 #[test]
-fn claims_of_an_earlier_cluster_that_never_had_a_volume_are_in_nobodys_way() {
-    let mut world = after(&settled(TWO_BY_TWO), &TWO_BY_TWO.replace("groups: 2", "groups: 1"));
+fn unbound_pvcs_of_an_earlier_cluster_do_not_block_a_new_one() {
+    let mut world = recreated(&settled(TWO_BY_TWO), &TWO_BY_TWO.replace("groups: 2", "groups: 1"));
     world.stores.clear();
     for claim in world.claims.values_mut() {
         claim.unbound = true;
@@ -743,19 +749,19 @@ fn claims_of_an_earlier_cluster_that_never_had_a_volume_are_in_nobodys_way() {
 }
 
 #[test]
-fn volumes_of_a_cluster_of_another_shape_are_taken_over_only_when_told_to() {
+fn volumes_of_a_different_topology_are_adopted_only_on_request() {
     let earlier = settled(TWO_BY_TWO);
     let fewer = TWO_BY_TWO.replace("groups: 2", "groups: 1");
     let more = TWO_BY_TWO.replace("groups: 2", "groups: 3");
     let without_slaves = TWO_BY_TWO.replace("replicasPerGroup: 2", "replicasPerGroup: 1");
     for other in [&fewer, &more, &without_slaves] {
-        let mut world = after(&earlier, other);
+        let mut world = recreated(&earlier, other);
         run(&mut world, 5);
         assert_eq!(reason(&world.live_plan(), "SpecAccepted"), "NameCollision");
         assert_eq!(world.objects.len(), 0);
     }
     // Also rejected if a master's volume is missing, because its slave's data would be erased.
-    let mut world = after(&earlier, TWO_BY_TWO);
+    let mut world = recreated(&earlier, TWO_BY_TWO);
     let master = world.claims.remove("data-mq-broker-1-0").unwrap();
     run(&mut world, 5);
     assert_eq!(reason(&world.live_plan(), "SpecAccepted"), "NameCollision");
@@ -772,31 +778,31 @@ fn volumes_of_a_cluster_of_another_shape_are_taken_over_only_when_told_to() {
 }
 
 #[test]
-fn a_size_or_a_class_that_cannot_be_had_is_corrected_in_the_manifest() {
+fn unavailable_size_or_storage_class_can_be_corrected_in_the_manifest() {
     let misspelt = "20Gi, storageClassName: fsat";
     for (wrong, right) in
         [("10Gi", "20Gi"), ("30Gi", "20Gi"), (misspelt, "20Gi, storageClassName: fast"), (misspelt, "20Gi")]
     {
         let mut world = new(&TWO_BY_TWO.replace("10Gi", wrong));
-        world.provides = |claim| {
+        world.can_provision = |claim| {
             claim.requested == "20Gi" && claim.storage_class.as_ref().is_none_or(|class| class != "fsat")
         };
         run(&mut world, 20);
         assert!(world.claims.len() == 4 && world.claims.values().all(|claim| claim.unbound), "{wrong}");
         change(&mut world, &TWO_BY_TWO.replace("10Gi", right));
-        world.is_as_wanted().unwrap_or_else(|why| panic!("{wrong} to {right}: {why}"));
+        world.check_converged().unwrap_or_else(|why| panic!("{wrong} to {right}: {why}"));
     }
 }
 
 #[test]
-fn a_size_that_was_asked_for_in_vain_is_taken_back_and_one_that_volumes_have_is_not() {
+fn failed_expansion_can_be_reduced_but_volumes_cannot_shrink() {
     let mut world = settled(TWO_BY_TWO);
     change(&mut world, &TWO_BY_TWO.replace("10Gi", "1Pi"));
     // Kubernetes accepted the request, but the storage never provides that capacity.
     world.claims.values_mut().for_each(|claim| claim.capacity = Some("10Gi".to_owned()));
     let twenty = TWO_BY_TWO.replace("10Gi", "20Gi");
     change(&mut world, &twenty);
-    world.is_as_wanted().unwrap();
+    world.check_converged().unwrap();
     world.manifest = manifest::load(TWO_BY_TWO).unwrap();
     let plan = world.live_plan();
     assert_eq!((plan.steps.len(), reason(&plan, "SpecAccepted").as_str()), (0, "ShrinkRefused"));
@@ -804,9 +810,9 @@ fn a_size_that_was_asked_for_in_vain_is_taken_back_and_one_that_volumes_have_is_
 
 /// The reason appears in `kubectl get`, so that a user can see whether waiting will help.
 #[test]
-fn a_cluster_that_cannot_come_up_says_so_after_a_minute_with_the_root_first() {
+fn stuck_cluster_reports_the_root_cause_after_a_minute() {
     let mut world = new(&TWO_BY_TWO.replace("10Gi", "10Gi, storageClassName: fsat"));
-    world.provides = |claim| claim.storage_class.as_deref() != Some("fsat");
+    world.can_provision = |claim| claim.storage_class.as_deref() != Some("fsat");
     let condition = |world: &World, kind: &str| {
         let conditions = world.live_plan().status.conditions;
         let found = conditions.into_iter().find(|condition| condition.kind == kind);
@@ -822,14 +828,17 @@ fn a_cluster_that_cannot_come_up_says_so_after_a_minute_with_the_root_first() {
     run(&mut world, 20);
     let then = ["Stuck", "Ready", "Progressing"].map(|kind| condition(&world, kind));
     assert_eq!(then, ["True NoVolume", "False Stuck:NoStorageClass", "True Stuck:NoStorageClass"]);
-    let told = world.waiting.iter().find(|waiting| waiting.reason == "Stuck").unwrap();
-    assert!(told.blocked && told.message.contains("storage class fsat, which does not exist"), "{told:?}");
+    let applied = world.waiting.iter().find(|waiting| waiting.reason == "Stuck").unwrap();
+    assert!(
+        applied.blocked && applied.message.contains("storage class fsat, which does not exist"),
+        "{applied:?}"
+    );
     change(&mut world, &TWO_BY_TWO.replace("10Gi", "10Gi, storageClassName: fast"));
     assert_eq!(condition(&world, "Stuck"), "");
 }
 
 #[test]
-fn a_rollout_that_stands_still_names_the_pod_that_stops_it() {
+fn stalled_rollout_names_the_blocking_pod() {
     let mut world = settled(TWO_BY_TWO);
     world.manifest =
         manifest::load(&TWO_BY_TWO.replace("version: 0.1.0", &format!("version: {BAD_VERSION}"))).unwrap();
@@ -843,14 +852,14 @@ fn a_rollout_that_stands_still_names_the_pod_that_stops_it() {
     // A pod that cannot be created has no status that could give a reason.
     world.manifest = manifest::load(TWO_BY_TWO).unwrap();
     settle(&mut world);
-    let mut facts = world.facts(&mut Random::with_state(1), false);
-    facts.pods.retain(|pod| pod.name != "mq-broker-1-1");
-    let status = planner::plan(&world.manifest, &facts, world.now).status;
-    assert_eq!(said(&status, "Stuck"), "False NoPod");
+    let mut observed = world.observed(&mut Random::with_state(1), false);
+    observed.pods.retain(|pod| pod.name != "mq-broker-1-1");
+    let status = planner::plan(&world.manifest, &observed, world.now).status;
+    assert_eq!(condition_of(&status, "Stuck"), "False NoPod");
 }
 
 #[test]
-fn a_cluster_goes_in_order_and_its_volumes_only_when_asked_for() {
+fn cluster_is_deleted_in_order_and_its_volumes_only_with_the_delete_policy() {
     for (policy, left) in [("Retain", 4), ("Delete", 0)] {
         let mut world = settled(
             &TWO_BY_TWO.replace("version:", &format!("deletion: {{ policy: {policy} }}\n  version:")),
@@ -866,7 +875,7 @@ fn a_cluster_goes_in_order_and_its_volumes_only_when_asked_for() {
 
 /// A deletion cannot be undone, so a protected cluster may remain in this state for years.
 #[test]
-fn a_protected_cluster_that_is_deleted_is_looked_after_as_ever() {
+fn protected_cluster_is_still_reconciled_after_deletion() {
     let protected = TWO_BY_TWO.replace("version:", "deletion: { protection: true }\n  version:");
     let mut world = settled(&protected);
     world.cluster.deleting = true;
@@ -898,7 +907,7 @@ fn a_protected_cluster_that_is_deleted_is_looked_after_as_ever() {
 }
 
 #[test]
-fn a_paused_cluster_that_is_deleted_goes() {
+fn paused_cluster_can_be_deleted() {
     let paused = TWO_BY_TWO.replace("version:", "paused: true\n  version:");
     let mut world = settled(TWO_BY_TWO);
     world.manifest = manifest::load(&paused).unwrap();
@@ -911,7 +920,7 @@ fn a_paused_cluster_that_is_deleted_goes() {
 }
 
 #[test]
-fn pods_that_lost_their_stateful_set_go_with_their_cluster() {
+fn orphaned_pods_are_deleted_with_their_cluster() {
     let mut world = settled(TWO_BY_TWO);
     for set in ["mq-broker-1", "mq-namesrv"] {
         world.objects.remove(&ObjectRef::new(Kind::StatefulSet, set));
@@ -923,14 +932,14 @@ fn pods_that_lost_their_stateful_set_go_with_their_cluster() {
 }
 
 #[test]
-fn nothing_that_is_seen_late_lets_a_cluster_go_before_its_pods() {
+fn finalizer_is_removed_only_after_a_live_check() {
     let mut world = settled(TWO_BY_TWO);
     world.cluster.deleting = true;
-    let mut early = world.facts(&mut Random::with_state(1), false);
+    let mut early = world.observed(&mut Random::with_state(1), false);
     (early.objects, early.pods, early.claims) = (BTreeMap::new(), Vec::new(), Vec::new());
     let steps = planner::plan(&world.manifest, &early, world.now).steps;
     assert!(
-        steps.iter().all(|step| step.action == Action::RemoveFinalizer && step.looks_again()),
+        steps.iter().all(|step| step.action == Action::RemoveFinalizer && step.needs_fresh_read()),
         "{steps:?}"
     );
 }
@@ -940,101 +949,112 @@ fn new(manifest: &str) -> World {
 }
 
 #[test]
-fn a_full_disk_is_named_before_anything_that_follows_from_it() {
+fn full_disk_is_reported_as_the_root_cause() {
     let world = settled(TWO_BY_TWO);
     let with_disk = |percent: u32| {
-        let mut facts = world.facts(&mut Random::with_state(1), false);
-        let Some(Answer::Known(master)) = facts.members.get_mut("mq-broker-1-0") else { panic!("no answer") };
+        let mut observed = world.observed(&mut Random::with_state(1), false);
+        let Some(Observation::Known(master)) = observed.members.get_mut("mq-broker-1-0") else {
+            panic!("no answer")
+        };
         master.disk_used_percent = Some(percent);
-        planner::plan(&world.manifest, &facts, world.now).status
+        planner::plan(&world.manifest, &observed, world.now).status
     };
-    assert_eq!(said(&with_disk(89), "Available"), "True AllGroupsWritable");
+    assert_eq!(condition_of(&with_disk(89), "Available"), "True AllGroupsWritable");
     let full = with_disk(90);
-    assert_eq!(said(&full, "Available"), "False StoragePressure");
-    assert_eq!(said(&full, "Ready"), "False Unavailable");
+    assert_eq!(condition_of(&full, "Available"), "False StoragePressure");
+    assert_eq!(condition_of(&full, "Ready"), "False Unavailable");
     assert_eq!(full.brokers.writable_groups, 1);
 }
 
 #[test]
-fn what_members_do_not_say_is_unknown_and_not_out_of_sync() {
+fn unresponsive_member_is_unknown_and_not_out_of_sync() {
     let sync = TWO_BY_TWO.replace("groups: 2", "groups: 2\n    replication: { mode: Sync }");
     let mut world = settled(&sync);
     let cut_off_from = |world: &World, pods: &[&str], drains: bool| {
-        let mut facts = world.facts(&mut Random::with_state(1), false);
-        for (pod, answer) in &mut facts.members {
+        let mut observed = world.observed(&mut Random::with_state(1), false);
+        for (pod, response) in &mut observed.members {
             if pods.iter().any(|end| pod.ends_with(end)) {
-                *answer = Answer::Unknown;
+                *response = Observation::Unknown;
             }
         }
         if drains {
-            facts.drains.values_mut().for_each(|answer| *answer = Answer::Unknown);
+            observed.drains.values_mut().for_each(|response| *response = Observation::Unknown);
         }
-        planner::plan(&world.manifest, &facts, world.now).status
+        planner::plan(&world.manifest, &observed, world.now).status
     };
     let slave = cut_off_from(&world, &["broker-1-1"], false);
     for kind in ["Ready", "Degraded", "Redundant"] {
-        assert_eq!(said(&slave, kind), "Unknown ObservationFailed", "{kind}");
+        assert_eq!(condition_of(&slave, kind), "Unknown ObservationFailed", "{kind}");
     }
-    assert_eq!(said(&slave, "Available"), "True AllGroupsWritable");
+    assert_eq!(condition_of(&slave, "Available"), "True AllGroupsWritable");
     let all = cut_off_from(&world, &["-0", "-1"], false);
-    assert_eq!(said(&all, "Redundant"), "Unknown ObservationFailed");
+    assert_eq!(condition_of(&all, "Redundant"), "Unknown ObservationFailed");
     // A member that is known to be down is still reported.
     world.pods.get_mut("mq-broker-0-1").unwrap().ready = false;
-    assert_eq!(said(&cut_off_from(&world, &["broker-1-1"], false), "Redundant"), "False ReplicaOutOfSync");
+    assert_eq!(
+        condition_of(&cut_off_from(&world, &["broker-1-1"], false), "Redundant"),
+        "False ReplicaOutOfSync"
+    );
     world.pods.get_mut("mq-broker-0-1").unwrap().ready = true;
     world.manifest = manifest::load(&sync.replace("groups: 2", "groups: 1")).unwrap();
     run(&mut world, 1);
-    assert_eq!(said(&cut_off_from(&world, &["broker-1-0"], false), "ScaleIn"), "Unknown ObservationFailed");
-    assert_eq!(said(&world.live_plan().status, "ScaleIn"), "False Draining");
+    assert_eq!(
+        condition_of(&cut_off_from(&world, &["broker-1-0"], false), "ScaleIn"),
+        "Unknown ObservationFailed"
+    );
+    assert_eq!(condition_of(&world.live_plan().status, "ScaleIn"), "False Draining");
     while world.members["mq-broker-1-1"].settings["brokerPermission"] != "4" {
         run(&mut world, 1);
     }
-    assert_eq!(said(&cut_off_from(&world, &[], true), "ScaleIn"), "Unknown ObservationFailed");
+    assert_eq!(condition_of(&cut_off_from(&world, &[], true), "ScaleIn"), "Unknown ObservationFailed");
 }
 
 #[test]
-fn what_has_no_effect_is_named_and_the_rest_is_applied() {
+fn ignored_fields_are_reported_and_the_rest_is_applied() {
     let ignored = TWO_BY_TWO.replace(
         "  brokers:",
         "  monitoring: { podMonitor: { enabled: true } }\n  brokers:\n    flush: { mode: Sync, interval: 1s }",
     );
     let world = settled(&ignored);
     let status = &world.cluster.status;
-    assert_eq!(said(status, "SpecAccepted"), "True FieldIgnored");
-    assert_eq!(said(status, "Ready"), "True AllInSync");
-    let words = &status.conditions[0].message;
+    assert_eq!(condition_of(status, "SpecAccepted"), "True FieldIgnored");
+    assert_eq!(condition_of(status, "Ready"), "True AllInSync");
+    let message = &status.conditions[0].message;
     for path in ["spec.brokers.flush.interval: has no effect", "spec.monitoring.podMonitor: has no effect"] {
-        assert!(words.contains(path), "{words}");
+        assert!(message.contains(path), "{message}");
     }
 }
 
 #[test]
-fn a_refused_manifest_changes_nothing_but_what_is_said_of_it() {
+fn rejected_manifest_changes_only_the_conditions() {
     let mut world = settled(TWO_BY_TWO);
     let before = world.cluster.status.clone();
     let bad = TWO_BY_TWO.replace("storage:", "config: { brokerID: \"7\", listenPort: \"1\" }\n    storage:");
     let problems = manifest::load(&bad).unwrap_err();
     world.cluster.generation += 1;
-    let status = planner::refused(&problems, &world.facts(&mut Random::with_state(1), false), world.now);
-    // Of several kinds the plain one.
-    assert_eq!(said(&status, "SpecAccepted"), "False InvalidSpec");
-    assert_eq!(said(&status, "Ready"), "False InvalidSpec");
-    assert_eq!(said(&status, "Available"), "True AllGroupsWritable");
+    let status =
+        planner::rejected_status(&problems, &world.observed(&mut Random::with_state(1), false), world.now);
+    // With several kinds of errors, the generic reason is used.
+    assert_eq!(condition_of(&status, "SpecAccepted"), "False InvalidSpec");
+    assert_eq!(condition_of(&status, "Ready"), "False InvalidSpec");
+    assert_eq!(condition_of(&status, "Available"), "True AllGroupsWritable");
     assert_eq!((status.observed_generation, &status.brokers), (Some(2), &before.brokers));
     let unknown = manifest::load(&bad.replace(", listenPort: \"1\"", "")).unwrap_err();
-    let again = planner::refused(&unknown, &world.facts(&mut Random::with_state(1), false), world.now);
-    assert_eq!(said(&again, "SpecAccepted"), "False UnknownConfigKey");
+    let again =
+        planner::rejected_status(&unknown, &world.observed(&mut Random::with_state(1), false), world.now);
+    assert_eq!(condition_of(&again, "SpecAccepted"), "False UnknownConfigKey");
     let forbidden = manifest::load(&bad.replace("brokerID: \"7\", ", "")).unwrap_err();
-    let again = planner::refused(&forbidden, &world.facts(&mut Random::with_state(1), false), world.now);
-    assert_eq!(said(&again, "SpecAccepted"), "False ForbiddenConfigKey");
+    let again =
+        planner::rejected_status(&forbidden, &world.observed(&mut Random::with_state(1), false), world.now);
+    assert_eq!(condition_of(&again, "SpecAccepted"), "False ForbiddenConfigKey");
     // Fixing the manifest restores the previous state.
     change(&mut world, TWO_BY_TWO);
-    assert_eq!(said(&world.cluster.status, "SpecAccepted"), "True Accepted");
+    assert_eq!(condition_of(&world.cluster.status, "SpecAccepted"), "True Accepted");
     assert_eq!(restarts(&world), Vec::<String>::new());
 }
 
 #[test]
-fn a_manifest_that_became_bad_does_not_keep_its_cluster_from_going() {
+fn invalid_manifest_does_not_block_deletion() {
     let mut world = settled(TWO_BY_TWO);
     world.cluster.deleting = true;
     let object =
@@ -1042,11 +1062,11 @@ fn a_manifest_that_became_bad_does_not_keep_its_cluster_from_going() {
     assert!(manifest::read(&object).is_err());
     world.manifest = manifest::read_for_deletion(&object).unwrap();
     let steps =
-        planner::plan(&world.manifest, &world.facts(&mut Random::with_state(1), false), world.now).steps;
+        planner::plan(&world.manifest, &world.observed(&mut Random::with_state(1), false), world.now).steps;
     assert!(steps[0].reason.contains("mq-broker-0 stops"), "{steps:?}");
 }
 
-fn said(status: &ClusterStatus, kind: &str) -> String {
+fn condition_of(status: &ClusterStatus, kind: &str) -> String {
     let found = status.conditions.iter().find(|condition| condition.kind == kind);
     found.map(|condition| format!("{} {}", condition.status, condition.reason)).unwrap()
 }
@@ -1073,7 +1093,7 @@ fn run(world: &mut World, ticks: usize) {
 }
 
 /// Replaces a member's volume with an empty one.
-fn lose(world: &mut World, pod: &str) {
+fn lose_volume(world: &mut World, pod: &str) {
     let claim = format!("data-{pod}");
     world.stores.remove(&claim);
     let claim = world.claims.get_mut(&claim).unwrap();
@@ -1092,7 +1112,7 @@ fn reason(plan: &Plan, kind: &str) -> String {
 }
 
 #[test]
-fn a_group_that_drains_for_long_is_upgraded_with_the_others() {
+fn draining_group_is_upgraded_with_the_others() {
     let mut world = settled(TWO_BY_TWO);
     let edited = TWO_BY_TWO
         .replace("groups: 2", "groups: 1\n    remove: [0]")
@@ -1112,7 +1132,7 @@ fn a_group_that_drains_for_long_is_upgraded_with_the_others() {
 }
 
 #[test]
-fn a_slave_that_every_message_waits_for_restarts_only_when_producers_have_left() {
+fn slave_required_for_acks_restarts_only_while_its_group_is_read_only() {
     let sync = TWO_BY_TWO.replace("groups: 2", "groups: 2\n    replication: { mode: Sync }");
     let restarts_of = |before: &str| {
         let mut world = settled(before);
@@ -1145,29 +1165,29 @@ fn a_slave_that_every_message_waits_for_restarts_only_when_producers_have_left()
 }
 
 #[test]
-fn a_listener_that_no_client_can_be_led_to_is_reported_with_the_way_out() {
+fn listener_without_an_address_is_reported_with_a_remedy() {
     let with = |listener: &str| {
         let internal = "{ name: internal, type: PodService, port: 10911 }";
         TWO_BY_TWO.replace("  brokers:", &format!("  listeners: [{internal}, {listener}]\n  brokers:"))
     };
-    let node = |external: Option<&str>| NodeFacts {
+    let node = |external: Option<&str>| ObservedNode {
         cordoned: false,
         external_ip: external.map(str::to_owned),
         internal_ip: Some("192.168.0.7".to_owned()),
         zone: None,
     };
-    let nodes = |external| Answer::Known(BTreeMap::from([("n1".to_owned(), node(external))]));
-    let status_of = |manifest: &str, nodes: Answer<BTreeMap<String, NodeFacts>>| {
+    let nodes = |external| Observation::Known(BTreeMap::from([("n1".to_owned(), node(external))]));
+    let status_of = |manifest: &str, nodes: Observation<BTreeMap<String, ObservedNode>>| {
         let world = settled(manifest);
-        let mut facts = world.facts(&mut Random::with_state(1), false);
-        facts.nodes = nodes;
-        facts.pods.iter_mut().for_each(|pod| pod.node = Some("n1".to_owned()));
-        for (reference, service) in &mut facts.objects {
+        let mut observed = world.observed(&mut Random::with_state(1), false);
+        observed.nodes = nodes;
+        observed.pods.iter_mut().for_each(|pod| pod.node = Some("n1".to_owned()));
+        for (reference, service) in &mut observed.objects {
             if reference.kind == Kind::Service && service.json["spec"]["type"] == "NodePort" {
                 service.json["spec"]["ports"][0]["nodePort"] = json!(30_000);
             }
         }
-        planner::plan(&world.manifest, &facts, world.now)
+        planner::plan(&world.manifest, &observed, world.now)
     };
     let node_port = with("{ name: out, type: NodePort, port: 20911 }");
     let zoned =
@@ -1181,14 +1201,14 @@ fn a_listener_that_no_client_can_be_led_to_is_reported_with_the_way_out() {
             nodes(None),
             "listener out: node n1 has no ExternalIP; set its nodePort.addressType: InternalIP",
         ),
-        (&node_port, Answer::Unknown, "set rbac.nodes=true in the chart of the operator"),
+        (&node_port, Observation::Unknown, "set rbac.nodes=true in the chart of the operator"),
         (&zoned, nodes(None), "listener out: node n1 has no zone"),
         (&balanced, nodes(None), service),
     ] {
         let plan = status_of(manifest, nodes);
-        assert_eq!(said(&plan.status, "Degraded"), "True ListenerWithoutAddress", "{expected}");
-        assert_eq!(said(&plan.status, "Ready"), "False Degraded");
-        assert_eq!(said(&plan.status, "Available"), "True AllGroupsWritable");
+        assert_eq!(condition_of(&plan.status, "Degraded"), "True ListenerWithoutAddress", "{expected}");
+        assert_eq!(condition_of(&plan.status, "Ready"), "False Degraded");
+        assert_eq!(condition_of(&plan.status, "Available"), "True AllGroupsWritable");
         let waits: Vec<&Waiting> =
             plan.waiting.iter().filter(|waiting| waiting.message.contains(expected)).collect();
         assert_eq!((waits.len(), waits[0].blocked), (1, true), "{:?}", plan.waiting);
@@ -1202,7 +1222,7 @@ fn a_listener_that_no_client_can_be_led_to_is_reported_with_the_way_out() {
 }
 
 #[test]
-fn a_load_balancer_takes_its_time_before_a_person_is_called() {
+fn pending_load_balancer_is_reported_as_blocked_only_after_a_grace_period() {
     let mut world = settled(TWO_BY_TWO);
     let balanced = "  listeners:\n    - { name: internal, type: PodService, port: 10911 }\n    - { name: out, type: LoadBalancer, \
                     port: 20911 }\n  brokers:";
@@ -1214,7 +1234,7 @@ fn a_load_balancer_takes_its_time_before_a_person_is_called() {
         of_listener.map(|waiting| waiting.blocked).collect::<Vec<_>>()
     };
     assert_eq!(waits(&world), [false]);
-    assert_eq!(said(&world.live_plan().status, "Ready"), "False Degraded");
+    assert_eq!(condition_of(&world.live_plan().status, "Ready"), "False Degraded");
     world.now = Timestamp::from_second(world.now.as_second() + 300).unwrap();
     assert_eq!(waits(&world), [true]);
     for (reference, service) in &mut world.objects {
@@ -1223,18 +1243,18 @@ fn a_load_balancer_takes_its_time_before_a_person_is_called() {
         }
     }
     settle(&mut world);
-    assert_eq!(said(&world.cluster.status, "Ready"), "True AllInSync");
+    assert_eq!(condition_of(&world.cluster.status, "Ready"), "True AllInSync");
 }
 
 /// Otherwise the topic would silently disappear from all routes.
 #[test]
-fn a_topic_that_only_the_group_has_that_goes_is_made_on_the_others_before() {
+fn topic_that_exists_only_on_a_removed_group_is_created_on_the_others_first() {
     let mut world = settled(TWO_BY_TWO);
     change(&mut world, &TWO_BY_TWO.replace("groups: 2", "groups: 1"));
-    let of = |what: &str| world.history.iter().position(|done| done == what).unwrap();
+    let position_of = |what: &str| world.history.iter().position(|done| done == what).unwrap();
     let made = world.history.iter().position(|done| done == "HandOver 1");
     assert!(
-        made.is_some_and(|made| made < of("Record [\"0:Active\", \"1:Removing\"]")),
+        made.is_some_and(|made| made < position_of("Record [\"0:Active\", \"1:Removing\"]")),
         "{:?}",
         world.history
     );
@@ -1242,22 +1262,25 @@ fn a_topic_that_only_the_group_has_that_goes_is_made_on_the_others_before() {
 
 /// Otherwise the brokers' port would be open to all clients, with no sign of it outside the NetworkPolicy.
 #[test]
-fn peers_of_a_listener_that_limit_name_servers_only_are_named() {
+fn listener_peers_that_restrict_only_name_servers_are_reported() {
     let world = new(TWO_BY_TWO);
-    let facts = world.facts(&mut Random::with_state(1), false);
+    let observed = world.observed(&mut Random::with_state(1), false);
     let listeners = |peers: &str| {
         let two = format!(
             "  listeners:\n    - {{ name: internal, type: PodService, port: 10911{peers} }}\n    - {{ name: out, type: NodePort, \
              port: 20911, networkPolicyPeers: [{{ ipBlock: {{ cidr: 203.0.113.0/24 }} }}] }}\n  brokers:"
         );
         let manifest = TWO_BY_TWO.replace("  brokers:", &two);
-        planner::plan(&manifest::load(&manifest).unwrap(), &facts, world.now)
+        planner::plan(&manifest::load(&manifest).unwrap(), &observed, world.now)
     };
     let plan = listeners("");
-    assert_eq!(said(&plan.status, "SpecAccepted"), "True FieldIgnored");
-    let words = &plan.status.conditions[0].message;
-    assert!(words.contains("spec.listeners[out].networkPolicyPeers: limits name servers only"), "{words}");
-    assert!(words.contains("listener internal leads to the same port of brokers"), "{words}");
+    assert_eq!(condition_of(&plan.status, "SpecAccepted"), "True FieldIgnored");
+    let message = &plan.status.conditions[0].message;
+    assert!(
+        message.contains("spec.listeners[out].networkPolicyPeers: limits name servers only"),
+        "{message}"
+    );
+    assert!(message.contains("listener internal leads to the same port of brokers"), "{message}");
     let both = listeners(", networkPolicyPeers: [{ namespaceSelector: {} }]");
-    assert_eq!(said(&both.status, "SpecAccepted"), "True Accepted");
+    assert_eq!(condition_of(&both.status, "SpecAccepted"), "True Accepted");
 }

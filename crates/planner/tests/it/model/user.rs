@@ -2,12 +2,12 @@
 //! cluster.
 
 use manifest::Validated;
-use planner::labels::{APPROVE, CLUSTER, CLUSTER_UID, INTENT_HASH, REPLACE, RESTART};
+use planner::labels::{APPROVE, CLUSTER, CLUSTER_UID, DESIRED_STATE_HASH, REPLACE, RESTART};
 use planner::object::Kind;
 use serde_json::{Value, json};
 
 use crate::model::Random;
-use crate::model::kubernetes::{BAD_VERSION, Foreign, World};
+use crate::model::kubernetes::{BAD_VERSION, ExternalEdit, World};
 use crate::model::operator::{WINDOW, WINDOW_MINUTES};
 
 /// The manifest fields that the user edits.
@@ -127,7 +127,7 @@ spec:
 
     /// Performs random actions, each with a small probability.
     pub fn act(&mut self, world: &mut World, random: &mut Random) {
-        if world.is_gone() {
+        if world.is_deleted() {
             return;
         }
         if random.one_in(12) {
@@ -137,23 +137,23 @@ spec:
             delete_child(world, random);
         }
         if random.one_in(20) {
-            meddle(world, random);
+            edit_child(world, random);
         }
         if random.one_in(40) {
-            self.touch_volumes(world, random);
+            self.inject_volume_fault(world, random);
         }
         if random.one_in(40)
             && let Some(pod) = random.one_of(world.pods.keys().cloned())
         {
-            world.log(|| format!("somebody deletes pod {pod}"));
+            world.log(|| format!("the user deletes pod {pod}"));
             world.pods.get_mut(&pod).unwrap().terminating = true;
         }
         if random.one_in(60) {
-            let asked = world.fresh();
-            annotate(world, RESTART, asked);
+            let requested = world.next_id();
+            annotate(world, RESTART, requested);
         }
         if random.one_in(15) {
-            self.help(world);
+            self.unblock(world);
         }
         if random.one_in(700) {
             world.delete_cluster();
@@ -192,30 +192,30 @@ spec:
     fn apply(&self, world: &mut World) {
         world.manifest = self.manifest();
         world.cluster.generation += 1;
-        world.cluster.resource_version = world.fresh();
+        world.cluster.resource_version = world.next_id();
         world.log(|| format!("manifest: {:?}", self.spec));
     }
 
     /// Injects a volume fault: a volume is lost with or without its PVC, a PVC is deleted, or two volumes are swapped.
-    fn touch_volumes(&mut self, world: &mut World, random: &mut Random) {
+    fn inject_volume_fault(&mut self, world: &mut World, random: &mut Random) {
         let Some(claim) = random.one_of(world.claims.keys().cloned()) else { return };
         let pod = claim.trim_start_matches("data-").to_owned();
         match random.below(4) {
             0 => {
-                world.log(|| format!("the volume of {claim} is another and empty"));
-                let uid = world.fresh();
+                world.log(|| format!("the volume of {claim} is replaced by an empty one"));
+                let uid = world.next_id();
                 let known = world.claims.get_mut(&claim).unwrap();
                 (known.uid, known.lost, known.deleting) = (uid, false, false);
                 known.annotations.retain(|key, _| key == CLUSTER_UID);
                 world.stores.remove(&claim);
             }
             1 => {
-                world.log(|| format!("the volume of {claim} is gone"));
+                world.log(|| format!("the volume of {claim} is lost"));
                 world.claims.get_mut(&claim).unwrap().lost = true;
                 world.stores.remove(&claim);
             }
             2 => {
-                world.log(|| format!("somebody deletes claim {claim}"));
+                world.log(|| format!("the user deletes claim {claim}"));
                 world.delete_volume(&claim);
                 // Half of the time, the user does not delete the pod as well.
                 if random.one_in(2) {
@@ -236,17 +236,17 @@ spec:
     }
 
     /// Does what the messages of blocked steps ask an administrator to do. Returns whether there was anything to do.
-    pub fn help(&mut self, world: &mut World) -> bool {
-        let mut helped = false;
+    pub fn unblock(&mut self, world: &mut World) -> bool {
+        let mut intervened = false;
         for waiting in world.waiting.clone().iter().filter(|waiting| waiting.blocked) {
-            let asked = |key: &str| {
+            let requested = |key: &str| {
                 let from = waiting.message.find(&format!("{key}="))? + key.len() + 1;
                 waiting.message[from..].split_whitespace().next().map(str::to_owned)
             };
-            if let Some(rollout) = asked(APPROVE) {
-                helped |= annotate(world, APPROVE, rollout);
+            if let Some(rollout) = requested(APPROVE) {
+                intervened |= annotate(world, APPROVE, rollout);
             }
-            if let Some(entry) = asked(REPLACE) {
+            if let Some(entry) = requested(REPLACE) {
                 // A volume with the wrong store is emptied before its replacement is requested.
                 if waiting.reason == "StoreIdentityMismatch" {
                     if !self.swapped.is_empty() {
@@ -257,38 +257,39 @@ spec:
                 }
                 let before = world.cluster.annotations.get(REPLACE).cloned().unwrap_or_default();
                 if !before.split(',').any(|known| known == entry) {
-                    helped |= annotate(world, REPLACE, format!("{before},{entry}"));
+                    intervened |= annotate(world, REPLACE, format!("{before},{entry}"));
                 }
             }
             // Handle a PVC that is being deleted, or whose former contents are unknown.
             for word in waiting.message.split([' ', ',', ';']).filter(|word| word.starts_with("data-")) {
                 let pod = word.trim_start_matches("data-").to_owned();
                 if waiting.message.contains("being deleted") && world.pods.contains_key(&pod) {
-                    world.log(|| format!("somebody deletes pod {pod}"));
+                    world.log(|| format!("the user deletes pod {pod}"));
                     world.pods.get_mut(&pod).unwrap().terminating = true;
-                    helped = true;
+                    intervened = true;
                 }
-                if waiting.message.contains("nobody knows") && world.claims.contains_key(word) {
-                    world.log(|| format!("somebody deletes pod {pod} and claim {word}"));
+                if waiting.message.contains("is unknown, so delete") && world.claims.contains_key(word) {
+                    world.log(|| format!("the user deletes pod {pod} and claim {word}"));
                     world.delete_volume(word);
                     world.pods.values_mut().filter(|known| known.name == pod).for_each(|pod| {
                         pod.terminating = true;
                     });
-                    helped = true;
+                    intervened = true;
                 }
             }
         }
-        helped
+        intervened
     }
 
     /// Makes the final edits, so that the cluster can converge. Often triggers one more restart of all brokers.
-    pub fn settle(&mut self, world: &mut World, random: &mut Random) {
-        if world.is_gone() {
+    pub fn finish(&mut self, world: &mut World, random: &mut Random) {
+        if world.is_deleted() {
             return;
         }
-        // Who deleted a claim goes on with its pod.
-        let doomed = world.claims.values().filter(|claim| claim.deleting).map(|claim| claim.name.clone());
-        for claim in doomed.collect::<Vec<_>>() {
+        // Delete the pods of deleted PVCs, so that the deletion completes.
+        let deleted_claims =
+            world.claims.values().filter(|claim| claim.deleting).map(|claim| claim.name.clone());
+        for claim in deleted_claims.collect::<Vec<_>>() {
             let pod = world.pods.get_mut(claim.trim_start_matches("data-"));
             pod.into_iter().for_each(|pod| pod.terminating = true);
         }
@@ -327,22 +328,22 @@ fn swap(world: &mut World, [one, other]: &[String; 2]) {
 
 fn annotate(world: &mut World, key: &str, value: String) -> bool {
     world.log(|| format!("annotation {key}={value}"));
-    world.cluster.resource_version = world.fresh();
+    world.cluster.resource_version = world.next_id();
     world.cluster.annotations.insert(key.to_owned(), value.clone()) != Some(value)
 }
 
 /// Deletes a random child resource: with its pods, without its pods, or delayed by a finalizer.
 fn delete_child(world: &mut World, random: &mut Random) {
     let Some(reference) = random.one_of(world.objects.keys().cloned()) else { return };
-    let how = random.below(3);
-    world.log(|| format!("somebody deletes {reference} ({how})"));
-    match how {
+    let deletion_mode = random.below(3);
+    world.log(|| format!("the user deletes {reference} ({deletion_mode})"));
+    match deletion_mode {
         0 => world.remove(&reference),
         1 => {
             world.objects.remove(&reference);
         }
         _ => {
-            let version = world.fresh();
+            let version = world.next_id();
             let object = world.objects.get_mut(&reference).unwrap();
             (object.deleting, object.resource_version) = (true, version);
         }
@@ -350,27 +351,27 @@ fn delete_child(world: &mut World, random: &mut Random) {
 }
 
 /// Edits a random child resource by hand, in a field that the operator does or does not manage.
-fn meddle(world: &mut World, random: &mut Random) {
+fn edit_child(world: &mut World, random: &mut Random) {
     let Some(reference) = random.one_of(world.objects.keys().cloned()) else { return };
-    let version = world.fresh();
+    let version = world.next_id();
     let object = world.objects.get_mut(&reference).unwrap();
     object.resource_version = version;
     let (json, uid) = (&mut object.json, object.uid.clone());
-    let mut places = vec!["/metadata/labels", "/metadata/annotations"];
+    let mut pointers = vec!["/metadata/labels", "/metadata/annotations"];
     match reference.kind {
-        Kind::ConfigMap if json["immutable"] != json!(true) => places.push("/data"),
-        Kind::StatefulSet => places.push("/spec/template/metadata/annotations"),
-        Kind::Service => places.push("/spec"),
+        Kind::ConfigMap if json["immutable"] != json!(true) => pointers.push("/data"),
+        Kind::StatefulSet => pointers.push("/spec/template/metadata/annotations"),
+        Kind::Service => pointers.push("/spec"),
         _ => {}
     }
-    let place = places[random.below(places.len() as u64) as usize];
-    let what = match random.below(6) {
+    let pointer = pointers[random.below(pointers.len() as u64) as usize];
+    let description = match random.below(6) {
         0 => {
             json["metadata"]["labels"][CLUSTER] = json!("changed");
             "its label".to_owned()
         }
         1 => {
-            json["metadata"]["annotations"].as_object_mut().unwrap().remove(INTENT_HASH);
+            json["metadata"]["annotations"].as_object_mut().unwrap().remove(DESIRED_STATE_HASH);
             "its hash".to_owned()
         }
         2 if reference.kind == Kind::StatefulSet => {
@@ -381,20 +382,20 @@ fn meddle(world: &mut World, random: &mut Random) {
         2 if reference.name.ends_with("-live") => match world.earlier(&reference, random) {
             Some(earlier) => {
                 world.objects.get_mut(&reference).unwrap().json = earlier;
-                world.foreign.retain(|foreign| foreign.of != reference);
+                world.external_edits.retain(|foreign| foreign.object != reference);
                 "as it was".to_owned()
             }
             None => return,
         },
         _ => {
-            json.pointer_mut(place).unwrap()["theirs"] = Value::from("theirs");
+            json.pointer_mut(pointer).unwrap()["theirs"] = Value::from("theirs");
             // The operator's next write may remove values under `spec`.
-            if !place.starts_with("/spec") {
+            if !pointer.starts_with("/spec") {
                 let of = reference.clone();
                 world.foreign.push(Foreign { of, uid, place: format!("{place}/theirs") });
             }
-            place.to_owned()
+            pointer.to_owned()
         }
     };
-    world.log(|| format!("somebody changes {reference}: {what}"));
+    world.log(|| format!("the user changes {reference}: {description}"));
 }
