@@ -13,13 +13,13 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Bytes;
 use hyper::{Method, Request, StatusCode};
 use hyper_util::rt::TokioIo;
-use planner::facts::{Answer, ControllerFacts, MemberFacts, StoreState};
-use planner::step::Order;
+use planner::observed::{Observation, ObservedBroker, ObservedController, StoreState};
+use planner::step::ControllerCommand;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tracing::debug;
 
-use crate::{AdminPort, TellError, controllers};
+use crate::{AdminPort, UpdateError, controllers};
 
 /// How long a pod may take to accept a connection, its handshake included.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -28,15 +28,15 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 /// The timeout for applying settings, which the member also writes to disk.
 const PUSH_TIMEOUT: Duration = Duration::from_secs(5);
 /// A controller suspends a long poll, or works on a command, for at most 8 s.
-const HELD_TIMEOUT: Duration = Duration::from_secs(10);
+const LONG_POLL_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum size of a response. A broker's status has about 1 KB, and a controller's about 1 KB per group.
-const LONGEST_ANSWER: usize = 256 * 1024;
+const MAX_RESPONSE_BYTES: usize = 256 * 1024;
 /// The maximum size of a metrics page, which grows with the number of topics and consumer groups.
-const LONGEST_METRICS: usize = 32 << 20;
+const MAX_METRICS_BYTES: usize = 32 << 20;
 /// The gauge that reports the revision of the security settings in effect.
 const REVISION: &str = "gantry_tls_revision ";
 /// The maximum number of characters of an error response that are passed on.
-const LONGEST_REFUSAL: usize = 500;
+const MAX_ERROR_CHARS: usize = 500;
 
 /// A client for all admin ports. Clones share the concurrency limit.
 #[derive(Clone)]
@@ -45,72 +45,82 @@ pub(super) struct AdminPorts {
 }
 
 impl AdminPorts {
-    pub(super) fn new(calls_at_once: usize) -> Self {
-        Self { calls: Arc::new(Semaphore::new(calls_at_once)) }
+    pub(super) fn new(max_concurrent_calls: usize) -> Self {
+        Self { calls: Arc::new(Semaphore::new(max_concurrent_calls)) }
     }
 
-    pub(super) async fn status(&self, at: AdminPort) -> Answer<MemberFacts> {
-        self.ask(&at, "status", STATUS_TIMEOUT, |body| serde_json::from_slice(body).map(facts)).await
+    pub(super) async fn status(&self, at: AdminPort) -> Observation<ObservedBroker> {
+        self.get(&at, "status", STATUS_TIMEOUT, |body| serde_json::from_slice(body).map(convert_status)).await
     }
 
-    pub(super) async fn controller(&self, at: AdminPort, after: Option<u64>) -> Answer<ControllerFacts> {
-        let (path, time) = match after {
-            Some(revision) => (format!("groups?after={revision}"), HELD_TIMEOUT),
+    pub(super) async fn controller(
+        &self,
+        at: AdminPort,
+        after: Option<u64>,
+    ) -> Observation<ObservedController> {
+        let (path, time_limit) = match after {
+            Some(revision) => (format!("groups?after={revision}"), LONG_POLL_TIMEOUT),
             None => ("status".to_owned(), STATUS_TIMEOUT),
         };
-        self.ask(&at, &path, time, |body| serde_json::from_slice(body).map(controllers::facts)).await
+        self.get(&at, &path, time_limit, |body| serde_json::from_slice(body).map(controllers::convert_status))
+            .await
     }
 
     /// Reads the revision from the health port, which name servers also have and which responds regardless of the state
     /// of certificates.
-    pub(super) async fn mounted(&self, at: SocketAddr) -> Answer<i64> {
+    pub(super) async fn secret_revision(&self, at: SocketAddr) -> Observation<i64> {
         let request = Request::get("/metrics");
-        let exchange = self.exchange(at, Connector::default(), request, Bytes::new(), LONGEST_METRICS);
+        let exchange = self.exchange(at, Connector::default(), request, Bytes::new(), MAX_METRICS_BYTES);
         let Ok(Ok((StatusCode::OK, body))) = timeout(STATUS_TIMEOUT, exchange).await else {
-            return Answer::Unknown;
+            return Observation::Unknown;
         };
         let text = String::from_utf8_lossy(&body);
         let revision = text.lines().find_map(|line| line.strip_prefix(REVISION)?.parse::<f64>().ok());
-        revision.map_or(Answer::Unknown, |revision| Answer::Known(revision as i64))
+        revision.map_or(Observation::Unknown, |revision| Observation::Known(revision as i64))
     }
 
-    pub(super) async fn push(&self, at: AdminPort, text: String) -> Result<(), TellError> {
-        let answer = self.call(&at, Method::PUT, "config", Bytes::from(text), PUSH_TIMEOUT).await;
-        Self::told(format!("push settings to {}", at.address), answer)
+    pub(super) async fn push(&self, at: AdminPort, text: String) -> Result<(), UpdateError> {
+        let response = self.call(&at, Method::PUT, "config", Bytes::from(text), PUSH_TIMEOUT).await;
+        Self::update_result(format!("push settings to {}", at.address), response)
     }
 
-    pub(super) async fn order(&self, at: AdminPort, order: Order) -> Result<(), TellError> {
-        let text = serde_json::json!(controllers::on_the_wire(order)).to_string();
+    pub(super) async fn order(&self, at: AdminPort, command: ControllerCommand) -> Result<(), UpdateError> {
+        let text = serde_json::json!(controllers::to_wire(command)).to_string();
         let what = format!("send {text} to {}", at.address);
-        Self::told(what, self.call(&at, Method::POST, "orders", Bytes::from(text), HELD_TIMEOUT).await)
+        Self::update_result(
+            what,
+            self.call(&at, Method::POST, "orders", Bytes::from(text), LONG_POLL_TIMEOUT).await,
+        )
     }
 
-    async fn ask<T>(
+    async fn get<T>(
         &self,
         at: &AdminPort,
         path: &str,
-        time: Duration,
+        time_limit: Duration,
         read: fn(&[u8]) -> serde_json::Result<T>,
-    ) -> Answer<T> {
-        let answer = self.call(at, Method::GET, path, Bytes::new(), time).await;
-        let status = answer.and_then(|(code, body)| match code {
+    ) -> Observation<T> {
+        let response = self.call(at, Method::GET, path, Bytes::new(), time_limit).await;
+        let status = response.and_then(|(code, body)| match code {
             StatusCode::OK => read(&body).map_err(|error| error.to_string()),
-            _ => Err(format!("{code}: {}", words(&body))),
+            _ => Err(format!("{code}: {}", error_text(&body))),
         });
         match status {
-            Ok(status) => Answer::Known(status),
+            Ok(status) => Observation::Known(status),
             Err(why) => {
                 debug!(address = %at.address, "no status: {why}");
-                Answer::Unknown
+                Observation::Unknown
             }
         }
     }
 
-    fn told(what: String, answer: Result<(StatusCode, Bytes), String>) -> Result<(), TellError> {
-        match answer {
+    fn update_result(what: String, response: Result<(StatusCode, Bytes), String>) -> Result<(), UpdateError> {
+        match response {
             Ok((StatusCode::OK, _)) => Ok(()),
-            Ok((code, body)) => Err(TellError::Refused { what, why: format!("{code}: {}", words(&body)) }),
-            Err(why) => Err(TellError::NoAnswer { what, why }),
+            Ok((code, body)) => {
+                Err(UpdateError::Rejected { what, why: format!("{code}: {}", error_text(&body)) })
+            }
+            Err(why) => Err(UpdateError::NoResponse { what, why }),
         }
     }
 
@@ -121,14 +131,16 @@ impl AdminPorts {
         method: Method,
         what: &str,
         body: Bytes,
-        time: Duration,
+        time_limit: Duration,
     ) -> Result<(StatusCode, Bytes), String> {
         let request = Request::builder()
             .method(method)
             .uri(format!("/admin/v1/{what}"))
             .header("authorization", format!("Bearer {}", at.token.0));
-        let exchange = self.exchange(at.address, at.caller.connector(), request, body, LONGEST_ANSWER);
-        timeout(time, exchange).await.map_err(|_| format!("no answer within {}s", time.as_secs()))?
+        let exchange = self.exchange(at.address, at.caller.connector(), request, body, MAX_RESPONSE_BYTES);
+        timeout(time_limit, exchange)
+            .await
+            .map_err(|_| format!("no response within {}s", time_limit.as_secs()))?
     }
 
     async fn exchange(
@@ -137,31 +149,31 @@ impl AdminPorts {
         connector: Connector,
         request: hyper::http::request::Builder,
         body: Bytes,
-        longest: usize,
+        max_bytes: usize,
     ) -> Result<(StatusCode, Bytes), String> {
         let address = address.to_string();
         // The member closes the connection, so that TIME_WAIT is on its side.
         let request = request.header("host", &address).header("connection", "close").body(Full::new(body));
         let request = request.map_err(|error| error.to_string())?;
-        let _turn = self.calls.acquire().await.map_err(|error| error.to_string())?;
+        let _permit = self.calls.acquire().await.map_err(|error| error.to_string())?;
         let socket = timeout(CONNECT_TIMEOUT, connector.connect(&address)).await;
         let socket =
             socket.unwrap_or_else(|late| Err(late.into())).map_err(|error| format!("connect: {error}"))?;
         let opened = hyper::client::conn::http1::handshake(TokioIo::new(socket)).await;
-        let (mut sender, connection) = opened.map_err(|error| causes(&error))?;
-        let answer = async move {
-            let response = sender.send_request(request).await.map_err(|error| causes(&error))?;
+        let (mut sender, connection) = opened.map_err(|error| error_chain(&error))?;
+        let response = async move {
+            let response = sender.send_request(request).await.map_err(|error| error_chain(&error))?;
             let code = response.status();
-            let body = Limited::new(response.into_body(), longest).collect().await;
+            let body = Limited::new(response.into_body(), max_bytes).collect().await;
             Ok((code, body.map_err(|error| error.to_string())?.to_bytes()))
         };
         // Connection errors also surface in the response future.
-        futures::future::join(answer, connection).await.0
+        futures::future::join(response, connection).await.0
     }
 }
 
-fn facts(status: AdminStatus) -> MemberFacts {
-    MemberFacts {
+fn convert_status(status: AdminStatus) -> ObservedBroker {
+    ObservedBroker {
         version: status.version,
         broker_id: status.broker_id,
         master: status.role == admin_status::Role::Master,
@@ -184,7 +196,7 @@ fn facts(status: AdminStatus) -> MemberFacts {
         config_hash: status.config_hash,
         permission: status.permission,
         disk_used_percent: status.disk_used_percent,
-        attention: status.attention,
+        warnings: status.attention,
     }
 }
 
@@ -221,22 +233,22 @@ mod tests {
 
     /// Starts a server that responds to every request with the same text, which need not be HTTP. Returns its address
     /// and the requests that it receives.
-    async fn server(answer: String) -> (SocketAddr, mpsc::UnboundedReceiver<(usize, String)>) {
+    async fn server(response: String) -> (SocketAddr, mpsc::UnboundedReceiver<(usize, String)>) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let (asked, requests) = mpsc::unbounded_channel();
+        let (sender, requests) = mpsc::unbounded_channel();
         tokio::spawn(async move {
             for connection in 0.. {
                 let (mut stream, _) = listener.accept().await.unwrap();
-                let (answer, asked) = (answer.clone(), asked.clone());
+                let (response, sender) = (response.clone(), sender.clone());
                 tokio::spawn(async move {
                     let mut request = String::new();
                     let mut buffer = [0; 4096];
                     while let Ok(read @ 1..) = stream.read(&mut buffer).await {
                         request.push_str(&String::from_utf8_lossy(&buffer[..read]));
-                        if is_whole(&request) {
-                            asked.send((connection, std::mem::take(&mut request))).unwrap();
-                            stream.write_all(answer.as_bytes()).await.unwrap();
+                        if is_complete(&request) {
+                            sender.send((connection, std::mem::take(&mut request))).unwrap();
+                            stream.write_all(response.as_bytes()).await.unwrap();
                         }
                     }
                 });
@@ -245,7 +257,7 @@ mod tests {
         (address, requests)
     }
 
-    fn is_whole(request: &str) -> bool {
+    fn is_complete(request: &str) -> bool {
         let Some((head, body)) = request.split_once("\r\n\r\n") else { return false };
         let length = head.split("content-length: ").nth(1).and_then(|rest| rest.lines().next());
         length.map_or(0, |length| length.parse().unwrap()) == body.len()
@@ -261,15 +273,15 @@ mod tests {
 
     /// The list is duplicated because the two crates share no dependency that could hold it.
     #[test]
-    fn the_operator_and_gantry_status_agree_on_what_is_a_fault() {
+    fn operator_and_gantry_status_agree_on_advisory_warnings() {
         assert_eq!(planner::faults::ADVISORY, client::health::ADVISORY);
     }
 
     #[tokio::test]
-    async fn a_status_is_asked_with_the_token_over_a_connection_that_is_not_kept() {
+    async fn status_request_sends_the_token_on_a_new_connection() {
         let (address, mut requests) = server(http("200 OK", STATUS)).await;
         let ports = AdminPorts::new(128);
-        let expected = MemberFacts {
+        let expected = ObservedBroker {
             version: "0.1.0".to_owned(),
             broker_id: 1,
             epoch: 0,
@@ -280,11 +292,11 @@ mod tests {
             config_hash: "h".to_owned(),
             permission: 4,
             disk_used_percent: Some(12),
-            ..MemberFacts::default()
+            ..ObservedBroker::default()
         };
         for expected_connection in 0..2 {
             // Null fields stay unknown and do not become zero.
-            assert_eq!(ports.status(at(address)).await, Answer::Known(expected.clone()));
+            assert_eq!(ports.status(at(address)).await, Observation::Known(expected.clone()));
             let (connection, request) = requests.recv().await.unwrap();
             assert_eq!(connection, expected_connection);
             assert!(request.contains("connection: close\r\n"), "{request}");
@@ -294,34 +306,34 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn whoever_does_not_answer_as_agreed_is_unknown() {
-        let too_long = http("200 OK", &STATUS.replace("empty", &"x".repeat(LONGEST_ANSWER)));
-        let answers = [
-            ("words", http("200 OK", "hello")),
+    async fn invalid_response_gives_unknown_status() {
+        let too_long = http("200 OK", &STATUS.replace("empty", &"x".repeat(MAX_RESPONSE_BYTES)));
+        let responses = [
+            ("not JSON", http("200 OK", "hello")),
             ("a wrong token", http("401 Unauthorized", STATUS)),
             ("no HTTP", "\u{1}\u{2}".to_owned()),
-            ("more than is read", too_long),
+            ("too large", too_long),
         ];
         let ports = AdminPorts::new(128);
-        for (name, answer) in answers {
-            let (address, _requests) = server(answer).await;
-            assert_eq!(ports.status(at(address)).await, Answer::Unknown, "{name}");
+        for (name, response) in responses {
+            let (address, _requests) = server(response).await;
+            assert_eq!(ports.status(at(address)).await, Observation::Unknown, "{name}");
         }
-        let nobody = testkit::ports::reserve();
-        assert_eq!(ports.status(at(nobody)).await, Answer::Unknown, "nobody listens");
+        let unused_port = testkit::ports::reserve();
+        assert_eq!(ports.status(at(unused_port)).await, Observation::Unknown, "connection refused");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn whoever_accepts_and_says_nothing_is_unknown_in_time() {
+    async fn silent_server_gives_unknown_status_after_the_timeout() {
         let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let ports = AdminPorts::new(128);
         let started = tokio::time::Instant::now();
-        assert_eq!(ports.status(at(silent.local_addr().unwrap())).await, Answer::Unknown);
+        assert_eq!(ports.status(at(silent.local_addr().unwrap())).await, Observation::Unknown);
         assert_eq!(started.elapsed(), STATUS_TIMEOUT);
     }
 
     #[tokio::test]
-    async fn settings_are_put_as_a_file_and_a_refusal_comes_back_in_the_brokers_words() {
+    async fn push_sends_a_properties_file_and_returns_the_brokers_error() {
         let (good, mut requests) = server(http("200 OK", "")).await;
         let (bad, _requests) =
             server(http("400 Bad Request", "brokerPermission is 5, not 6, 4 or 0\n")).await;
@@ -332,13 +344,15 @@ mod tests {
         let (_, request) = requests.recv().await.unwrap();
         assert!(request.starts_with("PUT /admin/v1/config HTTP/1.1\r\n"), "{request}");
         assert!(request.ends_with("\r\n\r\nbrokerPermission=4\nconfigRevision=3\n"), "{request}");
-        let refused = ports.push(at(bad), String::new()).await.unwrap_err().to_string();
+        let message = ports.push(at(bad), String::new()).await.unwrap_err().to_string();
         assert_eq!(
-            refused,
-            format!("push settings to {bad}: refused: 400 Bad Request: brokerPermission is 5, not 6, 4 or 0")
+            message,
+            format!(
+                "push settings to {bad}: rejected: 400 Bad Request: brokerPermission is 5, not 6, 4 or 0"
+            )
         );
-        let nobody = testkit::ports::reserve();
-        let error = ports.push(at(nobody), String::new()).await.unwrap_err();
-        assert!(matches!(error, TellError::NoAnswer { .. }), "{error}");
+        let unused_port = testkit::ports::reserve();
+        let error = ports.push(at(unused_port), String::new()).await.unwrap_err();
+        assert!(matches!(error, UpdateError::NoResponse { .. }), "{error}");
     }
 }

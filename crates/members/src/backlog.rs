@@ -44,29 +44,29 @@ pub struct Scope<'a> {
 
 /// Returns whether a topic is read by applications, which excludes dead letters and the broker's own records.
 pub fn is_for_consumers(topic: &str) -> bool {
-    kind(topic) == Kind::Read
+    kind(topic) == Kind::Consumable
 }
 
 /// Counts the backlog of a master. `others` are all other masters that its consumers may be connected to.
 ///
 /// # Errors
 /// A request to one of the masters failed; there is no partial result.
-pub async fn backlog(master: &Client, others: Vec<Client>, scope: Scope<'_>) -> Result<Backlog, LookError> {
-    let mut found = look_at(master.clone(), others).await?;
+pub async fn backlog(master: &Client, others: Vec<Client>, scope: Scope<'_>) -> Result<Backlog, QueryError> {
+    let mut snapshot = take_snapshot(master.clone(), others).await?;
     let config = replica::settings(master).await?;
-    add_unlisted_queues(master, &config, &mut found).await?;
-    let stored = found
+    add_unlisted_queues(master, &config, &mut snapshot).await?;
+    let stored = snapshot
         .topics
         .get(names::TIMER_TOPIC)
         .and_then(|topic| topic.queues.get(&0))
         .map_or(0, |queue| queue.max);
     // Java counts a timer only when it has moved it from its queue into the wheel.
     if stored > 0 && config.contains_key(WHEEL_SETTING) {
-        let behind = stored.saturating_sub(replica::timers(master).await?.last_timer_queue_offset);
-        found.pending_timers = found.pending_timers.saturating_add(behind.try_into().unwrap_or(0));
+        let unscheduled = stored.saturating_sub(replica::timers(master).await?.last_timer_queue_offset);
+        snapshot.pending_timers = snapshot.pending_timers.saturating_add(unscheduled.try_into().unwrap_or(0));
     }
-    for (name, topic) in found.topics.iter_mut().filter(|(name, _)| name.starts_with(REVIVE_PREFIX)) {
-        let done = found.offsets.get(&format!("{name}@{REVIVE_GROUP}"));
+    for (name, topic) in snapshot.topics.iter_mut().filter(|(name, _)| name.starts_with(REVIVE_PREFIX)) {
+        let done = snapshot.offsets.get(&format!("{name}@{REVIVE_GROUP}"));
         for (id, bounds) in &mut topic.queues {
             // This is the offset of the last completed checkpoint. It never advances past the acknowledgements that
             // follow it.
@@ -75,7 +75,7 @@ pub async fn backlog(master: &Client, others: Vec<Client>, scope: Scope<'_>) -> 
                 skip_acknowledgements(master, Queue { topic: name, id: *id }, next, bounds.max).await?;
         }
     }
-    Ok(count(found, scope))
+    Ok(count(snapshot, scope))
 }
 
 /// Adds the queues that Java brokers do not list. Java lists 18 delay levels however many it has, some versions list no
@@ -83,15 +83,15 @@ pub async fn backlog(master: &Client, others: Vec<Client>, scope: Scope<'_>) -> 
 async fn add_unlisted_queues(
     master: &Client,
     config: &BTreeMap<String, String>,
-    found: &mut Found,
+    snapshot: &mut Snapshot,
 ) -> Result<(), RequestError> {
     let levels = config.get("messageDelayLevel").map_or(0, |levels| levels.split_whitespace().count() as i32);
     let mut topics = replica::topics(master).await?.topic_config_table;
-    topics.retain(|name, _| is_for_consumers(name) && found.topics.contains_key(name));
+    topics.retain(|name, _| is_for_consumers(name) && snapshot.topics.contains_key(name));
     let listed = topics.iter().map(|(name, topic)| (name.as_str(), topic.read_queue_nums));
     let own = [(names::SCHEDULE_TOPIC, levels), (names::HALF_TOPIC, 1), (names::TIMER_TOPIC, 1)];
     for (topic, count) in listed.chain(own) {
-        let queues = &mut found.topics.entry(topic.to_owned()).or_default().queues;
+        let queues = &mut snapshot.topics.entry(topic.to_owned()).or_default().queues;
         for id in queues.len() as i32..count {
             let queue = Queue { topic, id };
             let (min, max) =
@@ -127,7 +127,7 @@ async fn skip_acknowledgements(
             lite_topic: None,
         };
         let pulled = broker::pull(master, &request, broker::TIMEOUT).await?;
-        if pulled.found == Pulled::Messages || pulled.next_offset <= next {
+        if pulled.status == PullStatus::Messages || pulled.next_offset <= next {
             break;
         }
         next = pulled.next_offset;
@@ -135,14 +135,15 @@ async fn skip_acknowledgements(
     Ok(next)
 }
 
-fn count(mut found: Found, scope: Scope<'_>) -> Backlog {
+fn count(mut snapshot: Snapshot, scope: Scope<'_>) -> Backlog {
     let Scope { topics, without } = scope;
-    found.topics.retain(|name, _| (topics.is_empty() || topics.contains(name)) && !without.contains(name));
-    found.groups.retain(|group| !without.contains(group));
-    let held = held(&found);
-    let messages = held.idle.values().map(|idle| idle.remaining).fold(held.remaining, u64::saturating_add);
-    let mut backlog = Backlog { messages, largest: held.top_lags, ..Backlog::default() };
-    for (name, topic) in &found.topics {
+    snapshot.topics.retain(|name, _| (topics.is_empty() || topics.contains(name)) && !without.contains(name));
+    snapshot.groups.retain(|group| !without.contains(group));
+    let counts = outstanding(&snapshot);
+    let messages =
+        counts.idle.values().map(|idle| idle.remaining).fold(counts.remaining, u64::saturating_add);
+    let mut backlog = Backlog { messages, largest: counts.top_lags, ..Backlog::default() };
+    for (name, topic) in &snapshot.topics {
         for (id, bounds) in topic.queues.iter().filter(|(_, bounds)| bounds.max > bounds.min) {
             backlog.ends.insert((name.clone(), *id), bounds.max);
             if kind(name) == Kind::DeadLetters {
@@ -159,20 +160,20 @@ mod tests {
     use crate::held::Topic;
 
     #[test]
-    fn groups_that_are_away_count_until_they_or_their_topics_are_left_out() {
+    fn offline_groups_count_unless_excluded() {
         let set = |names: &str| names.split_whitespace().map(str::to_owned).collect::<BTreeSet<_>>();
-        let mut found = Found { groups: set("g h"), ..Found::default() };
+        let mut snapshot = Snapshot { groups: set("g h"), ..Snapshot::default() };
         for (topic, max, reader) in [("A", 1, "g"), ("B", 10, "h"), ("%DLQ%g", 100, "g")] {
-            found.topics.insert(
+            snapshot.topics.insert(
                 topic.to_owned(),
                 Topic { ordered: false, queues: [(0, Bounds { min: 0, max })].into() },
             );
-            found.note_reader(topic, reader);
+            snapshot.add_reader(topic, reader);
         }
         let cases =
             [("", "", (11, 3, 100)), ("A", "", (1, 1, 0)), ("", "g", (10, 3, 100)), ("", "B", (1, 2, 100))];
         for (topics, without, expected) in cases {
-            let counted = count(found.clone(), Scope { topics: &set(topics), without: &set(without) });
+            let counted = count(snapshot.clone(), Scope { topics: &set(topics), without: &set(without) });
             assert_eq!(
                 (counted.messages, counted.ends.len(), counted.dead_letters),
                 expected,

@@ -15,7 +15,7 @@ pub struct Caller(Arc<Secret>);
 
 impl Caller {
     /// Takes the credentials from the Secret `<cluster>-access`.
-    pub fn of(access: &Secret) -> Caller {
+    pub fn from_secret(access: &Secret) -> Caller {
         Caller(Arc::new(access.clone()))
     }
 

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use client::{Client, Connections, broker, replica, survey};
-use planner::facts::OnlyHere;
+use planner::observed::ExclusiveMetadata;
 use protocol::bodies::assignment::{MessageRequestModes, SetMessageRequestMode};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
@@ -17,7 +17,7 @@ use crate::{Copying, Draining, Master};
 
 /// The entries that are missing or different on the target broker.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Lacking {
+pub(crate) struct Missing {
     pub(crate) topics: Vec<TopicConfig>,
     pub(crate) groups: Vec<SubscriptionGroupConfig>,
     /// Consumers query any broker for their request mode (pull or POP), so all brokers must agree.
@@ -25,7 +25,7 @@ pub(crate) struct Lacking {
     accounts: Vec<Account>,
 }
 
-impl Lacking {
+impl Missing {
     pub(crate) fn count(&self) -> u32 {
         u32::try_from(self.topics.len() + self.groups.len() + self.modes.len() + self.accounts.len())
             .unwrap_or(u32::MAX)
@@ -45,31 +45,34 @@ impl Lacking {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CopyError {
     #[error(transparent)]
-    Look(#[from] LookError),
-    #[error("made, but not as they were asked for: {0}")]
-    NotTaken(String),
+    Query(#[from] QueryError),
+    #[error("created, but the broker reports different settings: {0}")]
+    NotApplied(String),
 }
 
 /// The metadata of one broker.
 #[derive(Debug, Clone, Default)]
-struct Lists {
+struct BrokerMetadata {
     topics: BTreeMap<String, TopicConfig>,
     groups: BTreeMap<String, SubscriptionGroupConfig>,
     modes: MessageRequestModes,
     accounts: Vec<Account>,
     /// The system topics that the broker created for itself.
-    own: BTreeSet<String>,
+    system_topics: BTreeSet<String>,
 }
 
-/// Reads all lists and compares them.
-pub(crate) async fn lacking(connections: &Connections, copying: &Copying) -> Result<Lacking, LookError> {
+/// Reads the metadata of the sources and the target, and returns what the target lacks.
+pub(crate) async fn missing(
+    connections: &Connections,
+    copying: &MetadataCopy,
+) -> Result<Missing, QueryError> {
     let from = read_sources(connections, copying).await?;
     let to = open(connections, &copying.to).await?;
     Ok(compare(&from, &read_inherited(&to, copying).await?))
 }
 
 /// Creates the missing entries, verifies them by reading back, and returns their number.
-pub(crate) async fn copy(connections: &Connections, copying: &Copying) -> Result<u32, CopyError> {
+pub(crate) async fn copy(connections: &Connections, copying: &MetadataCopy) -> Result<u32, CopyError> {
     let from = read_sources(connections, copying).await?;
     let to = open(connections, &copying.to).await?;
     let wanted = compare(&from, &read_inherited(&to, copying).await?);
@@ -80,24 +83,27 @@ pub(crate) async fn copy(connections: &Connections, copying: &Copying) -> Result
     let left = compare(&from, &read_inherited(&to, copying).await?);
     match left.count() {
         0 => Ok(wanted.count()),
-        _ => Err(CopyError::NotTaken(left.names())),
+        _ => Err(CopyError::NotApplied(left.names())),
     }
 }
 
-/// Returns what a draining group has and none of those has that stay; nothing while there is nobody to have it.
-pub(crate) async fn only_here(connections: &Connections, draining: &Draining) -> Result<Lacking, LookError> {
+/// Returns the entries that exist on a draining group but on none of its successors. Empty if there is no successor.
+pub(crate) async fn exclusive_metadata(
+    connections: &Connections,
+    draining: &DrainTarget,
+) -> Result<Missing, QueryError> {
     let from = read_all(connections, std::slice::from_ref(&draining.master)).await?;
-    let heirs = read_all(connections, &draining.heirs).await?;
-    Ok(if heirs.is_empty() { Lacking::default() } else { held_by_none(&from, &heirs) })
+    let successors = read_all(connections, &draining.successors).await?;
+    Ok(if successors.is_empty() { Missing::default() } else { missing_on_all(&from, &successors) })
 }
 
 /// Creates those exclusive entries of a draining group that `what` names on all successors, and returns their number.
-pub(crate) async fn hand_over(
+pub(crate) async fn copy_exclusive_metadata(
     connections: &Connections,
-    draining: &Draining,
-    what: &OnlyHere,
-) -> Result<u32, LookError> {
-    let mut wanted = only_here(connections, draining).await?;
+    draining: &DrainTarget,
+    what: &ExclusiveMetadata,
+) -> Result<u32, QueryError> {
+    let mut wanted = exclusive_metadata(connections, draining).await?;
     wanted.topics.retain(|topic| what.topics.contains(&topic.topic_name));
     wanted.groups.retain(|group| what.groups.contains(&group.group_name));
     wanted.modes.retain(|mode| what.topics.contains(&mode.topic));
@@ -121,17 +127,17 @@ async fn read_sources(connections: &Connections, copying: &Copying) -> Result<Ve
 }
 
 /// Reads the metadata that a joining (newly added) broker group inherits.
-async fn read_inherited(client: &Client, copying: &Copying) -> Result<Lists, LookError> {
-    let mut lists = if copying.only_users { Lists::default() } else { read(client).await? };
+async fn read_inherited(client: &Client, copying: &MetadataCopy) -> Result<BrokerMetadata, QueryError> {
+    let mut metadata = if copying.only_users { BrokerMetadata::default() } else { read(client).await? };
     if copying.caller.user().is_some() {
-        lists.accounts = accounts::read(client).await?;
+        metadata.accounts = accounts::read(client).await?;
     }
-    Ok(lists)
+    Ok(metadata)
 }
 
-async fn read(client: &Client) -> Result<Lists, LookError> {
-    Ok(Lists {
-        own: survey::system_topics(client).await?.into_iter().collect(),
+async fn read(client: &Client) -> Result<BrokerMetadata, QueryError> {
+    Ok(BrokerMetadata {
+        system_topics: survey::system_topics(client).await?.into_iter().collect(),
         topics: replica::topics(client).await?.topic_config_table.into_iter().collect(),
         groups: replica::groups(client).await?.subscription_group_table.into_iter().collect(),
         modes: replica::request_modes(client).await?,
@@ -139,9 +145,11 @@ async fn read(client: &Client) -> Result<Lists, LookError> {
     })
 }
 
-/// Returns what any of them has and the other lacks or has otherwise than the first of them that has it.
-fn compare(from: &[Lists], to: &Lists) -> Lacking {
-    let is_own = |name: &str| from.iter().chain([to]).any(|lists| lists.own.contains(name));
+/// Returns the entries of any source that are missing or different on the target. The first source that has an entry
+/// defines it.
+fn compare(from: &[BrokerMetadata], to: &BrokerMetadata) -> Missing {
+    let is_system =
+        |name: &str| from.iter().chain([to]).any(|metadata| metadata.system_topics.contains(name));
     let mut topics = BTreeMap::new();
     let mut groups = BTreeMap::new();
     for lists in from {
@@ -150,7 +158,7 @@ fn compare(from: &[Lists], to: &Lists) -> Lacking {
                 topics.entry(name).or_insert(topic);
             }
         }
-        for (name, group) in lists.groups.iter().filter(|(name, _)| !is_system_group(name)) {
+        for (name, group) in metadata.groups.iter().filter(|(name, _)| !is_system_group(name)) {
             groups.entry(name).or_insert(group);
         }
     }
@@ -161,16 +169,16 @@ fn compare(from: &[Lists], to: &Lists) -> Lacking {
         modes.entry((&mode.topic, &mode.consumer_group)).or_insert(mode);
     }
     modes.retain(|(topic, group), mode| {
-        let there = to.modes.message_request_mode_map.get(*topic).and_then(|modes| modes.get(*group));
-        topics.contains_key(topic) && groups.contains_key(group) && there != Some(*mode)
+        let existing = to.modes.message_request_mode_map.get(*topic).and_then(|modes| modes.get(*group));
+        topics.contains_key(topic) && groups.contains_key(group) && existing != Some(*mode)
     });
-    topics.retain(|name, topic| !to.topics.get(*name).is_some_and(|there| is_as(topic, there)));
+    topics.retain(|name, topic| !to.topics.get(*name).is_some_and(|existing| topic_matches(topic, existing)));
     groups.retain(|name, group| to.groups.get(*name) != Some(*group));
-    Lacking {
+    Missing {
         topics: topics.into_values().cloned().collect(),
         groups: groups.into_values().cloned().collect(),
         modes: modes.into_values().cloned().collect(),
-        accounts: accounts::lacking(from.iter().flat_map(|lists| &lists.accounts), &to.accounts),
+        accounts: accounts::missing(from.iter().flat_map(|metadata| &metadata.accounts), &to.accounts),
     }
 }
 
@@ -185,9 +193,9 @@ fn held_by_none(from: &[Lists], heirs: &[Lists]) -> Lacking {
 }
 
 /// Returns whether an existing topic matches the wanted one. Attributes that the broker added are ignored.
-fn is_as(wanted: &TopicConfig, there: &TopicConfig) -> bool {
-    let has = |(key, value): (&String, &String)| there.attributes.get(key) == Some(value);
-    let with_same_attributes = TopicConfig { attributes: wanted.attributes.clone(), ..there.clone() };
+fn topic_matches(wanted: &TopicConfig, existing: &TopicConfig) -> bool {
+    let has = |(key, value): (&String, &String)| existing.attributes.get(key) == Some(value);
+    let with_same_attributes = TopicConfig { attributes: wanted.attributes.clone(), ..existing.clone() };
     wanted.attributes.iter().all(has) && *wanted == with_same_attributes
 }
 
@@ -198,7 +206,7 @@ mod tests {
     use super::*;
 
     /// Builds metadata from topics with their queue counts and subscription groups with their retry limits.
-    fn lists(topics: &[(&str, i32)], groups: &[(&str, i32)]) -> Lists {
+    fn metadata(topics: &[(&str, i32)], groups: &[(&str, i32)]) -> BrokerMetadata {
         let topic = |(name, queues): &(&str, i32)| {
             let config = TopicConfig {
                 topic_name: (*name).to_owned(),
@@ -215,25 +223,27 @@ mod tests {
             };
             ((*name).to_owned(), config)
         };
-        Lists {
+        BrokerMetadata {
             accounts: Vec::new(),
             topics: topics.iter().map(topic).collect(),
             groups: groups.iter().map(group).collect(),
             modes: MessageRequestModes::default(),
-            own: BTreeSet::from(["broker-0".to_owned()]),
+            system_topics: BTreeSet::from(["broker-0".to_owned()]),
         }
     }
 
     /// An entry that exists on only one of two groups must also reach a third.
     #[test]
-    fn what_any_of_the_others_has_is_copied_and_the_first_ones_where_they_differ() {
-        let first = lists(&[("A", 8), ("Both", 8), ("broker-0", 1)], &[("both", 16)]);
-        let second =
-            lists(&[("B", 4), ("Both", 4), ("%RETRY%b", 1)], &[("both", 3), ("b", 3), ("TOOLS_CONSUMER", 1)]);
+    fn copies_the_union_of_sources_and_the_first_source_wins() {
+        let first = metadata(&[("A", 8), ("Both", 8), ("broker-0", 1)], &[("both", 16)]);
+        let second = metadata(
+            &[("B", 4), ("Both", 4), ("%RETRY%b", 1)],
+            &[("both", 3), ("b", 3), ("TOOLS_CONSUMER", 1)],
+        );
         let to = |topics, groups| {
-            let lacking = compare(&[first.clone(), second.clone()], &lists(topics, groups));
-            let topics = lacking.topics.into_iter().map(|topic| (topic.topic_name, topic.read_queue_nums));
-            let groups = lacking.groups.into_iter().map(|group| (group.group_name, group.retry_max_times));
+            let missing = compare(&[first.clone(), second.clone()], &metadata(topics, groups));
+            let topics = missing.topics.into_iter().map(|topic| (topic.topic_name, topic.read_queue_nums));
+            let groups = missing.groups.into_iter().map(|group| (group.group_name, group.retry_max_times));
             topics.chain(groups).map(|(name, number)| format!("{name} {number}")).collect::<Vec<_>>()
         };
         assert!(names::SYSTEM_GROUPS.contains(&"TOOLS_CONSUMER"));
@@ -243,36 +253,36 @@ mod tests {
     }
 
     #[test]
-    fn request_modes_are_copied_unless_their_topic_is_gone() {
+    fn request_modes_of_deleted_topics_are_not_copied() {
         let mode = |topic: &str| SetMessageRequestMode {
             topic: topic.to_owned(),
             consumer_group: "g".to_owned(),
             ..Default::default()
         };
-        let mut from = [lists(&[("A", 8)], &[("g", 16)])];
+        let mut from = [metadata(&[("A", 8)], &[("g", 16)])];
         let without = from[0].clone();
         let table = ["A", "Gone"].map(|topic| (topic.to_owned(), [("g".to_owned(), mode(topic))].into()));
         from[0].modes.message_request_mode_map = table.into();
-        assert_eq!(compare(&from, &without), Lacking { modes: vec![mode("A")], ..Lacking::default() });
-        assert_eq!(compare(&from, &from[0]), Lacking::default());
+        assert_eq!(compare(&from, &without), Missing { modes: vec![mode("A")], ..Missing::default() });
+        assert_eq!(compare(&from, &from[0]), Missing::default());
     }
 
     /// Without a handover, these entries would silently disappear from all routes when the group is removed.
     #[test]
-    fn what_a_group_that_goes_has_alone_is_what_no_other_has_in_any_way() {
-        let goes = lists(
+    fn exclusive_entries_are_those_that_no_successor_has() {
+        let draining = metadata(
             &[("Alone", 8), ("Both", 8), ("broker-0", 1), ("%DLQ%a", 1)],
             &[("alone", 16), ("both", 16)],
         );
-        let heirs = [lists(&[("Other", 8)], &[("both", 3)]), lists(&[("Both", 1)], &[])];
-        let lacking = held_by_none(&[goes], &heirs);
-        let topics = lacking.topics.iter().map(|topic| topic.topic_name.as_str());
-        let groups = lacking.groups.iter().map(|group| group.group_name.as_str());
+        let successors = [metadata(&[("Other", 8)], &[("both", 3)]), metadata(&[("Both", 1)], &[])];
+        let missing = missing_on_all(&[draining], &successors);
+        let topics = missing.topics.iter().map(|topic| topic.topic_name.as_str());
+        let groups = missing.groups.iter().map(|group| group.group_name.as_str());
         assert_eq!(topics.chain(groups).collect::<Vec<_>>(), ["Alone", "alone"]);
     }
 
     #[test]
-    fn a_topic_is_as_wanted_when_nothing_but_added_attributes_differs() {
+    fn topic_comparison_ignores_added_attributes() {
         let topic = |queues: i32, attributes: &[(&str, &str)]| TopicConfig {
             topic_name: "T".to_owned(),
             read_queue_nums: queues,
@@ -287,8 +297,8 @@ mod tests {
             ("another attribute", topic(8, &[("message.type", "NORMAL")]), false),
             ("no attribute", topic(8, &[]), false),
         ];
-        for (name, there, expected) in cases {
-            assert_eq!(is_as(&wanted, &there), expected, "{name}");
+        for (name, existing, expected) in cases {
+            assert_eq!(topic_matches(&wanted, &existing), expected, "{name}");
         }
     }
 }

@@ -7,8 +7,8 @@ use client::broker::{self, TIMEOUT};
 use client::{Client, Connections, RequestError, groups, namesrv, replica, survey, users};
 use futures::{FutureExt, StreamExt, stream};
 use planner::Timestamp;
-use planner::documents::{self, Backlog, Call, Change, Entity, Facts, Kind, Plan, Questions, Tables, User};
-use planner::facts::GroupState;
+use planner::documents::{self, Backlog, Call, Change, Entity, Kind, Plan, PlanInput, Queries, Tables, User};
+use planner::observed::GroupState;
 use protocol::bodies::acl::subject;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
@@ -24,13 +24,13 @@ use crate::{Group, Groups};
 mod wire;
 
 /// The maximum number of masters that are queried or updated concurrently.
-const MASTERS_AT_ONCE: usize = 4;
+const MAX_CONCURRENT_MASTERS: usize = 4;
 /// The maximum number of topics or groups in one request. `BATCH_TIMEOUT` applies to each such request.
 const BATCH: usize = 100;
 const BATCH_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long to wait for new topics to appear in the name servers' routes.
-const ROUTED_WITHIN: Duration = Duration::from_secs(3);
-const ASK_AGAIN: Duration = Duration::from_millis(20);
+const ROUTE_TIMEOUT: Duration = Duration::from_secs(3);
+const ROUTE_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The addresses of a cluster. When they change, its documents must be reconciled again.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -62,11 +62,11 @@ impl Target {
 pub struct Session {
     connections: Connections,
     target: Target,
-    masters: BTreeMap<u32, Reached>,
+    masters: BTreeMap<u32, MasterState>,
 }
 
 /// A connected master with its full settings, so that an update preserves those that no document declares.
-struct Reached {
+struct MasterState {
     client: Client,
     name: String,
     topics: BTreeMap<String, TopicConfig>,
@@ -78,7 +78,7 @@ struct Reached {
 pub type Failures = Vec<(Entity, String)>;
 
 /// Returns a random password of letters and digits.
-pub fn draw_password(length: usize) -> String {
+pub fn generate_password(length: usize) -> String {
     Alphanumeric.sample_string(&mut rand::rng(), length)
 }
 
@@ -87,43 +87,47 @@ impl Session {
     pub async fn plan(
         connections: Connections,
         target: Target,
-        facts: &mut Facts,
+        input: &mut PlanInput,
         now: Timestamp,
     ) -> (Session, Plan) {
-        let questions = facts.questions();
-        let asked: Vec<_> =
-            target.groups.iter().map(|group| read(&connections, group, &questions).boxed()).collect();
-        let answers: Vec<_> = stream::iter(asked).buffered(MASTERS_AT_ONCE).collect().await;
+        let queries = input.queries();
+        let reads: Vec<_> =
+            target.groups.iter().map(|group| read(&connections, group, &queries).boxed()).collect();
+        let responses: Vec<_> = stream::iter(reads).buffered(MAX_CONCURRENT_MASTERS).collect().await;
         let mut masters = BTreeMap::new();
-        facts.masters.clear();
-        for (group, answer) in target.groups.iter().zip(answers) {
+        input.masters.clear();
+        for (group, response) in target.groups.iter().zip(responses) {
             let name = group
                 .master
                 .as_ref()
                 .map_or_else(|| format!("group {}", group.index), |master| master.name.clone());
-            let tables = answer.inspect_err(|why| debug!(master = name, "not known what it has: {why}"));
-            let tables = tables.map(|(reached, tables)| {
-                masters.insert(group.index, reached);
+            let tables = response
+                .inspect_err(|why| debug!(master = name, "cannot read topics, groups and users: {why}"));
+            let tables = tables.map(|(state, tables)| {
+                masters.insert(group.index, state);
                 tables
             });
-            facts.masters.push(documents::Master { index: group.index, name, state: group.state, tables });
+            input.masters.push(documents::Master { index: group.index, name, state: group.state, tables });
         }
-        (Session { connections, target, masters }, documents::plan(facts, now, &mut draw_password))
+        (Session { connections, target, masters }, documents::plan(input, now, &mut generate_password))
     }
 
     /// Executes the plan's calls. Failures are recorded in the plan and returned. Safe to cancel: the next plan
     /// contains the remaining calls.
-    pub async fn carry_out(self, plan: &mut Plan) -> Failures {
+    pub async fn execute(self, plan: &mut Plan) -> Failures {
         let calls_of = |index: u32| plan.calls.iter().filter(|call| call.master == index).collect::<Vec<_>>();
-        let told: Vec<_> =
-            self.masters.iter().map(|(index, master)| self.tell(master, calls_of(*index)).boxed()).collect();
-        let mut failures: Failures = stream::iter(told).buffered(MASTERS_AT_ONCE).concat().await;
-        failures.iter().for_each(|(entity, why)| plan.failed(entity, why));
+        let updates: Vec<_> = self
+            .masters
+            .iter()
+            .map(|(index, master)| self.update_master(master, calls_of(*index)).boxed())
+            .collect();
+        let mut failures: Failures = stream::iter(updates).buffered(MAX_CONCURRENT_MASTERS).concat().await;
+        failures.iter().for_each(|(entity, why)| plan.mark_failed(entity, why));
         let deleted = plan.deleted_topics();
         for address in &self.target.name_servers {
-            if let Err(error) = self.forget(address, &deleted).await {
+            if let Err(error) = self.delete_routes(address, &deleted).await {
                 for topic in &deleted {
-                    plan.failed(topic, &error.to_string());
+                    plan.mark_failed(topic, &error.to_string());
                     failures.push((topic.clone(), error.to_string()));
                 }
             }
@@ -131,21 +135,21 @@ impl Session {
         failures
     }
 
-    async fn tell(&self, master: &Reached, mut calls: Vec<&Call>) -> Failures {
+    async fn update_master(&self, master: &MasterState, mut calls: Vec<&Call>) -> Failures {
         // Users first, so that revoking a permission is not delayed.
         calls.sort_by_key(|call| (std::cmp::Reverse(call.entity.kind), call.change == Change::Delete));
-        let alike = |a: &&Call, b: &&Call| {
+        let same_kind = |a: &&Call, b: &&Call| {
             matches!(
                 (&a.change, &b.change),
                 (Change::Topic(_), Change::Topic(_)) | (Change::Group(_), Change::Group(_))
             )
         };
         let mut batches: Vec<&[&Call]> =
-            calls.chunk_by(alike).flat_map(|alike| alike.chunks(BATCH)).rev().collect();
+            calls.chunk_by(same_kind).flat_map(|same_kind| same_kind.chunks(BATCH)).rev().collect();
         let mut failures = Failures::new();
         while let Some(batch) = batches.pop() {
-            let Err(error) = master.make(batch).await else { continue };
-            let failed = match error.refusal() {
+            let Err(error) = master.apply(batch).await else { continue };
+            let failed = match error.response_code() {
                 // Retry one by one, so that one invalid entry does not block the others.
                 Some(_) if batch.len() > 1 => {
                     batches.extend(batch.chunks(1));
@@ -164,24 +168,24 @@ impl Session {
         let last = calls.iter().rfind(is_new).filter(|_| failures.is_empty());
         if let Some(call) = last {
             // Clients send as soon as they see Ready, so wait for the route. A slower name server still gets it later.
-            let _ = timeout(ROUTED_WITHIN, self.routed(&call.entity.name, &master.name)).await;
+            let _ = timeout(ROUTE_TIMEOUT, self.wait_for_route(&call.entity.name, &master.name)).await;
         }
         failures
     }
 
-    async fn routed(&self, topic: &str, master: &str) {
+    async fn wait_for_route(&self, topic: &str, master: &str) {
         for address in &self.target.name_servers {
             let Ok(client) = self.connections.to(address).await else { continue };
             while !namesrv::topic_route(&client, topic)
                 .await
                 .is_ok_and(|route| route.queue_datas.iter().any(|at| at.broker_name == master))
             {
-                sleep(ASK_AGAIN).await;
+                sleep(ROUTE_POLL_INTERVAL).await;
             }
         }
     }
 
-    async fn forget(&self, name_server: &str, topics: &[Entity]) -> Result<(), RequestError> {
+    async fn delete_routes(&self, name_server: &str, topics: &[Entity]) -> Result<(), RequestError> {
         for topic in topics {
             let client = self.connections.to(name_server).await?;
             namesrv::delete_topic(&client, &topic.name, self.target.cluster_name.as_deref()).await?;
@@ -193,25 +197,25 @@ impl Session {
 async fn read(
     connections: &Connections,
     group: &Group,
-    questions: &Questions,
-) -> Result<(Reached, Tables), String> {
+    queries: &Queries,
+) -> Result<(MasterState, Tables), String> {
     let master = group.master.as_ref().ok_or("it has no master")?;
     let read = async {
         let client = open(connections, master).await?;
         let topics = replica::topics(&client).await?.topic_config_table;
         let groups = replica::groups(&client).await?.subscription_group_table;
-        let mut reached =
-            Reached { client, name: master.name.clone(), topics, groups, users: BTreeMap::new() };
-        let tables = reached.tables(questions).await?;
-        reached.users = tables.users.clone();
-        Ok::<_, LookError>((reached, tables))
+        let mut state =
+            MasterState { client, name: master.name.clone(), topics, groups, users: BTreeMap::new() };
+        let tables = state.tables(queries).await?;
+        state.users = tables.users.clone();
+        Ok::<_, QueryError>((state, tables))
     };
     read.await.map_err(|error| error.to_string())
 }
 
-impl Reached {
-    async fn tables(&self, questions: &Questions) -> Result<Tables, RequestError> {
-        let mut tables = Tables { backlogs: self.backlogs(questions).await?, ..Tables::default() };
+impl MasterState {
+    async fn tables(&self, queries: &Queries) -> Result<Tables, RequestError> {
+        let mut tables = Tables { backlogs: self.backlogs(queries).await?, ..Tables::default() };
         tables.topics = self.topics.iter().map(|(name, topic)| (name.clone(), wire::topic(topic))).collect();
         tables.groups = self.groups.iter().map(|(name, group)| (name.clone(), wire::group(group))).collect();
         let system = survey::system_topics(&self.client).await?;
@@ -223,7 +227,7 @@ impl Reached {
         for name in self.groups.keys().filter(|name| is_system_group(name)) {
             tables.built_in.insert(Entity::new(Kind::Group, name));
         }
-        if questions.users {
+        if queries.users {
             let acls = users::list_acls(&self.client, TIMEOUT).await?;
             let acls: BTreeMap<_, _> = acls.into_iter().map(|acl| (acl.subject.clone(), acl)).collect();
             for info in users::list_users(&self.client, TIMEOUT).await? {
@@ -237,12 +241,12 @@ impl Reached {
         Ok(tables)
     }
 
-    async fn backlogs(&self, questions: &Questions) -> Result<BTreeMap<String, Backlog>, RequestError> {
+    async fn backlogs(&self, queries: &Queries) -> Result<BTreeMap<String, Backlog>, RequestError> {
         let count = |name: &str| {
             self.topics.get(name).map_or(0, |topic| topic.read_queue_nums.max(topic.write_queue_nums))
         };
-        let shrinking: Vec<&String> = questions
-            .queues_kept
+        let shrinking: Vec<&String> = queries
+            .retained_queues
             .iter()
             .filter(|(name, kept)| count(name) > **kept)
             .map(|(name, _)| name)
@@ -272,7 +276,7 @@ impl Reached {
         Ok(backlogs)
     }
 
-    async fn make(&self, batch: &[&Call]) -> Result<(), RequestError> {
+    async fn apply(&self, batch: &[&Call]) -> Result<(), RequestError> {
         let (client, mut topics, mut groups) = (&self.client, Vec::new(), Vec::new());
         for Call { entity: Entity { kind, name }, change, .. } in batch {
             match (change, kind) {
@@ -307,10 +311,10 @@ impl Reached {
             None => users::create_user(&self.client, &wire::user_info(name, &meanwhile), TIMEOUT).await?,
             Some(_) => users::update_user(&self.client, &wire::user_info(name, &meanwhile), TIMEOUT).await?,
         }
-        if found.is_none_or(|found| found.rights != user.rights) {
-            users::set_acl(&self.client, &wire::acl_info(name, &user.rights), TIMEOUT).await?;
+        if existing.is_none_or(|existing| existing.acl != user.acl) {
+            users::set_acl(&self.client, &wire::acl_info(name, &user.acl), TIMEOUT).await?;
         }
-        if meanwhile != *user {
+        if intermediate != *user {
             users::update_user(&self.client, &wire::user_info(name, user), TIMEOUT).await?;
         }
         Ok(())

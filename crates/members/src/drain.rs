@@ -15,39 +15,39 @@ use crate::held::{Bounds, Connected, Found, Kind, Topic, kind};
 use crate::{Draining, Master};
 
 /// The maximum number of concurrent requests of one check.
-pub(crate) const REQUESTS_AT_ONCE: usize = 16;
+pub(crate) const MAX_CONCURRENT_REQUESTS: usize = 16;
 pub(crate) const MESSAGE_TYPE: &str = "message.type";
 const ORDERED: &str = "FIFO";
 
 /// The error of a query to brokers or name servers.
 #[derive(Debug, thiserror::Error)]
-pub enum LookError {
+pub enum QueryError {
     #[error(transparent)]
     Call(#[from] CallError),
     #[error(transparent)]
     Request(#[from] RequestError),
     #[error("{address} is not broker {name}")]
-    Another { name: String, address: String },
-    #[error("messages moved on it during each of {looks} looks")]
-    Restless { looks: usize },
+    WrongBroker { name: String, address: String },
+    #[error("its commit log grew during each of {checks} checks")]
+    LogKeptGrowing { checks: usize },
 }
 
 /// The result of one check of a draining master.
 #[derive(Debug)]
-pub(crate) struct Seen {
-    pub(crate) found: Found,
+pub(crate) struct Inspection {
+    pub(crate) snapshot: Snapshot,
     /// Whether the commit log grew during the check. A message that was rewritten meanwhile, for a delay or a retry,
     /// may have been missed in both its old and its new queue.
-    pub(crate) moved: bool,
+    pub(crate) log_grew: bool,
 }
 
 /// Connects to a master and verifies its broker name.
-pub(crate) async fn open(connections: &Connections, master: &Master) -> Result<Client, LookError> {
+pub(crate) async fn open(connections: &Connections, master: &Master) -> Result<Client, QueryError> {
     let client = connections.to(&master.address).await?;
     if survey::system_topics(&client).await?.contains(&master.name) {
         return Ok(client);
     }
-    Err(LookError::Another { name: master.name.clone(), address: master.address.clone() })
+    Err(QueryError::WrongBroker { name: master.name.clone(), address: master.address.clone() })
 }
 
 /// Finds out what the group's master holds and for whom.
@@ -64,77 +64,85 @@ pub(crate) async fn look(connections: &Connections, draining: &Draining) -> Resu
 pub(crate) async fn look_at(master: Client, others: Vec<Client>) -> Result<Found, LookError> {
     let all: Vec<Client> = std::iter::once(master.clone()).chain(others).collect();
 
-    let mut found = Found { delay_offsets: survey::delay_offsets(&master).await?, ..Found::default() };
-    found.pending_timers = survey::pending_timers(&master).await?;
-    let tables = each(all.iter().map(replica::groups)).await?;
+    let mut snapshot =
+        Snapshot { delay_offsets: survey::delay_offsets(&master).await?, ..Snapshot::default() };
+    snapshot.pending_timers = survey::pending_timers(&master).await?;
+    let tables = try_join_limited(all.iter().map(replica::groups)).await?;
     for (group, config) in &tables[0].subscription_group_table {
         let Some(parent) = config.lite_parent() else { continue };
-        found.note_reader(parent, group);
+        snapshot.add_reader(parent, group);
         let unread = survey::unread_lite_messages(&master, group).await?;
-        found.unread_lite.insert(format!("{parent}@{group}"), unread);
+        snapshot.unread_lite.insert(format!("{parent}@{group}"), unread);
     }
-    for answer in tables {
-        found.groups.extend(answer.subscription_group_table.into_keys());
+    for response in tables {
+        snapshot.groups.extend(response.subscription_group_table.into_keys());
     }
-    let mut offsets = each(all.iter().map(replica::offsets)).await?;
+    let mut offsets = try_join_limited(all.iter().map(replica::offsets)).await?;
     for (topic, group) in offsets.iter().flatten().filter_map(|(key, _)| key.split_once('@')) {
-        found.note_reader(topic, group);
+        snapshot.add_reader(topic, group);
     }
-    found.offsets = offsets.swap_remove(0);
-    let groups = found.groups.clone();
+    snapshot.offsets = offsets.swap_remove(0);
+    let groups = snapshot.groups.clone();
     let pairs = groups.iter().flat_map(|group| all.iter().map(move |client| (group, client)));
-    let connected = each(
-        pairs.map(|(group, client)| survey::consumers(client, group).map_ok(move |there| (group, there))),
-    );
-    for (group, there) in connected.await? {
-        let Some(there) = there.map(of_connection) else { continue };
-        there.topics.iter().for_each(|topic| found.note_reader(topic, group));
-        found.connected.entry(group.clone()).or_default().push(there);
+    let connected = try_join_limited(pairs.map(|(group, client)| {
+        survey::consumers(client, group).map_ok(move |connection| (group, connection))
+    }));
+    for (group, connection) in connected.await? {
+        let Some(connection) = connection.map(convert_connection) else { continue };
+        connection.topics.iter().for_each(|topic| snapshot.add_reader(topic, group));
+        snapshot.connected.entry(group.clone()).or_default().push(connection);
     }
     let configs = replica::topics(&master).await?.topic_config_table.into_values();
-    // It has 1,024 queues, and a Java broker opens each one that it is asked about.
-    let is_spare = |topic: &str| topic == BENCHMARK_TOPIC && !found.readers.contains_key(topic);
-    let counted =
-        configs.filter(|config| kind(&config.topic_name) != Kind::Notes && !is_spare(&config.topic_name));
-    found.topics = each(counted.map(|config| topic(&master, config))).await?.into_iter().collect();
-    Ok(found)
+    // Skip the unused benchmark topic: it has 1,024 queues, and a Java broker opens each queue that is queried.
+    let is_unused_benchmark = |topic: &str| topic == BENCHMARK_TOPIC && !snapshot.readers.contains_key(topic);
+    let counted = configs.filter(|config| {
+        kind(&config.topic_name) != Kind::Internal && !is_unused_benchmark(&config.topic_name)
+    });
+    snapshot.topics =
+        try_join_limited(counted.map(|config| topic(&master, config))).await?.into_iter().collect();
+    Ok(snapshot)
 }
 
 /// The ways in which name servers still direct producers to a group.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Led {
+pub(crate) struct ProducerRoutes {
     /// Whether a route lists the group as writable, or no route could be queried.
-    pub(crate) by_routes: bool,
+    pub(crate) writable: bool,
     /// Topics whose order configuration names the group. Their producers send to every group that it names, regardless
     /// of the routes.
-    pub(crate) by_order: BTreeSet<String>,
+    pub(crate) order_configured: BTreeSet<String>,
 }
 
-/// Asks each name server how it leads producers to the group. All of the broker's topics are asked for: a name server
-/// may have taken only an older registration.
-pub(crate) async fn led(connections: &Connections, draining: &Draining) -> Result<Led, LookError> {
+/// Queries each name server for routes that direct producers to the group. All of the broker's topics are queried,
+/// because a name server may only have an older registration.
+pub(crate) async fn producer_routes(
+    connections: &Connections,
+    draining: &DrainTarget,
+) -> Result<ProducerRoutes, QueryError> {
     let master = open(connections, &draining.master).await?;
     let topics: Vec<String> = replica::topics(&master).await?.topic_config_table.into_keys().collect();
-    let name_servers = each(draining.name_servers.iter().map(|address| connections.to(address))).await?;
+    let name_servers =
+        try_join_limited(draining.name_servers.iter().map(|address| connections.to(address))).await?;
     let pairs = topics.iter().flat_map(|topic| name_servers.iter().map(move |client| (topic, client)));
     let routes =
-        each(pairs.map(|(topic, client)| route(client, topic).map_ok(move |at| (topic, at)))).await?;
-    // Nobody to ask is no answer.
-    let mut led = Led { by_routes: routes.is_empty(), ..Led::default() };
+        try_join_limited(pairs.map(|(topic, client)| route(client, topic).map_ok(move |at| (topic, at))))
+            .await?;
+    // Without any response, assume that the group is still writable.
+    let mut producer_routes = ProducerRoutes { writable: routes.is_empty(), ..ProducerRoutes::default() };
     for (topic, route) in &routes {
         let Some(route) = route else { continue };
-        led.note(topic, route, &draining.master.name);
+        producer_routes.record(topic, route, &draining.master.name);
     }
-    Ok(led)
+    Ok(producer_routes)
 }
 
-impl Led {
-    fn note(&mut self, topic: &str, route: &TopicRouteData, group: &str) {
+impl ProducerRoutes {
+    fn record(&mut self, topic: &str, route: &TopicRouteData, group: &str) {
         let writes = |at: &QueueData| at.broker_name == group && perm::is_writeable(at.perm);
-        self.by_routes |= route.queue_datas.iter().any(writes);
+        self.writable |= route.queue_datas.iter().any(writes);
         let mut named = route.order_topic_conf.iter().flat_map(|conf| conf.split(';'));
         if named.any(|entry| entry.split(':').next() == Some(group)) {
-            self.by_order.insert(topic.to_owned());
+            self.order_configured.insert(topic.to_owned());
         }
     }
 }
@@ -143,7 +151,7 @@ impl Led {
 pub async fn route(client: &Client, topic: &str) -> Result<Option<TopicRouteData>, RequestError> {
     match namesrv::topic_route(client, topic).await {
         Ok(route) => Ok(Some(route)),
-        Err(error) if error.refusal() == Some(ResponseCode::TOPIC_NOT_EXIST) => Ok(None),
+        Err(error) if error.response_code() == Some(ResponseCode::TOPIC_NOT_EXIST) => Ok(None),
         Err(error) => Err(error),
     }
 }
@@ -164,23 +172,26 @@ pub fn is_ordered(config: &TopicConfig) -> bool {
         || config.attributes.get(MESSAGE_TYPE).is_some_and(|kind| kind.as_str() == ORDERED)
 }
 
-fn of_connection(connection: ConsumerConnection) -> Connected {
+fn convert_connection(connection: ConsumerConnection) -> Connected {
     Connected {
         broadcasts: connection.message_model == MessageModel::Broadcasting,
         topics: connection.subscription_table.into_keys().collect(),
     }
 }
 
-/// Waits for some requests, `REQUESTS_AT_ONCE` at a time; one that fails ends it.
-pub fn each<'a, F, R, E>(requests: impl Iterator<Item = F>) -> BoxFuture<'a, Result<Vec<R>, LookError>>
+/// Runs requests with at most `MAX_CONCURRENT_REQUESTS` in flight and returns their results in order. Stops at the first
+/// error.
+pub fn try_join_limited<'a, F, R, E>(
+    requests: impl Iterator<Item = F>,
+) -> BoxFuture<'a, Result<Vec<R>, QueryError>>
 where
     F: Future<Output = Result<R, E>> + Send + 'a,
     R: Send + 'a,
     E: Send + 'a,
-    LookError: From<E>,
+    QueryError: From<E>,
 {
     let requests: Vec<F> = requests.collect();
-    stream::iter(requests).buffered(REQUESTS_AT_ONCE).map_err(LookError::from).try_collect().boxed()
+    stream::iter(requests).buffered(MAX_CONCURRENT_REQUESTS).map_err(QueryError::from).try_collect().boxed()
 }
 
 #[cfg(test)]
@@ -188,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_group_that_an_order_configuration_names_gets_messages_whatever_its_queues_permit() {
+    fn order_configuration_routes_to_a_group_regardless_of_queue_permissions() {
         let queues =
             |perm: i32| vec![QueueData { broker_name: "g-1".to_owned(), perm, ..QueueData::default() }];
         let cases = [
@@ -199,13 +210,13 @@ mod tests {
             ("an order of others", queues(perm::READ), Some("g-0:4;g-10:4"), false, false),
             ("no order", queues(perm::READ), Some(""), false, false),
         ];
-        for (name, queue_datas, order, by_routes, by_order) in cases {
+        for (name, queue_datas, order, writable, order_configured) in cases {
             let order_topic_conf = order.map(str::to_owned);
             let route = TopicRouteData { queue_datas, order_topic_conf, ..TopicRouteData::default() };
-            let mut led = Led::default();
-            led.note("T", &route, "g-1");
-            let by_order = by_order.then(|| "T".to_owned()).into_iter().collect();
-            assert_eq!(led, Led { by_routes, by_order }, "{name}");
+            let mut producer_routes = ProducerRoutes::default();
+            producer_routes.record("T", &route, "g-1");
+            let order_configured = order_configured.then(|| "T".to_owned()).into_iter().collect();
+            assert_eq!(producer_routes, ProducerRoutes { writable, order_configured }, "{name}");
         }
     }
 }

@@ -7,61 +7,69 @@ use std::net::SocketAddr;
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
 use parking_lot::Mutex;
-use planner::facts::{Answer, ControllerFacts, DrainFacts, MemberFacts, OnlyHere};
-use planner::step::Order;
+use planner::observed::{ExclusiveMetadata, Observation, ObservedBroker, ObservedController, ObservedDrain};
+use planner::step::ControllerCommand;
 
-use crate::{AdminPort, Copying, Draining, Members, TellError};
+use crate::{AdminPort, DrainTarget, Members, MetadataCopy, UpdateError};
 
 /// Fake members: their preset responses and the calls they received.
 #[derive(Debug, Default)]
-pub struct Fake {
-    pub says: Mutex<Says>,
-    pub told: Mutex<Vec<Told>>,
+pub struct FakeMembers {
+    pub responses: Mutex<Responses>,
+    pub calls: Mutex<Vec<RecordedCall>>,
 }
 
 /// The preset responses.
 #[derive(Debug, Clone, Default)]
-pub struct Says {
+pub struct Responses {
     /// By admin address. A broker without an entry also accepts no settings.
-    pub status: BTreeMap<SocketAddr, MemberFacts>,
+    pub status: BTreeMap<SocketAddr, ObservedBroker>,
     /// By admin address.
-    pub controllers: BTreeMap<SocketAddr, ControllerFacts>,
+    pub controllers: BTreeMap<SocketAddr, ObservedController>,
     /// By health address.
     pub mounted: BTreeMap<SocketAddr, i64>,
     /// By name of the group's master.
-    pub drains: BTreeMap<String, DrainFacts>,
+    pub drains: BTreeMap<String, ObservedDrain>,
     /// By name of the target master.
     pub copies: BTreeMap<String, u32>,
 }
 
 /// A recorded call that changes a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Told {
+pub enum RecordedCall {
     Push { at: SocketAddr, properties: BTreeMap<String, String> },
-    Order { at: SocketAddr, order: Order },
-    CopyMetadata(Copying),
-    HandOver { from: String, what: OnlyHere },
+    Order { at: SocketAddr, order: ControllerCommand },
+    CopyMetadata(MetadataCopy),
+    CopyExclusiveMetadata { from: String, what: ExclusiveMetadata },
 }
 
-impl Members for Fake {
-    fn status(&self, at: &AdminPort) -> BoxFuture<'_, Answer<MemberFacts>> {
-        ready(answer(self.says.lock().status.get(&at.address))).boxed()
+impl Members for FakeMembers {
+    fn status(&self, at: &AdminPort) -> BoxFuture<'_, Observation<ObservedBroker>> {
+        ready(preset(self.responses.lock().status.get(&at.address))).boxed()
     }
 
-    fn mounted(&self, at: SocketAddr) -> BoxFuture<'_, Answer<i64>> {
-        ready(answer(self.says.lock().mounted.get(&at))).boxed()
+    fn secret_revision(&self, at: SocketAddr) -> BoxFuture<'_, Observation<i64>> {
+        ready(preset(self.responses.lock().mounted.get(&at))).boxed()
     }
 
-    /// Holds no request.
-    fn controller(&self, at: &AdminPort, _after: Option<u64>) -> BoxFuture<'_, Answer<ControllerFacts>> {
-        ready(answer(self.says.lock().controllers.get(&at.address))).boxed()
+    /// Responds immediately instead of long polling.
+    fn controller(
+        &self,
+        at: &AdminPort,
+        _after: Option<u64>,
+    ) -> BoxFuture<'_, Observation<ObservedController>> {
+        ready(preset(self.responses.lock().controllers.get(&at.address))).boxed()
     }
 
-    fn order(&self, at: &AdminPort, order: &Order) -> BoxFuture<'_, Result<(), TellError>> {
-        self.told.lock().push(Told::Order { at: at.address, order: order.clone() });
-        let is_there = self.says.lock().controllers.contains_key(&at.address);
-        ready(if is_there { Ok(()) } else { Err(no_answer(format!("send an order to {}", at.address))) })
-            .boxed()
+    fn order(&self, at: &AdminPort, order: &ControllerCommand) -> BoxFuture<'_, Result<(), UpdateError>> {
+        self.calls.lock().push(RecordedCall::Order { at: at.address, order: order.clone() });
+        let is_reachable = self.responses.lock().controllers.contains_key(&at.address);
+        ready(if is_reachable {
+            Ok(())
+        } else {
+            Err(no_response(format!("send a command to {}", at.address)))
+        })
+        .boxed()
     }
 
     /// After a push, the member's status reports the new revision and permission.
@@ -69,11 +77,11 @@ impl Members for Fake {
         &self,
         at: &AdminPort,
         properties: &BTreeMap<String, String>,
-    ) -> BoxFuture<'_, Result<(), TellError>> {
-        self.told.lock().push(Told::Push { at: at.address, properties: properties.clone() });
-        let mut says = self.says.lock();
-        let Some(member) = says.status.get_mut(&at.address) else {
-            return ready(Err(no_answer(format!("push settings to {}", at.address)))).boxed();
+    ) -> BoxFuture<'_, Result<(), UpdateError>> {
+        self.calls.lock().push(RecordedCall::Push { at: at.address, properties: properties.clone() });
+        let mut responses = self.responses.lock();
+        let Some(member) = responses.status.get_mut(&at.address) else {
+            return ready(Err(no_response(format!("push settings to {}", at.address)))).boxed();
         };
         let number = |key: &str| properties.get(key).and_then(|text| text.parse::<u64>().ok());
         if let Some(revision) = number("configRevision").filter(|revision| *revision > member.config_revision)
@@ -85,41 +93,47 @@ impl Members for Fake {
         ready(Ok(())).boxed()
     }
 
-    fn drain(&self, draining: &Draining) -> BoxFuture<'_, Answer<DrainFacts>> {
-        ready(answer(self.says.lock().drains.get(&draining.master.name))).boxed()
+    fn drain(&self, draining: &DrainTarget) -> BoxFuture<'_, Observation<ObservedDrain>> {
+        ready(preset(self.responses.lock().drains.get(&draining.master.name))).boxed()
     }
 
-    fn copies(&self, copying: &Copying) -> BoxFuture<'_, Answer<u32>> {
-        ready(answer(self.says.lock().copies.get(&copying.to.name))).boxed()
+    fn count_missing_metadata(&self, copying: &MetadataCopy) -> BoxFuture<'_, Observation<u32>> {
+        ready(preset(self.responses.lock().copies.get(&copying.to.name))).boxed()
     }
 
-    fn copy_metadata(&self, copying: &Copying) -> BoxFuture<'_, Result<u32, TellError>> {
-        self.told.lock().push(Told::CopyMetadata(copying.clone()));
-        let copied = match self.says.lock().copies.get_mut(&copying.to.name) {
-            Some(lacking) => Ok(std::mem::take(lacking)),
-            None => Err(no_answer(format!("copy topics and groups to {}", copying.to.name))),
+    fn copy_metadata(&self, copying: &MetadataCopy) -> BoxFuture<'_, Result<u32, UpdateError>> {
+        self.calls.lock().push(RecordedCall::CopyMetadata(copying.clone()));
+        let copied = match self.responses.lock().copies.get_mut(&copying.to.name) {
+            Some(missing) => Ok(std::mem::take(missing)),
+            None => Err(no_response(format!("copy topics and groups to {}", copying.to.name))),
         };
         ready(copied).boxed()
     }
 
-    fn hand_over(&self, draining: &Draining, what: &OnlyHere) -> BoxFuture<'_, Result<u32, TellError>> {
+    fn copy_exclusive_metadata(
+        &self,
+        draining: &DrainTarget,
+        what: &ExclusiveMetadata,
+    ) -> BoxFuture<'_, Result<u32, UpdateError>> {
         let from = draining.master.name.clone();
-        self.told.lock().push(Told::HandOver { from: from.clone(), what: what.clone() });
-        let made = match self.says.lock().drains.get_mut(&from) {
+        self.calls
+            .lock()
+            .push(RecordedCall::CopyExclusiveMetadata { from: from.clone(), what: what.clone() });
+        let created = match self.responses.lock().drains.get_mut(&from) {
             Some(found) => {
-                let made = std::mem::take(&mut found.only_here);
-                Ok(u32::try_from(made.topics.len() + made.groups.len()).unwrap_or(u32::MAX))
+                let created = std::mem::take(&mut found.exclusive);
+                Ok(u32::try_from(created.topics.len() + created.groups.len()).unwrap_or(u32::MAX))
             }
-            None => Err(no_answer(format!("make what only {from} has on other groups"))),
+            None => Err(no_response(format!("copy the metadata that only {from} has to other groups"))),
         };
-        ready(made).boxed()
+        ready(created).boxed()
     }
 }
 
-fn answer<T: Clone>(set: Option<&T>) -> Answer<T> {
-    set.cloned().map_or(Answer::Unknown, Answer::Known)
+fn preset<T: Clone>(set: Option<&T>) -> Observation<T> {
+    set.cloned().map_or(Observation::Unknown, Observation::Known)
 }
 
-fn no_answer(what: String) -> TellError {
-    TellError::NoAnswer { what, why: "nobody there".to_owned() }
+fn no_response(what: String) -> UpdateError {
+    UpdateError::NoResponse { what, why: "unreachable".to_owned() }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use planner::Timestamp;
-use planner::access::{Entry, INNER_USER, INNER_USERS, Issue, MEMBER, SERVER, SUPER_USERS};
+use planner::access::{Entry, INNER_USER, INNER_USERS, MEMBER, SERVER, SUPER_USERS, SecretWrite};
 use planner::step::Action;
 use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose};
@@ -25,29 +25,35 @@ pub struct IssueError {
     why: String,
 }
 
-/// Returns the write that an [`Issue`] stands for. `secrets` are those that it was planned from, by name.
+/// Generates the content of a [`SecretWrite`] and returns the action that writes it. `secrets` are the Secrets that it was
+/// planned from, by name.
 ///
 /// # Errors
-/// One of them is missing or damaged; nothing is to be written.
-pub fn fill(issue: &Issue, secrets: &BTreeMap<String, Secret>, now: Timestamp) -> Result<Action, IssueError> {
-    let name = &issue.object.reference.name;
+/// One of these Secrets is missing or invalid. Nothing must be written then.
+pub fn fill(
+    write: &SecretWrite,
+    secrets: &BTreeMap<String, Secret>,
+    now: Timestamp,
+) -> Result<Action, IssueError> {
+    let name = &write.object.reference.name;
     let mut texts = BTreeMap::new();
-    for entry in &issue.entries {
-        let made = make(entry, name, secrets, now).map_err(|why| IssueError { secret: name.clone(), why })?;
-        texts.extend(made.into_iter().map(|(key, text)| (key.to_owned(), text)));
+    for entry in &write.entries {
+        let generated =
+            generate(entry, name, secrets, now).map_err(|why| IssueError { secret: name.clone(), why })?;
+        texts.extend(generated.into_iter().map(|(key, text)| (key.to_owned(), text)));
     }
-    Ok(issue.with(texts))
+    Ok(write.to_action(texts))
 }
 
-fn make<'a>(
+fn generate<'a>(
     entry: &'a Entry,
     own: &str,
     secrets: &BTreeMap<String, Secret>,
     now: Timestamp,
 ) -> Result<Vec<(&'a str, String)>, String> {
     let secret = |name: &str| secrets.get(name).ok_or_else(|| format!("there is no Secret {name}"));
-    let kept = |key: &str| secrets.get(own)?.get(key).ok();
-    let damaged =
+    let existing = |key: &str| secrets.get(own)?.get(key).ok();
+    let signing_error =
         |name: &str, error: rcgen::Error| format!("sign with Secret {name}: {error}; restore or delete it");
     Ok(match entry {
         Entry::Text { key, text } => vec![(key, text.clone())],
@@ -117,9 +123,9 @@ fn authority(mut params: CertificateParams, key: Option<&str>) -> Result<[String
 fn signed(
     mut params: CertificateParams,
     authority: &str,
-    its_key: &str,
+    authority_key: &str,
 ) -> Result<[String; 2], rcgen::Error> {
-    let issuer = Issuer::from_ca_cert_pem(authority, KeyPair::from_pem(its_key)?)?;
+    let issuer = Issuer::from_ca_cert_pem(authority, KeyPair::from_pem(authority_key)?)?;
     let key = KeyPair::generate()?;
     params.is_ca = IsCa::ExplicitNoCa;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
@@ -153,9 +159,9 @@ mod tests {
     fn filled(entry: Entry, before: &Secret) -> Secret {
         let object = Object { reference: ObjectRef::new(Kind::Secret, "ca"), json: serde_json::json!({}) };
         let secrets = BTreeMap::from([("ca".to_owned(), before.clone())]);
-        let issue = Issue { object, over: None, entries: vec![entry] };
+        let issue = SecretWrite { object, precondition: None, entries: vec![entry] };
         match fill(&issue, &secrets, Timestamp::from_second(NOW).unwrap()).unwrap() {
-            Action::Create(object) => Secret::of_json(&object.json),
+            Action::Create(object) => Secret::from_json(&object.json),
             other => panic!("{other:?}"),
         }
     }
@@ -185,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_holds_for_its_names_and_its_time() {
+    fn certificate_is_valid_only_for_its_names_and_period() {
         let authority = authority(&Secret::default());
         let server = certificate(&authority);
         let cases = [("a.hl.example.com", -60), ("10.0.0.1", 120), ("10.0.0.1", 121), ("10.0.0.2", 0)];
@@ -194,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn clients_need_no_new_copy_of_an_authority_that_was_renewed_but_of_one_that_was_replaced() {
+    fn renewed_ca_stays_trusted_but_replaced_ca_does_not() {
         let first = authority(&Secret::default());
         let (renewed, replaced) = (authority(&first), authority(&Secret::default()));
         assert_ne!(first.data["tls.crt"], renewed.data["tls.crt"]);
@@ -205,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_that_members_could_not_use_or_that_would_leak_a_key_is_found_out() {
+    fn unusable_or_key_leaking_secrets_are_detected() {
         let authority = authority(&Secret::default());
         let with = |pairs: &[(&str, &str)]| {
             let mut secret = certificate(&authority);

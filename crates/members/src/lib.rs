@@ -38,8 +38,8 @@ use std::fmt;
 use std::net::SocketAddr;
 
 use futures::future::BoxFuture;
-use planner::facts::{Answer, ControllerFacts, DrainFacts, MemberFacts, OnlyHere};
-use planner::step::Order;
+use planner::observed::{ExclusiveMetadata, Observation, ObservedBroker, ObservedController, ObservedDrain};
+use planner::step::ControllerCommand;
 
 pub use caller::Caller;
 pub use held::is_system_group;
@@ -79,7 +79,7 @@ pub struct Master {
 
 /// A draining broker group, with all servers that must be queried to find its remaining messages.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Draining {
+pub struct DrainTarget {
     /// The cluster's namespace and name. Together with the group, this is the key of the state retained between checks.
     pub cluster: String,
     pub master: Master,
@@ -87,7 +87,7 @@ pub struct Draining {
     /// omitting one can make consumer groups look idle.
     pub other_masters: Vec<Master>,
     /// The masters of the other groups that accept messages and are not being removed.
-    pub heirs: Vec<Master>,
+    pub successors: Vec<Master>,
     /// Every name server of the cluster as `host:port`, also those that are not ready.
     pub name_servers: Vec<String>,
     pub caller: Caller,
@@ -95,7 +95,7 @@ pub struct Draining {
 
 /// The source and target masters for copying topics, subscription groups and users.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Copying {
+pub struct MetadataCopy {
     /// Entries of any source are copied. If several have the same entry, the first source wins.
     pub from: Vec<Master>,
     pub to: Master,
@@ -106,48 +106,56 @@ pub struct Copying {
 
 /// The error for a change that a member did not confirm.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum TellError {
+pub enum UpdateError {
     /// No response arrived in time. The change may have been applied, and it is safe to retry.
     #[error("{what}: {why}")]
-    NoAnswer { what: String, why: String },
+    NoResponse { what: String, why: String },
     /// The member rejected the change; `why` is its message.
-    #[error("{what}: refused: {why}")]
-    Refused { what: String, why: String },
+    #[error("{what}: rejected: {why}")]
+    Rejected { what: String, why: String },
 }
 
 /// Access to the members of all clusters. Every call has a timeout and is safe to cancel. No call is retried.
 pub trait Members: Send + Sync {
     /// Queries a broker's status.
-    fn status(&self, at: &AdminPort) -> BoxFuture<'_, Answer<MemberFacts>>;
+    fn status(&self, at: &AdminPort) -> BoxFuture<'_, Observation<ObservedBroker>>;
 
     /// Queries, at a server's health port, which revision of the Secret `<cluster>-access` it has loaded.
-    fn mounted(&self, at: SocketAddr) -> BoxFuture<'_, Answer<i64>>;
+    fn secret_revision(&self, at: SocketAddr) -> BoxFuture<'_, Observation<i64>>;
 
-    /// Asks a controller about itself and the groups. With `after`, it answers when its revision is another than that, or
-    /// after some seconds.
-    fn controller(&self, at: &AdminPort, after: Option<u64>) -> BoxFuture<'_, Answer<ControllerFacts>>;
+    /// Queries a controller's status and its view of the groups. With `after`, this is a long poll that returns when
+    /// the revision differs from `after`, or after a few seconds.
+    fn controller(
+        &self,
+        at: &AdminPort,
+        after: Option<u64>,
+    ) -> BoxFuture<'_, Observation<ObservedController>>;
 
     /// Sends a command to a controller. Returns when it has been executed.
-    fn order(&self, at: &AdminPort, order: &Order) -> BoxFuture<'_, Result<(), TellError>>;
+    fn order(&self, at: &AdminPort, command: &ControllerCommand) -> BoxFuture<'_, Result<(), UpdateError>>;
 
     /// Sends live settings to a broker or controller. Returns when they are in effect, or if the member has newer ones.
     fn push(
         &self,
         at: &AdminPort,
         properties: &BTreeMap<String, String>,
-    ) -> BoxFuture<'_, Result<(), TellError>>;
+    ) -> BoxFuture<'_, Result<(), UpdateError>>;
 
     /// Queries the messages that remain on a draining group.
-    fn drain(&self, draining: &Draining) -> BoxFuture<'_, Answer<DrainFacts>>;
+    fn drain(&self, draining: &DrainTarget) -> BoxFuture<'_, Observation<ObservedDrain>>;
 
     /// Returns how many topics and subscription groups are missing or different on the target.
-    fn copies(&self, copying: &Copying) -> BoxFuture<'_, Answer<u32>>;
+    fn count_missing_metadata(&self, copying: &MetadataCopy) -> BoxFuture<'_, Observation<u32>>;
 
     /// Copies the missing topics and subscription groups and returns their number. Idempotent; a failure leaves the
     /// entries that were already copied.
-    fn copy_metadata(&self, copying: &Copying) -> BoxFuture<'_, Result<u32, TellError>>;
+    fn copy_metadata(&self, copying: &MetadataCopy) -> BoxFuture<'_, Result<u32, UpdateError>>;
 
-    /// Makes what only a draining group has on all that stay, as far as none of them has it, and returns how many there
-    /// were. Repeatable; what it made before it failed stays.
-    fn hand_over(&self, draining: &Draining, what: &OnlyHere) -> BoxFuture<'_, Result<u32, TellError>>;
+    /// Creates the entries that exist only on a draining group on all of its successors, and returns their number.
+    /// Idempotent; a failure leaves the entries that were already created.
+    fn copy_exclusive_metadata(
+        &self,
+        draining: &DrainTarget,
+        what: &ExclusiveMetadata,
+    ) -> BoxFuture<'_, Result<u32, UpdateError>>;
 }

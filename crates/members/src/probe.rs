@@ -5,12 +5,14 @@ use std::net::SocketAddr;
 
 use futures::StreamExt;
 use futures::future::{BoxFuture, OptionFuture, join, join_all};
-use planner::facts::{Answer, ControllerFacts, DrainFacts, GroupState, GroupStatus, MemberFacts, PodFacts};
+use planner::observed::{
+    GroupState, GroupStatus, Observation, ObservedBroker, ObservedController, ObservedDrain, ObservedPod,
+};
 
-use crate::{AdminPort, Caller, Copying, Draining, Master, Members};
+use crate::{AdminPort, Caller, DrainTarget, Master, Members, MetadataCopy};
 
 /// The maximum number of concurrent status queries to one cluster.
-const MOST_ASKED_AT_A_TIME: usize = 32;
+const MAX_CONCURRENT_PROBES: usize = 32;
 
 /// The broker groups recorded in a cluster's status, with their addresses.
 #[derive(Debug, Default)]
@@ -37,7 +39,7 @@ pub struct Group {
 
 /// The queries for one reconcile. An entry without an address is not queried, and its result is unknown.
 #[derive(Debug, Default)]
-pub struct Questions {
+pub struct Probes {
     /// By broker.
     pub status: Vec<(String, Option<AdminPort>)>,
     /// By controller.
@@ -45,24 +47,24 @@ pub struct Questions {
     /// Health ports by pod, while a new revision of the Secret `<cluster>-access` is propagating.
     pub mounted: Vec<(String, Option<SocketAddr>)>,
     /// By index of each draining group.
-    pub drains: Vec<(u32, Option<Draining>)>,
+    pub drains: Vec<(u32, Option<DrainTarget>)>,
     /// By index of each joining (newly added) broker group.
-    pub copies: Vec<(u32, Option<Copying>)>,
+    pub copies: Vec<(u32, Option<MetadataCopy>)>,
 }
 
 /// The responses of members and name servers.
 #[derive(Debug, Default)]
-pub struct Answers {
+pub struct ProbeResults {
     /// By broker.
-    pub members: BTreeMap<String, Answer<MemberFacts>>,
+    pub members: BTreeMap<String, Observation<ObservedBroker>>,
     /// By controller.
-    pub controllers: BTreeMap<String, Answer<ControllerFacts>>,
+    pub controllers: BTreeMap<String, Observation<ObservedController>>,
     /// The loaded revision of the Secret `<cluster>-access`, by pod.
-    pub mounted: BTreeMap<String, Answer<i64>>,
+    pub mounted: BTreeMap<String, Observation<i64>>,
     /// By index of each draining broker group.
-    pub drains: BTreeMap<u32, Answer<DrainFacts>>,
+    pub drains: BTreeMap<u32, Observation<ObservedDrain>>,
     /// The number of topics, consumer groups and users that each joining broker group still lacks.
-    pub copies: BTreeMap<u32, Answer<u32>>,
+    pub copies: BTreeMap<u32, Observation<u32>>,
 }
 
 impl Groups {
@@ -71,7 +73,7 @@ impl Groups {
     pub fn of<'a>(
         cluster: String,
         recorded: &[GroupStatus],
-        master: impl Fn(u32) -> Option<(&'a PodFacts, Option<SocketAddr>)>,
+        master: impl Fn(u32) -> Option<(&'a ObservedPod, Option<SocketAddr>)>,
         name_servers: impl Iterator<Item = SocketAddr>,
     ) -> Groups {
         let group = |status: &GroupStatus| {
@@ -95,15 +97,15 @@ impl Groups {
     }
 
     /// Returns the copy from the groups `from` to the group `to`, or `None` if one of their masters has no address.
-    pub fn copying(&self, from: &[u32], to: u32) -> Option<Copying> {
+    pub fn copying(&self, from: &[u32], to: u32) -> Option<MetadataCopy> {
         let master = |index| self.groups.iter().find(|group| group.index == index)?.master.clone();
         let from = from.iter().map(|index| master(*index)).collect::<Option<_>>()?;
-        Some(Copying { from, to: master(to)?, only_users: self.only_users, caller: self.caller.clone() })
+        Some(MetadataCopy { from, to: master(to)?, only_users: self.only_users, caller: self.caller.clone() })
     }
 
     /// Returns the copy that initializes a joining group from all active groups. A group whose master is down is
     /// skipped: clients still find its topics there, and the new capacity may be urgently needed.
-    fn copying_to(&self, to: u32) -> Option<Copying> {
+    fn copying_to(&self, to: u32) -> Option<MetadataCopy> {
         let active =
             self.groups.iter().filter(|group| group.state == GroupState::Active && group.master_is_ready);
         let from: Vec<u32> = active.map(|group| group.index).collect();
@@ -152,22 +154,22 @@ impl Questions {
 
     /// Queries the members' status first and their remaining messages second, so that the count is final if the status
     /// reported the group as read-only. Each query has its own timeout. Safe to cancel.
-    pub async fn ask(&self, members: &dyn Members) -> Answers {
-        let status = asked(&self.status, |at| members.status(at));
-        let status = futures::stream::iter(status).buffer_unordered(MOST_ASKED_AT_A_TIME).collect();
+    pub async fn run(&self, members: &dyn Members) -> ProbeResults {
+        let status = query_each(&self.status, |at| members.status(at));
+        let status = futures::stream::iter(status).buffer_unordered(MAX_CONCURRENT_PROBES).collect();
         // Query controllers after brokers, so that a broker is in a later epoch only if the controllers have lost
         // state.
         let status = async {
-            (status.await, join_all(asked(&self.controllers, |at| members.controller(at, None))).await)
+            (status.await, join_all(query_each(&self.controllers, |at| members.controller(at, None))).await)
         };
-        let mounted = asked(&self.mounted, |at| members.mounted(*at));
-        let mounted = futures::stream::iter(mounted).buffer_unordered(MOST_ASKED_AT_A_TIME).collect();
+        let mounted = query_each(&self.mounted, |at| members.secret_revision(*at));
+        let mounted = futures::stream::iter(mounted).buffer_unordered(MAX_CONCURRENT_PROBES).collect();
         let ((status, controllers), mounted) = join(status, mounted).await;
         // Run these concurrently, because an unreachable member takes its full timeout.
-        let drains = join_all(asked(&self.drains, |draining| members.drain(draining)));
-        let copies = join_all(asked(&self.copies, |copying| members.copies(copying)));
+        let drains = join_all(query_each(&self.drains, |draining| members.drain(draining)));
+        let copies = join_all(query_each(&self.copies, |copying| members.count_missing_metadata(copying)));
         let (drains, copies) = join(drains, copies).await;
-        Answers {
+        ProbeResults {
             members: status,
             mounted,
             controllers: controllers.into_iter().collect(),
@@ -177,13 +179,13 @@ impl Questions {
     }
 }
 
-fn asked<'a, K: Clone + Send, Q, T: 'a>(
-    questions: &'a [(K, Option<Q>)],
-    ask: impl Fn(&Q) -> BoxFuture<'a, Answer<T>>,
-) -> impl Iterator<Item = impl Future<Output = (K, Answer<T>)>> {
-    questions.iter().map(move |(of, question)| {
-        let answer = OptionFuture::from(question.as_ref().map(&ask));
-        async move { (of.clone(), answer.await.unwrap_or_default()) }
+fn query_each<'a, K: Clone + Send, Q, T: 'a>(
+    probes: &'a [(K, Option<Q>)],
+    query: impl Fn(&Q) -> BoxFuture<'a, Observation<T>>,
+) -> impl Iterator<Item = impl Future<Output = (K, Observation<T>)>> {
+    probes.iter().map(move |(of, probe)| {
+        let response = OptionFuture::from(probe.as_ref().map(&query));
+        async move { (of.clone(), response.await.unwrap_or_default()) }
     })
 }
 
@@ -192,67 +194,83 @@ mod tests {
     use std::sync::Mutex;
 
     use futures::FutureExt;
-    use planner::facts::OnlyHere;
+    use planner::observed::ExclusiveMetadata;
 
     use super::*;
-    use crate::{Master, TellError, Token};
+    use crate::{Master, Token, UpdateError};
 
     /// Members that yield once per query, and log when each query starts and ends.
     #[derive(Default)]
     struct Slow(Mutex<Vec<&'static str>>);
 
     impl Slow {
-        fn say<T>(&self, begin: &'static str, end: &'static str) -> BoxFuture<'_, Answer<T>> {
+        fn respond<T>(&self, begin: &'static str, end: &'static str) -> BoxFuture<'_, Observation<T>> {
             async move {
                 self.0.lock().unwrap().push(begin);
                 tokio::task::yield_now().await;
                 self.0.lock().unwrap().push(end);
-                Answer::Unknown
+                Observation::Unknown
             }
             .boxed()
         }
     }
 
     impl Members for Slow {
-        fn status(&self, _: &AdminPort) -> BoxFuture<'_, Answer<MemberFacts>> {
-            self.say("status?", "status")
+        fn status(&self, _: &AdminPort) -> BoxFuture<'_, Observation<ObservedBroker>> {
+            self.respond("status?", "status")
         }
 
-        fn mounted(&self, _: SocketAddr) -> BoxFuture<'_, Answer<i64>> {
+        fn secret_revision(&self, _: SocketAddr) -> BoxFuture<'_, Observation<i64>> {
             unreachable!()
         }
 
-        fn controller(&self, _: &AdminPort, _: Option<u64>) -> BoxFuture<'_, Answer<ControllerFacts>> {
+        fn controller(
+            &self,
+            _: &AdminPort,
+            _: Option<u64>,
+        ) -> BoxFuture<'_, Observation<ObservedController>> {
             unreachable!()
         }
 
-        fn order(&self, _: &AdminPort, _: &planner::step::Order) -> BoxFuture<'_, Result<(), TellError>> {
+        fn order(
+            &self,
+            _: &AdminPort,
+            _: &planner::step::ControllerCommand,
+        ) -> BoxFuture<'_, Result<(), UpdateError>> {
             unreachable!()
         }
 
-        fn drain(&self, _: &Draining) -> BoxFuture<'_, Answer<DrainFacts>> {
-            self.say("drain?", "drain")
+        fn drain(&self, _: &DrainTarget) -> BoxFuture<'_, Observation<ObservedDrain>> {
+            self.respond("drain?", "drain")
         }
 
-        fn copies(&self, _: &Copying) -> BoxFuture<'_, Answer<u32>> {
-            self.say("copies?", "copies")
+        fn count_missing_metadata(&self, _: &MetadataCopy) -> BoxFuture<'_, Observation<u32>> {
+            self.respond("copies?", "copies")
         }
 
-        fn push(&self, _: &AdminPort, _: &BTreeMap<String, String>) -> BoxFuture<'_, Result<(), TellError>> {
+        fn push(
+            &self,
+            _: &AdminPort,
+            _: &BTreeMap<String, String>,
+        ) -> BoxFuture<'_, Result<(), UpdateError>> {
             unreachable!()
         }
 
-        fn copy_metadata(&self, _: &Copying) -> BoxFuture<'_, Result<u32, TellError>> {
+        fn copy_metadata(&self, _: &MetadataCopy) -> BoxFuture<'_, Result<u32, UpdateError>> {
             unreachable!()
         }
 
-        fn hand_over(&self, _: &Draining, _: &OnlyHere) -> BoxFuture<'_, Result<u32, TellError>> {
+        fn copy_exclusive_metadata(
+            &self,
+            _: &DrainTarget,
+            _: &ExclusiveMetadata,
+        ) -> BoxFuture<'_, Result<u32, UpdateError>> {
             unreachable!()
         }
     }
 
     #[test]
-    fn a_group_that_joins_gets_what_all_have_that_take_messages_and_run() {
+    fn joining_group_copies_from_active_groups_with_a_ready_master() {
         use GroupState::{Active, Draining, Joining};
         let group = |index: u32, state: GroupState, ready: bool| {
             let master = Master { name: format!("g{index}"), address: String::new() };
@@ -260,10 +278,11 @@ mod tests {
         };
         let of = |groups: Vec<Group>| {
             let groups = Groups { groups, ..Groups::default() };
-            let questions = Questions::of(Vec::new(), &groups);
-            let of =
-                |copying: Copying| copying.from.into_iter().map(|master| master.name).collect::<Vec<_>>();
-            questions.copies.into_iter().map(|(to, copying)| (to, copying.map(of))).collect::<Vec<_>>()
+            let probes = Probes::of(Vec::new(), &groups);
+            let of = |copying: MetadataCopy| {
+                copying.from.into_iter().map(|master| master.name).collect::<Vec<_>>()
+            };
+            probes.copies.into_iter().map(|(to, copying)| (to, copying.map(of))).collect::<Vec<_>>()
         };
         let names = |names: &[&str]| Some(names.iter().map(|name| (*name).to_owned()).collect());
         let groups = [
@@ -279,19 +298,19 @@ mod tests {
 
     /// Otherwise a message could arrive after the count but before the group reports that it is read-only.
     #[tokio::test]
-    async fn what_a_group_holds_is_looked_for_after_it_said_whether_it_takes_messages() {
+    async fn remaining_messages_are_queried_after_the_status() {
         let master = Master { name: "g".to_owned(), address: String::new() };
-        let copying = Copying {
+        let copying = MetadataCopy {
             from: vec![master.clone()],
             to: master.clone(),
             only_users: false,
             caller: Caller::default(),
         };
-        let draining = Draining {
+        let draining = DrainTarget {
             cluster: String::new(),
             master,
             other_masters: vec![],
-            heirs: vec![],
+            successors: vec![],
             name_servers: vec![],
             caller: Caller::default(),
         };
@@ -300,7 +319,7 @@ mod tests {
             token: Token(String::new()),
             caller: Caller::default(),
         };
-        let questions = Questions {
+        let probes = Probes {
             controllers: Vec::new(),
             mounted: Vec::new(),
             status: vec![("g-0".to_owned(), Some(port)), ("nowhere".to_owned(), None)],
@@ -308,12 +327,12 @@ mod tests {
             copies: vec![(2, Some(copying.clone())), (3, Some(copying)), (4, None)],
         };
         let members = Slow::default();
-        let answers = questions.ask(&members).await;
-        let said = ["drain?", "copies?", "copies?", "drain", "copies", "copies"];
-        assert_eq!(*members.0.lock().unwrap(), [&["status?", "status"], &said[..]].concat());
-        assert_eq!(answers.members["nowhere"], Answer::Unknown);
+        let responses = probes.run(&members).await;
+        let expected = ["drain?", "copies?", "copies?", "drain", "copies", "copies"];
+        assert_eq!(*members.0.lock().unwrap(), [&["status?", "status"], &expected[..]].concat());
+        assert_eq!(responses.members["nowhere"], Observation::Unknown);
         assert_eq!(
-            answers.drains.keys().chain(answers.copies.keys()).collect::<Vec<_>>(),
+            responses.drains.keys().chain(responses.copies.keys()).collect::<Vec<_>>(),
             [&0, &1, &2, &3, &4]
         );
     }

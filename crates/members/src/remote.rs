@@ -10,8 +10,10 @@ use client::Connections;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use planner::facts::{Answer, ControllerFacts, DrainFacts, IdleGroup, MemberFacts, OnlyHere};
-use planner::step::Order;
+use planner::observed::{
+    ExclusiveMetadata, IdleGroup, Observation, ObservedBroker, ObservedController, ObservedDrain,
+};
+use planner::step::ControllerCommand;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 use tracing::debug;
@@ -24,35 +26,35 @@ use crate::look::{self, Led, LookError, Seen};
 use crate::{AdminPort, Caller, Copying, Draining, Members, TellError};
 
 /// The timeout of a drain check or a metadata comparison, including the wait for a permit.
-const LOOK_TIMEOUT: Duration = Duration::from_secs(30);
+const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
 /// The timeout for creating topics and groups. The next reconcile creates the rest.
 const COPY_TIMEOUT: Duration = Duration::from_secs(60);
 /// The maximum number of concurrent calls to admin ports.
-const CALLS_AT_ONCE: usize = 128;
+const MAX_CONCURRENT_CALLS: usize = 128;
 /// The maximum number of concurrent long polls. Each cluster with controllers has one.
-const HELD_AT_ONCE: usize = 512;
+const MAX_LONG_POLLS: usize = 512;
 /// The maximum number of concurrent drain checks, comparisons and copies.
-const LOOKS_AT_ONCE: usize = 4;
+const MAX_CONCURRENT_CHECKS: usize = 4;
 /// How many times a broker that seems empty is checked, until its commit log is unchanged during a check.
-const LOOKS_FOR_REST: usize = 3;
+const MAX_EMPTY_CHECKS: usize = 3;
 
 /// A client for the members of real clusters. Clones share the concurrency limits and the idle times.
 #[derive(Clone)]
-pub struct Real {
+pub struct RemoteMembers {
     ports: AdminPorts,
     /// A separate limit, so that long polls do not block other calls.
-    held: AdminPorts,
-    looks: Arc<Semaphore>,
+    long_polls: AdminPorts,
+    checks: Arc<Semaphore>,
     idle: Arc<Mutex<IdleTimes>>,
 }
 
-impl Real {
+impl RemoteMembers {
     /// Creates a client. One per process is enough.
     pub fn new() -> Self {
         Self {
-            ports: AdminPorts::new(CALLS_AT_ONCE),
-            held: AdminPorts::new(HELD_AT_ONCE),
-            looks: Arc::new(Semaphore::new(LOOKS_AT_ONCE)),
+            ports: AdminPorts::new(MAX_CONCURRENT_CALLS),
+            long_polls: AdminPorts::new(MAX_LONG_POLLS),
+            checks: Arc::new(Semaphore::new(MAX_CONCURRENT_CHECKS)),
             idle: Arc::default(),
         }
     }
@@ -62,77 +64,77 @@ impl Real {
     async fn bounded<T>(
         &self,
         caller: &Caller,
-        time: Duration,
+        time_limit: Duration,
         work: impl AsyncFnOnce(Connections) -> T,
     ) -> Result<T, String> {
         let turn = async {
             let _turn = self.looks.acquire().await.map_err(|error| error.to_string())?;
             Ok(work(Connections::new(caller.options())).await)
         };
-        timeout(time, turn).await.map_err(|_| format!("not done within {}s", time.as_secs()))?
+        timeout(time_limit, task).await.map_err(|_| format!("not done within {}s", time_limit.as_secs()))?
     }
 
-    async fn drain_facts(&self, draining: Draining) -> Answer<DrainFacts> {
-        let looked = self.bounded(&draining.caller, LOOK_TIMEOUT, async |connections| {
-            let held = at_rest(|| look::look(&connections, &draining));
-            let held = held.await.map_err(|error| error.to_string())?;
-            let only_here = copying::only_here(&connections, &draining).await;
-            let only_here = only_here.map_err(|error| error.to_string())?;
-            let led = look::led(&connections, &draining).await;
-            Ok::<_, String>((held, led, only_here))
+    async fn observe_drain(&self, draining: DrainTarget) -> Observation<ObservedDrain> {
+        let checked = self.bounded(&draining.caller, CHECK_TIMEOUT, async |connections| {
+            let outstanding = stable_count(|| drain::inspect(&connections, &draining));
+            let outstanding = outstanding.await.map_err(|error| error.to_string())?;
+            let exclusive = copying::exclusive_metadata(&connections, &draining).await;
+            let exclusive = exclusive.map_err(|error| error.to_string())?;
+            let routes = drain::producer_routes(&connections, &draining).await;
+            Ok::<_, String>((outstanding, routes, exclusive))
         });
         let (group, cluster) = (&draining.master.name, &draining.cluster);
-        let (held, led, only_here) = match looked.await.flatten() {
-            Ok(looked) => looked,
+        let (outstanding, routes, exclusive) = match checked.await.flatten() {
+            Ok(checked) => checked,
             Err(why) => {
-                debug!(cluster, group, "not known what it holds: {why}");
-                return Answer::Unknown;
+                debug!(cluster, group, "cannot count the remaining messages: {why}");
+                return Observation::Unknown;
             }
         };
-        let led = led.unwrap_or_else(|why| {
-            debug!(cluster, group, "not known where producers are led: {why}");
+        let routes = routes.unwrap_or_else(|why| {
+            debug!(cluster, group, "cannot read the routes: {why}");
             // An unreachable name server may still route producers to the group.
-            Led { by_routes: true, ..Led::default() }
+            ProducerRoutes { writable: true, ..ProducerRoutes::default() }
         });
-        let times = self.idle.lock().note((cluster, group), &held.idle, Instant::now());
-        let idle = held.idle.into_iter().map(|(name, idle)| {
-            let idle_for = times.get(&name).copied().map_or(Answer::Unknown, Answer::Known);
+        let times = self.idle.lock().record((cluster, group), &outstanding.idle, Instant::now());
+        let idle = outstanding.idle.into_iter().map(|(name, idle)| {
+            let idle_for = times.get(&name).copied().map_or(Observation::Unknown, Observation::Known);
             IdleGroup { name, remaining: idle.remaining, idle_for }
         });
-        Answer::Known(DrainFacts {
-            routes_are_read_only: !led.by_routes,
-            remaining: held.remaining,
+        Observation::Known(ObservedDrain {
+            routes_are_read_only: !routes.writable,
+            remaining: outstanding.remaining,
             idle: idle.collect(),
-            unread_ordered: held.unread_ordered,
-            order_configured: led.by_order.into_iter().collect(),
-            only_here: OnlyHere {
-                topics: only_here.topics.into_iter().map(|topic| topic.topic_name).collect(),
-                groups: only_here.groups.into_iter().map(|group| group.group_name).collect(),
+            unread_ordered: outstanding.unread_ordered,
+            order_configured: routes.order_configured.into_iter().collect(),
+            exclusive: ExclusiveMetadata {
+                topics: exclusive.topics.into_iter().map(|topic| topic.topic_name).collect(),
+                groups: exclusive.groups.into_iter().map(|group| group.group_name).collect(),
             },
-            top_lags: held.top_lags,
+            top_lags: outstanding.top_lags,
         })
     }
 }
 
-impl Default for Real {
+impl Default for RemoteMembers {
     fn default() -> Self {
         Self::new()
     }
 }
 
 /// Counts the outstanding messages. A count of zero is accepted only if the commit log did not grow during the check.
-async fn at_rest<F>(mut look: impl FnMut() -> F) -> Result<Held, LookError>
+async fn stable_count<F>(mut inspect: impl FnMut() -> F) -> Result<Outstanding, QueryError>
 where
-    F: Future<Output = Result<Seen, LookError>>,
+    F: Future<Output = Result<Inspection, QueryError>>,
 {
-    for _ in 0..LOOKS_FOR_REST {
-        let seen = look().await?;
-        let held = held(&seen.found);
-        if held.remaining > 0 || !seen.moved {
-            return Ok(held);
+    for _ in 0..MAX_EMPTY_CHECKS {
+        let inspection = inspect().await?;
+        let counts = outstanding(&inspection.snapshot);
+        if counts.remaining > 0 || !inspection.log_grew {
+            return Ok(counts);
         }
     }
-    Err(LookError::Restless { looks: LOOKS_FOR_REST })
+    Err(QueryError::LogKeptGrowing { checks: MAX_EMPTY_CHECKS })
 }
 
 impl Members for Real {
@@ -141,49 +143,53 @@ impl Members for Real {
         self.ports.status(at).boxed()
     }
 
-    fn mounted(&self, at: SocketAddr) -> BoxFuture<'_, Answer<i64>> {
-        self.ports.mounted(at).boxed()
+    fn secret_revision(&self, at: SocketAddr) -> BoxFuture<'_, Observation<i64>> {
+        self.ports.secret_revision(at).boxed()
     }
 
-    fn controller(&self, at: &AdminPort, after: Option<u64>) -> BoxFuture<'_, Answer<ControllerFacts>> {
-        let ports = if after.is_some() { &self.held } else { &self.ports };
+    fn controller(
+        &self,
+        at: &AdminPort,
+        after: Option<u64>,
+    ) -> BoxFuture<'_, Observation<ObservedController>> {
+        let ports = if after.is_some() { &self.long_polls } else { &self.ports };
         ports.controller(at.clone(), after).boxed()
     }
 
-    fn order(&self, at: &AdminPort, order: &Order) -> BoxFuture<'_, Result<(), TellError>> {
-        self.ports.order(at.clone(), order.clone()).boxed()
+    fn order(&self, at: &AdminPort, command: &ControllerCommand) -> BoxFuture<'_, Result<(), UpdateError>> {
+        self.ports.order(at.clone(), command.clone()).boxed()
     }
 
     fn push(
         &self,
         at: &AdminPort,
         properties: &BTreeMap<String, String>,
-    ) -> BoxFuture<'_, Result<(), TellError>> {
+    ) -> BoxFuture<'_, Result<(), UpdateError>> {
         self.ports.push(at.clone(), planner::properties::text(properties)).boxed()
     }
 
-    fn drain(&self, draining: &Draining) -> BoxFuture<'_, Answer<DrainFacts>> {
-        self.drain_facts(draining.clone()).boxed()
+    fn drain(&self, draining: &DrainTarget) -> BoxFuture<'_, Observation<ObservedDrain>> {
+        self.observe_drain(draining.clone()).boxed()
     }
 
-    fn copies(&self, copying: &Copying) -> BoxFuture<'_, Answer<u32>> {
+    fn count_missing_metadata(&self, copying: &MetadataCopy) -> BoxFuture<'_, Observation<u32>> {
         let copying = copying.clone();
         async move {
-            let compared = self.bounded(&copying.caller, LOOK_TIMEOUT, async |connections| {
-                copying::lacking(&connections, &copying).await.map_err(|error| error.to_string())
+            let compared = self.bounded(&copying.caller, CHECK_TIMEOUT, async |connections| {
+                copying::missing(&connections, &copying).await.map_err(|error| error.to_string())
             });
             match compared.await.flatten() {
-                Ok(lacking) => Answer::Known(lacking.count()),
+                Ok(missing) => Observation::Known(missing.count()),
                 Err(why) => {
-                    debug!(to = copying.to.name, "not known what it lacks: {why}");
-                    Answer::Unknown
+                    debug!(to = copying.to.name, "cannot compare metadata: {why}");
+                    Observation::Unknown
                 }
             }
         }
         .boxed()
     }
 
-    fn copy_metadata(&self, copying: &Copying) -> BoxFuture<'_, Result<u32, TellError>> {
+    fn copy_metadata(&self, copying: &MetadataCopy) -> BoxFuture<'_, Result<u32, UpdateError>> {
         let copying = copying.clone();
         async move {
             let from = copying.from.iter().map(|master| master.name.as_str()).collect::<Vec<_>>().join(", ");
@@ -191,37 +197,44 @@ impl Members for Real {
             let copied = self.bounded(&copying.caller, COPY_TIMEOUT, async |connections| {
                 copying::copy(&connections, &copying).await
             });
-            told(what, copied.await)
+            update_result(what, copied.await)
         }
         .boxed()
     }
 
-    fn hand_over(&self, draining: &Draining, what: &OnlyHere) -> BoxFuture<'_, Result<u32, TellError>> {
+    fn copy_exclusive_metadata(
+        &self,
+        draining: &DrainTarget,
+        what: &ExclusiveMetadata,
+    ) -> BoxFuture<'_, Result<u32, UpdateError>> {
         let (draining, what) = (draining.clone(), what.clone());
         async move {
-            let made = self.bounded(&draining.caller, COPY_TIMEOUT, async |connections| {
-                Ok(copying::hand_over(&connections, &draining, &what).await?)
+            let copied = self.bounded(&draining.caller, COPY_TIMEOUT, async |connections| {
+                Ok(copying::copy_exclusive_metadata(&connections, &draining, &what).await?)
             });
-            told(format!("make what only {} has on other groups", draining.master.name), made.await)
+            update_result(
+                format!("copy the metadata that only {} has to other groups", draining.master.name),
+                copied.await,
+            )
         }
         .boxed()
     }
 }
 
-fn told(what: String, done: Result<Result<u32, CopyError>, String>) -> Result<u32, TellError> {
+fn update_result(what: String, done: Result<Result<u32, CopyError>, String>) -> Result<u32, UpdateError> {
     match done {
         Ok(Ok(count)) => Ok(count),
-        Ok(Err(error)) if is_refusal(&error) => Err(TellError::Refused { what, why: error.to_string() }),
-        Ok(Err(error)) => Err(TellError::NoAnswer { what, why: error.to_string() }),
-        Err(why) => Err(TellError::NoAnswer { what, why }),
+        Ok(Err(error)) if is_rejection(&error) => Err(UpdateError::Rejected { what, why: error.to_string() }),
+        Ok(Err(error)) => Err(UpdateError::NoResponse { what, why: error.to_string() }),
+        Err(why) => Err(UpdateError::NoResponse { what, why }),
     }
 }
 
-fn is_refusal(error: &CopyError) -> bool {
+fn is_rejection(error: &CopyError) -> bool {
     match error {
-        CopyError::Look(LookError::Request(error)) => error.refusal().is_some(),
-        CopyError::Look(_) => false,
-        CopyError::NotTaken(_) => true,
+        CopyError::Query(QueryError::Request(error)) => error.response_code().is_some(),
+        CopyError::Query(_) => false,
+        CopyError::NotApplied(_) => true,
     }
 }
 
@@ -231,32 +244,32 @@ mod tests {
     use crate::held::{Bounds, Found, Topic};
 
     /// Uses delayed messages, which count regardless of consumers.
-    fn seen(delayed: i64, moved: bool) -> Seen {
+    fn inspection(delayed: i64, log_grew: bool) -> Inspection {
         let queues = [(0, Bounds { min: 0, max: delayed })].into();
         let topic = Topic { ordered: false, queues };
         let topics = [("SCHEDULE_TOPIC_XXXX".to_owned(), topic)].into();
-        Seen { found: Found { topics, ..Found::default() }, moved }
+        Inspection { snapshot: Snapshot { topics, ..Snapshot::default() }, log_grew }
     }
 
     #[tokio::test]
-    async fn a_broker_is_empty_only_when_nothing_moved_while_it_was_looked_at() {
+    async fn broker_is_empty_only_if_its_log_did_not_grow_during_the_check() {
         type Case = (&'static str, &'static [(i64, bool)], Option<u64>, usize);
         let cases: [Case; 5] = [
-            ("it is empty and at rest", &[(0, false)], Some(0), 1),
-            ("it holds something, moved or not", &[(3, true)], Some(3), 1),
+            ("empty and stable", &[(0, false)], Some(0), 1),
+            ("not empty, stable or not", &[(3, true)], Some(3), 1),
             ("it seemed empty, and then was not", &[(0, true), (2, true)], Some(2), 2),
-            ("it came to rest", &[(0, true), (0, true), (0, false)], Some(0), 3),
-            ("it did not", &[(0, true), (0, true), (0, true), (0, false)], None, 3),
+            ("stable on the last check", &[(0, true), (0, true), (0, false)], Some(0), 3),
+            ("never stable", &[(0, true), (0, true), (0, true), (0, false)], None, 3),
         ];
-        for (name, looks, expected, asked) in cases {
+        for (name, checks, expected, expected_checks) in cases {
             let mut count = 0;
-            let held = at_rest(|| {
+            let counts = stable_count(|| {
                 count += 1;
-                let (delayed, moved) = looks[count - 1];
-                std::future::ready(Ok(seen(delayed, moved)))
+                let (delayed, log_grew) = checks[count - 1];
+                std::future::ready(Ok(inspection(delayed, log_grew)))
             });
-            let remaining = held.await.ok().map(|held| held.remaining);
-            assert_eq!((remaining, count), (expected, asked), "{name}");
+            let remaining = counts.await.ok().map(|counts| counts.remaining);
+            assert_eq!((remaining, count), (expected, expected_checks), "{name}");
         }
     }
 }

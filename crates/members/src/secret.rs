@@ -7,11 +7,11 @@ use std::{fmt, fs, io};
 
 use client::tls::{Authorities, Identity};
 use planner::access::{INNER_USER, SERVER, decode, text};
-use planner::facts::{CertificateFacts, SecretFacts};
+use planner::observed::{ObservedCertificate, ObservedSecret};
 use serde_json::Value;
 
 /// Kubernetes' size limit for a whole Secret.
-const LARGEST_FILE: u64 = 1 << 20;
+const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// The text entries of a Secret.
 #[derive(Clone, PartialEq, Eq, Default)]
@@ -31,7 +31,7 @@ impl Secret {
 
     /// Reads a Kubernetes object. The version is its `resourceVersion` and not a hash, because it ends up in an
     /// annotation and must not reveal the content.
-    pub fn of_json(json: &Value) -> Secret {
+    pub fn from_json(json: &Value) -> Secret {
         let keys = json["data"].as_object().into_iter().flat_map(|data| data.keys());
         Secret {
             version: json["metadata"]["resourceVersion"].as_str().unwrap_or_default().to_owned(),
@@ -43,11 +43,11 @@ impl Secret {
     ///
     /// # Errors
     /// The directory, or a file in it, cannot be read.
-    pub fn read_folder(folder: &Path) -> io::Result<Secret> {
+    pub fn read_dir(dir: &Path) -> io::Result<Secret> {
         let mut data = BTreeMap::new();
-        for entry in fs::read_dir(folder)? {
+        for entry in fs::read_dir(dir)? {
             let entry = entry?;
-            if !fs::metadata(entry.path()).is_ok_and(|file| file.is_file() && file.len() <= LARGEST_FILE) {
+            if !fs::metadata(entry.path()).is_ok_and(|file| file.is_file() && file.len() <= MAX_FILE_BYTES) {
                 continue;
             }
             let name = entry.file_name().to_string_lossy().into_owned();
@@ -61,8 +61,8 @@ impl Secret {
     }
 
     /// Returns whether the Secret holds a usable certificate and a usable user.
-    pub fn facts(&self) -> SecretFacts {
-        SecretFacts {
+    pub fn facts(&self) -> ObservedSecret {
+        ObservedSecret {
             version: self.version.clone(),
             certificate: self.certificate(),
             user: self.user().map(drop),
@@ -77,8 +77,8 @@ impl Secret {
     /// Returns `username` and `password` as a line of a credentials file.
     pub(crate) fn user(&self) -> Result<String, String> {
         let (name, password) = (self.get("username")?.trim(), self.get("password")?.trim());
-        let is_odd = |letter: char| letter == ':' || letter.is_whitespace() || letter.is_control();
-        if name.is_empty() || name == INNER_USER || name.starts_with('#') || name.contains(is_odd) {
+        let is_forbidden = |letter: char| letter == ':' || letter.is_whitespace() || letter.is_control();
+        if name.is_empty() || name == INNER_USER || name.starts_with('#') || name.contains(is_forbidden) {
             return Err(format!(
                 "username must be one word without a colon or a leading #, and not {INNER_USER}"
             ));
@@ -90,7 +90,7 @@ impl Secret {
     }
 
     /// Parses the certificate as members do, so that no member is given one that would prevent it from starting.
-    fn certificate(&self) -> Result<CertificateFacts, String> {
+    fn certificate(&self) -> Result<ObservedCertificate, String> {
         let (chain, key) = (self.get(SERVER.certificate)?, self.get(SERVER.key)?);
         let identity =
             Identity::from_pem(chain.as_bytes(), key.as_bytes()).map_err(|error| error.to_string())?;
@@ -102,7 +102,7 @@ impl Secret {
             }
         }
         let (since, until) = identity.validity.into_inner();
-        Ok(CertificateFacts { since, until, has_authority: authorities.is_some() })
+        Ok(ObservedCertificate { since, until, has_authority: authorities.is_some() })
     }
 }
 

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use planner::documents::{Group, Password, Rights, Rule, Topic, User};
+use planner::documents::{Acl, Group, Password, Rule, Topic, User};
 use protocol::bodies::acl::{self, AclInfo, EntryInfo, PolicyInfo, UserInfo};
 use protocol::bodies::subscription_group::{GroupRetryPolicyType, SubscriptionGroupConfig};
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::signature::Secret;
 
-use crate::look::MESSAGE_TYPE;
+use crate::drain::MESSAGE_TYPE;
 
 pub(super) fn topic(config: &TopicConfig) -> Topic {
     Topic {
@@ -21,14 +21,14 @@ pub(super) fn topic(config: &TopicConfig) -> Topic {
 }
 
 /// Builds the request for a topic. Its attributes are a patch: those that it does not name are unchanged.
-pub(super) fn topic_config(name: &str, topic: &Topic, found: Option<&TopicConfig>) -> TopicConfig {
-    let found = found.cloned().unwrap_or_default();
+pub(super) fn topic_config(name: &str, topic: &Topic, existing: Option<&TopicConfig>) -> TopicConfig {
+    let existing = existing.cloned().unwrap_or_default();
     let bit = |is_set: bool, bit: i32| if is_set { bit } else { 0 };
     TopicConfig {
         topic_name: name.to_owned(),
         read_queue_nums: topic.read_queues,
         write_queue_nums: topic.write_queues,
-        perm: (found.perm & !(perm::READ | perm::WRITE))
+        perm: (existing.perm & !(perm::READ | perm::WRITE))
             | bit(topic.readable, perm::READ)
             | bit(topic.writable, perm::WRITE),
         attributes: topic
@@ -36,7 +36,7 @@ pub(super) fn topic_config(name: &str, topic: &Topic, found: Option<&TopicConfig
             .iter()
             .map(|kind| (format!("+{MESSAGE_TYPE}"), kind.clone()))
             .collect(),
-        ..found
+        ..existing
     }
 }
 
@@ -53,7 +53,7 @@ pub(super) fn group(config: &SubscriptionGroupConfig) -> Group {
 pub(super) fn group_config(
     name: &str,
     group: &Group,
-    found: Option<&SubscriptionGroupConfig>,
+    existing: Option<&SubscriptionGroupConfig>,
 ) -> SubscriptionGroupConfig {
     let mut config = SubscriptionGroupConfig {
         group_name: name.to_owned(),
@@ -62,7 +62,7 @@ pub(super) fn group_config(
         consume_enable: group.enabled,
         retry_max_times: group.max_retries,
         attributes: BTreeMap::new(),
-        ..found.cloned().unwrap_or_default()
+        ..existing.cloned().unwrap_or_default()
     };
     config.group_retry_policy.kind =
         if group.exponential { GroupRetryPolicyType::Exponential } else { GroupRetryPolicyType::Customized };
@@ -71,10 +71,10 @@ pub(super) fn group_config(
 
 pub(super) fn user(info: &UserInfo, acl: Option<&AclInfo>) -> User {
     let text = |secret: &Option<Secret>| secret.as_ref().map(|secret| secret.expose().to_owned());
-    let mut rights = Rights::default();
+    let mut permissions = Acl::default();
     for policy in acl.iter().flat_map(|acl| &acl.policies) {
         let is_default = policy.policy_type.as_deref() == Some(acl::DEFAULT);
-        let rules = if is_default { &mut rights.default } else { &mut rights.custom };
+        let rules = if is_default { &mut permissions.default } else { &mut permissions.custom };
         for EntryInfo { resource, actions, source_ips, decision } in policy.entries.iter().cloned() {
             let (actions, sources) = (actions.into_iter().collect(), source_ips.into_iter().collect());
             rules.insert(resource, Rule { allows: decision == acl::ALLOW, actions, sources });
@@ -103,14 +103,14 @@ pub(super) fn user_info(name: &str, user: &User) -> UserInfo {
     }
 }
 
-pub(super) fn acl_info(name: &str, rights: &Rights) -> AclInfo {
+pub(super) fn acl_info(name: &str, permissions: &Acl) -> AclInfo {
     let entry = |(resource, rule): (&String, &Rule)| EntryInfo {
         resource: resource.clone(),
         actions: rule.actions.iter().cloned().collect(),
         source_ips: rule.sources.iter().cloned().collect(),
         decision: if rule.allows { acl::ALLOW } else { acl::DENY }.to_owned(),
     };
-    let policies = [(acl::CUSTOM, &rights.custom), (acl::DEFAULT, &rights.default)]
+    let policies = [(acl::CUSTOM, &permissions.custom), (acl::DEFAULT, &permissions.default)]
         .into_iter()
         .filter(|(_, rules)| !rules.is_empty())
         .map(|(kind, rules)| PolicyInfo {

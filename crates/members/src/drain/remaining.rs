@@ -33,11 +33,11 @@ use protocol::pop;
 const SYSTEM_GROUP_PREFIX: &str = "CID_RMQ_SYS_";
 const SYSTEM_TOPIC_PREFIX: &str = "rmq_sys_";
 /// The number of largest lags that are reported.
-const TOP: usize = 10;
+const TOP_LAGS: usize = 10;
 
 /// The queues and offsets of one broker, with the consumer groups of its cluster.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Found {
+pub(crate) struct Snapshot {
     /// The topics of the broker.
     pub(crate) topics: BTreeMap<String, Topic>,
     /// The broker's consumer offsets, by `topic@group` and queue id.
@@ -77,7 +77,7 @@ pub(crate) struct Connected {
 
 /// The messages that still have to be consumed on a broker.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Held {
+pub(crate) struct Outstanding {
     pub(crate) remaining: u64,
     pub(crate) idle: BTreeMap<String, Idle>,
     /// The ordered topics that contribute to `remaining`.
@@ -93,18 +93,18 @@ pub(crate) struct Idle {
     pub(crate) consumed: i64,
 }
 
-impl Found {
+impl Snapshot {
     /// Records that a group subscribes to a topic or has offsets on it.
-    pub(crate) fn note_reader(&mut self, topic: &str, group: &str) {
+    pub(crate) fn add_reader(&mut self, topic: &str, group: &str) {
         self.readers.entry(topic.to_owned()).or_default().insert(group.to_owned());
     }
 
     /// Returns the groups that are expected to read a topic.
-    fn owed<'a>(&'a self, topic: &'a str) -> BTreeSet<&'a str> {
+    fn expected_readers<'a>(&'a self, topic: &'a str) -> BTreeSet<&'a str> {
         let readers = self.readers.get(topic).into_iter().flatten().map(String::as_str);
         let own = topic.strip_prefix(names::RETRY_PREFIX);
         // A POP group has no offset on its retry topic until it has read from it.
-        let popping = pop::readings(topic)
+        let popping = pop::possible_origins(topic)
             .filter(|(group, of)| self.readers.get(*of).is_some_and(|all| all.contains(*group)));
         readers
             .chain(own)
@@ -131,13 +131,13 @@ pub(crate) fn is_retry(topic: &str) -> bool {
 /// The class of a topic, which determines how its messages are counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
-    Read,
+    Consumable,
     DeadLetters,
     Delayed,
     Timers,
     Half,
-    Unclear,
-    Notes,
+    UnknownSystem,
+    Internal,
 }
 
 pub(crate) fn kind(topic: &str) -> Kind {
@@ -146,63 +146,69 @@ pub(crate) fn kind(topic: &str) -> Kind {
         names::TIMER_TOPIC => Kind::Timers,
         names::HALF_TOPIC => Kind::Half,
         _ if topic.starts_with(names::DLQ_PREFIX) => Kind::DeadLetters,
-        _ if names::NOT_SENDABLE.contains(&topic) => Kind::Notes,
-        _ if topic.starts_with(SYSTEM_TOPIC_PREFIX) => Kind::Unclear,
-        _ => Kind::Read,
+        _ if names::NOT_SENDABLE.contains(&topic) => Kind::Internal,
+        _ if topic.starts_with(SYSTEM_TOPIC_PREFIX) => Kind::UnknownSystem,
+        _ => Kind::Consumable,
     }
 }
 
 /// Counts the outstanding messages in a snapshot.
-pub(crate) fn held(found: &Found) -> Held {
-    let mut held = Held::default();
+pub(crate) fn outstanding(snapshot: &Snapshot) -> Outstanding {
+    let mut outstanding = Outstanding::default();
     let mut lags: Vec<(u64, String)> = Vec::new();
-    for (name, topic) in &found.topics {
-        let before = held.remaining;
+    for (name, topic) in &snapshot.topics {
+        let before = outstanding.remaining;
         let own = match kind(name) {
-            Kind::Delayed => lag(topic, |queue| found.delay_offsets.get(&(queue + 1)).copied()),
-            Kind::Timers => found.pending_timers,
-            Kind::Half => lag(topic, |queue| found.offsets(name, HALF_READER)?.get(&queue).copied()),
-            Kind::Unclear => lag(topic, |_| None),
-            Kind::Notes => 0,
-            Kind::Read | Kind::DeadLetters => {
-                count_readers(found, name, topic, &mut held, &mut lags);
+            Kind::Delayed => lag(topic, |queue| snapshot.delay_offsets.get(&(queue + 1)).copied()),
+            Kind::Timers => snapshot.pending_timers,
+            Kind::Half => lag(topic, |queue| snapshot.offsets(name, HALF_READER)?.get(&queue).copied()),
+            Kind::UnknownSystem => lag(topic, |_| None),
+            Kind::Internal => 0,
+            Kind::Consumable | Kind::DeadLetters => {
+                count_readers(snapshot, name, topic, &mut outstanding, &mut lags);
                 0
             }
         };
         if own > 0 {
-            held.remaining = held.remaining.saturating_add(own);
+            outstanding.remaining = outstanding.remaining.saturating_add(own);
             lags.push((own, format!("{name}: {own}")));
         }
-        if topic.ordered && held.remaining > before {
-            held.unread_ordered.push(name.clone());
+        if topic.ordered && outstanding.remaining > before {
+            outstanding.unread_ordered.push(name.clone());
         }
     }
     lags.sort_by(|a, b| b.0.cmp(&a.0).then_with(|| a.1.cmp(&b.1)));
-    held.top_lags = lags.into_iter().take(TOP).map(|(_, text)| text).collect();
-    held
+    outstanding.top_lags = lags.into_iter().take(TOP_LAGS).map(|(_, text)| text).collect();
+    outstanding
 }
 
-fn count_readers(found: &Found, name: &str, topic: &Topic, held: &mut Held, lags: &mut Vec<(u64, String)>) {
-    for group in found.owed(name) {
-        let offsets = found.offsets(name, group);
-        let lite = found.unread_lite.get(&format!("{name}@{group}")).copied();
+fn count_readers(
+    snapshot: &Snapshot,
+    name: &str,
+    topic: &Topic,
+    outstanding: &mut Outstanding,
+    lags: &mut Vec<(u64, String)>,
+) {
+    for group in snapshot.expected_readers(name) {
+        let offsets = snapshot.offsets(name, group);
+        let lite = snapshot.unread_lite.get(&format!("{name}@{group}")).copied();
         let lag = lite.unwrap_or_else(|| lag(topic, |queue| offsets?.get(&queue).copied()));
         if lag == 0 {
             continue;
         }
-        match presence(found, group, name) {
+        match presence(snapshot, group, name) {
             Presence::Reads => {
-                held.remaining = held.remaining.saturating_add(lag);
+                outstanding.remaining = outstanding.remaining.saturating_add(lag);
                 lags.push((lag, format!("{group} on {name}: {lag}")));
             }
             Presence::Broadcasts => {}
-            Presence::Away | Presence::Elsewhere if kind(name) == Kind::DeadLetters => {}
+            Presence::Offline | Presence::OtherTopics if kind(name) == Kind::DeadLetters => {}
             absent => {
-                let who = match absent {
-                    Presence::Elsewhere => format!("{group} (which no longer subscribes to {name})"),
+                let label = match absent {
+                    Presence::OtherTopics => format!("{group} (which no longer subscribes to {name})"),
                     _ => group.to_owned(),
                 };
-                let idle = held.idle.entry(who).or_default();
+                let idle = outstanding.idle.entry(label).or_default();
                 idle.remaining = idle.remaining.saturating_add(lag);
                 let consumed = offsets.map_or(0, |offsets| offsets.values().sum());
                 // Reading lite topics moves no offset on their parent.
@@ -229,20 +235,20 @@ enum Presence {
     Reads,
     Broadcasts,
     /// The group is connected, but only for other topics.
-    Elsewhere,
-    Away,
+    OtherTopics,
+    Offline,
 }
 
-fn presence(found: &Found, group: &str, topic: &str) -> Presence {
-    let Some(connected) = found.connected.get(group).filter(|connected| !connected.is_empty()) else {
-        return Presence::Away;
+fn presence(snapshot: &Snapshot, group: &str, topic: &str) -> Presence {
+    let Some(connected) = snapshot.connected.get(group).filter(|connected| !connected.is_empty()) else {
+        return Presence::Offline;
     };
     let origin = pop::origin(topic, group).unwrap_or(topic);
     let reads =
         |at: &&Connected| at.topics.is_empty() || at.topics.contains(topic) || at.topics.contains(origin);
     let reading: Vec<&Connected> = connected.iter().filter(reads).collect();
     match reading.iter().all(|at| at.broadcasts) {
-        _ if reading.is_empty() => Presence::Elsewhere,
+        _ if reading.is_empty() => Presence::OtherTopics,
         true => Presence::Broadcasts,
         false => Presence::Reads,
     }
@@ -262,19 +268,19 @@ mod tests {
     }
 
     /// Builds a snapshot with one topic, one group that reads it, and its offsets by queue.
-    fn found(topic: &str, bounds: &[(i64, i64)], group: &str, offsets: &[(i32, i64)]) -> Found {
-        Found {
+    fn snapshot(topic: &str, bounds: &[(i64, i64)], group: &str, offsets: &[(i32, i64)]) -> Snapshot {
+        Snapshot {
             topics: [(topic.to_owned(), queues(bounds))].into(),
             offsets: [(format!("{topic}@{group}"), offsets.iter().copied().collect())].into(),
             groups: set(&[group]),
             readers: [(topic.to_owned(), set(&[group]))].into(),
-            ..Found::default()
+            ..Snapshot::default()
         }
     }
 
-    fn connect(mut found: Found, group: &str, at: &[Connected]) -> Found {
-        found.connected.insert(group.to_owned(), at.to_vec());
-        found
+    fn connect(mut snapshot: Snapshot, group: &str, at: &[Connected]) -> Snapshot {
+        snapshot.connected.insert(group.to_owned(), at.to_vec());
+        snapshot
     }
 
     fn subscribes(topics: &[&str]) -> Connected {
@@ -286,70 +292,72 @@ mod tests {
     }
 
     #[test]
-    fn a_group_with_members_is_owed_what_lies_behind_its_offsets() {
+    fn connected_group_counts_messages_after_its_offsets() {
         type Case = (&'static str, &'static [(i64, i64)], &'static [(i32, i64)], u64);
         let cases: [Case; 9] = [
             ("everything is read", &[(0, 5), (2, 7)], &[(0, 5), (1, 7)], 0),
             ("some is left", &[(0, 5), (2, 7)], &[(0, 3), (1, 7)], 2),
             ("nothing was ever read", &[(0, 5)], &[], 5),
             ("one queue was never read", &[(0, 5), (0, 4)], &[(0, 5)], 4),
-            ("never read, and the beginning is gone", &[(3, 5)], &[], 2),
+            ("never read, and the beginning is deleted", &[(3, 5)], &[], 2),
             ("the offset lies before the beginning", &[(3, 5)], &[(0, 1)], 2),
-            ("the offset lies behind the end", &[(0, 5)], &[(0, 9)], 0),
-            ("the queue is empty and was not always", &[(5, 5)], &[], 0),
-            ("an offset of a queue that is gone", &[(0, 5)], &[(0, 5), (7, 1)], 0),
+            ("the offset is past the end", &[(0, 5)], &[(0, 9)], 0),
+            ("the queue was emptied by retention", &[(5, 5)], &[], 0),
+            ("an offset of a removed queue", &[(0, 5)], &[(0, 5), (7, 1)], 0),
         ];
         for (name, bounds, offsets, expected) in cases {
-            let found = connect(found("T", bounds, "g", offsets), "g", &[subscribes(&["T"])]);
+            let found = connect(snapshot("T", bounds, "g", offsets), "g", &[subscribes(&["T"])]);
             let lags = if expected == 0 { vec![] } else { vec![format!("g on T: {expected}")] };
             assert_eq!(
-                held(&found),
-                Held { remaining: expected, top_lags: lags, ..Held::default() },
+                outstanding(&found),
+                Outstanding { remaining: expected, top_lags: lags, ..Outstanding::default() },
                 "{name}"
             );
         }
     }
 
     #[test]
-    fn pop_retries_are_owed_to_the_group_that_reads_their_topic() {
+    fn pop_retries_count_for_the_group_that_reads_the_original_topic() {
         for retry in ["%RETRY%g_1_T", "%RETRY%g_1+T"] {
-            let mut found = found("T", &[(0, 5)], "g_1", &[(0, 5)]);
+            let mut found = snapshot("T", &[(0, 5)], "g_1", &[(0, 5)]);
             found.topics.insert(retry.to_owned(), queues(&[(0, 2)]));
-            assert_eq!(held(&found).idle["g_1"].remaining, 2);
-            assert_eq!(held(&connect(found, "g_1", &[subscribes(&["T"])])).remaining, 2);
+            assert_eq!(outstanding(&found).idle["g_1"].remaining, 2);
+            assert_eq!(outstanding(&connect(found, "g_1", &[subscribes(&["T"])])).remaining, 2);
         }
     }
 
     #[test]
-    fn a_group_of_lite_topics_is_owed_what_is_unread_there_and_not_the_whole_parent() {
-        let lite = |unread| Found {
+    fn lite_group_counts_unread_lite_messages_instead_of_the_parent() {
+        let lite = |unread| Snapshot {
             unread_lite: [("T@g".to_owned(), unread)].into(),
-            ..found("T", &[(0, 5)], "g", &[])
+            ..snapshot("T", &[(0, 5)], "g", &[])
         };
-        assert_eq!(held(&lite(0)), Held::default());
-        assert_eq!(held(&connect(lite(2), "g", &[subscribes(&["T"])])).remaining, 2);
-        assert_eq!(held(&lite(2)).idle["g"], Idle { remaining: 2, consumed: -2 });
+        assert_eq!(outstanding(&lite(0)), Outstanding::default());
+        assert_eq!(outstanding(&connect(lite(2), "g", &[subscribes(&["T"])])).remaining, 2);
+        assert_eq!(outstanding(&lite(2)).idle["g"], Idle { remaining: 2, consumed: -2 });
     }
 
     #[test]
-    fn who_is_owed_depends_on_whether_the_group_exists_and_who_is_there_to_read() {
-        let some = || found("T", &[(0, 5)], "g", &[(0, 3)]);
+    fn count_depends_on_group_existence_and_connection_state() {
+        let some = || snapshot("T", &[(0, 5)], "g", &[(0, 3)]);
         let at = |connected: &[Connected]| connect(some(), "g", connected);
-        let deleted = Found { groups: set(&[]), ..at(&[subscribes(&["T"])]) };
-        let no_offset_here = Found { offsets: BTreeMap::new(), ..some() };
-        let nobody_asked = Found { readers: BTreeMap::new(), ..some() };
-        let tool =
-            Found { groups: set(&["TOOLS_CONSUMER"]), ..found("T", &[(0, 5)], "TOOLS_CONSUMER", &[(0, 3)]) };
-        // Remaining, idle, and what was consumed by who is idle.
-        type Case = (&'static str, Found, u64, Option<(&'static str, u64, i64)>);
+        let deleted = Snapshot { groups: set(&[]), ..at(&[subscribes(&["T"])]) };
+        let no_offset_here = Snapshot { offsets: BTreeMap::new(), ..some() };
+        let no_readers = Snapshot { readers: BTreeMap::new(), ..some() };
+        let tool = Snapshot {
+            groups: set(&["TOOLS_CONSUMER"]),
+            ..snapshot("T", &[(0, 5)], "TOOLS_CONSUMER", &[(0, 3)])
+        };
+        // The name, the snapshot, the remaining count, and the idle group with its remaining and consumed counts.
+        type Case = (&'static str, Snapshot, u64, Option<(&'static str, u64, i64)>);
         let cases: [Case; 11] = [
-            ("it is there", at(&[subscribes(&["T"])]), 2, None),
+            ("connected", at(&[subscribes(&["T"])]), 2, None),
             ("it assigns queues itself", at(&[subscribes(&[])]), 2, None),
-            ("it is there on one of two brokers", at(&[subscribes(&["U"]), subscribes(&["T"])]), 2, None),
+            ("connected on one of two brokers", at(&[subscribes(&["U"]), subscribes(&["T"])]), 2, None),
             ("it broadcasts", at(&[broadcasts(&["T"])]), 0, None),
-            ("it broadcasts and does not", at(&[broadcasts(&["T"]), subscribes(&["T"])]), 2, None),
-            ("nobody is there", some(), 0, Some(("g", 2, 3))),
-            ("nobody is there, and it read only elsewhere", no_offset_here, 0, Some(("g", 5, 0))),
+            ("both broadcasting and clustering", at(&[broadcasts(&["T"]), subscribes(&["T"])]), 2, None),
+            ("offline", some(), 0, Some(("g", 2, 3))),
+            ("offline, with offsets only on other brokers", no_offset_here, 0, Some(("g", 5, 0))),
             (
                 "it reads something else",
                 at(&[subscribes(&["U"])]),
@@ -357,79 +365,79 @@ mod tests {
                 Some(("g (which no longer subscribes to T)", 2, 3)),
             ),
             ("it was deleted", deleted, 0, None),
-            ("it never read the topic", nobody_asked, 0, None),
+            ("it never read the topic", no_readers, 0, None),
             ("it is a tool's", tool, 0, None),
         ];
         for (name, found, remaining, idle) in cases {
             let idle =
                 idle.map(|(group, remaining, consumed)| (group.to_owned(), Idle { remaining, consumed }));
-            let held = held(&found);
-            assert_eq!((held.remaining, held.idle), (remaining, idle.into_iter().collect()), "{name}");
+            let counts = outstanding(&found);
+            assert_eq!((counts.remaining, counts.idle), (remaining, idle.into_iter().collect()), "{name}");
         }
     }
 
     #[test]
     fn each_kind_of_topic_is_counted_by_its_own_rule() {
-        let with = |topic: &str, reader: &str| found(topic, &[(0, 5)], reader, &[(0, 3)]);
+        let with = |topic: &str, reader: &str| snapshot(topic, &[(0, 5)], reader, &[(0, 3)]);
         let here = |topic: &str| connect(with(topic, "g"), "g", &[subscribes(&[topic])]);
-        let delayed = |level: i32, offset: i64| Found {
+        let delayed = |level: i32, offset: i64| Snapshot {
             delay_offsets: [(level, offset)].into(),
             ..with(names::SCHEDULE_TOPIC, "g")
         };
         let unread_retry =
-            Found { readers: BTreeMap::new(), offsets: BTreeMap::new(), ..with("%RETRY%g", "g") };
+            Snapshot { readers: BTreeMap::new(), offsets: BTreeMap::new(), ..with("%RETRY%g", "g") };
         let cases = [
             ("a trace topic is read like any", here(names::TRACE_TOPIC), 2, 0),
             ("retried", here("%RETRY%g"), 2, 0),
-            ("retried, and nobody is there", with("%RETRY%g", "g"), 0, 2),
-            ("retried, never read, and nobody is there", unread_retry, 0, 5),
+            ("retried, and offline", with("%RETRY%g", "g"), 0, 2),
+            ("retried, never read, and offline", unread_retry, 0, 5),
             ("dead letters that are read", here("%DLQ%g"), 2, 0),
             ("dead letters", with("%DLQ%g", "g"), 0, 0),
             ("delayed and partly delivered", delayed(1, 4), 1, 0),
             ("delayed, another level's offset", delayed(2, 4), 5, 0),
             ("half messages", with(names::HALF_TOPIC, HALF_READER), 2, 0),
             ("decisions about half messages", with(names::OP_HALF_TOPIC, HALF_READER), 0, 0),
-            ("what slaves are told", with(names::METADATA_TOPIC, names::METADATA_GROUP), 0, 0),
-            ("how far delayed messages are", with(names::PROGRESS_TOPIC, "g"), 0, 0),
-            ("something of the broker that is new here", with("rmq_sys_new", "g"), 5, 0),
-            ("timers that wait", Found { pending_timers: 4, ..with(names::TIMER_TOPIC, "g") }, 4, 0),
+            ("replicated metadata", with(names::METADATA_TOPIC, names::METADATA_GROUP), 0, 0),
+            ("checkpoint records", with(names::PROGRESS_TOPIC, "g"), 0, 0),
+            ("an unknown system topic", with("rmq_sys_new", "g"), 5, 0),
+            ("pending timers", Snapshot { pending_timers: 4, ..with(names::TIMER_TOPIC, "g") }, 4, 0),
             ("timers that were delivered", with(names::TIMER_TOPIC, "g"), 0, 0),
         ];
         for (name, found, remaining, idle) in cases {
-            let held = held(&found);
-            let idle_sum: u64 = held.idle.values().map(|idle| idle.remaining).sum();
-            assert_eq!((held.remaining, idle_sum), (remaining, idle), "{name}");
+            let counts = outstanding(&found);
+            let idle_sum: u64 = counts.idle.values().map(|idle| idle.remaining).sum();
+            assert_eq!((counts.remaining, idle_sum), (remaining, idle), "{name}");
         }
     }
 
     #[test]
-    fn ordered_topics_are_named_while_members_have_them_to_read() {
+    fn ordered_topics_are_listed_while_connected_groups_lag() {
         let read =
-            |offset: i64| connect(found("T", &[(0, 5)], "g", &[(0, offset)]), "g", &[subscribes(&["T"])]);
-        let nobody = found("T", &[(0, 5)], "g", &[(0, 3)]);
+            |offset: i64| connect(snapshot("T", &[(0, 5)], "g", &[(0, offset)]), "g", &[subscribes(&["T"])]);
+        let no_consumers = snapshot("T", &[(0, 5)], "g", &[(0, 3)]);
         let cases = [
             ("some is left", read(3), true, &["T"][..]),
             ("some is left of another topic", read(3), false, &[]),
             ("everything is read", read(5), true, &[]),
-            ("nobody is there to read it", nobody, true, &[]),
+            ("no consumer is connected", no_consumers, true, &[]),
         ];
         for (name, mut found, ordered, expected) in cases {
             found.topics.values_mut().for_each(|topic| topic.ordered = ordered);
-            assert_eq!(held(&found).unread_ordered, expected, "{name}");
+            assert_eq!(outstanding(&found).unread_ordered, expected, "{name}");
         }
     }
 
     #[test]
-    fn the_ten_largest_lags_are_named_the_largest_first() {
-        let mut all = Found::default();
+    fn ten_largest_lags_are_listed_in_descending_order() {
+        let mut all = Snapshot::default();
         for (n, size) in (0..12).zip([3, 9, 3, 1, 5, 7, 11, 2, 8, 6, 4, 10]) {
             let topic = format!("T{n:02}");
-            let one = found(&topic, &[(0, size)], "g", &[]);
+            let one = snapshot(&topic, &[(0, size)], "g", &[]);
             all.topics.extend(one.topics);
             all.readers.extend(one.readers);
             all.groups.extend(one.groups);
         }
-        let lags = held(&all).top_lags;
+        let lags = outstanding(&all).top_lags;
         assert_eq!((lags.len(), lags[0].as_str()), (10, "g on T06: 11, no members"));
         assert_eq!(lags[8..], ["g on T00: 3, no members", "g on T02: 3, no members"]);
     }
