@@ -27,11 +27,11 @@ pub mod owners;
 pub mod topics;
 pub mod users;
 
-const PREVIEW_LASTS: Duration = Duration::from_secs(600);
+const PREVIEW_TTL: Duration = Duration::from_secs(600);
 /// Previews and results that a session keeps.
 const MAX_CHANGES: usize = 8;
 /// How long a confirmation waits for the result before it shows a progress page.
-const RESULT_WITHIN: Duration = Duration::from_secs(20);
+const RESULT_TIMEOUT: Duration = Duration::from_secs(20);
 
 type Work = LocalBoxFuture<'static, Vec<Outcome>>;
 
@@ -43,7 +43,7 @@ pub struct Change {
     pub preview: Preview,
     pub outcomes: OnceCell<Vec<Outcome>>,
     pub is_confirmed: Cell<bool>,
-    made: Instant,
+    created: Instant,
     work: Cell<Option<Work>>,
 }
 
@@ -76,50 +76,50 @@ pub enum State {
 }
 
 /// Prepares the change that a form requests and returns its token. Does not modify the cluster.
-pub async fn preview(visit: &Visit) -> Result<String> {
-    visit.reader().forget();
-    let change = match visit.fields.required("do")? {
-        "create-topic" => topics::put(visit, true).await,
-        "change-topic" => topics::put(visit, false).await,
-        "delete-topic" => topics::delete(visit).await,
-        "send" => messages::send(visit).await,
-        "resend" => messages::resend(visit).await,
-        "resend-letters" => messages::resend_letters(visit).await,
-        "reset-offsets" => offsets::reset(visit).await,
-        "copy-offsets" => offsets::copy(visit).await,
-        "put-user" => users::put(visit).await,
-        "delete-user" => users::delete(visit).await,
-        "grant" => users::grant(visit).await,
-        "revoke" => users::revoke(visit).await,
-        "restart" => operator::restart(visit).await,
-        "approve" => operator::approve(visit).await,
+pub async fn preview(ctx: &RequestContext) -> Result<String> {
+    ctx.reader().invalidate();
+    let change = match ctx.fields.required("do")? {
+        "create-topic" => topics::put(ctx, true).await,
+        "change-topic" => topics::put(ctx, false).await,
+        "delete-topic" => topics::delete(ctx).await,
+        "send" => messages::send(ctx).await,
+        "resend" => messages::resend(ctx).await,
+        "resend-letters" => messages::resend_dead_letters(ctx).await,
+        "reset-offsets" => offsets::reset(ctx).await,
+        "copy-offsets" => offsets::copy(ctx).await,
+        "put-user" => users::put(ctx).await,
+        "delete-user" => users::delete(ctx).await,
+        "grant" => users::grant(ctx).await,
+        "revoke" => users::revoke(ctx).await,
+        "restart" => operator::restart(ctx).await,
+        "approve" => operator::approve(ctx).await,
         other => Err(Problem::invalid(format!("there is no change called {other:?}"))),
     }?;
-    let (token, mut changes) = (random_token(), visit.session.changes.0.borrow_mut());
+    let (token, mut changes) = (random_token(), ctx.session.changes.0.borrow_mut());
     changes.push_front((token.clone(), Rc::new(change)));
     changes.truncate(MAX_CHANGES);
     Ok(token)
 }
 
 /// Applies a change unless it has already started. The change continues if the viewer disconnects.
-pub async fn confirm(visit: &Visit, token: &str) -> Result<()> {
-    let change = visit.session.changes.find(token)?;
+pub async fn confirm(ctx: &RequestContext, token: &str) -> Result<()> {
+    let change = ctx.session.changes.find(token)?;
     let Some(work) = change.work.take() else { return Ok(()) };
     change.is_confirmed.set(true);
-    let (console, reader, from) = (visit.console.clone(), visit.reader().clone(), visit.from);
-    let user = visit.user().map(str::to_owned);
+    let (console, reader, from) = (ctx.console.clone(), ctx.reader().clone(), ctx.from);
+    let user = ctx.user().map(str::to_owned);
     let task = spawn_local(async move {
-        let _alone = console.changing.lock().await;
+        let _guard = console.change_lock.lock().await;
         let title = &change.preview.title;
         tracing::info!(target: "audit", user, %from, change = title, "confirmed");
         let outcomes = work.await;
         for Outcome { target, state, detail } in &outcomes {
             tracing::info!(target: "audit", user, %from, change = title, on = target, ?state, detail, "result");
         }
-        reader.forget();
+        reader.invalidate();
         change.outcomes.get_or_init(|| outcomes);
     });
-    let _ = timeout(RESULT_WITHIN, task).await;
+    let _ = timeout(RESULT_TIMEOUT, task).await;
     Ok(())
 }
 
@@ -127,7 +127,8 @@ impl Changes {
     pub fn find(&self, token: &str) -> Result<Rc<Change>> {
         let found =
             self.0.borrow().iter().find(|(known, _)| known == token).map(|(_, change)| change.clone());
-        let found = found.filter(|change| change.is_confirmed.get() || change.made.elapsed() < PREVIEW_LASTS);
+        let found =
+            found.filter(|change| change.is_confirmed.get() || change.created.elapsed() < PREVIEW_TTL);
         found.ok_or_else(|| {
             Problem::not_found("this preview has expired or belongs to another login; make a new one")
         })
@@ -135,13 +136,13 @@ impl Changes {
 }
 
 impl Preview {
-    fn then(self, work: impl Future<Output = Vec<Outcome>> + 'static) -> Result<Change> {
+    fn with_work(self, work: impl Future<Output = Vec<Outcome>> + 'static) -> Result<Change> {
         let work: Work = Box::pin(work);
         Ok(Change {
             preview: self,
             outcomes: OnceCell::new(),
             is_confirmed: Cell::new(false),
-            made: Instant::now(),
+            created: Instant::now(),
             work: Cell::new(Some(work)),
         })
     }
@@ -159,20 +160,22 @@ impl Outcome {
 }
 
 /// Returns all broker groups. Fails if any has no master, because a change would leave the groups inconsistent.
-async fn all_masters(visit: &Visit) -> Result<Vec<BrokerGroup>> {
-    let cluster = visit.reader().cluster().await?;
+async fn all_masters(ctx: &RequestContext) -> Result<Vec<BrokerGroup>> {
+    let cluster = ctx.reader().cluster().await?;
     match without_master(&cluster.brokers).join(", ").as_str() {
         "" => Ok(cluster.brokers.clone()),
-        away => Err(Problem::conflict(format!("there is no master of {away}; try again when it is back"))),
+        unavailable => {
+            Err(Problem::conflict(format!("there is no master of {unavailable}; try again when it is back")))
+        }
     }
 }
 
 /// Reads and validates a topic or group name from a form field.
-fn name(visit: &Visit, field: &str, longest: usize) -> Result<String> {
-    let name = visit.fields.required(field)?;
-    if name.len() > longest || illegal_character(name).is_some() {
+fn name(ctx: &RequestContext, field: &str, max_len: usize) -> Result<String> {
+    let name = ctx.fields.required(field)?;
+    if name.len() > max_len || illegal_character(name).is_some() {
         return Err(Problem::invalid(format!(
-            "{field} is {name:?}; use at most {longest} letters, digits, _, -, % and |"
+            "{field} is {name:?}; use at most {max_len} letters, digits, _, -, % and |"
         )));
     }
     Ok(name.to_owned())
@@ -186,11 +189,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lost_answer_is_unknown_and_a_request_that_never_left_has_failed() {
+    fn lost_response_is_unknown_and_unsent_request_is_failed() {
         let state = |error: CallError| {
             Outcome::of(
                 "b",
-                Err::<&str, _>(AdminError::Server { doing: "reset".into(), source: error.into() }),
+                Err::<&str, _>(AdminError::Server { operation: "reset".into(), source: error.into() }),
             )
             .state
         };

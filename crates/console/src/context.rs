@@ -24,14 +24,14 @@ pub struct Session {
 }
 
 /// The context of one authenticated request.
-pub struct Visit {
+pub struct RequestContext {
     pub console: Rc<Console>,
     pub session: Rc<Session>,
     pub from: IpAddr,
     /// The query, or the form of a POST.
     pub fields: Fields,
     /// Errors for the data that could not be loaded, shown as a warning on the page.
-    pub gaps: RefCell<BTreeSet<String>>,
+    pub warnings: RefCell<BTreeSet<String>>,
 }
 
 /// A page, rendered as both HTML and JSON.
@@ -49,12 +49,12 @@ impl Page {
         Page { title: title.to_owned(), html, json, live: true }
     }
 
-    pub fn still(title: &str, json: Value, html: Markup) -> Page {
+    pub fn snapshot(title: &str, json: Value, html: Markup) -> Page {
         Page { live: false, ..Page::live(title, json, html) }
     }
 }
 
-impl Visit {
+impl RequestContext {
     pub fn reader(&self) -> &Rc<Reader> {
         &self.session.reader
     }
@@ -68,11 +68,11 @@ impl Visit {
     }
 
     /// Returns a result that is optional for the page. On error, records it in `warnings` and returns `None`.
-    pub fn known<T>(&self, answer: Result<T>) -> Option<T> {
-        answer.map_err(|problem| self.gaps.borrow_mut().insert(problem.text)).ok()
+    pub fn optional<T>(&self, result: Result<T>) -> Option<T> {
+        result.map_err(|problem| self.warnings.borrow_mut().insert(problem.text)).ok()
     }
 
-    pub fn note_gaps(&self, gaps: &[String]) {
-        self.gaps.borrow_mut().extend(gaps.iter().cloned());
+    pub fn record_warnings(&self, warnings: &[String]) {
+        self.warnings.borrow_mut().extend(warnings.iter().cloned());
     }
 }

@@ -1,7 +1,7 @@
 //! Diagnoses why a consumer group lags and suggests a remedy. Does no I/O.
 
 use client::groups::members::Members;
-use client::groups::{Described, Position};
+use client::groups::{GroupDescription, Position};
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::message_queue::MessageQueue;
 use protocol::names::RETRY_PREFIX;
@@ -20,7 +20,7 @@ pub struct Cause {
 }
 
 /// Returns the likely causes of a group's lag, or none if it keeps up.
-pub fn diagnose(group: &Described, members: &Members, now_ms: i64) -> Vec<Cause> {
+pub fn diagnose(group: &GroupDescription, members: &Members, now_ms: i64) -> Vec<Cause> {
     let mut causes = Vec::new();
     let mut found = |reason, message: String, action| causes.push(Cause { reason, message, action });
     for (broker, _) in group.settings.iter().filter(|(_, settings)| !settings.consume_enable) {
@@ -37,7 +37,7 @@ pub fn diagnose(group: &Described, members: &Members, now_ms: i64) -> Vec<Cause>
             "They take the same queues and leave others unread. Give each its own instance name.",
         );
     }
-    for topic in members.disagreements().keys() {
+    for topic in members.inconsistent_subscriptions().keys() {
         found(
             "SubscriptionsDiffer",
             format!("Consumers subscribe to {topic} in different ways"),
@@ -70,19 +70,19 @@ pub fn diagnose(group: &Described, members: &Members, now_ms: i64) -> Vec<Cause>
         waiting().filter(|(at, since)| !is_retry(at) && since.is_some_and(|since| now_ms - since > LATE_MS));
     let late: Vec<&Position> = late.map(|(at, _)| at).collect();
     let Some(worst) = late.iter().max_by_key(|at| at.lag()) else { return causes };
-    let place = |at: &Position| format!("queue {} of {} on {}", at.queue_id, at.topic, at.broker_name);
-    let all_have_said = members.members.iter().all(|member| member.doing.is_some());
+    let queue_label = |at: &Position| format!("queue {} of {} on {}", at.queue_id, at.topic, at.broker_name);
+    let all_reported = members.members.iter().all(|member| member.running_info.is_some());
     let queues = group.queues.iter().filter(|(at, _)| at.topic == worst.topic).count();
-    if let Some(orphan) = late.iter().find(|at| all_have_said && holder(members, at).is_none()) {
+    if let Some(orphan) = late.iter().find(|at| all_reported && assigned_consumer(members, at).is_none()) {
         found(
             "QueueNotHeld",
-            format!("No consumer holds {}", place(orphan)),
+            format!("No consumer holds {}", queue_label(orphan)),
             "Check that the consumers still subscribe to this topic.",
         );
     } else if late.len() * 2 <= queues {
         found(
             "QueueStuck",
-            format!("Only some queues are behind, most of all {}", place(worst)),
+            format!("Only some queues are behind, most of all {}", queue_label(worst)),
             "Look at its next message and at the consumer that holds it.",
         );
     } else if members.members.len() >= queues {
@@ -110,7 +110,7 @@ pub fn holder<'a>(members: &'a Members, at: &Position) -> Option<&'a str> {
 
 #[cfg(test)]
 mod tests {
-    use client::groups::members::{Doing, Member};
+    use client::groups::members::{Member, RunningInfo};
 
     use super::*;
 
@@ -131,19 +131,22 @@ mod tests {
         };
         let queue = |id: &i32| MessageQueue { topic: "T".into(), broker_name: "b".into(), queue_id: *id };
         let member = |(tag, queues): &(&str, &[i32])| Member {
-            doing: Some(Doing {
+            running_info: Some(RunningInfo {
                 subscriptions: [("T".into(), (*tag).into())].into(),
                 queues: queues.iter().map(queue).collect(),
             }),
             ..Member::default()
         };
-        let group = Described { queues: (0..).zip(lags).map(position).collect(), ..Described::default() };
+        let group = GroupDescription {
+            queues: (0..).zip(lags).map(position).collect(),
+            ..GroupDescription::default()
+        };
         let members = Members { members: consumers.iter().map(member).collect(), ..Members::default() };
         diagnose(&group, &members, now_ms).iter().map(|cause| cause.reason).collect()
     }
 
     #[test]
-    fn each_way_to_fall_behind_has_its_reason() {
+    fn each_cause_of_lag_has_its_reason() {
         let late = LATE_MS + 1;
         assert_eq!(reasons([0, 0], &[], late), [""; 0]);
         assert_eq!(reasons([9, 9], &[("*", &[0, 1])], LATE_MS), [""; 0]);

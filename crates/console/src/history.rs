@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
-const KEPT_MS: i64 = 3_600_000;
+const RETENTION_MS: i64 = 3_600_000;
 /// Minimum interval between samples. More frequent ones are dropped, which bounds the size of a series.
 const MIN_STEP_MS: i64 = 4_000;
 /// Samples further apart than this are separated by a gap, during which no page was open or the brokers did not
@@ -38,7 +38,7 @@ impl History {
             self.0.remove(&stalest.clone());
         }
         let points = self.0.entry(series).or_default();
-        points.retain(|(time, _)| (now_ms - KEPT_MS..=now_ms).contains(time));
+        points.retain(|(time, _)| (now_ms - RETENTION_MS..=now_ms).contains(time));
         if points.back().is_none_or(|(time, _)| now_ms - time >= MIN_STEP_MS) {
             points.push_back((now_ms, value));
         }
@@ -52,32 +52,32 @@ impl History {
 /// Tracks the recent member counts of each broker group. Name servers drop a broker that dies, so without this a
 /// cluster that lost a whole group would appear complete.
 #[derive(Default)]
-pub struct Roll {
+pub struct MembershipHistory {
     members: BTreeMap<(String, usize), i64>,
     /// When each group was last seen writable. A group that is removed deliberately is made read-only first.
     writable: BTreeMap<String, i64>,
 }
 
-impl Roll {
+impl MembershipHistory {
     /// Records the member count of each group, and reports the groups that had more members within the last hour.
     pub fn missing(&mut self, members: &BTreeMap<&str, usize>, now_ms: i64) -> Vec<String> {
-        self.members.retain(|_, seen_ms| now_ms - *seen_ms < KEPT_MS);
+        self.members.retain(|_, seen_ms| now_ms - *seen_ms < RETENTION_MS);
         self.members.extend(members.iter().map(|(group, count)| (((*group).to_owned(), *count), now_ms)));
-        let most: BTreeMap<&str, usize> =
+        let peak: BTreeMap<&str, usize> =
             self.members.keys().map(|(group, count)| (group.as_str(), *count)).collect();
-        let fewer = |(group, most)| {
+        let fewer = |(group, peak)| {
             let now = members.get(group).copied().unwrap_or(0);
-            (now < most).then(|| {
-                format!("{group}: registered brokers fell from {most} to {now} within the last hour")
+            (now < peak).then(|| {
+                format!("{group}: registered brokers fell from {peak} to {now} within the last hour")
             })
         };
-        most.into_iter().filter_map(fewer).collect()
+        peak.into_iter().filter_map(fewer).collect()
     }
 
     /// Records each broker's group and whether it accepts messages. Reports the groups that were writable within the
     /// last hour and are not registered any more.
     pub fn vanished(&mut self, brokers: &[(&str, Option<bool>)], now_ms: i64) -> Vec<String> {
-        self.writable.retain(|_, seen_ms| now_ms - *seen_ms < KEPT_MS);
+        self.writable.retain(|_, seen_ms| now_ms - *seen_ms < RETENTION_MS);
         for (group, takes_messages) in brokers {
             match takes_messages {
                 Some(true) => _ = self.writable.insert((*group).to_owned(), now_ms),
@@ -85,8 +85,10 @@ impl Roll {
                 None => {}
             }
         }
-        let gone = self.writable.keys().filter(|group| brokers.iter().all(|(present, _)| present != group));
-        gone.map(|group| format!("{group} took messages within the last hour and is no longer registered"))
+        let deleted =
+            self.writable.keys().filter(|group| brokers.iter().all(|(present, _)| present != group));
+        deleted
+            .map(|group| format!("{group} took messages within the last hour and is no longer registered"))
             .collect()
     }
 }
@@ -109,23 +111,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_group_that_vanishes_is_missed_for_an_hour() {
-        let (mut roll, rest) = (Roll::default(), [("a", 2)].into());
-        assert!(roll.missing(&[("a", 1), ("b", 2)].into(), 0).is_empty());
-        assert_eq!(roll.missing(&rest, 1), ["b: registered brokers fell from 2 to 0 within the last hour"]);
-        assert!(roll.missing(&rest, KEPT_MS).is_empty());
+    fn vanished_group_is_reported_for_an_hour() {
+        let (mut membership, rest) = (MembershipHistory::default(), [("a", 2)].into());
+        assert!(membership.missing(&[("a", 1), ("b", 2)].into(), 0).is_empty());
+        assert_eq!(
+            membership.missing(&rest, 1),
+            ["b: registered brokers fell from 2 to 0 within the last hour"]
+        );
+        assert!(membership.missing(&rest, RETENTION_MS).is_empty());
     }
 
     #[test]
     fn a_group_that_vanishes_is_a_problem_unless_it_was_drained() {
-        let mut roll = Roll::default();
-        roll.vanished(&[("a", Some(true)), ("b", Some(true))], 0);
-        assert!(roll.vanished(&[("a", Some(false)), ("b", None)], 1).is_empty());
+        let mut membership = MembershipHistory::default();
+        membership.vanished(&[("a", Some(true)), ("b", Some(true))], 0);
+        assert!(membership.vanished(&[("a", Some(false)), ("b", None)], 1).is_empty());
         assert_eq!(
-            roll.vanished(&[], 2),
+            membership.vanished(&[], 2),
             ["b took messages within the last hour and is no longer registered"]
         );
-        assert!(roll.vanished(&[], KEPT_MS).is_empty());
+        assert!(membership.vanished(&[], RETENTION_MS).is_empty());
     }
 
     #[test]
@@ -139,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn no_rate_is_made_up_across_a_gap_or_a_new_beginning() {
+    fn no_rate_across_a_gap_or_counter_reset() {
         assert_eq!(per_second(&[(0, 0.0), (5_000, 50.0), (10_000, 3.0), (99_000, 9.0)]), [(5_000, 10.0)]);
     }
 }

@@ -6,16 +6,16 @@ use planner::explain::Explanation;
 use serde::Serialize;
 
 /// A future that resolves to the API server's response or an error message.
-pub type Answer<'a, T> = LocalBoxFuture<'a, Result<T, String>>;
+pub type ApiFuture<'a, T> = LocalBoxFuture<'a, Result<T, String>>;
 
 /// One `RocketMQCluster`. Every call has a timeout.
 pub trait Kubernetes {
     /// Reads the resource and its related objects.
-    fn look(&self) -> Answer<'_, Resource>;
+    fn fetch(&self) -> ApiFuture<'_, Resource>;
     /// Requests a rolling restart of the cluster's pods.
-    fn restart(&self) -> Answer<'_, ()>;
+    fn restart(&self) -> ApiFuture<'_, ()>;
     /// Approves the restart of the masters for this rollout only.
-    fn approve<'a>(&'a self, rollout: &'a str) -> Answer<'a, ()>;
+    fn approve<'a>(&'a self, rollout: &'a str) -> ApiFuture<'a, ()>;
 }
 
 /// The state of a cluster according to Kubernetes.

@@ -18,7 +18,7 @@ use crate::url::Fields;
 
 const MIN_KEY: usize = 16;
 const MIN_PASSWORD: usize = 8;
-const TICKET_LASTS: Duration = Duration::from_secs(600);
+const TICKET_TTL: Duration = Duration::from_secs(600);
 
 /// How viewers log in.
 pub enum Login {
@@ -37,7 +37,7 @@ pub struct StartError(pub(crate) String);
 
 /// Returns a key for a login link that can be used instead of the password for ten minutes.
 pub fn ticket(password: &str, now: SystemTime) -> String {
-    ticket_until(password.trim(), seconds(now + TICKET_LASTS))
+    ticket_until(password.trim(), seconds(now + TICKET_TTL))
 }
 
 impl Login {
@@ -59,18 +59,25 @@ impl Login {
     pub(crate) async fn verify(&self, form: &Fields, routes: &Routes) -> Result<Option<Credentials>> {
         let (key, password) = (form.verbatim("key"), form.verbatim("password"));
         match self {
-            Login::Key(ours) if same(ours, key.trim()) => Ok(None),
-            Login::Key(_) => Err(wrong("the key is wrong; open the link that was printed at the last start")),
+            Login::Key(expected) if constant_time_eq(expected, key.trim()) => Ok(None),
+            Login::Key(_) => {
+                Err(unauthorized("the key is wrong; open the link that was printed at the last start"))
+            }
             Login::Password(file) => match read_password(file).map_err(|error| unavailable(error.into()))? {
-                ours if same(&ours, password) || is_ticket(key, &ours, SystemTime::now()) => Ok(None),
-                _ if key.is_empty() => Err(wrong("the password is wrong")),
-                _ => Err(wrong("the link has expired; enter the password")),
+                expected
+                    if constant_time_eq(&expected, password)
+                        || is_ticket(key, &expected, SystemTime::now()) =>
+                {
+                    Ok(None)
+                }
+                _ if key.is_empty() => Err(unauthorized("the password is wrong")),
+                _ => Err(unauthorized("the link has expired; enter the password")),
             },
             Login::Users => {
                 let user = Credentials::new(form.required("user")?, password);
                 match brokers_accept(routes, &user).await.map_err(unavailable)? {
                     true => Ok(Some(user)),
-                    false => Err(wrong("the user or the password is wrong, or the user is disabled")),
+                    false => Err(unauthorized("the user or the password is wrong, or the user is disabled")),
                 }
             }
         }
@@ -78,45 +85,45 @@ impl Login {
 }
 
 async fn brokers_accept(routes: &Routes, user: &Credentials) -> Result<bool> {
-    let mut answer = Ok(false);
+    let mut response = Ok(false);
     for broker in broker_groups(routes).await? {
-        answer = authenticates(routes, &broker, user).await;
-        if answer == Ok(true) {
+        response = authenticates(routes, &broker, user).await;
+        if response == Ok(true) {
             // A broker that does not check signatures accepts any user.
-            let nobody = Credentials::new("gantry-console-probe", random_token());
-            if authenticates(routes, &broker, &nobody).await? {
+            let unknown_user = Credentials::new("gantry-console-probe", random_token());
+            if authenticates(routes, &broker, &unknown_user).await? {
                 return Err(Problem::upstream(format!(
                     "{} does not check users; enforce access control, or start the console with --password-file",
                     broker.name
                 )));
             }
         }
-        if answer.is_ok() {
+        if response.is_ok() {
             break;
         }
     }
-    answer
+    response
 }
 
 async fn authenticates(routes: &Routes, broker: &BrokerGroup, user: &Credentials) -> Result<bool> {
     let signed = routes.signed_by(user.clone());
-    let ask = |client| async move {
+    let request = |client| async move {
         match broker::runtime_info(&client).await {
-            Err(client::RequestError::Refused {
+            Err(client::RequestError::Rejected {
                 code: protocol::codes::ResponseCode::NO_PERMISSION,
                 remark,
                 ..
-            }) => Ok(lacks_only_the_right(&remark, &user.user)),
-            answer => answer.map(|_| true),
+            }) => Ok(is_permission_denial(&remark, &user.user)),
+            response => response.map(|_| true),
         }
     };
-    Ok(broker.ask(signed.connections(), "check a login", ask).await?)
+    Ok(broker.call(signed.connections(), "check a login", request).await?)
 }
 
 /// Returns whether a NO_PERMISSION remark means a missing permission rather than a wrong signature, which has the same
 /// code. Remarks include the user name, which the viewer controls, so a name must not be able to imitate the expected
 /// text.
-fn lacks_only_the_right(remark: &str, user: &str) -> bool {
+fn is_permission_denial(remark: &str, user: &str) -> bool {
     !user.contains(char::is_whitespace)
         && remark.contains(&format!("User:{user} has no permission to access"))
 }
@@ -138,18 +145,20 @@ fn ticket_until(password: &str, until_s: u64) -> String {
 
 fn is_ticket(key: &str, password: &str, now: SystemTime) -> bool {
     let until_s = key.split_once('.').and_then(|(until, _)| until.parse().ok());
-    until_s.is_some_and(|until_s| seconds(now) < until_s && same(&ticket_until(password, until_s), key))
+    until_s.is_some_and(|until_s| {
+        seconds(now) < until_s && constant_time_eq(&ticket_until(password, until_s), key)
+    })
 }
 
 fn seconds(time: SystemTime) -> u64 {
     time.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs()
 }
 
-fn same(ours: &str, theirs: &str) -> bool {
-    ours.as_bytes().ct_eq(theirs.as_bytes()).into()
+fn constant_time_eq(expected: &str, actual: &str) -> bool {
+    expected.as_bytes().ct_eq(actual.as_bytes()).into()
 }
 
-fn wrong(text: &str) -> Problem {
+fn unauthorized(text: &str) -> Problem {
     Problem::new(StatusCode::UNAUTHORIZED, text)
 }
 
@@ -164,11 +173,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_ticket_holds_for_its_password_and_its_time() {
+    fn ticket_is_valid_only_for_its_password_and_lifetime() {
         let key = ticket("password\n", UNIX_EPOCH);
         assert!(is_ticket(&key, "password", UNIX_EPOCH));
         assert!(!is_ticket(&key, "another", UNIX_EPOCH));
-        assert!(!is_ticket(&key, "password", UNIX_EPOCH + TICKET_LASTS));
+        assert!(!is_ticket(&key, "password", UNIX_EPOCH + TICKET_TTL));
         assert!(!is_ticket(&format!("9{key}"), "password", UNIX_EPOCH));
     }
 
@@ -184,10 +193,10 @@ mod tests {
     }
 
     #[test]
-    fn a_name_cannot_pass_for_a_missing_right() {
-        assert!(lacks_only_the_right("User:ann has no permission to access Cluster:c from 127.0.0.1", "ann"));
-        assert!(!lacks_only_the_right("check signature failed.", "ann"));
+    fn user_name_cannot_imitate_a_permission_denial() {
+        assert!(is_permission_denial("User:ann has no permission to access Cluster:c from 127.0.0.1", "ann"));
+        assert!(!is_permission_denial("check signature failed.", "ann"));
         let name = "ann has no permission to access";
-        assert!(!lacks_only_the_right(&format!("User:{name} is not found."), name));
+        assert!(!is_permission_denial(&format!("User:{name} is not found."), name));
     }
 }

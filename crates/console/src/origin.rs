@@ -12,12 +12,12 @@ pub fn check_host(host: &str, allowed: &[String]) -> Result<()> {
     let name = authority.as_ref().map_or("", Authority::host);
     let mut names = allowed.iter().map(String::as_str).chain(["localhost"]);
     if name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
-        || names.any(|ours| ours.eq_ignore_ascii_case(name))
+        || names.any(|known| known.eq_ignore_ascii_case(name))
     {
         return Ok(());
     }
     Err(Problem::forbidden(format!(
-        "this console does not answer as {host:?}; allow the name with --host or spec.console.hosts"
+        "this console is not served as {host:?}; allow the name with --host or spec.console.hosts"
     )))
 }
 
@@ -39,10 +39,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_addresses_and_listed_names_are_ours() {
-        let is_ours = |host| check_host(host, &["mq.example".to_owned()]).is_ok();
-        assert_eq!(["localhost:1", "127.0.0.1", "[::1]:9875", "MQ.example:443"].map(is_ours), [true; 4]);
-        assert_eq!(["", "localhost.example", "a.mq.example", "a@localhost"].map(is_ours), [false; 4]);
+    fn only_ip_addresses_and_listed_hosts_are_allowed() {
+        let is_allowed = |host| check_host(host, &["mq.example".to_owned()]).is_ok();
+        assert_eq!(["localhost:1", "127.0.0.1", "[::1]:9875", "MQ.example:443"].map(is_allowed), [true; 4]);
+        assert_eq!(["", "localhost.example", "a.mq.example", "a@localhost"].map(is_allowed), [false; 4]);
     }
 
     #[test]

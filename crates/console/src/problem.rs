@@ -51,7 +51,7 @@ impl<E: Error + 'static> From<E> for Problem {
         let mut problem = Problem::upstream(error.to_string());
         let mut causes = std::iter::successors(Some(&error as &dyn Error), |cause| (*cause).source());
         match causes.find_map(|cause| cause.downcast_ref()) {
-            Some(RequestError::Refused { code: ResponseCode::NO_PERMISSION, .. }) => {
+            Some(RequestError::Rejected { code: ResponseCode::NO_PERMISSION, .. }) => {
                 problem.status = StatusCode::FORBIDDEN
             }
             Some(

@@ -26,11 +26,11 @@ pub mod topics;
 pub mod users;
 
 /// Cache lifetime of cheap queries.
-const VALUE_LASTS: Duration = Duration::from_secs(2);
+const VALUE_TTL: Duration = Duration::from_secs(2);
 /// Cache lifetime of queries that need many or large requests.
-const LIST_LASTS: Duration = Duration::from_secs(10);
+const LIST_TTL: Duration = Duration::from_secs(10);
 /// Maximum number of concurrent queries across all viewers.
-const MAX_QUESTIONS: usize = 4;
+const MAX_CONCURRENT_QUERIES: usize = 4;
 
 /// Queries the cluster as one identity. Results are never shared between identities, whose permissions may differ.
 pub struct Reader {
@@ -39,14 +39,14 @@ pub struct Reader {
     /// Whether pages also show the operator's assessment of the cluster.
     has_operator: bool,
     cache: cache::Cache,
-    turns: Rc<Semaphore>,
+    permits: Rc<Semaphore>,
     /// Serializes queries that are relayed to consumers. A Java client can stall if it is queried about several groups
     /// at once.
-    relaying: Rc<Mutex<()>>,
+    consumer_query_lock: Rc<Mutex<()>>,
     /// Shared by all identities. A series is returned only with the query that feeds it, so that query's permission
     /// check applies.
     history: Rc<RefCell<History>>,
-    roll: Rc<RefCell<Roll>>,
+    membership: Rc<RefCell<MembershipHistory>>,
 }
 
 /// The brokers registered with the name servers.
@@ -63,19 +63,19 @@ impl Reader {
             expected,
             has_operator,
             cache: Default::default(),
-            turns: Rc::new(Semaphore::new(MAX_QUESTIONS)),
-            roll: Rc::default(),
-            relaying: Rc::default(),
+            permits: Rc::new(Semaphore::new(MAX_CONCURRENT_QUERIES)),
+            membership: Rc::default(),
+            consumer_query_lock: Rc::default(),
             history: Rc::default(),
         }
     }
 
     pub fn signed_by(&self, user: Credentials) -> Reader {
         Reader {
-            turns: self.turns.clone(),
+            permits: self.permits.clone(),
             history: self.history.clone(),
-            roll: self.roll.clone(),
-            relaying: self.relaying.clone(),
+            membership: self.membership.clone(),
+            consumer_query_lock: self.consumer_query_lock.clone(),
             ..Reader::new(self.routes.signed_by(user), self.expected, self.has_operator)
         }
     }
@@ -85,12 +85,12 @@ impl Reader {
     }
 
     /// Clears the cache, so that the next page reflects a change.
-    pub fn forget(&self) {
+    pub fn invalidate(&self) {
         self.cache.clear();
     }
 
     pub async fn cluster(&self) -> Result<Rc<Cluster>> {
-        self.shared("cluster", "", VALUE_LASTS, async {
+        self.cached("cluster", "", VALUE_TTL, async {
             let info = Admin::new(self.routes.clone()).cluster_info().await?;
             let brokers = broker_groups::groups(&info, self.routes.cluster());
             if brokers.is_empty() {
@@ -108,24 +108,24 @@ impl Reader {
 
     /// Returns a cached result, or runs `fetch`. `fetch` holds a permit, so it must not query the reader itself: that
     /// could deadlock once all permits are taken.
-    fn shared<'a, T: 'static>(
+    fn cached<'a, T: 'static>(
         &'a self,
-        question: &'static str,
+        kind: &'static str,
         name: &'a str,
-        lasts: Duration,
-        ask: impl Future<Output = Result<T>> + 'a,
+        ttl: Duration,
+        fetch: impl Future<Output = Result<T>> + 'a,
     ) -> impl Future<Output = Result<Rc<T>>> {
-        let ask = Box::pin(async {
-            let _turn = self.turns.acquire().await;
-            Ok(Rc::new(ask.await?) as Rc<dyn Any>)
+        let fetch = Box::pin(async {
+            let _permit = self.permits.acquire().await;
+            Ok(Rc::new(fetch.await?) as Rc<dyn Any>)
         });
         async move {
             Ok(self
                 .cache
-                .get(question, name, lasts, ask)
+                .get(kind, name, ttl, fetch)
                 .await?
                 .downcast()
-                .expect("a question has one type of answer"))
+                .expect("each query kind has a single result type"))
         }
     }
 

@@ -25,8 +25,8 @@ use crate::{Login, changes, pages};
 type Response = hyper::Response<Full<Bytes>>;
 
 const MAX_FORM_BYTES: usize = 64 << 10;
-const FORM_WITHIN: Duration = Duration::from_secs(15);
-const PAGE_WITHIN: Duration = Duration::from_secs(60);
+const FORM_TIMEOUT: Duration = Duration::from_secs(15);
+const PAGE_TIMEOUT: Duration = Duration::from_secs(60);
 
 const HEADERS: [(&str, &str); 5] = [
     (
@@ -41,7 +41,7 @@ const HEADERS: [(&str, &str); 5] = [
     ("cache-control", "no-store"),
 ];
 
-pub async fn answer(console: &Rc<Console>, from: IpAddr, request: Request<Incoming>) -> Response {
+pub async fn handle(console: &Rc<Console>, from: IpAddr, request: Request<Incoming>) -> Response {
     let (head, body) = request.into_parts();
     match head.uri.path() {
         "/healthz" | "/livez" => return respond("text/plain", "ok\n"),
@@ -54,26 +54,26 @@ pub async fn answer(console: &Rc<Console>, from: IpAddr, request: Request<Incomi
     }
     let query = Fields::parse(head.uri.query().unwrap_or_default());
     let exchange = Exchange { console, from, head, query };
-    exchange.admit(body).await.unwrap_or_else(|problem| {
-        exchange.render(problem.status, &json!({ "error": problem.text }), pages::login::refused(&problem))
+    exchange.dispatch(body).await.unwrap_or_else(|problem| {
+        exchange.render(problem.status, &json!({ "error": problem.text }), pages::login::rejected(&problem))
     })
 }
 
-async fn page(visit: &Visit, path: &[&str]) -> Result<Page> {
+async fn page(ctx: &RequestContext, path: &[&str]) -> Result<Page> {
     match *path {
-        [] => Ok(pages::overview::show(visit).await),
-        ["topics"] => pages::topics::list(visit).await,
-        ["topics", topic] => pages::topics::show(visit, topic).await,
-        ["messages"] => pages::messages::list(visit).await,
-        ["messages", topic, broker, offset] => pages::message::show(visit, topic, broker, offset).await,
-        ["groups"] => pages::groups::list(visit).await,
-        ["groups", group] => pages::groups::show(visit, group).await,
-        ["dead-letters"] => pages::dead_letters::list(visit).await,
-        ["dead-letters", group] => pages::dead_letters::show(visit, group).await,
-        ["brokers"] => Ok(pages::brokers::list(visit).await),
-        ["brokers", group, id] => pages::brokers::show(visit, group, id).await,
-        ["access"] => pages::access::show(visit).await,
-        ["changes", token] => pages::change::show(visit, token),
+        [] => Ok(pages::overview::show(ctx).await),
+        ["topics"] => pages::topics::list(ctx).await,
+        ["topics", topic] => pages::topics::show(ctx, topic).await,
+        ["messages"] => pages::messages::list(ctx).await,
+        ["messages", topic, broker, offset] => pages::message::show(ctx, topic, broker, offset).await,
+        ["groups"] => pages::groups::list(ctx).await,
+        ["groups", group] => pages::groups::show(ctx, group).await,
+        ["dead-letters"] => pages::dead_letters::list(ctx).await,
+        ["dead-letters", group] => pages::dead_letters::show(ctx, group).await,
+        ["brokers"] => Ok(pages::brokers::list(ctx).await),
+        ["brokers", group, id] => pages::brokers::show(ctx, group, id).await,
+        ["access"] => pages::access::show(ctx).await,
+        ["changes", token] => pages::change::show(ctx, token),
         _ => Err(Problem::not_found("there is no such page")),
     }
 }
@@ -86,7 +86,7 @@ struct Exchange<'a> {
 }
 
 impl Exchange<'_> {
-    async fn admit(&self, body: Incoming) -> Result<Response> {
+    async fn dispatch(&self, body: Incoming) -> Result<Response> {
         let host = self.header("host").unwrap_or_default();
         check_host(host, &self.console.options.hosts)?;
         let fields = match self.head.method {
@@ -98,9 +98,9 @@ impl Exchange<'_> {
             _ => return Err(Problem::new(StatusCode::METHOD_NOT_ALLOWED, "only GET and POST are served")),
         };
         // A login link carries a secret in its `key` parameter. It cannot identify a user of the cluster.
-        let takes_links = !matches!(self.console.options.login, Login::Users);
+        let accepts_login_links = !matches!(self.console.options.login, Login::Users);
         match (self.is_post(), self.head.uri.path()) {
-            (false, "/") if takes_links && fields.get("key").is_some() => {
+            (false, "/") if accepts_login_links && fields.get("key").is_some() => {
                 return Ok(self.log_in(&fields).await);
             }
             (true, "/login") => return Ok(self.log_in(&fields).await),
@@ -116,7 +116,13 @@ impl Exchange<'_> {
             Some(session) => {
                 let console = self.console.clone();
                 Ok(self
-                    .visit(&Visit { console, session, from: self.from, fields, gaps: Default::default() })
+                    .serve_authenticated(&RequestContext {
+                        console,
+                        session,
+                        from: self.from,
+                        fields,
+                        warnings: Default::default(),
+                    })
                     .await)
             }
             None if self.wants_json() => {
@@ -127,36 +133,36 @@ impl Exchange<'_> {
         }
     }
 
-    async fn visit(&self, visit: &Visit) -> Response {
+    async fn serve_authenticated(&self, ctx: &RequestContext) -> Response {
         let path: Vec<String> =
             self.head.uri.path().split('/').filter(|part| !part.is_empty()).map(url::decode).collect();
         let path: Vec<&str> = path.iter().map(String::as_str).collect();
         let framed = |status, mut page: Page| {
-            page.json["not_known"] = json!(*visit.gaps.borrow());
-            self.render(status, &page.json, frame::page(visit, &path, self.is_post(), &page))
+            page.json["not_known"] = json!(*ctx.warnings.borrow());
+            self.render(status, &page.json, frame::page(ctx, &path, self.is_post(), &page))
         };
-        let answer = async {
+        let response = async {
             Ok(match (self.is_post(), &path[..]) {
-                (true, _) if !visit.may_change() => {
+                (true, _) if !ctx.may_change() => {
                     return Err(Problem::forbidden("this console is read-only"));
                 }
-                (true, ["changes"]) => redirect(&url::path(&["changes", &changes::preview(visit).await?])),
+                (true, ["changes"]) => redirect(&url::path(&["changes", &changes::preview(ctx).await?])),
                 (true, ["changes", token]) => {
-                    changes::confirm(visit, token).await?;
+                    changes::confirm(ctx, token).await?;
                     redirect(&url::path(&path))
                 }
                 (true, _) => return Err(Problem::not_found("there is no such form")),
                 (false, ["messages", topic, broker, offset, "body"]) => {
-                    let message =
-                        visit.reader().message(topic, broker, url::number("offset", offset)?).await?;
+                    let message = ctx.reader().message(topic, broker, url::number("offset", offset)?).await?;
                     respond("application/octet-stream", message.body)
                 }
-                (false, path) => framed(StatusCode::OK, page(visit, path).await?),
+                (false, path) => framed(StatusCode::OK, page(ctx, path).await?),
             })
         };
-        let late = |_| Err(Problem::upstream(format!("the cluster has not answered within {PAGE_WITHIN:?}")));
-        let answer = timeout(PAGE_WITHIN, answer).await.unwrap_or_else(late);
-        answer.unwrap_or_else(|problem| framed(problem.status, frame::problem(&problem)))
+        let timed_out =
+            |_| Err(Problem::upstream(format!("the cluster has not responded within {PAGE_TIMEOUT:?}")));
+        let response = timeout(PAGE_TIMEOUT, response).await.unwrap_or_else(timed_out);
+        response.unwrap_or_else(|problem| framed(problem.status, frame::problem(&problem)))
     }
 
     async fn log_in(&self, form: &Fields) -> Response {
@@ -189,7 +195,7 @@ impl Exchange<'_> {
         let scheme = self.header("origin").or(self.header("x-forwarded-proto")).unwrap_or_default();
         let secure = if scheme.starts_with("https") { "; Secure" } else { "" };
         let cookie = format!("{}{cookie}; Path=/; HttpOnly; SameSite=Strict{secure}", self.cookie_prefix());
-        with_header(redirect(own_path(form.verbatim("next"))), SET_COOKIE, &cookie)
+        with_header(redirect(safe_redirect_path(form.verbatim("next"))), SET_COOKIE, &cookie)
     }
 
     fn login_page(&self, form: &Fields, problem: Option<Problem>) -> Response {
@@ -238,17 +244,17 @@ impl Exchange<'_> {
 }
 
 async fn read_form(body: Incoming) -> Result<Fields> {
-    match timeout(FORM_WITHIN, Limited::new(body, MAX_FORM_BYTES).collect()).await {
+    match timeout(FORM_TIMEOUT, Limited::new(body, MAX_FORM_BYTES).collect()).await {
         Ok(Ok(body)) => Ok(Fields::parse(&String::from_utf8_lossy(&body.to_bytes()))),
         _ => Err(Problem::invalid(format!(
-            "a form must have at most {MAX_FORM_BYTES} bytes and arrive within {FORM_WITHIN:?}"
+            "a form must have at most {MAX_FORM_BYTES} bytes and arrive within {FORM_TIMEOUT:?}"
         ))),
     }
 }
 
 /// Returns `next` if it is a local path and `/` otherwise, to prevent open redirects. Browsers treat `\` as `/` and
 /// ignore tabs.
-fn own_path(next: &str) -> &str {
+fn safe_redirect_path(next: &str) -> &str {
     let is_plain = next.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
     if is_plain && next.starts_with('/') && !next.starts_with("//") { next } else { "/" }
 }
@@ -277,10 +283,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_login_leads_to_no_other_site() {
-        assert_eq!(own_path("/topics?q=a"), "/topics?q=a");
+    fn login_never_redirects_to_another_site() {
+        assert_eq!(safe_redirect_path("/topics?q=a"), "/topics?q=a");
         assert_eq!(
-            ["", "//a.example", "/\\a.example", "/\t/a.example", "http://a.example"].map(own_path),
+            ["", "//a.example", "/\\a.example", "/\t/a.example", "http://a.example"].map(safe_redirect_path),
             ["/"; 5]
         );
     }

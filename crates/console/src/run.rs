@@ -24,14 +24,14 @@ use crate::{Options, Shutdown, StartError, router};
 const MAX_CONNECTIONS: usize = 256;
 const MAX_HEAD_BYTES: usize = 32 << 10;
 /// How long a connection may take to send the head of its next request.
-const HEAD_WITHIN: Duration = Duration::from_secs(15);
+const HEADER_TIMEOUT: Duration = Duration::from_secs(15);
 /// After this time a connection shuts down gracefully, with the same time again to finish its response. This removes
 /// peers that never read.
-const CONNECTION_AGE: Duration = Duration::from_secs(120);
-const SAMPLE_EVERY: Duration = Duration::from_secs(10);
+const MAX_CONNECTION_AGE: Duration = Duration::from_secs(120);
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(10);
 /// How long shutdown waits for a change to the cluster that a user has confirmed.
-const STOP_WITHIN: Duration = Duration::from_secs(20);
-const ACCEPT_AGAIN: Duration = Duration::from_millis(100);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// State shared by all requests.
 pub struct Console {
@@ -41,7 +41,7 @@ pub struct Console {
     pub sessions: RefCell<Sessions<Rc<Session>>>,
     pub attempts: RefCell<Attempts>,
     /// Serializes changes to the cluster, so that each sees the result of the previous one.
-    pub changing: Mutex<()>,
+    pub change_lock: Mutex<()>,
 }
 
 /// Serves the console until shutdown. The cluster does not need to be running.
@@ -57,7 +57,7 @@ pub async fn run(options: Options, listener: TcpListener, shutdown: Shutdown) ->
         options,
         sessions: RefCell::new(Sessions::new()),
         attempts: RefCell::default(),
-        changing: Mutex::default(),
+        change_lock: Mutex::default(),
     });
     let serve = async {
         tokio::select! {
@@ -65,7 +65,7 @@ pub async fn run(options: Options, listener: TcpListener, shutdown: Shutdown) ->
             () = tick(&console) => {}
             () = shutdown.wait() => {}
         }
-        if timeout(STOP_WITHIN, console.changing.lock()).await.is_err() {
+        if timeout(SHUTDOWN_TIMEOUT, console.change_lock.lock()).await.is_err() {
             tracing::warn!("stopping in the middle of a change");
         }
     };
@@ -74,17 +74,17 @@ pub async fn run(options: Options, listener: TcpListener, shutdown: Shutdown) ->
 }
 
 async fn accept(console: &Rc<Console>, listener: TcpListener) {
-    let places = Arc::new(Semaphore::new(MAX_CONNECTIONS));
+    let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     loop {
         let Ok((stream, peer)) = listener.accept().await else {
-            sleep(ACCEPT_AGAIN).await;
+            sleep(ACCEPT_BACKOFF).await;
             continue;
         };
-        let Ok(place) = places.clone().try_acquire_owned() else { continue };
+        let Ok(permit) = permits.clone().try_acquire_owned() else { continue };
         let console = console.clone();
         spawn_local(async move {
             serve(&console, stream, peer.ip()).await;
-            drop(place);
+            drop(permit);
         });
     }
 }
@@ -93,14 +93,14 @@ async fn accept(console: &Rc<Console>, listener: TcpListener) {
 async fn serve(console: &Rc<Console>, stream: TcpStream, from: IpAddr) {
     let _ = stream.set_nodelay(true);
     let service = service_fn(|request| {
-        Box::pin(async move { Ok::<_, Infallible>(router::answer(console, from, request).await) })
+        Box::pin(async move { Ok::<_, Infallible>(router::handle(console, from, request).await) })
     });
     let mut http = http1::Builder::new();
-    http.timer(TokioTimer::new()).header_read_timeout(HEAD_WITHIN).max_buf_size(MAX_HEAD_BYTES);
+    http.timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT).max_buf_size(MAX_HEAD_BYTES);
     let mut connection = pin!(http.serve_connection(TokioIo::new(stream), service));
-    if timeout(CONNECTION_AGE, connection.as_mut()).await.is_err() {
+    if timeout(MAX_CONNECTION_AGE, connection.as_mut()).await.is_err() {
         connection.as_mut().graceful_shutdown();
-        let _ = timeout(CONNECTION_AGE, connection).await;
+        let _ = timeout(MAX_CONNECTION_AGE, connection).await;
     }
 }
 
@@ -111,6 +111,6 @@ async fn tick(console: &Console) {
             // A sample that fails is a gap in the chart.
             let _ = console.reader.health().await;
         }
-        sleep(SAMPLE_EVERY).await;
+        sleep(SAMPLE_INTERVAL).await;
     }
 }

@@ -61,9 +61,10 @@ impl Fields {
 
     /// Returns the query with one field replaced.
     pub fn with(&self, name: &str, value: &str) -> String {
-        let kept = self.0.iter().filter(|(known, value)| known != name && !value.is_empty());
-        let kept: String = kept.map(|(name, value)| format!("{}={}&", encode(name), encode(value))).collect();
-        format!("?{kept}{name}={}", encode(value))
+        let others = self.0.iter().filter(|(known, value)| known != name && !value.is_empty());
+        let others: String =
+            others.map(|(name, value)| format!("{}={}&", encode(name), encode(value))).collect();
+        format!("?{others}{name}={}", encode(value))
     }
 }
 

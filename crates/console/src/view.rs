@@ -69,26 +69,26 @@ pub fn link(section: &str, name: &str) -> Markup {
 }
 
 /// Renders a value, or a placeholder if it is unknown, so that missing data never appears as 0.
-pub fn known(value: Option<impl Render>) -> Markup {
+pub fn or_unknown(value: Option<impl Render>) -> Markup {
     html! { @if let Some(value) = value { (value) } @else { span.unknown { "not known here" } } }
 }
 
 pub fn count(number: impl Into<Option<i64>>) -> Markup {
-    known(number.into().map(digits))
+    or_unknown(number.into().map(with_separators))
 }
 
 pub fn rate(per_second: Option<f64>) -> Markup {
-    known(per_second.map(amount))
+    or_unknown(per_second.map(amount))
 }
 
 pub fn disk(percent: Option<i64>) -> Markup {
-    known(percent.map(|percent| html! {
+    or_unknown(percent.map(|percent| html! {
         meter max="100" low="75" high="85" optimum="0" value=(percent) aria-label="Disk used" {} (percent) " %"
     }))
 }
 
 pub fn time(ms: i64) -> Markup {
-    let utc = words::utc(ms);
+    let utc = format::utc(ms);
     html! { time datetime=(utc) { (utc.replace('T', " ").trim_end_matches('Z')) } }
 }
 
@@ -101,20 +101,24 @@ pub fn age(ms: Option<i64>, suffix: &str) -> Markup {
         seconds @ 7_200..172_800 => format!("{} h", seconds / 3_600),
         seconds => format!("{} days", seconds / 86_400),
     };
-    html! { time datetime=(words::utc(ms)) title=(words::utc(ms)) { (text) (suffix) } }
+    html! { time datetime=(format::utc(ms)) title=(format::utc(ms)) { (text) (suffix) } }
 }
 
-pub fn digits(number: i64) -> String {
+pub fn with_separators(number: i64) -> String {
     match number / 1_000 {
         0 => number.to_string(),
-        thousands => format!("{},{:03}", digits(thousands), (number % 1_000).abs()),
+        thousands => format!("{},{:03}", with_separators(thousands), (number % 1_000).abs()),
     }
 }
 
 pub fn amount(value: f64) -> String {
-    if value < 10.0 && value.fract() != 0.0 { format!("{value:.1}") } else { digits(value.round() as i64) }
+    if value < 10.0 && value.fract() != 0.0 {
+        format!("{value:.1}")
+    } else {
+        with_separators(value.round() as i64)
+    }
 }
 
-pub fn counted(number: i64, noun: &str) -> String {
-    format!("{} {noun}{}", digits(number), if number == 1 { "" } else { "s" })
+pub fn pluralize(number: i64, noun: &str) -> String {
+    format!("{} {noun}{}", with_separators(number), if number == 1 { "" } else { "s" })
 }

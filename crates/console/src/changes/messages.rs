@@ -22,8 +22,8 @@ use crate::visit::Visit;
 const MAX_LETTERS: usize = 1_024;
 const PRODUCER_GROUP: &str = "gantry-console";
 
-pub async fn send(visit: &Visit) -> Result<Change> {
-    let (fields, reader) = (&visit.fields, visit.reader().clone());
+pub async fn send(ctx: &RequestContext) -> Result<Change> {
+    let (fields, reader) = (&ctx.fields, ctx.reader().clone());
     let (topic, tag, keys) = (fields.required("topic")?, fields.get("tag"), fields.verbatim("keys"));
     fields.required("body")?;
     // Control characters separate properties on the wire.
@@ -44,21 +44,21 @@ pub async fn send(visit: &Visit) -> Result<Change> {
         rows: vec![vec![
             tag.unwrap_or_default().to_owned(),
             keys.to_owned(),
-            words::bytes(message.body.len() as i64),
+            format::bytes(message.body.len() as i64),
         ]],
         dangerous: false,
         path: format!("/messages?topic={}", url::encode(topic)),
     };
-    preview.then(
-        async move { vec![Outcome::of(&message.topic, deliver(&reader, unique_key(), &message).await)] },
-    )
+    preview.with_work(async move {
+        vec![Outcome::of(&message.topic, deliver(&reader, unique_key(), &message).await)]
+    })
 }
 
-pub async fn resend(visit: &Visit) -> Result<Change> {
-    let message = stored(visit, visit.fields.required("topic")?, visit.fields.required("message")?).await?;
+pub async fn resend(ctx: &RequestContext) -> Result<Change> {
+    let message = load_stored(ctx, ctx.fields.required("topic")?, ctx.fields.required("message")?).await?;
     if [SCHEDULE_TOPIC, TIMER_TOPIC].contains(&message.topic.as_str()) {
         return Err(Problem::conflict(
-            "this record only waits for its time; search for its id and send the delivered one again",
+            "this message is still scheduled; search for its id and send the delivered one again",
         ));
     }
     check(&message, &[]).map_err(Problem::conflict)?;
@@ -68,34 +68,34 @@ pub async fn resend(visit: &Visit) -> Result<Change> {
         path: summary.path.clone(),
         ..Preview::default()
     };
-    send_again(visit, preview, vec![summary]).await
+    send_again(ctx, preview, vec![summary]).await
 }
 
-pub async fn resend_letters(visit: &Visit) -> Result<Change> {
-    let (group, reader) = (name(visit, "group", MAX_GROUP)?, visit.reader());
+pub async fn resend_dead_letters(ctx: &RequestContext) -> Result<Change> {
+    let (group, reader) = (name(ctx, "group", MAX_GROUP)?, ctx.reader());
     let (topic, mut letters, mut effects) = (dlq_topic(&group), Vec::new(), Vec::new());
-    let mut page = visit.fields.get("all").map(|_| Fields::default());
+    let mut page = ctx.fields.get("all").map(|_| Fields::default());
     while let Some(fields) = page.take_if(|_| letters.len() < MAX_LETTERS) {
         let found = reader.browse(&topic, &Filter::read(&fields)?).await?;
         letters.extend(found.messages);
-        effects.extend(found.gaps);
+        effects.extend(found.warnings);
         page = found.next.map(|next| Fields::parse(&format!("before={}", url::encode(&next))));
     }
     if page.is_some() {
         effects.push(format!(
-            "Only the newest {} were looked at; gantry dead-letters resend {group} sends all.",
+            "Only the newest {} were checked; gantry dead-letters resend {group} sends all.",
             letters.len()
         ));
     }
-    for place in visit.fields.all("message") {
-        letters.push(Summary::of(&stored(visit, &topic, place).await?));
+    for location in ctx.fields.all("message") {
+        letters.push(Summary::of(&load_stored(ctx, &topic, location).await?));
     }
     letters
         .sort_by(|a, b| (a.stored_ms, a.log_offset, &a.broker).cmp(&(b.stored_ms, b.log_offset, &b.broker)));
     letters.dedup_by(|a, b| a.path == b.path);
     let (search, mut unsent) = (Search::start(&reader.routes).await?, Vec::new());
     for letter in letters {
-        if !reader.was_sent_again(&search, &letter).await? {
+        if !reader.was_resent(&search, &letter).await? {
             unsent.push(letter);
         }
     }
@@ -105,17 +105,17 @@ pub async fn resend_letters(visit: &Visit) -> Result<Change> {
             effects.join(" ")
         )));
     }
-    let title = format!("Send {} of {group} again", counted(unsent.len() as i64, "dead letter"));
+    let title = format!("Send {} of {group} again", pluralize(unsent.len() as i64, "dead letter"));
     send_again(
-        visit,
+        ctx,
         Preview { title, effects, path: url::path(&["dead-letters", &group]), ..Preview::default() },
         unsent,
     )
     .await
 }
 
-async fn send_again(visit: &Visit, mut preview: Preview, messages: Vec<Summary>) -> Result<Change> {
-    let reader = visit.reader().clone();
+async fn send_again(ctx: &RequestContext, mut preview: Preview, messages: Vec<Summary>) -> Result<Change> {
+    let reader = ctx.reader().clone();
     let search = Search::start(&reader.routes).await?;
     preview.effects.insert(
         0,
@@ -126,7 +126,7 @@ async fn send_again(visit: &Visit, mut preview: Preview, messages: Vec<Summary>)
         vec![message.id.clone(), message.keys.clone(), message.first_topic.clone().unwrap_or_default()]
     };
     preview.rows = messages.iter().map(row).collect();
-    preview.then(async move {
+    preview.with_work(async move {
         let (mut outcomes, mut is_stopped) = (Vec::new(), false);
         for message in &messages {
             let result = match is_stopped {
@@ -142,26 +142,29 @@ async fn send_again(visit: &Visit, mut preview: Preview, messages: Vec<Summary>)
 }
 
 async fn send_copy(reader: &Reader, search: &Search, summary: &Summary) -> Result<String> {
-    let topic = summary
-        .first_topic
-        .as_deref()
-        .ok_or_else(|| Problem::conflict("it does not say which topic it was sent to"))?;
+    let topic =
+        summary.first_topic.as_deref().ok_or_else(|| Problem::conflict("its original topic is unknown"))?;
     let is_letter = summary.topic.starts_with(DLQ_PREFIX);
-    if is_letter && reader.was_sent_again(search, summary).await? {
+    if is_letter && reader.was_resent(search, summary).await? {
         return Ok("was sent again before".to_owned());
     }
     let message = reader.message(&summary.topic, &summary.broker, summary.log_offset).await?;
     check(&message, &[]).map_err(Problem::conflict)?;
     check_target(reader, topic).await?;
-    deliver(reader, if is_letter { copy_id(&message) } else { unique_key() }, &again(&message, topic)).await
+    deliver(
+        reader,
+        if is_letter { copy_id(&message) } else { unique_key() },
+        &to_new_message(&message, topic),
+    )
+    .await
 }
 
 /// Loads the message at `location`, which has the form `LOG_OFFSET@BROKER`.
-async fn stored(visit: &Visit, topic: &str, place: &str) -> Result<Received> {
-    let (offset, broker) = place
+async fn load_stored(ctx: &RequestContext, topic: &str, location: &str) -> Result<ReceivedMessage> {
+    let (offset, broker) = location
         .split_once('@')
-        .ok_or_else(|| Problem::invalid(format!("message is {place:?}; write LOG_OFFSET@BROKER")))?;
-    visit.reader().message(topic, broker, number("message", offset)?).await
+        .ok_or_else(|| Problem::invalid(format!("message is {location:?}; write LOG_OFFSET@BROKER")))?;
+    ctx.reader().message(topic, broker, number("message", offset)?).await
 }
 
 /// Rejects system topics, and missing topics, which a send would create automatically.
@@ -186,10 +189,10 @@ async fn deliver(reader: &Reader, id: String, message: &Message) -> Result<Strin
     let receipt = Producer::new(reader.routes.clone(), options).send_as(id, message).await?;
     let stored = format!("stored on {} as {}", receipt.broker_name, receipt.id);
     match receipt.sent.durability {
-        Durability::AsAsked => Ok(stored),
-        less => Err(Problem {
+        Durability::AsConfigured => Ok(stored),
+        durability => Err(Problem {
             may_be_done: true,
-            ..Problem::upstream(format!("{stored}, but not durably: {less:?}"))
+            ..Problem::upstream(format!("{stored}, but not durably: {durability:?}"))
         }),
     }
 }

@@ -9,19 +9,19 @@ use protocol::codes::ResponseCode;
 use protocol::names::MAX_GROUP;
 
 use super::{Change, Outcome, Preview, name};
-use crate::history::now_ms;
+use crate::context::RequestContext;
 use crate::problem::{Problem, Result};
 use crate::reading::Reader;
 use crate::url;
 use crate::view::{counted, digits};
 use crate::visit::Visit;
 
-pub async fn reset(visit: &Visit) -> Result<Change> {
-    let (group, reader) = (name(visit, "group", MAX_GROUP)?, visit.reader().clone());
+pub async fn reset(ctx: &RequestContext) -> Result<Change> {
+    let (group, reader) = (name(ctx, "group", MAX_GROUP)?, ctx.reader().clone());
     reader.check_group(&group).await?;
-    let (goal, target, words) = match (visit.fields.required("to")?, visit.fields.time("time")?) {
-        ("earliest", _) => (Goal::Earliest, Target::Time(0), "the oldest message".to_owned()),
-        ("latest", _) => (Goal::Latest, Target::End, "the end".to_owned()),
+    let (reset_target, target, description) = match (ctx.fields.required("to")?, ctx.fields.time("time")?) {
+        ("earliest", _) => (ResetTarget::Earliest, Target::Time(0), "the oldest message".to_owned()),
+        ("latest", _) => (ResetTarget::Latest, Target::End, "the end".to_owned()),
         // Reject future times: a local time east of UTC, entered by mistake, would skip all messages.
         ("time", Some(ms)) if ms > now_ms() => {
             return Err(Problem::invalid(format!(
@@ -29,7 +29,7 @@ pub async fn reset(visit: &Visit) -> Result<Change> {
                 utc(ms)
             )));
         }
-        ("time", Some(ms)) => (Goal::Time(ms), Target::Time(ms), utc(ms)),
+        ("time", Some(ms)) => (ResetTarget::Time(ms), Target::Time(ms), utc(ms)),
         _ => return Err(Problem::invalid("give a time, or reset to earliest or latest")),
     };
     let topic = visit.fields.get("topic").map(str::to_owned);
@@ -40,14 +40,14 @@ pub async fn reset(visit: &Visit) -> Result<Change> {
         preview.dangerous = true;
         preview.effects.push("Messages that arrive before you confirm are skipped too.".to_owned());
     }
-    preview.then(async move {
+    preview.with_work(async move {
         let mut outcomes = Vec::new();
         for moves in plan
             .moves
             .chunk_by(|a, b| (&a.from.topic, &a.from.broker_name) == (&b.from.topic, &b.from.broker_name))
         {
             let offsets = reset_topic(&reader, &group, moves, target).await;
-            for one in moves {
+            for change in moves {
                 let missing = || Problem::conflict("the broker did not move this queue");
                 outcomes.push(outcome(
                     one,
@@ -57,25 +57,25 @@ pub async fn reset(visit: &Visit) -> Result<Change> {
                 ));
             }
         }
-        outcomes.extend(left_out(&plan));
+        outcomes.extend(skipped_brokers(&plan));
         outcomes
     })
 }
 
-pub async fn copy(visit: &Visit) -> Result<Change> {
-    let (from, group) = (name(visit, "from", MAX_GROUP)?, name(visit, "group", MAX_GROUP)?);
+pub async fn copy(ctx: &RequestContext) -> Result<Change> {
+    let (from, group) = (name(ctx, "from", MAX_GROUP)?, name(ctx, "group", MAX_GROUP)?);
     if from == group {
         return Err(Problem::invalid(format!("from is {from}, the group itself; name another one")));
     }
-    visit.reader().check_group(&from).await?;
-    visit.reader().check_group(&group).await?;
-    let groups = Groups::new(visit.reader().routes.clone());
+    ctx.reader().check_group(&from).await?;
+    ctx.reader().check_group(&group).await?;
+    let groups = Groups::new(ctx.reader().routes.clone());
     let plan = groups.plan_copy(&from, &group, None).await?;
     let mut preview = preview(format!("Copy the offsets of {from} to {group}"), &group, &plan)?;
     preview.effects.push(format!("The offsets are those that {from} has when you confirm."));
-    let brokers = visit.reader().cluster().await?.brokers.clone();
-    preview.then(async move {
-        let mut outcomes = Vec::from_iter(left_out(&plan));
+    let brokers = ctx.reader().cluster().await?.brokers.clone();
+    preview.with_work(async move {
+        let mut outcomes = Vec::from_iter(skipped_brokers(&plan));
         for broker in &brokers {
             let part = plan.on(&broker.name);
             if !part.moves.is_empty() {
@@ -93,43 +93,45 @@ pub async fn copy(visit: &Visit) -> Result<Change> {
 async fn reset_topic(
     reader: &Reader,
     group: &str,
-    moves: &[Move],
+    moves: &[OffsetChange],
     target: Target,
 ) -> Result<std::collections::BTreeMap<i32, i64>> {
     let (topic, broker) = (&moves[0].from.topic, reader.broker(&moves[0].from.broker_name).await?);
     let reset = async |client| match requests::reset(&client, group, topic, target).await {
         // RocketMQ 4 resets offsets by notifying the consumers. If none is online, commit the offsets directly.
-        Err(error) if error.refusal() == Some(ResponseCode::CONSUMER_NOT_ONLINE) => {
-            for one in moves {
-                commit_offset(&client, group, Queue { topic, id: one.from.queue_id }, one.to).await?;
+        Err(error) if error.response_code() == Some(ResponseCode::CONSUMER_NOT_ONLINE) => {
+            for change in moves {
+                commit_offset(&client, group, Queue { topic, id: change.from.queue_id }, change.to).await?;
             }
-            Ok(moves.iter().map(|one| (one.from.queue_id, one.to)).collect())
+            Ok(moves.iter().map(|change| (change.from.queue_id, change.to)).collect())
         }
-        answer => answer,
+        response => response,
     };
-    Ok(broker.ask_master(reader.connections(), "reset offsets", reset).await?)
+    Ok(broker.call_master(reader.connections(), "reset offsets", reset).await?)
 }
 
 fn preview(title: String, group: &str, plan: &Plan) -> Result<Preview> {
     if plan.moves.is_empty() {
         return Err(Problem::conflict("there are no offsets to move: the group has not read such a topic"));
     }
-    let (again, skipped) =
-        (plan.moves.iter().map(Move::again).sum(), plan.moves.iter().map(Move::skipped).sum());
+    let (again, skipped) = (
+        plan.moves.iter().map(OffsetChange::replayed).sum(),
+        plan.moves.iter().map(OffsetChange::skipped).sum(),
+    );
     let mut effects = vec![format!(
         "{} will be delivered again, and {} skipped.",
-        counted(again, "message"),
-        digits(skipped)
+        pluralize(again, "message"),
+        with_separators(skipped)
     )];
     effects.extend(
         plan.without_master
             .iter()
             .map(|broker| format!("{broker} has no master: there the group stays where it is.")),
     );
-    let row = |one: &Move| {
-        [place(one)]
+    let row = |change: &OffsetChange| {
+        [queue_label(change)]
             .into_iter()
-            .chain([one.from.next(), one.to, one.again(), one.skipped()].map(digits))
+            .chain([change.from.next(), change.to, change.replayed(), change.skipped()].map(with_separators))
             .collect()
     };
     Ok(Preview {
@@ -153,6 +155,6 @@ fn left_out(plan: &Plan) -> impl Iterator<Item = Outcome> {
         .map(|broker| Outcome::of(broker, Err::<&str, _>(Problem::conflict("it has no master"))))
 }
 
-fn place(one: &Move) -> String {
-    format!("{} / {} / {}", one.from.topic, one.from.broker_name, one.from.queue_id)
+fn queue_label(change: &OffsetChange) -> String {
+    format!("{} / {} / {}", change.from.topic, change.from.broker_name, change.from.queue_id)
 }

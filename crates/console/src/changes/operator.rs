@@ -7,32 +7,32 @@ use crate::kubernetes::{Kubernetes, Resource};
 use crate::problem::{Problem, Result};
 use crate::visit::{Session, Visit};
 
-pub async fn restart(visit: &Visit) -> Result<Change> {
-    let (kubernetes, resource) = look(visit).await?;
+pub async fn restart(ctx: &RequestContext) -> Result<Change> {
+    let (kubernetes, resource) = load_resource(ctx).await?;
     let name = &resource.explanation.cluster;
     let how = resource.restart_waits.as_deref().unwrap_or("its members restart one by one, slaves first");
-    ask(visit, format!("Restart {name}"), format!("Cluster {name}: {how}."), async move {
+    prepare_change(ctx, format!("Restart {name}"), format!("Cluster {name}: {how}."), async move {
         kubernetes.restart().await
     })
 }
 
-pub async fn approve(visit: &Visit) -> Result<Change> {
-    let (kubernetes, resource) = look(visit).await?;
+pub async fn approve(ctx: &RequestContext) -> Result<Change> {
+    let (kubernetes, resource) = load_resource(ctx).await?;
     let rollout =
         resource.awaits_approval.clone().ok_or_else(|| Problem::conflict("no rollout waits for approval"))?;
     let (title, effect) =
         (format!("Approve rollout {rollout}"), "The masters restart one by one.".to_owned());
-    ask(visit, title, effect, async move { kubernetes.approve(&rollout).await })
+    prepare_change(ctx, title, effect, async move { kubernetes.approve(&rollout).await })
 }
 
-fn ask(
-    visit: &Visit,
+fn prepare_change(
+    ctx: &RequestContext,
     title: String,
     effect: String,
     request: impl Future<Output = std::result::Result<(), String>> + 'static,
 ) -> Result<Change> {
     // The session owns the change, so a strong reference would create a cycle.
-    let session = Rc::downgrade(&visit.session);
+    let session = Rc::downgrade(&ctx.session);
     let checked = async move {
         check_super(&*session.upgrade().ok_or_else(|| Problem::forbidden("the login has ended"))?).await?;
         request.await.map_err(|text| Problem { may_be_done: true, ..Problem::upstream(text) })
@@ -44,17 +44,17 @@ fn ask(
         path: "/brokers".to_owned(),
         ..Preview::default()
     };
-    preview.then(async {
+    preview.with_work(async {
         vec![Outcome::of("operator", checked.await.map(|()| "asked; Brokers shows the progress"))]
     })
 }
 
-async fn look(visit: &Visit) -> Result<(Rc<dyn Kubernetes>, Rc<Resource>)> {
-    check_super(&visit.session).await?;
-    let kubernetes = visit.console.options.kubernetes.clone();
+async fn load_resource(ctx: &RequestContext) -> Result<(Rc<dyn Kubernetes>, Rc<Resource>)> {
+    check_super(&ctx.session).await?;
+    let kubernetes = ctx.console.options.kubernetes.clone();
     let kubernetes = kubernetes
         .ok_or_else(|| Problem::conflict("this console knows no operator; start it with --kubernetes"))?;
-    let resource = visit.reader().resource(&*kubernetes).await?;
+    let resource = ctx.reader().resource(&*kubernetes).await?;
     Ok((kubernetes, resource))
 }
 
@@ -62,7 +62,7 @@ async fn look(visit: &Visit) -> Result<(Rc<dyn Kubernetes>, Rc<Resource>)> {
 /// the console's account.
 async fn check_super(session: &Session) -> Result<()> {
     let Some(viewer) = &session.user else { return Ok(()) };
-    session.reader.forget();
+    session.reader.invalidate();
     match session.reader.users().await?.users.iter().any(|user| user.name == viewer.user && user.is_super) {
         true => Ok(()),
         false => Err(Problem::forbidden(format!(

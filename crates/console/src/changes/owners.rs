@@ -24,8 +24,8 @@ pub fn owner(visit: &Visit, (table, kind): Kind, name: &str) -> Result<Option<St
 }
 
 /// Fails if a document manages `name`. The error includes `instead`, which explains what to edit.
-pub fn refuse_owned(visit: &Visit, kind: Kind, name: &str, instead: &str) -> Result<()> {
-    match owner(visit, kind, name)? {
+pub fn ensure_unmanaged(ctx: &RequestContext, kind: Kind, name: &str, instead: &str) -> Result<()> {
+    match owner(ctx, kind, name)? {
         Some(document) => {
             Err(Problem::conflict(format!("the document {document} manages {name}; {instead}")))
         }

@@ -1,6 +1,6 @@
 //! Creating, changing and deleting a topic on all masters.
 
-use client::admin::{USUAL_QUEUES, find_topic};
+use client::admin::{DEFAULT_QUEUES, find_topic};
 use client::system_topics::is_system_topic;
 use client::{broker, namesrv};
 use protocol::bodies::topic_config::{TopicConfig, perm};
@@ -28,9 +28,9 @@ pub fn permission(config: &TopicConfig) -> &'static str {
 pub async fn put(visit: &Visit, is_new: bool) -> Result<Change> {
     let (topic, reader) = (user_topic(visit).await?, visit.reader().clone());
     let mut found = Vec::new();
-    for broker in all_masters(visit).await? {
+    for broker in all_masters(ctx).await? {
         let find = async |client| find_topic(&client, &topic).await;
-        let before = broker.ask_master(reader.connections(), "look for the topic", find).await?;
+        let before = broker.call_master(reader.connections(), "look up the topic", find).await?;
         found.push((broker, before));
     }
     // A topic may exist on only some broker groups. Creating adds it to the others; changing affects only those that
@@ -38,7 +38,7 @@ pub async fn put(visit: &Visit, is_new: bool) -> Result<Change> {
     found.retain(|(_, before)| before.is_none() == is_new);
     let mut steps = Vec::new();
     for (broker, before) in found {
-        let after = edited(visit, &topic, before.as_ref())?;
+        let after = edited(ctx, &topic, before.as_ref())?;
         steps.push((broker, before, after));
     }
     let Some((.., first)) = steps.first() else {
@@ -51,11 +51,11 @@ pub async fn put(visit: &Visit, is_new: bool) -> Result<Change> {
         first.read_queue_nums,
         permission(first)
     );
-    refuse_owned(visit, TOPIC, &topic, &lines)?;
+    ensure_unmanaged(ctx, TOPIC, &topic, &lines)?;
     let mut effects = vec![format!(
         "The topic is {} on {}.",
         if is_new { "created" } else { "changed" },
-        counted(steps.len() as i64, "broker group")
+        pluralize(steps.len() as i64, "broker group")
     )];
     if steps.iter().any(|(_, before, after)| {
         before.as_ref().is_some_and(|before| before.write_queue_nums != after.write_queue_nums)
@@ -69,14 +69,14 @@ pub async fn put(visit: &Visit, is_new: bool) -> Result<Change> {
         rows: Vec::from_iter(steps.iter().map(|(broker, before, after)| {
             vec![
                 broker.name.clone(),
-                before.as_ref().map_or("no such topic".to_owned(), in_words),
-                in_words(after),
+                before.as_ref().map_or("no such topic".to_owned(), describe),
+                describe(after),
             ]
         })),
         dangerous: first.perm & READ_WRITE != READ_WRITE,
         path: if is_new { "/topics".to_owned() } else { url::path(&["topics", &topic]) },
     };
-    preview.then(async move {
+    preview.with_work(async move {
         let mut outcomes = Vec::new();
         for (broker, before, after) in &steps {
             let put = async |client| {
@@ -85,10 +85,10 @@ pub async fn put(visit: &Visit, is_new: bool) -> Result<Change> {
                         "the topic has changed since the preview; make a new one",
                     )));
                 }
-                broker::create_topic(&client, after).await.map(|()| Ok(in_words(after)))
+                broker::create_topic(&client, after).await.map(|()| Ok(describe(after)))
             };
-            let answer = broker.ask_master(reader.connections(), "write the topic", put).await;
-            outcomes.push(Outcome::of(&broker.name, answer.map_err(Problem::from).flatten()));
+            let response = broker.call_master(reader.connections(), "write the topic", put).await;
+            outcomes.push(Outcome::of(&broker.name, response.map_err(Problem::from).flatten()));
         }
         outcomes
     })
@@ -106,7 +106,7 @@ pub async fn delete(visit: &Visit) -> Result<Change> {
     if let Some(gap) = found.gaps.first() {
         return Err(Problem::upstream(gap));
     }
-    let held = |broker: &str| {
+    let message_count = |broker: &str| {
         found
             .queues
             .iter()
@@ -122,17 +122,21 @@ pub async fn delete(visit: &Visit) -> Result<Change> {
             .chain(readers)
             .collect(),
         columns: &["Broker group", "Messages"],
-        rows: found.settings.keys().map(|broker| vec![broker.clone(), digits(held(broker))]).collect(),
+        rows: found
+            .settings
+            .keys()
+            .map(|broker| vec![broker.clone(), with_separators(message_count(broker))])
+            .collect(),
         dangerous: true,
         path: "/topics".to_owned(),
     };
-    preview.then(async move {
+    preview.with_work(async move {
         let mut outcomes = Vec::new();
         for broker in &brokers {
             let delete = async |client| broker::delete_topic(&client, &topic).await.map(|()| "deleted");
             outcomes.push(Outcome::of(
                 &broker.name,
-                broker.ask_master(reader.connections(), "delete the topic", delete).await,
+                broker.call_master(reader.connections(), "delete the topic", delete).await,
             ));
         }
         // Keep the route while any broker still has the topic, because its consumers need it.
@@ -165,31 +169,31 @@ async fn user_topic(visit: &Visit) -> Result<String> {
 }
 
 /// Builds the topic config for one broker. Fields that the form omits keep their value.
-fn edited(visit: &Visit, topic: &str, before: Option<&TopicConfig>) -> Result<TopicConfig> {
+fn edited(ctx: &RequestContext, topic: &str, before: Option<&TopicConfig>) -> Result<TopicConfig> {
     let new = || TopicConfig {
         topic_name: topic.to_owned(),
         read_queue_nums: 0,
-        write_queue_nums: USUAL_QUEUES,
+        write_queue_nums: DEFAULT_QUEUES,
         ..TopicConfig::default()
     };
     let mut config = before.cloned().unwrap_or_else(new);
-    let queues = visit.fields.number("queues")?.unwrap_or(config.write_queue_nums);
+    let queues = ctx.fields.number("queues")?.unwrap_or(config.write_queue_nums);
     if !(1..=MAX_QUEUES).contains(&queues) {
         return Err(Problem::invalid(format!("queues is {queues}; give 1 to {MAX_QUEUES}")));
     }
     // Read queues never shrink here: producers with an old route still fill them.
     (config.write_queue_nums, config.read_queue_nums) = (queues, config.read_queue_nums.max(queues));
-    if let Some(word) = visit.fields.choice("permission", &PERMISSIONS.map(|(word, _)| word))? {
+    if let Some(word) = ctx.fields.choice("permission", &PERMISSIONS.map(|(word, _)| word))? {
         let bits = PERMISSIONS.iter().find(|(known, _)| *known == word).map_or(0, |(_, bits)| *bits);
         config.perm = config.perm & !READ_WRITE | bits;
     }
     // In a request, `attributes` lists only the changes.
-    let kind = visit.fields.choice("type", &TYPES)?.filter(|_| before.is_none());
+    let kind = ctx.fields.choice("type", &TYPES)?.filter(|_| before.is_none());
     config.attributes = kind.map(|kind| (TYPE_ATTRIBUTE.to_owned(), kind.to_owned())).into_iter().collect();
     Ok(config)
 }
 
-fn in_words(config: &TopicConfig) -> String {
+fn describe(config: &TopicConfig) -> String {
     let kind = config.attributes.get(TYPE_ATTRIBUTE).map(|kind| format!(", {kind}")).unwrap_or_default();
     format!(
         "{} write and {} read queues, {}{kind}",

@@ -14,9 +14,9 @@ use crate::visit::Visit;
 
 pub const ACTIONS: [&str; 8] = ["Pub", "Sub", "Get", "List", "Create", "Update", "Delete", "All"];
 
-pub async fn put(visit: &Visit) -> Result<Change> {
-    let (fields, name) = (&visit.fields, visit.fields.required("user")?);
-    refuse_owned(visit, USER, name, "set spec.type, spec.state or spec.password there")?;
+pub async fn put(ctx: &RequestContext) -> Result<Change> {
+    let (fields, name) = (&ctx.fields, ctx.fields.required("user")?);
+    ensure_unmanaged(ctx, USER, name, "set spec.type, spec.state or spec.password there")?;
     let user = UserInfo {
         username: name.to_owned(),
         password: fields.get("password").map(|_| Secret::new(fields.verbatim("password"))),
@@ -24,7 +24,7 @@ pub async fn put(visit: &Visit) -> Result<Change> {
         user_status: fields.choice("status", &[ENABLE, DISABLE])?.map(str::to_owned),
         ..UserInfo::default()
     };
-    let exists = visit.reader().users().await?.users.iter().any(|known| known.name == name);
+    let exists = ctx.reader().users().await?.users.iter().any(|known| known.name == name);
     if !exists {
         fields.required("password")?;
     }
@@ -38,11 +38,11 @@ pub async fn put(visit: &Visit) -> Result<Change> {
         return Err(Problem::invalid("nothing would change; give a password, a type or a status"));
     }
     let (verb, effect) = match exists {
-        true => ("Change", "This holds at once, also for clients that are connected."),
-        false => ("Create", "A super user may do everything; others need rights."),
+        true => ("Change", "This takes effect immediately, also for clients that are connected."),
+        false => ("Create", "A super user may do everything; others need permissions."),
     };
     let put = async move |client: Client| users::put_user(&client, &user, TIMEOUT).await;
-    everywhere(visit, format!("{verb} user {name} ({set})"), effect, exists, put).await
+    on_all_masters(ctx, format!("{verb} user {name} ({set})"), effect, exists, put).await
 }
 
 pub async fn delete(visit: &Visit) -> Result<Change> {
@@ -55,11 +55,12 @@ pub async fn delete(visit: &Visit) -> Result<Change> {
     )?;
     let title = format!("Delete user {name}");
     let delete = async move |client: Client| users::delete_user(&client, &name, TIMEOUT).await;
-    everywhere(visit, title, "Clients that sign as this user are refused from then on.", true, delete).await
+    on_all_masters(ctx, title, "Clients that sign as this user are rejected from then on.", true, delete)
+        .await
 }
 
-pub async fn grant(visit: &Visit) -> Result<Change> {
-    let (fields, name) = (&visit.fields, visit.fields.required("user")?);
+pub async fn grant(ctx: &RequestContext) -> Result<Change> {
+    let (fields, name) = (&ctx.fields, ctx.fields.required("user")?);
     fields.required("actions")?;
     let entry = EntryInfo {
         resource: fields.required("resource")?.to_owned(),
@@ -75,7 +76,7 @@ pub async fn grant(visit: &Visit) -> Result<Change> {
     let EntryInfo { resource, actions, source_ips, decision } = &entry;
     let policy =
         json!({ "resource": resource, "actions": actions, "effect": decision, "sourceIPs": source_ips });
-    refuse_owned(visit, USER, name, &format!("add this entry there:\nspec:\n  policies:\n    - {policy}"))?;
+    ensure_unmanaged(ctx, USER, name, &format!("add this entry there:\nspec:\n  policies:\n    - {policy}"))?;
     let from = if source_ips.is_empty() { "anywhere".to_owned() } else { source_ips.join(", ") };
     let (title, denies) =
         (format!("{decision} {name} {} on {resource} from {from}", actions.join(", ")), decision == DENY);
@@ -84,8 +85,8 @@ pub async fn grant(visit: &Visit) -> Result<Change> {
         policies: vec![PolicyInfo { policy_type: Some(CUSTOM.to_owned()), entries: vec![entry] }],
     };
     let put = async move |client: Client| users::put_acl(&client, &acl, TIMEOUT).await;
-    everywhere(
-        visit,
+    on_all_masters(
+        ctx,
         title,
         "This replaces the user's entry for that resource, if there is one.",
         denies,
@@ -94,10 +95,10 @@ pub async fn grant(visit: &Visit) -> Result<Change> {
     .await
 }
 
-pub async fn revoke(visit: &Visit) -> Result<Change> {
+pub async fn revoke(ctx: &RequestContext) -> Result<Change> {
     let (name, resource) =
-        (visit.fields.required("user")?.to_owned(), visit.fields.required("resource")?.to_owned());
-    refuse_owned(visit, USER, &name, &format!("remove {resource} from spec.policies there"))?;
+        (ctx.fields.required("user")?.to_owned(), ctx.fields.required("resource")?.to_owned());
+    ensure_unmanaged(ctx, USER, &name, &format!("remove {resource} from spec.policies there"))?;
     let title = format!("Remove the entry of {name} for {resource}");
     let delete = async move |client: Client| {
         // Rewrite the whole ACL, because a delete request would not remove an entry of the default policy.
@@ -106,8 +107,8 @@ pub async fn revoke(visit: &Visit) -> Result<Change> {
         acl.policies.retain(|policy| !policy.entries.is_empty());
         users::set_acl(&client, &acl, TIMEOUT).await
     };
-    everywhere(
-        visit,
+    on_all_masters(
+        ctx,
         title,
         "The user's other entries and the default policy decide from then on.",
         true,
@@ -116,14 +117,14 @@ pub async fn revoke(visit: &Visit) -> Result<Change> {
     .await
 }
 
-async fn everywhere(
-    visit: &Visit,
+async fn on_all_masters(
+    ctx: &RequestContext,
     title: String,
     effect: &str,
     dangerous: bool,
     request: impl AsyncFn(Client) -> std::result::Result<(), RequestError> + 'static,
 ) -> Result<Change> {
-    let (brokers, reader) = (all_masters(visit).await?, visit.reader().clone());
+    let (brokers, reader) = (all_masters(ctx).await?, ctx.reader().clone());
     let rows = brokers.iter().map(|broker| vec![broker.name.clone()]).collect();
     let preview = Preview {
         title,
@@ -133,12 +134,12 @@ async fn everywhere(
         dangerous,
         path: "/access".to_owned(),
     };
-    preview.then(async move {
+    preview.with_work(async move {
         let mut outcomes = Vec::new();
         for broker in &brokers {
-            let answer =
-                broker.ask_master(reader.connections(), "change access", |client| request(client)).await;
-            outcomes.push(Outcome::of(&broker.name, answer.map(|()| "saved")));
+            let response =
+                broker.call_master(reader.connections(), "change access", |client| request(client)).await;
+            outcomes.push(Outcome::of(&broker.name, response.map(|()| "saved")));
         }
         outcomes
     })

@@ -12,45 +12,45 @@ use crate::view::paging::{filter, paged};
 use crate::view::{Tone, badge, card, notice, table};
 use crate::visit::{Page, Visit};
 
-pub async fn show(visit: &Visit) -> Result<Page> {
-    let Some(all) = visit.known(visit.reader().users().await) else {
-        let why = "Listing them takes Gantry, or Apache RocketMQ 5.3 with access control, and the right Get on the cluster.";
-        return Ok(Page::still(
+pub async fn show(ctx: &RequestContext) -> Result<Page> {
+    let Some(all) = ctx.optional(ctx.reader().users().await) else {
+        let why = "Listing them requires Gantry, or Apache RocketMQ 5.3 with access control, and the Get permission on the cluster.";
+        return Ok(Page::snapshot(
             "Access",
             json!({ "users": null }),
             notice(Tone::Plain, "Users are not known here", why),
         ));
     };
-    let page = paged(&visit.fields, &all.users, |user| &user.name)?;
+    let page = paged(&ctx.fields, &all.users, |user| &user.name)?;
     let html = html! {
-        p.muted { "Users and rights count where the brokers enforce access control." }
-        @for broker in &all.different_on { (notice(Tone::Warn, &format!("{broker} has other users or rights than these"), "Repeat the change that it missed.")) }
-        section.card { (filter(&visit.fields, html! {})) (users(visit, &page.rows)) (page.links) }
-        (card("Rights", rights(visit, &page.rows)))
+        p.muted { "Users and permissions apply only where the brokers enforce access control." }
+        @for broker in &all.different_on { (notice(Tone::Warn, &format!("{broker} has other users or permissions than these"), "Repeat the change that it missed.")) }
+        section.card { (filter(&ctx.fields, html! {})) (users(ctx, &page.rows)) (page.links) }
+        (card("Permissions", permissions(ctx, &page.rows)))
         .columns {
-            (change_card(visit, "Create or change a user", "put-user", &[], html! {
+            (change_card(ctx, "Create or change a user", "put-user", &[], html! {
                 (required("Name", "user")) label { "Password" input type="password" name="password" autocomplete="new-password"; }
                 (select("Type", "type", Some("Unchanged"), &[NORMAL, SUPER])) (select("Status", "status", Some("Unchanged"), &[ENABLE, DISABLE]))
                 .wide { button { "Save user…" } }
             }))
-            (change_card(visit, "Set a right", "grant", &[], html! {
+            (change_card(ctx, "Set a permission", "grant", &[], html! {
                 (required("User", "user")) label { "Resource" input name="resource" required placeholder="Topic:orders*"; }
                 (select("Decision", "decision", None, &[ALLOW, DENY])) (input("Only from addresses", "sources", "text", ""))
                 .actions.wide role="group" aria-label="Actions" {
                     @for action in ACTIONS { label.check { input type="checkbox" name="actions" value=(action); (action) } }
                 }
-                button { "Save right…" }
+                button { "Save permission…" }
             }))
         }
     };
-    Ok(Page::still(
+    Ok(Page::snapshot(
         "Access",
         json!({ "total": page.total, "users": page.rows, "different_on": all.different_on }),
         html,
     ))
 }
 
-fn users(visit: &Visit, users: &[&User]) -> Markup {
+fn users(ctx: &RequestContext, users: &[&User]) -> Markup {
     table(
         &["User", "Type", "Status", "#Action"],
         "No users. Create one for each application.",
@@ -58,13 +58,13 @@ fn users(visit: &Visit, users: &[&User]) -> Markup {
             @for user in users { tr {
                 td { (user.name) } td { (if user.is_super { SUPER } else { NORMAL }) }
                 td { (if user.is_enabled { badge(Tone::Good, "Enabled") } else { badge(Tone::Plain, "Disabled") }) }
-                td.n { (change(visit, "delete-user", &[("user", &user.name)], html! { button { "Delete…" } })) }
+                td.n { (change(ctx, "delete-user", &[("user", &user.name)], html! { button { "Delete…" } })) }
             } }
         },
     )
 }
 
-fn rights(visit: &Visit, users: &[&User]) -> Markup {
+fn permissions(ctx: &RequestContext, users: &[&User]) -> Markup {
     table(
         &["User", "Resource", "Decision", "Actions", "From", "#Action"],
         "These users have no entries. Super users need none.",
@@ -73,7 +73,7 @@ fn rights(visit: &Visit, users: &[&User]) -> Markup {
                 td { (user.name) } td.mono { (entry.resource) }
                 td { (badge(if entry.decision == ALLOW { Tone::Good } else { Tone::Bad }, &entry.decision)) } td { (entry.actions.join(", ")) }
                 td.wrap { @if entry.source_ips.is_empty() { "anywhere" } @else { (entry.source_ips.join(", ")) } }
-                td.n { (change(visit, "revoke", &[("user", &user.name), ("resource", &entry.resource)], html! { button { "Remove…" } })) }
+                td.n { (change(ctx, "revoke", &[("user", &user.name), ("resource", &entry.resource)], html! { button { "Remove…" } })) }
             } } }
         },
     )

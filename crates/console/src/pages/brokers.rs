@@ -8,60 +8,61 @@ use serde_json::json;
 
 use super::{overview, resource};
 use crate::problem::{Problem, Result};
-use crate::reading::brokers::{Facts, rate_in, rate_out};
+use crate::reading::brokers::{Properties, rate_in, rate_out};
 use crate::url;
 use crate::view::{Tone, age, badge, card, disk, known, notice, paging, pairs, rate, table, tiles};
 use crate::visit::{Page, Visit};
 
-pub async fn list(visit: &Visit) -> Page {
-    let (health, resource) = tokio::join!(visit.reader().health(), resource::read(visit));
-    let (healthy, verdict) = overview::verdict(health.as_deref(), resource.as_deref());
-    let health = visit.known(health);
+pub async fn list(ctx: &RequestContext) -> Page {
+    let (health, resource) = tokio::join!(ctx.reader().health(), resource::read(ctx));
+    let (healthy, banner) = overview::health_banner(health.as_deref(), resource.as_deref());
+    let health = ctx.optional(health);
     let json = json!({ "healthy": healthy, "brokers": health.as_ref().map(|health| &health.status.rows), "kubernetes": resource });
     let columns = ["Broker", "State", "Address", "#In/s", "#Out/s", "#Behind master", "#Disk"];
     let html = html! {
-        (verdict)
-        (card("Members", known(health.map(|health| table(&columns, "No broker is registered. Check their namesrvAddr.", html! {
+        (banner)
+        (card("Members", or_unknown(health.map(|health| table(&columns, "No broker is registered. Check their namesrvAddr.", html! {
             @for row in &health.status.rows {
-                @let facts = health.facts.get(&row.address);
+                @let runtime_info = health.runtime_info.get(&row.address);
                 tr {
                     td { (member(row)) @if let Some(election) = &row.election { span.muted { " epoch " (election.epoch) } } }
                     td { (state(row)) } td.mono { (row.address) }
-                    td.n { (rate(facts.and_then(rate_in))) } td.n { (rate(facts.and_then(rate_out))) }
-                    td.n { @if row.id == MASTER_ID { "–" } @else { (known(row.lag_bytes.map(words::bytes))) } }
+                    td.n { (rate(runtime_info.and_then(rate_in))) } td.n { (rate(runtime_info.and_then(rate_out))) }
+                    td.n { @if row.id == MASTER_ID { "–" } @else { (or_unknown(row.lag_bytes.map(format::bytes))) } }
                     td.n { (disk(row.disk_used_percent)) }
                 }
             }
         })))))
-        @if let Some(resource) = &resource { (resource::cards(visit, resource)) }
+        @if let Some(resource) = &resource { (resource::cards(ctx, resource)) }
     };
     Page::live("Brokers", json, html)
 }
 
-pub async fn show(visit: &Visit, group: &str, id: &str) -> Result<Page> {
-    let (reader, health) = (visit.reader(), visit.reader().health().await?);
+pub async fn show(ctx: &RequestContext, group: &str, id: &str) -> Result<Page> {
+    let (reader, health) = (ctx.reader(), ctx.reader().health().await?);
     let row = health.status.rows.iter().find(|row| row.group == group && row.id.to_string() == id);
     let row = row.ok_or_else(|| Problem::not_found(format!("member {id} of {group} is not registered")))?;
-    let facts = health.facts.get(&row.address);
+    let runtime_info = health.runtime_info.get(&row.address);
     let (settings, producers) = tokio::join!(reader.settings(&row.address), reader.producers(&row.address));
-    let (settings, producers) = (visit.known(settings), visit.known(producers));
-    let json = json!({ "broker": row, "runtime": facts, "settings": settings, "producers": producers.as_ref().map(|table| &table.data) });
-    let filter = visit.fields.verbatim("filter").trim().to_lowercase();
-    let filtered = |all: &Facts| pairs(all.iter().filter(|(name, _)| name.to_lowercase().contains(&filter)));
-    let started = facts.and_then(|facts| facts.get("bootTimestamp")?.parse().ok());
+    let (settings, producers) = (ctx.optional(settings), ctx.optional(producers));
+    let json = json!({ "broker": row, "runtime": runtime_info, "settings": settings, "producers": producers.as_ref().map(|table| &table.data) });
+    let filter = ctx.fields.verbatim("filter").trim().to_lowercase();
+    let filtered =
+        |all: &Properties| pairs(all.iter().filter(|(name, _)| name.to_lowercase().contains(&filter)));
+    let started = runtime_info.and_then(|runtime_info| runtime_info.get("bootTimestamp")?.parse().ok());
     let html = html! {
         .stack { @if let Some(problem) = &row.problem { (notice(Tone::Bad, &format!("This broker {problem}"), "")) } }
         (tiles(&[
-            ("Messages in/s", rate(facts.and_then(rate_in))), ("Messages out/s", rate(facts.and_then(rate_out))),
-            ("Disk", disk(row.disk_used_percent)), ("Running for", known(started.map(|ms| age(Some(ms), "")))),
+            ("Messages in/s", rate(runtime_info.and_then(rate_in))), ("Messages out/s", rate(runtime_info.and_then(rate_out))),
+            ("Disk", disk(row.disk_used_percent)), ("Running for", or_unknown(started.map(|ms| age(Some(ms), "")))),
         ]))
-        (card("Producers", known(producers.map(|producers| table(&["Group", "Client", "Address", "Language"], "No producer has sent a heartbeat.", html! {
+        (card("Producers", or_unknown(producers.map(|producers| table(&["Group", "Client", "Address", "Language"], "No producer has sent a heartbeat.", html! {
             @for (group, members) in &producers.data { @for member in members {
                 tr { td { (group) } td.wrap { (member.client_id) } td.mono { (member.remote_ip) } td { (member.language) } }
             } }
         })))))
-        (paging::filter(&visit.fields, html! {}))
-        .columns { (card("Settings", known(settings.as_deref().map(filtered)))) (card("Runtime", known(facts.map(filtered)))) }
+        (paging::filter(&ctx.fields, html! {}))
+        .columns { (card("Settings", or_unknown(settings.as_deref().map(filtered)))) (card("Runtime", or_unknown(runtime_info.map(filtered)))) }
     };
     Ok(Page::live(&name(row), json, html))
 }

@@ -9,13 +9,13 @@ use crate::url;
 use crate::view::{Tone, badge, notice, table};
 use crate::visit::{Page, Visit};
 
-pub fn show(visit: &Visit, token: &str) -> Result<Page> {
-    let change = visit.session.changes.find(token)?;
+pub fn show(ctx: &RequestContext, token: &str) -> Result<Page> {
+    let change = ctx.session.changes.find(token)?;
     let (preview, outcomes, path) = (&change.preview, change.outcomes.get(), url::path(&["changes", token]));
     let is_running = change.is_confirmed.get() && outcomes.is_none();
     let html = match outcomes {
         Some(outcomes) => result(outcomes, &preview.path),
-        None if is_running => notice(Tone::Plain, "Under way", "It goes on if you leave this page."),
+        None if is_running => notice(Tone::Plain, "In progress", "It continues if you leave this page."),
         None => html! {
             .notice.(if preview.dangerous { Tone::Warn } else { Tone::Plain }) {
                 strong { "Preview: nothing has changed yet" }
@@ -30,14 +30,14 @@ pub fn show(visit: &Visit, token: &str) -> Result<Page> {
         },
     };
     let json = json!({ "preview": preview, "confirm": path, "running": is_running, "outcomes": outcomes });
-    Ok(Page { live: is_running, ..Page::still(&preview.title, json, html) })
+    Ok(Page { live: is_running, ..Page::snapshot(&preview.title, json, html) })
 }
 
 fn result(outcomes: &[Outcome], next: &str) -> Markup {
     let done = outcomes.iter().filter(|outcome| outcome.state == State::Done).count();
     html! {
         @if done == outcomes.len() { (notice(Tone::Good, "Done", "")) } @else {
-            (notice(Tone::Bad, &format!("{done} of {} done", outcomes.len()), "Where the result is unknown, the change may have been made. Look before you repeat it."))
+            (notice(Tone::Bad, &format!("{done} of {} done", outcomes.len()), "Where the result is unknown, the change may have been made. Check before you repeat it."))
         }
         .actions { a.button.primary href=(next) { "Continue" } }
         section.card { (table(&["Target", "Result", "Detail"], "There was nothing to do.", html! {

@@ -8,27 +8,27 @@ use serde_json::json;
 use super::messages::{excerpt, older};
 use crate::problem::Result;
 use crate::reading::browse::Filter;
-use crate::reading::topics::Size;
+use crate::reading::topics::TopicSize;
 use crate::view::forms::change;
 use crate::view::paging::paged;
 use crate::view::{Tone, age, badge, count, known, link, table, time};
 use crate::visit::{Page, Visit};
 
-pub fn group_of(size: &Size) -> &str {
+pub fn group_of(size: &TopicSize) -> &str {
     size.topic.strip_prefix(DLQ_PREFIX).unwrap_or(&size.topic)
 }
 
-pub async fn list(visit: &Visit) -> Result<Page> {
-    let all = visit.reader().dead_letters().await?;
-    visit.note_gaps(&all.gaps);
-    let page = paged(&visit.fields, &all.topics, group_of)?;
+pub async fn list(ctx: &RequestContext) -> Result<Page> {
+    let all = ctx.reader().dead_letters().await?;
+    ctx.record_warnings(&all.warnings);
+    let page = paged(&ctx.fields, &all.topics, group_of)?;
     let html = html! {
         p.muted { "Messages that a group failed on too often. They stay until they expire, also after they were sent again." }
         section.card {
-            (table(&["Group", "#Letters", "#Newest", "#Action"], "No group has given up a message. There is nothing to do.", html! {
+            (table(&["Group", "#Letters", "#Newest", "#Action"], "No group has dead letters. There is nothing to do.", html! {
                 @for size in &page.rows { tr {
                     td { (link("dead-letters", group_of(size))) } td.n { (count(size.messages)) } td.n { (age(size.newest_ms, " ago")) }
-                    td.n { (change(visit, "resend-letters", &[("group", group_of(size)), ("all", "true")], html! { button { "Send all again…" } })) }
+                    td.n { (change(ctx, "resend-letters", &[("group", group_of(size)), ("all", "true")], html! { button { "Send all again…" } })) }
                 } }
             }))
             (page.links)
@@ -40,39 +40,39 @@ pub async fn list(visit: &Visit) -> Result<Page> {
     Ok(Page::live("Dead letters", json!({ "total": page.total, "groups": Vec::from_iter(groups) }), html))
 }
 
-pub async fn show(visit: &Visit, group: &str) -> Result<Page> {
-    let reader = visit.reader();
-    let found = reader.browse(&dlq_topic(group), &Filter::read(&visit.fields)?).await?;
-    visit.note_gaps(&found.gaps);
-    let (search, mut letters, mut answers) = (Search::start(&reader.routes).await?, Vec::new(), true);
+pub async fn show(ctx: &RequestContext, group: &str) -> Result<Page> {
+    let reader = ctx.reader();
+    let found = reader.browse(&dlq_topic(group), &Filter::read(&ctx.fields)?).await?;
+    ctx.record_warnings(&found.warnings);
+    let (search, mut letters, mut is_reachable) = (Search::start(&reader.routes).await?, Vec::new(), true);
     for letter in &found.messages {
         // Stop querying after the first failure, so that an unavailable broker causes only one timeout.
-        let sent = if answers { visit.known(reader.was_sent_again(&search, letter).await) } else { None };
-        answers = sent.is_some();
+        let sent = if is_reachable { ctx.optional(reader.was_resent(&search, letter).await) } else { None };
+        is_reachable = sent.is_some();
         letters.push((letter, sent));
     }
     let rows = table(
-        &["Given up", "Topic", "Keys", "Body", "#Failures", "State"],
+        &["Dead-lettered", "Topic", "Keys", "Body", "#Failures", "State"],
         "Its dead letters have expired.",
         html! {
             @for (letter, sent) in &letters { tr {
                 td {
-                    @if visit.may_change() {
+                    @if ctx.may_change() {
                         input type="checkbox" name="message" value={ (letter.log_offset) "@" (letter.broker) } checked[*sent == Some(false)]
                             disabled[*sent == Some(true)] aria-label={ "Select " (letter.id) };
                     }
                     a href=(letter.path) { (time(letter.stored_ms)) }
                 }
-                td { (known(letter.first_topic.as_ref())) } td.short { (letter.keys) } (excerpt(letter)) td.n { (letter.failed) }
-                td { (known(sent.map(|sent| if sent { badge(Tone::Good, "Sent again") } else { badge(Tone::Warn, "Not sent again") }))) }
+                td { (or_unknown(letter.first_topic.as_ref())) } td.short { (letter.keys) } (excerpt(letter)) td.n { (letter.failed) }
+                td { (or_unknown(sent.map(|sent| if sent { badge(Tone::Good, "Sent again") } else { badge(Tone::Warn, "Not sent again") }))) }
             } }
         },
     );
-    let list = html! { section.card.wide { (rows) (older(visit, &found)) } };
-    let html = match visit.may_change() {
+    let list = html! { section.card.wide { (rows) (older(ctx, &found)) } };
+    let html = match ctx.may_change() {
         false => list,
         true => change(
-            visit,
+            ctx,
             "resend-letters",
             &[("group", group)],
             html! {
@@ -85,7 +85,7 @@ pub async fn show(visit: &Visit, group: &str) -> Result<Page> {
         ),
     };
     let letters = letters.iter().map(|(letter, sent)| json!({ "message": letter, "sent_again": sent }));
-    Ok(Page::still(
+    Ok(Page::snapshot(
         group,
         json!({ "group": group, "letters": Vec::from_iter(letters), "next": found.next }),
         html,

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::diagnosis::{diagnose, holder};
 use crate::history::now_ms;
 use crate::problem::Result;
-use crate::reading::groups::Listed;
+use crate::reading::groups::GroupSummary;
 use crate::url::encode;
 use crate::view::chart::chart;
 use crate::view::forms::{change_card, input, required, select};
@@ -20,9 +20,9 @@ use crate::view::paging::{filter, paged};
 use crate::view::{Tone, age, badge, card, count, known, link, notice, table, tiles};
 use crate::visit::{Page, Visit};
 
-pub async fn list(visit: &Visit) -> Result<Page> {
-    let all = visit.reader().groups().await?;
-    let page = paged(&visit.fields, &all.groups, |listed| &listed.group)?;
+pub async fn list(ctx: &RequestContext) -> Result<Page> {
+    let all = ctx.reader().groups().await?;
+    let page = paged(&ctx.fields, &all.groups, |listed| &listed.group)?;
     let if_empty = if all.groups.is_empty() {
         "No consumer groups yet. Start a consumer, or run gantry group create."
     } else {
@@ -30,7 +30,7 @@ pub async fn list(visit: &Visit) -> Result<Page> {
     };
     let html = html! {
         section.card {
-            (filter(&visit.fields, html! {}))
+            (filter(&ctx.fields, html! {}))
             (table(&["Group", "Topics", "Consumers", "#Lag"], if_empty, html! {
                 @for group in &page.rows { tr {
                     td { (link("groups", &group.group)) }
@@ -44,15 +44,15 @@ pub async fn list(visit: &Visit) -> Result<Page> {
     Ok(Page::live("Consumer groups", json!({ "total": page.total, "groups": page.rows }), html))
 }
 
-pub fn consumers(group: &Listed) -> Markup {
+pub fn consumers(group: &GroupSummary) -> Markup {
     match group.consumers {
         0 => badge(if group.lag > Some(0) { Tone::Warn } else { Tone::Plain }, "Offline"),
         online => badge(Tone::Good, &format!("{online} online")),
     }
 }
 
-pub async fn show(visit: &Visit, name: &str) -> Result<Page> {
-    let (group, members) = (visit.reader().group(name).await?, visit.reader().members(name).await?);
+pub async fn show(ctx: &RequestContext, name: &str) -> Result<Page> {
+    let (group, members) = (ctx.reader().group(name).await?, ctx.reader().members(name).await?);
     let described = &group.described;
     let causes = diagnose(described, &members, now_ms());
     let lag = (members.message_model != MessageModel::Broadcasting).then_some(group.lag);
@@ -74,17 +74,17 @@ pub async fn show(visit: &Visit, name: &str) -> Result<Page> {
             }
         }
         (tiles(&[("Lag in messages", count(lag)), ("Oldest has waited", age(oldest, "")), ("Consumers", count(members.members.len() as i64)), ("Retries allowed", count(retries))]))
-        .columns { @if lag.is_some() { (card("Lag", chart(&[("Messages", &group.lag_history)]))) (reset_form(visit, name, described)) } }
+        .columns { @if lag.is_some() { (card("Lag", chart(&[("Messages", &group.lag_history)]))) (reset_form(ctx, name, described)) } }
         (card("Consumers", member_table(&members)))
         @if lag.is_some() {
             (card("Queues", queue_table(described, &members)))
-            (change_card(visit, "Copy offsets", "copy-offsets", &[("group", name)], html! { (required("From group", "from")) button { "Copy…" } }))
+            (change_card(ctx, "Copy offsets", "copy-offsets", &[("group", name)], html! { (required("From group", "from")) button { "Copy…" } }))
         }
     };
     Ok(Page::live(name, json, html))
 }
 
-fn reset_form(visit: &Visit, name: &str, group: &Described) -> Markup {
+fn reset_form(ctx: &RequestContext, name: &str, group: &GroupDescription) -> Markup {
     let topics: BTreeSet<&str> = group
         .queues
         .iter()
@@ -92,7 +92,7 @@ fn reset_form(visit: &Visit, name: &str, group: &Described) -> Markup {
         .filter(|topic| !topic.starts_with(RETRY_PREFIX))
         .collect();
     change_card(
-        visit,
+        ctx,
         "Reset offsets",
         "reset-offsets",
         &[("group", name)],
@@ -116,22 +116,22 @@ fn member_table(members: &Members) -> Markup {
         html! {
             @for member in &members.members { tr {
                 td.wrap { (member.id) } td { (member.language) }
-                td.wrap { (known(member.doing.as_ref().map(|doing| html! {
-                    @for (topic, expression) in &doing.subscriptions { div { (topic) " " code { (expression) } } }
+                td.wrap { (or_unknown(member.running_info.as_ref().map(|info| html! {
+                    @for (topic, expression) in &info.subscriptions { div { (topic) " " code { (expression) } } }
                 }))) }
-                td.n { (count(member.doing.as_ref().map(|doing| doing.queues.len() as i64))) }
+                td.n { (count(member.running_info.as_ref().map(|info| info.queues.len() as i64))) }
             } }
         },
     )
 }
 
-fn queue_table(group: &Described, members: &Members) -> Markup {
+fn queue_table(group: &GroupDescription, members: &Members) -> Markup {
     table(
         &["Topic", "Queue", "Held by", "#Offset", "#End", "#Lag", "#Next message"],
         "It has not read a topic yet.",
         html! {
             @for (at, since) in &group.queues { tr {
-                td { (link("topics", &at.topic)) } td { (at.broker_name) " / " (at.queue_id) } td { (holder(members, at).unwrap_or("–")) }
+                td { (link("topics", &at.topic)) } td { (at.broker_name) " / " (at.queue_id) } td { (assigned_consumer(members, at).unwrap_or("–")) }
                 td.n { (count(at.next())) } td.n { (count(at.max_offset)) } td.n { (count(at.lag())) }
                 td.n { @if since.is_none() { "–" } @else {
                     a href={ "/messages?topic=" (encode(&at.topic)) "&broker=" (encode(&at.broker_name)) "&queue=" (at.queue_id) "&offset=" (at.next()) } { (age(*since, " old")) }
@@ -144,11 +144,11 @@ fn queue_table(group: &Described, members: &Members) -> Markup {
 fn queue_json(at: &Position, since: Option<i64>, members: &Members) -> Value {
     json!({
         "topic": at.topic, "broker": at.broker_name, "queue": at.queue_id, "offset": at.committed,
-        "max_offset": at.max_offset, "lag": at.lag(), "oldest_ms": since, "held_by": holder(members, at),
+        "max_offset": at.max_offset, "lag": at.lag(), "oldest_ms": since, "held_by": assigned_consumer(members, at),
     })
 }
 
 fn member_json(member: &Member) -> Value {
-    let subscriptions = member.doing.as_ref().map(|doing| &doing.subscriptions);
+    let subscriptions = member.running_info.as_ref().map(|info| &info.subscriptions);
     json!({ "id": member.id, "addresses": member.addresses, "language": member.language, "subscriptions": subscriptions })
 }

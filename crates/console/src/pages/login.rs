@@ -20,7 +20,7 @@ pub fn form(login: &Login, fields: &Fields, error: Option<&str>) -> Markup {
                     label { "Password" input type="password" name="password" required autofocus autocomplete="current-password"; }
                 }
                 Login::Users => {
-                    p.muted { "Use your RocketMQ account. Its rights apply here too." }
+                    p.muted { "Use your RocketMQ account. Its permissions apply here too." }
                     label { "User" input name="user" value=(fields.verbatim("user")) required autofocus autocomplete="username"; }
                     label { "Password" input type="password" name="password" required autocomplete="current-password"; }
                 }
@@ -28,14 +28,14 @@ pub fn form(login: &Login, fields: &Fields, error: Option<&str>) -> Markup {
             button.primary { "Log in" }
         }
     };
-    alone("Log in", error, form)
+    standalone_page("Log in", error, form)
 }
 
-pub fn refused(problem: &Problem) -> Markup {
-    alone("Refused", Some(&problem.text), html! {})
+pub fn rejected(problem: &Problem) -> Markup {
+    standalone_page("Refused", Some(&problem.text), html! {})
 }
 
-fn alone(title: &str, error: Option<&str>, content: Markup) -> Markup {
+fn standalone_page(title: &str, error: Option<&str>, content: Markup) -> Markup {
     document(
         title,
         html! {

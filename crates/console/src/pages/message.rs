@@ -15,31 +15,31 @@ use crate::view::forms::change;
 use crate::view::{Tone, badge, body, card, known, link, notice, pairs, table, time};
 use crate::visit::{Page, Visit};
 
-pub async fn show(visit: &Visit, topic: &str, broker: &str, log_offset: &str) -> Result<Page> {
-    let message = visit.reader().message(topic, broker, number("offset", log_offset)?).await?;
-    let tracks = visit.known(visit.reader().tracks(&message).await).map(|tracks| {
-        visit.note_gaps(&Vec::from_iter(tracks.silent.iter().map(ToString::to_string)));
+pub async fn show(ctx: &RequestContext, topic: &str, broker: &str, log_offset: &str) -> Result<Page> {
+    let message = ctx.reader().message(topic, broker, number("offset", log_offset)?).await?;
+    let tracks = ctx.optional(ctx.reader().tracks(&message).await).map(|tracks| {
+        ctx.record_warnings(&Vec::from_iter(tracks.unreachable.iter().map(ToString::to_string)));
         tracks.groups
     });
-    let (summary, forms) = (Summary::of(&message), body::forms(&message.body));
-    let form = visit.fields.choice("as", forms)?.unwrap_or(forms[0]);
-    let (text, is_cut) = (body::render(&message.body, form), message.body.len() > body::MAX_SHOWN);
+    let (summary, forms) = (Summary::of(&message), body::formats(&message.body));
+    let form = ctx.fields.choice("as", forms)?.unwrap_or(forms[0]);
+    let (text, is_truncated) = (body::render(&message.body, form), message.body.len() > body::MAX_SHOWN);
     let properties: BTreeMap<String, String> = message.properties.iter().cloned().collect();
     let track_json = |track: &Track| json!({ "group": track.group, "state": state(track).0, "failed": track.failed, "clients": track.clients });
     let json = json!({
         "message": summary, "offset_id": message.offset_id(), "sent_ms": message.born_timestamp, "sent_from": message.born_host,
-        "properties": properties, "body": text, "body_as": form, "body_is_cut": is_cut, "damage": message.damage,
+        "properties": properties, "body": text, "body_as": form, "body_is_cut": is_truncated, "damage": message.damage,
         "consumers": tracks.as_ref().map(|tracks| Vec::from_iter(tracks.iter().map(track_json))),
     });
     let html = html! {
         .actions {
-            (change(visit, "resend", &[("topic", topic), ("message", &format!("{log_offset}@{broker}"))], html! { button { "Send again…" } }))
+            (change(ctx, "resend", &[("topic", topic), ("message", &format!("{log_offset}@{broker}"))], html! { button { "Send again…" } }))
             a.button href={ (summary.path) "/body" } download="message.bin" { "Download body" }
             a.button href={ "/messages?q=" (encode(&message.id)) } { "All records with this id" }
         }
         @if let Some(damage) = message.damage { (notice(Tone::Bad, "The body is shown as it is stored", damage)) }
         .columns {
-            (card("Who has consumed it", known(tracks.map(|tracks| table(&["Group", "State", "#Failures"], "No group reads this topic.", html! {
+            (card("Who has consumed it", or_unknown(tracks.map(|tracks| table(&["Group", "State", "#Failures"], "No group reads this topic.", html! {
                 @for track in &tracks {
                     @let (_, tone, words) = state(track);
                     tr { td { (link("groups", &track.group)) } td { (badge(tone, words)) } td.n { (track.failed) } }
@@ -51,26 +51,26 @@ pub async fn show(visit: &Visit, topic: &str, broker: &str, log_offset: &str) ->
                 dt { "Stored" } dd { (time(message.store_timestamp)) }
                 dt { "Sent" } dd { (time(message.born_timestamp)) " from " (message.born_host.ip().to_string()) }
                 dt { "Offset id" } dd.mono { (message.offset_id()) }
-                @if let Some(way) = way(&message) { dt { "History" } dd.sentence { (way) } }
+                @if let Some(origin) = describe_origin(&message) { dt { "History" } dd.sentence { (origin) } }
             } }))
         }
-        (card(&format!("Body, {}", words::bytes(message.body.len() as i64)), html! {
+        (card(&format!("Body, {}", format::bytes(message.body.len() as i64)), html! {
             nav.tabs aria-label="Form of the body" { @for other in forms {
-                a href=(visit.fields.with("as", other)) aria-current=[(*other == form).then_some("true")] { (other) }
+                a href=(ctx.fields.with("as", other)) aria-current=[(*other == form).then_some("true")] { (other) }
             } }
             pre.hex[form == "Hex"] tabindex="0" { code { (text) } }
-            @if is_cut { p.empty { "These are the first " (words::bytes(body::MAX_SHOWN as i64)) ". The download has all of it." } }
+            @if is_truncated { p.empty { "These are the first " (format::bytes(body::MAX_SHOWN as i64)) ". The download has all of it." } }
         }))
         (card("Properties", pairs(&properties)))
     };
-    Ok(Page::still(&summary.id, json, html))
+    Ok(Page::snapshot(&summary.id, json, html))
 }
 
 /// Returns the state's JSON value (as in `gantry message consumers`), its badge tone and its label.
 fn state(track: &Track) -> (&'static str, Tone, &'static str) {
     match track.state {
         State::Consumed => ("consumed", Tone::Good, "Consumed"),
-        State::TriedAgain => ("tried_again", Tone::Warn, "Failed, will be retried"),
+        State::Retrying => ("tried_again", Tone::Warn, "Failed, will be retried"),
         State::DeadLetter => ("dead_letter", Tone::Bad, "Dead letter"),
         State::Filtered => ("filtered", Tone::Plain, "Filtered out by tag"),
         State::NotYet => ("not_yet", Tone::Plain, "Not yet"),

@@ -1,12 +1,12 @@
 //! The search page. Finds messages by id, key, time, text or queue position, and topics and groups by name.
 
-use client::words;
+use client::format;
 use maud::{Markup, html};
 use serde_json::json;
 
 use crate::problem::{Problem, Result};
 use crate::reading::browse::Filter;
-use crate::reading::messages::{Found, Summary};
+use crate::reading::messages::{SearchResults, Summary};
 use crate::view::forms::input;
 use crate::view::{card, link, table, time};
 use crate::visit::{Page, Visit};
@@ -16,18 +16,18 @@ const MAX_SUGGESTED: usize = 500;
 /// Maximum number of topics, and of groups, listed as name matches.
 const MAX_NAMED: usize = 10;
 
-pub async fn list(visit: &Visit) -> Result<Page> {
-    let (reader, fields) = (visit.reader(), &visit.fields);
-    let (word, topic, names) = (fields.get("q"), fields.get("topic"), reader.topic_names().await?);
-    let is_narrowed = ["contains", "broker", "queue", "offset"].iter().any(|name| fields.get(name).is_some());
-    let (found, if_empty) = match (word, topic) {
-        (Some(_), _) if is_narrowed => {
+pub async fn list(ctx: &RequestContext) -> Result<Page> {
+    let (reader, fields) = (ctx.reader(), &ctx.fields);
+    let (term, topic, names) = (fields.get("q"), fields.get("topic"), reader.topic_names().await?);
+    let has_filter = ["contains", "broker", "queue", "offset"].iter().any(|name| fields.get(name).is_some());
+    let (found, if_empty) = match (term, topic) {
+        (Some(_), _) if has_filter => {
             return Err(Problem::invalid("search by id or key, or by text and place; leave one out"));
         }
-        (Some(word), _) => {
+        (Some(term), _) => {
             let times = fields.time("since")?.unwrap_or(0)..=fields.time("until")?.unwrap_or(i64::MAX);
             (
-                reader.find(word, topic, times).await?,
+                reader.find(term, topic, times).await?,
                 "No message with exactly this id or key was found. It may have expired.",
             )
         }
@@ -35,14 +35,14 @@ pub async fn list(visit: &Visit) -> Result<Page> {
             (reader.browse(topic, &Filter::read(fields)?).await?, "No message was found here.")
         }
         (None, None) => {
-            (Found::default(), "Enter an id or a key, or choose a topic to see its newest messages.")
+            (SearchResults::default(), "Enter an id or a key, or choose a topic to see its newest messages.")
         }
     };
-    visit.note_gaps(&found.gaps);
-    let name = word.filter(|_| topic.is_none()).map(str::to_lowercase);
+    ctx.record_warnings(&found.warnings);
+    let name = term.filter(|_| topic.is_none()).map(str::to_lowercase);
     let groups = if name.is_some() { reader.groups().await.ok() } else { None };
     let is_named = |known: &&String| name.as_ref().is_some_and(|name| known.to_lowercase().contains(name));
-    let topics = Vec::from_iter(names.of_users.iter().filter(is_named).take(MAX_NAMED));
+    let topics = Vec::from_iter(names.user_topics.iter().filter(is_named).take(MAX_NAMED));
     let groups = Vec::from_iter(
         groups
             .iter()
@@ -56,10 +56,10 @@ pub async fn list(visit: &Visit) -> Result<Page> {
         section.card { form.fields {
             (field("Id or key", "q", "text"))
             label { "Topic" input name="topic" value=[topic] list="topics" autocomplete="off"; }
-            datalist #topics { @for topic in names.of_users.iter().take(MAX_SUGGESTED) { option value=(topic) {} } }
+            datalist #topics { @for topic in names.user_topics.iter().take(MAX_SUGGESTED) { option value=(topic) {} } }
             (field("Since (UTC)", "since", "datetime-local")) (field("Until (UTC)", "until", "datetime-local"))
             button.primary { "Find" }
-            details.wide open[is_narrowed] { summary { "By text or place in a topic" } .fields {
+            details.wide open[has_filter] { summary { "By text or place in a topic" } .fields {
                 (field("Body or property contains", "contains", "text")) (field("Broker group", "broker", "text"))
                 (field("Queue", "queue", "number")) (field("Up to offset", "offset", "number"))
             } }
@@ -77,10 +77,10 @@ pub async fn list(visit: &Visit) -> Result<Page> {
                     td.short { (message.tag) } td.short { (message.keys) } (excerpt(message)) td.n { (message.offset) }
                 } }
             }))
-            (older(visit, &found))
+            (older(ctx, &found))
         }
     };
-    Ok(Page::still(
+    Ok(Page::snapshot(
         "Messages",
         json!({ "messages": found.messages, "next": found.next, "topics": topics, "groups": groups }),
         html,
@@ -89,10 +89,10 @@ pub async fn list(visit: &Visit) -> Result<Page> {
 
 pub fn excerpt(message: &Summary) -> Markup {
     html! {
-        td.excerpt.mono { @if let Some(text) = &message.excerpt { (text) } @else { (words::bytes(message.bytes as i64)) ", binary" } }
+        td.excerpt.mono { @if let Some(text) = &message.excerpt { (text) } @else { (format::bytes(message.bytes as i64)) ", binary" } }
     }
 }
 
-pub fn older(visit: &Visit, found: &Found) -> Markup {
-    html! { @if let Some(next) = &found.next { .pager { a.button href=(visit.fields.with("before", next)) { "Look further back" } } } }
+pub fn older(ctx: &RequestContext, found: &SearchResults) -> Markup {
+    html! { @if let Some(next) = &found.next { .pager { a.button href=(ctx.fields.with("before", next)) { "Look further back" } } } }
 }

@@ -10,24 +10,24 @@ use crate::view::{Tone, age, badge, card, notice, table};
 use crate::visit::Visit;
 
 /// Reads the `RocketMQCluster`. A logged-in user may see it only if a broker lets them read the cluster's state.
-pub async fn read(visit: &Visit) -> Option<Rc<Resource>> {
-    let kubernetes = visit.console.options.kubernetes.as_deref()?;
-    if visit.user().is_some() && visit.reader().health().await.ok()?.facts.is_empty() {
+pub async fn read(ctx: &RequestContext) -> Option<Rc<Resource>> {
+    let kubernetes = ctx.console.options.kubernetes.as_deref()?;
+    if ctx.user().is_some() && ctx.reader().health().await.ok()?.runtime_info.is_empty() {
         return None;
     }
-    visit.known(visit.reader().resource(kubernetes).await)
+    ctx.optional(ctx.reader().resource(kubernetes).await)
 }
 
-pub fn cards(visit: &Visit, resource: &Resource) -> Markup {
+pub fn cards(ctx: &RequestContext, resource: &Resource) -> Markup {
     html! {
         @if let Some(rollout) = &resource.status.rollout {
             (notice(Tone::Plain, &format!("Rollout {}: {} of {} done", rollout.id, rollout.done, rollout.total), rollout.waiting_for.as_ref().unwrap_or(&rollout.reason)))
         }
         .actions {
-            @if resource.awaits_approval.is_some() { (change(visit, "approve", &[], html! { button.primary { "Approve rollout…" } })) }
-            (change(visit, "restart", &[], html! { button { "Restart cluster…" } }))
+            @if resource.awaits_approval.is_some() { (change(ctx, "approve", &[], html! { button.primary { "Approve rollout…" } })) }
+            (change(ctx, "restart", &[], html! { button { "Restart cluster…" } }))
         }
-        (card(&format!("Conditions of {}/{}", resource.namespace, resource.explanation.cluster), table(&["Condition", "Status", "Reason", "Message"], "No operator has looked at it yet.", html! {
+        (card(&format!("Conditions of {}/{}", resource.namespace, resource.explanation.cluster), table(&["Condition", "Status", "Reason", "Message"], "No operator has reconciled it yet.", html! {
             @for condition in &resource.status.conditions {
                 tr { td { (condition.kind) } td { (condition.status) } td { (condition.reason) } td.wrap { (condition.message) } }
             }

@@ -1,6 +1,6 @@
 //! The topic list, and the page of one topic with its queues and consumer groups.
 
-use client::admin::USUAL_QUEUES;
+use client::admin::DEFAULT_QUEUES;
 use client::system_topics::is_system_topic;
 use maud::{Markup, html};
 use serde_json::json;
@@ -15,23 +15,24 @@ use crate::view::paging::{filter, paged};
 use crate::view::{Tone, age, badge, card, count, link, table, tiles};
 use crate::visit::{Page, Visit};
 
-pub async fn list(visit: &Visit) -> Result<Page> {
-    let (names, system) = (visit.reader().topic_names().await?, visit.fields.get("system").is_some());
-    let page = paged(&visit.fields, if system { &names.of_brokers } else { &names.of_users }, |name| name)?;
-    let sizes = visit.reader().sizes(&Vec::from_iter(page.rows.iter().map(|name| name.as_str()))).await?;
-    visit.note_gaps(&sizes.gaps);
-    let if_empty = if names.of_users.is_empty() {
+pub async fn list(ctx: &RequestContext) -> Result<Page> {
+    let (names, system) = (ctx.reader().topic_names().await?, ctx.fields.get("system").is_some());
+    let page =
+        paged(&ctx.fields, if system { &names.system_topics } else { &names.user_topics }, |name| name)?;
+    let sizes = ctx.reader().sizes(&Vec::from_iter(page.rows.iter().map(|name| name.as_str()))).await?;
+    ctx.record_warnings(&sizes.warnings);
+    let if_empty = if names.user_topics.is_empty() {
         "No topics yet. Create the first one, then send it a test message."
     } else {
         "No topic has such a name."
     };
     let html = html! {
-        (change_card(visit, "New topic", "create-topic", &[], html! {
-            (required("Name", "topic")) (queues(Some(USUAL_QUEUES))) (select("Message type", "type", None, &TYPES))
+        (change_card(ctx, "New topic", "create-topic", &[], html! {
+            (required("Name", "topic")) (queues(Some(DEFAULT_QUEUES))) (select("Message type", "type", None, &TYPES))
             button.primary { "Create…" }
         }))
         section.card {
-            (filter(&visit.fields, html! { label.check { input type="checkbox" name="system" checked[system]; "System topics" } }))
+            (filter(&ctx.fields, html! { label.check { input type="checkbox" name="system" checked[system]; "System topics" } }))
             (table(&["Topic", "#Queues", "#Messages kept", "#Last message"], if_empty, html! {
                 @for size in &sizes.topics { tr {
                     td { (link("topics", &size.topic)) } td.n { (count(size.queues)) } td.n { (count(size.messages)) } td.n { (age(size.newest_ms, " ago")) }
@@ -43,14 +44,14 @@ pub async fn list(visit: &Visit) -> Result<Page> {
     Ok(Page::live("Topics", json!({ "total": page.total, "topics": sizes.topics }), html))
 }
 
-pub async fn show(visit: &Visit, name: &str) -> Result<Page> {
-    let topic = visit.reader().topic(name).await?;
-    visit.note_gaps(&topic.gaps);
-    let is_system = is_system_topic(name, &visit.reader().cluster().await?.info);
-    let owner = visit.known(owner(visit, TOPIC, name)).flatten();
-    let lags = visit.reader().lags_in(name).await?;
+pub async fn show(ctx: &RequestContext, name: &str) -> Result<Page> {
+    let topic = ctx.reader().topic(name).await?;
+    ctx.record_warnings(&topic.warnings);
+    let is_system = is_system_topic(name, &ctx.reader().cluster().await?.info);
+    let owner = ctx.optional(owner(ctx, TOPIC, name)).flatten();
+    let lags = ctx.reader().lags_in(name).await?;
     let messages = topic
-        .gaps
+        .warnings
         .is_empty()
         .then(|| topic.queues.iter().map(|queue| queue.max_offset - queue.min_offset).sum::<i64>());
     let kind = topic.settings.values().find_map(|config| config.attributes.get(TYPE_ATTRIBUTE));
@@ -58,7 +59,7 @@ pub async fn show(visit: &Visit, name: &str) -> Result<Page> {
     let html = html! {
         .actions {
             a.button.primary href=(browse) { "Browse messages" }
-            @if !is_system { (change(visit, "delete-topic", &hidden, html! { button { "Delete…" } })) }
+            @if !is_system { (change(ctx, "delete-topic", &hidden, html! { button { "Delete…" } })) }
             @if let Some(owner) = &owner { (badge(Tone::Plain, &format!("Managed by {owner}"))) }
         }
         (tiles(&[
@@ -72,11 +73,11 @@ pub async fn show(visit: &Visit, name: &str) -> Result<Page> {
             })))
         }
         @if !is_system { .columns {
-            (change_card(visit, "Test message", "send", &hidden, html! {
+            (change_card(ctx, "Test message", "send", &hidden, html! {
                 label.wide { "Body" textarea name="body" rows="2" required {} }
                 (input("Tag", "tag", "text", "")) (input("Keys", "keys", "text", "")) button { "Send…" }
             }))
-            (change_card(visit, "Settings", "change-topic", &hidden, html! {
+            (change_card(ctx, "Settings", "change-topic", &hidden, html! {
                 (queues(None)) (select("Permission", "permission", Some("Unchanged"), &PERMISSIONS.map(|(word, _)| word))) button { "Change…" }
                 p.muted.wide { "With fewer queues, the others stay readable, so that no message is stranded." }
             }))

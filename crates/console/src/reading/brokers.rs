@@ -14,12 +14,12 @@ use crate::history::{Point, Series, now_ms};
 use crate::kubernetes::{Kubernetes, Resource};
 use crate::problem::{Problem, Result};
 
-pub type Facts = BTreeMap<String, String>;
+pub type Properties = BTreeMap<String, String>;
 
 pub struct Health {
     pub status: Status,
     /// Runtime info of the brokers that responded, by address.
-    pub facts: BTreeMap<String, Facts>,
+    pub runtime_info: BTreeMap<String, Properties>,
     /// Messages per second. Empty if any master does not report its rate.
     pub rate_in: Vec<Point>,
     pub rate_out: Vec<Point>,
@@ -27,43 +27,43 @@ pub struct Health {
 
 impl Reader {
     pub async fn health(&self) -> Result<Rc<Health>> {
-        self.shared("health", "", VALUE_LASTS, async {
+        self.cached("health", "", VALUE_TTL, async {
             let (observed, expected) =
                 tokio::join!(observe(&self.routes, self.routes.cluster()), (self.expected)(&self.routes));
             let observed = observed?;
-            let answered = observed.iter().filter_map(|broker| {
-                Some((broker.address.clone(), broker.answer.as_ref().ok()?.facts.clone()))
+            let responded = observed.iter().filter_map(|broker| {
+                Some((broker.address.clone(), broker.report.as_ref().ok()?.stats.clone()))
             });
-            let facts: BTreeMap<String, Facts> = answered.collect();
+            let runtime_info: BTreeMap<String, Properties> = responded.collect();
             // Missing permissions of the viewer are not a cluster health problem.
-            let mut errors = observed.iter().filter_map(|broker| broker.answer.as_ref().err());
-            if facts.is_empty()
-                && let Some(refusal) = errors.find(|error| error.contains(ResponseCode::NO_PERMISSION.name()))
+            let mut errors = observed.iter().filter_map(|broker| broker.report.as_ref().err());
+            if runtime_info.is_empty()
+                && let Some(denial) = errors.find(|error| error.contains(ResponseCode::NO_PERMISSION.name()))
             {
-                return Err(Problem::forbidden(refusal));
+                return Err(Problem::forbidden(denial));
             }
             let masters = observed.iter().filter(|broker| broker.id == MASTER_ID);
-            let stored: Option<f64> = masters.map(|master| rate_in(facts.get(&master.address)?)).sum();
-            let stored = stored.filter(|_| !facts.is_empty());
-            let delivered = stored.and(facts.values().map(rate_out).sum());
+            let stored: Option<f64> = masters.map(|master| rate_in(runtime_info.get(&master.address)?)).sum();
+            let stored = stored.filter(|_| !runtime_info.is_empty());
+            let delivered = stored.and(runtime_info.values().map(rate_out).sum());
             let (rate_in, rate_out) = (self.record(Series::In, stored), self.record(Series::Out, delivered));
             let has_manifest = expected.is_some() || self.has_operator;
             let mut status = assess(&self.routes, observed, expected).await;
             let members = status.rows.iter().map(|row| (row.group.as_str(), row.members)).collect();
-            let mut roll = self.roll.borrow_mut();
-            status.attention.extend(roll.missing(&members, now_ms()));
+            let mut membership = self.membership.borrow_mut();
+            status.attention.extend(membership.missing(&members, now_ms()));
             if !has_manifest {
                 let groups = status.rows.iter().map(|row| (row.group.as_str(), row.takes_messages));
-                status.problems.extend(roll.vanished(&Vec::from_iter(groups), now_ms()));
+                status.problems.extend(membership.vanished(&Vec::from_iter(groups), now_ms()));
             }
-            Ok(Health { status, facts, rate_in, rate_out })
+            Ok(Health { status, runtime_info, rate_in, rate_out })
         })
         .await
     }
 
     /// Returns a broker's settings with secrets hidden. `address` must come from a name server.
-    pub async fn settings(&self, address: &str) -> Result<Rc<Facts>> {
-        self.shared("settings", address, LIST_LASTS, async {
+    pub async fn settings(&self, address: &str) -> Result<Rc<Properties>> {
+        self.cached("settings", address, LIST_TTL, async {
             let mut settings = replica::settings(&self.connections().to(address).await?).await?;
             for (_, value) in
                 settings.iter_mut().filter(|(name, value)| !value.is_empty() && is_secret(name, value))
@@ -76,23 +76,23 @@ impl Reader {
     }
 
     pub async fn producers(&self, address: &str) -> Result<Rc<ProducerTableInfo>> {
-        let ask = async { Ok(survey::producers(&self.connections().to(address).await?).await?) };
-        self.shared("producers", address, LIST_LASTS, ask).await
+        let fetch = async { Ok(survey::producers(&self.connections().to(address).await?).await?) };
+        self.cached("producers", address, LIST_TTL, fetch).await
     }
 
     pub async fn resource(&self, kubernetes: &dyn Kubernetes) -> Result<Rc<Resource>> {
-        self.shared("resource", "", LIST_LASTS, async { kubernetes.look().await.map_err(Problem::upstream) })
+        self.cached("resource", "", LIST_TTL, async { kubernetes.fetch().await.map_err(Problem::upstream) })
             .await
     }
 }
 
-pub fn rate_in(facts: &Facts) -> Option<f64> {
-    latest(facts.get("putTps")?)
+pub fn rate_in(runtime_info: &Properties) -> Option<f64> {
+    latest(runtime_info.get("putTps")?)
 }
 
 /// RocketMQ 4 misspells the name.
-pub fn rate_out(facts: &Facts) -> Option<f64> {
-    latest(facts.get("getTransferredTps").or(facts.get("getTransferedTps"))?)
+pub fn rate_out(runtime_info: &Properties) -> Option<f64> {
+    latest(runtime_info.get("getTransferredTps").or(runtime_info.get("getTransferedTps"))?)
 }
 
 /// Reads the first of the rates over 10 s, 1 min and 10 min.

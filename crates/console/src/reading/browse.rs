@@ -22,13 +22,13 @@ const MAX_PULL_BYTES: i32 = 1 << 20;
 const GROUP: &str = "TOOLS_CONSUMER";
 
 /// A sort key that orders all messages of a cluster: store time, physical offset, broker group.
-type Rank<'a> = (i64, i64, &'a str);
+type SortKey<'a> = (i64, i64, &'a str);
 
 /// Criteria for the messages to list.
 #[derive(Default)]
 pub struct Filter<'a> {
     since_ms: Option<i64>,
-    before: Option<Rank<'a>>,
+    before: Option<SortKey<'a>>,
     /// Text to find in the body or a property.
     contains: Option<&'a str>,
     broker: Option<&'a str>,
@@ -56,7 +56,7 @@ impl<'a> Filter<'a> {
         })
     }
 
-    fn matches(&self, message: &Received) -> bool {
+    fn matches(&self, message: &ReceivedMessage) -> bool {
         self.contains.is_none_or(|text| {
             String::from_utf8_lossy(&message.body).contains(text)
                 || message.properties.iter().any(|(_, value)| value.contains(text))
@@ -77,10 +77,10 @@ struct Cursor<'a> {
 }
 
 impl Reader {
-    pub async fn browse(&self, name: &str, filter: &Filter<'_>) -> Result<Found> {
+    pub async fn browse(&self, name: &str, filter: &Filter<'_>) -> Result<SearchResults> {
         let (cluster, topic) = (self.cluster().await?, self.topic(name).await?);
-        let _turn = self.turns.acquire().await;
-        let mut found = Found { gaps: topic.gaps.clone(), ..Found::default() };
+        let _permit = self.permits.acquire().await;
+        let mut found = SearchResults { warnings: topic.warnings.clone(), ..SearchResults::default() };
         let mut cursors = Vec::new();
         for broker in
             cluster.brokers.iter().filter(|broker| filter.broker.is_none_or(|name| name == broker.name))
@@ -101,11 +101,11 @@ impl Reader {
         loop {
             for cursor in &mut cursors {
                 while cursor.read.is_empty() && !cursor.unread.is_empty() {
-                    self.read_back(cursor, filter, &mut found.gaps).await?;
+                    self.read_back(cursor, filter, &mut found.warnings).await?;
                 }
             }
             let newest = (0..cursors.len())
-                .max_by_key(|index| cursors[*index].read.last().map(|(message, _)| rank(message)));
+                .max_by_key(|index| cursors[*index].read.last().map(|(message, _)| sort_key(message)));
             let next = newest.and_then(|index| cursors[index].read.pop());
             let Some((message, matches)) =
                 next.filter(|(message, _)| Some(message.stored_ms) >= filter.since_ms)
@@ -113,7 +113,7 @@ impl Reader {
                 return Ok(found);
             };
             if found.messages.len() >= MAX_MESSAGES || scanned >= MAX_SCANNED || bytes >= MAX_SCANNED_BYTES {
-                return Ok(Found { next: last, ..found });
+                return Ok(SearchResults { next: last, ..found });
             }
             (scanned, bytes) = (scanned + 1, bytes + message.bytes);
             last = Some(format!("{}.{}.{}", message.stored_ms, message.log_offset, message.broker));
@@ -122,7 +122,7 @@ impl Reader {
     }
 
     async fn range(&self, group: &BrokerGroup, queue: Queue<'_>, filter: &Filter<'_>) -> Result<Range<i64>> {
-        let ask = |client| async move {
+        let call = |client| async move {
             let mut end = broker::max_offset(&client, queue).await?;
             if let Some((time, ..)) = filter.before {
                 // Add one, because Apache's brokers may return the nearest message instead of the next.
@@ -131,24 +131,24 @@ impl Reader {
             Ok(broker::min_offset(&client, queue).await?.max(0)
                 ..end.min(filter.offset.unwrap_or(end).saturating_add(1)))
         };
-        Ok(group.ask(self.connections(), "read the offsets of a queue", ask).await?)
+        Ok(group.call(self.connections(), "read the offsets of a queue", call).await?)
     }
 
     async fn read_back(
         &self,
         cursor: &mut Cursor<'_>,
         filter: &Filter<'_>,
-        gaps: &mut Vec<String>,
+        warnings: &mut Vec<String>,
     ) -> Result<()> {
         let mut wanted = cursor.unread.start.max(cursor.unread.end - cursor.batch)..cursor.unread.end;
         (cursor.unread.end, cursor.batch) = (wanted.start, MAX_BATCH.min(cursor.batch * 2));
         while !wanted.is_empty() {
             let request = &pull(cursor.queue, &wanted);
-            let ask = |client| async move { broker::pull(&client, request, TIMEOUT).await };
-            let pulled = cursor.broker.ask(self.connections(), "read messages", ask).await?;
+            let call = |client| async move { broker::pull(&client, request, TIMEOUT).await };
+            let pulled = cursor.broker.call(self.connections(), "read messages", call).await?;
             for message in each_record(&pulled.records, &cursor.broker.name) {
                 let Some(message) = message else {
-                    gaps.push(format!(
+                    warnings.push(format!(
                         "a record in queue {} on {} cannot be read",
                         cursor.queue.id, cursor.broker.name
                     ));
@@ -156,7 +156,7 @@ impl Reader {
                 };
                 let summary = Summary::of(&message);
                 if wanted.contains(&summary.offset)
-                    && filter.before.is_none_or(|before| rank(&summary) < before)
+                    && filter.before.is_none_or(|before| sort_key(&summary) < before)
                 {
                     cursor.read.push((summary, filter.matches(&message)));
                 }
@@ -169,7 +169,7 @@ impl Reader {
     }
 }
 
-fn rank(message: &Summary) -> Rank<'_> {
+fn sort_key(message: &Summary) -> SortKey<'_> {
     (message.stored_ms, message.log_offset, &message.broker)
 }
 

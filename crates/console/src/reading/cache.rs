@@ -13,11 +13,11 @@ use tokio::time::Instant;
 use crate::problem::Result;
 
 /// Maximum number of entries. Further results are not cached.
-const MAX_ANSWERS: usize = 1_024;
+const MAX_ENTRIES: usize = 1_024;
 
-type Answer = Result<Rc<dyn Any>>;
+type CachedResult = Result<Rc<dyn Any>>;
 /// An expiry time and the cached result.
-type Slot = Rc<OnceCell<(Instant, Answer)>>;
+type Slot = Rc<OnceCell<(Instant, CachedResult)>>;
 
 #[derive(Default)]
 pub struct Cache(RefCell<HashMap<(&'static str, String), Slot>>);
@@ -26,26 +26,26 @@ impl Cache {
     /// Returns the cached result for `kind` and `name`, running `fetch` only if there is none. Cancel-safe.
     pub async fn get(
         &self,
-        question: &'static str,
+        kind: &'static str,
         name: &str,
-        lasts: Duration,
-        ask: LocalBoxFuture<'_, Answer>,
-    ) -> Answer {
-        let asked = || async {
-            let answer = ask.await;
-            (Instant::now() + lasts, answer)
+        ttl: Duration,
+        fetch: LocalBoxFuture<'_, CachedResult>,
+    ) -> CachedResult {
+        let fetches = || async {
+            let result = fetch.await;
+            (Instant::now() + ttl, result)
         };
-        self.slot(question, name).get_or_init(asked).await.1.clone()
+        self.slot(kind, name).get_or_init(fetches).await.1.clone()
     }
 
     pub fn clear(&self) {
         self.0.borrow_mut().clear();
     }
 
-    fn slot(&self, question: &'static str, name: &str) -> Slot {
-        let (mut slots, now, key) = (self.0.borrow_mut(), Instant::now(), (question, name.to_owned()));
+    fn slot(&self, kind: &'static str, name: &str) -> Slot {
+        let (mut slots, now, key) = (self.0.borrow_mut(), Instant::now(), (kind, name.to_owned()));
         slots.retain(|_, slot| slot.get().map_or(Rc::strong_count(slot) > 1, |(until, _)| now < *until));
-        if slots.len() >= MAX_ANSWERS && !slots.contains_key(&key) {
+        if slots.len() >= MAX_ENTRIES && !slots.contains_key(&key) {
             return Slot::default();
         }
         slots.entry(key).or_default().clone()
@@ -61,21 +61,21 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn ten_viewers_ask_once_until_the_answer_expires() {
-        let (cache, asked, second) = (Cache::default(), Cell::new(0), Duration::from_secs(1));
+    async fn concurrent_viewers_share_one_fetch_until_expiry() {
+        let (cache, fetches, second) = (Cache::default(), Cell::new(0), Duration::from_secs(1));
         let view = || {
-            let ask = async {
-                asked.set(asked.get() + 1);
+            let fetch = async {
+                fetches.set(fetches.get() + 1);
                 sleep(second).await;
                 Ok(Rc::new(()) as Rc<dyn Any>)
             };
-            cache.get("health", "", second, Box::pin(ask))
+            cache.get("health", "", second, Box::pin(fetch))
         };
         futures::future::join_all((0..10).map(|_| view())).await;
         view().await.unwrap();
-        assert_eq!(asked.get(), 1);
+        assert_eq!(fetches.get(), 1);
         sleep(second).await;
         view().await.unwrap();
-        assert_eq!(asked.get(), 2);
+        assert_eq!(fetches.get(), 2);
     }
 }

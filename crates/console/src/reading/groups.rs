@@ -5,29 +5,29 @@ use std::rc::Rc;
 
 use client::groups::members::Members;
 use client::groups::requests::consume_stats;
-use client::groups::{Described, Groups, is_system_group};
+use client::groups::{GroupDescription, Groups, is_system_group};
 use client::replica;
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::message_queue::MessageQueue;
 use protocol::names::RETRY_PREFIX;
 use serde::Serialize;
 
-use super::{LIST_LASTS, Reader, VALUE_LASTS};
+use super::{LIST_TTL, Reader, VALUE_TTL};
 use crate::history::{Point, Series};
 use crate::problem::{Problem, Result};
 
 /// Number of groups with the highest lag whose history is recorded even before their page is opened.
-const CHARTED: usize = 20;
+const MAX_CHARTED_GROUPS: usize = 20;
 
 pub struct GroupList {
     /// The furthest behind first.
-    pub groups: Vec<Listed>,
+    pub groups: Vec<GroupSummary>,
     pub lag: i64,
     pub lag_history: Vec<Point>,
 }
 
 #[derive(Serialize)]
-pub struct Listed {
+pub struct GroupSummary {
     pub group: String,
     pub topics: Vec<String>,
     pub consumers: usize,
@@ -36,7 +36,7 @@ pub struct Listed {
 }
 
 pub struct Group {
-    pub described: Described,
+    pub described: GroupDescription,
     pub lag: i64,
     pub lag_history: Vec<Point>,
 }
@@ -44,7 +44,7 @@ pub struct Group {
 impl Reader {
     pub async fn groups(&self) -> Result<Rc<GroupList>> {
         self.cluster().await?;
-        self.shared("groups", "", LIST_LASTS, async {
+        self.cached("groups", "", LIST_TTL, async {
             let (all, _) = Groups::new(self.routes.clone()).list().await?;
             let listed =
                 all.into_iter().filter(|(name, _)| !is_system_group(name)).map(|(group, summary)| Listed {
@@ -57,9 +57,9 @@ impl Reader {
                     consumers: summary.members.len(),
                     lag: (summary.message_model != Some(MessageModel::Broadcasting)).then_some(summary.lag),
                 });
-            let mut groups: Vec<Listed> = listed.collect();
+            let mut groups: Vec<GroupSummary> = listed.collect();
             groups.sort_by_key(|group| std::cmp::Reverse(group.lag));
-            for group in groups.iter().take(CHARTED) {
+            for group in groups.iter().take(MAX_CHARTED_GROUPS) {
                 self.record(Series::Lag(group.group.clone()), group.lag.map(|lag| lag as f64));
             }
             let lag = groups.iter().filter_map(|group| group.lag).sum();
@@ -70,7 +70,7 @@ impl Reader {
 
     pub async fn group(&self, name: &str) -> Result<Rc<Group>> {
         self.check_group(name).await?;
-        self.shared("group", name, VALUE_LASTS, async {
+        self.cached("group", name, VALUE_TTL, async {
             let described = Groups::new(self.routes.clone()).describe(name).await?;
             let lag = described.lite_lag + described.queues.iter().map(|(at, _)| at.lag()).sum::<i64>();
             Ok(Group {
@@ -89,8 +89,8 @@ impl Reader {
         let lag = async |group: &str| {
             let mut lag = None;
             for broker in &cluster.brokers {
-                let ask = |client| async move { consume_stats(&client, group).await };
-                let stats = broker.ask(self.connections(), "read offsets", ask).await.ok()?.offset_table;
+                let request = |client| async move { consume_stats(&client, group).await };
+                let stats = broker.call(self.connections(), "read offsets", request).await.ok()?.offset_table;
                 for queue in topic.queues.iter().filter(|queue| queue.broker == broker.name) {
                     let key = MessageQueue {
                         topic: name.to_owned(),
@@ -104,10 +104,10 @@ impl Reader {
             }
             lag
         };
-        self.shared("lags", name, LIST_LASTS, async {
+        self.cached("lags", name, LIST_TTL, async {
             let mut lags = BTreeMap::new();
             for group in topic.groups.iter().filter(|group| !is_system_group(group)) {
-                lags.insert(group.clone(), if topic.gaps.is_empty() { lag(group).await } else { None });
+                lags.insert(group.clone(), if topic.warnings.is_empty() { lag(group).await } else { None });
             }
             Ok(lags)
         })
@@ -115,8 +115,8 @@ impl Reader {
     }
 
     pub async fn members(&self, name: &str) -> Result<Rc<Members>> {
-        self.shared("members", name, LIST_LASTS, async {
-            let _alone = self.relaying.lock().await;
+        self.cached("members", name, LIST_TTL, async {
+            let _guard = self.consumer_query_lock.lock().await;
             Ok(Groups::new(self.routes.clone()).members(name).await?)
         })
         .await
@@ -126,7 +126,7 @@ impl Reader {
     /// must not trigger.
     pub async fn check_group(&self, name: &str) -> Result<()> {
         let cluster = self.cluster().await?;
-        let names = self.shared("group names", "", LIST_LASTS, async {
+        let names = self.cached("group names", "", LIST_TTL, async {
             let mut names = BTreeSet::new();
             for broker in &cluster.brokers {
                 let ask = |client| async move { replica::groups(&client).await };

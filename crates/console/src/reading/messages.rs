@@ -49,17 +49,17 @@ pub struct Summary {
 }
 
 #[derive(Default)]
-pub struct Found {
+pub struct SearchResults {
     /// The newest first.
     pub messages: Vec<Summary>,
     /// The value of `before` that gives the next page.
     pub next: Option<String>,
     /// Reasons why the result is incomplete.
-    pub gaps: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 impl Summary {
-    pub fn of(message: &Received) -> Summary {
+    pub fn of(message: &ReceivedMessage) -> Summary {
         let excerpt = |text: &str| text.chars().take(EXCERPT_CHARS).collect::<String>();
         Summary {
             id: excerpt(&message.id),
@@ -74,7 +74,7 @@ impl Summary {
             bytes: message.body.len(),
             excerpt: str::from_utf8(&message.body).ok().map(excerpt),
             failed: message.reconsume_times,
-            first_topic: first_topic(message).map(str::to_owned),
+            first_topic: original_topic(message).map(str::to_owned),
             path: url::path(&[
                 "messages",
                 &message.topic,
@@ -87,17 +87,19 @@ impl Summary {
 }
 
 impl Reader {
-    pub async fn message(&self, topic: &str, broker: &str, log_offset: i64) -> Result<Received> {
+    pub async fn message(&self, topic: &str, broker: &str, log_offset: i64) -> Result<ReceivedMessage> {
         let group = self.broker(broker).await?;
-        let _turn = self.turns.acquire().await;
-        let ask = |client| async move {
+        let _permit = self.permits.acquire().await;
+        let request = |client| async move {
             match search::view(&client, Some(topic), log_offset).await {
-                // How a broker says that there is none.
-                Err(error) if error.refusal() == Some(ResponseCode::SYSTEM_ERROR) => Ok(Default::default()),
+                // Brokers report a missing message as SYSTEM_ERROR.
+                Err(error) if error.response_code() == Some(ResponseCode::SYSTEM_ERROR) => {
+                    Ok(Default::default())
+                }
                 record => record,
             }
         };
-        let record = group.ask(self.connections(), "read a message", ask).await?;
+        let record = group.call(self.connections(), "read a message", request).await?;
         each_record(&record, broker).flatten().find(|message| message.topic == topic).ok_or_else(|| {
             Problem::not_found(format!(
                 "{broker} has no message of topic {topic} at {log_offset}; it may have expired"
@@ -105,15 +107,15 @@ impl Reader {
         })
     }
 
-    pub async fn tracks(&self, message: &Received) -> Result<Tracks> {
-        let _turn = self.turns.acquire().await;
+    pub async fn tracks(&self, message: &ReceivedMessage) -> Result<Tracks> {
+        let _permit = self.permits.acquire().await;
         Ok(tracks::tracks(&Search::start(&self.routes).await?, message, &[]).await?)
     }
 
     /// Returns whether a dead letter's resent copy exists. Fails if no copy is found while a broker group is
     /// unavailable.
-    pub async fn was_sent_again(&self, search: &Search, letter: &Summary) -> Result<bool> {
-        let _turn = self.turns.acquire().await;
+    pub async fn was_resent(&self, search: &Search, letter: &Summary) -> Result<bool> {
+        let _permit = self.permits.acquire().await;
         let topics = Vec::from_iter(letter.first_topic.clone());
         let found = search
             .by_key(&Wanted { topics, key: KeyOf::Message(letter.copy_id.clone()), times: 0..=i64::MAX })
@@ -124,25 +126,30 @@ impl Reader {
         }
     }
 
-    /// Finds the messages whose id, offset id or key is `word`.
-    pub async fn find(&self, word: &str, topic: Option<&str>, times: RangeInclusive<i64>) -> Result<Found> {
+    /// Finds the messages whose id, offset id or key is `term`.
+    pub async fn find(
+        &self,
+        term: &str,
+        topic: Option<&str>,
+        times: RangeInclusive<i64>,
+    ) -> Result<SearchResults> {
         let (cluster, known) = (self.cluster().await?, self.topic_names().await?);
-        let _turn = self.turns.acquire().await;
-        let mut found = Found::default();
-        if let Some((address, offset)) = read_offset_msg_id(word) {
-            let there = Search::start(&self.routes).await?.by_offset_id(address, offset).await;
-            if let Some(message) = there.messages.first() {
-                return Ok(Found { messages: vec![Summary::of(message)], ..found });
+        let _permit = self.permits.acquire().await;
+        let mut found = SearchResults::default();
+        if let Some((address, offset)) = read_offset_msg_id(term) {
+            let by_offset = Search::start(&self.routes).await?.by_offset_id(address, offset).await;
+            if let Some(message) = by_offset.messages.first() {
+                return Ok(SearchResults { messages: vec![Summary::of(message)], ..found });
             }
         }
         // Skip the trace topic, which carries the keys of other messages. Always include the schedule topic, which not
         // every name server lists.
-        let all = known.of_users.iter().chain(&known.of_brokers).map(String::as_str);
+        let all = known.user_topics.iter().chain(&known.system_topics).map(String::as_str);
         let all = all.filter(|topic| ![TRACE_TOPIC, SCHEDULE_TOPIC].contains(topic)).chain([SCHEDULE_TOPIC]);
         let topics = topic.map_or_else(|| all.collect(), |topic| vec![topic]);
         if topics.len() > MAX_TOPICS {
             found
-                .gaps
+                .warnings
                 .push(format!("only {MAX_TOPICS} of {} topics were searched; name the topic", topics.len()));
         }
         let mut is_cut = false;
@@ -169,14 +176,14 @@ impl Reader {
                     }
                 }
                 found.messages.sort_by_key(|message| Reverse((message.stored_ms, message.log_offset)));
-                is_cut |= found.messages.len() > MAX_MESSAGES;
+                is_truncated |= found.messages.len() > MAX_MESSAGES;
                 found.messages.truncate(MAX_MESSAGES);
             }
-            found.gaps.extend(failed);
+            found.warnings.extend(failed);
         }
-        found
-            .gaps
-            .extend(is_cut.then(|| "older messages may have this key too; set Until to see them".to_owned()));
+        found.warnings.extend(
+            is_truncated.then(|| "older messages may have this key too; set Until to see them".to_owned()),
+        );
         Ok(found)
     }
 }

@@ -7,7 +7,7 @@ use client::users;
 use protocol::bodies::acl::{DISABLE, EntryInfo, SUPER, subject};
 use serde::Serialize;
 
-use super::{LIST_LASTS, Reader};
+use super::{LIST_TTL, Reader};
 use crate::problem::Result;
 
 #[derive(PartialEq, Serialize)]
@@ -29,16 +29,16 @@ pub struct Users {
 impl Reader {
     pub async fn users(&self) -> Result<Rc<Users>> {
         let cluster = self.cluster().await?;
-        self.shared("users", "", LIST_LASTS, async {
+        self.cached("users", "", LIST_TTL, async {
             let mut all = Users::default();
             for (index, broker) in cluster.brokers.iter().enumerate() {
-                let ask = |client| async move {
+                let request = |client| async move {
                     Ok((
                         users::list_users(&client, TIMEOUT).await?,
                         users::list_acls(&client, TIMEOUT).await?,
                     ))
                 };
-                let (mut users, acls) = broker.ask(self.connections(), "list users", ask).await?;
+                let (mut users, acls) = broker.call(self.connections(), "list users", request).await?;
                 users.sort_by(|a, b| a.username.cmp(&b.username));
                 let users = Vec::from_iter(users.into_iter().map(|user| {
                     let subject = subject(&user.username);

@@ -8,7 +8,7 @@ pub const MAX_SHOWN: usize = 64 << 10;
 const MAX_INDENT: usize = 12;
 
 /// Returns the formats in which a body can be shown, most suitable first.
-pub fn forms(body: &[u8]) -> &'static [&'static str] {
+pub fn formats(body: &[u8]) -> &'static [&'static str] {
     match str::from_utf8(body) {
         Ok(text) if serde_json::from_str::<IgnoredAny>(text).is_ok() => &["JSON", "Text", "Hex"],
         Ok(_) => &["Text", "Hex"],
@@ -29,29 +29,29 @@ pub fn render(body: &[u8], form: &str) -> String {
 fn indent(json: &str) -> String {
     let (mut out, mut depth, mut in_string, mut is_escaped) = (String::new(), 0_usize, false, false);
     let new_line = |depth: usize| format!("\n{}", "  ".repeat(depth.min(MAX_INDENT)));
-    for letter in json.chars() {
-        match letter {
+    for ch in json.chars() {
+        match ch {
             _ if in_string => {
-                (in_string, is_escaped) = (is_escaped || letter != '"', !is_escaped && letter == '\\');
-                out.push(letter);
+                (in_string, is_escaped) = (is_escaped || ch != '"', !is_escaped && ch == '\\');
+                out.push(ch);
             }
             '{' | '[' | ',' => {
-                depth += usize::from(letter != ',');
-                out += &format!("{letter}{}", new_line(depth));
+                depth += usize::from(ch != ',');
+                out += &format!("{ch}{}", new_line(depth));
             }
             '}' | ']' => {
                 depth = depth.saturating_sub(1);
                 out.truncate(out.trim_end().len());
                 out += &format!(
-                    "{}{letter}",
+                    "{}{ch}",
                     if out.ends_with(['{', '[']) { String::new() } else { new_line(depth) }
                 );
             }
             ':' => out += ": ",
-            _ if letter.is_whitespace() => {}
+            _ if ch.is_whitespace() => {}
             _ => {
-                in_string = letter == '"';
-                out.push(letter);
+                in_string = ch == '"';
+                out.push(ch);
             }
         }
     }
@@ -73,13 +73,13 @@ mod tests {
     fn json_keeps_its_numbers_its_strings_and_its_order() {
         let body = br#"{"z":12345678901234567890.10, "a":["\",{\\",[]]}"#;
         assert_eq!(
-            render(body, forms(body)[0]),
+            render(body, formats(body)[0]),
             "{\n  \"z\": 12345678901234567890.10,\n  \"a\": [\n    \"\\\",{\\\\\",\n    []\n  ]\n}"
         );
     }
 
     #[test]
-    fn what_is_not_text_is_shown_in_hexadecimal() {
-        assert_eq!(render(b"a\xff", forms(b"a\xff")[0]), format!("0000  {:48} a.\n", "61 ff"));
+    fn binary_body_is_shown_as_hex() {
+        assert_eq!(render(b"a\xff", formats(b"a\xff")[0]), format!("0000  {:48} a.\n", "61 ff"));
     }
 }

@@ -3,12 +3,12 @@
 use maud::{Markup, html};
 
 use super::card;
-use crate::visit::Visit;
+use crate::context::RequestContext;
 
 /// Renders a form that leads to the preview of a change. Renders nothing if the console is read-only.
-pub fn change(visit: &Visit, action: &str, hidden: &[(&str, &str)], content: Markup) -> Markup {
+pub fn change(ctx: &RequestContext, action: &str, hidden: &[(&str, &str)], content: Markup) -> Markup {
     html! {
-        @if visit.may_change() {
+        @if ctx.may_change() {
             form.fields method="post" action="/changes" {
                 input type="hidden" name="do" value=(action);
                 @for (name, value) in hidden { input type="hidden" name=(name) value=(value); }
@@ -20,13 +20,13 @@ pub fn change(visit: &Visit, action: &str, hidden: &[(&str, &str)], content: Mar
 
 /// Renders a change form inside a titled card. Renders nothing if the console is read-only.
 pub fn change_card(
-    visit: &Visit,
+    ctx: &RequestContext,
     title: &str,
     action: &str,
     hidden: &[(&str, &str)],
     content: Markup,
 ) -> Markup {
-    html! { @if visit.may_change() { (card(title, change(visit, action, hidden, content))) } }
+    html! { @if ctx.may_change() { (card(title, change(ctx, action, hidden, content))) } }
 }
 
 pub fn input(label: &str, name: &str, kind: &str, value: &str) -> Markup {

@@ -39,10 +39,10 @@ pub fn brand() -> Markup {
     html! { a.brand href="/" { img src="/icon.svg" alt="" width="26" height="26"; "Gantry" } }
 }
 
-pub fn page(visit: &Visit, path: &[&str], is_post: bool, page: &Page) -> Markup {
+pub fn page(ctx: &RequestContext, path: &[&str], is_post: bool, page: &Page) -> Markup {
     let section = path.first().copied().unwrap_or_default();
     let parent = SECTIONS.iter().find(|(known, ..)| *known == section && path.len() > 1);
-    let gaps = visit.gaps.borrow();
+    let warnings = ctx.warnings.borrow();
     let body = html! {
         nav.side aria-label="Sections" {
             a.skip href="#main" { "Skip to content" }
@@ -52,7 +52,7 @@ pub fn page(visit: &Visit, path: &[&str], is_post: bool, page: &Page) -> Markup 
                     svg viewBox="0 0 20 20" aria-hidden="true" { path d=(icon) {} } (name)
                 } }
             } }
-            p.muted { "Version " (daemon::build::VERSION) br; "Times are UTC" @if !visit.may_change() { br; "Read-only" } }
+            p.muted { "Version " (daemon::build::VERSION) br; "Times are UTC" @if !ctx.may_change() { br; "Read-only" } }
         }
         header.top {
             form role="search" action="/messages" {
@@ -61,16 +61,16 @@ pub fn page(visit: &Visit, path: &[&str], is_post: bool, page: &Page) -> Markup 
             }
             @if page.live { button #live .quiet type="button" title="Pause or resume updates" aria-live="polite" hidden {} }
             // The fields of a POST may hold a password.
-            @if !is_post { a.button.quiet href=(visit.fields.with("format", "json")) { "JSON" } }
-            form method="post" action="/logout" { button.quiet { "Log out " (visit.user().unwrap_or_default()) } }
+            @if !is_post { a.button.quiet href=(ctx.fields.with("format", "json")) { "JSON" } }
+            form method="post" action="/logout" { button.quiet { "Log out " (ctx.user().unwrap_or_default()) } }
         }
         main #main tabindex="-1" {
             .heading {
                 @if let Some((to, name, _)) = parent { a href={ "/" (to) } { (name) } }
                 h1 { (page.title) }
             }
-            .stack { @if !gaps.is_empty() {
-                .notice.warn { strong { "This page is incomplete" } @for gap in gaps.iter() { p.sentence { (gap) } } }
+            .stack { @if !warnings.is_empty() {
+                .notice.warn { strong { "This page is incomplete" } @for gap in warnings.iter() { p.sentence { (gap) } } }
             } }
             (page.html)
         }
@@ -85,13 +85,13 @@ pub fn problem(problem: &Problem) -> Page {
         StatusCode::FORBIDDEN => "Not allowed",
         StatusCode::BAD_REQUEST => "Check your input",
         StatusCode::CONFLICT => "Nothing was changed",
-        _ => "The cluster could not answer",
+        _ => "The cluster could not respond",
     };
-    let (words, lines) = problem.text.split_once('\n').unwrap_or((&problem.text, ""));
+    let (message, lines) = problem.text.split_once('\n').unwrap_or((&problem.text, ""));
     let html = html! {
-        .notice.warn { p.sentence { (words) } }
+        .notice.warn { p.sentence { (message) } }
         @if !lines.is_empty() { pre.card { (lines) } }
         .actions { a #back .button href="/" { "Go back" } }
     };
-    Page::still(title, json!({ "error": problem.text }), html)
+    Page::snapshot(title, json!({ "error": problem.text }), html)
 }

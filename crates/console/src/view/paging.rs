@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-use super::digits;
+use super::with_separators;
 use crate::problem::Result;
 use crate::url::Fields;
 
@@ -26,7 +26,7 @@ pub fn paged<'a, T>(fields: &Fields, all: &'a [T], name: impl Fn(&T) -> &str) ->
     let links = html! {
         @if pages > 1 {
             nav.pager aria-label="Pages" {
-                span.muted { "Page " (page) " of " (pages) ", " (digits(total as i64)) " in all" }
+                span.muted { "Page " (page) " of " (pages) ", " (with_separators(total as i64)) " in all" }
                 @if page > 1 { a.button href=(fields.with("page", &(page - 1).to_string())) { "Previous" } }
                 @if page < pages { a.button href=(fields.with("page", &(page + 1).to_string())) { "Next" } }
             }
