@@ -43,38 +43,38 @@ pub fn kinds(monitoring: bool, certificates: bool) -> impl Iterator<Item = Kind>
 
 /// Returns the API resource of a child resource kind.
 pub fn resource(kind: Kind) -> ApiResource {
-    named(kind.api_version(), kind.as_str(), kind.plural())
+    api_resource(kind.api_version(), kind.as_str(), kind.plural())
 }
 
 pub fn clusters() -> ApiResource {
-    named(manifest::API_VERSION, manifest::KIND, "rocketmqclusters")
+    api_resource(manifest::API_VERSION, manifest::KIND, "rocketmqclusters")
 }
 
 pub fn documents(kind: manifest::documents::Kind) -> ApiResource {
-    named(manifest::API_VERSION, kind.as_str(), &kind.plural())
+    api_resource(manifest::API_VERSION, kind.as_str(), &kind.plural())
 }
 
 pub fn namespaces() -> ApiResource {
-    named("v1", "Namespace", "namespaces")
+    api_resource("v1", "Namespace", "namespaces")
 }
 
 pub fn pods() -> ApiResource {
-    named("v1", "Pod", "pods")
+    api_resource("v1", "Pod", "pods")
 }
 
 pub fn claims() -> ApiResource {
-    named("v1", "PersistentVolumeClaim", "persistentvolumeclaims")
+    api_resource("v1", "PersistentVolumeClaim", "persistentvolumeclaims")
 }
 
 pub fn nodes() -> ApiResource {
-    named("v1", "Node", "nodes")
+    api_resource("v1", "Node", "nodes")
 }
 
 pub fn storage_classes() -> ApiResource {
-    named("storage.k8s.io/v1", "StorageClass", "storageclasses")
+    api_resource("storage.k8s.io/v1", "StorageClass", "storageclasses")
 }
 
-fn named(api_version: &str, kind: &str, plural: &str) -> ApiResource {
+fn api_resource(api_version: &str, kind: &str, plural: &str) -> ApiResource {
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
     ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(group, version, kind), plural)
 }
@@ -109,7 +109,7 @@ pub async fn has_kinds(
             Ok(_) => {}
             Err(kube::Error::Api(status)) if status.code == 404 => return Ok(false),
             Err(kube::Error::Api(status)) if status.code == 403 => {
-                tracing::info!("no {kind} is made: they may not be read: {}", status.message);
+                tracing::info!("not creating {kind} objects, no permission to list them: {}", status.message);
                 return Ok(false);
             }
             Err(error) => return Err(error),

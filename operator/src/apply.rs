@@ -18,20 +18,20 @@ use serde_json::{Value, json};
 use crate::api::{self, CHILD_MANAGER, CLUSTER_MANAGER, REQUEST_TIMEOUT, STATUS_MANAGER};
 use crate::caches::{Caches, ClusterKey, Entry};
 use crate::failure::Failure;
-use crate::leader::Leads;
+use crate::leader::Leadership;
 use crate::members::Members;
 use crate::members::issue::fill;
-use crate::observe::View;
-use crate::whole;
+use crate::observe::ClusterView;
+use crate::patch;
 
 /// Maximum read-and-patch attempts for a child resource that is modified concurrently.
-const MOST_TRIES: usize = 5;
+const MAX_APPLY_ATTEMPTS: usize = 5;
 /// Number of attempts to create a Service with its previous cluster IP, and the delay between them. The API server
 /// releases the IP shortly after the old Service is deleted.
-const ADDRESS_TRIES: usize = 10;
-const ADDRESS_PAUSE: Duration = Duration::from_millis(200);
+const CLUSTER_IP_ATTEMPTS: usize = 10;
+const CLUSTER_IP_RETRY_DELAY: Duration = Duration::from_millis(200);
 /// Child resource kinds that are safe to delete and recreate.
-const REMADE: [Kind; 4] =
+const RECREATABLE_KINDS: [Kind; 4] =
     [Kind::PodDisruptionBudget, Kind::NetworkPolicy, Kind::PodMonitor, Kind::PrometheusRule];
 /// Number of random bytes in a generated token.
 const TOKEN_BYTES: usize = 32;
@@ -42,17 +42,17 @@ pub struct Executor {
     pub caches: Arc<Caches>,
     pub members: Arc<dyn Members>,
     /// Checked before each write, because only the leader may write.
-    pub leads: Leads,
+    pub leadership: Leadership,
 }
 
 /// The result of executing a step.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Taken {
+pub enum StepOutcome {
     Done,
     /// The object to create already exists. It belongs to another owner, or the cache is stale.
     Exists(ObjectRef),
     /// The step cannot run yet, for the given reason, and must be retried.
-    NotYet(String),
+    RetryLater(String),
 }
 
 impl Executor {
@@ -60,8 +60,8 @@ impl Executor {
     ///
     /// # Errors
     /// The API server or a member returned an error. The step may or may not have taken effect.
-    pub async fn take(&self, view: &View, action: &Action) -> Result<Taken, Failure> {
-        self.may_write()?;
+    pub async fn execute(&self, view: &ClusterView, action: &Action) -> Result<StepOutcome, Failure> {
+        self.ensure_leader()?;
         match action {
             Action::AddFinalizer => self.set_finalizer(view, true).await,
             Action::RemoveFinalizer => self.set_finalizer(view, false).await,
@@ -70,10 +70,10 @@ impl Executor {
             Action::CreateSecret { object, keys } => {
                 self.create(view, &object.reference, with_tokens(object, keys)).await
             }
-            Action::Issue(issue) => {
-                let filled = fill(issue, &view.secrets, Timestamp::now());
+            Action::WriteSecret(planned) => {
+                let filled = fill(planned, &view.secrets, Timestamp::now());
                 let write = filled.map_err(|error| Failure::Unreadable(error.to_string()))?;
-                Box::pin(self.take(view, &write)).await
+                Box::pin(self.execute(view, &write)).await
             }
             Action::Apply { object, uid, resource_version } => {
                 self.apply(view, object, uid, resource_version.as_deref()).await
@@ -86,21 +86,29 @@ impl Executor {
                 self.delete(view, &set, uid, DeleteParams::orphan()).await
             }
             Action::PushConfig { pod, properties, .. } => match view.addresses.admin_port(pod) {
-                Some(port) => Ok(self.members.push(&port, properties).await.map(|()| Taken::Done)?),
-                None => Ok(Taken::NotYet(format!("{pod} has no address yet"))),
+                Some(port) => Ok(self.members.push(&port, properties).await.map(|()| StepOutcome::Done)?),
+                None => Ok(StepOutcome::RetryLater(format!("{pod} has no address yet"))),
             },
-            Action::Order { pod, order } => match view.addresses.admin_port(pod) {
-                Some(port) => Ok(self.members.order(&port, order).await.map(|()| Taken::Done)?),
-                None => Ok(Taken::NotYet(format!("{pod} has no address yet"))),
+            Action::Command { pod, command } => match view.addresses.admin_port(pod) {
+                Some(port) => Ok(self.members.order(&port, command).await.map(|()| StepOutcome::Done)?),
+                None => Ok(StepOutcome::RetryLater(format!("{pod} has no address yet"))),
             },
             Action::CopyMetadata { from, to } => match view.addresses.groups().copying(from, *to) {
-                Some(copying) => Ok(self.members.copy_metadata(&copying).await.map(|_| Taken::Done)?),
-                None => Ok(Taken::NotYet(format!("a master of groups {from:?} and {to} has no address yet"))),
+                Some(copying) => Ok(self.members.copy_metadata(&copying).await.map(|_| StepOutcome::Done)?),
+                None => Ok(StepOutcome::RetryLater(format!(
+                    "a master of groups {from:?} and {to} has no address yet"
+                ))),
             },
-            Action::HandOver { from, what } => match view.addresses.groups().draining_of(*from) {
-                Some(draining) => Ok(self.members.hand_over(&draining, what).await.map(|_| Taken::Done)?),
-                None => Ok(Taken::NotYet("a master has no address yet".to_owned())),
-            },
+            Action::CopyExclusiveMetadata { from, what } => {
+                match view.addresses.groups().draining_of(*from) {
+                    Some(draining) => Ok(self
+                        .members
+                        .copy_exclusive_metadata(&draining, what)
+                        .await
+                        .map(|_| StepOutcome::Done)?),
+                    None => Ok(StepOutcome::RetryLater("a master has no address yet".to_owned())),
+                }
+            }
             Action::Evict { pod, uid, resource_version } => {
                 self.evict(view, pod, uid, resource_version).await
             }
@@ -128,20 +136,20 @@ impl Executor {
                 let answer = Failure::within(REQUEST_TIMEOUT, &what, claims.delete(claim, &params)).await?;
                 let cluster = &view.addresses.cluster;
                 // A PVC that is in use stays until its pods are deleted.
-                match answer.left() {
+                match response.left() {
                     Some(object) if object.metadata.deletion_timestamp.is_some() => {
                         let key = ClusterKey::new(&cluster.namespace, &cluster.name);
                         keep(&self.caches.claims, &key, claim, object);
                     }
                     _ => drop(self.caches.claims.remove(&cluster.namespace, claim, uid, None)),
                 }
-                Ok(Taken::Done)
+                Ok(StepOutcome::Done)
             }
         }
     }
 
     /// Returns the API for one kind in the cluster's namespace.
-    fn objects(&self, view: &View, resource: &ApiResource) -> Api<DynamicObject> {
+    fn objects(&self, view: &ClusterView, resource: &ApiResource) -> Api<DynamicObject> {
         api::objects(&self.client, resource, Some(&view.addresses.cluster.namespace))
     }
 
@@ -149,10 +157,10 @@ impl Executor {
         if self.leads.now() { Ok(()) } else { Err(Failure::NotLeading) }
     }
 
-    async fn set_finalizer(&self, view: &View, wanted: bool) -> Result<Taken, Failure> {
+    async fn set_finalizer(&self, view: &ClusterView, present: bool) -> Result<StepOutcome, Failure> {
         let cluster = &view.addresses.cluster;
         let mut finalizers = cluster.finalizers.clone();
-        match wanted {
+        match present {
             true => finalizers.insert(FINALIZER.to_owned()),
             false => finalizers.remove(FINALIZER),
         };
@@ -168,9 +176,9 @@ impl Executor {
         if finalizers.is_empty() && cluster.deleting {
             self.caches.clusters.remove(&cluster.namespace, &cluster.name, &cluster.uid, None);
         } else {
-            self.keep_cluster(cluster, patched);
+            self.cache_cluster(cluster, patched);
         }
-        Ok(Taken::Done)
+        Ok(StepOutcome::Done)
     }
 
     /// Writes on a cluster that it is this operator's.
@@ -206,13 +214,18 @@ impl Executor {
         object.data = json!({ "status": status });
         let params = PostParams { field_manager: Some(STATUS_MANAGER.to_owned()), ..PostParams::default() };
         let clusters = self.objects(view, &resource);
-        let what = format!("write status of {}", cluster.name);
+        let operation = format!("write status of {}", cluster.name);
         let replaced = clusters.replace_status(&cluster.name, &params, &object);
         self.keep_cluster(cluster, Failure::within(REQUEST_TIMEOUT, &what, replaced).await?);
         Ok(Taken::Done)
     }
 
-    async fn create(&self, view: &View, reference: &ObjectRef, json: Value) -> Result<Taken, Failure> {
+    async fn create(
+        &self,
+        view: &ClusterView,
+        reference: &ObjectRef,
+        json: Value,
+    ) -> Result<StepOutcome, Failure> {
         let objects = self.objects(view, &api::resource(reference.kind));
         let params = PostParams { field_manager: Some(CHILD_MANAGER.to_owned()), ..PostParams::default() };
         let what = format!("create {reference}");
@@ -221,42 +234,42 @@ impl Executor {
         let create =
             async |object| Failure::in_time(REQUEST_TIMEOUT, &what, objects.create(&params, object)).await;
         let mut created = create(&object).await?;
-        if let Some(without) = without {
-            for _ in 1..ADDRESS_TRIES {
+        if let Some(fallback) = fallback {
+            for _ in 1..CLUSTER_IP_ATTEMPTS {
                 if !is_invalid(&created) {
                     break;
                 }
-                tokio::time::sleep(ADDRESS_PAUSE).await;
+                tokio::time::sleep(CLUSTER_IP_RETRY_DELAY).await;
                 created = create(&object).await?;
             }
             if is_invalid(&created) {
-                tracing::warn!("{what}: its former address cannot be had");
-                created = create(&without).await?;
+                tracing::warn!("{operation}: the previous cluster IP is unavailable, using a new one");
+                created = create(&fallback).await?;
             }
         }
         match created {
             Ok(created) => {
-                self.keep_child(view, reference, created);
-                Ok(Taken::Done)
+                self.cache_child(view, reference, created);
+                Ok(StepOutcome::Done)
             }
             Err(kube::Error::Api(status)) if status.code == 409 && status.reason == "AlreadyExists" => {
-                Ok(Taken::Exists(reference.clone()))
+                Ok(StepOutcome::Exists(reference.clone()))
             }
-            Err(error) => Err(Failure::of(&what, error)),
+            Err(error) => Err(Failure::from_kube(&operation, error)),
         }
     }
 
     async fn apply(
         &self,
-        view: &View,
+        view: &ClusterView,
         object: &Object,
         uid: &str,
         resource_version: Option<&str>,
-    ) -> Result<Taken, Failure> {
+    ) -> Result<StepOutcome, Failure> {
         let reference = &object.reference;
         let objects = self.objects(view, &api::resource(reference.kind));
-        let what = format!("apply {reference}");
-        let mut tries = MOST_TRIES;
+        let operation = format!("apply {reference}");
+        let mut attempts_left = MAX_APPLY_ATTEMPTS;
         loop {
             tries -= 1;
             let live = Failure::within(REQUEST_TIMEOUT, &what, objects.get(&reference.name)).await?;
@@ -275,8 +288,8 @@ impl Executor {
                     return self.delete(view, reference, uid, DeleteParams::background()).await;
                 }
                 written => {
-                    self.keep_child(view, reference, written?);
-                    return Ok(Taken::Done);
+                    self.cache_child(view, reference, written?);
+                    return Ok(StepOutcome::Done);
                 }
             }
         }
@@ -284,11 +297,11 @@ impl Executor {
 
     async fn delete(
         &self,
-        view: &View,
+        view: &ClusterView,
         reference: &ObjectRef,
         uid: &str,
         params: DeleteParams,
-    ) -> Result<Taken, Failure> {
+    ) -> Result<StepOutcome, Failure> {
         let objects = self.objects(view, &api::resource(reference.kind));
         let what = format!("delete {reference}");
         let params = params.preconditions(of_uid(uid));
@@ -297,17 +310,23 @@ impl Executor {
         // Others answer with the object, which stays until its finalizers are gone, or for its pods' grace period.
         match answer.left() {
             Some(object) if object.metadata.deletion_timestamp.is_some() => {
-                self.keep_child(view, reference, object);
+                self.cache_child(view, reference, object);
             }
             _ => {
                 let namespace = &view.addresses.cluster.namespace;
                 self.caches.children_of(reference.kind).remove(namespace, &reference.name, uid, None);
             }
         }
-        Ok(Taken::Done)
+        Ok(StepOutcome::Done)
     }
 
-    async fn evict(&self, view: &View, pod: &str, uid: &str, version: &str) -> Result<Taken, Failure> {
+    async fn evict(
+        &self,
+        view: &ClusterView,
+        pod: &str,
+        uid: &str,
+        version: &str,
+    ) -> Result<StepOutcome, Failure> {
         let pods = self.objects(view, &api::pods());
         let eviction = json!({
             "apiVersion": "policy/v1",
@@ -315,7 +334,7 @@ impl Executor {
             "metadata": { "name": pod, "namespace": view.addresses.cluster.namespace },
             "deleteOptions": { "preconditions": { "uid": uid, "resourceVersion": version } },
         });
-        let what = format!("evict {pod}");
+        let operation = format!("evict {pod}");
         let params = PostParams::default();
         // `Api::evict` does not send preconditions.
         let request = pods.create_subresource::<_, Value>("eviction", pod, &params, &eviction);
@@ -329,12 +348,12 @@ impl Executor {
 
     async fn merge(
         &self,
-        view: &View,
+        view: &ClusterView,
         resource: &ApiResource,
         name: &str,
         uid: &str,
         patch: &Value,
-    ) -> Result<Taken, Failure> {
+    ) -> Result<StepOutcome, Failure> {
         let objects = self.objects(view, resource);
         let mut patch = patch.clone();
         patch["metadata"]["uid"] = json!(uid);
@@ -345,11 +364,11 @@ impl Executor {
             "Pod" => keep(&self.caches.pods, &key, name, patched),
             _ => keep(&self.caches.claims, &key, name, patched),
         }
-        Ok(Taken::Done)
+        Ok(StepOutcome::Done)
     }
 
     /// Caches a written child resource, so that the next reconcile sees it before the watch event arrives.
-    fn keep_child(&self, view: &View, reference: &ObjectRef, object: DynamicObject) {
+    fn cache_child(&self, view: &ClusterView, reference: &ObjectRef, object: DynamicObject) {
         let object = api::typed(object, &api::resource(reference.kind));
         let key = ClusterKey::new(&view.addresses.cluster.namespace, &view.addresses.cluster.name);
         keep(self.caches.children_of(reference.kind), &key, &reference.name, object);
@@ -378,7 +397,7 @@ fn keep<F: crate::caches::Facts>(
     }
 }
 
-async fn send(
+async fn send_patch(
     objects: &Api<DynamicObject>,
     name: &str,
     params: &PatchParams,
@@ -407,11 +426,11 @@ fn is_invalid<T>(created: &Result<T, kube::Error>) -> bool {
 
 /// Returns the Service without its requested cluster IP, as a fallback in case the IP has been reallocated. Returns
 /// `None` if it requests no IP.
-fn without_former_address(json: &Value) -> Option<Value> {
+fn without_cluster_ip(json: &Value) -> Option<Value> {
     json.pointer("/spec/clusterIP").filter(|address| *address != "None")?;
-    let mut without = json.clone();
-    without["spec"].as_object_mut()?.remove("clusterIP");
-    Some(without)
+    let mut fallback = json.clone();
+    fallback["spec"].as_object_mut()?.remove("clusterIP");
+    Some(fallback)
 }
 
 /// Returns the Secret with a random token under each key.
@@ -431,16 +450,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_service_that_asks_for_an_address_may_go_without_it() {
+    fn fallback_exists_only_for_a_service_that_requests_a_cluster_ip() {
         let service = |spec: Value| json!({ "metadata": { "name": "s" }, "spec": spec });
-        let asking = service(json!({ "clusterIP": "10.96.0.7", "type": "ClusterIP" }));
-        assert_eq!(without_former_address(&asking), Some(service(json!({ "type": "ClusterIP" }))));
-        assert_eq!(without_former_address(&service(json!({ "clusterIP": "None" }))), None);
-        assert_eq!(without_former_address(&json!({ "metadata": { "name": "s" } })), None);
+        let with_cluster_ip = service(json!({ "clusterIP": "10.96.0.7", "type": "ClusterIP" }));
+        assert_eq!(without_cluster_ip(&with_cluster_ip), Some(service(json!({ "type": "ClusterIP" }))));
+        assert_eq!(without_cluster_ip(&service(json!({ "clusterIP": "None" }))), None);
+        assert_eq!(without_cluster_ip(&json!({ "metadata": { "name": "s" } })), None);
     }
 
     #[test]
-    fn each_token_is_drawn_anew() {
+    fn each_token_is_unique() {
         let object = Object {
             reference: ObjectRef::new(Kind::Secret, "s"),
             json: json!({ "metadata": { "name": "s" } }),

@@ -18,11 +18,11 @@ use planner::object::Kind;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::whole;
+use crate::patch;
 
 /// Number of tombstones retained per kind. They are needed because the response to a write can arrive after the
 /// object's delete event.
-const REMEMBERED_GONE: usize = 512;
+const MAX_TOMBSTONES: usize = 512;
 
 /// The namespace and name of a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -37,7 +37,7 @@ impl ClusterKey {
     }
 
     /// Returns the key for objects that belong to no cluster.
-    pub fn nobody() -> ClusterKey {
+    pub fn unowned() -> ClusterKey {
         ClusterKey::default()
     }
 }
@@ -50,10 +50,10 @@ impl std::fmt::Display for ClusterKey {
 
 /// A cached object.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Entry<F> {
+pub struct Entry<T> {
     pub uid: String,
     pub resource_version: String,
-    pub facts: F,
+    pub value: T,
 }
 
 /// What planning needs of a kind of object.
@@ -68,67 +68,67 @@ pub trait Facts: Send + Sync + Sized + 'static {
     fn differs(&self, other: &Self) -> bool;
 
     /// Returns whether the desired state differs. Status updates do not count.
-    fn asks_otherwise(&self, other: &Self) -> bool {
+    fn spec_differs(&self, other: &Self) -> bool {
         self.differs(other)
     }
 }
 
-impl<F: Facts> Entry<F> {
+impl<T: Cacheable> Entry<T> {
     /// Converts an API object to a cache entry.
     ///
     /// # Errors
     /// The object cannot be parsed.
-    pub fn read(object: DynamicObject) -> Result<Entry<F>, String> {
+    pub fn read(object: DynamicObject) -> Result<Entry<T>, String> {
         let uid = object.metadata.uid.clone().unwrap_or_default();
         let resource_version = object.metadata.resource_version.clone().unwrap_or_default();
-        Ok(Entry { uid, resource_version, facts: F::read(object)? })
+        Ok(Entry { uid, resource_version, value: T::read(object)? })
     }
 }
 
-type Named<F> = BTreeMap<String, Arc<Entry<F>>>;
+type EntriesByName<T> = BTreeMap<String, Arc<Entry<T>>>;
 
 /// Cached objects of one kind, indexed by cluster and name.
 #[derive(Debug)]
-pub struct Shelf<F> {
-    entries: RwLock<HashMap<ClusterKey, Named<F>>>,
+pub struct Cache<T> {
+    entries: RwLock<HashMap<ClusterKey, EntriesByName<T>>>,
     /// The UID of each removed object and its resource version at removal. A deleted object never returns. An object
     /// that only lost its label returns with a later version when the label is restored.
-    gone: Mutex<VecDeque<(String, String)>>,
+    tombstones: Mutex<VecDeque<(String, String)>>,
 }
 
-impl<F> Default for Shelf<F> {
+impl<T> Default for Cache<T> {
     fn default() -> Self {
-        Shelf { entries: RwLock::default(), gone: Mutex::default() }
+        Cache { entries: RwLock::default(), tombstones: Mutex::default() }
     }
 }
 
-impl<F: Facts> Shelf<F> {
+impl<T: Cacheable> Cache<T> {
     /// Stores an object, unless a newer version is cached or the object has been removed. Returns whether the change
     /// could affect the plan.
-    pub fn put(&self, key: &ClusterKey, name: &str, entry: Entry<F>) -> bool {
+    pub fn put(&self, key: &ClusterKey, name: &str, entry: Entry<T>) -> bool {
         let mut entries = self.entries.write();
-        let is_gone = |(uid, version): &(String, String)| {
+        let is_removed = |(uid, version): &(String, String)| {
             *uid == entry.uid && !is_older(version, &entry.resource_version)
         };
-        if self.gone.lock().iter().any(is_gone) {
+        if self.tombstones.lock().iter().any(is_removed) {
             return false;
         }
         // The cluster label may have changed, and an object belongs to only one cluster.
-        for (other, named) in entries.iter_mut() {
+        for (other, by_name) in entries.iter_mut() {
             if other.namespace == key.namespace
                 && other != key
-                && named.get(name).is_some_and(|known| known.uid == entry.uid)
+                && by_name.get(name).is_some_and(|cached| cached.uid == entry.uid)
             {
-                named.remove(name);
+                by_name.remove(name);
             }
         }
-        let named = entries.entry(key.clone()).or_default();
-        let known = named.get(name).filter(|known| known.uid == entry.uid);
-        if known.is_some_and(|known| is_older(&entry.resource_version, &known.resource_version)) {
+        let by_name = entries.entry(key.clone()).or_default();
+        let cached = by_name.get(name).filter(|cached| cached.uid == entry.uid);
+        if cached.is_some_and(|cached| is_older(&entry.resource_version, &cached.resource_version)) {
             return false;
         }
-        let changed = known.is_none_or(|known| known.facts.differs(&entry.facts));
-        named.insert(name.to_owned(), Arc::new(entry));
+        let changed = cached.is_none_or(|cached| cached.value.differs(&entry.value));
+        by_name.insert(name.to_owned(), Arc::new(entry));
         changed
     }
 
@@ -143,17 +143,18 @@ impl<F: Facts> Shelf<F> {
     ) -> Option<ClusterKey> {
         let mut entries = self.entries.write();
         {
-            let mut gone = self.gone.lock();
-            if gone.len() == REMEMBERED_GONE {
-                gone.pop_front();
+            let mut tombstones = self.tombstones.lock();
+            if tombstones.len() == MAX_TOMBSTONES {
+                tombstones.pop_front();
             }
-            gone.push_back((uid.to_owned(), version.unwrap_or_default().to_owned()));
+            tombstones.push_back((uid.to_owned(), version.unwrap_or_default().to_owned()));
         }
-        let of = |named: &Named<F>| named.get(name).is_some_and(|known| known.uid == uid);
-        let key = entries.iter().find(|(key, named)| key.namespace == namespace && of(named))?.0.clone();
-        if let Some(named) = entries.get_mut(&key) {
-            named.remove(name);
-            if named.is_empty() {
+        let has_uid = |by_name: &EntriesByName<T>| by_name.get(name).is_some_and(|cached| cached.uid == uid);
+        let key =
+            entries.iter().find(|(key, by_name)| key.namespace == namespace && has_uid(by_name))?.0.clone();
+        if let Some(by_name) = entries.get_mut(&key) {
+            by_name.remove(name);
+            if by_name.is_empty() {
                 entries.remove(&key);
             }
         }
@@ -163,27 +164,27 @@ impl<F: Facts> Shelf<F> {
     /// After a relist of `namespace` (`None` for all namespaces), removes the objects that were not listed. Returns the
     /// affected clusters.
     pub fn retain(&self, namespace: Option<&str>, listed: &dyn Fn(&str, &str) -> bool) -> Vec<ClusterKey> {
-        let mut lost = Vec::new();
-        self.entries.write().retain(|key, named| {
+        let mut affected = Vec::new();
+        self.entries.write().retain(|key, by_name| {
             if namespace.is_some_and(|namespace| namespace != key.namespace) {
                 return true;
             }
-            let before = named.len();
-            named.retain(|name, _| listed(&key.namespace, name));
-            if named.len() < before {
-                lost.push(key.clone());
+            let before = by_name.len();
+            by_name.retain(|name, _| listed(&key.namespace, name));
+            if by_name.len() < before {
+                affected.push(key.clone());
             }
-            !named.is_empty()
+            !by_name.is_empty()
         });
-        lost
+        affected
     }
 
-    pub fn get(&self, key: &ClusterKey, name: &str) -> Option<Arc<Entry<F>>> {
+    pub fn get(&self, key: &ClusterKey, name: &str) -> Option<Arc<Entry<T>>> {
         self.entries.read().get(key)?.get(name).cloned()
     }
 
     /// Returns all objects of a cluster.
-    pub fn of(&self, key: &ClusterKey) -> Named<F> {
+    pub fn list(&self, key: &ClusterKey) -> EntriesByName<T> {
         self.entries.read().get(key).cloned().unwrap_or_default()
     }
 
@@ -201,21 +202,21 @@ fn is_older(version: &str, than: &str) -> bool {
 /// The caches of all watched kinds, except topic, consumer group and user resources (see `documents/caches.rs`).
 #[derive(Debug, Default)]
 pub struct Caches {
-    pub clusters: Arc<Shelf<Json>>,
+    pub clusters: Arc<Cache<Json>>,
     /// Indexed by the kind's position in [`Kind::ALL`].
-    pub children: [Arc<Shelf<Json>>; Kind::ALL.len()],
-    pub pods: Arc<Shelf<PodEntry>>,
-    pub claims: Arc<Shelf<ClaimFacts>>,
-    pub nodes: Arc<Shelf<NodeFacts>>,
-    pub storage_classes: Arc<Shelf<StorageClassFacts>>,
+    pub children: [Arc<Cache<Json>>; Kind::ALL.len()],
+    pub pods: Arc<Cache<PodEntry>>,
+    pub claims: Arc<Cache<ObservedPvc>>,
+    pub nodes: Arc<Cache<ObservedNode>>,
+    pub storage_classes: Arc<Cache<ObservedStorageClass>>,
 }
 
 impl Caches {
     /// Returns the cache of a child resource kind.
-    pub fn children_of(&self, kind: Kind) -> &Arc<Shelf<Json>> {
-        let place = Kind::ALL.iter().position(|known| *known == kind);
+    pub fn children_of(&self, kind: Kind) -> &Arc<Cache<Json>> {
+        let index = Kind::ALL.iter().position(|cached| *cached == kind);
         // A planner test checks that `Kind::ALL` is complete.
-        &self.children[place.unwrap_or_default()]
+        &self.children[index.unwrap_or_default()]
     }
 }
 
@@ -225,20 +226,20 @@ pub struct Json(Box<[u8]>);
 
 impl Json {
     /// Returns whether the serialized JSON contains `text`. Much cheaper than [`Json::to_value`].
-    pub fn mentions(&self, text: &str) -> bool {
+    pub fn contains(&self, text: &str) -> bool {
         std::str::from_utf8(&self.0).is_ok_and(|json| json.contains(text))
     }
 
     /// Parses the stored JSON.
-    pub fn tree(&self) -> Value {
+    pub fn to_value(&self) -> Value {
         // Cannot fail: `serde_json` produced these bytes.
         serde_json::from_slice(&self.0).unwrap_or_default()
     }
 }
 
-impl Facts for Json {
+impl Cacheable for Json {
     fn read(mut object: DynamicObject) -> Result<Json, String> {
-        let is_meddled_with = whole::is_meddled_with(&object);
+        let has_drifted = patch::has_conflicting_manager(&object);
         object.metadata.managed_fields = None;
         if let Some(annotations) = &mut object.metadata.annotations {
             // The last-applied annotation is as large as the object, and is needed only to detect manifest keys
@@ -246,8 +247,8 @@ impl Facts for Json {
             annotations.retain(|name, text| name != LAST_APPLIED || manifest::has_null(text));
             // Another writer changed the object, so the hash does not describe it. Without the hash, the planner
             // applies the object again.
-            if is_meddled_with {
-                annotations.remove(INTENT_HASH);
+            if has_drifted {
+                annotations.remove(DESIRED_STATE_HASH);
             }
         }
         let text = serde_json::to_vec(&object).map_err(|error| error.to_string())?;
@@ -265,20 +266,20 @@ impl Facts for Json {
             tree["metadata"]["resourceVersion"] = Value::Null;
             tree
         };
-        asked(self) != asked(other)
+        desired_state(self) != desired_state(other)
     }
 }
 
 /// A pod's observed state and network address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PodEntry {
-    pub facts: PodFacts,
+    pub observed: ObservedPod,
     pub ip: Option<IpAddr>,
     /// Container ports by name.
     pub ports: BTreeMap<String, u16>,
 }
 
-impl Facts for PodEntry {
+impl Cacheable for PodEntry {
     fn read(object: DynamicObject) -> Result<PodEntry, String> {
         let pod: Pod = typed(object)?;
         let containers = pod.spec.as_ref().map(|spec| spec.containers.as_slice()).unwrap_or_default();
@@ -287,12 +288,13 @@ impl Facts for PodEntry {
             .filter_map(|port| Some((port.name.clone()?, u16::try_from(port.container_port).ok()?)))
             .collect();
         let ip = pod.status.as_ref().and_then(|status| status.pod_ip.as_ref()?.parse().ok());
-        Ok(PodEntry { facts: PodFacts::read(&pod), ip, ports })
+        Ok(PodEntry { observed: ObservedPod::read(&pod), ip, ports })
     }
 
     /// Ignores the resource version, which changes with every kubelet status update.
     fn differs(&self, other: &PodEntry) -> bool {
-        let stripped = |pod: &PodEntry| PodFacts { resource_version: String::new(), ..pod.facts.clone() };
+        let stripped =
+            |pod: &PodEntry| ObservedPod { resource_version: String::new(), ..pod.observed.clone() };
         (self.ip, &self.ports) != (other.ip, &other.ports) || stripped(self) != stripped(other)
     }
 }
@@ -303,8 +305,8 @@ impl Facts for ClaimFacts {
     }
 
     /// Ignores the resource version, which changes with every update from the storage driver.
-    fn differs(&self, other: &ClaimFacts) -> bool {
-        let stripped = |claim: &ClaimFacts| ClaimFacts { resource_version: String::new(), ..claim.clone() };
+    fn differs(&self, other: &ObservedPvc) -> bool {
+        let stripped = |claim: &ObservedPvc| ObservedPvc { resource_version: String::new(), ..claim.clone() };
         stripped(self) != stripped(other)
     }
 }
@@ -356,55 +358,55 @@ mod tests {
     }
 
     #[test]
-    fn a_late_view_does_not_replace_a_newer_one() {
-        let (shelf, key) = (Shelf::<Json>::default(), ClusterKey::new("ns", "c"));
-        assert!(shelf.put(&key, "child", entry("1", "9", "old")));
-        assert!(shelf.put(&key, "child", entry("1", "10", "new")));
-        assert!(!shelf.put(&key, "child", entry("1", "9", "old")));
-        assert!(!shelf.put(&key, "child", entry("1", "10", "new")));
-        assert_eq!(shelf.get(&key, "child").unwrap().facts.tree()["data"]["key"], "new");
+    fn stale_version_does_not_replace_a_newer_one() {
+        let (cache, key) = (Cache::<Json>::default(), ClusterKey::new("ns", "c"));
+        assert!(cache.put(&key, "child", entry("1", "9", "old")));
+        assert!(cache.put(&key, "child", entry("1", "10", "new")));
+        assert!(!cache.put(&key, "child", entry("1", "9", "old")));
+        assert!(!cache.put(&key, "child", entry("1", "10", "new")));
+        assert_eq!(cache.get(&key, "child").unwrap().value.to_value()["data"]["key"], "new");
         // The object is recreated, so the versions of its predecessor are irrelevant.
-        assert_eq!(shelf.remove("ns", "child", "0", None), None);
-        assert!(shelf.put(&key, "child", entry("2", "8", "again")));
-        assert_eq!(shelf.remove("ns", "child", "1", None), None);
-        assert_eq!(shelf.remove("ns", "child", "2", None), Some(key.clone()));
-        assert!(shelf.keys().is_empty());
+        assert_eq!(cache.remove("ns", "child", "0", None), None);
+        assert!(cache.put(&key, "child", entry("2", "8", "again")));
+        assert_eq!(cache.remove("ns", "child", "1", None), None);
+        assert_eq!(cache.remove("ns", "child", "2", None), Some(key.clone()));
+        assert!(cache.keys().is_empty());
         // A write response arrives after the delete event.
-        assert!(!shelf.put(&key, "child", entry("2", "9", "gone")));
-        assert!(shelf.keys().is_empty());
+        assert!(!cache.put(&key, "child", entry("2", "9", "gone")));
+        assert!(cache.keys().is_empty());
     }
 
     #[test]
-    fn a_child_that_gets_its_label_back_is_seen_again() {
-        let (shelf, key) = (Shelf::<Json>::default(), ClusterKey::new("ns", "c"));
-        shelf.put(&key, "child", entry("1", "7", ""));
+    fn child_is_cached_again_when_its_label_is_restored() {
+        let (cache, key) = (Cache::<Json>::default(), ClusterKey::new("ns", "c"));
+        cache.put(&key, "child", entry("1", "7", ""));
         // A watch with a label selector reports a removed label as a deletion.
-        assert_eq!(shelf.remove("ns", "child", "1", Some("9")), Some(key.clone()));
-        assert!(!shelf.put(&key, "child", entry("1", "8", "a late answer")));
-        assert!(shelf.put(&key, "child", entry("1", "10", "")));
+        assert_eq!(cache.remove("ns", "child", "1", Some("9")), Some(key.clone()));
+        assert!(!cache.put(&key, "child", entry("1", "8", "a late response")));
+        assert!(cache.put(&key, "child", entry("1", "10", "")));
     }
 
     #[test]
-    fn a_child_is_of_one_cluster_and_of_none_when_it_is_not_listed() {
-        let (shelf, first, second) =
-            (Shelf::<Json>::default(), ClusterKey::new("ns", "a"), ClusterKey::new("ns", "b"));
-        shelf.put(&first, "child", entry("1", "1", ""));
-        shelf.put(&second, "child", entry("1", "2", ""));
-        assert!(shelf.of(&first).is_empty());
-        assert_eq!(shelf.retain(Some("other"), &|_, _| false), []);
-        assert_eq!(shelf.retain(Some("ns"), &|_, _| false), vec![second.clone()]);
-        assert!(shelf.of(&second).is_empty());
+    fn child_belongs_to_one_cluster_and_is_removed_when_not_relisted() {
+        let (cache, first, second) =
+            (Cache::<Json>::default(), ClusterKey::new("ns", "a"), ClusterKey::new("ns", "b"));
+        cache.put(&first, "child", entry("1", "1", ""));
+        cache.put(&second, "child", entry("1", "2", ""));
+        assert!(cache.list(&first).is_empty());
+        assert_eq!(cache.retain(Some("other"), &|_, _| false), []);
+        assert_eq!(cache.retain(Some("ns"), &|_, _| false), vec![second.clone()]);
+        assert!(cache.list(&second).is_empty());
     }
 
     #[test]
-    fn what_nobody_plans_with_is_not_kept() {
-        let kept = entry("1", "1", "x").facts.tree();
-        assert_eq!(kept["metadata"]["annotations"], json!({ "a": "b" }));
-        assert_eq!(kept["metadata"]["managedFields"], Value::Null);
+    fn managed_fields_and_last_applied_annotation_are_not_cached() {
+        let stored = entry("1", "1", "x").value.to_value();
+        assert_eq!(stored["metadata"]["annotations"], json!({ "a": "b" }));
+        assert_eq!(stored["metadata"]["managedFields"], Value::Null);
     }
 
     #[test]
-    fn a_pod_that_only_has_a_new_version_is_no_news() {
+    fn new_resource_version_alone_is_not_a_pod_change() {
         let pod = |version: &str, ready: &str| {
             let json = json!({
                 "metadata": { "name": "p", "resourceVersion": version },

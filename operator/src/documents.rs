@@ -18,15 +18,15 @@ use futures::{FutureExt, StreamExt, stream};
 use manifest::documents::selector::Selector;
 use members::documents::{Session, Target};
 use planner::Timestamp;
-use planner::documents::{Cluster, Facts, Outcome, RESYNC, Reason};
+use planner::documents::{Cluster, Outcome, PlanInput, RESYNC, Reason};
 use planner::object::Kind;
 use serde_json::Value;
 
 use crate::caches::ClusterKey;
 use crate::failure::Failure;
 use crate::observe::Addresses;
-use crate::owner::Whose;
-use crate::queue::{Ended, Queue};
+use crate::owner::Ownership;
+use crate::queue::{Queue, ReconcileResult};
 use crate::reconcile::Reconciler;
 use crate::watch::Synced;
 use objects::Objects;
@@ -39,14 +39,14 @@ mod triggers;
 
 /// Number of clusters reconciled concurrently, and of concurrent API server requests for each.
 const WORKERS: usize = 4;
-const REQUESTS_AT_ONCE: usize = 8;
+const MAX_CONCURRENT_REQUESTS: usize = 8;
 /// Delay before a reconcile, so that it sees all documents of one `kubectl apply`.
-const GATHER: Duration = Duration::from_millis(500);
+const DEBOUNCE_DELAY: Duration = Duration::from_millis(500);
 
 /// The reconciler for documents.
-pub struct Documents {
+pub struct DocumentReconciler {
     pub clusters: Arc<Reconciler>,
-    pub shelves: Shelves,
+    pub caches: DocumentCaches,
     pub queue: Arc<Queue>,
     /// The watched namespaces. Empty means all namespaces.
     pub namespaces: Vec<String>,
@@ -54,18 +54,18 @@ pub struct Documents {
 
 /// The parts of a cluster's state that its documents depend on.
 #[derive(PartialEq)]
-struct Setting {
+struct ClusterSnapshot {
     uid: String,
     /// Whether the cluster is paused, being deleted, or managed by another operator.
-    is_left_alone: bool,
+    is_skipped: bool,
     target: Target,
     allowed_namespaces: Value,
     client_config: BTreeMap<String, String>,
 }
 
-impl Documents {
+impl DocumentReconciler {
     /// Runs until shutdown. A reconcile is safe to cancel at any point.
-    pub async fn run(self, listed: Arc<Synced>, shutdown: Shutdown) {
+    pub async fn run(self, listed: Arc<InitialSync>, shutdown: Shutdown) {
         // Wait for the initial list. With only some of the documents, a conflict between two could be resolved wrongly.
         tokio::select! {
             () = shutdown.wait() => return,
@@ -82,8 +82,8 @@ impl Documents {
     async fn worker(&self) {
         loop {
             let key = self.queue.next().await;
-            tokio::time::sleep(GATHER).await;
-            let ended = self.look(&key).await.unwrap_or_else(|failure| {
+            tokio::time::sleep(DEBOUNCE_DELAY).await;
+            let result = self.reconcile(&key).await.unwrap_or_else(|failure| {
                 self.clusters.counters.failed(failure.reason());
                 match failure {
                     Failure::Conflict { .. } | Failure::Ending { .. } | Failure::NotLeading => {
@@ -91,38 +91,38 @@ impl Documents {
                     }
                     _ => tracing::warn!(cluster = %key, "documents: {failure}; tried again"),
                 }
-                Ended::Failed
+                ReconcileResult::Failed
             });
-            self.queue.ended(&key, ended);
+            self.queue.finish(&key, result);
         }
     }
 
-    async fn look(&self, key: &ClusterKey) -> Result<Ended, Failure> {
+    async fn reconcile(&self, key: &ClusterKey) -> Result<ReconcileResult, Failure> {
         if !self.watches(&key.namespace) {
-            return Ok(Ended::Gone);
+            return Ok(ReconcileResult::Done);
         }
-        let (cached, objects) = (self.shelves.of(key), self.objects());
-        let Some((addresses, setting)) = self.setting(key)? else {
+        let (cached, objects) = (self.caches.list(key), self.objects());
+        let Some((addresses, snapshot)) = self.snapshot(key)? else {
             let outcomes =
-                cached.iter().map(|one| Outcome::without_cluster(&one.facts.document, &key.to_string()));
-            self.report(&cached, outcomes.collect(), &Facts::default()).await?;
-            return Ok(Ended::Gone);
+                cached.iter().map(|entry| Outcome::without_cluster(&entry.value.document, &key.to_string()));
+            self.report(&cached, outcomes.collect(), &PlanInput::default()).await?;
+            return Ok(ReconcileResult::Done);
         };
-        if setting.is_left_alone {
-            return Ok(Ended::Again(RESYNC));
+        if snapshot.is_skipped {
+            return Ok(ReconcileResult::RequeueAfter(RESYNC));
         }
         let record = objects.record(key).await?;
-        let documents = cached.iter().map(|one| one.facts.document.clone()).collect();
-        let mut facts = Facts { documents, claims: record.claims(), ..Facts::default() };
-        facts.cluster = Cluster {
+        let documents = cached.iter().map(|entry| entry.value.document.clone()).collect();
+        let mut input = PlanInput { documents, claims: record.claims(), ..PlanInput::default() };
+        input.cluster = Cluster {
             namespace: key.namespace.clone(),
             name: key.name.clone(),
-            allowed: self.allowed(key, &setting.allowed_namespaces, &facts).await?,
-            client_config: setting.client_config,
+            allowed: self.resolve_allowed_namespaces(key, &snapshot.allowed_namespaces, &input).await?,
+            client_config: snapshot.client_config,
         };
-        self.add_secrets(&mut facts).await?;
+        self.add_secrets(&mut input).await?;
 
-        let is_stopped = setting.target.groups.iter().all(|group| group.master.is_none());
+        let is_stopped = snapshot.target.groups.iter().all(|group| group.master.is_none());
         let connections = addresses.groups().caller.connections();
         let (session, mut plan) =
             Session::plan(connections, setting.target, &mut facts, Timestamp::now()).await;
@@ -130,18 +130,18 @@ impl Documents {
         objects.may_write()?;
         let failures = session.carry_out(&mut plan).await;
         match (failures.first(), plan.calls.first()) {
-            (Some((entity, why)), _) => {
-                tracing::warn!(cluster = %key, failed = failures.len(), "documents: {entity}: {why}; tried again")
+            (Some((entity, error)), _) => {
+                tracing::warn!(cluster = %key, failed = failures.len(), "documents: {entity}: {error}; retrying")
             }
             (None, Some(call)) => {
                 tracing::info!(cluster = %key, changes = plan.calls.len(), "documents: applied, first {}", call.entity)
             }
             (None, None) => {}
         }
-        self.report(&cached, plan.outcomes, &facts).await?;
+        self.report(&cached, plan.outcomes, &input).await?;
         Ok(match cached.is_empty() && plan.claims.is_empty() {
-            true => Ended::Gone,
-            false => Ended::Again(if is_stopped { RESYNC } else { plan.again }),
+            true => ReconcileResult::Done,
+            false => ReconcileResult::RequeueAfter(if is_stopped { RESYNC } else { plan.requeue_after }),
         })
     }
 
@@ -155,39 +155,39 @@ impl Documents {
     }
 
     /// Returns the cached state of a cluster, or `None` if it does not exist.
-    fn setting(&self, key: &ClusterKey) -> Result<Option<(Addresses, Setting)>, Failure> {
+    fn snapshot(&self, key: &ClusterKey) -> Result<Option<(Addresses, ClusterSnapshot)>, Failure> {
         let observer = &self.clusters.observer;
         let (Some(addresses), Some(entry)) =
             (observer.addresses(key)?, observer.caches.clusters.get(key, &key.name))
         else {
             return Ok(None);
         };
-        let spec = entry.facts.tree()["spec"].take();
+        let spec = entry.value.to_value()["spec"].take();
         let config =
             observer.caches.children_of(Kind::ConfigMap).get(key, &addresses.names().client_config());
         let config =
-            config.and_then(|config| serde_json::from_value(config.facts.tree()["data"].take()).ok());
-        let setting = Setting {
+            config.and_then(|config| serde_json::from_value(config.value.to_value()["data"].take()).ok());
+        let snapshot = ClusterSnapshot {
             uid: addresses.cluster.uid.clone(),
-            is_left_alone: spec["paused"] == true
+            is_skipped: spec["paused"] == true
                 || addresses.cluster.deleting
-                || self.clusters.owner.by(&addresses.cluster.annotations) != Whose::Ours,
+                || self.clusters.owner.ownership(&addresses.cluster.annotations) != Ownership::Ours,
             target: Target::of(&addresses.groups(), spec["clusterName"].as_str().unwrap_or(&key.name)),
             allowed_namespaces: spec["allowedNamespaces"].clone(),
             client_config: config.unwrap_or_default(),
         };
-        Ok(Some((addresses, setting)))
+        Ok(Some((addresses, snapshot)))
     }
 
     /// Returns the other namespaces that have documents or claims and that `allowedNamespaces` selects.
-    async fn allowed(
+    async fn resolve_allowed_namespaces(
         &self,
         key: &ClusterKey,
-        given: &Value,
-        facts: &Facts,
+        allowed_namespaces: &Value,
+        input: &PlanInput,
     ) -> Result<BTreeSet<String>, Failure> {
-        let mut selector = Selector::read(given);
-        if selector.is_err() && !given.is_null() {
+        let mut selector = Selector::read(allowed_namespaces);
+        if selector.is_err() && !allowed_namespaces.is_null() {
             // Fall back to the last accepted selector, so that a typo does not revoke the access of all other
             // namespaces.
             let accepted = self.clusters.observer.cached(key)?.and_then(|view| view.accepted());
@@ -195,11 +195,11 @@ impl Documents {
         }
         let mut allowed = BTreeSet::new();
         let Ok(selector) = selector else { return Ok(allowed) };
-        let others: BTreeSet<&String> = facts
+        let others: BTreeSet<&String> = input
             .documents
             .iter()
             .map(|document| &document.namespace)
-            .chain(facts.claims.namespaces())
+            .chain(input.claims.namespaces())
             .collect();
         for namespace in others {
             if *namespace != key.namespace
@@ -223,43 +223,57 @@ impl Documents {
         }
     }
 
-    async fn add_secrets(&self, facts: &mut Facts) -> Result<(), Failure> {
+    async fn add_secrets(&self, input: &mut PlanInput) -> Result<(), Failure> {
         let (objects, mut wanted) = (self.objects(), BTreeSet::new());
-        for document in &facts.documents {
-            if document.namespace == facts.cluster.namespace
-                || facts.cluster.allowed.contains(&document.namespace)
+        for document in &input.documents {
+            if document.namespace == input.cluster.namespace
+                || input.cluster.allowed.contains(&document.namespace)
             {
                 wanted.extend(document.secrets().into_iter().map(|name| (document.namespace.clone(), name)));
             }
         }
-        let found = together(
-            wanted.iter().map(|(namespace, name)| objects.secret(namespace, name).boxed()).collect(),
-        )
-        .await?;
-        facts.secrets =
-            wanted.into_iter().zip(found).filter_map(|(place, data)| Some((place, data?))).collect();
+        let found =
+            run_all(wanted.iter().map(|(namespace, name)| objects.secret(namespace, name).boxed()).collect())
+                .await?;
+        input.secrets = wanted
+            .into_iter()
+            .zip(found)
+            .filter_map(|(secret_key, data)| Some((secret_key, data?)))
+            .collect();
         Ok(())
     }
 
-    async fn report(&self, cached: &[Cached], outcomes: Vec<Outcome>, facts: &Facts) -> Result<(), Failure> {
-        let reports =
-            cached.iter().zip(outcomes).map(|(one, outcome)| self.report_one(one, outcome, facts).boxed());
-        together(reports.collect()).await.map(drop)
+    async fn report(
+        &self,
+        cached: &[DocumentEntry],
+        outcomes: Vec<Outcome>,
+        input: &PlanInput,
+    ) -> Result<(), Failure> {
+        let reports = cached
+            .iter()
+            .zip(outcomes)
+            .map(|(entry, outcome)| self.report_one(entry, outcome, input).boxed());
+        run_all(reports.collect()).await.map(drop)
     }
 
-    /// Writes Secret, finalizer and status, in this order: who sees Ready can rely on the other two.
-    async fn report_one(&self, cached: &Cached, mut outcome: Outcome, facts: &Facts) -> Result<(), Failure> {
-        let (objects, document) = (self.objects(), &cached.facts.document);
+    /// Writes the Secret, the finalizer and then the status, so that `Ready` implies the other two are in place.
+    async fn report_one(
+        &self,
+        cached: &DocumentEntry,
+        mut outcome: Outcome,
+        input: &PlanInput,
+    ) -> Result<(), Failure> {
+        let (objects, document) = (self.objects(), &cached.value.document);
         let mut written = Ok(());
         if let Some(change) = outcome.secret.take() {
-            let found = facts.secrets.get(&(document.namespace.clone(), document.credentials_secret()));
+            let found = input.secrets.get(&(document.namespace.clone(), document.credentials_secret()));
             written = objects
                 .change_secret(document, found, change)
                 .await
-                .inspect_err(|why| outcome.fail(&why.to_string()));
+                .inspect_err(|error| outcome.fail(&error.to_string()));
         }
-        let holds = if document.deleting { !outcome.release } else { document.reclaims() };
-        let version = objects.hold(cached, holds).await?;
+        let needs_finalizer = if document.deleting { !outcome.release } else { document.reclaims() };
+        let version = objects.set_finalizer(cached, needs_finalizer).await?;
         let status = outcome.status(document, Timestamp::now());
         if outcome.reason == Reason::Deleted {
             tracing::info!(document = document.path(), "{}", outcome.message);
@@ -272,6 +286,6 @@ impl Documents {
 }
 
 /// Runs all requests to completion, even if some fail. Returns their responses or the first error.
-async fn together<T>(requests: Vec<BoxFuture<'_, Result<T, Failure>>>) -> Result<Vec<T>, Failure> {
-    stream::iter(requests).buffered(REQUESTS_AT_ONCE).collect::<Vec<_>>().await.into_iter().collect()
+async fn run_all<T>(requests: Vec<BoxFuture<'_, Result<T, Failure>>>) -> Result<Vec<T>, Failure> {
+    stream::iter(requests).buffered(MAX_CONCURRENT_REQUESTS).collect::<Vec<_>>().await.into_iter().collect()
 }

@@ -9,25 +9,25 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::PostParams;
 use kube::{Api, Client};
-use planner::facts::ClusterFacts;
+use planner::observed::ObservedCluster;
 use planner::step::{Action, Step};
 
 /// Timeout for creating an event. Short, because it delays the reconcile.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The Kubernetes limit on an event's note.
-const LONGEST_NOTE: usize = 1_024;
+const MAX_NOTE_BYTES: usize = 1_024;
 const CONTROLLER: &str = "gantry.rs/operator";
 
 /// Publishes Kubernetes events.
 #[derive(Clone)]
-pub struct Events {
+pub struct EventRecorder {
     pub client: Client,
     /// The name of the operator's pod.
     pub instance: String,
 }
 
 /// The content of an event.
-pub struct Said<'a> {
+pub struct EventMessage<'a> {
     pub warning: bool,
     pub reason: &'a str,
     pub note: &'a str,
@@ -35,15 +35,21 @@ pub struct Said<'a> {
     pub action: &'a str,
 }
 
-impl Events {
+impl EventRecorder {
     /// Publishes an event on the cluster.
-    pub async fn say(&self, cluster: &ClusterFacts, said: &Said<'_>) {
-        self.make(&of_cluster(cluster), None, said).await;
+    pub async fn publish(&self, cluster: &ObservedCluster, message: &EventMessage<'_>) {
+        self.create(&cluster_reference(cluster), None, message).await;
     }
 
-    /// Says it of one of its pods.
-    pub async fn say_of_pod(&self, cluster: &ClusterFacts, pod: &str, uid: &str, said: &Said<'_>) {
-        let of_pod = ObjectReference {
+    /// Publishes an event on one of the cluster's pods.
+    pub async fn publish_for_pod(
+        &self,
+        cluster: &ObservedCluster,
+        pod: &str,
+        uid: &str,
+        message: &EventMessage<'_>,
+    ) {
+        let pod_reference = ObjectReference {
             api_version: Some("v1".to_owned()),
             kind: Some("Pod".to_owned()),
             name: Some(pod.to_owned()),
@@ -51,23 +57,28 @@ impl Events {
             uid: Some(uid.to_owned()),
             ..ObjectReference::default()
         };
-        self.make(&of_pod, Some(&of_cluster(cluster)), said).await;
+        self.create(&pod_reference, Some(&cluster_reference(cluster)), message).await;
     }
 
-    async fn make(&self, regarding: &ObjectReference, related: Option<&ObjectReference>, said: &Said<'_>) {
+    async fn create(
+        &self,
+        regarding: &ObjectReference,
+        related: Option<&ObjectReference>,
+        message: &EventMessage<'_>,
+    ) {
         let namespace = regarding.namespace.as_deref().unwrap_or_default();
         let now = Timestamp::now();
         let name = regarding.name.as_deref().unwrap_or_default();
         let mut event = Event {
-            action: Some(said.action.to_owned()),
+            action: Some(message.action.to_owned()),
             event_time: Some(MicroTime(now)),
-            note: Some(shortened(said.note).to_owned()),
-            reason: Some(said.reason.to_owned()),
+            note: Some(truncate_note(message.note).to_owned()),
+            reason: Some(message.reason.to_owned()),
             regarding: Some(regarding.clone()),
             related: related.cloned(),
             reporting_controller: Some(CONTROLLER.to_owned()),
             reporting_instance: Some(self.instance.clone()),
-            type_: Some(if said.warning { "Warning" } else { "Normal" }.to_owned()),
+            type_: Some(if message.warning { "Warning" } else { "Normal" }.to_owned()),
             ..Event::default()
         };
         event.metadata.name = Some(format!("{name}.{:x}", now.as_nanosecond()));
@@ -75,18 +86,18 @@ impl Events {
         let events: Api<Event> = Api::namespaced(self.client.clone(), namespace);
         match tokio::time::timeout(TIMEOUT, events.create(&PostParams::default(), &event)).await {
             Ok(Ok(_)) => {}
-            Ok(Err(error)) => tracing::debug!("event {} of {name}: {error}", said.reason),
-            Err(_) => tracing::debug!("event {} of {name}: no answer within {TIMEOUT:?}", said.reason),
+            Ok(Err(error)) => tracing::debug!("event {} of {name}: {error}", message.reason),
+            Err(_) => tracing::debug!("event {} of {name}: no response within {TIMEOUT:?}", message.reason),
         }
     }
 }
 
 /// Truncates a note at a character boundary. The API server rejects a note that is too long.
-fn shortened(note: &str) -> &str {
-    &note[..note.floor_char_boundary(LONGEST_NOTE)]
+fn truncate_note(note: &str) -> &str {
+    &note[..note.floor_char_boundary(MAX_NOTE_BYTES)]
 }
 
-fn of_cluster(cluster: &ClusterFacts) -> ObjectReference {
+fn cluster_reference(cluster: &ObservedCluster) -> ObjectReference {
     ObjectReference {
         api_version: Some(manifest::API_VERSION.to_owned()),
         kind: Some(manifest::KIND.to_owned()),
@@ -113,10 +124,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_note_in_another_script_is_cut_and_not_lost() {
+    fn long_note_is_truncated_at_a_character_boundary() {
         let note = "消息".repeat(300);
-        assert_eq!(shortened(&note).len(), 1_023);
-        assert!(note.starts_with(shortened(&note)));
-        assert_eq!(shortened("short"), "short");
+        assert_eq!(truncate_note(&note).len(), 1_023);
+        assert!(note.starts_with(truncate_note(&note)));
+        assert_eq!(truncate_note("short"), "short");
     }
 }

@@ -12,28 +12,28 @@ pub enum Failure {
     #[error("{what}: {why}")]
     Conflict { what: String, why: String },
     /// The API server rejected the request as invalid.
-    #[error("{what}: refused by the API server: {why}")]
-    Refused { what: String, why: String },
+    #[error("{what}: rejected by the API server: {why}")]
+    Rejected { what: String, why: String },
     /// The operator lacks an RBAC permission.
     #[error("{what}: not allowed: {why}; compare the operator's role with the chart's")]
     Forbidden { what: String, why: String },
     /// The cluster's namespace is being deleted.
     #[error("{what}: its namespace is being terminated")]
-    Ending { what: String },
+    NamespaceTerminating { what: String },
     /// The API server did not respond, or returned a server error.
     #[error("{what}: {why}")]
-    Unanswered { what: String, why: String },
+    Unavailable { what: String, why: String },
     /// A request to update a member failed.
     #[error(transparent)]
-    Member(#[from] TellError),
+    Member(#[from] UpdateError),
     /// A Kubernetes object cannot be parsed.
     #[error("{0}")]
     Unreadable(String),
     /// This pod has lost the leader lease.
-    #[error("this operator does not lead any more")]
-    NotLeading,
+    #[error("this operator is no longer the leader")]
+    NotLeader,
     /// The same steps were executed repeatedly without changing anything.
-    #[error("taken {times} times without effect: {steps}")]
+    #[error("executed {times} times without effect: {steps}")]
     NoEffect { times: u32, steps: String },
 }
 
@@ -42,13 +42,13 @@ impl Failure {
     pub fn reason(&self) -> &'static str {
         match self {
             Failure::Conflict { .. } => "Conflict",
-            Failure::Refused { .. } => "Refused",
+            Failure::Rejected { .. } => "Refused",
             Failure::Forbidden { .. } => "Forbidden",
-            Failure::Ending { .. } => "Ending",
-            Failure::Unanswered { .. } => "Unanswered",
+            Failure::NamespaceTerminating { .. } => "Ending",
+            Failure::Unavailable { .. } => "Unanswered",
             Failure::Member(_) => "Member",
             Failure::Unreadable(_) => "Unreadable",
-            Failure::NotLeading => "NotLeading",
+            Failure::NotLeader => "NotLeading",
             Failure::NoEffect { .. } => "NoEffect",
         }
     }
@@ -61,16 +61,16 @@ impl Failure {
                 let why = format!("{} ({})", status.message, status.code);
                 let causes = status.details.iter().flat_map(|details| &details.causes);
                 if causes.into_iter().any(|cause| cause.reason == "NamespaceTerminating") {
-                    return Failure::Ending { what };
+                    return Failure::NamespaceTerminating { what };
                 }
                 match status.code {
                     404 | 409 | 410 => Failure::Conflict { what, why },
                     401 | 403 => Failure::Forbidden { what, why },
-                    400 | 405 | 413 | 415 | 422 => Failure::Refused { what, why },
-                    _ => Failure::Unanswered { what, why },
+                    400 | 405 | 413 | 415 | 422 => Failure::Rejected { what, why },
+                    _ => Failure::Unavailable { what, why },
                 }
             }
-            error => Failure::Unanswered { what, why: error.to_string() },
+            error => Failure::Unavailable { what, why: error.to_string() },
         }
     }
 
@@ -97,7 +97,7 @@ impl Failure {
     ) -> Result<T, Failure> {
         tokio::time::timeout(limit, request).await.map_err(|_| Failure::Unanswered {
             what: what.to_owned(),
-            why: format!("no answer within {limit:?}"),
+            why: format!("no response within {REQUEST_TIMEOUT:?}"),
         })
     }
 }

@@ -19,9 +19,9 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use tracing::{debug, info};
 
 /// Timeout for one attempt to acquire, renew or release the lease.
-const ATTEMPT: Duration = Duration::from_secs(5);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Upper bound on the lease duration accepted from another holder.
-const LONGEST_LEASE: Duration = Duration::from_secs(60);
+const MAX_LEASE_DURATION: Duration = Duration::from_secs(60);
 
 /// A participant in the leader election.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,12 +30,12 @@ pub struct Candidate {
     pub lease: String,
     /// Unique for each process.
     pub identity: String,
-    pub times: Times,
+    pub times: LeaseTiming,
 }
 
 /// Lease timing. `RunArguments::validate` checks that the values are consistent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Times {
+pub struct LeaseTiming {
     /// How long the lease is valid after its last renewal.
     pub lease: Duration,
     /// How long the holder keeps acting without a renewal. Less than `lease`, so that it stops before another pod
@@ -48,18 +48,18 @@ pub struct Times {
 /// The lease was lost, and the process must exit.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("lease {lease} is lost: {why}")]
-pub struct Lost {
+pub struct LeaseLost {
     pub lease: String,
     pub why: String,
 }
 
 /// Reports whether this process is the leader. Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct Leads(watch::Receiver<Option<Instant>>);
+pub struct Leadership(watch::Receiver<Option<Instant>>);
 
-impl Leads {
+impl Leadership {
     /// Returns whether this process is the leader. Check before each write.
-    pub fn now(&self) -> bool {
+    pub fn is_leader(&self) -> bool {
         self.0.borrow().is_some_and(|until| Instant::now() < until)
     }
 
@@ -72,14 +72,14 @@ impl Leads {
 }
 
 /// Returns the sender to pass to [`run`], and the handle that reports leadership.
-pub fn channel() -> (watch::Sender<Option<Instant>>, Leads) {
+pub fn channel() -> (watch::Sender<Option<Instant>>, Leadership) {
     let (sender, receiver) = watch::channel(None);
-    (sender, Leads(receiver))
+    (sender, Leadership(receiver))
 }
 
 /// A lease as it was last read.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-struct Observed {
+struct ObservedLease {
     resource_version: String,
     /// Empty if the lease is free.
     holder: String,
@@ -90,7 +90,7 @@ struct Observed {
 
 /// State retained between attempts.
 #[derive(Debug, Default)]
-struct Memory {
+struct ElectionState {
     /// The latest resource version, and when it was first seen.
     seen: Option<(String, Instant)>,
     /// When the last successful renewal was sent.
@@ -108,30 +108,35 @@ enum Decision {
     Lost,
 }
 
-/// Decides what follows from a look at the lease.
-fn decide(memory: &mut Memory, identity: &str, lease: Option<&Observed>, now: Instant) -> Decision {
+/// Decides what to do with the lease that was just read.
+fn decide(
+    state: &mut ElectionState,
+    identity: &str,
+    lease: Option<&ObservedLease>,
+    now: Instant,
+) -> Decision {
     let Some(lease) = lease else { return Decision::Create };
-    let first_seen = match &memory.seen {
+    let first_seen = match &state.seen {
         Some((version, at)) if *version == lease.resource_version => *at,
         _ => now,
     };
-    memory.seen = Some((lease.resource_version.clone(), first_seen));
+    state.seen = Some((lease.resource_version.clone(), first_seen));
     if lease.holder == identity {
         return Decision::Replace;
     }
-    if memory.renewed.is_some() {
+    if state.renewed.is_some() {
         return Decision::Lost;
     }
-    let is_over = now.duration_since(first_seen) >= lease.length.min(LONGEST_LEASE);
-    if lease.holder.is_empty() || is_over { Decision::Replace } else { Decision::Wait }
+    let is_expired = now.duration_since(first_seen) >= lease.length.min(MAX_LEASE_DURATION);
+    if lease.holder.is_empty() || is_expired { Decision::Replace } else { Decision::Wait }
 }
 
 /// Builds the lease that this candidate writes to acquire or renew it.
-fn taken(old: Option<&Observed>, candidate: &Candidate, now: Timestamp) -> Lease {
-    let keeps = old.is_some_and(|old| old.holder == candidate.identity);
-    let acquired = old.filter(|_| keeps).and_then(|old| old.acquired.clone()).unwrap_or(MicroTime(now));
+fn acquired_lease(old: Option<&ObservedLease>, candidate: &Candidate, now: Timestamp) -> Lease {
+    let is_renewal = old.is_some_and(|old| old.holder == candidate.identity);
+    let acquired = old.filter(|_| is_renewal).and_then(|old| old.acquired.clone()).unwrap_or(MicroTime(now));
     let before = old.map_or(0, |old| old.transitions);
-    let changes_hands = old.is_some() && !keeps;
+    let is_transition = old.is_some() && !is_renewal;
     lease(
         candidate,
         old,
@@ -140,14 +145,14 @@ fn taken(old: Option<&Observed>, candidate: &Candidate, now: Timestamp) -> Lease
             lease_duration_seconds: Some(i32::try_from(candidate.times.lease.as_secs()).unwrap_or(i32::MAX)),
             acquire_time: Some(acquired),
             renew_time: Some(MicroTime(now)),
-            lease_transitions: Some(if changes_hands { before.saturating_add(1) } else { before }),
+            lease_transitions: Some(if is_transition { before.saturating_add(1) } else { before }),
             ..LeaseSpec::default()
         },
     )
 }
 
 /// Builds a lease without a holder, which the next candidate can acquire immediately.
-fn released(old: &Observed, candidate: &Candidate, now: Timestamp) -> Lease {
+fn released_lease(old: &ObservedLease, candidate: &Candidate, now: Timestamp) -> Lease {
     lease(
         candidate,
         Some(old),
@@ -159,7 +164,7 @@ fn released(old: &Observed, candidate: &Candidate, now: Timestamp) -> Lease {
     )
 }
 
-fn lease(candidate: &Candidate, old: Option<&Observed>, spec: LeaseSpec) -> Lease {
+fn lease(candidate: &Candidate, old: Option<&ObservedLease>, spec: LeaseSpec) -> Lease {
     let (label, value) = OPERATOR;
     let metadata = ObjectMeta {
         name: Some(candidate.lease.clone()),
@@ -170,15 +175,15 @@ fn lease(candidate: &Candidate, old: Option<&Observed>, spec: LeaseSpec) -> Leas
     Lease { metadata, spec: Some(spec) }
 }
 
-impl From<Lease> for Observed {
-    fn from(lease: Lease) -> Observed {
+impl From<Lease> for ObservedLease {
+    fn from(lease: Lease) -> ObservedLease {
         let spec = lease.spec.unwrap_or_default();
         let seconds = spec.lease_duration_seconds.and_then(|seconds| u64::try_from(seconds).ok());
-        Observed {
+        ObservedLease {
             resource_version: lease.metadata.resource_version.unwrap_or_default(),
             holder: spec.holder_identity.unwrap_or_default(),
             // A lease without a duration was written by another tool. Assume the maximum.
-            length: seconds.map_or(LONGEST_LEASE, Duration::from_secs),
+            length: seconds.map_or(MAX_LEASE_DURATION, Duration::from_secs),
             acquired: spec.acquire_time,
             transitions: spec.lease_transitions.unwrap_or(0),
         }
@@ -193,37 +198,37 @@ impl From<Lease> for Observed {
 pub async fn run(
     leases: Api<Lease>,
     candidate: Candidate,
-    leads: watch::Sender<Option<Instant>>,
+    leadership: watch::Sender<Option<Instant>>,
     stop: impl Future<Output = ()>,
-) -> Result<(), Lost> {
+) -> Result<(), LeaseLost> {
     let times = candidate.times;
-    let mut election = Election { leases, candidate, memory: Memory::default(), held: None };
+    let mut election = Election { leases, candidate, state: ElectionState::default(), held: None };
     let mut stop = std::pin::pin!(stop);
     loop {
         let wait = match election.attempt().await {
-            Ok(Decision::Lost) => return Err(election.lost(&leads, "another operator holds it")),
+            Ok(Decision::Lost) => return Err(election.lost(&leadership, "another operator holds it")),
             Ok(Decision::Wait) => times.retry,
             Ok(Decision::Create | Decision::Replace) => {
-                if leads.send_replace(election.leads_until()).is_none() {
-                    info!(lease = election.candidate.lease, "this operator leads");
+                if leadership.send_replace(election.leader_until()).is_none() {
+                    info!(lease = election.candidate.lease, "this operator is now the leader");
                 }
                 times.renew_deadline / 2
             }
             Err(error) => {
-                debug!(lease = election.candidate.lease, "look at the lease again soon: {error}");
+                debug!(lease = election.candidate.lease, "lease request failed, retrying: {error}");
                 times.retry
             }
         };
-        let (now, until) = (Instant::now(), election.leads_until());
+        let (now, until) = (Instant::now(), election.leader_until());
         if until.is_some_and(|until| now >= until) {
-            return Err(election.lost(&leads, "it could not be renewed in time"));
+            return Err(election.lost(&leadership, "it could not be renewed in time"));
         }
         tokio::select! {
             () = &mut stop => break,
             () = sleep_until(until.map_or(now + wait, |until| until.min(now + wait))) => {}
         }
     }
-    leads.send_replace(None);
+    leadership.send_replace(None);
     election.release().await;
     Ok(())
 }
@@ -247,7 +252,7 @@ impl fmt::Display for NotNow {
 
 impl Election {
     /// Makes one attempt to acquire or renew the lease. A holder's attempt times out no later than its renew deadline.
-    async fn attempt(&mut self) -> Result<Decision, NotNow> {
+    async fn attempt(&mut self) -> Result<Decision, String> {
         let sent = Instant::now();
         let until = self.leads_until().map_or(sent + ATTEMPT, |until| until.min(sent + ATTEMPT));
         let outcome = timeout_at(until, self.look_and_act(sent)).await;
@@ -256,13 +261,13 @@ impl Election {
             .map_err(|error| NotNow(error.to_string()))
     }
 
-    async fn look_and_act(&mut self, sent: Instant) -> Result<Decision, kube::Error> {
+    async fn acquire_or_renew(&mut self, sent: Instant) -> Result<Decision, kube::Error> {
         let old = match self.held.take() {
             Some(held) => Some(held),
-            None => self.leases.get_opt(&self.candidate.lease).await?.map(Observed::from),
+            None => self.leases.get_opt(&self.candidate.lease).await?.map(ObservedLease::from),
         };
-        let decision = decide(&mut self.memory, &self.candidate.identity, old.as_ref(), sent);
-        let wanted = taken(old.as_ref(), &self.candidate, Timestamp::now());
+        let decision = decide(&mut self.state, &self.candidate.identity, old.as_ref(), sent);
+        let wanted = acquired_lease(old.as_ref(), &self.candidate, Timestamp::now());
         let written = match decision {
             Decision::Create => self.leases.create(&PostParams::default(), &wanted).await?,
             Decision::Replace => {
@@ -270,32 +275,32 @@ impl Election {
             }
             Decision::Wait | Decision::Lost => return Ok(decision),
         };
-        self.memory.renewed = Some(sent);
-        self.held = Some(Observed::from(written));
+        self.state.renewed = Some(sent);
+        self.held = Some(ObservedLease::from(written));
         Ok(decision)
     }
 
     /// Releases the lease. If that fails, the lease expires.
     async fn release(&mut self) {
         let Some(held) = &self.held else { return };
-        let free = released(held, &self.candidate, Timestamp::now());
+        let free = released_lease(held, &self.candidate, Timestamp::now());
         let params = PostParams::default();
         let replace = self.leases.replace(&self.candidate.lease, &params, &free);
-        match timeout_at(Instant::now() + ATTEMPT, replace).await {
-            Ok(Ok(_)) => info!(lease = self.candidate.lease, "the lease is given back"),
-            Ok(Err(error)) => debug!("the lease ends by itself: {error}"),
-            Err(_) => debug!("the lease ends by itself: no answer in time"),
+        match timeout_at(Instant::now() + ATTEMPT_TIMEOUT, replace).await {
+            Ok(Ok(_)) => info!(lease = self.candidate.lease, "lease released"),
+            Ok(Err(error)) => debug!("lease not released, it will expire: {error}"),
+            Err(_) => debug!("lease not released, it will expire: request timed out"),
         }
     }
 
     /// Returns when leadership ends unless the lease is renewed.
-    fn leads_until(&self) -> Option<Instant> {
-        self.memory.renewed.map(|sent| sent + self.candidate.times.renew_deadline)
+    fn leader_until(&self) -> Option<Instant> {
+        self.state.renewed.map(|sent| sent + self.candidate.times.renew_deadline)
     }
 
-    fn lost(&self, leads: &watch::Sender<Option<Instant>>, why: &str) -> Lost {
-        leads.send_replace(None);
-        Lost { lease: self.candidate.lease.clone(), why: why.to_owned() }
+    fn lost(&self, leadership: &watch::Sender<Option<Instant>>, why: &str) -> LeaseLost {
+        leadership.send_replace(None);
+        LeaseLost { lease: self.candidate.lease.clone(), why: why.to_owned() }
     }
 }
 
@@ -312,65 +317,65 @@ mod tests {
 
     use super::*;
 
-    const TIMES: Times = Times {
+    const TIMES: LeaseTiming = LeaseTiming {
         lease: Duration::from_secs(15),
         renew_deadline: Duration::from_secs(10),
         retry: Duration::from_secs(2),
     };
 
-    fn observed(version: &str, holder: &str) -> Observed {
-        Observed {
+    fn observed(version: &str, holder: &str) -> ObservedLease {
+        ObservedLease {
             resource_version: version.to_owned(),
             holder: holder.to_owned(),
             length: TIMES.lease,
-            ..Observed::default()
+            ..ObservedLease::default()
         }
     }
 
     #[test]
-    fn a_lease_is_taken_when_it_is_free_ours_or_was_seen_unchanged_for_its_whole_length() {
+    fn lease_is_acquired_when_free_already_held_or_unchanged_for_its_duration() {
         let start = Instant::now();
-        let (theirs, free) = (observed("1", "b"), observed("1", ""));
-        let eternal = Observed { length: Duration::from_secs(1_000_000), ..theirs.clone() };
-        let brief = Observed { length: Duration::from_secs(1), ..theirs.clone() };
+        let (held_by_other, free) = (observed("1", "b"), observed("1", ""));
+        let very_long = ObservedLease { length: Duration::from_secs(1_000_000), ..held_by_other.clone() };
+        let brief = ObservedLease { length: Duration::from_secs(1), ..held_by_other.clone() };
         let changed = observed("2", "b");
         // Columns: name, previously seen version and its age in seconds, is leader, current lease, expected decision.
-        type Case<'a> = (&'a str, Option<(&'a str, u64)>, bool, Option<&'a Observed>, Decision);
+        type Case<'a> = (&'a str, Option<(&'a str, u64)>, bool, Option<&'a ObservedLease>, Decision);
         let cases: [Case; 12] = [
             ("there is none", None, false, None, Decision::Create),
             ("it was deleted by hand", Some(("1", 3)), true, None, Decision::Create),
-            ("nobody has it", None, false, Some(&free), Decision::Replace),
-            ("another has it", None, false, Some(&theirs), Decision::Wait),
-            ("another has had it for a while", Some(("1", 14)), false, Some(&theirs), Decision::Wait),
-            ("another did not renew it", Some(("1", 15)), false, Some(&theirs), Decision::Replace),
+            ("no holder", None, false, Some(&free), Decision::Replace),
+            ("another has it", None, false, Some(&held_by_other), Decision::Wait),
+            ("another has had it for a while", Some(("1", 14)), false, Some(&held_by_other), Decision::Wait),
+            ("another did not renew it", Some(("1", 15)), false, Some(&held_by_other), Decision::Replace),
             ("another renewed it", Some(("1", 15)), false, Some(&changed), Decision::Wait),
-            ("another says it is its own for ever", Some(("1", 59)), false, Some(&eternal), Decision::Wait),
-            ("but that is not believed", Some(("1", 60)), false, Some(&eternal), Decision::Replace),
+            ("another says it is its own for ever", Some(("1", 59)), false, Some(&very_long), Decision::Wait),
+            ("an excessive duration is capped", Some(("1", 60)), false, Some(&very_long), Decision::Replace),
             ("another says it gives it back soon", Some(("1", 1)), false, Some(&brief), Decision::Replace),
-            ("another took it from us", Some(("0", 5)), true, Some(&theirs), Decision::Lost),
+            ("another took it from us", Some(("0", 5)), true, Some(&held_by_other), Decision::Lost),
             ("it is given back, but not by us", Some(("0", 5)), true, Some(&free), Decision::Lost),
         ];
-        for (name, seen, leads, lease, expected) in cases {
+        for (name, seen, leadership, lease, expected) in cases {
             let now = start + Duration::from_secs(100);
             let seen = seen.map(|(version, ago)| (version.to_owned(), now - Duration::from_secs(ago)));
-            let mut memory = Memory { seen, renewed: leads.then_some(start) };
-            assert_eq!(decide(&mut memory, "a", lease, now), expected, "{name}");
+            let mut state = ElectionState { seen, renewed: leadership.then_some(start) };
+            assert_eq!(decide(&mut state, "a", lease, now), expected, "{name}");
         }
         // A process that restarted in its pod resumes its own lease.
-        let decision = decide(&mut Memory::default(), "a", Some(&observed("1", "a")), start);
+        let decision = decide(&mut ElectionState::default(), "a", Some(&observed("1", "a")), start);
         assert_eq!(decision, Decision::Replace);
     }
 
     #[test]
-    fn a_lease_counts_how_often_it_changed_hands_and_keeps_since_when_it_is_held() {
+    fn lease_counts_transitions_and_preserves_acquire_time_on_renewal() {
         let me = Candidate { lease: "l".to_owned(), identity: "a".to_owned(), times: TIMES };
         let (then, now) = (Timestamp::UNIX_EPOCH, Timestamp::from_second(9).unwrap());
-        let old = |holder: &str| Observed {
+        let old = |holder: &str| ObservedLease {
             acquired: Some(MicroTime(then)),
             transitions: 4,
             ..observed("7", holder)
         };
-        let words = |lease: Lease| {
+        let fields = |lease: Lease| {
             let spec = lease.spec.unwrap();
             (
                 lease.metadata.resource_version,
@@ -380,14 +385,20 @@ mod tests {
             )
         };
         let (version, a) = (Some("7".to_owned()), Some("a".to_owned()));
-        assert_eq!(words(taken(None, &me, now)), (None, a.clone(), Some(now), Some(0)));
+        assert_eq!(fields(acquired_lease(None, &me, now)), (None, a.clone(), Some(now), Some(0)));
         assert_eq!(
-            words(taken(Some(&old("a")), &me, now)),
+            fields(acquired_lease(Some(&old("a")), &me, now)),
             (version.clone(), a.clone(), Some(then), Some(4))
         );
-        assert_eq!(words(taken(Some(&old("b")), &me, now)), (version.clone(), a.clone(), Some(now), Some(5)));
-        assert_eq!(words(taken(Some(&old("")), &me, now)), (version.clone(), a, Some(now), Some(5)));
-        assert_eq!(words(released(&old("a"), &me, now)), (version, None, None, Some(4)));
+        assert_eq!(
+            fields(acquired_lease(Some(&old("b")), &me, now)),
+            (version.clone(), a.clone(), Some(now), Some(5))
+        );
+        assert_eq!(
+            fields(acquired_lease(Some(&old("")), &me, now)),
+            (version.clone(), a, Some(now), Some(5))
+        );
+        assert_eq!(fields(released_lease(&old("a"), &me, now)), (version, None, None, Some(4)));
     }
 
     /// A fake API server that stores one lease.
@@ -399,7 +410,7 @@ mod tests {
     }
 
     impl Server {
-        fn answer(&mut self, method: &Method, sent: Value) -> (u16, Value) {
+        fn respond(&mut self, method: &Method, sent: Value) -> (u16, Value) {
             self.requests += 1;
             let failure = |code: u16, reason: &str| {
                 (code, json!({ "kind": "Status", "status": "Failure", "code": code, "reason": reason }))
@@ -425,77 +436,81 @@ mod tests {
 
     /// A candidate whose connection to the server can be partitioned.
     struct Operator {
-        leads: Leads,
-        line_is_cut: Arc<Mutex<bool>>,
+        leadership: Leadership,
+        is_partitioned: Arc<Mutex<bool>>,
         stop: Option<oneshot::Sender<()>>,
-        ended: tokio::task::JoinHandle<Result<(), Lost>>,
+        ended: tokio::task::JoinHandle<Result<(), LeaseLost>>,
     }
 
     impl Operator {
         async fn elected(&self) {
-            tokio::time::timeout(10 * TIMES.lease, self.leads.elected()).await.unwrap();
+            tokio::time::timeout(10 * TIMES.lease, self.leadership.elected()).await.unwrap();
         }
     }
 
     fn start(server: &Arc<Mutex<Server>>, identity: &str) -> Operator {
-        let line_is_cut = Arc::new(Mutex::new(false));
+        let is_partitioned = Arc::new(Mutex::new(false));
         let (service, mut requests) = tower_test::mock::pair::<Request<Body>, Response<Body>>();
-        let (server, cut) = (server.clone(), line_is_cut.clone());
+        let (server, cut) = (server.clone(), is_partitioned.clone());
         tokio::spawn(async move {
-            let mut unanswered = Vec::new();
+            let mut pending = Vec::new();
             while let Some((request, reply)) = requests.next_request().await {
                 if *cut.lock() {
-                    unanswered.push(reply);
+                    pending.push(reply);
                     continue;
                 }
                 let (parts, body) = request.into_parts();
                 let body = body.collect().await.unwrap().to_bytes();
                 let sent = serde_json::from_slice(&body).unwrap_or_default();
-                let (code, answer) = server.lock().answer(&parts.method, sent);
-                let body = Body::from(serde_json::to_vec(&answer).unwrap());
+                let (code, response) = server.lock().respond(&parts.method, sent);
+                let body = Body::from(serde_json::to_vec(&response).unwrap());
                 reply.send_response(Response::builder().status(code).body(body).unwrap());
             }
         });
-        let (sender, leads) = channel();
+        let (sender, leadership) = channel();
         let (stop, stopped) = oneshot::channel::<()>();
         let candidate =
             Candidate { lease: "gantry-operator".to_owned(), identity: identity.to_owned(), times: TIMES };
         let leases = Api::namespaced(kube::Client::new(service, "default"), "default");
         let ended = tokio::spawn(run(leases, candidate, sender, async move { drop(stopped.await) }));
-        Operator { leads, line_is_cut, stop: Some(stop), ended }
+        Operator { leadership, is_partitioned, stop: Some(stop), ended }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_leader_that_is_cut_off_stops_before_the_next_one_starts() {
+    async fn partitioned_leader_stops_before_the_next_one_starts() {
         let server = Arc::new(Mutex::new(Server::default()));
         let first = start(&server, "a");
         first.elected().await;
         let second = start(&server, "b");
         tokio::time::sleep(Duration::from_secs(600)).await;
-        assert_eq!((first.leads.now(), second.leads.now()), (true, false), "it is renewed and respected");
+        assert_eq!(
+            (first.leadership.is_leader(), second.leadership.is_leader()),
+            (true, false),
+            "it is renewed and respected"
+        );
 
-        *first.line_is_cut.lock() = true;
+        *first.is_partitioned.lock() = true;
         let cut = Instant::now();
         let lost = first.ended.await.unwrap().unwrap_err();
         assert_eq!(lost.why, "it could not be renewed in time");
         assert!(cut.elapsed() <= TIMES.renew_deadline, "{:?}", cut.elapsed());
-        assert_eq!((first.leads.now(), second.leads.now()), (false, false));
+        assert_eq!((first.leadership.is_leader(), second.leadership.is_leader()), (false, false));
         second.elected().await;
         assert!(cut.elapsed() <= TIMES.lease + TIMES.retry, "{:?}", cut.elapsed());
         assert_eq!(server.lock().lease.as_ref().unwrap()["spec"]["leaseTransitions"], 1);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_lease_that_is_given_back_is_taken_at_the_next_look() {
+    async fn released_lease_is_acquired_at_the_next_attempt() {
         let server = Arc::new(Mutex::new(Server::default()));
         let mut first = start(&server, "a");
         first.elected().await;
         let second = start(&server, "b");
         first.stop.take().unwrap().send(()).unwrap();
         assert_eq!(first.ended.await.unwrap(), Ok(()));
-        assert!(!first.leads.now());
+        assert!(!first.leadership.is_leader());
         let label = || server.lock().lease.as_ref().unwrap()["metadata"]["labels"][OPERATOR.0].clone();
-        assert_eq!(label(), OPERATOR.1, "it is found by whoever asks why nobody works");
+        assert_eq!(label(), OPERATOR.1, "a released lease must still be found by its label");
         let stopped = Instant::now();
         second.elected().await;
         assert_eq!(label(), OPERATOR.1);
@@ -503,7 +518,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_leader_ends_when_someone_else_took_its_lease() {
+    async fn leader_exits_when_another_process_takes_its_lease() {
         let server = Arc::new(Mutex::new(Server::default()));
         let first = start(&server, "a");
         first.elected().await;
@@ -512,11 +527,11 @@ mod tests {
         server.lock().put(other);
         let lost = first.ended.await.unwrap().unwrap_err();
         assert_eq!(lost.why, "another operator holds it");
-        assert!(!first.leads.now());
+        assert!(!first.leadership.is_leader());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_leader_asks_the_api_server_every_five_seconds() {
+    async fn leader_sends_one_request_every_five_seconds() {
         let server = Arc::new(Mutex::new(Server::default()));
         let first = start(&server, "a");
         first.elected().await;

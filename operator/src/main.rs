@@ -9,7 +9,7 @@ use daemon::health::Health;
 use daemon::metrics::Metrics;
 use daemon::signals::Shutdown;
 use operator::metrics::Counters;
-use operator::run::{Surroundings, run};
+use operator::run::{OperatorContext, run};
 use operator::settings::RunArguments;
 
 /// The work is mostly asynchronous I/O, so two threads are enough for hundreds of clusters.
@@ -48,12 +48,12 @@ fn main() -> anyhow::Result<()> {
             provider.install_default().map_err(|_| anyhow::anyhow!("TLS was set up twice"))?;
             let runtime =
                 tokio::runtime::Builder::new_multi_thread().worker_threads(THREADS).enable_all().build();
-            runtime.context("start the runtime")?.block_on(operate(*arguments))
+            runtime.context("start the runtime")?.block_on(run_operator(*arguments))
         }
     }
 }
 
-async fn operate(arguments: RunArguments) -> anyhow::Result<()> {
+async fn run_operator(arguments: RunArguments) -> anyhow::Result<()> {
     let shutdown = Shutdown::on_signals().context("install signal handlers")?;
     let (health, metrics, counters) = (Health::new(), Metrics::new(), Counters::default());
     for address in [arguments.metrics_address, arguments.health_address] {
@@ -70,8 +70,8 @@ async fn operate(arguments: RunArguments) -> anyhow::Result<()> {
     }
     let config = kube::Config::infer().await.context("find an API server: in a pod, or by a kubeconfig")?;
     let client = operator::api::client(config, counters.clone()).context("set up the API server's client")?;
-    let members = Arc::new(operator::members::Real::new());
+    let members = Arc::new(operator::members::RemoteMembers::new());
     tracing::info!(version = daemon::build::VERSION, "gantry-operator starts");
-    run(arguments, Surroundings { client, members, health, metrics, counters }, shutdown).await?;
+    run(arguments, OperatorContext { client, members, health, metrics, counters }, shutdown).await?;
     Ok(())
 }

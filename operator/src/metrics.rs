@@ -31,7 +31,7 @@ pub struct Counters {
 
 /// The parts of a cluster's status that are exported as gauges.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-struct Shown {
+struct StatusGauges {
     conditions: Vec<(String, String)>,
     remaining: Vec<(i32, i64)>,
 }
@@ -61,11 +61,11 @@ struct Request {
 impl Default for Counters {
     fn default() -> Self {
         Counters {
-            reconciles: Family::new_with_constructor(|| Histogram::new(BOUNDS)),
+            reconciles: Family::new_with_constructor(|| Histogram::new(RECONCILE_BUCKETS)),
             errors: Family::default(),
             steps: Family::default(),
             requests: Family::default(),
-            shown: Arc::default(),
+            statuses: Arc::default(),
         }
     }
 }
@@ -75,10 +75,14 @@ impl Counters {
     pub fn register(&self, metrics: &Metrics) {
         metrics.register(
             "gantry_operator_reconcile_seconds",
-            "Time of a look at one cluster, from its beginning to its last write.",
+            "Duration of one cluster reconcile, up to its last write.",
             self.reconciles.clone(),
         );
-        metrics.register("gantry_operator_reconcile_errors", "Failed looks by reason.", self.errors.clone());
+        metrics.register(
+            "gantry_operator_reconcile_errors",
+            "Failed reconciles by reason.",
+            self.errors.clone(),
+        );
         metrics.register(
             "gantry_operator_planned_steps",
             "Steps that were planned, by kind.",
@@ -89,22 +93,22 @@ impl Counters {
             "Requests to the API server; a watch counts when it begins.",
             self.requests.clone(),
         );
-        let shown = self.shown.clone();
-        let help = "Conditions of clusters by type and status: how many clusters are in it.";
+        let statuses = self.statuses.clone();
+        let help = "Number of clusters by condition type and status.";
         metrics.gauges("gantry_operator_condition", help, move |emit| {
             let mut counts: BTreeMap<(String, String), u32> = BTreeMap::new();
-            for condition in shown.lock().values().flat_map(|shown| &shown.conditions) {
+            for condition in statuses.lock().values().flat_map(|statuses| &statuses.conditions) {
                 *counts.entry(condition.clone()).or_default() += 1;
             }
             for ((kind, status), count) in counts {
                 emit(&[("type", &kind), ("status", &status)], f64::from(count));
             }
         });
-        let shown = self.shown.clone();
-        let help = "Messages that consumers have not read, of groups that drain.";
+        let statuses = self.statuses.clone();
+        let help = "Unconsumed messages in draining broker groups.";
         metrics.gauges("gantry_operator_drain_remaining_messages", help, move |emit| {
-            for (key, shown) in shown.lock().iter() {
-                for (group, remaining) in &shown.remaining {
+            for (key, statuses) in statuses.lock().iter() {
+                for (group, remaining) in &statuses.remaining {
                     let labels = [
                         ("namespace", key.namespace.as_str()),
                         ("cluster", &key.name),
@@ -139,11 +143,13 @@ impl Counters {
     }
 
     /// Updates the gauges from a cluster's status.
-    pub fn show(&self, key: &ClusterKey, status: &ClusterStatus) {
+    pub fn record_status(&self, key: &ClusterKey, status: &ClusterStatus) {
         let conditions = status.conditions.iter();
         let groups = status.brokers.group_statuses.iter();
-        let shown = Shown {
-            conditions: conditions.map(|said| (said.kind.clone(), said.status.clone())).collect(),
+        let statuses = StatusGauges {
+            conditions: conditions
+                .map(|condition| (condition.kind.clone(), condition.status.clone()))
+                .collect(),
             remaining: groups
                 .filter_map(|group| Some((group.index, group.drain.as_ref()?.remaining_messages)))
                 .collect(),
@@ -156,7 +162,7 @@ impl Counters {
 
     /// Removes a cluster from the gauges.
     pub fn forget(&self, key: &ClusterKey) {
-        self.shown.lock().remove(key);
+        self.statuses.lock().remove(key);
     }
 }
 
@@ -167,15 +173,15 @@ pub fn name(action: &Action) -> &'static str {
         Action::RemoveFinalizer => "RemoveFinalizer",
         Action::RecordStatus(_) => "RecordStatus",
         Action::Create(_) => "Create",
-        Action::Issue(_) => "Issue",
+        Action::WriteSecret(_) => "Issue",
         Action::CreateSecret { .. } => "CreateSecret",
         Action::Apply { .. } => "Apply",
         Action::Delete { .. } => "Delete",
         Action::OrphanStatefulSet { .. } => "OrphanStatefulSet",
         Action::PushConfig { .. } => "PushConfig",
         Action::CopyMetadata { .. } => "CopyMetadata",
-        Action::Order { .. } => "Order",
-        Action::HandOver { .. } => "HandOver",
+        Action::Command { .. } => "Order",
+        Action::CopyExclusiveMetadata { .. } => "HandOver",
         Action::Evict { .. } => "Evict",
         Action::DeletePod { .. } => "DeletePod",
         Action::PatchPod { .. } => "PatchPod",
@@ -234,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn every_metric_has_the_name_that_the_manual_has() {
+    fn metric_names_match_the_documentation() {
         let (metrics, counters) = (Metrics::new(), Counters::default());
         counters.register(&metrics);
         counters.reconciled("ok", Duration::from_millis(3));
@@ -246,7 +252,7 @@ mod tests {
             "brokers": { "groupStatuses": [{ "index": 2, "drain": { "remainingMessages": 7 } }] },
         });
         let key = ClusterKey::new("ns", "c");
-        counters.show(&key, &serde_json::from_value(status).unwrap());
+        counters.record_status(&key, &serde_json::from_value(status).unwrap());
         let text = metrics.encode();
         for line in [
             "gantry_operator_reconcile_seconds_count{kind=\"RocketMQCluster\",result=\"ok\"} 1",

@@ -21,7 +21,7 @@ use serde_json::Value;
 use crate::api::{self, REQUEST_TIMEOUT};
 use crate::caches::{self, Caches, ClusterKey, Entry, Json, PodEntry};
 use crate::failure::Failure;
-use crate::members::{AdminPort, Answers, Caller, Groups, Members, Questions, Secret, Token};
+use crate::members::{AdminPort, Caller, Groups, Members, ProbeResults, Probes, Secret, Token};
 
 /// Container port names.
 const ADMIN: &str = "admin";
@@ -40,11 +40,11 @@ pub struct Observer {
 }
 
 pub struct Addresses {
-    pub cluster: ClusterFacts,
+    pub cluster: ObservedCluster,
     token: Option<Token>,
     caller: Caller,
     /// Whether a new revision of the mounted access Secret is still propagating to the members.
-    delivers: bool,
+    is_secret_propagating: bool,
     /// Whether new groups start without topics.
     only_users: bool,
     pods: BTreeMap<String, Arc<Entry<PodEntry>>>,
@@ -56,16 +56,16 @@ pub struct View {
     pub json: Value,
     pub addresses: Addresses,
     /// Moved out by [`Observer::observed_state`].
-    pub objects: BTreeMap<ObjectRef, Observed>,
+    pub objects: BTreeMap<ObjectRef, ObservedObject>,
     /// The ConfigMap that stores the last accepted manifest.
-    pub kept: Option<Observed>,
+    pub accepted_config_map: Option<ObservedObject>,
     /// The contents of the cluster's own Secrets and of those that its manifest references.
     pub secrets: BTreeMap<String, Secret>,
     /// The names of the referenced Secrets, including missing ones.
     sources: BTreeSet<String>,
-    claims: Vec<ClaimFacts>,
-    nodes: Answer<BTreeMap<String, NodeFacts>>,
-    storage_classes: Answer<BTreeMap<String, StorageClassFacts>>,
+    claims: Vec<ObservedPvc>,
+    nodes: Observation<BTreeMap<String, ObservedNode>>,
+    storage_classes: Observation<BTreeMap<String, ObservedStorageClass>>,
 }
 
 impl Observer {
@@ -77,10 +77,13 @@ impl Observer {
     pub fn addresses(&self, key: &ClusterKey) -> Result<Option<Addresses>, Failure> {
         let Some(entry) = self.caches.clusters.get(key, &key.name) else { return Ok(None) };
         let mut addresses =
-            Addresses { pods: self.caches.pods.of(key), ..Addresses::of(&entry.facts.tree())? };
+            Addresses { pods: self.caches.pods.list(key), ..Addresses::of(&entry.value.to_value())? };
         for name in [addresses.names().internal_secret(), addresses.names().access_secret()] {
             if let Some(secret) = self.caches.children_of(Kind::Secret).get(key, &name) {
-                addresses.learn(&name, &Observed::read(secret.facts.tree(), &addresses.cluster.uid));
+                addresses.load_credentials(
+                    &name,
+                    &ObservedObject::read(secret.value.to_value(), &addresses.cluster.uid),
+                );
             }
         }
         Ok(Some(addresses))
@@ -90,24 +93,24 @@ impl Observer {
     ///
     /// # Errors
     /// The cluster's status cannot be parsed, or a newer operator version has managed the cluster.
-    pub fn cached(&self, key: &ClusterKey) -> Result<Option<View>, Failure> {
+    pub fn cached(&self, key: &ClusterKey) -> Result<Option<ClusterView>, Failure> {
         let Some(entry) = self.caches.clusters.get(key, &key.name) else { return Ok(None) };
-        let mut view = self.view(entry.facts.tree())?;
-        view.addresses.pods = self.caches.pods.of(key);
+        let mut view = self.view(entry.value.to_value())?;
+        view.addresses.pods = self.caches.pods.list(key);
         for kind in Kind::ALL {
-            for (name, child) in self.caches.children_of(kind).of(key) {
-                view.add_child(kind, name, child.facts.tree());
+            for (name, child) in self.caches.children_of(kind).list(key) {
+                view.add_child(kind, name, child.value.to_value());
             }
         }
-        view.claims = self.caches.claims.of(key).into_values().map(|claim| claim.facts.clone()).collect();
-        view.known().map(Some)
+        view.claims = self.caches.claims.list(key).into_values().map(|claim| claim.value.clone()).collect();
+        view.check_format_version().map(Some)
     }
 
     /// Reads the cluster's state from the API server, bypassing the caches.
     ///
     /// # Errors
     /// A request failed, the cluster's status cannot be parsed, or a newer operator version has managed the cluster.
-    pub async fn live(&self, key: &ClusterKey) -> Result<Option<View>, Failure> {
+    pub async fn live(&self, key: &ClusterKey) -> Result<Option<ClusterView>, Failure> {
         let clusters = api::objects(&self.client, &api::clusters(), Some(&key.namespace));
         let found = Failure::within(REQUEST_TIMEOUT, "read the cluster", clusters.get_opt(&key.name)).await?;
         let Some(cluster) = found else { return Ok(None) };
@@ -118,7 +121,7 @@ impl Observer {
             let resource = api::resource(kind);
             for object in self.list(key, &resource).await? {
                 let name = object.metadata.name.clone().unwrap_or_default();
-                view.add_child(kind, name, read(api::typed(object, &resource))?);
+                view.add_child(kind, name, to_json(api::typed(object, &resource))?);
             }
         }
         for object in self.list(key, &api::pods()).await? {
@@ -129,7 +132,7 @@ impl Observer {
             let claim = <ClaimFacts as caches::Facts>::read(object).map_err(Failure::Unreadable)?;
             view.claims.push(claim);
         }
-        view.known().map(Some)
+        view.check_format_version().map(Some)
     }
 
     async fn list(&self, key: &ClusterKey, resource: &ApiResource) -> Result<Vec<DynamicObject>, Failure> {
@@ -158,20 +161,20 @@ impl Observer {
     ///
     /// # Errors
     /// A request failed.
-    pub async fn add_sources(&self, view: &mut View) -> Result<(), Failure> {
+    pub async fn add_referenced_secrets(&self, view: &mut ClusterView) -> Result<(), Failure> {
         let (names, accepted) = (view.addresses.names(), view.accepted().unwrap_or_default());
         view.sources =
             [&view.json["spec"], &accepted].into_iter().flat_map(|spec| sources(&names, spec)).collect();
         // Validate the name, because it becomes part of a URL path.
-        let is_name = |name: &str| {
+        let is_valid_name = |name: &str| {
             name.starts_with(|first: char| first.is_ascii_alphanumeric())
                 && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(&byte))
         };
         for name in &view.sources {
-            if is_name(name)
+            if is_valid_name(name)
                 && let Some(json) = self.child(&names.namespace, &ObjectRef::new(Kind::Secret, name)).await?
             {
-                view.secrets.insert(name.clone(), Secret::of_json(&json));
+                view.secrets.insert(name.clone(), Secret::from_json(&json));
             }
         }
         Ok(())
@@ -196,22 +199,27 @@ impl Observer {
         })
     }
 
-    /// Returns everything a plan is made from; the children are moved out of the view.
-    pub fn facts(&self, view: &mut View, answers: Answers, others_first: Vec<String>) -> Facts {
+    /// Builds the planner's input. Moves the child resources out of `view`.
+    pub fn observed_state(
+        &self,
+        view: &mut ClusterView,
+        responses: ProbeResults,
+        blocking_clusters: Vec<String>,
+    ) -> Observed {
         let Addresses { cluster, pods, .. } = &view.addresses;
-        Facts {
-            operator: OperatorSettings { others_first, ..self.settings.clone() },
+        Observed {
+            operator: OperatorSettings { blocking_clusters, ..self.settings.clone() },
             cluster: cluster.clone(),
             objects: std::mem::take(&mut view.objects),
-            pods: pods.values().map(|pod| pod.facts.facts.clone()).collect(),
+            pods: pods.values().map(|pod| pod.value.observed.clone()).collect(),
             claims: std::mem::take(&mut view.claims),
-            members: answers.members,
-            controllers: answers.controllers,
+            members: responses.members,
+            controllers: responses.controllers,
             storage_classes: std::mem::take(&mut view.storage_classes),
             nodes: std::mem::take(&mut view.nodes),
-            drains: answers.drains,
-            copies: answers.copies,
-            mounted: answers.mounted,
+            drains: responses.drains,
+            copies: responses.copies,
+            mounted: responses.mounted,
             secrets: view
                 .sources
                 .iter()
@@ -233,15 +241,15 @@ impl View {
 
     /// Adds a child resource to the view.
     pub fn add_child(&mut self, kind: Kind, name: String, json: Value) {
-        let observed = Observed::read(json, &self.addresses.cluster.uid);
+        let observed = ObservedObject::read(json, &self.addresses.cluster.uid);
         let reference = ObjectRef { kind, name };
-        if reference == accepted::reference(&self.addresses.cluster.name) {
-            self.kept = Some(observed);
+        if reference == last_accepted::reference(&self.addresses.cluster.name) {
+            self.accepted_config_map = Some(observed);
             return;
         }
         if kind == Kind::Secret {
-            self.addresses.learn(&reference.name, &observed);
-            self.secrets.insert(reference.name.clone(), Secret::of_json(&observed.json));
+            self.addresses.load_credentials(&reference.name, &observed);
+            self.secrets.insert(reference.name.clone(), Secret::from_json(&observed.json));
         }
         self.objects.insert(reference, observed);
     }
@@ -249,7 +257,8 @@ impl View {
     /// Returns whether the view contains this child resource.
     pub fn has(&self, reference: &ObjectRef) -> bool {
         self.objects.contains_key(reference)
-            || (self.kept.is_some() && *reference == accepted::reference(&self.addresses.cluster.name))
+            || (self.accepted_config_map.is_some()
+                && *reference == last_accepted::reference(&self.addresses.cluster.name))
     }
 
     /// Returns the last accepted spec, if there is one.
@@ -270,23 +279,25 @@ impl Addresses {
         })
     }
 
-    fn learn(&mut self, name: &str, secret: &Observed) {
+    fn load_credentials(&mut self, name: &str, secret: &ObservedObject) {
         if name == self.names().internal_secret() {
             self.token = if secret.foreign { None } else { token(&secret.json) };
         } else if name == self.names().access_secret() && !secret.foreign {
-            self.caller = Caller::of(&Secret::of_json(&secret.json));
-            self.delivers = Record::read(&secret.json).is_some_and(|record| record.delivered.is_none());
+            self.caller = Caller::from_secret(&Secret::from_json(&secret.json));
+            self.is_secret_propagating =
+                Record::read(&secret.json).is_some_and(|record| record.delivered.is_none());
         }
     }
 
     /// Returns the queries to send to the members.
-    pub fn questions(&self) -> Questions {
+    pub fn queries(&self) -> Probes {
         let ports = |part| self.pods_of(part).map(|pod| (pod.clone(), self.admin_port(pod))).collect();
-        let servers = self.pods.iter().filter(|(_, pod)| self.delivers && is_server(&pod.facts.facts));
-        Questions {
+        let servers =
+            self.pods.iter().filter(|(_, pod)| self.is_secret_propagating && is_server(&pod.value.observed));
+        Probes {
             mounted: servers.map(|(pod, _)| (pod.clone(), self.address(pod, HEALTH))).collect(),
             controllers: ports(Part::Controllers),
-            ..Questions::of(ports(Part::Brokers), &self.groups())
+            ..Probes::of(ports(Part::Brokers), &self.groups())
         }
     }
 
@@ -294,8 +305,8 @@ impl Addresses {
     pub fn groups(&self) -> Groups {
         let names = self.names();
         let master = |group: u32| {
-            let pod = names.broker(group, self.cluster.leader(group).ordinal()?);
-            Some((&self.pods.get(&pod)?.facts.facts, self.address(&pod, REMOTING)))
+            let pod = names.broker(group, self.cluster.master(group).ordinal()?);
+            Some((&self.pods.get(&pod)?.value.observed, self.address(&pod, REMOTING)))
         };
         let name_servers = self.pods_of(Part::NameServers).filter_map(|pod| self.address(pod, NAME_SERVER));
         let cluster = format!("{}/{}", self.cluster.namespace, self.cluster.name);
@@ -330,14 +341,14 @@ impl Addresses {
     }
 
     fn pods_of(&self, part: Part) -> impl Iterator<Item = &String> {
-        let is_of = move |pod: &PodEntry| {
-            pod.facts.labels.get(COMPONENT).is_some_and(|component| component == part.component())
+        let is_component = move |pod: &PodEntry| {
+            pod.observed.labels.get(COMPONENT).is_some_and(|component| component == part.component())
         };
-        self.pods.iter().filter(move |(_, pod)| is_of(&pod.facts)).map(|(name, _)| name)
+        self.pods.iter().filter(move |(_, pod)| is_component(&pod.value)).map(|(name, _)| name)
     }
 
     fn address(&self, pod: &str, port: &str) -> Option<SocketAddr> {
-        let pod = &self.pods.get(pod)?.facts;
+        let pod = &self.pods.get(pod)?.value;
         let ip: IpAddr = pod.ip?;
         Some(SocketAddr::new(ip, *pod.ports.get(port)?))
     }
@@ -348,8 +359,8 @@ fn token(secret: &Value) -> Option<Token> {
     String::from_utf8(text.0).ok().map(Token)
 }
 
-fn cluster_facts(json: &Value) -> Result<ClusterFacts, Failure> {
-    ClusterFacts::read(json).map_err(|error| {
+fn parse_cluster(json: &Value) -> Result<ObservedCluster, Failure> {
+    ObservedCluster::read(json).map_err(|error| {
         let name = json.pointer("/metadata/name").and_then(Value::as_str).unwrap_or_default();
         Failure::Unreadable(format!(
             "status of {name}: {error}; was it written by a newer operator, or by hand?"

@@ -19,50 +19,50 @@ use crate::api::REQUEST_TIMEOUT;
 use crate::failure::Failure;
 
 /// An operator is considered uninstalled if its lease has not been renewed for this long. An upgrade takes less.
-const GONE: Duration = Duration::from_secs(300);
+const ABANDONED_AFTER: Duration = Duration::from_secs(300);
 /// Interval for checking a cluster that another operator manages.
-pub const RESTS: Duration = Duration::from_secs(60);
+pub const OWNER_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Which operator manages a cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Whose {
+pub enum Ownership {
     Ours,
-    Nobodys,
-    Others(String),
+    Unowned,
+    Other(String),
 }
 
 /// Determines cluster ownership for this operator.
 pub struct Owner {
     pub client: Client,
     /// This operator's identity: the `namespace/name` of its lease.
-    pub me: String,
+    pub identity: String,
 }
 
 /// State for a cluster that another operator manages.
 #[derive(Debug, Default)]
-pub struct Rest {
+pub struct OtherOwnerState {
     /// The owner that has already been reported in an event.
-    said: Option<String>,
-    looked: Option<Instant>,
+    reported_owner: Option<String>,
+    last_check: Option<Instant>,
 }
 
 impl Owner {
     /// Returns a cluster's ownership according to its annotations.
-    pub fn by(&self, annotations: &BTreeMap<String, String>) -> Whose {
+    pub fn ownership(&self, annotations: &BTreeMap<String, String>) -> Ownership {
         match annotations.get(OPERATED_BY).filter(|owner| !owner.is_empty()) {
-            None => Whose::Nobodys,
-            Some(owner) if *owner == self.me => Whose::Ours,
-            Some(owner) => Whose::Others(owner.clone()),
+            None => Ownership::Unowned,
+            Some(owner) if *owner == self.identity => Ownership::Ours,
+            Some(owner) => Ownership::Other(owner.clone()),
         }
     }
 
     /// Returns whether another operator has been uninstalled. Checks at most once per interval, and returns `false` if
     /// its lease cannot be read.
-    pub async fn is_gone(&self, owner: &str, rest: &mut Rest) -> bool {
-        if rest.looked.is_some_and(|looked| looked.elapsed() < RESTS) {
+    pub async fn is_uninstalled(&self, owner: &str, state: &mut OtherOwnerState) -> bool {
+        if state.last_check.is_some_and(|last_check| last_check.elapsed() < OWNER_CHECK_INTERVAL) {
             return false;
         }
-        rest.looked = Some(Instant::now());
+        state.last_check = Some(Instant::now());
         // A value that does not name a lease was set by an administrator to keep all operators from managing the
         // cluster.
         let Some((namespace, lease)) = owner.split_once('/') else { return false };
@@ -71,20 +71,20 @@ impl Owner {
         match Failure::within(REQUEST_TIMEOUT, &what, leases.get_opt(lease)).await {
             Ok(lease) => is_abandoned(lease.as_ref(), Timestamp::now()),
             Err(failure) => {
-                tracing::debug!("{failure}; it is taken for there");
+                tracing::debug!("{failure}; assuming that the operator is still running");
                 false
             }
         }
     }
 }
 
-impl Rest {
+impl OtherOwnerState {
     /// Returns the message that another operator manages the cluster, once per owner.
-    pub fn news(&mut self, owner: &str, me: &str) -> Option<String> {
-        if self.said.as_deref() == Some(owner) {
+    pub fn notice_once(&mut self, owner: &str, me: &str) -> Option<String> {
+        if self.reported_owner.as_deref() == Some(owner) {
             return None;
         }
-        self.said = Some(owner.to_owned());
+        self.reported_owner = Some(owner.to_owned());
         Some(format!(
             "this cluster is operated by {owner}, and {me} leaves it alone; to hand it over, annotate it with \
              {OPERATED_BY}={me}"
@@ -95,7 +95,7 @@ impl Rest {
 fn is_abandoned(lease: Option<&Lease>, now: Timestamp) -> bool {
     let Some(lease) = lease else { return true };
     let renewed = lease.spec.as_ref().and_then(|spec| spec.renew_time.as_ref());
-    renewed.is_some_and(|renewed| now.duration_since(renewed.0).as_secs() >= GONE.as_secs() as i64)
+    renewed.is_some_and(|renewed| now.duration_since(renewed.0).as_secs() >= ABANDONED_AFTER.as_secs() as i64)
 }
 
 #[cfg(test)]
@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_operator_that_is_upgraded_keeps_its_clusters_and_one_that_was_removed_does_not() {
+    fn lease_is_abandoned_after_uninstall_but_not_during_an_upgrade() {
         let now = Timestamp::from_second(1_900_000_000).unwrap();
         let lease = |seconds: i64| {
             let renewed = Timestamp::from_second(1_900_000_000 - seconds).unwrap();

@@ -11,14 +11,15 @@ use serde_json::{Map, Value, json};
 
 use crate::api::CHILD_MANAGER;
 
-/// Maps in which everyone may have entries.
-const SHARED: [&[&str]; 3] = [&["metadata", "labels"], &["metadata", "annotations"], &["data"]];
-/// What the API server gives a service: it has no say in it who made the service.
-const GIVEN: [&str; 5] = ["clusterIP", "clusterIPs", "healthCheckNodePort", "ipFamilies", "ipFamilyPolicy"];
+/// Maps to which any writer may add entries.
+const SHARED_MAPS: [&[&str]; 3] = [&["metadata", "labels"], &["metadata", "annotations"], &["data"]];
+/// Service fields that the API server assigns.
+const SERVER_ASSIGNED: [&str; 5] =
+    ["clusterIP", "clusterIPs", "healthCheckNodePort", "ipFamilies", "ipFamilyPolicy"];
 
 /// Returns the paths that only the operator may write. They determine which pods run, what runs in them, and what can
 /// reach them.
-fn own_places(kind: Kind) -> &'static [&'static [&'static str]] {
+fn exclusive_paths(kind: Kind) -> &'static [&'static [&'static str]] {
     match kind {
         Kind::StatefulSet => &[&["spec", "template"]],
         // Excludes the annotations, because removing the one from `kubectl rollout restart` would undo the restart.
@@ -34,13 +35,14 @@ fn own_places(kind: Kind) -> &'static [&'static [&'static str]] {
 }
 
 /// Returns whether another field manager has written to a path that is exclusive to the operator.
-pub fn is_meddled_with(object: &DynamicObject) -> bool {
+pub fn has_conflicting_manager(object: &DynamicObject) -> bool {
     let name = object.types.as_ref().map(|types| types.kind.as_str());
     let Some(kind) = Kind::ALL.into_iter().find(|kind| Some(kind.as_str()) == name) else { return false };
     let managers = object.metadata.managed_fields.as_deref().unwrap_or_default();
     managers.iter().filter(|entry| entry.manager.as_deref() != Some(CHILD_MANAGER)).any(|entry| {
         let fields = entry.fields_v1.as_ref().map_or(&Value::Null, |fields| &fields.0);
-        entry.subresource.is_none() && own_places(kind).iter().any(|place| owned(fields, place).is_some())
+        entry.subresource.is_none()
+            && exclusive_paths(kind).iter().any(|field_path| managed_at(fields, field_path).is_some())
     })
 }
 
@@ -49,42 +51,42 @@ pub fn patch(object: &Object, live: &DynamicObject) -> Value {
     let managers = json!(live.metadata.managed_fields);
     let entries = || managers.as_array().into_iter().flatten();
     let is_ours = |entry: &&Value| entry["manager"] == CHILD_MANAGER;
-    let write = Write {
+    let builder = PatchBuilder {
         kind: object.reference.kind,
         ours: entries().filter(is_ours).map(|entry| &entry["fieldsV1"]).collect(),
-        theirs: entries().filter(|entry| !is_ours(entry)).map(|entry| &entry["fieldsV1"]).collect(),
+        others: entries().filter(|entry| !is_ours(entry)).map(|entry| &entry["fieldsV1"]).collect(),
     };
-    let mut patch = write.over(&object.json, &json!(live), &mut Vec::new());
+    let mut patch = builder.build(&object.json, &json!(live), &mut Vec::new());
     patch["metadata"]["uid"] = json!(live.metadata.uid);
     patch["metadata"]["resourceVersion"] = json!(live.metadata.resource_version);
     // Remove other managers' claims on exclusive paths, or the object would be reported as modified forever.
-    let kept: Vec<Value> =
-        entries().filter_map(|entry| without_own_places(object.reference.kind, entry)).collect();
-    if Some(&kept) != managers.as_array() && !kept.is_empty() {
-        patch["metadata"]["managedFields"] = json!(kept);
+    let remaining: Vec<Value> =
+        entries().filter_map(|entry| without_exclusive_paths(object.reference.kind, entry)).collect();
+    if Some(&remaining) != managers.as_array() && !remaining.is_empty() {
+        patch["metadata"]["managedFields"] = json!(remaining);
     }
     patch
 }
 
-struct Write<'a> {
+struct PatchBuilder<'a> {
     kind: Kind,
     ours: Vec<&'a Value>,
-    theirs: Vec<&'a Value>,
+    others: Vec<&'a Value>,
 }
 
-impl Write<'_> {
+impl PatchBuilder<'_> {
     /// Builds the patch for the value at `path`. Lists are replaced, and maps are patched key by key.
-    fn over(&self, wanted: &Value, live: &Value, path: &mut Vec<String>) -> Value {
+    fn build(&self, wanted: &Value, live: &Value, path: &mut Vec<String>) -> Value {
         let (Value::Object(wanted), Value::Object(live)) = (wanted, live) else { return wanted.clone() };
         let mut patch = Map::new();
         for (key, value) in wanted {
             path.push(key.clone());
-            patch.insert(key.clone(), self.over(value, live.get(key).unwrap_or(&Value::Null), path));
+            patch.insert(key.clone(), self.build(value, live.get(key).unwrap_or(&Value::Null), path));
             path.pop();
         }
         for key in live.keys().filter(|key| !wanted.contains_key(*key)) {
             path.push(key.clone());
-            if self.goes(path) {
+            if self.should_remove(path) {
                 patch.insert(key.clone(), Value::Null);
             }
             path.pop();
@@ -92,40 +94,45 @@ impl Write<'_> {
         Value::Object(patch)
     }
 
-    /// Whether something goes that is not wanted. What has a default gets it again.
-    fn goes(&self, path: &[String]) -> bool {
-        let begins =
-            |place: &&[&str]| place.len() <= path.len() && place.iter().zip(path).all(|(a, b)| a == b);
-        if own_places(self.kind).iter().any(begins) {
+    /// Returns whether to remove a live field that the desired object lacks. A field with a default is reset to it.
+    fn should_remove(&self, path: &[String]) -> bool {
+        let is_prefix = |field_path: &&[&str]| {
+            field_path.len() <= path.len() && field_path.iter().zip(path).all(|(a, b)| a == b)
+        };
+        if exclusive_paths(self.kind).iter().any(is_prefix) {
             return true;
         }
         let names: Vec<&str> = path.iter().map(String::as_str).collect();
-        let is_of = |fields: &[&Value]| fields.iter().any(|fields| owned(fields, &names).is_some());
+        let is_managed_by =
+            |fields: &[&Value]| fields.iter().any(|fields| managed_at(fields, &names).is_some());
         let last = names.last().copied().unwrap_or_default();
         // The desired object never includes a Secret's data, so the data must be preserved.
-        let stays = match self.kind {
+        let is_preserved = match self.kind {
             Kind::Secret => names[0] == "data",
-            Kind::Service => GIVEN.contains(&last),
+            Kind::Service => SERVER_ASSIGNED.contains(&last),
             _ => false,
         };
-        // In a map of texts there are no defaults: what nobody has is left of a former manifest.
-        let is_shared = SHARED.iter().any(|shared| names.len() > shared.len() && names.starts_with(shared));
-        !stays && !is_of(&self.theirs) && (is_of(&self.ours) || (is_shared && !self.ours.is_empty()))
+        // String maps have no defaults, so an entry without a manager is left over from an earlier manifest.
+        let is_shared =
+            SHARED_MAPS.iter().any(|shared| names.len() > shared.len() && names.starts_with(shared));
+        !is_preserved
+            && !is_managed_by(&self.others)
+            && (is_managed_by(&self.ours) || (is_shared && !self.ours.is_empty()))
     }
 }
 
 /// Returns the part of a `fieldsV1` tree at the given path.
-fn owned<'a>(fields: &'a Value, place: &[&str]) -> Option<&'a Value> {
-    place.iter().try_fold(fields, |fields, name| fields.get(format!("f:{name}")))
+fn managed_at<'a>(fields: &'a Value, field_path: &[&str]) -> Option<&'a Value> {
+    field_path.iter().try_fold(fields, |fields, name| fields.get(format!("f:{name}")))
 }
 
 /// Removes the operator's exclusive paths from another manager's `managedFields` entry. Returns `None` if nothing
 /// remains.
-fn without_own_places(kind: Kind, entry: &Value) -> Option<Value> {
+fn without_exclusive_paths(kind: Kind, entry: &Value) -> Option<Value> {
     let mut entry = entry.clone();
     if entry["manager"] != CHILD_MANAGER && entry["subresource"].is_null() {
-        for place in own_places(kind) {
-            take_out(&mut entry["fieldsV1"], place);
+        for field_path in exclusive_paths(kind) {
+            remove_path(&mut entry["fieldsV1"], field_path);
         }
         if entry["fieldsV1"].as_object().is_none_or(Map::is_empty) {
             return None;
@@ -138,11 +145,11 @@ fn without_own_places(kind: Kind, entry: &Value) -> Option<Value> {
 fn take_out(fields: &mut Value, place: &[&str]) {
     let (Some(fields), Some((first, rest))) = (fields.as_object_mut(), place.split_first()) else { return };
     let key = format!("f:{first}");
-    let Some(below) = fields.get_mut(&key) else { return };
+    let Some(nested) = fields.get_mut(&key) else { return };
     if !rest.is_empty() {
-        take_out(below, rest);
+        remove_path(nested, rest);
     }
-    if rest.is_empty() || below.as_object().is_some_and(Map::is_empty) {
+    if rest.is_empty() || nested.as_object().is_some_and(Map::is_empty) {
         fields.remove(&key);
     }
 }
@@ -173,12 +180,12 @@ mod tests {
     fn written(kind: Kind, wanted: Value, live: &DynamicObject) -> Value {
         let object = Object { reference: ObjectRef::new(kind, "x"), json: wanted };
         let mut result = json!(live);
-        crate::testing::merge(&mut result, &patch(&object, live));
+        testkit::kubernetes::merge(&mut result, &patch(&object, live));
         result
     }
 
     #[test]
-    fn a_container_that_the_manifest_has_no_more_goes_although_nobody_owns_it() {
+    fn container_dropped_from_the_manifest_is_removed_even_without_a_manager() {
         let container = |name: &str| json!({ "name": name, "image": name });
         let template = |containers: Value, more: Value| {
             let mut spec = json!({ "containers": containers });
@@ -195,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn what_others_add_goes_where_it_takes_effect_and_stays_elsewhere() {
+    fn fields_of_other_managers_are_removed_only_from_exclusive_paths() {
         let by_hand = entry(
             "kubectl-patch",
             None,
@@ -216,7 +223,7 @@ mod tests {
                           "sessionAffinity": "None", "loadBalancerSourceRanges": ["10.0.0.0/8"] },
             }),
         );
-        assert!(is_meddled_with(&service));
+        assert!(has_conflicting_manager(&service));
         let wanted = json!({
             "metadata": { "labels": { "ours": "1" }, "annotations": {} },
             "spec": { "selector": { "pod": "x" }, "type": "LoadBalancer" },
@@ -228,15 +235,15 @@ mod tests {
                            "sessionAffinity": "None" });
         assert_eq!(result["spec"], spec);
         // The conflict is resolved, and the other manager still owns its label.
-        let theirs = entry("kubectl-patch", None, json!({ "f:metadata": { "f:labels": { "f:mine": {} } } }));
-        let mut managers = vec![ours, theirs];
+        let others = entry("kubectl-patch", None, json!({ "f:metadata": { "f:labels": { "f:mine": {} } } }));
+        let mut managers = vec![ours, others];
         managers.iter_mut().for_each(|entry| drop(entry.as_object_mut().unwrap().remove("subresource")));
         assert_eq!(result["metadata"]["managedFields"], json!(managers));
-        assert!(!is_meddled_with(&serde_json::from_value(result).unwrap()));
+        assert!(!has_conflicting_manager(&serde_json::from_value(result).unwrap()));
     }
 
     #[test]
-    fn what_is_in_a_secret_stays() {
+    fn secret_data_is_preserved() {
         let ours = entry(CHILD_MANAGER, None, json!({ "f:data": { "f:token": {} }, "f:type": {} }));
         let secret = live(Kind::Secret, vec![ours], json!({ "data": { "token": "eA==" }, "type": "Opaque" }));
         assert_eq!(
@@ -246,9 +253,9 @@ mod tests {
     }
 
     #[test]
-    fn whoever_writes_the_status_does_not_meddle() {
+    fn status_writer_is_not_a_conflicting_manager() {
         let status =
             entry("kube-controller-manager", Some("status"), json!({ "f:spec": { "f:template": {} } }));
-        assert!(!is_meddled_with(&live(Kind::StatefulSet, vec![status], json!({}))));
+        assert!(!has_conflicting_manager(&live(Kind::StatefulSet, vec![status], json!({}))));
     }
 }

@@ -12,10 +12,10 @@ use tokio::time::Instant;
 use crate::caches::ClusterKey;
 
 /// Minimum time between two reconciles of a cluster, so that a burst of events causes one reconcile.
-const SHORTEST_PAUSE: Duration = Duration::from_millis(100);
+const MIN_INTERVAL: Duration = Duration::from_millis(100);
 /// Delay after the first failure. Doubles with each further failure.
-const FIRST_BACKOFF: Duration = Duration::from_millis(500);
-const LONGEST_BACKOFF: Duration = Duration::from_secs(30);
+const INITIAL_BACKOFF: Duration = Duration::from_millis(500);
+const MAX_BACKOFF: Duration = Duration::from_secs(30);
 
 /// Clusters waiting to be reconciled. Each cluster is queued at most once.
 #[derive(Debug, Default)]
@@ -28,36 +28,36 @@ pub struct Queue {
 struct State {
     due: HashMap<ClusterKey, Instant>,
     running: HashSet<ClusterKey>,
-    pauses: HashMap<ClusterKey, Pause>,
+    backoffs: HashMap<ClusterKey, Backoff>,
 }
 
 /// The earliest time of the next reconcile, and the number of consecutive failures.
 #[derive(Debug, Clone, Copy)]
-struct Pause {
+struct Backoff {
     until: Instant,
     failures: u32,
 }
 
 /// The result of a reconcile, which determines when the next one runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Ended {
+pub enum ReconcileResult {
     /// Reconcile again after this delay, or earlier if an event arrives.
-    Again(Duration),
+    RequeueAfter(Duration),
     /// Retry with exponential backoff. Only [`Queue::enqueue_urgent`] shortens the delay.
     Failed,
     /// The cluster has been deleted, so do not requeue it.
-    Gone,
+    Done,
 }
 
 impl Queue {
     /// Queues a cluster, respecting its backoff.
-    pub fn news(&self, key: &ClusterKey) {
+    pub fn enqueue(&self, key: &ClusterKey) {
         self.put(key, Instant::now());
     }
 
     /// Queues a cluster and resets its backoff. Used for changes by a user and for controller state changes.
-    pub fn urgent(&self, key: &ClusterKey) {
-        self.state.lock().pauses.remove(key);
+    pub fn enqueue_urgent(&self, key: &ClusterKey) {
+        self.state.lock().backoffs.remove(key);
         self.put(key, Instant::now());
     }
 
@@ -86,9 +86,9 @@ impl Queue {
     }
 
     /// Records the result of a reconcile and schedules the next one.
-    pub fn ended(&self, key: &ClusterKey, ended: Ended) {
+    pub fn finish(&self, key: &ClusterKey, result: ReconcileResult) {
         let jitter = rand::rng().random_range(0.0..1.0);
-        self.state.lock().ended(key, ended, Instant::now(), jitter);
+        self.state.lock().finish(key, result, Instant::now(), jitter);
         self.changed.notify_one();
     }
 
@@ -101,7 +101,7 @@ impl Queue {
 
 impl State {
     fn put(&mut self, key: &ClusterKey, at: Instant) {
-        let at = self.pauses.get(key).map_or(at, |pause| at.max(pause.until));
+        let at = self.backoffs.get(key).map_or(at, |pause| at.max(pause.until));
         let due = self.due.entry(key.clone()).or_insert(at);
         *due = (*due).min(at);
     }
@@ -120,30 +120,32 @@ impl State {
     }
 
     /// `jitter` is between 0 and 1.
-    fn ended(&mut self, key: &ClusterKey, ended: Ended, now: Instant, jitter: f64) {
+    fn finish(&mut self, key: &ClusterKey, result: ReconcileResult, now: Instant, jitter: f64) {
         self.running.remove(key);
-        let failures = self.pauses.get(key).map_or(0, |pause| pause.failures);
-        let (pause, failures, again) = match ended {
-            Ended::Gone => {
+        let failures = self.backoffs.get(key).map_or(0, |pause| pause.failures);
+        let (pause, failures, requeue_after) = match result {
+            ReconcileResult::Done => {
                 // An event that arrived in the meantime is for a new cluster with the same name, so it stays queued.
-                self.pauses.remove(key);
+                self.backoffs.remove(key);
                 return;
             }
-            // A little earlier, so that clusters that were looked at together are not for ever.
-            Ended::Again(after) => (SHORTEST_PAUSE, 0, after.mul_f64(1.0 - 0.2 * jitter).max(SHORTEST_PAUSE)),
-            Ended::Failed => {
-                let longest =
-                    FIRST_BACKOFF.saturating_mul(2_u32.saturating_pow(failures)).min(LONGEST_BACKOFF);
-                let pause = longest.mul_f64(0.5 + 0.5 * jitter);
+            // Jitter spreads out clusters that were reconciled at the same time.
+            ReconcileResult::RequeueAfter(after) => {
+                (MIN_INTERVAL, 0, after.mul_f64(1.0 - 0.2 * jitter).max(MIN_INTERVAL))
+            }
+            ReconcileResult::Failed => {
+                let max_delay =
+                    INITIAL_BACKOFF.saturating_mul(2_u32.saturating_pow(failures)).min(MAX_BACKOFF);
+                let pause = max_delay.mul_f64(0.5 + 0.5 * jitter);
                 (pause, failures.saturating_add(1), pause)
             }
         };
         let until = now + pause;
-        self.pauses.insert(key.clone(), Pause { until, failures });
+        self.backoffs.insert(key.clone(), Backoff { until, failures });
         if let Some(due) = self.due.get_mut(key) {
             *due = (*due).max(until);
         }
-        self.put(key, now + again);
+        self.put(key, now + requeue_after);
     }
 }
 
@@ -156,28 +158,28 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_is_looked_at_by_one_and_again_when_there_was_news() {
+    fn cluster_is_reconciled_by_one_worker_and_requeued_after_an_event() {
         let (mut state, now) = (State::default(), Instant::now());
         state.put(&key("a"), now);
         state.put(&key("a"), now);
         assert_eq!(state.next(now), Ok(key("a")));
         state.put(&key("a"), now);
         assert_eq!(state.next(now), Err(None));
-        state.ended(&key("a"), Ended::Again(Duration::from_secs(10)), now, 0.0);
-        assert_eq!(state.next(now), Err(Some(now + SHORTEST_PAUSE)));
-        assert_eq!(state.next(now + SHORTEST_PAUSE), Ok(key("a")));
-        state.ended(&key("a"), Ended::Again(Duration::from_secs(10)), now, 0.0);
+        state.finish(&key("a"), ReconcileResult::RequeueAfter(Duration::from_secs(10)), now, 0.0);
+        assert_eq!(state.next(now), Err(Some(now + MIN_INTERVAL)));
+        assert_eq!(state.next(now + MIN_INTERVAL), Ok(key("a")));
+        state.finish(&key("a"), ReconcileResult::RequeueAfter(Duration::from_secs(10)), now, 0.0);
         assert_eq!(state.next(now), Err(Some(now + Duration::from_secs(10))));
     }
 
     #[test]
-    fn failures_are_further_and_further_apart_whatever_the_news() {
+    fn backoff_grows_regardless_of_events() {
         let (mut state, mut now) = (State::default(), Instant::now());
         let mut pauses = Vec::new();
         for _ in 0..8 {
             state.put(&key("a"), now);
             assert_eq!(state.next(now), Ok(key("a")));
-            state.ended(&key("a"), Ended::Failed, now, 1.0);
+            state.finish(&key("a"), ReconcileResult::Failed, now, 1.0);
             state.put(&key("a"), now);
             let Err(Some(at)) = state.next(now) else { panic!("{state:?}") };
             pauses.push((at - now).as_millis());
@@ -185,36 +187,36 @@ mod tests {
         }
         assert_eq!(pauses, [500, 1_000, 2_000, 4_000, 8_000, 16_000, 30_000, 30_000]);
         assert_eq!(state.next(now), Ok(key("a")));
-        state.ended(&key("a"), Ended::Again(Duration::ZERO), now, 1.0);
-        assert_eq!(state.next(now), Err(Some(now + SHORTEST_PAUSE)));
+        state.finish(&key("a"), ReconcileResult::RequeueAfter(Duration::ZERO), now, 1.0);
+        assert_eq!(state.next(now), Err(Some(now + MIN_INTERVAL)));
     }
 
     #[test]
-    fn jitter_shortens_a_pause_by_half_at_most() {
+    fn jitter_shortens_the_backoff_by_at_most_half() {
         let (mut state, now) = (State::default(), Instant::now());
         state.put(&key("a"), now);
         state.next(now).unwrap();
-        state.ended(&key("a"), Ended::Failed, now, 0.0);
-        assert_eq!(state.next(now), Err(Some(now + FIRST_BACKOFF / 2)));
+        state.finish(&key("a"), ReconcileResult::Failed, now, 0.0);
+        assert_eq!(state.next(now), Err(Some(now + INITIAL_BACKOFF / 2)));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_a_user_changes_is_looked_at_at_once_and_what_is_gone_never() {
+    async fn urgent_enqueue_skips_backoff_and_deleted_cluster_is_not_requeued() {
         let queue = Queue::default();
-        queue.news(&key("a"));
-        queue.news(&key("b"));
+        queue.enqueue(&key("a"));
+        queue.enqueue(&key("b"));
         assert_eq!(queue.depth(), 2);
         for _ in 0..2 {
             let next = queue.next().await;
-            queue.ended(&next, Ended::Failed);
+            queue.finish(&next, ReconcileResult::Failed);
         }
-        queue.urgent(&key("a"));
+        queue.enqueue_urgent(&key("a"));
         let before = Instant::now();
         assert_eq!(queue.next().await, key("a"));
         assert_eq!(Instant::now(), before);
-        queue.ended(&key("a"), Ended::Gone);
+        queue.finish(&key("a"), ReconcileResult::Done);
         assert_eq!(queue.next().await, key("b"));
-        queue.ended(&key("b"), Ended::Gone);
+        queue.finish(&key("b"), ReconcileResult::Done);
         assert_eq!(queue.depth(), 0);
         assert!(tokio::time::timeout(Duration::from_secs(3_600), queue.next()).await.is_err());
     }

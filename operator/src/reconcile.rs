@@ -13,11 +13,11 @@ use planner::step::{Action, Class, Plan, Step, Waiting};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use crate::apply::{Executor, Taken};
+use crate::apply::{Executor, StepOutcome};
 use crate::caches::ClusterKey;
-use crate::decide::{Decided, decide};
-use crate::elections::{self, Listener};
-use crate::events::{Events, Said, pod_of};
+use crate::decide::{Decision, decide};
+use crate::elections::{self, ElectionWatcher};
+use crate::events::{EventMessage, EventRecorder, pod_of};
 use crate::failure::Failure;
 use crate::members::Answers;
 use crate::memory::Memory;
@@ -29,23 +29,23 @@ use crate::slots::{self, Slots};
 
 /// Requeue intervals: for a cluster that is ready, one that is progressing, and one whose members are applying an
 /// update.
-const SETTLED: Duration = Duration::from_secs(10);
-const PROGRESSING: Duration = Duration::from_secs(2);
-const TELLING: Duration = Duration::from_secs(1);
+const READY_INTERVAL: Duration = Duration::from_secs(10);
+const PROGRESSING_INTERVAL: Duration = Duration::from_secs(2);
+const MEMBER_UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Reconciles `RocketMQCluster` objects.
 pub struct Reconciler {
     pub observer: Observer,
     pub executor: Executor,
     pub owner: Owner,
-    pub events: Events,
-    pub slots: Slots,
+    pub events: EventRecorder,
+    pub slots: RolloutSlots,
     pub queue: Arc<Queue>,
     pub counters: Counters,
-    pub memories: Mutex<HashMap<ClusterKey, Memory>>,
+    pub states: Mutex<HashMap<ClusterKey, ClusterState>>,
     /// Limits how many reconciles plan and execute concurrently, because each holds its cluster's whole state in
     /// memory.
-    pub turns: Semaphore,
+    pub permits: Semaphore,
 }
 
 /// The result of executing a plan's steps.
@@ -54,24 +54,24 @@ struct Outcome {
     done: Vec<Step>,
     /// Whether the `RocketMQCluster` object was modified. If so, its status must be planned again before it is written.
     cluster_was_written: bool,
-    not_yet: bool,
+    retry_later: bool,
     failure: Option<Failure>,
     /// The first failed request to a member. It does not block disruptive steps, because a restart may fix the member.
-    untold: Option<Failure>,
+    member_failure: Option<Failure>,
 }
 
 impl Reconciler {
     /// Reconciles a cluster, records metrics, and returns when to reconcile it again. Must not run concurrently for the
     /// same cluster.
-    pub async fn look(&self, key: &ClusterKey) -> Ended {
-        let begun = Instant::now();
-        let mut memory = self.memories.lock().remove(key).unwrap_or_default();
-        let ended = self.reconcile(key, &mut memory).await;
+    pub async fn run_once(&self, key: &ClusterKey) -> ReconcileResult {
+        let started = Instant::now();
+        let mut state = self.states.lock().remove(key).unwrap_or_default();
+        let ended = self.reconcile(key, &mut state).await;
         let (result, ended) = match ended {
-            Ok(Ended::Gone) => {
+            Ok(ReconcileResult::Done) => {
                 self.counters.forget(key);
-                self.slots.free(key);
-                ("gone", Ended::Gone)
+                self.slots.release(key);
+                ("gone", ReconcileResult::Done)
             }
             Ok(ended) => ("ok", ended),
             Err(failure) => {
@@ -83,30 +83,39 @@ impl Reconciler {
                     }
                     _ => tracing::warn!(cluster = %key, "{failure}; tried again"),
                 }
-                ("error", Ended::Failed)
+                ("error", ReconcileResult::Failed)
             }
         };
-        if ended != Ended::Gone {
-            self.memories.lock().insert(key.clone(), memory);
+        if ended != ReconcileResult::Done {
+            self.states.lock().insert(key.clone(), state);
         }
-        self.counters.reconciled(result, begun.elapsed());
+        self.counters.reconciled(result, started.elapsed());
         ended
     }
 
-    async fn reconcile(&self, key: &ClusterKey, memory: &mut Memory) -> Result<Ended, Failure> {
-        // Members may take their time: nothing but the questions is held meanwhile, and not even those after it.
-        let Some(at) = self.observer.addresses(key)? else { return Ok(Ended::Gone) };
-        if let Some(after) = self.leave(key, &at.cluster, memory).await? {
-            memory.listener = None;
-            return Ok(Ended::Again(after));
+    async fn reconcile(
+        &self,
+        key: &ClusterKey,
+        state: &mut ClusterState,
+    ) -> Result<ReconcileResult, Failure> {
+        // Members may be slow to respond, so hold only the queries in memory while waiting, and drop them afterwards.
+        let Some(addresses) = self.observer.addresses(key)? else { return Ok(ReconcileResult::Done) };
+        if let Some(after) = self.check_ownership(key, &addresses.cluster, state).await? {
+            state.election_watcher = None;
+            return Ok(ReconcileResult::RequeueAfter(after));
         }
-        let questions = at.questions();
-        drop(at);
-        let answers = questions.ask(&*self.observer.members).await;
-        memory.listener = elections::leader(&questions, &answers).map(|heard| {
-            let known = memory.listener.take().filter(|listener| listener.waits_after(&heard));
+        let queries = addresses.queries();
+        drop(addresses);
+        let responses = queries.run(&*self.observer.members).await;
+        state.election_watcher = elections::leader(&queries, &responses).map(|leader_revision| {
+            let known = state.election_watcher.take().filter(|watcher| watcher.is_watching(&leader_revision));
             known.unwrap_or_else(|| {
-                Listener::start(heard, self.observer.members.clone(), self.queue.clone(), key.clone())
+                ElectionWatcher::start(
+                    leader_revision,
+                    self.observer.members.clone(),
+                    self.queue.clone(),
+                    key.clone(),
+                )
             })
         });
         drop(questions);
@@ -116,27 +125,27 @@ impl Reconciler {
         self.add_strays(&mut view, memory).await?;
         self.observer.add_sources(&mut view).await?;
         let now = Timestamp::now();
-        let Decided { plan, accepted } = self.plan(key, &mut view, answers, now);
+        let Decision { plan, accepted } = self.plan(key, &mut view, responses, now);
         for step in &plan.steps {
             self.counters.planned(&step.action);
         }
-        let mut outcome = self.take_steps(key, &view, memory, &plan, now).await;
+        let mut outcome = self.execute_steps(key, &view, state, &plan, now).await;
         if accepted && outcome.failure.is_none() {
-            outcome.failure = self.keep_accepted(&view).await.err();
+            outcome.failure = self.store_accepted(&view).await.err();
         }
         self.tell(&view, &outcome.done, &memory.news(&plan.waiting)).await;
         let ended = match outcome.cluster_was_written {
             true => Ended::Again(Duration::ZERO),
             false => self.report(key, &view, memory, &plan.status).await?,
         };
-        if let Some(failure) = outcome.failure.or(outcome.untold) {
+        if let Some(failure) = outcome.failure.or(outcome.member_failure) {
             return Err(failure);
         }
         let done: Vec<Action> = outcome.done.into_iter().map(|step| step.action).collect();
         let (nothing_done, only_told) = (done.is_empty(), done.iter().all(Action::only_tells));
         let steps: Vec<&str> = done.iter().map(metrics::name).collect();
         let steps = steps.join(", ");
-        if let Some(times) = memory.repeated(done) {
+        if let Some(times) = state.repeated(done) {
             return Err(Failure::NoEffect { times, steps });
         }
         Ok(match (nothing_done, only_told, ended) {
@@ -149,41 +158,46 @@ impl Reconciler {
 
     /// Returns `None` if this operator manages the cluster, and otherwise the delay until the next check. Claims a
     /// cluster that has no operator or whose operator was uninstalled.
-    async fn leave(
+    async fn check_ownership(
         &self,
         key: &ClusterKey,
-        cluster: &ClusterFacts,
-        memory: &mut Memory,
+        cluster: &ObservedCluster,
+        state: &mut ClusterState,
     ) -> Result<Option<Duration>, Failure> {
-        let other = match self.owner.by(&cluster.annotations) {
-            Whose::Ours => {
-                memory.rest = Rest::default();
+        let other = match self.owner.ownership(&cluster.annotations) {
+            Ownership::Ours => {
+                state.other_owner = OtherOwnerState::default();
                 return Ok(None);
             }
-            Whose::Nobodys => None,
-            Whose::Others(other) => Some(other),
+            Ownership::Unowned => None,
+            Ownership::Other(other) => Some(other),
         };
         if let Some(other) = &other {
-            if let Some(news) = memory.rest.news(other, &self.owner.me) {
-                tracing::info!(cluster = %key, "{news}");
-                let said = Said { warning: true, reason: "OtherOperator", note: &news, action: "Rest" };
-                self.events.say(cluster, &said).await;
-                self.slots.free(key);
+            if let Some(notice) = state.other_owner.notice_once(other, &self.owner.identity) {
+                tracing::info!(cluster = %key, "{notice}");
+                let message =
+                    EventMessage { warning: true, reason: "OtherOperator", note: &notice, action: "Rest" };
+                self.events.publish(cluster, &message).await;
+                self.slots.release(key);
                 self.counters.forget(key);
             }
-            if !self.owner.is_gone(other, &mut memory.rest).await {
-                return Ok(Some(RESTS));
+            if !self.owner.is_uninstalled(other, &mut state.other_owner).await {
+                return Ok(Some(OWNER_CHECK_INTERVAL));
             }
-            tracing::info!(cluster = %key, "operator {other} is gone; {} takes over", self.owner.me);
+            tracing::info!(cluster = %key, "operator {other} is gone; {} takes over", self.owner.identity);
         }
-        self.executor.own(cluster, &self.owner.me).await?;
+        self.executor.claim_cluster(cluster, &self.owner.identity).await?;
         Ok(Some(Duration::ZERO))
     }
 
-    /// Adds what has a name of ours and is in no cache.
-    async fn add_strays(&self, view: &mut View, memory: &mut Memory) -> Result<(), Failure> {
-        memory.strays.retain(|reference, _| !view.has(reference));
-        for (reference, known) in &mut memory.strays {
+    /// Adds what the caches lack: unlabeled objects with the name of a child resource, and referenced Secrets.
+    async fn add_uncached_objects(
+        &self,
+        view: &mut ClusterView,
+        state: &mut ClusterState,
+    ) -> Result<(), Failure> {
+        state.uncached_objects.retain(|reference, _| !view.has(reference));
+        for (reference, known) in &mut state.uncached_objects {
             *known = self.observer.child(&view.addresses.cluster.namespace, reference).await?;
             if let Some(json) = known {
                 view.add_child(reference.kind, reference.name.clone(), json.clone());
@@ -193,33 +207,39 @@ impl Reconciler {
         Ok(())
     }
 
-    /// Plans, with one of the places for clusters that restart pods if one is free and needed.
-    fn plan(&self, key: &ClusterKey, view: &mut View, answers: Answers, now: Timestamp) -> Decided {
-        let mut facts = self.observer.facts(view, answers, self.slots.others_first(key));
-        let kept = view.accepted();
-        let decided = decide(&view.json, kept.as_ref(), &facts, now);
-        self.slots.look_at(key, &decided.plan);
-        if !slots::is_needed(&decided.plan) {
-            if slots::is_over(&decided.plan) {
-                self.slots.free(key);
+    /// Plans the next steps, and acquires or releases a rollout slot as needed.
+    fn plan(
+        &self,
+        key: &ClusterKey,
+        view: &mut ClusterView,
+        responses: ProbeResults,
+        now: Timestamp,
+    ) -> Decision {
+        let mut observed = self.observer.observed_state(view, responses, self.slots.blockers(key));
+        let last_spec = view.accepted();
+        let decision = decide(&view.json, last_spec.as_ref(), &observed, now);
+        self.slots.record_progress(key, &decision.plan);
+        if !rollout_limit::is_needed(&decision.plan) {
+            if rollout_limit::can_release(&decision.plan) {
+                self.slots.release(key);
             }
-        } else if facts.operator.others_first.is_empty()
-            && let Err(others) = self.slots.take(key)
+        } else if observed.operator.blocking_clusters.is_empty()
+            && let Err(others) = self.slots.acquire(key)
         {
-            facts.operator.others_first = others;
-            return decide(&view.json, kept.as_ref(), &facts, now);
+            observed.operator.blocking_clusters = others;
+            return decide(&view.json, last_spec.as_ref(), &observed, now);
         }
-        decided
+        decision
     }
 
     /// Stores the accepted manifest, as the fallback for when a later edit is rejected.
-    async fn keep_accepted(&self, view: &View) -> Result<(), Failure> {
+    async fn store_accepted(&self, view: &ClusterView) -> Result<(), Failure> {
         let spec = &view.json["spec"];
         if view.addresses.cluster.deleting || spec["paused"] == true {
             return Ok(());
         }
-        let wanted = accepted::object(&view.addresses.cluster, spec);
-        let action = match &view.kept {
+        let wanted = last_accepted::object(&view.addresses.cluster, spec);
+        let action = match &view.accepted_config_map {
             None => Action::Create(wanted),
             Some(observed) if observed.foreign || observed.deleting => return Ok(()),
             Some(observed) if planner::drift(&wanted, &observed.json).is_none() => return Ok(()),
@@ -227,14 +247,14 @@ impl Reconciler {
                 Action::Apply { object: wanted, uid: observed.uid.clone(), resource_version: None }
             }
         };
-        self.executor.take(view, &action).await.map(|_| ())
+        self.executor.execute(view, &action).await.map(|_| ())
     }
 
-    async fn take_steps(
+    async fn execute_steps(
         &self,
         key: &ClusterKey,
-        view: &View,
-        memory: &mut Memory,
+        view: &ClusterView,
+        state: &mut ClusterState,
         plan: &Plan,
         now: Timestamp,
     ) -> Outcome {
@@ -248,8 +268,8 @@ impl Reconciler {
             if step.class != Class::None {
                 live = None;
             }
-            match self.take(key, view, &mut live, memory, step, now).await {
-                Ok(Taken::Done) => {
+            match self.execute_step(key, view, &mut live, state, step, now).await {
+                Ok(StepOutcome::Done) => {
                     tracing::info!(cluster = %key, step = metrics::name(&step.action), "{}", step.reason);
                     outcome.cluster_was_written |= matches!(
                         step.action,
@@ -257,17 +277,17 @@ impl Reconciler {
                     );
                     outcome.done.push(step.clone());
                 }
-                Ok(Taken::Exists(reference)) => {
-                    memory.strays.insert(reference, None);
+                Ok(StepOutcome::Exists(reference)) => {
+                    state.uncached_objects.insert(reference, None);
                     outcome.done.push(step.clone());
                 }
-                Ok(Taken::NotYet(why)) => {
+                Ok(StepOutcome::RetryLater(why)) => {
                     tracing::debug!(cluster = %key, step = metrics::name(&step.action), "not yet: {why}");
-                    outcome.not_yet = true;
+                    outcome.retry_later = true;
                 }
                 Err(failure) => {
                     let first = match &failure {
-                        Failure::Member(_) => &mut outcome.untold,
+                        Failure::Member(_) => &mut outcome.member_failure,
                         _ => &mut outcome.failure,
                     };
                     match first {
@@ -280,38 +300,38 @@ impl Reconciler {
         outcome
     }
 
-    async fn take(
+    async fn execute_step(
         &self,
         key: &ClusterKey,
-        view: &View,
-        live: &mut Option<(View, Plan)>,
-        memory: &mut Memory,
+        view: &ClusterView,
+        live: &mut Option<(ClusterView, Plan)>,
+        state: &mut ClusterState,
         step: &Step,
         now: Timestamp,
-    ) -> Result<Taken, Failure> {
-        if !step.looks_again() {
-            return self.executor.take(view, &step.action).await;
+    ) -> Result<StepOutcome, Failure> {
+        if !step.needs_fresh_read() {
+            return self.executor.execute(view, &step.action).await;
         }
         if live.is_none() {
-            *live = self.look_again(key, memory, now).await?;
+            *live = self.replan_live(key, state, now).await?;
         }
         match live {
             Some((live, plan)) if plan.steps.iter().any(|planned| planned.action == step.action) => {
-                self.executor.take(live, &step.action).await
+                self.executor.execute(live, &step.action).await
             }
-            _ => Ok(Taken::NotYet("what is there now asks for something else".to_owned())),
+            _ => Ok(StepOutcome::RetryLater("the step is not in the plan for the live state".to_owned())),
         }
     }
 
     /// Reads the state directly from the API server and plans again with the same timestamp.
-    async fn look_again(
+    async fn replan_live(
         &self,
         key: &ClusterKey,
-        memory: &mut Memory,
+        state: &mut ClusterState,
         now: Timestamp,
-    ) -> Result<Option<(View, Plan)>, Failure> {
+    ) -> Result<Option<(ClusterView, Plan)>, Failure> {
         let Some(mut view) = self.observer.live(key).await? else { return Ok(None) };
-        if self.owner.by(&view.addresses.cluster.annotations) != Whose::Ours {
+        if self.owner.ownership(&view.addresses.cluster.annotations) != Ownership::Ours {
             return Ok(None);
         }
         self.add_strays(&mut view, memory).await?;
@@ -323,7 +343,7 @@ impl Reconciler {
     }
 
     /// Publishes events: one per reason on the cluster, one on each disrupted pod, and one for each entry of `waiting`.
-    async fn tell(&self, view: &View, done: &[Step], waiting: &[&Waiting]) {
+    async fn publish_events(&self, view: &ClusterView, done: &[Step], waiting: &[&Waiting]) {
         let mut notes: BTreeMap<&str, (&Step, Vec<&str>)> = BTreeMap::new();
         for step in done {
             let Some(reason) = step.event else { continue };
@@ -331,8 +351,8 @@ impl Reconciler {
             let pod = pod_of(step).filter(|_| step.class != Class::None);
             if let Some((pod, uid)) = pod.and_then(|pod| Some((pod, view.addresses.pod_uid(pod)?))) {
                 let action = metrics::name(&step.action);
-                let said = Said { warning: false, reason, note: &step.reason, action };
-                self.events.say_of_pod(&view.addresses.cluster, pod, &uid, &said).await;
+                let message = EventMessage { warning: false, reason, note: &step.reason, action };
+                self.events.publish_for_pod(&view.addresses.cluster, pod, &uid, &message).await;
             }
         }
         for (reason, (step, notes)) in notes {
@@ -343,17 +363,17 @@ impl Reconciler {
         }
         for waiting in waiting {
             let (warning, note) = (waiting.blocked, &waiting.message);
-            let said = Said { warning, reason: waiting.reason, note, action: "Wait" };
-            self.events.say(&view.addresses.cluster, &said).await;
+            let message = EventMessage { warning, reason: waiting.reason, note, action: "Wait" };
+            self.events.publish(&view.addresses.cluster, &message).await;
         }
     }
 
     /// Writes the status if it has changed and the rate limit allows it. Returns the delay until the next reconcile.
-    async fn report(
+    async fn update_status(
         &self,
         key: &ClusterKey,
-        view: &View,
-        memory: &mut Memory,
+        view: &ClusterView,
+        state: &mut ClusterState,
         status: &manifest::cluster::ClusterStatus,
     ) -> Result<Ended, Failure> {
         self.counters.show(key, status);

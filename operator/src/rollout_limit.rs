@@ -11,35 +11,35 @@ use tokio::time::Instant;
 use crate::caches::ClusterKey;
 
 /// How long a cluster keeps its slot while a member is not ready and the rollout makes no progress.
-const PATIENCE: Duration = Duration::from_secs(300);
+const STALL_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The slots that clusters must hold to restart pods.
 #[derive(Debug)]
-pub struct Slots {
-    most: usize,
-    taken: Mutex<HashMap<ClusterKey, Place>>,
+pub struct RolloutSlots {
+    limit: usize,
+    taken: Mutex<HashMap<ClusterKey, Slot>>,
 }
 
 #[derive(Debug)]
-struct Place {
+struct Slot {
     /// The number of updated pods when progress was last recorded.
     done: Option<i32>,
     since: Instant,
 }
 
-impl Place {
-    fn stands_still(&self) -> bool {
-        self.since.elapsed() >= PATIENCE
+impl Slot {
+    fn is_stalled(&self) -> bool {
+        self.since.elapsed() >= STALL_TIMEOUT
     }
 }
 
-impl Slots {
-    pub fn new(most: u32) -> Slots {
-        Slots { most: usize::try_from(most).unwrap_or(usize::MAX), taken: Mutex::default() }
+impl RolloutSlots {
+    pub fn new(limit: u32) -> RolloutSlots {
+        RolloutSlots { limit: usize::try_from(limit).unwrap_or(usize::MAX), taken: Mutex::default() }
     }
 
     /// Returns the clusters (`namespace/name`) that occupy all slots. Empty if this cluster may proceed.
-    pub fn others_first(&self, key: &ClusterKey) -> Vec<String> {
+    pub fn blockers(&self, key: &ClusterKey) -> Vec<String> {
         self.others(&self.taken.lock(), key)
     }
 
@@ -47,42 +47,42 @@ impl Slots {
     ///
     /// # Errors
     /// All slots are occupied, by the returned clusters.
-    pub fn take(&self, key: &ClusterKey) -> Result<(), Vec<String>> {
+    pub fn acquire(&self, key: &ClusterKey) -> Result<(), Vec<String>> {
         let mut taken = self.taken.lock();
         let others = self.others(&taken, key);
         if !others.is_empty() {
             return Err(others);
         }
         if !taken.contains_key(key) {
-            if taken.len() >= self.most {
-                taken.retain(|_, place| !place.stands_still());
+            if taken.len() >= self.limit {
+                taken.retain(|_, slot| !slot.is_stalled());
             }
-            taken.insert(key.clone(), Place { done: None, since: Instant::now() });
+            taken.insert(key.clone(), Slot { done: None, since: Instant::now() });
         }
         Ok(())
     }
 
     /// Resets the stall timer of a cluster that holds a slot, if it is making progress.
-    pub fn look_at(&self, key: &ClusterKey, plan: &Plan) {
+    pub fn record_progress(&self, key: &ClusterKey, plan: &Plan) {
         let mut taken = self.taken.lock();
-        let Some(place) = taken.get_mut(key) else { return };
+        let Some(slot) = taken.get_mut(key) else { return };
         let done = plan.status.rollout.as_ref().map(|rollout| rollout.done);
         // A cluster whose members are all ready is not stalled. It may be waiting for a maintenance window or for
         // producers.
-        if place.done != done || all_are_ready(plan) {
-            *place = Place { done, since: Instant::now() };
+        if slot.done != done || all_are_ready(plan) {
+            *slot = Slot { done, since: Instant::now() };
         }
     }
 
     /// Releases the cluster's slot, if it has one.
-    pub fn free(&self, key: &ClusterKey) {
+    pub fn release(&self, key: &ClusterKey) {
         self.taken.lock().remove(key);
     }
 
-    fn others(&self, taken: &HashMap<ClusterKey, Place>, key: &ClusterKey) -> Vec<String> {
-        let go_on = taken.iter().filter(|(_, place)| !place.stands_still());
-        let mut others: Vec<String> = go_on.map(|(other, _)| other.to_string()).collect();
-        if taken.contains_key(key) || others.len() < self.most {
+    fn others(&self, taken: &HashMap<ClusterKey, Slot>, key: &ClusterKey) -> Vec<String> {
+        let active = taken.iter().filter(|(_, slot)| !slot.is_stalled());
+        let mut others: Vec<String> = active.map(|(other, _)| other.to_string()).collect();
+        if taken.contains_key(key) || others.len() < self.limit {
             return Vec::new();
         }
         others.sort();
@@ -107,13 +107,13 @@ pub fn is_needed(plan: &Plan) -> bool {
 /// Returns whether a cluster that does not need a slot may release it. The slot is retained until all members are
 /// ready, because whatever broke the last restarted member could also break the next cluster. A paused, stopped or
 /// deleted cluster always releases it.
-pub fn is_over(plan: &Plan) -> bool {
-    let taken_out = plan.status.conditions.iter().any(|said| match said.kind.as_str() {
-        "Paused" | "Stopped" => said.status == "True",
-        "Ready" => said.reason == "Deleting",
+pub fn can_release(plan: &Plan) -> bool {
+    let is_suspended = plan.status.conditions.iter().any(|condition| match condition.kind.as_str() {
+        "Paused" | "Stopped" => condition.status == "True",
+        "Ready" => condition.reason == "Deleting",
         _ => false,
     });
-    taken_out || all_are_ready(plan)
+    is_suspended || all_are_ready(plan)
 }
 
 fn all_are_ready(plan: &Plan) -> bool {
@@ -133,7 +133,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rollout_that_waits_for_a_person_or_a_window_lets_others_restart() {
+    fn rollout_waiting_for_approval_or_a_window_needs_no_slot() {
         let plan = |done: i32, current: Option<&str>, reason: &'static str, ready: bool| {
             let waiting = Waiting { reason, message: String::new(), blocked: false };
             let mut plan = Plan { waiting: vec![waiting], ..Plan::default() };
@@ -160,12 +160,12 @@ mod tests {
     }
 
     #[test]
-    fn a_place_is_kept_until_what_restarted_last_is_ready() {
+    fn slot_is_held_until_the_last_restarted_member_is_ready() {
         let plan = |ready: i32, member: bool, kind: &str, reason: &str| {
             let mut plan = Plan::default();
-            let said = serde_json::json!([{ "type": kind, "status": "True", "reason": reason, "message": "",
+            let condition = serde_json::json!([{ "type": kind, "status": "True", "reason": reason, "message": "",
                 "lastTransitionTime": "2030-01-01T00:00:00Z" }]);
-            plan.status.conditions = serde_json::from_value(said).unwrap();
+            plan.status.conditions = serde_json::from_value(condition).unwrap();
             (plan.status.name_servers.replicas, plan.status.name_servers.ready) = (2, ready);
             let groups = serde_json::json!([{ "index": 0, "name": "g", "state": "Active", "members": [
                 { "ordinal": 0, "pod": "g-0", "ready": member },
@@ -173,47 +173,48 @@ mod tests {
             plan.status.brokers.group_statuses = serde_json::from_value(groups).unwrap();
             plan
         };
-        assert!(is_over(&plan(2, true, "Degraded", "AsExpected")));
-        assert!(!is_over(&plan(2, false, "Degraded", "MemberNotReady")));
-        assert!(!is_over(&plan(1, true, "Degraded", "MemberNotReady")));
+        assert!(can_release(&plan(2, true, "Degraded", "AsExpected")));
+        assert!(!can_release(&plan(2, false, "Degraded", "MemberNotReady")));
+        assert!(!can_release(&plan(1, true, "Degraded", "MemberNotReady")));
         for (kind, reason) in [("Paused", "Requested"), ("Stopped", "Requested"), ("Ready", "Deleting")] {
-            assert!(is_over(&plan(0, false, kind, reason)), "{kind} {reason}");
+            assert!(can_release(&plan(0, false, kind, reason)), "{kind} {reason}");
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn no_more_clusters_than_allowed_restart_at_a_time_and_who_waits_knows_for_whom() {
-        let (slots, a, b) = (Slots::new(1), ClusterKey::new("ns", "a"), ClusterKey::new("ns", "b"));
-        let nobody = Vec::<String>::new();
-        assert_eq!((slots.others_first(&a), slots.others_first(&b)), (nobody.clone(), nobody.clone()));
-        assert_eq!((slots.take(&a), slots.take(&a)), (Ok(()), Ok(())));
-        assert_eq!((slots.others_first(&a), slots.others_first(&b)), (nobody, vec!["ns/a".to_owned()]));
-        assert_eq!(slots.take(&b), Err(vec!["ns/a".to_owned()]));
-        slots.free(&a);
-        assert_eq!((slots.take(&b), slots.take(&a)), (Ok(()), Err(vec!["ns/b".to_owned()])));
+    async fn concurrent_rollouts_are_limited_and_blockers_are_reported() {
+        let (slots, a, b) = (RolloutSlots::new(1), ClusterKey::new("ns", "a"), ClusterKey::new("ns", "b"));
+        let none = Vec::<String>::new();
+        assert_eq!((slots.blockers(&a), slots.blockers(&b)), (none.clone(), none.clone()));
+        assert_eq!((slots.acquire(&a), slots.acquire(&a)), (Ok(()), Ok(())));
+        assert_eq!((slots.blockers(&a), slots.blockers(&b)), (none, vec!["ns/a".to_owned()]));
+        assert_eq!(slots.acquire(&b), Err(vec!["ns/a".to_owned()]));
+        slots.release(&a);
+        assert_eq!((slots.acquire(&b), slots.acquire(&a)), (Ok(()), Err(vec!["ns/b".to_owned()])));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_cluster_that_stands_still_for_minutes_gives_up_its_place() {
-        let (slots, stuck, other) = (Slots::new(1), ClusterKey::new("ns", "a"), ClusterKey::new("ns", "b"));
+    async fn stalled_cluster_loses_its_slot() {
+        let (slots, stuck, other) =
+            (RolloutSlots::new(1), ClusterKey::new("ns", "a"), ClusterKey::new("ns", "b"));
         let plan = |done: i32, ready: i32| {
             let mut plan = Plan::default();
             plan.status.rollout = Some(RolloutStatus { done, total: 4, ..RolloutStatus::default() });
             (plan.status.name_servers.replicas, plan.status.name_servers.ready) = (1, ready);
             plan
         };
-        slots.take(&stuck).unwrap();
+        slots.acquire(&stuck).unwrap();
         // The cluster waits for hours between two groups. Then one pod is down briefly, and another permanently.
         for (done, ready, minutes) in [(1, 1, 60), (1, 1, 60), (1, 0, 4), (2, 0, 4), (2, 0, 0)] {
-            slots.look_at(&stuck, &plan(done, ready));
+            slots.record_progress(&stuck, &plan(done, ready));
             tokio::time::advance(Duration::from_secs(60 * minutes)).await;
-            slots.look_at(&stuck, &plan(done, ready));
-            assert!(slots.take(&other).is_err(), "{done} {ready}");
+            slots.record_progress(&stuck, &plan(done, ready));
+            assert!(slots.acquire(&other).is_err(), "{done} {ready}");
         }
         tokio::time::advance(Duration::from_secs(60)).await;
-        slots.look_at(&stuck, &plan(2, 0));
-        assert_eq!(slots.take(&other), Ok(()));
+        slots.record_progress(&stuck, &plan(2, 0));
+        assert_eq!(slots.acquire(&other), Ok(()));
         // After it recovers, it must wait for a slot again.
-        assert_eq!(slots.take(&stuck), Err(vec!["ns/b".to_owned()]));
+        assert_eq!(slots.acquire(&stuck), Err(vec!["ns/b".to_owned()]));
     }
 }

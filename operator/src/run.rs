@@ -18,9 +18,9 @@ use tokio::task::JoinSet;
 
 use crate::apply::Executor;
 use crate::caches::Caches;
-use crate::documents::{Documents, Shelves};
-use crate::events::Events;
-use crate::leader::{self, Candidate, Times};
+use crate::documents::{DocumentCaches, DocumentReconciler};
+use crate::events::EventRecorder;
+use crate::leader::{self, Candidate, LeaseTiming};
 use crate::members::Members;
 use crate::metrics::Counters;
 use crate::observe::Observer;
@@ -34,12 +34,12 @@ use crate::{api, watch};
 /// Number of concurrent reconciles. They mostly wait for responses from members.
 const WORKERS: usize = 16;
 /// Number of reconciles that may plan and execute concurrently. Each holds its cluster's whole state in memory.
-const AT_WORK: usize = 4;
+const MAX_CONCURRENT_PLANS: usize = 4;
 /// Retry interval at startup, until the API server responds.
-const FIRST_TRY: Duration = Duration::from_secs(2);
+const STARTUP_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Dependencies provided by the enclosing process.
-pub struct Surroundings {
+pub struct OperatorContext {
     pub client: Client,
     pub members: Arc<dyn Members>,
     pub health: Health,
@@ -53,13 +53,13 @@ pub struct Surroundings {
 /// The lease was lost to another operator or could not be renewed. The process must exit.
 pub async fn run(
     arguments: RunArguments,
-    around: Surroundings,
+    context: OperatorContext,
     shutdown: Shutdown,
-) -> Result<(), leader::Lost> {
-    let Surroundings { client, members, health, metrics, counters } = around;
+) -> Result<(), leader::LeaseLost> {
+    let OperatorContext { client, members, health, metrics, counters } = context;
     counters.register(&metrics);
     health.set_started();
-    tokio::spawn(health.clone().keep_beating(shutdown.clone()));
+    tokio::spawn(health.clone().run_heartbeat(shutdown.clone()));
     let first = arguments.watch_namespaces.first().map(String::as_str);
     let has = |kinds| has_kinds(&client, kinds, first, &health, &shutdown);
     let Some(monitoring) = has(&api::MONITORS).await else { return Ok(()) };
@@ -72,14 +72,14 @@ pub async fn run(
         monitoring,
         certificates,
     };
-    health.set_not_ready("not everything was listed yet; is the definition of RocketMQCluster installed?");
+    health.set_not_ready("the caches are not synced yet; is the RocketMQCluster CRD installed?");
     let synced = watch::start(&client, &caches, &queue, &scope, &shutdown);
-    let (sender, leads) = leader::channel();
-    let (depth, leading) = (queue.clone(), leads.clone());
+    let (sender, leadership) = leader::channel();
+    let (depth, leading) = (queue.clone(), leadership.clone());
     metrics
-        .gauge("gantry_operator_queue_depth", "Clusters that wait for a look.", move || depth.depth() as f64);
-    metrics.gauge("gantry_operator_leader", "1 while this operator is the one that acts.", move || {
-        f64::from(u8::from(leading.now()))
+        .gauge("gantry_operator_queue_depth", "Clusters due for a reconcile.", move || depth.depth() as f64);
+    metrics.gauge("gantry_operator_leader", "1 while this operator pod is the leader.", move || {
+        f64::from(u8::from(leading.is_leader()))
     });
     let reconciler = Arc::new(Reconciler {
         observer: Observer {
@@ -94,26 +94,26 @@ pub async fn run(
             nodes: arguments.observe_nodes,
             storage: arguments.observe_storage,
         },
-        executor: Executor { client: client.clone(), caches, members, leads: leads.clone() },
+        executor: Executor { client: client.clone(), caches, members, leadership: leadership.clone() },
         owner: Owner {
             client: client.clone(),
-            me: format!("{}/{}", arguments.pod_namespace, arguments.lease_name),
+            identity: format!("{}/{}", arguments.pod_namespace, arguments.lease_name),
         },
-        events: Events { client: client.clone(), instance: arguments.pod_name.clone() },
-        slots: Slots::new(arguments.max_rolling_clusters),
+        events: EventRecorder { client: client.clone(), instance: arguments.pod_name.clone() },
+        slots: RolloutSlots::new(arguments.max_rolling_clusters),
         counters,
         queue: queue.clone(),
-        memories: Mutex::new(HashMap::new()),
-        turns: Semaphore::new(AT_WORK),
+        states: Mutex::new(HashMap::new()),
+        permits: Semaphore::new(MAX_CONCURRENT_PLANS),
     });
-    let documents = Documents {
+    let documents = DocumentReconciler {
         clusters: reconciler.clone(),
-        shelves: Shelves::default(),
+        caches: DocumentCaches::default(),
         queue: Arc::default(),
         namespaces: scope.namespaces.clone(),
     };
-    documents.shelves.register(&metrics);
-    let listed = watch::start_documents(&client, &documents.shelves, &documents.queue, &scope, &shutdown);
+    documents.caches.register(&metrics);
+    let listed = watch::start_documents(&client, &documents.caches, &documents.queue, &scope, &shutdown);
     let work = {
         let shutdown = shutdown.clone();
         async move {
@@ -123,7 +123,7 @@ pub async fn run(
             }
             tokio::select! {
                 () = shutdown.wait() => return,
-                () = leads.elected() => {}
+                () = leadership.elected() => {}
             }
             let mut workers = JoinSet::new();
             for _ in 0..WORKERS {
@@ -134,13 +134,13 @@ pub async fn run(
         }
     };
     let leases: Api<Lease> = Api::namespaced(client, &arguments.pod_namespace);
-    let other: u64 = rand::rng().random();
-    let times = Times {
+    let suffix: u64 = rand::rng().random();
+    let times = LeaseTiming {
         lease: arguments.lease_duration,
         renew_deadline: arguments.renew_deadline,
         retry: arguments.retry_period,
     };
-    let identity = format!("{}_{other:016x}", arguments.pod_name);
+    let identity = format!("{}_{suffix:016x}", arguments.pod_name);
     let candidate = Candidate { lease: arguments.lease_name, identity, times };
     leader::run(leases, candidate, sender, work).await
 }
@@ -152,8 +152,8 @@ async fn worker(reconciler: Arc<Reconciler>, queue: Arc<Queue>, shutdown: Shutdo
             () = shutdown.wait() => return,
             key = queue.next() => key,
         };
-        let ended = reconciler.look(&key).await;
-        queue.ended(&key, ended);
+        let result = reconciler.run_once(&key).await;
+        queue.finish(&key, result);
     }
 }
 
@@ -166,20 +166,20 @@ async fn has_kinds(
     shutdown: &Shutdown,
 ) -> Option<bool> {
     loop {
-        let answer = tokio::select! {
+        let response = tokio::select! {
             () = shutdown.wait() => return None,
-            answer = tokio::time::timeout(api::REQUEST_TIMEOUT, api::has_kinds(client, kinds, namespace)) => answer,
+            response = tokio::time::timeout(api::REQUEST_TIMEOUT, api::has_kinds(client, kinds, namespace)) => response,
         };
-        let why = match answer {
+        let cause = match response {
             Ok(Ok(served)) => return Some(served),
             Ok(Err(error)) => error.to_string(),
-            Err(_) => "no answer in time".to_owned(),
+            Err(_) => "request timed out".to_owned(),
         };
-        tracing::warn!("ask the API server which kinds it has: {why}; tried again");
-        health.set_not_ready(format!("the API server does not answer: {why}"));
+        tracing::warn!("API discovery failed: {cause}; retrying");
+        health.set_not_ready(format!("the API server is unavailable: {cause}"));
         tokio::select! {
             () = shutdown.wait() => return None,
-            () = tokio::time::sleep(FIRST_TRY) => {}
+            () = tokio::time::sleep(STARTUP_RETRY_INTERVAL) => {}
         }
     }
 }

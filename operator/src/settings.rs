@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use daemon::logs::LogFormat;
-use planner::facts::OperatorSettings;
+use planner::observed::OperatorSettings;
 
 /// Runs the operator until SIGTERM or SIGINT.
 #[derive(Debug, Clone, Args)]
@@ -97,8 +97,8 @@ impl RunArguments {
         let (lease, renew, retry) = (self.lease_duration, self.renew_deadline, self.retry_period);
         if retry.is_zero() || renew < 2 * retry || lease <= renew {
             return Err(format!(
-                "--lease-duration {lease:?}, --renew-deadline {renew:?}, --retry-period {retry:?}: a lease must hold \
-                 longer than its holder tries to renew it, and that at least two tries"
+                "--lease-duration {lease:?}, --renew-deadline {renew:?}, --retry-period {retry:?}: the lease duration \
+                 must exceed the renew deadline, which must be at least twice the non-zero retry period"
             ));
         }
         Ok(())
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn every_flag_of_the_chart_is_known_and_no_other_is_needed() {
+    fn flags_match_the_helm_chart() {
         let deployment = include_str!("../../charts/gantry-operator/templates/deployment.yaml");
         let flags: Vec<&str> = deployment
             .lines()
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_that_clash_are_refused_with_their_values() {
+    fn conflicting_flags_are_rejected_with_their_values() {
         assert_eq!(parse(&[]).unwrap().validate(), Ok(()));
         let refused = parse(&["--lease-duration=5s"]).unwrap().validate().unwrap_err();
         assert!(refused.contains("--lease-duration 5s, --renew-deadline 10s"), "{refused}");

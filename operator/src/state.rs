@@ -12,45 +12,45 @@ use planner::step::{Action, Waiting};
 use serde_json::Value;
 use tokio::time::Instant;
 
-use crate::elections::Listener;
-use crate::owner::Rest;
+use crate::elections::ElectionWatcher;
+use crate::owner::OtherOwnerState;
 
 /// Minimum time between status writes, unless a condition changes.
-const STATUS_PAUSE: Duration = Duration::from_secs(1);
+const MIN_STATUS_INTERVAL: Duration = Duration::from_secs(1);
 /// How long members may be unresponsive before conditions become `Unknown`.
-const SILENCE: Duration = Duration::from_secs(30);
+const UNKNOWN_GRACE_PERIOD: Duration = Duration::from_secs(30);
 /// Number of consecutive repeats after which the same steps are considered to have no effect.
-const MOST_REPEATS: u32 = 5;
+const MAX_REPEATS: u32 = 5;
 
 /// The retained state of one cluster.
 #[derive(Debug, Default)]
-pub struct Memory {
+pub struct ClusterState {
     /// Objects that have the name of a child resource but are not cached: they belong to another owner or have lost
     /// their label.
-    pub strays: BTreeMap<ObjectRef, Option<Value>>,
+    pub uncached_objects: BTreeMap<ObjectRef, Option<Value>>,
     /// Used while another operator manages the cluster.
-    pub rest: Rest,
+    pub other_owner: OtherOwnerState,
     /// Set while the cluster's controllers have a leader.
-    pub listener: Option<Listener>,
+    pub election_watcher: Option<ElectionWatcher>,
     status_written: Option<Instant>,
-    silent_since: Option<Instant>,
-    announced: BTreeSet<String>,
+    unresponsive_since: Option<Instant>,
+    reported: BTreeSet<String>,
     /// A hash of the last executed steps. The steps themselves are too large to retain.
-    last: u64,
+    last_digest: u64,
     repeats: u32,
 }
 
-impl Memory {
+impl ClusterState {
     /// Returns the entries of `waiting` that need an event and have not been reported yet, without duplicates.
-    pub fn news<'a>(&mut self, waiting: &'a [Waiting]) -> Vec<&'a Waiting> {
-        let mut known = std::mem::take(&mut self.announced);
-        let all = || waiting.iter().filter(|waiting| waiting.is_news());
-        self.announced = all().map(gist).collect();
-        all().filter(|waiting| known.insert(gist(waiting))).collect()
+    pub fn unreported<'a>(&mut self, waiting: &'a [Waiting]) -> Vec<&'a Waiting> {
+        let mut known = std::mem::take(&mut self.reported);
+        let all = || waiting.iter().filter(|waiting| waiting.needs_event());
+        self.reported = all().map(dedup_key).collect();
+        all().filter(|waiting| known.insert(dedup_key(waiting))).collect()
     }
 
     /// Returns how long to wait before writing `status`, or `None` if it is unchanged.
-    pub fn status_is_due(
+    pub fn status_write_delay(
         &mut self,
         before: &ClusterStatus,
         status: &ClusterStatus,
@@ -61,24 +61,27 @@ impl Memory {
         };
         // Other components rely on the master named in the status, so a new epoch is written without the grace period.
         if becomes_unknown(before, status) && epochs(before) == epochs(status) {
-            let since = *self.silent_since.get_or_insert(now);
-            let rest = SILENCE.saturating_sub(now.duration_since(since));
-            if !rest.is_zero() {
-                return Some(rest);
+            let since = *self.unresponsive_since.get_or_insert(now);
+            let remaining = UNKNOWN_GRACE_PERIOD.saturating_sub(now.duration_since(since));
+            if !remaining.is_zero() {
+                return Some(remaining);
             }
         } else {
-            self.silent_since = None;
+            self.unresponsive_since = None;
         }
         if before == status {
             return None;
         }
-        let said = |status: &ClusterStatus| -> Vec<(String, String, String)> {
-            let key = |said: &Condition| (said.kind.clone(), said.status.clone(), said.reason.clone());
+        let conditions = |status: &ClusterStatus| -> Vec<(String, String, String)> {
+            let key = |condition: &Condition| {
+                (condition.kind.clone(), condition.status.clone(), condition.reason.clone())
+            };
             status.conditions.iter().map(key).collect()
         };
-        let rest = self.status_written.map(|at| STATUS_PAUSE.saturating_sub(now.duration_since(at)));
-        match rest {
-            Some(rest) if said(before) == said(status) => Some(rest),
+        let remaining =
+            self.status_written.map(|at| MIN_STATUS_INTERVAL.saturating_sub(now.duration_since(at)));
+        match remaining {
+            Some(remaining) if conditions(before) == conditions(status) => Some(remaining),
             _ => Some(Duration::ZERO),
         }
     }
@@ -92,10 +95,10 @@ impl Memory {
     pub fn repeated(&mut self, done: Vec<Action>) -> Option<u32> {
         let done: Vec<Action> = done.into_iter().map(without_version).collect();
         let digest = digest(&done);
-        let same = !done.is_empty() && digest == self.last && !done.iter().all(Action::only_tells);
+        let same = !done.is_empty() && digest == self.last_digest && !done.iter().all(Action::is_member_call);
         self.repeats = if same { self.repeats + 1 } else { 0 };
-        self.last = digest;
-        (self.repeats >= MOST_REPEATS).then_some(self.repeats + 1)
+        self.last_digest = digest;
+        (self.repeats >= MAX_REPEATS).then_some(self.repeats + 1)
     }
 }
 
@@ -135,7 +138,7 @@ fn becomes_unknown(before: &ClusterStatus, status: &ClusterStatus) -> bool {
 }
 
 /// Returns the reason and message without digits, because the numbers change during the wait.
-fn gist(waiting: &Waiting) -> String {
+fn dedup_key(waiting: &Waiting) -> String {
     let words: String = waiting.message.chars().filter(|letter| !letter.is_ascii_digit()).collect();
     format!("{} {words}", waiting.reason)
 }
@@ -163,53 +166,65 @@ mod tests {
 
     #[test]
     fn a_status_is_written_once_a_second_and_at_once_when_a_condition_changes() {
-        let (mut memory, now) = (Memory::default(), Instant::now());
+        let (mut state, now) = (ClusterState::default(), Instant::now());
         let (before, after) = (status("True", "AllInSync", 1), status("True", "AllInSync", 2));
-        assert_eq!(memory.status_is_due(&before, &before, now), None);
-        assert_eq!(memory.status_is_due(&before, &after, now), Some(Duration::ZERO));
-        memory.status_was_written(now);
-        assert_eq!(memory.status_is_due(&before, &after, now), Some(STATUS_PAUSE));
-        assert_eq!(memory.status_is_due(&before, &after, now + STATUS_PAUSE), Some(Duration::ZERO));
-        assert_eq!(memory.status_is_due(&before, &status("False", "Degraded", 2), now), Some(Duration::ZERO));
+        assert_eq!(state.status_write_delay(&before, &before, now), None);
+        assert_eq!(state.status_write_delay(&before, &after, now), Some(Duration::ZERO));
+        state.status_was_written(now);
+        assert_eq!(state.status_write_delay(&before, &after, now), Some(MIN_STATUS_INTERVAL));
+        assert_eq!(
+            state.status_write_delay(&before, &after, now + MIN_STATUS_INTERVAL),
+            Some(Duration::ZERO)
+        );
+        assert_eq!(
+            state.status_write_delay(&before, &status("False", "Degraded", 2), now),
+            Some(Duration::ZERO)
+        );
     }
 
     #[test]
-    fn members_may_be_silent_for_a_while() {
-        let (mut memory, now) = (Memory::default(), Instant::now());
+    fn unknown_conditions_are_written_only_after_a_grace_period() {
+        let (mut state, now) = (ClusterState::default(), Instant::now());
         let (known, unknown) = (status("True", "AllInSync", 1), status("Unknown", "ObservationFailed", 1));
-        assert_eq!(memory.status_is_due(&known, &unknown, now), Some(SILENCE));
+        assert_eq!(state.status_write_delay(&known, &unknown, now), Some(UNKNOWN_GRACE_PERIOD));
         let later = now + Duration::from_secs(20);
-        assert_eq!(memory.status_is_due(&known, &unknown, later), Some(Duration::from_secs(10)));
-        // One answer, and the time begins anew.
-        assert_eq!(memory.status_is_due(&known, &known, later), None);
-        assert_eq!(memory.status_is_due(&known, &unknown, now + SILENCE), Some(SILENCE));
-        assert_eq!(memory.status_is_due(&known, &unknown, now + 2 * SILENCE), Some(Duration::ZERO));
-        assert_eq!(memory.status_is_due(&unknown, &unknown, now + 2 * SILENCE), None);
+        assert_eq!(state.status_write_delay(&known, &unknown, later), Some(Duration::from_secs(10)));
+        // One response resets the grace period.
+        assert_eq!(state.status_write_delay(&known, &known, later), None);
+        assert_eq!(
+            state.status_write_delay(&known, &unknown, now + UNKNOWN_GRACE_PERIOD),
+            Some(UNKNOWN_GRACE_PERIOD)
+        );
+        assert_eq!(
+            state.status_write_delay(&known, &unknown, now + 2 * UNKNOWN_GRACE_PERIOD),
+            Some(Duration::ZERO)
+        );
+        assert_eq!(state.status_write_delay(&unknown, &unknown, now + 2 * UNKNOWN_GRACE_PERIOD), None);
     }
 
     #[test]
-    fn what_is_blocked_is_said_once_however_its_numbers_change() {
-        let mut memory = Memory::default();
+    fn blocked_step_is_reported_once_even_if_its_numbers_change() {
+        let mut state = ClusterState::default();
         let blocked =
             |message: &str| Waiting { reason: "TimedOut", message: message.to_owned(), blocked: true };
         let first = [blocked("group 1 drains for 10 s")];
-        assert_eq!(memory.news(&first).len(), 1);
-        assert_eq!(memory.news(&[blocked("group 1 drains for 12 s")]).len(), 0);
-        assert_eq!(memory.news(&[]).len(), 0);
-        assert_eq!(memory.news(&first).len(), 1);
-        assert_eq!(memory.news(&[Waiting { blocked: false, ..blocked("other") }]).len(), 0);
+        assert_eq!(state.unreported(&first).len(), 1);
+        assert_eq!(state.unreported(&[blocked("group 1 drains for 12 s")]).len(), 0);
+        assert_eq!(state.unreported(&[]).len(), 0);
+        assert_eq!(state.unreported(&first).len(), 1);
+        assert_eq!(state.unreported(&[Waiting { blocked: false, ..blocked("other") }]).len(), 0);
         // Three groups, two of them blocked with the same message.
         let three = ["a", "b", "b"].map(blocked);
-        assert_eq!(memory.news(&three).len(), 2);
+        assert_eq!(state.unreported(&three).len(), 2);
     }
 
     #[test]
-    fn steps_without_effect_are_noticed_and_settings_may_take_their_time() {
-        let mut memory = Memory::default();
-        let taken: Vec<Option<u32>> = (0..7).map(|_| memory.repeated(vec![Action::AddFinalizer])).collect();
+    fn repeated_steps_are_detected_except_for_member_updates() {
+        let mut state = ClusterState::default();
+        let taken: Vec<Option<u32>> = (0..7).map(|_| state.repeated(vec![Action::AddFinalizer])).collect();
         assert_eq!(taken, [None, None, None, None, None, Some(6), Some(7)]);
-        assert_eq!(memory.repeated(Vec::new()), None);
-        assert_eq!(memory.repeated(vec![Action::AddFinalizer]), None);
+        assert_eq!(state.repeated(Vec::new()), None);
+        assert_eq!(state.repeated(vec![Action::AddFinalizer]), None);
         // A StatefulSet whose change is reverted immediately has a new resource version each time.
         let set = |version: u32| Action::Apply {
             object: planner::object::Object {
@@ -219,9 +234,9 @@ mod tests {
             uid: "u".to_owned(),
             resource_version: Some(version.to_string()),
         };
-        let taken: Vec<Option<u32>> = (0..6).map(|version| memory.repeated(vec![set(version)])).collect();
+        let taken: Vec<Option<u32>> = (0..6).map(|version| state.repeated(vec![set(version)])).collect();
         assert_eq!(taken, [None, None, None, None, None, Some(6)]);
         let push = || vec![Action::CopyMetadata { from: vec![0], to: 1 }];
-        assert!((0..20).all(|_| memory.repeated(push()).is_none()));
+        assert!((0..20).all(|_| state.repeated(push()).is_none()));
     }
 }

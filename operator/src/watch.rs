@@ -16,38 +16,38 @@ use rand::Rng;
 use tokio::sync::Notify;
 
 use crate::api;
-use crate::caches::{Caches, ClusterKey, Entry, Facts, Shelf};
-use crate::documents::{self, Shelves};
+use crate::caches::{Cache, Cacheable, Caches, ClusterKey, Entry};
+use crate::documents::{self, DocumentCaches};
 use crate::queue::Queue;
 
 /// Timeout of one watch request. It bounds how long a dead connection goes unnoticed.
 const WATCH_TIMEOUT: Duration = Duration::from_secs(120);
 /// Watch timeout for documents and their Secrets, which are less urgent. Must be below the client's read timeout of 295
 /// s.
-pub const LONG_WATCH: Duration = Duration::from_secs(280);
+pub const LONG_WATCH_TIMEOUT: Duration = Duration::from_secs(280);
 /// Retry interval for a document kind that is not installed or not readable.
-const ABSENT: Duration = Duration::from_secs(60);
+const MISSING_KIND_RETRY: Duration = Duration::from_secs(60);
 /// Page size for lists, so that startup needs no more memory than normal operation.
-const PAGE: u32 = 50;
+const PAGE_SIZE: u32 = 50;
 /// Delay after a failed list or watch. Short, so that deleted child resources are recreated quickly.
-const RETRY: Duration = Duration::from_secs(3);
+const RETRY_DELAY: Duration = Duration::from_secs(3);
 /// How long a watch must be denied before an error is logged. A starting API server denies all requests until it has
 /// loaded the RBAC roles.
-const REFUSED_FOR: Duration = Duration::from_secs(10);
+const DENIAL_GRACE_PERIOD: Duration = Duration::from_secs(10);
 
 /// Counts the watches that have not completed their initial list.
 #[derive(Debug, Default)]
-pub struct Synced {
+pub struct InitialSync {
     missing: AtomicUsize,
     done: Notify,
 }
 
-impl Synced {
-    fn expect_one(&self) {
+impl InitialSync {
+    fn add_watch(&self) {
         self.missing.fetch_add(1, Ordering::AcqRel);
     }
 
-    fn one_is_done(&self) {
+    fn complete_watch(&self) {
         if self.missing.fetch_sub(1, Ordering::AcqRel) == 1 {
             self.done.notify_one();
         }
@@ -72,7 +72,7 @@ pub struct Scope {
 }
 
 impl Scope {
-    fn places(&self) -> Vec<Option<&str>> {
+    fn namespace_filters(&self) -> Vec<Option<&str>> {
         match self.namespaces.is_empty() {
             true => vec![None],
             false => self.namespaces.iter().map(|name| Some(name.as_str())).collect(),
@@ -83,16 +83,21 @@ impl Scope {
 /// Starts the watches of documents. A kind that is not installed counts as listed and empty.
 pub fn start_documents(
     client: &Client,
-    shelves: &Shelves,
+    document_caches: &DocumentCaches,
     queue: &Arc<Queue>,
     scope: &Scope,
     shutdown: &Shutdown,
-) -> Arc<Synced> {
-    let synced = Arc::new(Synced::default());
-    let all = Watches { client, caches: &Arc::default(), queue, synced: &synced, shutdown };
-    for namespace in scope.places() {
+) -> Arc<InitialSync> {
+    let synced = Arc::new(InitialSync::default());
+    let watches = Watches { client, caches: &Arc::default(), queue, synced: &synced, shutdown };
+    for namespace in scope.namespace_filters() {
         for kind in manifest::documents::Kind::ALL {
-            all.start(api::documents(kind), namespace, Of::Reference, shelves.of_kind(kind));
+            watches.start(
+                api::documents(kind),
+                namespace,
+                KeySource::Reference,
+                document_caches.of_kind(kind),
+            );
         }
     }
     synced
@@ -105,29 +110,29 @@ pub fn start(
     queue: &Arc<Queue>,
     scope: &Scope,
     shutdown: &Shutdown,
-) -> Arc<Synced> {
-    let synced = Arc::new(Synced::default());
-    let all = Watches { client, caches, queue, synced: &synced, shutdown };
-    for namespace in scope.places() {
-        all.start(api::clusters(), namespace, Of::Itself, &caches.clusters);
-        all.start(api::pods(), namespace, Of::Label, &caches.pods);
-        all.start(api::claims(), namespace, Of::Label, &caches.claims);
+) -> Arc<InitialSync> {
+    let synced = Arc::new(InitialSync::default());
+    let watches = Watches { client, caches, queue, synced: &synced, shutdown };
+    for namespace in scope.namespace_filters() {
+        watches.start(api::clusters(), namespace, KeySource::Itself, &caches.clusters);
+        watches.start(api::pods(), namespace, KeySource::Label, &caches.pods);
+        watches.start(api::claims(), namespace, KeySource::Label, &caches.claims);
         for kind in api::kinds(scope.monitoring, scope.certificates) {
-            all.start(api::resource(kind), namespace, Of::Label, caches.children_of(kind));
+            watches.start(api::resource(kind), namespace, KeySource::Label, caches.children_of(kind));
         }
     }
     if scope.nodes {
-        all.start(api::nodes(), None, Of::Nobody, &caches.nodes);
+        watches.start(api::nodes(), None, KeySource::Global, &caches.nodes);
     }
     if scope.storage {
-        all.start(api::storage_classes(), None, Of::Nobody, &caches.storage_classes);
+        watches.start(api::storage_classes(), None, KeySource::Global, &caches.storage_classes);
     }
     synced
 }
 
 /// How to find the cluster that an object belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Of {
+enum KeySource {
     /// The object is the cluster.
     Itself,
     /// The cluster label names it.
@@ -135,21 +140,21 @@ enum Of {
     /// `spec.clusterRef` names it.
     Reference,
     /// The object belongs to no cluster and affects all of them.
-    Nobody,
+    Global,
 }
 
-impl Of {
+impl KeySource {
     fn key(self, object: &DynamicObject) -> Option<ClusterKey> {
         let metadata = &object.metadata;
         let namespace = || metadata.namespace.clone();
         match self {
-            Of::Itself => Some(ClusterKey { namespace: namespace()?, name: metadata.name.clone()? }),
-            Of::Label => {
+            KeySource::Itself => Some(ClusterKey { namespace: namespace()?, name: metadata.name.clone()? }),
+            KeySource::Label => {
                 let name = metadata.labels.as_ref()?.get(CLUSTER)?.clone();
                 Some(ClusterKey { namespace: namespace()?, name })
             }
-            Of::Reference => documents::shelf_key(object),
-            Of::Nobody => Some(ClusterKey::nobody()),
+            KeySource::Reference => documents::cache_key(object),
+            KeySource::Global => Some(ClusterKey::unowned()),
         }
     }
 }
@@ -158,19 +163,25 @@ struct Watches<'a> {
     client: &'a Client,
     caches: &'a Arc<Caches>,
     queue: &'a Arc<Queue>,
-    synced: &'a Arc<Synced>,
+    synced: &'a Arc<InitialSync>,
     shutdown: &'a Shutdown,
 }
 
 impl Watches<'_> {
-    fn start<F: Facts>(&self, resource: ApiResource, namespace: Option<&str>, of: Of, shelf: &Arc<Shelf<F>>) {
-        self.synced.expect_one();
+    fn start<T: Cacheable>(
+        &self,
+        resource: ApiResource,
+        namespace: Option<&str>,
+        key_source: KeySource,
+        cache: &Arc<Cache<T>>,
+    ) {
+        self.synced.add_watch();
         let api = api::objects(self.client, &resource, namespace);
         let watch = Watch {
             resource,
             namespace: namespace.map(str::to_owned),
-            of,
-            shelf: shelf.clone(),
+            key_source,
+            cache: cache.clone(),
             caches: self.caches.clone(),
             queue: self.queue.clone(),
             synced: Some(self.synced.clone()),
@@ -186,52 +197,56 @@ impl Watches<'_> {
     }
 }
 
-struct Watch<F> {
+struct Watch<T> {
     resource: ApiResource,
     namespace: Option<String>,
-    of: Of,
-    shelf: Arc<Shelf<F>>,
+    key_source: KeySource,
+    cache: Arc<Cache<T>>,
     caches: Arc<Caches>,
     queue: Arc<Queue>,
     /// Set until the initial list is complete.
-    synced: Option<Arc<Synced>>,
+    synced: Option<Arc<InitialSync>>,
     /// The namespaces and names seen so far in a list that is in progress.
     listed: Option<HashSet<(String, String)>>,
 }
 
-impl<F: Facts> Watch<F> {
+impl<T: Cacheable> Watch<T> {
     async fn run(mut self, api: Api<DynamicObject>) {
-        let timeout = if self.of == Of::Reference { LONG_WATCH } else { WATCH_TIMEOUT };
-        let mut config = watcher::Config::default().timeout(timeout.as_secs() as u32).page_size(PAGE);
-        if self.of == Of::Label {
+        let timeout =
+            if self.key_source == KeySource::Reference { LONG_WATCH_TIMEOUT } else { WATCH_TIMEOUT };
+        let mut config = watcher::Config::default().timeout(timeout.as_secs() as u32).page_size(PAGE_SIZE);
+        if self.key_source == KeySource::Label {
             config = config.labels(CLUSTER);
         }
         let mut events = std::pin::pin!(watcher::watcher(api, config));
-        let mut refusals = Refusals::default();
+        let mut denials = Denials::default();
         while let Some(event) = events.next().await {
             match event {
                 Ok(event) => self.on_event(event),
-                Err(error) if self.of == Of::Reference && matches!(code(&error), Some(403 | 404)) => {
+                Err(error)
+                    if self.key_source == KeySource::Reference
+                        && matches!(status_code(&error), Some(403 | 404)) =>
+                {
                     if let Some(synced) = self.synced.take() {
                         let kind = &self.resource.kind;
                         tracing::info!(
                             "{kind} is ignored until the charts' definition and role are installed: {error}"
                         );
-                        synced.one_is_done();
+                        synced.complete_watch();
                     }
-                    tokio::time::sleep(ABSENT).await;
+                    tokio::time::sleep(MISSING_KIND_RETRY).await;
                 }
                 Err(error) => {
                     // Log at debug level, because a short API server outage needs no action and is reported elsewhere.
                     tracing::debug!("watch {}: {error}", self.resource.plural);
-                    if matches!(code(&error), Some(401 | 403)) && refusals.on_refusal(Instant::now()) {
+                    if matches!(status_code(&error), Some(401 | 403)) && denials.record(Instant::now()) {
                         let what = &self.resource.plural;
                         tracing::error!(
-                            "watch {what}: {error}; nothing is done without: compare the operator's role with the chart's"
+                            "watch {what}: {error}; the operator cannot work without this watch: compare the operator's role with the chart's"
                         );
                     }
                     let jitter = rand::rng().random_range(0.5..1.0);
-                    tokio::time::sleep(RETRY.mul_f64(jitter)).await;
+                    tokio::time::sleep(RETRY_DELAY.mul_f64(jitter)).await;
                 }
             }
         }
@@ -256,25 +271,26 @@ impl<F: Facts> Watch<F> {
                 let (name, uid) = (metadata.name.unwrap_or_default(), metadata.uid.unwrap_or_default());
                 let (namespace, version) =
                     (metadata.namespace.unwrap_or_default(), metadata.resource_version);
-                if let Some(key) = self.shelf.remove(&namespace, &name, &uid, version.as_deref()) {
-                    self.tell(&key);
+                if let Some(key) = self.cache.remove(&namespace, &name, &uid, version.as_deref()) {
+                    self.enqueue_affected(&key);
                 }
             }
         }
     }
 
     fn put(&self, object: DynamicObject) {
-        let Some(key) = self.of.key(&object) else { return };
+        let Some(key) = self.key_source.key(&object) else { return };
         let name = object.metadata.name.clone().unwrap_or_default();
         match Entry::read(api::typed(object, &self.resource)) {
             Ok(entry) => {
-                let known = (self.of == Of::Itself).then(|| self.shelf.get(&key, &name)).flatten();
-                let asks = known.is_none_or(|known| known.facts.asks_otherwise(&entry.facts));
-                if self.shelf.put(&key, &name, entry) {
-                    match asks {
-                        true => self.tell(&key),
-                        // Our own status, most likely: whatever fails is not asked for anew by it.
-                        false => self.queue.news(&key),
+                let known =
+                    (self.key_source == KeySource::Itself).then(|| self.cache.get(&key, &name)).flatten();
+                let spec_changed = known.is_none_or(|known| known.value.spec_differs(&entry.value));
+                if self.cache.put(&key, &name, entry) {
+                    match spec_changed {
+                        true => self.enqueue_affected(&key),
+                        // Probably the operator's own status write, which must not reset the backoff.
+                        false => self.queue.enqueue(&key),
                     }
                 }
             }
@@ -288,20 +304,20 @@ impl<F: Facts> Watch<F> {
     fn on_listed(&mut self) {
         let listed = self.listed.take().unwrap_or_default();
         let known = |namespace: &str, name: &str| listed.contains(&(namespace.to_owned(), name.to_owned()));
-        for key in self.shelf.retain(self.namespace.as_deref(), &known) {
-            self.tell(&key);
+        for key in self.cache.retain(self.namespace.as_deref(), &known) {
+            self.enqueue_affected(&key);
         }
         if let Some(synced) = self.synced.take() {
-            synced.one_is_done();
+            synced.complete_watch();
         }
     }
 
-    fn tell(&self, key: &ClusterKey) {
-        match self.of {
-            Of::Itself => self.queue.urgent(key),
-            Of::Label => self.queue.news(key),
-            Of::Reference => self.queue.urgent(&documents::cluster_of(key)),
-            Of::Nobody => self.caches.clusters.keys().iter().for_each(|key| self.queue.news(key)),
+    fn enqueue_affected(&self, key: &ClusterKey) {
+        match self.key_source {
+            KeySource::Itself => self.queue.enqueue_urgent(key),
+            KeySource::Label => self.queue.enqueue(key),
+            KeySource::Reference => self.queue.enqueue_urgent(&documents::cluster_of(key)),
+            KeySource::Global => self.caches.clusters.keys().iter().for_each(|key| self.queue.enqueue(key)),
         }
     }
 }
@@ -309,19 +325,20 @@ impl<F: Facts> Watch<F> {
 /// The first and last time in a series of denied requests. Only a gap ends a series, because events do not indicate
 /// success: every denied list starts with an event, and a watch that is permitted again may have none.
 #[derive(Default)]
-struct Refusals(Option<(Instant, Instant)>);
+struct Denials(Option<(Instant, Instant)>);
 
-impl Refusals {
-    /// Returns true once in a series, when it has lasted for [`REFUSED_FOR`].
-    fn on_refusal(&mut self, now: Instant) -> bool {
-        let (first, last) = self.0.filter(|(_, last)| now - *last < REFUSED_FOR).unwrap_or((now, now));
+impl Denials {
+    /// Records a denial. Returns `true` once per series, when it has lasted for [`DENIAL_GRACE_PERIOD`].
+    fn record(&mut self, now: Instant) -> bool {
+        let (first, last) =
+            self.0.filter(|(_, last)| now - *last < DENIAL_GRACE_PERIOD).unwrap_or((now, now));
         self.0 = Some((first, now));
-        (last - first..now - first).contains(&REFUSED_FOR)
+        (last - first..now - first).contains(&DENIAL_GRACE_PERIOD)
     }
 }
 
 /// Returns the HTTP status code of a watch error.
-fn code(error: &watcher::Error) -> Option<u16> {
+fn status_code(error: &watcher::Error) -> Option<u16> {
     use watcher::Error::{InitialListFailed, WatchFailed, WatchStartFailed};
     match error {
         InitialListFailed(kube::Error::Api(status))
@@ -338,37 +355,37 @@ mod tests {
     use tokio::time::Instant;
 
     use super::*;
-    use crate::queue::Ended;
+    use crate::queue::ReconcileResult;
 
     #[test]
-    fn only_refusals_that_last_are_reported_and_each_series_once() {
+    fn only_persistent_denials_are_reported_once_per_series() {
         let cases: [(&str, &[u64], &[u64]); 4] = [
             ("the API server starts", &[0, 2], &[]),
             ("it starts twice", &[0, 2, 3600, 3602], &[]),
-            ("a right is missing", &[0, 3, 6, 9, 12, 15, 18], &[12]),
+            ("a permission is missing", &[0, 3, 6, 9, 12, 15, 18], &[12]),
             ("and is withdrawn again", &[0, 6, 12, 100, 106, 112], &[12, 112]),
         ];
         for (name, seconds, expected) in cases {
-            let (start, mut refusals) = (Instant::now().into_std(), Refusals::default());
-            let is_reported = |at: &u64| refusals.on_refusal(start + Duration::from_secs(*at));
+            let (start, mut denials) = (Instant::now().into_std(), Denials::default());
+            let is_reported = |at: &u64| denials.record(start + Duration::from_secs(*at));
             assert_eq!(seconds.iter().copied().filter(is_reported).collect::<Vec<_>>(), expected, "{name}");
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_fails_is_tried_at_once_when_its_user_asks_for_something_else_and_not_for_its_status() {
+    async fn spec_change_resets_the_backoff_but_status_change_does_not() {
         let (caches, queue) = (Arc::new(Caches::default()), Arc::new(Queue::default()));
         let watch = Watch {
             resource: api::clusters(),
             namespace: None,
-            of: Of::Itself,
-            shelf: caches.clusters.clone(),
+            key_source: KeySource::Itself,
+            cache: caches.clusters.clone(),
             caches,
             queue: queue.clone(),
             synced: None,
             listed: None,
         };
-        let see = |version: u32, groups: u32, status: Value| {
+        let deliver_event = |version: u32, groups: u32, status: Value| {
             let cluster = json!({
                 "metadata": { "name": "c", "namespace": "ns", "uid": "u", "resourceVersion": version.to_string() },
                 "spec": { "groups": groups }, "status": status,
@@ -377,15 +394,15 @@ mod tests {
         };
         let fail = async || {
             let key = queue.next().await;
-            queue.ended(&key, Ended::Failed);
+            queue.finish(&key, ReconcileResult::Failed);
         };
-        see(1, 1, json!({}));
+        deliver_event(1, 1, json!({}));
         fail().await;
-        see(2, 1, json!({ "message": "12s more" }));
+        deliver_event(2, 1, json!({ "message": "12s more" }));
         let before = Instant::now();
         fail().await;
         assert!(Instant::now() > before);
-        see(3, 2, json!({ "message": "12s more" }));
+        deliver_event(3, 2, json!({ "message": "12s more" }));
         let before = Instant::now();
         fail().await;
         assert_eq!(Instant::now(), before);

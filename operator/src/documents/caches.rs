@@ -11,7 +11,7 @@ use kube::api::DynamicObject;
 use manifest::documents::{Document, Kind};
 use serde_json::json;
 
-use crate::caches::{ClusterKey, Entry, Facts, Shelf};
+use crate::caches::{Cache, Cacheable, ClusterKey, Entry};
 
 /// Blocks deletion of a document until the topic, group or user that it declares is deleted.
 pub(super) const FINALIZER: &str = "gantry.rs/reclaim";
@@ -23,25 +23,25 @@ pub struct Seen {
     pub finalizers: Vec<String>,
 }
 
-pub(super) type Cached = Arc<Entry<Seen>>;
+pub(super) type DocumentEntry = Arc<Entry<CachedDocument>>;
 
-impl Seen {
-    pub(super) fn is_held(&self) -> bool {
+impl CachedDocument {
+    pub(super) fn has_finalizer(&self) -> bool {
         self.finalizers.iter().any(|finalizer| finalizer == FINALIZER)
     }
 }
 
-impl Facts for Seen {
-    fn read(mut object: DynamicObject) -> Result<Seen, String> {
+impl Cacheable for CachedDocument {
+    fn read(mut object: DynamicObject) -> Result<CachedDocument, String> {
         object.metadata.managed_fields = None;
         let tree = json!(object);
         let kind = Kind::ALL.into_iter().find(|kind| tree["kind"] == kind.as_str()).ok_or("unknown kind")?;
         let document = Document::read(kind, &tree).map_err(|problems| problems.to_string())?;
-        Ok(Seen { document, finalizers: object.metadata.finalizers.unwrap_or_default() })
+        Ok(CachedDocument { document, finalizers: object.metadata.finalizers.unwrap_or_default() })
     }
 
     /// Ignores the status and finalizers, which the operator writes itself.
-    fn differs(&self, other: &Seen) -> bool {
+    fn differs(&self, other: &CachedDocument) -> bool {
         let (one, other) = (&self.document, &other.document);
         (one.generation, one.deleting, &one.rotate, &one.problem)
             != (other.generation, other.deleting, &other.rotate, &other.problem)
@@ -49,7 +49,7 @@ impl Facts for Seen {
 }
 
 /// Returns the cache key of a document.
-pub fn shelf_key(object: &DynamicObject) -> Option<ClusterKey> {
+pub fn cache_key(object: &DynamicObject) -> Option<ClusterKey> {
     let (own, cluster) = (object.metadata.namespace.as_deref()?, &object.data["spec"]["clusterRef"]);
     let cluster = ClusterKey::new(cluster["namespace"].as_str().unwrap_or(own), cluster["name"].as_str()?);
     Some(ClusterKey::new(own, cluster.to_string()))
@@ -63,23 +63,23 @@ pub fn cluster_of(key: &ClusterKey) -> ClusterKey {
 
 /// One cache per document kind. Clones share the caches.
 #[derive(Debug, Default, Clone)]
-pub struct Shelves([Arc<Shelf<Seen>>; Kind::ALL.len()]);
+pub struct DocumentCaches([Arc<Cache<CachedDocument>>; Kind::ALL.len()]);
 
-impl Shelves {
-    pub fn of_kind(&self, kind: Kind) -> &Arc<Shelf<Seen>> {
+impl DocumentCaches {
+    pub fn of_kind(&self, kind: Kind) -> &Arc<Cache<CachedDocument>> {
         &self.0[kind as usize]
     }
 
     /// Returns the documents of a cluster, except deleted ones that wait only for other controllers' finalizers.
-    pub(super) fn of(&self, cluster: &ClusterKey) -> Vec<Cached> {
+    pub(super) fn list(&self, cluster: &ClusterKey) -> Vec<DocumentEntry> {
         let mut all = Vec::new();
-        for shelf in &self.0 {
-            for key in shelf.keys().iter().filter(|key| cluster_of(key) == *cluster) {
+        for cache in &self.0 {
+            for key in cache.keys().iter().filter(|key| cluster_of(key) == *cluster) {
                 all.extend(
-                    shelf
-                        .of(key)
+                    cache
+                        .list(key)
                         .into_values()
-                        .filter(|one| !one.facts.document.deleting || one.facts.is_held()),
+                        .filter(|one| !one.value.document.deleting || one.value.has_finalizer()),
                 );
             }
         }
@@ -88,18 +88,18 @@ impl Shelves {
 
     /// Returns the clusters that documents refer to.
     pub(super) fn clusters(&self) -> BTreeSet<ClusterKey> {
-        self.0.iter().flat_map(|shelf| shelf.keys()).map(|key| cluster_of(&key)).collect()
+        self.0.iter().flat_map(|cache| cache.keys()).map(|key| cluster_of(&key)).collect()
     }
 
     /// Registers the gauge that counts documents by kind and reason.
     pub fn register(&self, metrics: &Metrics) {
-        let shelves = self.clone();
+        let caches = self.clone();
         let help = "Documents by kind and by the reason of their condition Ready.";
         metrics.gauges("gantry_operator_documents", help, move |emit| {
             for kind in Kind::ALL {
-                let (shelf, mut counts) = (shelves.of_kind(kind), BTreeMap::<String, u32>::new());
-                for one in shelf.keys().iter().flat_map(|key| shelf.of(key).into_values()) {
-                    let ready = one.facts.document.status.conditions.first();
+                let (cache, mut counts) = (caches.of_kind(kind), BTreeMap::<String, u32>::new());
+                for one in cache.keys().iter().flat_map(|key| cache.list(key).into_values()) {
+                    let ready = one.value.document.status.conditions.first();
                     *counts.entry(ready.map_or("Pending", |ready| &ready.reason).to_owned()).or_default() +=
                         1;
                 }

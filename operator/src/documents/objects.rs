@@ -21,7 +21,7 @@ use crate::leader::Leads;
 const CLAIMS: &str = "claims";
 /// A ConfigMap is limited to 1 MiB. Above this size the owners, which are only informational, are dropped in favor of
 /// the claims.
-const LARGEST_RECORD: usize = 1_000_000;
+const MAX_RECORD_BYTES: usize = 1_000_000;
 
 pub(super) struct Objects<'a> {
     pub client: &'a Client,
@@ -39,7 +39,7 @@ impl Record {
 }
 
 /// The API and name of one object.
-struct Place {
+struct ObjectHandle {
     api: Api<DynamicObject>,
     resource: ApiResource,
     name: String,
@@ -54,29 +54,29 @@ impl Objects<'_> {
 
     /// Returns the labels of a namespace, if it exists.
     pub async fn labels(&self, namespace: &str) -> Result<Option<BTreeMap<String, String>>, Failure> {
-        let found = self.get(self.place(api::namespaces(), None, namespace)).await?;
-        Ok(found.map(|found| found.metadata.labels.unwrap_or_default()))
+        let existing = self.get(self.handle(api::namespaces(), None, namespace)).await?;
+        Ok(existing.map(|existing| existing.metadata.labels.unwrap_or_default()))
     }
 
     pub async fn secret(&self, namespace: &str, name: &str) -> Result<Option<SecretData>, Failure> {
-        let found = self.get(self.place(api::resource(Kind::Secret), Some(namespace), name)).await?;
-        Ok(found.map(|secret| members::Secret::of_json(&json!(secret)).data))
+        let existing = self.get(self.handle(api::resource(Kind::Secret), Some(namespace), name)).await?;
+        Ok(existing.map(|secret| members::Secret::from_json(&json!(secret)).data))
     }
 
     pub async fn record(&self, cluster: &ClusterKey) -> Result<Record, Failure> {
-        Ok(Record(json!(self.get(self.record_place(&cluster.namespace, &cluster.name)).await?)))
+        Ok(Record(json!(self.get(self.record_handle(&cluster.namespace, &cluster.name)).await?)))
     }
 
     /// Stores the claims and owners. Fails if the ConfigMap has changed since it was read.
-    pub async fn keep_record(
+    pub async fn write_record(
         &self,
-        cluster: &ClusterFacts,
-        Record(found): &Record,
+        cluster: &ObservedCluster,
+        Record(existing): &Record,
         plan: &Plan,
     ) -> Result<(), Failure> {
         let (claims, owners) = (plan.claims.to_string(), plan.owners.to_string());
-        let owners = if claims.len() + owners.len() <= LARGEST_RECORD { &owners } else { "{}" };
-        if found["data"][CLAIMS] == claims && found["data"][OWNERS] == owners {
+        let owners = if claims.len() + owners.len() <= MAX_RECORD_BYTES { &owners } else { "{}" };
+        if existing["data"][CLAIMS] == claims && existing["data"][OWNERS] == owners {
             return Ok(());
         }
         let (place, data) =
@@ -84,11 +84,11 @@ impl Objects<'_> {
         if found.is_null() {
             let owner = json!({ "apiVersion": manifest::API_VERSION, "kind": manifest::KIND, "name": cluster.name, "uid": cluster.uid });
             return self
-                .create(&place, json!({ "metadata": { "ownerReferences": [owner] }, "data": data }))
+                .create(&handle, json!({ "metadata": { "ownerReferences": [owner] }, "data": data }))
                 .await;
         }
-        let version = &found["metadata"]["resourceVersion"];
-        self.merge(&place, json!({ "metadata": { "resourceVersion": version }, "data": data }))
+        let version = &existing["metadata"]["resourceVersion"];
+        self.merge(&handle, json!({ "metadata": { "resourceVersion": version }, "data": data }))
             .await
             .map(drop)
     }
@@ -98,40 +98,40 @@ impl Objects<'_> {
     pub async fn change_secret(
         &self,
         user: &Document,
-        found: Option<&SecretData>,
+        existing: Option<&SecretData>,
         change: SecretChange,
     ) -> Result<(), Failure> {
-        let place =
-            self.place(api::resource(Kind::Secret), Some(&user.namespace), &user.credentials_secret());
+        let handle =
+            self.handle(api::resource(Kind::Secret), Some(&user.namespace), &user.credentials_secret());
         let SecretChange::Write(wanted) = change else {
             return self
-                .write(&place, place.api.delete(&place.name, &DeleteParams::default()))
+                .write(&handle, handle.api.delete(&handle.name, &DeleteParams::default()))
                 .await
                 .map(drop);
         };
         let mut data = json!({});
-        found.into_iter().flatten().for_each(|(key, _)| data[key] = Value::Null);
+        existing.into_iter().flatten().for_each(|(key, _)| data[key] = Value::Null);
         wanted.into_iter().for_each(|(key, text)| data[key] = json!(ByteString(text.into_bytes())));
-        match found {
-            None => self.create(&place, json!({ "data": data })).await,
-            Some(_) => self.merge(&place, json!({ "data": data })).await.map(drop),
+        match existing {
+            None => self.create(&handle, json!({ "data": data })).await,
+            Some(_) => self.merge(&handle, json!({ "data": data })).await.map(drop),
         }
     }
 
     /// Adds or removes the finalizer, and returns the document's resulting resource version.
-    pub async fn hold(&self, cached: &Cached, holds: bool) -> Result<String, Failure> {
-        let (seen, version) = (&cached.facts, &cached.resource_version);
-        if seen.is_held() == holds {
+    pub async fn set_finalizer(&self, cached: &DocumentEntry, present: bool) -> Result<String, Failure> {
+        let (current, version) = (&cached.value, &cached.resource_version);
+        if current.has_finalizer() == present {
             return Ok(version.clone());
         }
-        let mut finalizers = seen.finalizers.clone();
+        let mut finalizers = current.finalizers.clone();
         finalizers.retain(|finalizer| finalizer != FINALIZER);
-        finalizers.extend(holds.then(|| FINALIZER.to_owned()));
+        finalizers.extend(present.then(|| FINALIZER.to_owned()));
         let patch = json!({ "metadata": { "resourceVersion": version, "finalizers": finalizers } });
-        let written = self.merge(&self.place_of(&seen.document), patch).await?;
+        let written = self.merge(&self.document_handle(&current.document), patch).await?;
         let version = written.metadata.resource_version.clone().unwrap_or_default();
-        if !seen.document.deleting {
-            self.remember(&seen.document, written);
+        if !current.document.deleting {
+            self.cache_written(&current.document, written);
         }
         Ok(version)
     }
@@ -142,34 +142,35 @@ impl Objects<'_> {
         version: &str,
         status: &Status,
     ) -> Result<(), Failure> {
-        let place = self.place_of(document);
-        let object = place.object(json!({ "metadata": { "resourceVersion": version }, "status": status }))?;
+        let handle = self.document_handle(document);
+        let object =
+            handle.object(json!({ "metadata": { "resourceVersion": version }, "status": status }))?;
         let written = self
-            .write(&place, place.api.replace_status(&place.name, &PostParams::default(), &object))
+            .write(&handle, handle.api.replace_status(&handle.name, &PostParams::default(), &object))
             .await?;
-        self.remember(document, written);
+        self.cache_written(document, written);
         Ok(())
     }
 
     /// Caches a written document, because the next reconcile may start before the watch event arrives.
-    fn remember(&self, document: &Document, written: DynamicObject) {
-        if let (Some(key), Ok(entry)) = (shelf_key(&written), Entry::read(written)) {
-            self.shelves.of_kind(document.entity().kind).put(&key, &document.name, entry);
+    fn cache_written(&self, document: &Document, written: DynamicObject) {
+        if let (Some(key), Ok(entry)) = (cache_key(&written), Entry::read(written)) {
+            self.caches.of_kind(document.entity().kind).put(&key, &document.name, entry);
         }
     }
 
-    fn place(&self, resource: ApiResource, namespace: Option<&str>, name: &str) -> Place {
+    fn handle(&self, resource: ApiResource, namespace: Option<&str>, name: &str) -> ObjectHandle {
         let within = namespace.map(|namespace| format!("{namespace}/")).unwrap_or_default();
         let title = format!("{} {within}{name}", resource.kind);
         Place { api: api::objects(self.client, &resource, namespace), resource, name: name.to_owned(), title }
     }
 
-    fn place_of(&self, document: &Document) -> Place {
-        self.place(api::documents(document.entity().kind), Some(&document.namespace), &document.name)
+    fn document_handle(&self, document: &Document) -> ObjectHandle {
+        self.handle(api::documents(document.entity().kind), Some(&document.namespace), &document.name)
     }
 
-    fn record_place(&self, namespace: &str, cluster: &str) -> Place {
-        self.place(api::resource(Kind::ConfigMap), Some(namespace), &record_name(cluster))
+    fn record_handle(&self, namespace: &str, cluster: &str) -> ObjectHandle {
+        self.handle(api::resource(Kind::ConfigMap), Some(namespace), &record_name(cluster))
     }
 
     async fn get(&self, place: Place) -> Result<Option<DynamicObject>, Failure> {
@@ -177,19 +178,20 @@ impl Objects<'_> {
             .await
     }
 
-    async fn create(&self, place: &Place, fields: Value) -> Result<(), Failure> {
-        self.write(place, place.api.create(&PostParams::default(), &place.object(fields)?)).await.map(drop)
+    async fn create(&self, handle: &ObjectHandle, fields: Value) -> Result<(), Failure> {
+        self.write(handle, handle.api.create(&PostParams::default(), &handle.object(fields)?)).await.map(drop)
     }
 
-    async fn merge(&self, place: &Place, patch: Value) -> Result<DynamicObject, Failure> {
-        self.write(place, place.api.patch(&place.name, &PatchParams::default(), &Patch::Merge(patch))).await
+    async fn merge(&self, handle: &ObjectHandle, patch: Value) -> Result<DynamicObject, Failure> {
+        self.write(handle, handle.api.patch(&handle.name, &PatchParams::default(), &Patch::Merge(patch)))
+            .await
     }
 
     /// Sends a write if this pod is the leader. The future is boxed because a reconcile holds one for each of thousands
     /// of documents, and few of them write.
     fn write<T>(
         &self,
-        place: &Place,
+        handle: &ObjectHandle,
         request: impl Future<Output = kube::Result<T>>,
     ) -> impl Future<Output = Result<T, Failure>> {
         Box::pin(async move {
@@ -199,7 +201,7 @@ impl Objects<'_> {
     }
 }
 
-impl Place {
+impl ObjectHandle {
     fn object(&self, mut fields: Value) -> Result<DynamicObject, Failure> {
         fields["metadata"]["name"] = json!(self.name);
         let object =

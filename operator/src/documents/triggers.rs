@@ -12,14 +12,14 @@ use kube::runtime::watcher::{self, Event};
 use manifest::documents::Kind;
 use tokio::time::sleep;
 
-use super::{Documents, cluster_of};
+use super::{DocumentReconciler, cluster_of};
 use crate::caches::ClusterKey;
-use crate::watch::LONG_WATCH;
+use crate::watch::LONG_WATCH_TIMEOUT;
 
 /// Interval for polling the caches. A poll sends no requests.
-const TICK: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-impl Documents {
+impl DocumentReconciler {
     /// Queues each cluster that was created, deleted, or changed in a way that affects its documents. Never returns.
     pub(super) async fn follow_clusters(&self) {
         let mut known = BTreeMap::new();
@@ -28,28 +28,28 @@ impl Documents {
             // Claims outlive their documents, and a cluster that allows other namespaces may have some.
             let shared =
                 self.clusters.observer.caches.clusters.keys().into_iter().filter(|key| self.is_shared(key));
-            for key in self.shelves.clusters().into_iter().chain(shared) {
-                let setting = self.setting(&key).ok().flatten().map(|(_, setting)| setting);
-                if before.get(&key) != Some(&setting) {
-                    self.queue.urgent(&key);
+            for key in self.caches.clusters().into_iter().chain(shared) {
+                let snapshot = self.snapshot(&key).ok().flatten().map(|(_, snapshot)| snapshot);
+                if before.get(&key) != Some(&snapshot) {
+                    self.queue.enqueue_urgent(&key);
                 }
-                known.insert(key, setting);
+                known.insert(key, snapshot);
             }
-            before.keys().filter(|key| !known.contains_key(*key)).for_each(|key| self.queue.news(key));
-            sleep(TICK).await;
+            before.keys().filter(|key| !known.contains_key(*key)).for_each(|key| self.queue.enqueue(key));
+            sleep(POLL_INTERVAL).await;
         }
     }
 
     fn is_shared(&self, key: &ClusterKey) -> bool {
         let cluster = self.clusters.observer.caches.clusters.get(key, &key.name);
-        cluster.is_some_and(|cluster| cluster.facts.mentions("\"allowedNamespaces\":"))
+        cluster.is_some_and(|cluster| cluster.value.contains("\"allowedNamespaces\":"))
     }
 
     /// Queues the cluster of each user whose Secret has changed. The watch covers only metadata, starts when the first
     /// user exists, and caches nothing. Never returns.
     pub(super) async fn follow_secrets(&self) {
-        while self.shelves.of_kind(Kind::User).keys().is_empty() {
-            sleep(TICK).await;
+        while self.caches.of_kind(Kind::User).keys().is_empty() {
+            sleep(POLL_INTERVAL).await;
         }
         let client = &self.clusters.observer.client;
         let apis: Vec<Api<PartialObjectMeta<Secret>>> = match self.namespaces.is_empty() {
@@ -58,7 +58,7 @@ impl Documents {
                 self.namespaces.iter().map(|namespace| Api::namespaced(client.clone(), namespace)).collect()
             }
         };
-        let config = watcher::Config::default().timeout(LONG_WATCH.as_secs() as u32);
+        let config = watcher::Config::default().timeout(LONG_WATCH_TIMEOUT.as_secs() as u32);
         let watch = |api| watcher::watcher(api, config.clone()).default_backoff().boxed();
         let mut events = futures::stream::select_all(apis.into_iter().map(watch));
         while let Some(event) = events.next().await {
@@ -75,10 +75,10 @@ impl Documents {
 
     fn on_secret(&self, secret: &ObjectMeta) {
         let (Some(namespace), Some(name)) = (&secret.namespace, &secret.name) else { return };
-        let users = self.shelves.of_kind(Kind::User);
+        let users = self.caches.of_kind(Kind::User);
         for key in users.keys().iter().filter(|key| key.namespace == *namespace) {
-            if users.of(key).values().any(|user| user.facts.document.secrets().contains(name)) {
-                self.queue.news(&cluster_of(key));
+            if users.list(key).values().any(|user| user.value.document.secrets().contains(name)) {
+                self.queue.enqueue(&cluster_of(key));
             }
         }
     }

@@ -18,11 +18,11 @@ use crate::testing::{self, Shared};
 const CLUSTERS: &str = "/apis/gantry.rs/v1alpha1/namespaces/ns/rocketmqclusters";
 
 /// An operator that holds the leader lease, and its API server.
-struct Trial {
-    server: Shared,
+struct Fixture {
+    server: SharedServer,
     reconciler: Reconciler,
     caches: Arc<Caches>,
-    leads: tokio::sync::watch::Sender<Option<Instant>>,
+    leadership: tokio::sync::watch::Sender<Option<Instant>>,
 }
 
 fn trial() -> Trial {
@@ -40,33 +40,33 @@ fn trial() -> Trial {
             nodes: false,
             storage: false,
         },
-        executor: Executor { client: client.clone(), caches: caches.clone(), members, leads: leading },
-        owner: Owner { client: client.clone(), me: "gantry-system/gantry-operator".to_owned() },
-        events: Events { client, instance: "operator-0".to_owned() },
-        slots: Slots::new(1),
+        executor: Executor { client: client.clone(), caches: caches.clone(), members, leadership: leading },
+        owner: Owner { client: client.clone(), identity: "gantry-system/gantry-operator".to_owned() },
+        events: EventRecorder { client, instance: "operator-0".to_owned() },
+        slots: RolloutSlots::new(1),
         queue: Arc::default(),
         counters: Counters::default(),
-        memories: Mutex::default(),
-        turns: Semaphore::new(1),
+        states: Mutex::default(),
+        permits: Semaphore::new(1),
     };
-    Trial { server, reconciler, caches, leads }
+    Fixture { server, reconciler, caches, leadership }
 }
 
-impl Trial {
+impl Fixture {
     /// Creates a cluster, as a user would.
-    fn make(&self, name: &str, spec: Value) -> ClusterKey {
+    fn create_cluster(&self, name: &str, spec: Value) -> ClusterKey {
         let cluster = json!({
             "apiVersion": manifest::API_VERSION, "kind": manifest::KIND,
             "metadata": { "name": name, "namespace": "ns", "generation": 1 }, "spec": spec,
         });
         let path = format!("{CLUSTERS}/{name}");
         self.server.lock().put(&path, manifest::crd::with_defaults(&cluster));
-        self.watch();
+        self.sync_caches();
         ClusterKey::new("ns", name)
     }
 
     /// Updates the caches, as the watches would.
-    fn watch(&self) {
+    fn sync_caches(&self) {
         for (path, object) in &self.server.lock().objects {
             let object: DynamicObject = serde_json::from_value(object.clone()).unwrap();
             let name = object.metadata.name.clone().unwrap();
@@ -92,7 +92,7 @@ impl Trial {
     async fn settle(&self, key: &ClusterKey) {
         for _ in 0..20 {
             let before = self.writes();
-            self.reconciler.look(key).await;
+            self.reconciler.run_once(key).await;
             tokio::time::advance(Duration::from_secs(2)).await;
             if self.writes() == before {
                 return;
@@ -111,15 +111,15 @@ impl Trial {
         self.server.lock().objects[&format!("{CLUSTERS}/{name}")]["status"].clone()
     }
 
-    fn said(&self, name: &str, kind: &str) -> (String, String) {
+    fn condition(&self, name: &str, kind: &str) -> (String, String) {
         let status = self.status(name);
         let conditions = status["conditions"].as_array().unwrap();
-        let said = conditions.iter().find(|said| said["type"] == kind).unwrap();
-        (said["reason"].as_str().unwrap().to_owned(), said["message"].as_str().unwrap().to_owned())
+        let reported = conditions.iter().find(|reported| reported["type"] == kind).unwrap();
+        (reported["reason"].as_str().unwrap().to_owned(), reported["message"].as_str().unwrap().to_owned())
     }
 }
 
-fn small() -> Value {
+fn small_spec() -> Value {
     json!({
         "version": "0.1.0",
         "nameServers": { "replicas": 1 },
@@ -134,11 +134,11 @@ fn path_of(reference: &ObjectRef) -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_cluster_gets_its_children_and_then_nothing_is_written() {
-    let trial = trial();
-    let key = trial.make("c", small());
-    trial.settle(&key).await;
-    let made: BTreeSet<String> = trial
+async fn new_cluster_gets_its_child_resources_and_then_no_more_writes() {
+    let fixture = new_fixture();
+    let key = fixture.create_cluster("c", small_spec());
+    fixture.settle(&key).await;
+    let created: BTreeSet<String> = fixture
         .server
         .lock()
         .objects
@@ -148,31 +148,31 @@ async fn a_new_cluster_gets_its_children_and_then_nothing_is_written() {
     for child in
         ["c-namesrv statefulsets", "c-broker-0 statefulsets", "c-internal secrets", "c-accepted configmaps"]
     {
-        assert!(made.contains(child), "no {child} in {made:?}");
+        assert!(created.contains(child), "no {child} in {created:?}");
     }
-    assert_eq!(trial.said("c", "Ready").0, "Creating");
+    assert_eq!(fixture.condition("c", "Ready").0, "Creating");
     // Neither watch events nor labels added by others cause a write.
-    let kept = path_of(&ObjectRef::new(Kind::ConfigMap, "c-accepted"));
-    let mut labelled = trial.server.lock().objects[&kept].clone();
+    let accepted_path = path_of(&ObjectRef::new(Kind::ConfigMap, "c-accepted"));
+    let mut labelled = fixture.server.lock().objects[&accepted_path].clone();
     labelled["metadata"]["labels"]["theirs"] = json!("stays");
-    trial.server.lock().put(&kept, labelled);
-    let before = trial.writes();
-    trial.watch();
-    trial.settle(&key).await;
-    assert_eq!(trial.writes(), before);
+    fixture.server.lock().put(&accepted_path, labelled);
+    let before = fixture.writes();
+    fixture.sync_caches();
+    fixture.settle(&key).await;
+    assert_eq!(fixture.writes(), before);
 }
 
 #[tokio::test(start_paused = true)]
-async fn members_get_the_certificate_of_each_issuer_as_soon_as_it_is_there() {
-    let mut trial = trial();
-    trial.reconciler.observer.settings.certificate_kind = true;
+async fn members_get_the_certificate_of_each_issuer_as_soon_as_it_exists() {
+    let mut fixture = new_fixture();
+    fixture.reconciler.observer.settings.certificate_kind = true;
     let object =
-        |kind, name: &str| trial.server.lock().objects[&path_of(&ObjectRef::new(kind, name))].clone();
+        |kind, name: &str| fixture.server.lock().objects[&path_of(&ObjectRef::new(kind, name))].clone();
     let make = async |name: &str, issuer: Value| {
-        let mut spec = small();
+        let mut spec = small_spec();
         spec["tls"] = json!({ "issuer": issuer });
-        let key = trial.make(name, spec);
-        trial.settle(&key).await;
+        let key = fixture.create_cluster(name, spec);
+        fixture.settle(&key).await;
         key
     };
     make("own", json!({ "type": "SelfSigned" })).await;
@@ -184,155 +184,160 @@ async fn members_get_the_certificate_of_each_issuer_as_soon_as_it_is_there() {
         ("managed", json!({ "type": "CertManager", "issuerRef": { "name": "ca" } }), "managed-tls"),
     ] {
         let key = make(name, issuer).await;
-        assert_eq!(trial.said(name, "CertificatesValid").0, "SecretMissing");
+        assert_eq!(fixture.condition(name, "CertificatesValid").0, "SecretMissing");
         let filled = json!({ "metadata": { "name": secret, "namespace": "ns" }, "data": issued });
-        trial.server.lock().put(&path_of(&ObjectRef::new(Kind::Secret, secret)), filled);
-        trial.settle(&key).await;
+        fixture.server.lock().put(&path_of(&ObjectRef::new(Kind::Secret, secret)), filled);
+        fixture.settle(&key).await;
         assert_eq!(object(Kind::Secret, &format!("{name}-access"))["data"]["tls.key"], issued["tls.key"]);
-        assert_eq!(trial.said(name, "CertificatesValid").0, "Valid");
+        assert_eq!(fixture.condition(name, "CertificatesValid").0, "Valid");
     }
     assert_eq!(object(Kind::Certificate, "managed-tls")["spec"]["secretName"], "managed-tls");
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_object_of_someone_else_with_our_name_is_reported_and_left_alone() {
-    let trial = trial();
+async fn name_collision_is_reported_and_the_other_object_is_not_modified() {
+    let fixture = new_fixture();
     let path = path_of(&ObjectRef::new(Kind::Service, "c-namesrv"));
-    let theirs =
-        trial.server.lock().put(&path, json!({ "metadata": { "name": "c-namesrv", "namespace": "ns" } }));
-    let key = trial.make("c", small());
+    let unrelated =
+        fixture.server.lock().put(&path, json!({ "metadata": { "name": "c-namesrv", "namespace": "ns" } }));
+    let key = fixture.create_cluster("c", small_spec());
     for _ in 0..10 {
-        trial.reconciler.look(&key).await;
+        fixture.reconciler.run_once(&key).await;
         tokio::time::advance(Duration::from_secs(2)).await;
     }
-    assert_eq!(trial.server.lock().objects[&path], theirs);
-    let (reason, message) = trial.said("c", "SpecAccepted");
+    assert_eq!(fixture.server.lock().objects[&path], unrelated);
+    let (reason, message) = fixture.condition("c", "SpecAccepted");
     assert_eq!(reason, "NameCollision");
     assert!(message.contains("Service c-namesrv exists and belongs to someone else"), "{message}");
     // Once the other object is deleted, the operator creates its own.
-    trial.server.lock().objects.remove(&path);
-    trial.settle(&key).await;
-    assert_eq!(trial.said("c", "SpecAccepted").0, "Accepted");
-    assert_ne!(trial.server.lock().objects[&path]["metadata"]["ownerReferences"], Value::Null);
+    fixture.server.lock().objects.remove(&path);
+    fixture.settle(&key).await;
+    assert_eq!(fixture.condition("c", "SpecAccepted").0, "Accepted");
+    assert_ne!(fixture.server.lock().objects[&path]["metadata"]["ownerReferences"], Value::Null);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_child_that_lost_its_label_gets_it_back() {
-    let trial = trial();
-    let key = trial.make("c", small());
-    trial.settle(&key).await;
+async fn removed_label_is_restored() {
+    let fixture = new_fixture();
+    let key = fixture.create_cluster("c", small_spec());
+    fixture.settle(&key).await;
     let path = path_of(&ObjectRef::new(Kind::Service, "c-broker-0-0"));
-    let mut bare = trial.server.lock().objects[&path].clone();
+    let mut bare = fixture.server.lock().objects[&path].clone();
     bare["metadata"]["labels"] = json!({});
     let uid = bare["metadata"]["uid"].as_str().unwrap().to_owned();
-    trial.server.lock().put(&path, bare);
-    trial.caches.children_of(Kind::Service).remove("ns", "c-broker-0-0", &uid, None);
-    trial.settle(&key).await;
-    let healed = trial.server.lock().objects[&path].clone();
-    assert_eq!(healed["metadata"]["labels"][planner::labels::CLUSTER], "c");
-    assert_eq!(healed["metadata"]["uid"], uid);
+    fixture.server.lock().put(&path, bare);
+    fixture.caches.children_of(Kind::Service).remove("ns", "c-broker-0-0", &uid, None);
+    fixture.settle(&key).await;
+    let repaired = fixture.server.lock().objects[&path].clone();
+    assert_eq!(repaired["metadata"]["labels"][planner::labels::CLUSTER], "c");
+    assert_eq!(repaired["metadata"]["uid"], uid);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_port_whose_number_was_changed_by_hand_gets_it_back() {
-    let trial = trial();
-    let key = trial.make("c", small());
-    trial.settle(&key).await;
+async fn manually_changed_port_is_restored() {
+    let fixture = new_fixture();
+    let key = fixture.create_cluster("c", small_spec());
+    fixture.settle(&key).await;
     let path = path_of(&ObjectRef::new(Kind::Service, "c-broker-0-0"));
-    let before = trial.server.lock().objects[&path]["spec"].clone();
-    let mut edited = trial.server.lock().objects[&path].clone();
+    let before = fixture.server.lock().objects[&path]["spec"].clone();
+    let mut edited = fixture.server.lock().objects[&path].clone();
     edited["spec"]["ports"][0]["port"] = json!(4711);
     edited["metadata"]["labels"]["theirs"] = json!("stays");
-    trial.server.lock().put(&path, edited);
-    trial.watch();
-    trial.settle(&key).await;
-    let healed = trial.server.lock().objects[&path].clone();
-    assert_eq!(healed["spec"], before);
-    assert_eq!(healed["metadata"]["labels"]["theirs"], "stays");
+    fixture.server.lock().put(&path, edited);
+    fixture.sync_caches();
+    fixture.settle(&key).await;
+    let repaired = fixture.server.lock().objects[&path].clone();
+    assert_eq!(repaired["spec"], before);
+    assert_eq!(repaired["metadata"]["labels"]["theirs"], "stays");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_budget_that_no_apply_can_mend_is_made_again() {
-    let trial = trial();
-    let key = trial
-        .make("c", json!({ "version": "0.1.0", "brokers": { "groups": 1, "storage": { "size": "1Gi" } } }));
-    trial.settle(&key).await;
+async fn disruption_budget_that_cannot_be_patched_is_recreated() {
+    let fixture = new_fixture();
+    let key = fixture.create_cluster(
+        "c",
+        json!({ "version": "0.1.0", "brokers": { "groups": 1, "storage": { "size": "1Gi" } } }),
+    );
+    fixture.settle(&key).await;
     let path = path_of(&ObjectRef::new(Kind::PodDisruptionBudget, "c-broker"));
-    let before = trial.server.lock().objects[&path].clone();
+    let before = fixture.server.lock().objects[&path].clone();
     let mut edited = before.clone();
     edited["spec"] = json!({ "minAvailable": 1 });
-    trial.server.lock().put(&path, edited);
-    trial.server.lock().refuses.insert(format!("PATCH {path}"), 422);
-    trial.watch();
-    trial.settle(&key).await;
-    let made = trial.server.lock().objects[&path].clone();
-    assert_eq!(made["spec"], before["spec"]);
-    assert_ne!(made["metadata"]["uid"], before["metadata"]["uid"]);
+    fixture.server.lock().put(&path, edited);
+    fixture.server.lock().failures.insert(format!("PATCH {path}"), 422);
+    fixture.sync_caches();
+    fixture.settle(&key).await;
+    let created = fixture.server.lock().objects[&path].clone();
+    assert_eq!(created["spec"], before["spec"]);
+    assert_ne!(created["metadata"]["uid"], before["metadata"]["uid"]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_second_operator_says_whose_a_cluster_is_and_writes_nothing() {
-    let trial = trial();
+async fn second_operator_reports_the_owner_and_writes_nothing() {
+    let fixture = new_fixture();
     let lease = "/apis/coordination.k8s.io/v1/namespaces/team-a/leases/other";
     let renewed = |seconds: i64| {
         let at = Timestamp::from_second(Timestamp::now().as_second() - seconds).unwrap();
         json!({ "metadata": { "name": "other" }, "spec": { "renewTime": format!("{}.000000Z", at.to_string().trim_end_matches('Z')) } })
     };
-    trial.server.lock().put(lease, renewed(1));
-    let key = trial.make("c", small());
+    fixture.server.lock().put(lease, renewed(1));
+    let key = fixture.create_cluster("c", small_spec());
     let path = format!("{CLUSTERS}/c");
-    let mut theirs = trial.server.lock().objects[&path].clone();
-    theirs["metadata"]["annotations"][planner::labels::OPERATED_BY] = json!("team-a/other");
-    trial.server.lock().put(&path, theirs);
-    trial.watch();
+    let mut unrelated = fixture.server.lock().objects[&path].clone();
+    unrelated["metadata"]["annotations"][planner::labels::OPERATED_BY] = json!("team-a/other");
+    fixture.server.lock().put(&path, unrelated);
+    fixture.sync_caches();
     for _ in 0..3 {
-        assert_eq!(trial.reconciler.look(&key).await, Ended::Again(RESTS));
-        tokio::time::advance(RESTS).await;
+        assert_eq!(
+            fixture.reconciler.run_once(&key).await,
+            ReconcileResult::RequeueAfter(OWNER_CHECK_INTERVAL)
+        );
+        tokio::time::advance(OWNER_CHECK_INTERVAL).await;
     }
-    assert_eq!(trial.writes(), Vec::<String>::new());
-    let said: Vec<String> = {
-        let server = trial.server.lock();
+    assert_eq!(fixture.writes(), Vec::<String>::new());
+    let reported: Vec<String> = {
+        let server = fixture.server.lock();
         let events = server.objects.values().filter(|object| object["reason"] == "OtherOperator");
         events.map(|event| event["note"].as_str().unwrap().to_owned()).collect()
     };
-    assert_eq!(said.len(), 1, "{said:?}");
-    assert!(said[0].contains("operated by team-a/other"), "{said:?}");
+    assert_eq!(reported.len(), 1, "{reported:?}");
+    assert!(reported[0].contains("operated by team-a/other"), "{reported:?}");
     // The other operator is uninstalled, so its lease is not renewed.
-    trial.server.lock().put(lease, renewed(600));
-    trial.settle(&key).await;
-    let owner = trial.server.lock().objects[&path]["metadata"]["annotations"].clone();
+    fixture.server.lock().put(lease, renewed(600));
+    fixture.settle(&key).await;
+    let owner = fixture.server.lock().objects[&path]["metadata"]["annotations"].clone();
     assert_eq!(owner[planner::labels::OPERATED_BY], "gantry-system/gantry-operator");
-    assert_eq!(trial.said("c", "SpecAccepted").0, "Accepted");
+    assert_eq!(fixture.condition("c", "SpecAccepted").0, "Accepted");
 }
 
 /// The API server releases a cluster IP shortly after the Service is deleted.
 #[tokio::test(start_paused = true)]
-async fn a_service_waits_a_moment_for_its_former_address_and_then_goes_without() {
-    let trial = trial();
-    let key = trial.make("c", small());
-    let view = bare_view(&trial, &key);
+async fn service_retries_its_previous_cluster_ip_and_then_uses_a_new_one() {
+    let fixture = new_fixture();
+    let key = fixture.create_cluster("c", small_spec());
+    let view = bare_view(&fixture, &key);
     for (tries, address) in [(0, "10.0.0.200"), (3, "10.0.0.200"), (99, "")] {
         let reference = ObjectRef::new(Kind::Service, format!("s-{tries}"));
         let json = json!({ "metadata": { "name": reference.name, "namespace": "ns" },
                            "spec": { "type": "ClusterIP", "clusterIP": "10.0.0.200" } });
-        trial.server.lock().taken.insert("10.0.0.200".to_owned(), tries);
+        fixture.server.lock().allocated_ips.insert("10.0.0.200".to_owned(), tries);
         let create = Action::Create(planner::object::Object { reference: reference.clone(), json });
-        assert_eq!(trial.reconciler.executor.take(&view, &create).await.unwrap(), Taken::Done);
-        let made = trial.server.lock().objects[&path_of(&reference)].clone();
-        assert_eq!(made["spec"]["clusterIP"] == "10.0.0.200", !address.is_empty(), "{tries}: {made}");
+        assert_eq!(fixture.reconciler.executor.execute(&view, &create).await.unwrap(), StepOutcome::Done);
+        let created = fixture.server.lock().objects[&path_of(&reference)].clone();
+        assert_eq!(created["spec"]["clusterIP"] == "10.0.0.200", !address.is_empty(), "{tries}: {created}");
     }
 }
 
 /// Returns the view of a cluster that has no child resources.
-fn bare_view(trial: &Trial, key: &ClusterKey) -> View {
-    trial.reconciler.observer.cached(key).unwrap().unwrap()
+fn bare_view(new_fixture: &Fixture, key: &ClusterKey) -> ClusterView {
+    new_fixture.reconciler.observer.cached(key).unwrap().unwrap()
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_eviction_asks_for_just_this_pod_and_a_budget_may_say_no() {
-    let trial = trial();
-    let key = trial.make("c", small());
-    let view = bare_view(&trial, &key);
+async fn eviction_sends_preconditions_and_may_be_blocked_by_a_disruption_budget() {
+    let fixture = new_fixture();
+    let key = fixture.create_cluster("c", small_spec());
+    let view = bare_view(&fixture, &key);
     let evict = Action::Evict {
         pod: "c-broker-0-0".to_owned(),
         uid: "u".to_owned(),
@@ -343,176 +348,179 @@ async fn an_eviction_asks_for_just_this_pod_and_a_budget_may_say_no() {
     assert_eq!(sent["deleteOptions"]["preconditions"], json!({ "uid": "u", "resourceVersion": "7" }));
     let write = "POST /api/v1/namespaces/ns/pods/c-broker-0-0/eviction";
     for (code, expected) in [(429, "not yet"), (409, "Conflict"), (403, "Forbidden"), (500, "Unanswered")] {
-        trial.server.lock().refuses.insert(write.to_owned(), code);
-        let told = match trial.reconciler.executor.take(&view, &evict).await {
-            Ok(Taken::NotYet(_)) => "not yet",
+        fixture.server.lock().failures.insert(write.to_owned(), code);
+        let outcome = match fixture.reconciler.executor.execute(&view, &evict).await {
+            Ok(StepOutcome::RetryLater(_)) => "not yet",
             Ok(other) => panic!("{other:?}"),
             Err(failure) => failure.reason(),
         };
-        assert_eq!(told, expected);
+        assert_eq!(outcome, expected);
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_manifest_that_cannot_be_read_says_so_and_stops_nobody_else() {
-    let trial = trial();
-    let bad = trial.make("bad", json!({ "version": 7, "brokers": "none" }));
-    let good = trial.make("good", small());
+async fn invalid_manifest_is_reported_and_does_not_block_other_clusters() {
+    let fixture = new_fixture();
+    let bad = fixture.create_cluster("bad", json!({ "version": 7, "brokers": "none" }));
+    let good = fixture.create_cluster("good", small_spec());
     for key in [&bad, &good] {
-        trial.settle(key).await;
+        fixture.settle(key).await;
     }
-    assert_eq!(trial.said("bad", "SpecAccepted").0, "InvalidSpec");
-    assert_eq!(trial.said("good", "SpecAccepted").0, "Accepted");
+    assert_eq!(fixture.condition("bad", "SpecAccepted").0, "InvalidSpec");
+    assert_eq!(fixture.condition("good", "SpecAccepted").0, "Accepted");
     // If its status is also invalid, the reconcile fails and is retried.
     let path = format!("{CLUSTERS}/bad");
-    let mut worse = trial.server.lock().objects[&path].clone();
+    let mut worse = fixture.server.lock().objects[&path].clone();
     worse["status"]["brokers"] = json!("none");
-    trial.server.lock().put(&path, worse);
-    trial.watch();
-    assert_eq!(trial.reconciler.look(&bad).await, Ended::Failed);
+    fixture.server.lock().put(&path, worse);
+    fixture.sync_caches();
+    assert_eq!(fixture.reconciler.run_once(&bad).await, ReconcileResult::Failed);
 }
 
 #[tokio::test(start_paused = true)]
-async fn children_come_back_while_an_edit_cannot_be_applied() {
-    let trial = trial();
-    let key = trial.make("c", small());
-    trial.settle(&key).await;
+async fn child_resources_are_recreated_while_an_edit_is_rejected() {
+    let fixture = new_fixture();
+    let key = fixture.create_cluster("c", small_spec());
+    fixture.settle(&key).await;
     let path = format!("{CLUSTERS}/c");
-    let mut edited = trial.server.lock().objects[&path].clone();
+    let mut edited = fixture.server.lock().objects[&path].clone();
     edited["spec"]["brokers"]["config"] = json!({ "brokerId": "3" });
     edited["metadata"]["generation"] = json!(2);
-    trial.server.lock().put(&path, edited);
+    fixture.server.lock().put(&path, edited);
     let child = path_of(&ObjectRef::new(Kind::Service, "c-broker-hl"));
-    let gone = trial.server.lock().objects.remove(&child).unwrap();
-    trial.caches.children_of(Kind::Service).remove(
+    let gone = fixture.server.lock().objects.remove(&child).unwrap();
+    fixture.caches.children_of(Kind::Service).remove(
         "ns",
         "c-broker-hl",
         gone["metadata"]["uid"].as_str().unwrap(),
         None,
     );
-    trial.watch();
-    trial.settle(&key).await;
-    assert_eq!(trial.said("c", "SpecAccepted").0, "ForbiddenConfigKey");
-    assert_eq!(trial.status("c")["observedGeneration"], 2);
-    assert!(trial.server.lock().objects.contains_key(&child));
+    fixture.sync_caches();
+    fixture.settle(&key).await;
+    assert_eq!(fixture.condition("c", "SpecAccepted").0, "ForbiddenConfigKey");
+    assert_eq!(fixture.status("c")["observedGeneration"], 2);
+    assert!(fixture.server.lock().objects.contains_key(&child));
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_edit_that_cannot_be_applied_is_one_event_each_time_it_appears() {
-    let trial = trial();
-    let key = trial.make("c", small());
-    trial.settle(&key).await;
-    let good = trial.server.lock().objects[&format!("{CLUSTERS}/c")]["spec"]["brokers"].clone();
+async fn each_rejected_edit_publishes_one_event() {
+    let fixture = new_fixture();
+    let key = fixture.create_cluster("c", small_spec());
+    fixture.settle(&key).await;
+    let good = fixture.server.lock().objects[&format!("{CLUSTERS}/c")]["spec"]["brokers"].clone();
     let edit = async |brokers: Value| {
         let path = format!("{CLUSTERS}/c");
-        let mut edited = trial.server.lock().objects[&path].clone();
+        let mut edited = fixture.server.lock().objects[&path].clone();
         for (key, value) in good.as_object().into_iter().chain(brokers.as_object()).flatten() {
             edited["spec"]["brokers"][key] = value.clone();
         }
-        trial.server.lock().put(&path, edited);
+        fixture.server.lock().put(&path, edited);
         for _ in 0..3 {
-            trial.watch();
-            trial.settle(&key).await;
+            fixture.sync_caches();
+            fixture.settle(&key).await;
         }
     };
-    let said = || -> Vec<String> {
-        let server = trial.server.lock();
+    let reported = || -> Vec<String> {
+        let server = fixture.server.lock();
         let events = server.objects.values().filter(|object| object["reason"] == "SpecIgnored");
         let warned = events.inspect(|event| assert_eq!(event["type"], "Warning"));
         warned.map(|event| event["note"].as_str().unwrap().to_owned()).collect()
     };
-    assert_eq!(said(), Vec::<String>::new());
+    assert_eq!(reported(), Vec::<String>::new());
     edit(json!({ "config": { "brokerId": "3" } })).await;
-    assert_eq!(said().len(), 1);
-    assert!(said()[0].contains("brokerId"), "{:?}", said());
+    assert_eq!(reported().len(), 1);
+    assert!(reported()[0].contains("brokerId"), "{:?}", reported());
     edit(json!({ "config": {} })).await;
     // An edit that can be validated only against the observed state.
     edit(json!({ "remove": [7] })).await;
-    assert_eq!(said().len(), 2);
-    assert!(said()[1].contains("there is no group 7"), "{:?}", said());
+    assert_eq!(reported().len(), 2);
+    assert!(reported()[1].contains("there is no group 7"), "{:?}", reported());
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_status_that_someone_else_changed_is_not_overwritten() {
-    let trial = trial();
-    let key = trial.make("c", small());
-    trial.settle(&key).await;
+async fn concurrently_changed_status_is_not_overwritten() {
+    let fixture = new_fixture();
+    let key = fixture.create_cluster("c", small_spec());
+    fixture.settle(&key).await;
     let path = format!("{CLUSTERS}/c");
-    let mut newer = trial.server.lock().objects[&path].clone();
+    let mut newer = fixture.server.lock().objects[&path].clone();
     newer["status"]["brokers"]["nextGroupIndex"] = json!(7);
     newer["metadata"]["generation"] = json!(2);
     // The cache has the new generation, but not the new status.
-    let mut old = trial.server.lock().objects[&path].clone();
+    let mut old = fixture.server.lock().objects[&path].clone();
     old["metadata"]["generation"] = json!(2);
-    trial.server.lock().put(&path, old);
-    trial.watch();
-    trial.server.lock().put(&path, newer);
-    assert_eq!(trial.reconciler.look(&key).await, Ended::Failed);
-    assert_eq!(trial.status("c")["brokers"]["nextGroupIndex"], 7);
-    trial.watch();
-    trial.settle(&key).await;
-    assert_eq!(trial.status("c")["brokers"]["nextGroupIndex"], 7);
-    assert_eq!(trial.status("c")["observedGeneration"], 2);
+    fixture.server.lock().put(&path, old);
+    fixture.sync_caches();
+    fixture.server.lock().put(&path, newer);
+    assert_eq!(fixture.reconciler.run_once(&key).await, ReconcileResult::Failed);
+    assert_eq!(fixture.status("c")["brokers"]["nextGroupIndex"], 7);
+    fixture.sync_caches();
+    fixture.settle(&key).await;
+    assert_eq!(fixture.status("c")["brokers"]["nextGroupIndex"], 7);
+    assert_eq!(fixture.status("c")["observedGeneration"], 2);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_that_a_later_operator_keeps_is_left_alone() {
-    let trial = trial();
-    let key = trial.make("c", small());
-    trial.settle(&key).await;
-    trial.watch();
-    let kept = path_of(&accepted::reference("c"));
-    let mut later = trial.server.lock().objects[&kept].clone();
+async fn cluster_managed_by_a_newer_operator_version_is_not_modified() {
+    let fixture = new_fixture();
+    let key = fixture.create_cluster("c", small_spec());
+    fixture.settle(&key).await;
+    fixture.sync_caches();
+    let accepted_path = path_of(&last_accepted::reference("c"));
+    let mut later = fixture.server.lock().objects[&accepted_path].clone();
     later["data"]["format"] = json!("2");
-    trial.server.lock().put(&kept, later);
+    fixture.server.lock().put(&accepted_path, later);
     let cluster = format!("{CLUSTERS}/c");
-    let mut edited = trial.server.lock().objects[&cluster].clone();
+    let mut edited = fixture.server.lock().objects[&cluster].clone();
     edited["spec"]["brokers"]["groups"] = json!(2);
-    trial.server.lock().put(&cluster, edited);
-    trial.watch();
-    let before = trial.writes();
-    assert_eq!(trial.reconciler.look(&key).await, Ended::Failed);
-    assert_eq!(trial.writes(), before);
+    fixture.server.lock().put(&cluster, edited);
+    fixture.sync_caches();
+    let before = fixture.writes();
+    assert_eq!(fixture.reconciler.run_once(&key).await, ReconcileResult::Failed);
+    assert_eq!(fixture.writes(), before);
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_does_not_lead_any_more_writes_nothing() {
-    let trial = trial();
-    let key = trial.make("c", small());
-    trial.leads.send_replace(None);
-    trial.reconciler.look(&key).await;
-    assert_eq!(trial.writes(), Vec::<String>::new());
+async fn former_leader_writes_nothing() {
+    let fixture = new_fixture();
+    let key = fixture.create_cluster("c", small_spec());
+    fixture.leadership.send_replace(None);
+    fixture.reconciler.run_once(&key).await;
+    assert_eq!(fixture.writes(), Vec::<String>::new());
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_old_view_does_not_bring_back_a_group_that_is_gone() {
-    let trial = trial();
-    let key = trial.make("c", small());
+async fn stale_view_does_not_recreate_a_removed_group() {
+    let fixture = new_fixture();
+    let key = fixture.create_cluster("c", small_spec());
     // The cluster is claimed, its status recorded and its child resources created. The broker's StatefulSet waits for
     // an address.
     for _ in 0..3 {
-        trial.reconciler.look(&key).await;
+        fixture.reconciler.run_once(&key).await;
     }
     let path = format!("{CLUSTERS}/c");
-    let mut removed = trial.server.lock().objects[&path].clone();
+    let mut removed = fixture.server.lock().objects[&path].clone();
     assert_eq!(removed["status"]["brokers"]["groupStatuses"][0]["state"], "Active");
     removed["spec"]["brokers"]["groups"] = json!(0);
     removed["status"]["brokers"]["groupStatuses"] = json!([]);
-    trial.server.lock().put(&path, removed);
+    fixture.server.lock().put(&path, removed);
     for _ in 0..3 {
-        trial.reconciler.look(&key).await;
+        fixture.reconciler.run_once(&key).await;
     }
-    let sets = trial.writes().into_iter().filter(|write| write.contains("statefulsets"));
-    let made =
-        trial.server.lock().objects.contains_key(&path_of(&ObjectRef::new(Kind::StatefulSet, "c-broker-0")));
-    assert!(!made, "{:?}", sets.collect::<Vec<_>>());
+    let sets = fixture.writes().into_iter().filter(|write| write.contains("statefulsets"));
+    let created = fixture
+        .server
+        .lock()
+        .objects
+        .contains_key(&path_of(&ObjectRef::new(Kind::StatefulSet, "c-broker-0")));
+    assert!(!created, "{:?}", sets.collect::<Vec<_>>());
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_that_takes_nothing_holds_up_no_restart_and_a_failed_write_does() {
-    let trial = trial();
-    let key = trial.make("c", small());
-    trial.settle(&key).await;
+async fn failed_write_blocks_a_restart_but_failed_member_request_does_not() {
+    let fixture = new_fixture();
+    let key = fixture.create_cluster("c", small_spec());
+    fixture.settle(&key).await;
     let step = |action, class| Step { action, class, reason: String::new(), event: None };
     let copy = step(Action::CopyMetadata { from: vec![0], to: 0 }, Class::None);
     let patch = Action::PatchClaim { claim: "data".to_owned(), uid: "u".to_owned(), patch: json!({}) };
@@ -524,15 +532,16 @@ async fn a_member_that_takes_nothing_holds_up_no_restart_and_a_failed_write_does
         "status": { "podIP": "10.0.0.9" },
     });
     let pod = Entry::read(serde_json::from_value(pod).unwrap()).unwrap();
-    trial.caches.pods.put(&key, "c-broker-0-0", pod);
+    fixture.caches.pods.put(&key, "c-broker-0-0", pod);
     let reaches = async |first: Step| {
-        let view = trial.reconciler.observer.cached(&key).unwrap().unwrap();
+        let view = fixture.reconciler.observer.cached(&key).unwrap().unwrap();
         let plan = Plan { steps: vec![first, restart.clone()], ..Plan::default() };
         let now = Timestamp::now();
-        let outcome = trial.reconciler.take_steps(&key, &view, &mut Memory::default(), &plan, now).await;
-        assert!(outcome.failure.is_some() || outcome.untold.is_some());
-        // It was looked at again, and nothing of the kind is planned.
-        outcome.not_yet
+        let outcome =
+            fixture.reconciler.execute_steps(&key, &view, &mut ClusterState::default(), &plan, now).await;
+        assert!(outcome.failure.is_some() || outcome.member_failure.is_some());
+        // Set if the restart step was reached: it is checked against the live state, whose plan does not contain it.
+        outcome.retry_later
     };
     assert!(reaches(copy).await);
     assert!(!reaches(step(patch, Class::None)).await);

@@ -21,13 +21,13 @@ use crate::idle::api_server::Shared;
 const CLUSTERS: usize = 100;
 const NAMESPACE: &str = "idle";
 /// Timeout for creating all clusters.
-const MAKING: Duration = Duration::from_secs(400);
+const CREATION_TIMEOUT: Duration = Duration::from_secs(400);
 /// Creation is complete after this long without a write. Longer than the 10 s reconcile interval of a ready cluster.
-const QUIET: Duration = Duration::from_secs(15);
+const QUIET_PERIOD: Duration = Duration::from_secs(15);
 /// Duration of the measurement.
 const WINDOW: Duration = Duration::from_secs(30);
 /// Limit on API requests during the measurement: fewer than one per second.
-const MOST_REQUESTS: u64 = WINDOW.as_secs() - 1;
+const MAX_REQUESTS: u64 = WINDOW.as_secs() - 1;
 
 /// Selects another binary to measure, such as one from an image:
 /// `GANTRY_OPERATOR=... make test ONLY='test(/^idle::/)'`.
@@ -65,8 +65,8 @@ async fn a_hundred_settled_clusters_cost_no_write_few_requests_and_little_memory
     assert_eq!(count(&store, "pods"), CLUSTERS * 12);
     assert_eq!(count(&store, "persistentvolumeclaims"), CLUSTERS * 9);
 
-    let requests = store.lock().requests.clone();
-    let (looks, time) = (operator.looks().await, operator.cpu());
+    let requests = store.lock().requests.len();
+    let (reconciles, time) = (operator.reconciles().await, operator.cpu());
     tokio::time::sleep(WINDOW).await;
     let asked = difference(&store.lock().requests, &requests);
     let total: u64 = asked.values().sum();
@@ -74,7 +74,7 @@ async fn a_hundred_settled_clusters_cost_no_write_few_requests_and_little_memory
     let (p99, resident, own) = (looks.p99(), operator.memory("VmRSS"), operator.memory("RssAnon"));
     let busy = (operator.cpu() - time).as_secs_f64() / WINDOW.as_secs_f64();
     println!(
-        "in {WINDOW:?}: {} writes, {total} requests {asked:?}, {} looks with p99 <= {p99} s, {:.1} % of a core; \
+        "in {WINDOW:?}: {} writes, {total} requests {new_requests:?}, {} reconciles with p99 <= {p99} s, {:.1} % of a core; \
          {resident} MiB resident, {own} of them not code",
         store.lock().writes() - writes,
         looks.count(),
@@ -86,9 +86,9 @@ async fn a_hundred_settled_clusters_cost_no_write_few_requests_and_little_memory
     let limits = limits();
     assert!(
         p99 <= limits.p99 || !is_timed(),
-        "p99 of a look is more than {} s: {:?}",
+        "p99 reconcile time is more than {} s: {:?}",
         limits.p99,
-        looks.buckets
+        reconciles.buckets
     );
     let memory = if limits.code > 0 { own + limits.code } else { resident };
     assert!(memory <= limits.memory, "{memory} MiB");
@@ -115,28 +115,31 @@ fn declare(store: &Shared) {
 }
 
 /// Waits until all clusters are ready and writes have stopped. Returns the time of the last write.
-async fn settle(store: &Shared, operator: &Operator) -> Instant {
-    let begun = Instant::now();
-    let (mut writes, mut since) = (0, begun);
+async fn settle(store: &SharedServer, operator: &Operator) -> Instant {
+    let started = Instant::now();
+    let (mut writes, mut since) = (0, started);
     loop {
-        assert!(begun.elapsed() < MAKING, "not settled: {}\n{}", unready(store), operator.log());
+        assert!(started.elapsed() < CREATION_TIMEOUT, "not settled: {}\n{}", unready(store), operator.log());
         tokio::time::sleep(Duration::from_millis(200)).await;
         let now = store.lock().writes();
         if now != writes {
             (writes, since) = (now, Instant::now());
         }
-        if since.elapsed() > QUIET && unready(store) == "0 not ready" {
+        if since.elapsed() > QUIET_PERIOD && unready(store) == "0 not ready" {
             return since;
         }
     }
 }
 
-fn unready(store: &Shared) -> String {
+fn unready(store: &SharedServer) -> String {
     let store = store.lock();
     let clusters = store.objects.iter().filter(|(key, _)| key.0 == "rocketmqclusters");
     let is_ready = |cluster: &Value| {
         let conditions = cluster["status"]["conditions"].as_array();
-        conditions.into_iter().flatten().any(|said| said["type"] == "Ready" && said["status"] == "True")
+        conditions
+            .into_iter()
+            .flatten()
+            .any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
     };
     let others: Vec<String> = clusters
         .filter(|(_, cluster)| !is_ready(cluster))
@@ -170,14 +173,14 @@ struct Operator {
 }
 
 impl Operator {
-    async fn start(folder: &Path, api_server: std::net::SocketAddr) -> Operator {
+    async fn start(dir: &Path, api_server: std::net::SocketAddr) -> Operator {
         let config = json!({
             "apiVersion": "v1", "kind": "Config", "current-context": "test",
             "clusters": [{ "name": "test", "cluster": { "server": format!("http://{api_server}") } }],
             "contexts": [{ "name": "test", "context": { "cluster": "test", "user": "test", "namespace": NAMESPACE } }],
             "users": [{ "name": "test", "user": {} }],
         });
-        let (kubeconfig, log) = (folder.join("kubeconfig"), folder.join("log"));
+        let (kubeconfig, log) = (dir.join("kubeconfig"), dir.join("log"));
         fs::write(&kubeconfig, config.to_string()).unwrap();
         let slot = Slot::take();
         let [metrics, health] = [9876, 9776].map(|port| format!("127.0.0.1:{}", port + slot.offset));
@@ -208,9 +211,9 @@ impl Operator {
     fn assert_quiet(&self) {
         let log = self.log();
         assert!(log.contains("INFO"), "this is not the log: {log:?}");
-        let complaints: Vec<&str> =
+        let warnings: Vec<&str> =
             log.lines().filter(|line| line.contains("WARN") || line.contains("ERROR")).take(5).collect();
-        assert_eq!(complaints, Vec::<&str>::new());
+        assert_eq!(warnings, Vec::<&str>::new());
     }
 
     /// Returns a memory field of `/proc/PID/status` in MiB.
@@ -228,8 +231,10 @@ impl Operator {
         Duration::from_millis(10 * ticks)
     }
 
-    async fn looks(&self) -> Looks {
-        Looks::read(&testkit::http::get_async(9876 + self.slot.offset, "/metrics").await.unwrap())
+    async fn reconciles(&self) -> ReconcileHistogram {
+        ReconcileHistogram::read(
+            &testkit::http::get_async(9876 + self.slot.offset, "/metrics").await.unwrap(),
+        )
     }
 }
 
@@ -241,13 +246,13 @@ impl Drop for Operator {
 }
 
 /// The cumulative histogram of reconcile durations.
-struct Looks {
+struct ReconcileHistogram {
     buckets: Vec<(f64, u64)>,
 }
 
-impl Looks {
+impl ReconcileHistogram {
     /// Sums the histogram over all results.
-    fn read(metrics: &str) -> Looks {
+    fn read(metrics: &str) -> ReconcileHistogram {
         let mut buckets: Vec<(f64, u64)> = Vec::new();
         for line in metrics.lines() {
             let Some(rest) = line.strip_prefix("gantry_operator_reconcile_seconds_bucket{") else { continue };
@@ -259,16 +264,16 @@ impl Looks {
                 None => buckets.push((bound, count)),
             }
         }
-        Looks { buckets }
+        ReconcileHistogram { buckets }
     }
 
-    fn until(&self, later: &Looks) -> Looks {
+    fn until(&self, later: &ReconcileHistogram) -> ReconcileHistogram {
         let more = self
             .buckets
             .iter()
             .zip(&later.buckets)
             .map(|((bound, before), (_, after))| (*bound, after - before));
-        Looks { buckets: more.collect() }
+        ReconcileHistogram { buckets: more.collect() }
     }
 
     fn count(&self) -> u64 {

@@ -11,12 +11,12 @@ use planner::object::Kind;
 const RENDERED: &str = include_str!("../../../deploy/kubernetes/operator.yaml");
 
 /// Verbs by API group and resource.
-type Rights = BTreeMap<(String, String), BTreeSet<String>>;
+type Permissions = BTreeMap<(String, String), BTreeSet<String>>;
 
 #[test]
 fn the_chart_grants_what_the_operator_uses_and_nothing_else() {
     let watched = "list watch";
-    let mut used = Rights::new();
+    let mut used = Permissions::new();
     for kind in Kind::ALL {
         add(&mut used, &api::resource(kind), "", &format!("get {watched} create patch delete"));
     }
@@ -39,14 +39,14 @@ fn the_chart_grants_what_the_operator_uses_and_nothing_else() {
     assert_eq!(granted(), used);
 }
 
-fn add(rights: &mut Rights, resource: &ApiResource, below: &str, verbs: &str) {
-    let place = (resource.group.clone(), format!("{}{below}", resource.plural));
-    rights.entry(place).or_default().extend(verbs.split_whitespace().map(str::to_owned));
+fn add(permissions: &mut Permissions, resource: &ApiResource, subresource: &str, verbs: &str) {
+    let key = (resource.group.clone(), format!("{}{subresource}", resource.plural));
+    permissions.entry(key).or_default().extend(verbs.split_whitespace().map(str::to_owned));
 }
 
 /// Parses the rules of all roles. Each list must be on a single line.
-fn granted() -> Rights {
-    let mut rights = Rights::new();
+fn granted() -> Permissions {
+    let mut permissions = Permissions::new();
     let (mut groups, mut resources) = (Vec::new(), Vec::new());
     for line in RENDERED.lines() {
         if let Some(list) = line.strip_prefix("- apiGroups:") {
@@ -54,14 +54,14 @@ fn granted() -> Rights {
         } else if let Some(list) = line.strip_prefix("  resources: [") {
             resources = words(list);
         } else if let Some(list) = line.strip_prefix("  verbs:") {
-            for place in
+            for key in
                 groups.iter().flat_map(|group| resources.iter().map(|name| (group.clone(), name.clone())))
             {
-                rights.entry(place).or_default().extend(words(list));
+                permissions.entry(key).or_default().extend(words(list));
             }
         }
     }
-    rights
+    permissions
 }
 
 fn words(list: &str) -> Vec<String> {

@@ -22,15 +22,15 @@ async fn missing_kinds_stop_nothing_and_a_document_without_a_cluster_is_written_
     tokio::spawn(kubelet::answer_for_members(members, store.clone()));
     store.lock().refused = [("rocketmqusers", 404), ("rocketmqconsumergroups", 403)].into();
     let cluster = json!({ "version": "0.1.0", "brokers": { "storage": { "size": "10Gi" } } });
-    store.lock().put(&key("rocketmqclusters", "c"), object(manifest::KIND, "c", cluster));
+    store.lock().put(&path("rocketmqclusters", "c"), object(manifest::KIND, "c", cluster));
     for name in ["stays", "goes"] {
         let spec = json!({ "clusterRef": { "name": "absent" }, "reclaimPolicy": "Delete" });
-        store.lock().put(&key("rocketmqtopics", name), object("RocketMQTopic", name, spec));
+        store.lock().put(&path("rocketmqtopics", name), object("RocketMQTopic", name, spec));
     }
-    let folder = tempfile::tempdir().unwrap();
-    let operator = Operator::start(folder.path(), address).await;
+    let dir = tempfile::tempdir().unwrap();
+    let operator = Operator::start(dir.path(), address).await;
     let until = async |condition: &dyn Fn() -> bool| {
-        let deadline = Instant::now() + MAKING;
+        let deadline = Instant::now() + CREATION_TIMEOUT;
         while !condition() {
             assert!(Instant::now() < deadline, "{}", operator.log());
             sleep(Duration::from_millis(50)).await;
@@ -43,7 +43,7 @@ async fn missing_kinds_stop_nothing_and_a_document_without_a_cluster_is_written_
     let mut deleted = topic();
     assert_eq!(deleted["metadata"]["finalizers"], json!(["gantry.rs/reclaim"]));
     deleted["metadata"]["deletionTimestamp"] = json!("2030-01-01T00:00:00Z");
-    store.lock().put(&key("rocketmqtopics", "goes"), deleted);
+    store.lock().put(&path("rocketmqtopics", "goes"), deleted);
     until(&|| topic()["metadata"]["finalizers"] == json!([])).await;
     assert_eq!(store.lock().requests[&("PUT".to_owned(), "rocketmqtopics".to_owned())], 2);
 }

@@ -68,7 +68,7 @@ pub fn run_set(store: &mut Store, key: &Key) {
     }
 }
 
-fn claim_of(set: &Value, template: &Value, place: &Key) -> Value {
+fn claim_of(set: &Value, template: &Value, name: &str) -> Value {
     let mut claim = template.clone();
     claim["metadata"]["name"] = json!(place.2);
     claim["metadata"]["namespace"] = json!(place.1);
@@ -80,7 +80,7 @@ fn claim_of(set: &Value, template: &Value, place: &Key) -> Value {
     claim
 }
 
-fn pod_of(set: &Value, place: &Key, ordinal: u64, address: IpAddr, admin: u16) -> Value {
+fn pod_of(set: &Value, name: &str, ordinal: u64, address: IpAddr, admin: u16) -> Value {
     let template = &set["spec"]["template"];
     let mut pod = json!({ "metadata": template["metadata"], "spec": template["spec"] });
     pod["metadata"]["name"] = json!(place.2);
@@ -115,10 +115,10 @@ async fn answer(mut stream: TcpStream, store: Shared) {
     let (mut request, mut buffer) = (Vec::new(), [0; 4096]);
     while let Ok(read @ 1..) = stream.read(&mut buffer).await {
         request.extend_from_slice(&buffer[..read]);
-        while let Some(length) = whole(&request) {
-            let asks = request.starts_with(b"GET ");
+        while let Some(length) = request_length(&request) {
+            let is_get = request.starts_with(b"GET ");
             request.drain(..length);
-            let body = if asks { status(&store, &pod).to_string() } else { String::new() };
+            let body = if is_get { status(&store, &pod).to_string() } else { String::new() };
             let text = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{body}", body.len());
             if stream.write_all(text.as_bytes()).await.is_err() {
                 return;
@@ -128,7 +128,7 @@ async fn answer(mut stream: TcpStream, store: Shared) {
 }
 
 /// Returns the length of the first request, if it is complete.
-fn whole(bytes: &[u8]) -> Option<usize> {
+fn request_length(bytes: &[u8]) -> Option<usize> {
     let text = String::from_utf8_lossy(bytes);
     let head = text.find("\r\n\r\n")?;
     let body = text[..head].to_ascii_lowercase();
