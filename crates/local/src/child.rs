@@ -17,9 +17,9 @@ use crate::kept_ports;
 use crate::placement::Placement;
 
 /// A log of at least this size is rotated to `log.1` before the next start.
-const LARGEST_LOG: u64 = 64 << 20;
+const MAX_LOG_BYTES: u64 = 64 << 20;
 /// How much of a log's end is read to find its last line.
-const LAST_WORDS: u64 = 4_096;
+const LOG_TAIL_BYTES: u64 = 4_096;
 
 /// A running process of a member.
 pub(crate) struct Child {
@@ -31,7 +31,7 @@ pub(crate) struct Child {
 impl Child {
     /// Starts a member's process, its output appended to its log. It inherits `ports`.
     pub(crate) fn spawn(gantry_bin: &Path, placement: &Placement, ports: Vec<OwnedFd>) -> io::Result<Child> {
-        let (stdin, its_end) = UnixStream::pair()?;
+        let (stdin, child_end) = UnixStream::pair()?;
         if placement.forwards() {
             kept_ports::send(&stdin, &ports)?;
         }
@@ -89,12 +89,12 @@ impl Child {
 }
 
 /// Returns the last non-empty line of a log.
-pub(crate) fn last_words(log: &Path) -> Option<String> {
+pub(crate) fn last_log_line(log: &Path) -> Option<String> {
     let mut file = File::open(log).ok()?;
     let length = file.metadata().ok()?.len();
-    file.seek(SeekFrom::Start(length.saturating_sub(LAST_WORDS))).ok()?;
+    file.seek(SeekFrom::Start(length.saturating_sub(LOG_TAIL_BYTES))).ok()?;
     let mut end = Vec::new();
-    file.take(LAST_WORDS).read_to_end(&mut end).ok()?;
+    file.take(LOG_TAIL_BYTES).read_to_end(&mut end).ok()?;
     let end = String::from_utf8_lossy(&end);
     end.lines().map(str::trim).rfind(|line| !line.is_empty()).map(str::to_owned)
 }

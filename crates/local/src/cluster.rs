@@ -27,30 +27,30 @@ use crate::supervisor::Listener;
 /// The version of the members this command runs: its own.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// Initial interval between reconciles. It doubles up to `MAX_RECONCILE_INTERVAL` while nothing changes.
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+const MIN_RECONCILE_INTERVAL: Duration = Duration::from_millis(100);
+const MAX_RECONCILE_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a cluster whose members are ready waits for its documents to be applied.
-const APPLIED_WITHIN: Duration = Duration::from_secs(60);
+const DOCUMENTS_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A cluster of child processes. Stop it with [`Cluster::stop`]. Dropping it also stops the members, but does not wait
 /// for them.
 pub struct Cluster {
-    board: Board,
+    states: MemberStates,
     console: Option<String>,
     data: PathBuf,
     access: PathBuf,
     name: String,
     listener: Listener,
-    orders: watch::Sender<Orders>,
-    owner: JoinHandle<()>,
-    keeper: JoinHandle<()>,
+    commands: watch::Sender<Commands>,
+    reconcile_task: JoinHandle<()>,
+    documents_task: JoinHandle<()>,
     /// Whether the documents have been applied once.
     applied: watch::Receiver<bool>,
 }
 
 /// Commands for the task that owns the [`Runner`].
 #[derive(Default)]
-struct Orders {
+struct Commands {
     stop: bool,
     /// The most recently edited manifest and its documents.
     edited: Option<(Validated, Option<Documents>)>,
@@ -89,15 +89,15 @@ impl Cluster {
         let keeper = tokio::spawn(keeper.run(declared.subscribe(), done));
         let owner = tokio::spawn(look_after(machine, told, called, declared));
         Ok(Cluster {
-            board,
+            states,
             console,
             data,
             access,
             name: manifest.name().to_owned(),
             listener,
-            orders,
-            owner,
-            keeper,
+            commands,
+            reconcile_task,
+            documents_task,
             applied,
         })
     }
@@ -109,8 +109,8 @@ impl Cluster {
     /// A member failed permanently. The caller should stop the cluster.
     pub async fn ready(&self) -> Result<(), MemberFailed> {
         let ready = async {
-            self.board.all_ready(None).await;
-            if timeout(APPLIED_WITHIN, self.applied.clone().wait_for(|applied| *applied)).await.is_err() {
+            self.states.all_ready(None).await;
+            if timeout(DOCUMENTS_TIMEOUT, self.applied.clone().wait_for(|applied| *applied)).await.is_err() {
                 (self.listener)(Event::Note(
                     "topics, groups and users are not on every master yet".to_owned(),
                 ));
@@ -118,49 +118,49 @@ impl Cluster {
         };
         tokio::select! {
             () = ready => Ok(()),
-            failed = self.board.first_failure() => Err(failed),
+            failed = self.states.first_failure() => Err(failed),
         }
     }
 
     /// Waits until one of the initial members fails permanently, which may be never. Cancel-safe.
     pub async fn failed(&self) -> MemberFailed {
-        self.board.first_failure().await
+        self.states.first_failure().await
     }
 
     /// Submits an edited manifest. The result is reported through [`Event`]s; a rejected edit changes nothing.
     pub fn edit(&self, manifest: Validated) {
-        self.order(manifest, None);
+        self.submit_edit(manifest, None);
     }
 
     /// Submits an edited manifest with its documents. The documents are applied only if the manifest is accepted.
     pub fn edit_all(&self, bundle: Bundle) {
-        self.order(bundle.cluster, Some(bundle.documents));
+        self.submit_edit(bundle.cluster, Some(bundle.documents));
     }
 
-    fn order(&self, manifest: Validated, documents: Option<Documents>) {
-        let refused = |problem: String| (self.listener)(Event::EditRefused { problems: vec![problem] });
+    fn submit_edit(&self, manifest: Validated, documents: Option<Documents>) {
+        let reject = |problem: String| (self.listener)(Event::EditRejected { problems: vec![problem] });
         if manifest.name() != self.name {
-            return refused(format!(
+            return reject(format!(
                 "metadata.name: {:?}: it is {:?} as long as this cluster runs; set it back, or start another one",
                 manifest.name(),
                 self.name
             ));
         }
         if let Err(error) = can_run(&manifest) {
-            return refused(error.to_string());
+            return reject(error.to_string());
         }
-        self.orders.send_modify(|orders| orders.edited = Some((manifest, documents)));
+        self.commands.send_modify(|commands| commands.edited = Some((manifest, documents)));
     }
 
     /// Returns the name servers' addresses in the format of `namesrvAddr`: `127.0.0.1:9876;127.0.0.1:9877`.
     pub fn name_server_address(&self) -> String {
-        let addresses = self.board.addresses(Role::NameServer);
+        let addresses = self.states.addresses(Role::NameServer);
         addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(";")
     }
 
     /// Returns the client endpoints for `manifest`.
     pub fn endpoints(&self, manifest: &Validated) -> Endpoints {
-        self.board.endpoints(manifest)
+        self.states.endpoints(manifest)
     }
 
     /// Returns the link that opens the console; it contains the key.
@@ -170,7 +170,7 @@ impl Cluster {
 
     /// Returns the process id of a member, if it is running.
     pub fn pid(&self, member: &str) -> Option<u32> {
-        self.board.pid(member)
+        self.states.pid(member)
     }
 
     /// Returns the directory that contains data and logs.
@@ -186,7 +186,7 @@ impl Cluster {
     /// Returns the current credentials and TLS settings for calling members, regardless of what they require of
     /// clients.
     pub fn caller(&self) -> Caller {
-        Caller::of(&Secret::read_folder(&self.access).unwrap_or_default())
+        Caller::from_secret(&Secret::read_dir(&self.access).unwrap_or_default())
     }
 
     /// Stops the members in order: gateways, proxies, masters, slaves (so that they receive the last messages),
@@ -194,11 +194,11 @@ impl Cluster {
     /// the data directory if it is temporary.
     pub async fn stop(self) {
         // Stop this task first, or it could write to a directory that is being removed.
-        self.keeper.abort();
-        let _ = self.keeper.await;
-        self.orders.send_modify(|orders| orders.stop = true);
+        self.documents_task.abort();
+        let _ = self.documents_task.await;
+        self.commands.send_modify(|commands| commands.stop = true);
         // If the task panicked, it has dropped the members, which exit when their standard input closes.
-        let _ = self.owner.await;
+        let _ = self.reconcile_task.await;
     }
 }
 
@@ -214,49 +214,53 @@ fn can_run(manifest: &Validated) -> Result<(), StartError> {
 }
 
 /// Reconciles the cluster until it receives the stop command or the [`Cluster`] is dropped.
-async fn look_after(
-    mut machine: Machine,
-    mut orders: watch::Receiver<Orders>,
-    mut calls: mpsc::Receiver<Call>,
+async fn reconcile_loop(
+    mut runner: Runner,
+    mut commands: watch::Receiver<Commands>,
+    mut calls: mpsc::Receiver<ControlRequest>,
     declared: watch::Sender<Declared>,
 ) {
-    let mut pause = FIRST_PAUSE;
+    let mut interval = MIN_RECONCILE_INTERVAL;
     loop {
         let (mut edited, mut caller) = (None, None);
         tokio::select! {
-            told = orders.changed() => {
-                let orders = orders.borrow_and_update();
-                if told.is_err() || orders.stop {
+            changed = commands.changed() => {
+                let commands = commands.borrow_and_update();
+                if changed.is_err() || commands.stop {
                     break;
                 }
-                edited = orders.edited.clone();
+                edited = commands.edited.clone();
             }
             Some(call) = calls.recv() => {
-                call.change.into_iter().for_each(|change| machine.annotate(change));
-                caller = Some(call.answer);
+                call.change.into_iter().for_each(|change| runner.annotate(change));
+                caller = Some(call.reply);
             }
-            () = machine.member_ended() => {}
-            () = sleep(pause) => {}
+            () = runner.member_ended() => {}
+            () = sleep(interval) => {}
         }
-        let news = edited.is_some();
+        let was_edited = edited.is_some();
         if let Some((manifest, documents)) = edited {
-            machine.edit(&manifest, documents);
+            runner.edit(&manifest, documents);
         }
-        let mut stop = orders.clone();
+        let mut stop = commands.clone();
         let wrote = tokio::select! {
-            wrote = machine.pass() => wrote,
+            wrote = runner.reconcile() => wrote,
             // Also completes if the `Cluster` is dropped.
-            _ = stop.wait_for(|orders| orders.stop) => break,
+            _ = stop.wait_for(|commands| commands.stop) => break,
         };
-        let now = machine.declared();
+        let now = runner.declared();
         if *declared.borrow() != now {
             declared.send_replace(now);
         }
         if let Some(caller) = caller {
             // The caller may have timed out.
-            let _ = caller.send(machine.cluster());
+            let _ = caller.send(runner.cluster());
         }
-        pause = if news || wrote { FIRST_PAUSE } else { (pause * 2).min(LONGEST_PAUSE) };
+        interval = if was_edited || wrote {
+            MIN_RECONCILE_INTERVAL
+        } else {
+            (interval * 2).min(MAX_RECONCILE_INTERVAL)
+        };
     }
-    machine.stop().await;
+    runner.stop().await;
 }

@@ -21,7 +21,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
-use crate::child::{last_words, open_log};
+use crate::child::{command, last_log_line};
 use crate::event::Event;
 use crate::placement::Site;
 use crate::ports::{CONSOLE, loopback};
@@ -30,7 +30,7 @@ use crate::world::World;
 use crate::{files, kept_file, kept_ports};
 
 /// Delay before the console can restart after it has exited.
-const RESTART_AFTER: Duration = Duration::from_secs(1);
+const RESTART_DELAY: Duration = Duration::from_secs(1);
 
 /// Returns the socket that the runner has passed to this process, and makes the process exit when the runner does.
 ///
@@ -56,25 +56,25 @@ pub(crate) struct Console {
 impl Console {
     /// Listens on the default port, or on a random one if that is taken.
     pub(crate) fn open(
-        world: &World,
-        site: &Site,
+        model: &ClusterModel,
+        layout: &HostLayout,
         gantry_bin: PathBuf,
         listener: Listener,
     ) -> anyhow::Result<Console> {
-        let socket = TcpListener::bind(loopback(CONSOLE.saturating_add(site.offset)))
+        let socket = TcpListener::bind(loopback(CONSOLE.saturating_add(layout.offset)))
             .or_else(|_| TcpListener::bind(loopback(0)))?;
         socket.set_nonblocking(true)?;
         let key = kept_file::draw_token()?;
         // Include the key even if viewers log in as users, because an edit may disable access control.
         let link = format!("http://{}/?key={key}", socket.local_addr()?);
-        let (args, told) = watch::channel(args(world, site));
-        let activator = Activator { socket, gantry_bin, folder: folder(world, site), key };
-        Ok(Console { link, args, task: tokio::spawn(activator.run(told, listener)) })
+        let (args, args_rx) = watch::channel(args(model, layout));
+        let activator = Activator { socket, gantry_bin, dir: console_dir(model, layout), key };
+        Ok(Console { link, args, task: tokio::spawn(activator.run(args_rx, listener)) })
     }
 
     /// Restarts the process if an edit has changed its arguments.
-    pub(crate) fn follow(&self, world: &World, site: &Site) {
-        let args = args(world, site);
+    pub(crate) fn update(&self, model: &ClusterModel, layout: &HostLayout) {
+        let args = args(model, layout);
         if *self.args.borrow() != args {
             self.args.send_replace(args);
         }
@@ -87,21 +87,21 @@ impl Console {
     }
 }
 
-fn folder(world: &World, site: &Site) -> PathBuf {
-    site.folder(&format!("{}-console", world.manifest().name()))
+fn console_dir(model: &ClusterModel, layout: &HostLayout) -> PathBuf {
+    layout.member_dir(&format!("{}-console", model.manifest().name()))
 }
 
-fn args(world: &World, site: &Site) -> Vec<OsString> {
-    let cluster = world.manifest().name();
-    let acl = &world.manifest().cluster().spec.acl;
+fn args(model: &ClusterModel, layout: &HostLayout) -> Vec<OsString> {
+    let cluster = model.manifest().name();
+    let acl = &model.manifest().cluster().spec.acl;
     let login: (&str, OsString) = match acl.is_enforced() {
         true => ("--login", "users".into()),
-        false => ("--key-file", folder(world, site).join("key").into()),
+        false => ("--key-file", console_dir(model, layout).join("key").into()),
     };
     let options = [
-        ("-n", site.name_servers(world).into()),
-        ("--owners-file", site.data.join(record_name(cluster)).join(OWNERS).into()),
-        ("--member-tls", site.access_folder(cluster).join(CONSOLE_TLS).into()),
+        ("-n", layout.name_servers(model).into()),
+        ("--owners-file", layout.data.join(record_name(cluster)).join(OWNERS).into()),
+        ("--member-tls", layout.access_dir(cluster).join(CONSOLE_TLS).into()),
         login,
     ];
     // Sample only without ACLs, because the console has no user of its own to sign requests with.
@@ -112,32 +112,32 @@ fn args(world: &World, site: &Site) -> Vec<OsString> {
 struct Activator {
     socket: TcpListener,
     gantry_bin: PathBuf,
-    folder: PathBuf,
+    dir: PathBuf,
     key: String,
 }
 
 impl Activator {
-    async fn run(self, mut told: watch::Receiver<Vec<OsString>>, listener: Listener) {
+    async fn run(self, mut args_rx: watch::Receiver<Vec<OsString>>, listener: Listener) {
         loop {
-            let args = told.borrow_and_update().clone();
+            let args = args_rx.borrow_and_update().clone();
             let serve = async {
-                let how = self
+                let exit = self
                     .serve(&args)
                     .await
                     .map_or_else(|error| format!("{error:#}"), |status| status.to_string());
-                let words =
-                    last_words(&self.folder.join("log")).map(|words| format!("; it last said: {words}"));
+                let last_line = last_log_line(&self.dir.join("log"))
+                    .map(|last_line| format!("; last log line: {last_line}"));
                 // Drop pending connections, which would otherwise restart a broken console over and over.
                 while self.socket.accept().is_ok() {}
                 listener(Event::Note(format!(
-                    "the console has ended ({how}) and starts again at the next visit{}",
-                    words.unwrap_or_default()
+                    "the console has exited ({exit}) and restarts on the next connection{}",
+                    last_line.unwrap_or_default()
                 )));
-                sleep(RESTART_AFTER).await;
+                sleep(RESTART_DELAY).await;
             };
             tokio::select! {
                 () = serve => {}
-                changed = told.changed() => if changed.is_err() { return },
+                changed = args_rx.changed() => if changed.is_err() { return },
             }
         }
     }
@@ -146,9 +146,9 @@ impl Activator {
     async fn serve(&self, args: &[OsString]) -> anyhow::Result<ExitStatus> {
         // Wrap the listener as a stream to wait for readiness without accepting, which Tokio offers only for streams.
         TcpStream::from_std(OwnedFd::from(self.socket.try_clone()?).into())?.readable().await?;
-        std::fs::create_dir_all(&self.folder).with_context(|| format!("create {}", self.folder.display()))?;
-        files::write_token(&self.folder.join("key"), &self.key)?;
-        let (stdin, its_end) = UnixStream::pair()?;
+        std::fs::create_dir_all(&self.dir).with_context(|| format!("create {}", self.dir.display()))?;
+        files::write_token(&self.dir.join("key"), &self.key)?;
+        let (stdin, child_end) = UnixStream::pair()?;
         kept_ports::send(&stdin, &[&self.socket])?;
         let log = open_log(&self.folder.join("log"))?;
         let mut process = Command::new(&self.gantry_bin)

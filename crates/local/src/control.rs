@@ -19,11 +19,11 @@ use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
 /// Timeout of one exchange. It includes querying the members, some of which may not respond.
-const ANSWER_WITHIN: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum size of a request or response.
-const LONGEST_TEXT: u64 = 4 << 20;
+const MAX_MESSAGE_BYTES: u64 = 4 << 20;
 /// Backoff after a failed accept, for example when file descriptors have run out.
-const ACCEPT_AGAIN: Duration = Duration::from_millis(100);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 /// Commands that are served at a time; more wait in the backlog.
 const MAX_CONNECTIONS: usize = 16;
 /// The request for the result of the last reconcile.
@@ -41,7 +41,7 @@ pub struct Annotation {
 ///
 /// # Errors
 /// `NotFound` or `ConnectionRefused` if this user runs no such cluster. Any other error means that it did not respond.
-pub async fn ask(name_server_port: u16, change: Option<Annotation>) -> io::Result<Value> {
+pub async fn query(name_server_port: u16, change: Option<Annotation>) -> io::Result<Value> {
     call(name_server_port, &change).await
 }
 
@@ -60,13 +60,13 @@ async fn call(name_server_port: u16, request: &impl Serialize) -> io::Result<Val
         write(&mut stream, request).await?;
         read(&mut stream).await
     };
-    timeout(ANSWER_WITHIN, exchange).await?
+    timeout(REQUEST_TIMEOUT, exchange).await?
 }
 
 /// A control request that waits for the next reconcile.
-pub(crate) struct Call {
+pub(crate) struct ControlRequest {
     pub(crate) change: Option<Annotation>,
-    pub(crate) answer: oneshot::Sender<Value>,
+    pub(crate) reply: oneshot::Sender<Value>,
 }
 
 /// An open control socket, which is closed and removed on drop.
@@ -78,14 +78,14 @@ pub(crate) struct Socket {
 
 impl Socket {
     /// Opens the socket and forwards requests to `calls`. The caller must own `name_server_port`.
-    pub(crate) fn open(name_server_port: u16, calls: mpsc::Sender<Call>) -> Result<Socket, String> {
+    pub(crate) fn open(name_server_port: u16, calls: mpsc::Sender<ControlRequest>) -> Result<Socket, String> {
         let path = path(name_server_port);
         // Remove any socket left by a killed runner. If that fails, `bind` reports the error.
         let _ = std::fs::remove_file(&path);
         let listener = UnixListener::bind(&path).map_err(|error| {
             format!(
-                "listen at {}: {error}; gantry explain, switchover and controllers will not find this cluster (TMPDIR \
-                 names another folder)",
+                "listen on {}: {error}; gantry explain, switchover and controllers will not find this cluster (TMPDIR \
+                 selects another directory)",
                 path.display()
             )
         })?;
@@ -101,9 +101,9 @@ impl Socket {
                     // On failure, the command sees its connection close.
                     Ok((stream, _)) => {
                         connections
-                            .spawn(timeout(ANSWER_WITHIN, serve(stream, calls.clone(), published.clone())));
+                            .spawn(timeout(REQUEST_TIMEOUT, serve(stream, calls.clone(), published.clone())));
                     }
-                    Err(_) => sleep(ACCEPT_AGAIN).await,
+                    Err(_) => sleep(ACCEPT_BACKOFF).await,
                 }
             }
         });
@@ -126,7 +126,7 @@ impl Drop for Socket {
 
 async fn serve(
     mut stream: UnixStream,
-    calls: mpsc::Sender<Call>,
+    calls: mpsc::Sender<ControlRequest>,
     latest: watch::Receiver<Value>,
 ) -> io::Result<()> {
     check_peer(&stream)?;
@@ -135,8 +135,8 @@ async fn serve(
         let cluster = latest.borrow().clone();
         return write(&mut stream, &cluster).await;
     }
-    let (answer, cluster) = oneshot::channel();
-    let call = Call { change: serde_json::from_value(request)?, answer };
+    let (reply, cluster) = oneshot::channel();
+    let call = ControlRequest { change: serde_json::from_value(request)?, reply };
     calls.send(call).await.map_err(io::Error::other)?;
     write(&mut stream, &cluster.await.map_err(io::Error::other)?).await
 }
@@ -164,6 +164,6 @@ async fn write(stream: &mut UnixStream, value: &impl Serialize) -> io::Result<()
 
 async fn read<T: DeserializeOwned>(stream: &mut UnixStream) -> io::Result<T> {
     let mut text = Vec::new();
-    stream.take(LONGEST_TEXT).read_to_end(&mut text).await?;
+    stream.take(MAX_MESSAGE_BYTES).read_to_end(&mut text).await?;
     Ok(serde_json::from_slice(&text)?)
 }

@@ -9,20 +9,20 @@ use std::time::Duration;
 use manifest::documents::{Document, Documents, Kind};
 use members::documents::{Session, Target};
 use members::{Caller, Secret};
-use planner::documents::{Facts, OWNERS, Outcome, Reason, SecretChange};
+use planner::documents::{OWNERS, Outcome, PlanInput, Reason, SecretChange};
 use serde_json::json;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
 use crate::event::Event;
-use crate::machine::now;
+use crate::runner::now;
 use crate::start_error::StartError;
 use crate::supervisor::Listener;
 use crate::{files, secrets};
 
-const KEPT: &str = "documents.json";
+const STATE_FILE: &str = "documents.json";
 /// Retry interval while a master does not respond.
-const SOON: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The inputs of a reconcile. A change to any of them triggers one.
 #[derive(Clone, PartialEq)]
@@ -35,18 +35,18 @@ pub(crate) struct Declared {
 }
 
 /// Reconciles documents, and holds the state that is needed between reconciles.
-pub(crate) struct Keeper {
-    folder: PathBuf,
+pub(crate) struct DocumentReconciler {
+    dir: PathBuf,
     listener: Listener,
     known: Vec<Document>,
     /// The problems reported last, so that each is reported only once.
-    said: BTreeSet<String>,
+    reported: BTreeSet<String>,
 }
 
-impl Keeper {
+impl DocumentReconciler {
     /// Loads the documents of the last run. A corrupt file is not fatal: without it, nothing is deleted.
-    pub fn open(folder: PathBuf, listener: Listener) -> Keeper {
-        let path = folder.join(KEPT);
+    pub fn open(dir: PathBuf, listener: Listener) -> DocumentReconciler {
+        let path = dir.join(STATE_FILE);
         let known = fs::read(&path)
             .map_or(Ok(Vec::new()), |bytes| serde_json::from_slice(&bytes))
             .unwrap_or_else(|error| {
@@ -56,7 +56,7 @@ impl Keeper {
                 )));
                 Vec::new()
             });
-        Keeper { folder, listener, known, said: BTreeSet::new() }
+        DocumentReconciler { dir, listener, known, reported: BTreeSet::new() }
     }
 
     /// Runs until the sender of `declared` is dropped. Sets `applied` once a reconcile has reached every master, or if
@@ -66,12 +66,12 @@ impl Keeper {
             let wanted = declared.borrow_and_update().clone();
             let again = match wanted.documents.declared.is_empty() && self.known.is_empty() {
                 true => Some(planner::documents::RESYNC),
-                false => self.look(wanted).await,
+                false => self.reconcile(wanted).await,
             };
             if again.is_some() {
                 applied.send_replace(true);
             }
-            if let Ok(Err(_)) = timeout(again.unwrap_or(SOON), declared.changed()).await {
+            if let Ok(Err(_)) = timeout(again.unwrap_or(RETRY_INTERVAL), declared.changed()).await {
                 return;
             }
         }
@@ -79,30 +79,30 @@ impl Keeper {
 
     /// Reconciles once and returns the delay until the next time. Returns `None` if a master did not respond, or
     /// rejected a request while starting.
-    async fn look(
+    async fn reconcile(
         &mut self,
         Declared { mut documents, cluster, client_config, target, caller }: Declared,
     ) -> Option<Duration> {
-        documents.declared = follow(&self.known, documents.declared);
+        documents.declared = merge_edit(&self.known, documents.declared);
         for name in documents
             .declared
             .iter()
             .filter(|one| one.entity().kind == Kind::User)
             .map(Document::credentials_secret)
         {
-            if let Ok(secret) = Secret::read_folder(&self.folder.join(&name)) {
+            if let Ok(secret) = Secret::read_dir(&self.dir.join(&name)) {
                 documents.secrets.entry(name).or_insert(secret.data);
             }
         }
-        let mut facts = Facts::of_file(documents);
-        (facts.cluster.name, facts.cluster.client_config) = (cluster, client_config);
+        let mut observed = PlanInput::of_file(documents);
+        (observed.cluster.name, observed.cluster.client_config) = (cluster, client_config);
         let are_ready = target.groups.iter().all(|group| group.master_is_ready);
-        let (session, mut plan) = Session::plan(caller.connections(), target, &mut facts, now()).await;
-        let failures = session.carry_out(&mut plan).await;
+        let (session, mut plan) = Session::plan(caller.connections(), target, &mut observed, now()).await;
+        let failures = session.execute(&mut plan).await;
 
         let mut problems = BTreeSet::new();
         self.known.clear();
-        for (document, mut outcome) in facts.documents.into_iter().zip(plan.outcomes) {
+        for (document, mut outcome) in observed.documents.into_iter().zip(plan.outcomes) {
             if let Err(error) = self.change_secret(&document, &mut outcome) {
                 outcome.fail(&error.to_string());
             }
@@ -115,11 +115,11 @@ impl Keeper {
             }
         }
         let record = [
-            (KEPT.to_owned(), format!("{:#}\n", json!(self.known))),
+            (STATE_FILE.to_owned(), format!("{:#}\n", json!(self.known))),
             (OWNERS.to_owned(), plan.owners.to_string()),
         ];
-        let kept = secrets::mount(&self.folder, &Secret::default(), &Secret::new(record.into()));
-        problems.extend(kept.err().map(|error| error.to_string()));
+        let saved = secrets::mount(&self.dir, &Secret::default(), &Secret::new(record.into()));
+        problems.extend(saved.err().map(|error| error.to_string()));
 
         let mut changed: BTreeSet<_> = plan.calls.iter().map(|call| &call.entity).collect();
         failures.iter().for_each(|(entity, _)| _ = changed.remove(entity));
@@ -128,25 +128,25 @@ impl Keeper {
                 changed: changed.iter().map(ToString::to_string).collect(),
             });
         }
-        problems.difference(&self.said).for_each(|text| (self.listener)(Event::Note(text.clone())));
-        self.said = problems;
-        let all_answered = facts.masters.iter().all(|master| master.tables.is_ok());
-        (all_answered && (are_ready || failures.is_empty())).then_some(plan.again)
+        problems.difference(&self.reported).for_each(|text| (self.listener)(Event::Note(text.clone())));
+        self.reported = problems;
+        let all_responded = observed.masters.iter().all(|master| master.tables.is_ok());
+        (all_responded && (are_ready || failures.is_empty())).then_some(plan.requeue_after)
     }
 
     fn change_secret(&self, user: &Document, outcome: &mut Outcome) -> Result<(), StartError> {
-        let folder = self.folder.join(user.credentials_secret());
+        let dir = self.dir.join(user.credentials_secret());
         match outcome.secret.take() {
             None => Ok(()),
-            Some(SecretChange::Delete) => files::remove_folder(&folder),
+            Some(SecretChange::Delete) => files::remove_dir(&dir),
             Some(SecretChange::Write(data)) => {
-                let before = Secret::read_folder(&folder).unwrap_or_default();
-                secrets::mount(&folder, &before, &Secret::new(data))?;
+                let before = Secret::read_dir(&dir).unwrap_or_default();
+                secrets::mount(&dir, &before, &Secret::new(data))?;
                 if before.data.is_empty() {
                     (self.listener)(Event::Note(format!(
                         "the credentials of {} are in {}",
                         user.entity(),
-                        folder.display()
+                        dir.display()
                     )));
                 }
                 Ok(())
@@ -157,21 +157,21 @@ impl Keeper {
 
 /// Applies an edit as an API server would: keeps the status, increments generations, and retains removed documents
 /// until they are reclaimed. A document that is edited to name another resource deletes nothing.
-fn follow(known: &[Document], mut written: Vec<Document>) -> Vec<Document> {
-    let mut left: BTreeMap<_, _> = known.iter().map(|document| (document.entity(), document)).collect();
+fn merge_edit(known: &[Document], mut written: Vec<Document>) -> Vec<Document> {
+    let mut removed: BTreeMap<_, _> = known.iter().map(|document| (document.entity(), document)).collect();
     let names: BTreeSet<_> =
         written.iter().map(|document| (document.entity().kind, document.name.clone())).collect();
     for document in &mut written {
-        if let Some(before) = left.remove(&document.entity()) {
+        if let Some(before) = removed.remove(&document.entity()) {
             document.status = before.status.clone();
             document.generation = before.generation
                 + i64::from((&before.common, &before.spec) != (&document.common, &document.spec));
         }
     }
-    left.retain(|entity, document| {
+    removed.retain(|entity, document| {
         document.reclaims() && !names.contains(&(entity.kind, document.name.clone()))
     });
-    written.extend(left.into_values().map(|document| Document { deleting: true, ..document.clone() }));
+    written.extend(removed.into_values().map(|document| Document { deleting: true, ..document.clone() }));
     written
 }
 
@@ -180,7 +180,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_document_that_has_left_the_file_and_asked_for_it_deletes_its_topic() {
+    fn only_a_removed_document_with_delete_policy_deletes_its_topic() {
         let topic = |name: &str, topic: &str, policy: &str| {
             let spec =
                 json!({ "clusterRef": { "name": "dev" }, "topicName": topic, "reclaimPolicy": policy });
@@ -193,7 +193,7 @@ mod tests {
             ("Delete", vec![topic("a", "odrers", "Delete")], false),
         ];
         for (policy, written, deletes) in cases {
-            let followed = follow(&[topic("a", "orders", policy)], written);
+            let followed = merge_edit(&[topic("a", "orders", policy)], written);
             assert_eq!(followed.iter().any(|document| document.deleting), deletes, "{followed:?}");
         }
     }

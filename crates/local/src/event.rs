@@ -19,7 +19,7 @@ pub enum Event {
         /// The exit status, such as `exit status: 1` or `signal: 9 (SIGKILL)`.
         how: String,
         /// The last line of its log, if that may explain the exit.
-        last_words: Option<String>,
+        last_log_line: Option<String>,
         log: PathBuf,
         restart_in: Duration,
     },
@@ -36,7 +36,7 @@ pub enum Event {
     /// An edited manifest was accepted and is being applied.
     EditAccepted,
     /// An edited manifest was rejected. The cluster keeps running unchanged.
-    EditRefused { problems: Vec<String> },
+    EditRejected { problems: Vec<String> },
     /// A step was taken towards the desired state.
     Step {
         /// The reason, as in a Kubernetes event, such as `DrainStarted`.
@@ -52,7 +52,7 @@ pub enum Event {
         blocked: bool,
     },
     /// An edit is fully applied, and the cluster matches the manifest.
-    AsWanted,
+    Converged,
     /// Brokers were changed to match the documents of these topics, groups and users.
     DocumentsApplied { changed: Vec<String> },
     /// A non-fatal notice for the user.
@@ -65,7 +65,7 @@ pub struct Ready {
     pub member: String,
     pub role: Role,
     /// Its role for display: `name server`, `controller`, `master`, `slave`, or `broker` if masters are elected.
-    pub duty: &'static str,
+    pub role_label: &'static str,
     /// Where clients reach it.
     pub address: SocketAddr,
     /// Where its probes and metrics are.

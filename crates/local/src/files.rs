@@ -14,26 +14,28 @@ use crate::start_error::StartError;
 const LOCK: &str = "gantry.lock";
 
 /// A data directory that is locked for as long as this value lives.
-pub(crate) struct DataFolder {
+pub(crate) struct DataDir {
     pub(crate) path: PathBuf,
     /// Whether the directory is removed when the cluster stops.
     pub(crate) temporary: bool,
     _lock: File,
 }
 
-impl DataFolder {
+impl DataDir {
     /// Creates and locks the directory. Without a path, creates one in the system's temporary directory.
-    pub(crate) fn open(path: Option<&Path>, cluster: &str) -> Result<DataFolder, StartError> {
+    pub(crate) fn open(path: Option<&Path>, cluster: &str) -> Result<DataDir, StartError> {
         let (path, temporary) = match path {
             Some(path) => {
-                fs::create_dir_all(path).map_err(|source| failed("create data folder", path, source))?;
+                fs::create_dir_all(path)
+                    .map_err(|source| file_error("create data directory", path, source))?;
                 (path.to_owned(), false)
             }
             None => (create_temporary(cluster)?, true),
         };
-        let path = fs::canonicalize(&path).map_err(|source| failed("find data folder", &path, source))?;
+        let path =
+            fs::canonicalize(&path).map_err(|source| file_error("find data directory", &path, source))?;
         let lock = lock(&path)?;
-        Ok(DataFolder { path, temporary, _lock: lock })
+        Ok(DataDir { path, temporary, _lock: lock })
     }
 
     /// Removes the directory if it is temporary. Returns its path if the removal failed.
@@ -52,8 +54,8 @@ impl DataFolder {
 
 /// Creates the member's directory, clears its ephemeral storage and writes its settings.
 pub(crate) fn prepare(placement: &Placement) -> Result<(), StartError> {
-    fs::create_dir_all(&placement.folder)
-        .map_err(|source| failed("create folder", &placement.folder, source))?;
+    fs::create_dir_all(&placement.dir)
+        .map_err(|source| file_error("create directory", &placement.dir, source))?;
     remove_ephemeral(placement)?;
     write_settings(&placement.properties_file(), &placement.name, &placement.properties)?;
     write_live(placement)
@@ -74,28 +76,30 @@ fn write_settings(path: &Path, member: &str, settings: &Settings) -> Result<(), 
         "# {member}: written by gantry up; edit the manifest instead.\n{}",
         daemon::config::write(&pairs)
     );
-    replace(path, text.as_bytes(), Mode::Public).map_err(|source| failed("write", path, source))
+    replace(path, text.as_bytes(), Mode::Public).map_err(|source| file_error("write", path, source))
 }
 
 /// Removes the member's store if it is ephemeral.
 pub(crate) fn remove_ephemeral(placement: &Placement) -> Result<(), StartError> {
     match placement.store.as_ref().filter(|_| placement.ephemeral) {
-        Some(store) => remove_folder(store),
+        Some(store) => remove_dir(store),
         None => Ok(()),
     }
 }
 
 /// Removes a directory if it exists.
-pub(crate) fn remove_folder(path: &Path) -> Result<(), StartError> {
+pub(crate) fn remove_dir(path: &Path) -> Result<(), StartError> {
     match fs::remove_dir_all(path) {
-        Err(source) if source.kind() != ErrorKind::NotFound => Err(failed("remove folder", path, source)),
+        Err(source) if source.kind() != ErrorKind::NotFound => {
+            Err(file_error("remove directory", path, source))
+        }
         _ => Ok(()),
     }
 }
 
 /// Writes a secret to a file that only its owner can read.
 pub(crate) fn write_token(path: &Path, token: &str) -> Result<(), StartError> {
-    replace(path, token.as_bytes(), Mode::Private).map_err(|source| failed("write", path, source))
+    replace(path, token.as_bytes(), Mode::Private).map_err(|source| file_error("write", path, source))
 }
 
 fn create_temporary(cluster: &str) -> Result<PathBuf, StartError> {
@@ -107,28 +111,28 @@ fn create_temporary(cluster: &str) -> Result<PathBuf, StartError> {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {
                 path = parent.join(format!("gantry-{cluster}-{process}-{attempt}"));
             }
-            Err(source) => return Err(failed("create temporary folder", &path, source)),
+            Err(source) => return Err(file_error("create temporary directory", &path, source)),
             Ok(()) => return Ok(path),
         }
     }
-    Err(failed("create temporary folder", &path, ErrorKind::AlreadyExists.into()))
+    Err(file_error("create temporary directory", &path, ErrorKind::AlreadyExists.into()))
 }
 
-fn lock(folder: &Path) -> Result<File, StartError> {
-    let path = folder.join(LOCK);
+fn lock(dir: &Path) -> Result<File, StartError> {
+    let path = dir.join(LOCK);
     let mut file = OpenOptions::new()
         .create(true)
         .truncate(false)
         .read(true)
         .write(true)
         .open(&path)
-        .map_err(|source| failed("open lock", &path, source))?;
+        .map_err(|source| file_error("open lock", &path, source))?;
     if flock(&file, FlockOperation::NonBlockingLockExclusive).is_err() {
         let mut holder = String::new();
         let pid = file.read_to_string(&mut holder).ok().and_then(|_| holder.trim().parse().ok());
-        return Err(StartError::DataInUse { path: folder.to_owned(), pid });
+        return Err(StartError::DataInUse { path: dir.to_owned(), pid });
     }
-    write_pid(&mut file).map_err(|source| failed("write lock", &path, source))?;
+    write_pid(&mut file).map_err(|source| file_error("write lock", &path, source))?;
     Ok(file)
 }
 
@@ -138,7 +142,7 @@ fn write_pid(file: &mut File) -> std::io::Result<()> {
     writeln!(file, "{}", std::process::id())
 }
 
-pub(crate) fn failed(what: &'static str, path: &Path, source: std::io::Error) -> StartError {
+pub(crate) fn file_error(what: &'static str, path: &Path, source: std::io::Error) -> StartError {
     StartError::Files { what, path: path.to_owned(), source }
 }
 
@@ -147,36 +151,36 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_folder_is_refused_while_another_cluster_holds_it() {
+    fn directory_is_rejected_while_another_cluster_holds_the_lock() {
         let parent = tempfile::tempdir().unwrap();
         let path = parent.path().join("deep/data");
-        let first = DataFolder::open(Some(&path), "dev").unwrap();
-        match DataFolder::open(Some(&path), "dev") {
+        let first = DataDir::open(Some(&path), "dev").unwrap();
+        match DataDir::open(Some(&path), "dev") {
             Err(StartError::DataInUse { pid, .. }) => assert_eq!(pid, Some(std::process::id())),
-            other => panic!("{:?}", other.map(|folder| folder.path)),
+            other => panic!("{:?}", other.map(|dir| dir.path)),
         }
         drop(first);
-        assert!(DataFolder::open(Some(&path), "dev").is_ok());
+        assert!(DataDir::open(Some(&path), "dev").is_ok());
     }
 
     #[test]
-    fn a_temporary_folder_goes_and_a_given_one_stays() {
-        let temporary = DataFolder::open(None, "dev").unwrap();
+    fn only_a_temporary_directory_is_removed() {
+        let temporary = DataDir::open(None, "dev").unwrap();
         let path = temporary.path.clone();
         assert_eq!(temporary.remove_if_temporary(), None);
         assert!(!path.exists());
         let parent = tempfile::tempdir().unwrap();
-        let given = DataFolder::open(Some(parent.path()), "dev").unwrap();
+        let given = DataDir::open(Some(parent.path()), "dev").unwrap();
         assert_eq!(given.remove_if_temporary(), None);
         assert!(parent.path().exists());
     }
 
     #[test]
-    fn a_folder_that_cannot_be_made_is_named() {
+    fn error_names_the_directory_that_cannot_be_created() {
         let parent = tempfile::tempdir().unwrap();
         let file = parent.path().join("file");
         fs::write(&file, "").unwrap();
-        let error = DataFolder::open(Some(&file.join("data")), "dev").err().unwrap();
-        assert!(error.to_string().starts_with("create data folder "), "{error}");
+        let error = DataDir::open(Some(&file.join("data")), "dev").err().unwrap();
+        assert!(error.to_string().starts_with("create data directory "), "{error}");
     }
 }

@@ -12,7 +12,7 @@ use crate::start_error::PortInUse;
 pub(crate) fn ports_in_use(placements: &[Placement]) -> Vec<PortInUse> {
     let mut in_use = Vec::new();
     for placement in placements {
-        for (what, port) in placement.ports.listened().filter(|(_, port)| !is_free(*port)) {
+        for (what, port) in placement.ports.labeled().filter(|(_, port)| !is_free(*port)) {
             let member = placement.name.clone();
             in_use.push(PortInUse { member, what, port, holder: port_holder(port) });
         }
@@ -29,7 +29,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_port_is_free_until_somebody_listens() {
+    fn port_is_free_unless_a_listener_is_bound() {
         let taken = TcpListener::bind(testkit::ports::reserve()).unwrap();
         let port = taken.local_addr().unwrap().port();
         assert!(!is_free(port));

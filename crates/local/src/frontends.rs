@@ -11,17 +11,17 @@ const TRIES: usize = 100;
 
 /// Assigns ports to new proxies and gateways, which keep them for the runner's lifetime. Returns a note for each that
 /// did not get its default ports.
-pub(crate) fn seat_new(world: &World, site: &mut Site) -> Vec<String> {
+pub(crate) fn assign_ports(model: &ClusterModel, layout: &mut HostLayout) -> Vec<String> {
     let mut notes = Vec::new();
-    for pod in world.pods_in_order().into_iter().filter(|pod| role(pod).is_frontend()) {
-        if site.frontends.contains_key(&pod.name) {
+    for pod in model.pods_in_order().into_iter().filter(|pod| role(pod).is_frontend()) {
+        if layout.frontends.contains_key(&pod.name) {
             continue;
         }
-        let Some(usual) = site.ports(world, &pod.name) else { continue };
-        let given = site.frontends.values().flat_map(Ports::listened).map(|(_, port)| port).collect();
-        let ports = next_free(usual, given);
-        site.frontends.insert(pod.name.clone(), ports);
-        let moved = usual.listened().zip(ports.listened()).filter(|(from, to)| from != to);
+        let Some(preferred) = layout.ports(model, &pod.name) else { continue };
+        let assigned = layout.frontends.values().flat_map(Ports::labeled).map(|(_, port)| port).collect();
+        let ports = next_free(preferred, assigned);
+        layout.frontends.insert(pod.name.clone(), ports);
+        let moved = preferred.labeled().zip(ports.labeled()).filter(|(from, to)| from != to);
         let moved =
             Vec::from_iter(moved.map(|((what, from), (_, to))| format!("{what} {to} ({from} is in use)")));
         if !moved.is_empty() {
@@ -31,23 +31,23 @@ pub(crate) fn seat_new(world: &World, site: &mut Site) -> Vec<String> {
     notes
 }
 
-fn next_free(usual: Ports, mut given: Vec<u16>) -> Ports {
-    let mut next = |usual: u16| {
-        let port = (usual..u16::MAX)
+fn next_free(preferred: Ports, mut assigned: Vec<u16>) -> Ports {
+    let mut next = |preferred: u16| {
+        let port = (preferred..u16::MAX)
             .take(TRIES)
-            .find(|port| !given.contains(port) && is_free(*port))
-            .unwrap_or(usual);
-        given.push(port);
+            .find(|port| !assigned.contains(port) && is_free(*port))
+            .unwrap_or(preferred);
+        assigned.push(port);
         port
     };
     Ports {
-        remoting: next(usual.remoting),
-        health: next(usual.health),
-        of_gateway: usual.of_gateway.map(|usual| GatewayPorts {
-            mqtt_tls: next(usual.mqtt_tls),
-            amqp: next(usual.amqp),
-            amqp_tls: next(usual.amqp_tls),
+        remoting: next(preferred.remoting),
+        health: next(preferred.health),
+        gateway: preferred.gateway.map(|preferred| GatewayPorts {
+            mqtt_tls: next(preferred.mqtt_tls),
+            amqp: next(preferred.amqp),
+            amqp_tls: next(preferred.amqp_tls),
         }),
-        ..usual
+        ..preferred
     }
 }

@@ -23,27 +23,27 @@ use tokio::time::timeout;
 
 /// Inherited sockets are closed if the broker has not claimed them by then. It is probably waiting for an
 /// administrator, for example after a lost volume, and clients should fail fast.
-const BEGINS_WITHIN: Duration = Duration::from_secs(2);
+const CLAIM_TIMEOUT: Duration = Duration::from_secs(2);
 /// Size of the ancillary buffer for the two client sockets.
 const SPACE: usize = rustix::cmsg_space!(ScmRights(2));
 
 /// The listening sockets that a broker inherits from its previous process.
-pub(crate) struct Inheritance {
+pub(crate) struct InheritedSockets {
     claim: oneshot::Sender<()>,
     sockets: JoinHandle<Option<Vec<OwnedFd>>>,
 }
 
-impl Inheritance {
+impl InheritedSockets {
     /// Returns `None` unless the runner keeps this member's ports. Call it before anything else reads standard input.
-    pub(crate) fn from_runner() -> Option<Inheritance> {
-        receive(io::stdin()).map(Inheritance::of)
+    pub(crate) fn from_runner() -> Option<InheritedSockets> {
+        receive(io::stdin()).map(InheritedSockets::of)
     }
 
-    fn of(sockets: Vec<OwnedFd>) -> Inheritance {
+    fn of(sockets: Vec<OwnedFd>) -> InheritedSockets {
         let (claim, claimed) = oneshot::channel();
         let sockets =
-            tokio::spawn(async move { timeout(BEGINS_WITHIN, claimed).await.ok().map(|_| sockets) });
-        Inheritance { claim, sockets }
+            tokio::spawn(async move { timeout(CLAIM_TIMEOUT, claimed).await.ok().map(|_| sockets) });
+        InheritedSockets { claim, sockets }
     }
 
     /// Listens on the inherited sockets or binds new ones, and passes copies to the runner.
@@ -71,21 +71,21 @@ impl Inheritance {
 pub(crate) fn send(channel: impl AsFd, sockets: &[impl AsFd]) -> io::Result<()> {
     let sockets: Vec<BorrowedFd<'_>> = sockets.iter().map(AsFd::as_fd).collect();
     let mut space = [MaybeUninit::uninit(); SPACE];
-    let mut rights = SendAncillaryBuffer::new(&mut space);
-    rights.push(SendAncillaryMessage::ScmRights(&sockets));
-    sendmsg(channel, &[IoSlice::new(b"\n")], &mut rights, SendFlags::NOSIGNAL)?;
+    let mut ancillary = SendAncillaryBuffer::new(&mut space);
+    ancillary.push(SendAncillaryMessage::ScmRights(&sockets));
+    sendmsg(channel, &[IoSlice::new(b"\n")], &mut ancillary, SendFlags::NOSIGNAL)?;
     Ok(())
 }
 
 /// Returns the sockets of a pending message, if any. Never blocks.
 pub(crate) fn receive(channel: impl AsFd) -> Option<Vec<OwnedFd>> {
     let mut space = [MaybeUninit::uninit(); SPACE];
-    let mut rights = RecvAncillaryBuffer::new(&mut space);
+    let mut ancillary = RecvAncillaryBuffer::new(&mut space);
     let flags = RecvFlags::DONTWAIT | RecvFlags::CMSG_CLOEXEC;
-    recvmsg(channel, &mut [IoSliceMut::new(&mut [0])], &mut rights, flags)
+    recvmsg(channel, &mut [IoSliceMut::new(&mut [0])], &mut ancillary, flags)
         .ok()
         .filter(|got| got.bytes > 0)?;
-    match rights.drain().next() {
+    match ancillary.drain().next() {
         Some(RecvAncillaryMessage::ScmRights(sockets)) => Some(sockets.collect()),
         _ => Some(Vec::new()),
     }
@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     /// Returns the runner's end after a broker has died, and a client that has connected since.
-    async fn after_a_death() -> (UnixStream, TcpStream) {
+    async fn simulate_crash() -> (UnixStream, TcpStream) {
         let (runner, broker) = UnixStream::pair().unwrap();
         let bind = async || TcpListener::bind("127.0.0.1:0").await.unwrap();
         let ports = [bind().await, bind().await];
@@ -110,16 +110,16 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_client_that_comes_between_two_processes_is_accepted_by_the_second() {
-        let (runner, client) = after_a_death().await;
-        let [port, _] = Inheritance::of(receive(runner).unwrap()).claim().await.unwrap();
+    async fn client_connecting_during_restart_is_accepted_by_the_new_process() {
+        let (runner, client) = simulate_crash().await;
+        let [port, _] = InheritedSockets::of(receive(runner).unwrap()).claim().await.unwrap();
         assert_eq!(port.accept().await.unwrap().1, client.local_addr().unwrap());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_broker_that_does_not_begin_gives_the_ports_up() {
-        let inheritance = Inheritance::of(receive(after_a_death().await.0).unwrap());
-        tokio::time::sleep(BEGINS_WITHIN * 2).await;
-        assert!(inheritance.claim().await.is_none());
+    async fn unclaimed_sockets_are_closed_after_the_timeout() {
+        let inherited = InheritedSockets::of(receive(simulate_crash().await.0).unwrap());
+        tokio::time::sleep(CLAIM_TIMEOUT * 2).await;
+        assert!(inherited.claim().await.is_none());
     }
 }

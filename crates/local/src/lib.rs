@@ -53,7 +53,7 @@ mod options;
 pub mod placement;
 mod port_holder;
 pub mod ports;
-mod questions;
+mod progress;
 pub mod restart;
 mod secrets;
 mod settings;

@@ -13,12 +13,12 @@ use daemon::logs::{LOG_FORMATS, LogFormat};
 use daemon::signals::Shutdown;
 use manifest::Role;
 
-use crate::kept_ports::Inheritance;
-use crate::supervisor::UNUSABLE_SETTINGS;
+use crate::kept_ports::InheritedSockets;
+use crate::supervisor::EXIT_INVALID_SETTINGS;
 
 /// How long a member may take to stop after its runner has exited. It enforces this itself, because no process is left
 /// to kill it.
-const STOPS_WITHIN: Duration = Duration::from_secs(30);
+const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The arguments that the runner passes to a member.
 #[derive(Debug, Clone)]
@@ -92,7 +92,7 @@ fn start_logging(settings: &[(String, String)]) -> anyhow::Result<()> {
 }
 
 async fn run_name_server(settings: &[(String, String)], shutdown: Shutdown) -> anyhow::Result<()> {
-    let config = namesrv::Config::from_properties(settings).unwrap_or_else(unusable);
+    let config = namesrv::Config::from_properties(settings).unwrap_or_else(exit_invalid_settings);
     let listeners = namesrv::Listeners::bind(&config).await?;
     Ok(namesrv::run(config, listeners, shutdown).await?)
 }
@@ -103,19 +103,19 @@ async fn run_controller(
     live: Option<PathBuf>,
     shutdown: Shutdown,
 ) -> anyhow::Result<()> {
-    let config = controller::Config::from_properties(settings).unwrap_or_else(unusable);
+    let config = controller::Config::from_properties(settings).unwrap_or_else(exit_invalid_settings);
     let listeners = controller::Listeners::bind(&config).await?;
     Ok(controller::run(config, live, listeners, shutdown).await?)
 }
 
 async fn run_proxy(settings: &[(String, String)], shutdown: Shutdown) -> anyhow::Result<()> {
-    let config = proxy::Config::from_properties(settings).unwrap_or_else(unusable);
+    let config = proxy::Config::from_properties(settings).unwrap_or_else(exit_invalid_settings);
     let listeners = proxy::Listeners::bind(&config).await?;
     Ok(proxy::run(config, listeners, shutdown).await?)
 }
 
 async fn run_gateway(settings: &[(String, String)], shutdown: Shutdown) -> anyhow::Result<()> {
-    let config = gateway::Config::from_properties(settings).unwrap_or_else(unusable);
+    let config = gateway::Config::from_properties(settings).unwrap_or_else(exit_invalid_settings);
     let listeners = gateway::Listeners::bind(&config).await?;
     Ok(gateway::run(config, listeners, shutdown).await?)
 }
@@ -123,28 +123,28 @@ async fn run_gateway(settings: &[(String, String)], shutdown: Shutdown) -> anyho
 async fn run_broker(
     settings: Vec<(String, String)>,
     live: Option<PathBuf>,
-    ports: Option<Inheritance>,
+    ports: Option<InheritedSockets>,
     shutdown: Shutdown,
 ) -> anyhow::Result<()> {
     let Some(live) = live else {
-        let config = broker::Config::from_properties(&settings).unwrap_or_else(unusable);
+        let config = broker::Config::from_properties(&settings).unwrap_or_else(exit_invalid_settings);
         let listeners = broker::Listeners::bind(&config).await?;
         return Ok(broker::run(config, listeners, shutdown).await?);
     };
-    let basis = Basis::without_live(settings).unwrap_or_else(unusable);
-    let doors = Doors::bind(&basis.config).await?;
+    let base_config = BaseConfig::without_live(settings).unwrap_or_else(exit_invalid_settings);
+    let admin_listeners = AdminListeners::bind(&base_config.config).await?;
     let sockets = async |config: &broker::Config| match ports {
         Some(ports) => ports.listen(config).await,
         None => Sockets::bind(config).await,
     };
-    Ok(broker::run_with_live(basis, live, doors, sockets, shutdown).await?)
+    Ok(broker::run_with_live(base_config, live, admin_listeners, sockets, shutdown).await?)
 }
 
 /// Logs the errors and exits with a status that tells the runner not to restart this member.
-fn unusable<T>(errors: ConfigErrors) -> T {
+fn exit_invalid_settings<T>(errors: ConfigErrors) -> T {
     // Log a single line, so that the runner can quote it.
     tracing::error!("{}", errors.to_string().replace('\n', ";"));
-    std::process::exit(UNUSABLE_SETTINGS)
+    std::process::exit(EXIT_INVALID_SETTINGS)
 }
 
 /// Stops this process when standard input closes, which happens when the runner exits for any reason.
@@ -154,11 +154,11 @@ fn stop_with_the_runner(shutdown: Shutdown) {
         let mut buffer = [0; 64];
         while std::io::stdin().read(&mut buffer).is_ok_and(|read| read > 0) {}
         if !shutdown.is_triggered() {
-            tracing::info!("stopping: the runner is gone");
+            tracing::info!("stopping: the runner has exited");
         }
         shutdown.trigger();
-        std::thread::sleep(STOPS_WITHIN);
-        tracing::error!("leaving without a clean stop: it took longer than {STOPS_WITHIN:?}");
+        std::thread::sleep(STOP_TIMEOUT);
+        tracing::error!("exiting without a clean stop: it took longer than {STOP_TIMEOUT:?}");
         std::process::exit(1);
     });
 }

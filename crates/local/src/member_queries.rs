@@ -2,46 +2,61 @@
 
 use manifest::Role;
 use manifest::cluster::TopicInheritance;
-use members::{AdminPort, Caller, Groups, Questions, Token};
+use members::{AdminPort, Caller, Groups, Probes, Token};
 use planner::access::is_server;
-use planner::facts::PodFacts;
+use planner::observed::ObservedPod;
 
 use crate::placement::Site;
 use crate::ports::loopback;
 use crate::world::{World, role};
 
 /// Returns the queries to send to the members in this reconcile.
-pub(crate) fn questions(world: &World, site: &Site) -> Questions {
+pub(crate) fn member_queries(model: &ClusterModel, layout: &HostLayout) -> Probes {
     let all = |wanted: Role| {
-        let pods = world.pods().values().filter(|pod| role(pod) == wanted);
-        pods.map(|pod| (pod.name.clone(), admin_port(world, site, &pod.name))).collect()
+        let pods = model.pods().values().filter(|pod| role(pod) == wanted);
+        pods.map(|pod| (pod.name.clone(), admin_port(model, layout, &pod.name))).collect()
     };
-    let delivers = world.delivers();
-    let health =
-        |pod: &PodFacts| (pod.name.clone(), site.ports(world, &pod.name).map(|ports| loopback(ports.health)));
-    Questions {
-        mounted: world.pods().values().filter(|pod| delivers && is_server(pod)).map(health).collect(),
+    let is_secret_delivery_pending = model.is_secret_delivery_pending();
+    let health = |pod: &ObservedPod| {
+        (pod.name.clone(), layout.ports(model, &pod.name).map(|ports| loopback(ports.health)))
+    };
+    Probes {
+        mounted: model
+            .pods()
+            .values()
+            .filter(|pod| is_secret_delivery_pending && is_server(pod))
+            .map(health)
+            .collect(),
         controllers: all(Role::Controller),
-        ..Questions::of(all(Role::Broker), &groups(world, site))
+        ..Probes::of(all(Role::Broker), &groups(model, layout))
     }
 }
 
-/// Returns where a broker or a controller is asked.
-pub(crate) fn admin_port(world: &World, site: &Site, member: &str) -> Option<AdminPort> {
-    let address = loopback(site.ports(world, member)?.admin?);
-    Some(AdminPort { address, token: Token(world.kept.token.clone()), caller: Caller::of(&world.access()) })
+/// Returns the admin port of a broker or a controller.
+pub(crate) fn admin_port(model: &ClusterModel, layout: &HostLayout, member: &str) -> Option<AdminPort> {
+    let address = loopback(layout.ports(model, member)?.admin?);
+    Some(AdminPort {
+        address,
+        token: Token(model.persisted.token.clone()),
+        caller: Caller::from_secret(&model.access()),
+    })
 }
 
 /// Returns the addresses of the groups' masters and of the name servers.
-pub(crate) fn groups(world: &World, site: &Site) -> Groups {
-    let address = |pod: &PodFacts| Some(loopback(site.ports(world, &pod.name)?.remoting));
-    let master = |group: u32| world.master(group).map(|pod| (pod, address(pod)));
-    let name_servers = world.pods().values().filter(|pod| role(pod) == Role::NameServer).filter_map(address);
-    let cluster = world.manifest().name().to_owned();
+pub(crate) fn groups(model: &ClusterModel, layout: &HostLayout) -> Groups {
+    let address = |pod: &ObservedPod| Some(loopback(layout.ports(model, &pod.name)?.remoting));
+    let master = |group: u32| model.master(group).map(|pod| (pod, address(pod)));
+    let name_servers = model.pods().values().filter(|pod| role(pod) == Role::NameServer).filter_map(address);
+    let cluster = model.manifest().name().to_owned();
     Groups {
-        caller: Caller::of(&world.access()),
-        only_users: world.manifest().cluster().spec.brokers.topic_inheritance == TopicInheritance::None,
-        ..Groups::of(cluster, &world.kept.world.cluster.status.brokers.group_statuses, master, name_servers)
+        caller: Caller::from_secret(&model.access()),
+        only_users: model.manifest().cluster().spec.brokers.topic_inheritance == TopicInheritance::None,
+        ..Groups::of(
+            cluster,
+            &model.persisted.kubernetes.cluster.status.brokers.group_statuses,
+            master,
+            name_servers,
+        )
     }
 }
 
@@ -50,40 +65,41 @@ mod tests {
     use std::time::Duration;
 
     use manifest::cluster::status::GroupState;
-    use members::{Answers, Draining, Master};
+    use members::{DrainTarget, Master, ProbeResults};
     use planner::Timestamp;
 
     use super::*;
-    use crate::world::Kept;
+    use crate::model::PersistedState;
 
     /// Otherwise the consumers of the missing master would look idle, and their unread messages would be deleted with
     /// the group.
     #[test]
-    fn what_a_group_holds_is_asked_only_while_the_masters_of_all_others_are_there() {
+    fn drain_is_queried_only_while_all_other_masters_are_available() {
         let text = "{ apiVersion: gantry.rs/v1alpha1, kind: RocketMQCluster, metadata: { name: dev }, spec: { version: 0.1.0, \
                     nameServers: { replicas: 1 }, brokers: { groups: 3, replicasPerGroup: 1, storage: { size: 1Gi } } } }";
-        let manifest = manifest::load(text).unwrap().elsewhere().unwrap();
-        let mut world = World::new(manifest, Kept::default(), Timestamp::UNIX_EPOCH).unwrap();
-        world.settle(&Answers::default(), Timestamp::UNIX_EPOCH);
-        world.kept.world.cluster.status.brokers.group_statuses[0].state = GroupState::Draining;
-        let site = Site {
+        let manifest = manifest::load(text).unwrap().outside_kubernetes().unwrap();
+        let mut model =
+            ClusterModel::new(manifest, PersistedState::default(), Timestamp::UNIX_EPOCH).unwrap();
+        model.converge(&ProbeResults::default(), Timestamp::UNIX_EPOCH);
+        model.persisted.kubernetes.cluster.status.brokers.group_statuses[0].state = GroupState::Draining;
+        let layout = HostLayout {
             data: "data".into(),
             offset: 0,
-            stops_within: Duration::from_secs(30),
+            stop_timeout: Duration::from_secs(30),
             frontends: Default::default(),
         };
         let master =
             |name: &str, port: u16| Master { name: name.to_owned(), address: loopback(port).to_string() };
-        let draining = Draining {
+        let draining = DrainTarget {
             cluster: "dev".to_owned(),
             master: master("dev-broker-0", 10911),
             other_masters: vec![master("dev-broker-1", 10931), master("dev-broker-2", 10951)],
-            heirs: vec![master("dev-broker-1", 10931), master("dev-broker-2", 10951)],
+            successors: vec![master("dev-broker-1", 10931), master("dev-broker-2", 10951)],
             name_servers: vec![loopback(9876).to_string()],
-            caller: Caller::of(&world.access()),
+            caller: Caller::from_secret(&model.access()),
         };
-        assert_eq!(questions(&world, &site).drains, [(0, Some(draining))]);
-        world.pod_has_gone("dev-broker-2-0");
-        assert_eq!(questions(&world, &site).drains, [(0, None)]);
+        assert_eq!(member_queries(&model, &layout).drains, [(0, Some(draining))]);
+        model.on_pod_exit("dev-broker-2-0");
+        assert_eq!(member_queries(&model, &layout).drains, [(0, None)]);
     }
 }

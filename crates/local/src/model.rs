@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use manifest::{BrokerRole, Problems, Role, Validated};
 use members::issue::{IssueError, fill};
-use members::{Answers, Secret};
+use members::{ProbeResults, Secret};
 use planner::access::{Record, sources};
 use planner::facts::{Answer, Facts, OperatorSettings, PodFacts, StorageClassFacts};
 use planner::labels::{COMPONENT, GROUP};
@@ -18,9 +18,9 @@ use serde_json::{Value, json};
 
 use crate::control::Annotation;
 
-pub(crate) use kept::Kept;
+pub(crate) use state::PersistedState;
 
-mod kept;
+mod state;
 #[cfg(test)]
 mod tests;
 
@@ -32,12 +32,12 @@ const NAMESPACE: &str = "default";
 /// The address of every pod and Service.
 const LOOPBACK: &str = "127.0.0.1";
 /// Limit on planning rounds per reconcile. Reaching it indicates a bug.
-const MOST_ROUNDS: usize = 100;
+const MAX_ROUNDS: usize = 100;
 
 /// The complete in-memory state of a cluster.
-pub(crate) struct World {
+pub(crate) struct ClusterModel {
     manifest: Validated,
-    pub(crate) kept: Kept,
+    pub(crate) persisted: PersistedState,
     /// User-provided Secrets by name. They are not persisted.
     pub(crate) secrets: BTreeMap<String, Secret>,
     /// Annotations set by commands, which override the manifest's. They are not persisted.
@@ -46,64 +46,68 @@ pub(crate) struct World {
 
 /// The result of planning until nothing changes.
 #[derive(Debug, Default)]
-pub(crate) struct Settled {
+pub(crate) struct Converged {
     /// The last plan, which cannot progress until members act.
     pub(crate) plan: Plan,
     /// The completed steps, as event reason and message.
     pub(crate) done: Vec<(&'static str, String)>,
-    pub(crate) errands: Vec<Errand>,
+    pub(crate) member_calls: Vec<MemberCall>,
     /// Members whose stores must be deleted.
-    pub(crate) freed: Vec<String>,
+    pub(crate) deleted_stores: Vec<String>,
     /// Whether anything was written.
     pub(crate) wrote: bool,
 }
 
 /// The user-facing reasons why a manifest is rejected.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Refused(pub(crate) Vec<String>);
+pub(crate) struct Rejected(pub(crate) Vec<String>);
 
-impl From<Problems> for Refused {
-    fn from(problems: Problems) -> Refused {
-        Refused(problems.0.iter().map(ToString::to_string).collect())
+impl From<Problems> for Rejected {
+    fn from(problems: Problems) -> Rejected {
+        Rejected(problems.0.iter().map(ToString::to_string).collect())
     }
 }
 
-impl World {
-    /// Returns a cluster of what is kept, without any pods. The manifest may differ from the one that is kept.
+impl ClusterModel {
+    /// Creates the model from persisted state, without any pods. `manifest` may differ from the persisted one.
     ///
     /// # Errors
-    /// The manifest cannot follow the one that is kept; the user changes it.
-    pub(crate) fn new(manifest: Validated, kept: Kept, now: Timestamp) -> Result<World, Refused> {
-        let before = kept.manifest.clone().map(manifest::validate).and_then(Result::ok);
-        let mut world = World {
+    /// The change from the persisted manifest is not allowed.
+    pub(crate) fn new(
+        manifest: Validated,
+        persisted: PersistedState,
+        now: Timestamp,
+    ) -> Result<ClusterModel, Rejected> {
+        let before = persisted.manifest.clone().map(manifest::validate).and_then(Result::ok);
+        let mut model = ClusterModel {
             manifest: before.unwrap_or_else(|| manifest.clone()),
-            kept,
+            persisted,
             secrets: BTreeMap::new(),
             requests: BTreeMap::new(),
         };
-        world.follow(manifest, &Answers::default(), now)?;
-        Ok(world)
+        model.apply_manifest(manifest, &ProbeResults::default(), now)?;
+        Ok(model)
     }
 
     /// Applies an edited manifest. A rejected one changes nothing.
     ///
     /// # Errors
     /// The change is not allowed. The messages include the remedy.
-    pub(crate) fn follow(
+    pub(crate) fn apply_manifest(
         &mut self,
         manifest: Validated,
-        answers: &Answers,
+        responses: &ProbeResults,
         now: Timestamp,
-    ) -> Result<(), Refused> {
+    ) -> Result<(), Rejected> {
         manifest::check_change(&self.manifest, &manifest)?;
-        let plan = plan(&manifest, &self.facts_for(&manifest, answers), now);
-        if plan.refused {
+        let plan = plan(&manifest, &self.observed(&manifest, responses), now);
+        if plan.rejected {
             let why = plan.status.conditions.into_iter().filter(|condition| condition.kind == "SpecAccepted");
-            return Err(Refused(why.map(|condition| condition.message).collect()));
+            return Err(Rejected(why.map(|condition| condition.message).collect()));
         }
-        if self.kept.manifest.as_ref() != Some(manifest.cluster()) {
-            self.kept.world.cluster.generation += 1;
-            self.kept.manifest = Some(manifest.cluster().clone());
+        if self.persisted.manifest.as_ref() != Some(manifest.cluster()) {
+            self.persisted.kubernetes.cluster.generation += 1;
+            self.persisted.manifest = Some(manifest.cluster().clone());
         }
         self.manifest = manifest;
         Ok(())
@@ -117,18 +121,18 @@ impl World {
             let mut plan = plan(&self.manifest, &self.facts(answers), now);
             let mut wrote = false;
             for step in &plan.steps {
-                let taken = self.take(&step.action, now).unwrap_or_else(|error| {
+                let result = self.execute(&step.action, now).unwrap_or_else(|error| {
                     plan.waiting.push(Waiting {
                         reason: "SecretUnusable",
                         message: error.to_string(),
                         blocked: true,
                     });
-                    Taken::TooLate
+                    StepResult::Conflict
                 });
-                let is_written = match taken {
-                    Taken::Done => true,
-                    Taken::Freed(claim) => {
-                        settled.freed.push(claim.trim_start_matches("data-").to_owned());
+                let is_written = match result {
+                    StepResult::Done => true,
+                    StepResult::PvcDeleted(claim) => {
+                        converged.deleted_stores.push(claim.trim_start_matches("data-").to_owned());
                         true
                     }
                     // The member reads its file every second; it says already what is to be taken over.
@@ -142,19 +146,19 @@ impl World {
                 };
                 wrote |= is_written;
                 if let Some(event) = step.event.filter(|_| is_written) {
-                    settled.done.push((event, step.reason.clone()));
+                    converged.done.push((event, step.reason.clone()));
                 }
             }
-            self.kept.world.cluster.status = plan.status.clone();
-            settled.plan = plan;
+            self.persisted.kubernetes.cluster.status = plan.status.clone();
+            converged.plan = plan;
             // Create and delete pods only once nothing else changes, so that a new pod gets the final settings.
-            let wrote = wrote || self.run_sets();
-            settled.wrote |= wrote;
+            let wrote = wrote || self.run_workload_controllers();
+            converged.wrote |= wrote;
             if !wrote {
                 break;
             }
         }
-        settled
+        converged
     }
 
     fn take(&mut self, action: &Action, now: Timestamp) -> Result<Taken, IssueError> {
@@ -162,13 +166,13 @@ impl World {
         let own = self.kept.world.objects.iter().filter(|(reference, _)| reference.kind == Kind::Secret);
         let mut secrets = self.secrets.clone();
         secrets
-            .extend(own.map(|(reference, secret)| (reference.name.clone(), Secret::of_json(&secret.json))));
-        Ok(self.kept.world.take(&fill(issue, &secrets, now)?, now))
+            .extend(own.map(|(reference, secret)| (reference.name.clone(), Secret::from_json(&secret.json))));
+        Ok(self.persisted.kubernetes.execute(&fill(write, &secrets, now)?, now))
     }
 
     /// Returns the contents of the Secret that members read.
     pub(crate) fn access(&self) -> Secret {
-        self.access_json().map(Secret::of_json).unwrap_or_default()
+        self.access_json().map(Secret::from_json).unwrap_or_default()
     }
 
     /// Returns the client ConfigMap's data, which has Kubernetes addresses.
@@ -179,7 +183,7 @@ impl World {
     }
 
     /// Returns whether some member may not have loaded the current access Secret yet.
-    pub(crate) fn delivers(&self) -> bool {
+    pub(crate) fn is_secret_delivery_pending(&self) -> bool {
         self.access_json().and_then(Record::read).is_some_and(|record| record.delivered.is_none())
     }
 
@@ -194,22 +198,22 @@ impl World {
         // By number: the first broker has the first ports.
         let new = self.pods_in_order().into_iter().filter(|pod| is_broker(pod) && made.contains(&pod.name));
         let new: Vec<String> = new.map(|pod| pod.name.clone()).collect();
-        new.into_iter().for_each(|pod| self.give_place(pod));
-        let world = &self.kept.world;
+        new.into_iter().for_each(|pod| self.assign_port_slot(pod));
+        let kubernetes = &self.persisted.kubernetes;
         // A member keeps its ports for as long as its group exists, even while it is stopped.
-        self.kept.places.retain(|pod, _| {
+        self.persisted.port_slots.retain(|pod, _| {
             let set = pod.rsplit_once('-').map_or("", |(set, _)| set);
-            world.pods.contains_key(pod)
-                || world.objects.contains_key(&ObjectRef::new(Kind::StatefulSet, set))
+            kubernetes.pods.contains_key(pod)
+                || kubernetes.objects.contains_key(&ObjectRef::new(Kind::StatefulSet, set))
         });
         ran.changed
     }
 
     /// Assigns the lowest free port slot, unless the pod already has one.
-    fn give_place(&mut self, pod: String) {
-        let taken: BTreeSet<u32> = self.kept.places.values().copied().collect();
-        let free = (0..).find(|place| !taken.contains(place)).unwrap_or(u32::MAX);
-        self.kept.places.entry(pod).or_insert(free);
+    fn assign_port_slot(&mut self, pod: String) {
+        let used: BTreeSet<u32> = self.persisted.port_slots.values().copied().collect();
+        let free = (0..).find(|slot| !used.contains(slot)).unwrap_or(u32::MAX);
+        self.persisted.port_slots.entry(pod).or_insert(free);
     }
 
     /// Returns the manifest in effect.
@@ -230,18 +234,18 @@ impl World {
         let mut facts = self.kept.world.facts();
         facts.operator =
             OperatorSettings { version: env!("CARGO_PKG_VERSION").to_owned(), ..OperatorSettings::default() };
-        facts.cluster.name = manifest.name().to_owned();
-        facts.cluster.annotations = self.annotations(manifest);
-        facts.controllers = answers.controllers.clone();
-        facts.members = answers.members.clone();
-        facts.storage_classes = Answer::Known(BTreeMap::from([(STORAGE_CLASS.to_owned(), class)]));
-        facts.drains = answers.drains.clone();
-        facts.copies = answers.copies.clone();
-        facts.mounted = answers.mounted.clone();
+        observed.cluster.name = manifest.name().to_owned();
+        observed.cluster.annotations = self.annotations(manifest);
+        observed.controllers = responses.controllers.clone();
+        observed.members = responses.members.clone();
+        observed.storage_classes = Observation::Known(BTreeMap::from([(STORAGE_CLASS.to_owned(), class)]));
+        observed.drains = responses.drains.clone();
+        observed.copies = responses.copies.clone();
+        observed.mounted = responses.mounted.clone();
         for name in sources(&self.names(), &json!(manifest.cluster().spec)) {
-            facts.secrets.insert(name.clone(), self.secrets.get(&name).map(Secret::facts));
+            observed.secrets.insert(name.clone(), self.secrets.get(&name).map(Secret::facts));
         }
-        facts
+        observed
     }
 
     /// Sets or removes an annotation on behalf of a command.
@@ -260,7 +264,7 @@ impl World {
 
     /// Returns the cluster's metadata and status, as an API server would.
     pub(crate) fn cluster(&self) -> Value {
-        let cluster = &self.kept.world.cluster;
+        let cluster = &self.persisted.kubernetes.cluster;
         let metadata = json!({
             "name": self.manifest.name(), "generation": cluster.generation, "annotations": self.annotations(&self.manifest),
         });
@@ -268,51 +272,51 @@ impl World {
     }
 
     /// Returns all pods by name.
-    pub(crate) fn pods(&self) -> &BTreeMap<String, PodFacts> {
-        &self.kept.world.pods
+    pub(crate) fn pods(&self) -> &BTreeMap<String, ObservedPod> {
+        &self.persisted.kubernetes.pods
     }
 
     /// Returns all pods by name, for updating their status.
-    pub(crate) fn pods_mut(&mut self) -> &mut BTreeMap<String, PodFacts> {
-        &mut self.kept.world.pods
+    pub(crate) fn pods_mut(&mut self) -> &mut BTreeMap<String, ObservedPod> {
+        &mut self.persisted.kubernetes.pods
     }
 
     /// Returns all pods, name servers first, then controllers, then brokers by group, then proxies and gateways.
-    pub(crate) fn pods_in_order(&self) -> Vec<&PodFacts> {
-        let mut pods: Vec<&PodFacts> = self.pods().values().collect();
+    pub(crate) fn pods_in_order(&self) -> Vec<&ObservedPod> {
+        let mut pods: Vec<&ObservedPod> = self.pods().values().collect();
         pods.sort_by_key(|pod| (role(pod), group_of(pod), ordinal(pod)));
         pods
     }
 
     /// Returns the pod of a group's master, if it exists.
-    pub(crate) fn master(&self, group: u32) -> Option<&PodFacts> {
-        let master = self.kept.world.cluster.leader(group).ordinal()?;
+    pub(crate) fn master(&self, group: u32) -> Option<&ObservedPod> {
+        let master = self.persisted.kubernetes.cluster.master(group).ordinal()?;
         self.pods().get(&self.names().broker(group, master))
     }
 
     /// Returns a broker's role in its group, if known.
-    pub(crate) fn role_of(&self, pod: &PodFacts) -> Option<BrokerRole> {
-        self.kept.world.cluster.leader(group_of(pod)?).role_of(ordinal(pod))
+    pub(crate) fn role_of(&self, pod: &ObservedPod) -> Option<BrokerRole> {
+        self.persisted.kubernetes.cluster.master(group_of(pod)?).role_of(ordinal(pod))
     }
 
     /// Records that a terminating pod's process has exited.
-    pub(crate) fn pod_has_gone(&mut self, name: &str) {
-        self.kept.world.pod_has_gone(name);
+    pub(crate) fn on_pod_exit(&mut self, name: &str) {
+        self.persisted.kubernetes.remove_pod(name);
     }
 
     /// Returns the pod's startup settings, from the ConfigMap that its template refers to.
-    pub(crate) fn static_settings(&self, pod: &PodFacts) -> Option<String> {
+    pub(crate) fn static_settings(&self, pod: &ObservedPod) -> Option<String> {
         let live = self.live_config(pod);
         let name = pod.config_maps.iter().find(|name| Some(*name) != live.as_ref())?;
         self.file_of(name, pod)
     }
 
     /// Returns the pod's live settings. Name servers have none.
-    pub(crate) fn live_settings(&self, pod: &PodFacts) -> Option<String> {
+    pub(crate) fn live_settings(&self, pod: &ObservedPod) -> Option<String> {
         self.file_of(&self.live_config(pod)?, pod)
     }
 
-    fn live_config(&self, pod: &PodFacts) -> Option<String> {
+    fn live_config(&self, pod: &ObservedPod) -> Option<String> {
         match role(pod) {
             Role::Controller => Some(self.names().controllers_live_config()),
             _ => group_of(pod).map(|group| self.names().live_config(group)),
@@ -328,17 +332,17 @@ impl World {
 }
 
 /// Returns the number of a broker's group; other members have none.
-pub(crate) fn group_of(pod: &PodFacts) -> Option<u32> {
+pub(crate) fn group_of(pod: &ObservedPod) -> Option<u32> {
     pod.labels.get(GROUP)?.parse().ok()
 }
 
 /// Returns whether the pod is a broker.
-pub(crate) fn is_broker(pod: &PodFacts) -> bool {
+pub(crate) fn is_broker(pod: &ObservedPod) -> bool {
     role(pod) == Role::Broker
 }
 
 /// Returns the kind of server that the pod runs.
-pub(crate) fn role(pod: &PodFacts) -> Role {
+pub(crate) fn role(pod: &ObservedPod) -> Role {
     match pod.labels.get(COMPONENT).map(String::as_str) {
         Some("broker") => Role::Broker,
         Some("controller") => Role::Controller,
@@ -348,6 +352,6 @@ pub(crate) fn role(pod: &PodFacts) -> Role {
     }
 }
 
-pub(crate) fn ordinal(pod: &PodFacts) -> u32 {
+pub(crate) fn ordinal(pod: &ObservedPod) -> u32 {
     ordinal_of(&pod.name).unwrap_or(0)
 }

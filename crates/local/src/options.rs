@@ -27,13 +27,13 @@ pub struct LocalOptions {
     pub restart: RestartPolicy,
     /// How long a member may take from start to ready; recovering a large store takes seconds. A slave that is still
     /// catching up after this keeps running, and the cluster counts as ready without it.
-    pub ready_within: Duration,
+    pub ready_timeout: Duration,
     /// Delay before reporting why a member is not ready yet.
-    pub told_after: Duration,
+    pub report_after: Duration,
     /// How long a broker, a proxy or a gateway may take to stop before it is killed.
-    pub broker_stops_within: Duration,
+    pub broker_stop_timeout: Duration,
     /// How long a name server or a controller may take to stop before it is killed.
-    pub name_server_stops_within: Duration,
+    pub name_server_stop_timeout: Duration,
 }
 
 impl LocalOptions {
@@ -47,10 +47,10 @@ impl LocalOptions {
             gantry_bin,
             console: false,
             restart: RestartPolicy::default(),
-            ready_within: Duration::from_secs(120),
-            told_after: Duration::from_secs(10),
-            broker_stops_within: Duration::from_secs(30),
-            name_server_stops_within: Duration::from_secs(10),
+            ready_timeout: Duration::from_secs(120),
+            report_after: Duration::from_secs(10),
+            broker_stop_timeout: Duration::from_secs(30),
+            name_server_stop_timeout: Duration::from_secs(10),
         }
     }
 }

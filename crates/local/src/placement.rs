@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use manifest::cluster::{Stateless, StorageType};
 use manifest::{BrokerRole, Role, Validated};
-use members::Answers;
+use members::ProbeResults;
 use planner::Timestamp;
 use planner::facts::PodFacts;
 use planner::names::ordinal_of;
 
-use crate::ports::{PortTooLarge, Ports, Seat, loopback, ports};
-use crate::settings::{Settings, Whereabouts, is_controlled, live_settings, static_settings};
-use crate::world::{Kept, Refused, World, ordinal, role};
+use crate::model::{ClusterModel, PersistedState, Rejected, ordinal, role};
+use crate::ports::{PortSlot, PortTooLarge, Ports, loopback, ports};
+use crate::settings::{LocalConfig, Settings, is_controller_mode, live_settings, static_settings};
 
 /// The directory, ports and settings of one member on this machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,7 +27,7 @@ pub struct Placement {
     pub ordinal: u32,
     pub ports: Ports,
     /// The directory that contains all of the member's files.
-    pub folder: PathBuf,
+    pub dir: PathBuf,
     /// The startup settings.
     pub properties: Settings,
     /// The live settings, which it reloads while running. Name servers have none.
@@ -41,17 +41,17 @@ pub struct Placement {
 impl Placement {
     /// Returns the path of the startup settings file.
     pub fn properties_file(&self) -> PathBuf {
-        self.folder.join(format!("{}.properties", self.role.as_str()))
+        self.dir.join(format!("{}.properties", self.role.as_str()))
     }
 
     /// Returns the path of the live settings file.
     pub fn live_file(&self) -> PathBuf {
-        self.folder.join("live.properties")
+        self.dir.join("live.properties")
     }
 
     /// Returns the path of the log file.
     pub fn log_file(&self) -> PathBuf {
-        self.folder.join("log")
+        self.dir.join("log")
     }
 
     /// Returns whether its readiness depends on other members, in which case a restart would not help.
@@ -61,12 +61,12 @@ impl Placement {
 
     /// Returns whether it is a broker in a group with elected masters, whose address forwards to the current master.
     pub fn forwards(&self) -> bool {
-        self.role == Role::Broker && is_controlled(&self.properties)
+        self.role == Role::Broker && is_controller_mode(&self.properties)
     }
 
     /// Returns the member's role for display: `name server`, `controller`, `proxy`, `gateway`, `master`, `slave`, or
     /// `broker` if masters are elected.
-    pub fn duty(&self) -> &'static str {
+    pub fn role_label(&self) -> &'static str {
         match self.role {
             Role::NameServer => "name server",
             role => self.broker_role.map_or(role.as_str(), BrokerRole::as_str),
@@ -80,41 +80,41 @@ impl Placement {
 /// # Errors
 /// The manifest cannot run locally.
 pub fn of_new_cluster(manifest: &Validated, data: &Path, offset: u16) -> anyhow::Result<Vec<Placement>> {
-    let manifest = manifest.elsewhere()?;
-    let mut world = World::new(manifest, Kept::default(), Timestamp::UNIX_EPOCH)
-        .map_err(|Refused(problems)| anyhow::anyhow!("{}", problems.join("; ")))?;
-    world.settle(&Answers::default(), Timestamp::UNIX_EPOCH);
-    let site = Site {
+    let manifest = manifest.outside_kubernetes()?;
+    let mut model = ClusterModel::new(manifest, PersistedState::default(), Timestamp::UNIX_EPOCH)
+        .map_err(|Rejected(problems)| anyhow::anyhow!("{}", problems.join("; ")))?;
+    model.converge(&ProbeResults::default(), Timestamp::UNIX_EPOCH);
+    let layout = HostLayout {
         data: data.to_owned(),
         offset,
-        stops_within: Duration::from_secs(30),
+        stop_timeout: Duration::from_secs(30),
         frontends: BTreeMap::new(),
     };
-    let placed = world.pods_in_order().into_iter().map(|pod| Ok(site.place(&world, pod)?));
+    let placed = model.pods_in_order().into_iter().map(|pod| Ok(layout.place(&model, pod)?));
     placed.collect()
 }
 
 /// The host-specific parameters from which placements are computed.
 #[derive(Debug, Clone)]
-pub(crate) struct Site {
+pub(crate) struct HostLayout {
     /// The data directory.
     pub(crate) data: PathBuf,
     /// Added to every port.
     pub(crate) offset: u16,
     /// How long a broker may take to stop.
-    pub(crate) stops_within: Duration,
+    pub(crate) stop_timeout: Duration,
     /// The ports of proxies and gateways, by name.
     pub(crate) frontends: BTreeMap<String, Ports>,
 }
 
-impl Site {
+impl HostLayout {
     /// Returns the path of the token for the members' admin ports.
     pub(crate) fn token_file(&self, cluster: &str) -> PathBuf {
         self.data.join(format!("{cluster}-token"))
     }
 
     /// Returns the directory with the Secret that all members read.
-    pub(crate) fn access_folder(&self, cluster: &str) -> PathBuf {
+    pub(crate) fn access_dir(&self, cluster: &str) -> PathBuf {
         self.data.join(format!("{cluster}-access"))
     }
 
@@ -122,67 +122,67 @@ impl Site {
     ///
     /// # Errors
     /// A port would exceed 65535.
-    pub(crate) fn place(&self, world: &World, pod: &PodFacts) -> Result<Placement, PortTooLarge> {
+    pub(crate) fn place(&self, model: &ClusterModel, pod: &ObservedPod) -> Result<Placement, PortTooLarge> {
         let role = role(pod);
-        let ports_of = |member: &str| self.ports(world, member);
-        let seat = seat(world, &pod.name).unwrap_or(Seat::NameServer(u32::MAX));
-        let ports = self.frontends.get(&pod.name).copied().unwrap_or(ports(seat, self.offset)?);
-        let name_servers = self.name_servers(world);
-        let folder = self.folder(&pod.name);
-        let whereabouts = Whereabouts {
+        let ports_of = |member: &str| self.ports(model, member);
+        let slot = port_slot(model, &pod.name).unwrap_or(PortSlot::NameServer(u32::MAX));
+        let ports = self.frontends.get(&pod.name).copied().unwrap_or(ports(slot, self.offset)?);
+        let name_servers = self.name_servers(model);
+        let dir = self.member_dir(&pod.name);
+        let local_config = LocalConfig {
             ports,
             name_servers: &name_servers,
             ports_of: &ports_of,
-            folder: &folder,
-            token_file: &self.token_file(world.manifest().name()),
-            access_folder: &self.access_folder(world.manifest().name()),
-            stops_within: self.stops_within,
+            dir: &dir,
+            token_file: &self.token_file(model.manifest().name()),
+            access_dir: &self.access_dir(model.manifest().name()),
+            stop_timeout: self.stop_timeout,
         };
-        let properties = static_settings(&world.static_settings(pod).unwrap_or_default(), &whereabouts);
-        let live = world.live_settings(pod).map(|text| live_settings(&text, &whereabouts));
-        let ephemeral = world.manifest().cluster().spec.brokers.storage.kind == StorageType::EmptyDir;
-        let store = matches!(role, Role::Broker | Role::Controller).then(|| store(&folder, ephemeral));
+        let properties = static_settings(&model.static_settings(pod).unwrap_or_default(), &local_config);
+        let live = model.live_settings(pod).map(|text| live_settings(&text, &local_config));
+        let ephemeral = model.manifest().cluster().spec.brokers.storage.kind == StorageType::EmptyDir;
+        let store = matches!(role, Role::Broker | Role::Controller).then(|| store(&dir, ephemeral));
         let (ordinal, broker_role) =
-            (ordinal(pod), world.role_of(pod).filter(|_| !is_controlled(&properties)));
+            (ordinal(pod), model.role_of(pod).filter(|_| !is_controller_mode(&properties)));
         let name = pod.name.clone();
-        Ok(Placement { name, role, broker_role, ordinal, ports, folder, properties, live, store, ephemeral })
+        Ok(Placement { name, role, broker_role, ordinal, ports, dir, properties, live, store, ephemeral })
     }
 
     /// Returns the name servers' addresses, separated by `;`.
-    pub(crate) fn name_servers(&self, world: &World) -> String {
-        let ordinals = 0..world.manifest().cluster().spec.name_servers.replicas.unsigned_abs();
-        let known = ordinals.filter_map(|ordinal| self.ports(world, &world.names().name_server(ordinal)));
+    pub(crate) fn name_servers(&self, model: &ClusterModel) -> String {
+        let ordinals = 0..model.manifest().cluster().spec.name_servers.replicas.unsigned_abs();
+        let known = ordinals.filter_map(|ordinal| self.ports(model, &model.names().name_server(ordinal)));
         known.map(|ports| loopback(ports.remoting).to_string()).collect::<Vec<_>>().join(";")
     }
 
     /// Returns a member's ports, if it has any.
-    pub(crate) fn ports(&self, world: &World, member: &str) -> Option<Ports> {
-        self.frontends.get(member).copied().or_else(|| ports(seat(world, member)?, self.offset).ok())
+    pub(crate) fn ports(&self, model: &ClusterModel, member: &str) -> Option<Ports> {
+        self.frontends.get(member).copied().or_else(|| ports(port_slot(model, member)?, self.offset).ok())
     }
 
     /// Returns a member's directory.
-    pub(crate) fn folder(&self, member: &str) -> PathBuf {
+    pub(crate) fn member_dir(&self, member: &str) -> PathBuf {
         self.data.join(member)
     }
 }
 
 /// Returns the path of a member's store. Ephemeral and persistent stores have different names, so that a persistent one
 /// is never deleted as ephemeral.
-pub(crate) fn store(folder: &Path, ephemeral: bool) -> PathBuf {
-    folder.join(if ephemeral { "ephemeral-store" } else { "store" })
+pub(crate) fn store(dir: &Path, ephemeral: bool) -> PathBuf {
+    dir.join(if ephemeral { "ephemeral-store" } else { "store" })
 }
 
-fn seat(world: &World, member: &str) -> Option<Seat> {
-    let (names, ordinal) = (world.names(), ordinal_of(member)?);
+fn port_slot(model: &ClusterModel, member: &str) -> Option<PortSlot> {
+    let (names, ordinal) = (model.names(), ordinal_of(member)?);
     if member == names.name_server(ordinal) {
-        Some(Seat::NameServer(ordinal))
+        Some(PortSlot::NameServer(ordinal))
     } else if member == names.controller(ordinal) {
-        Some(Seat::Controller(ordinal))
+        Some(PortSlot::Controller(ordinal))
     } else if member == format!("{}-{ordinal}", names.stateless(Stateless::Proxy)) {
-        Some(Seat::Proxy(ordinal))
+        Some(PortSlot::Proxy(ordinal))
     } else if member == format!("{}-{ordinal}", names.stateless(Stateless::Gateway)) {
-        Some(Seat::Gateway(ordinal))
+        Some(PortSlot::Gateway(ordinal))
     } else {
-        world.kept.places.get(member).map(|place| Seat::Broker(*place))
+        model.persisted.port_slots.get(member).map(|place| PortSlot::Broker(*place))
     }
 }

@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_listener_of_a_port_is_found_and_a_connection_is_none() {
+    fn finds_listening_socket_and_ignores_connections() {
         let table = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n\
             0: 0100007F:2694 0100007F:A1B2 01 00000000:00000000 00:00000000 00000000  1000        0 111 1 0 20 4 30 10 -1\n\
             1: 0100007F:2694 00000000:0000 0A 00000000:00000000 00:00000000 00000000  1000        0 222 1 0 100 0 0 10 0\n";
@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn our_own_listener_is_ours() {
+    fn finds_the_current_process_as_holder() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let holder = port_holder(listener.local_addr().unwrap().port()).unwrap();
         assert_eq!(holder.pid, std::process::id());

@@ -21,12 +21,12 @@ const PROXY: u16 = 8081;
 const MQTT: u16 = 1883;
 const GATEWAY: GatewayPorts = GatewayPorts { mqtt_tls: 8883, amqp: 5672, amqp_tls: 5671 };
 /// Distance from a proxy's or gateway's main port down to its health port.
-const HEALTH_BELOW: u16 = 100;
+const HEALTH_PORT_DISTANCE: u16 = 100;
 /// The console's port.
 pub(crate) const CONSOLE: u16 = 9875;
 
 /// The largest offset: the largest cluster a manifest allows still fits below port 65536.
-pub const LARGEST_OFFSET: u16 = 48_000;
+pub const MAX_OFFSET: u16 = 48_000;
 
 /// A member's ports on loopback.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,9 +38,9 @@ pub struct Ports {
     /// The admin API, which the runner queries. Only brokers and controllers have one.
     pub admin: Option<u16>,
     /// Additional ports of a broker.
-    pub of_broker: Option<BrokerPorts>,
+    pub broker: Option<BrokerPorts>,
     /// Additional ports of a gateway.
-    pub of_gateway: Option<GatewayPorts>,
+    pub gateway: Option<GatewayPorts>,
 }
 
 /// The additional ports of a gateway.
@@ -62,7 +62,7 @@ pub struct BrokerPorts {
 
 /// A member's kind and index, which determine its ports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Seat {
+pub enum PortSlot {
     NameServer(u32),
     Controller(u32),
     Broker(u32),
@@ -72,16 +72,16 @@ pub enum Seat {
 
 impl Ports {
     /// Returns the ports that must be free, each with its label.
-    pub fn listened(&self) -> impl Iterator<Item = (&'static str, u16)> {
-        let further = self.of_broker.map(|ports| [("fast port", ports.fast), ("HA port", ports.ha)]);
-        let of_gateway = self.of_gateway.map(|ports| {
+    pub fn labeled(&self) -> impl Iterator<Item = (&'static str, u16)> {
+        let broker_ports = self.broker.map(|ports| [("fast port", ports.fast), ("HA port", ports.ha)]);
+        let gateway = self.gateway.map(|ports| {
             [("MQTT TLS port", ports.mqtt_tls), ("AMQP port", ports.amqp), ("AMQP TLS port", ports.amqp_tls)]
         });
         let first = [("port", self.remoting), ("health port", self.health)];
         first
             .into_iter()
-            .chain(further.into_iter().flatten())
-            .chain(of_gateway.into_iter().flatten())
+            .chain(broker_ports.into_iter().flatten())
+            .chain(gateway.into_iter().flatten())
             .chain(self.admin.map(|port| ("admin port", port)))
     }
 }
@@ -90,8 +90,8 @@ impl Ports {
 ///
 /// # Errors
 /// The port when the offset pushes it past 65535.
-pub fn ports(seat: Seat, offset: u16) -> Result<Ports, PortTooLarge> {
-    let place = |base: u16, index: u32| {
+pub fn ports(slot: PortSlot, offset: u16) -> Result<Ports, PortTooLarge> {
+    let port_at = |base: u16, index: u32| {
         let port = u32::from(base).saturating_add(index).saturating_add(u32::from(offset));
         u16::try_from(port).map_err(|_| PortTooLarge { port, offset })
     };
@@ -154,7 +154,7 @@ pub fn loopback(port: u16) -> SocketAddr {
 
 /// A port number above 65535.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("port {port} is past 65535; use a port offset smaller than {offset}, at most {LARGEST_OFFSET}")]
+#[error("port {port} is past 65535; use a port offset smaller than {offset}, at most {MAX_OFFSET}")]
 pub struct PortTooLarge {
     pub port: u32,
     pub offset: u16,
@@ -167,38 +167,38 @@ mod tests {
     #[test]
     fn members_get_rocketmqs_usual_ports_and_those_after_them() {
         let name_server =
-            |remoting, health| Ports { remoting, health, admin: None, of_broker: None, of_gateway: None };
+            |remoting, health| Ports { remoting, health, admin: None, broker: None, gateway: None };
         let broker = |fast, remoting, ha, health, admin| Ports {
             remoting,
             health,
             admin: Some(admin),
-            of_gateway: None,
-            of_broker: Some(BrokerPorts { fast, ha }),
+            gateway: None,
+            broker: Some(BrokerPorts { fast, ha }),
         };
         let cases = [
-            (Seat::NameServer(0), 0, name_server(9876, 9776)),
-            (Seat::NameServer(8), 0, name_server(9884, 9784)),
-            (Seat::Controller(4), 0, Ports { admin: Some(9717), ..name_server(9718, 9716) }),
-            (Seat::Broker(0), 0, broker(10909, 10911, 10912, 10914, 10915)),
-            (Seat::Broker(1), 0, broker(10929, 10931, 10932, 10934, 10935)),
-            (Seat::Broker(7), 0, broker(11049, 11051, 11052, 11054, 11055)),
-            (Seat::Broker(0), 1000, broker(11909, 11911, 11912, 11914, 11915)),
+            (PortSlot::NameServer(0), 0, name_server(9876, 9776)),
+            (PortSlot::NameServer(8), 0, name_server(9884, 9784)),
+            (PortSlot::Controller(4), 0, Ports { admin: Some(9717), ..name_server(9718, 9716) }),
+            (PortSlot::Broker(0), 0, broker(10909, 10911, 10912, 10914, 10915)),
+            (PortSlot::Broker(1), 0, broker(10929, 10931, 10932, 10934, 10935)),
+            (PortSlot::Broker(7), 0, broker(11049, 11051, 11052, 11054, 11055)),
+            (PortSlot::Broker(0), 1000, broker(11909, 11911, 11912, 11914, 11915)),
         ];
-        for (seat, offset, expected) in cases {
-            assert_eq!(ports(seat, offset), Ok(expected), "{seat:?}");
+        for (slot, offset, expected) in cases {
+            assert_eq!(ports(slot, offset), Ok(expected), "{slot:?}");
         }
     }
 
     #[test]
     fn the_largest_cluster_at_the_largest_offset_has_ports() {
-        assert!(ports(Seat::Broker(64 * 5 - 1), LARGEST_OFFSET).is_ok());
+        assert!(ports(PortSlot::Broker(64 * 5 - 1), MAX_OFFSET).is_ok());
     }
 
     #[test]
-    fn a_port_that_does_not_exist_is_refused_with_the_remedy() {
-        let refused = ports(Seat::Broker(0), 60_000).unwrap_err();
+    fn port_above_65535_is_rejected_with_a_remedy() {
+        let error = ports(PortSlot::Broker(0), 60_000).unwrap_err();
         assert_eq!(
-            refused.to_string(),
+            error.to_string(),
             "port 70911 is past 65535; use a port offset smaller than 60000, at most 48000"
         );
     }

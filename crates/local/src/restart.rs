@@ -7,20 +7,20 @@ use std::time::Duration;
 pub struct RestartPolicy {
     /// The wait before the first restart; it doubles with every failure that follows.
     pub first_delay: Duration,
-    pub longest_delay: Duration,
+    pub max_delay: Duration,
     /// A member that was ready for this long counts as healthy, which resets its failure count.
     pub healthy_after: Duration,
     /// Number of consecutive failures after which the member is not restarted.
-    pub give_up_after: u32,
+    pub max_failures: u32,
 }
 
 impl Default for RestartPolicy {
     fn default() -> Self {
         RestartPolicy {
             first_delay: Duration::from_millis(100),
-            longest_delay: Duration::from_secs(10),
+            max_delay: Duration::from_secs(10),
             healthy_after: Duration::from_secs(1),
-            give_up_after: 10,
+            max_failures: 10,
         }
     }
 }
@@ -29,13 +29,13 @@ impl Default for RestartPolicy {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Decision {
     RestartIn(Duration),
-    GiveUp,
+    StopRestarting,
 }
 
 /// Counts the consecutive failures of one member.
 #[derive(Debug, Default)]
 pub struct Failures {
-    in_a_row: u32,
+    consecutive: u32,
 }
 
 impl Failures {
@@ -43,19 +43,19 @@ impl Failures {
     /// never was.
     pub fn decide_restart(&mut self, policy: &RestartPolicy, ready_for: Option<Duration>) -> Decision {
         if ready_for.is_some_and(|time| time >= policy.healthy_after) {
-            self.in_a_row = 0;
+            self.consecutive = 0;
         }
-        self.in_a_row += 1;
-        if self.in_a_row >= policy.give_up_after {
-            return Decision::GiveUp;
+        self.consecutive += 1;
+        if self.consecutive >= policy.max_failures {
+            return Decision::StopRestarting;
         }
-        let doubled = 2_u32.saturating_pow(self.in_a_row - 1);
-        Decision::RestartIn(policy.first_delay.saturating_mul(doubled).min(policy.longest_delay))
+        let doubled = 2_u32.saturating_pow(self.consecutive - 1);
+        Decision::RestartIn(policy.first_delay.saturating_mul(doubled).min(policy.max_delay))
     }
 
     /// Returns whether the member has failed again since the last restart.
     pub fn are_repeated(&self) -> bool {
-        self.in_a_row > 1
+        self.consecutive > 1
     }
 }
 
@@ -65,9 +65,9 @@ mod tests {
 
     const POLICY: RestartPolicy = RestartPolicy {
         first_delay: Duration::from_millis(100),
-        longest_delay: Duration::from_millis(500),
+        max_delay: Duration::from_millis(500),
         healthy_after: Duration::from_secs(1),
-        give_up_after: 6,
+        max_failures: 6,
     };
 
     fn decisions(ready_for: &[Option<u64>]) -> Vec<Decision> {
@@ -80,14 +80,14 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_never_gets_ready_waits_longer_each_time_and_then_ends_the_cluster() {
+    fn backoff_grows_until_the_failure_limit() {
         let expected =
-            [restart(100), restart(200), restart(400), restart(500), restart(500), Decision::GiveUp];
+            [restart(100), restart(200), restart(400), restart(500), restart(500), Decision::StopRestarting];
         assert_eq!(decisions(&[None; 6]), expected);
     }
 
     #[test]
-    fn a_member_that_was_healthy_starts_over() {
+    fn healthy_run_resets_the_backoff() {
         assert_eq!(
             decisions(&[None, None, Some(1_000), None]),
             [restart(100), restart(200), restart(100), restart(200)]
@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn being_ready_for_a_moment_is_not_being_healthy() {
-        assert_eq!(decisions(&[Some(999); 6])[5], Decision::GiveUp);
+    fn brief_readiness_does_not_reset_the_failure_count() {
+        assert_eq!(decisions(&[Some(999); 6])[5], Decision::StopRestarting);
     }
 }

@@ -12,23 +12,23 @@ use manifest::units::ByteSize;
 use members::documents::Target;
 use members::{Answers, Members, Secret};
 use planner::Timestamp;
-use planner::facts::Answer;
-use planner::world::Errand;
+use planner::in_memory::MemberCall;
+use planner::observed::Observation;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
 use crate::board::{Board, Standing};
 use crate::console::Console;
-use crate::control::{Annotation, Call, Socket};
+use crate::control::{Annotation, ControlRequest, Socket};
 use crate::documents::Declared;
 use crate::event::Event;
-use crate::files::{self, DataFolder};
+use crate::files::{self, DataDir};
 use crate::free_ports::ports_in_use;
 use crate::frontends;
 use crate::health;
 use crate::kept_file;
 use crate::options::LocalOptions;
-use crate::placement::{Placement, Site, store};
+use crate::placement::{HostLayout, Placement, store};
 use crate::ports::{NAME_SERVER, loopback};
 use crate::questions::{admin_port, groups, questions};
 use crate::secrets;
@@ -38,19 +38,19 @@ use crate::told::Told;
 use crate::world::{Refused, World, is_broker};
 
 /// The status of a pod whose process has failed permanently and is not restarted.
-const GIVEN_UP: &str = "CrashLoopBackOff";
+const CRASH_LOOP_BACK_OFF: &str = "CrashLoopBackOff";
 /// The order in which members stop. Slaves stop after masters, so that they receive the last messages. Brokers with
 /// controllers stop together, or each master would hand over to the next one to stop.
-const LEAVING: [&str; 7] = ["gateway", "proxy", "master", "slave", "broker", "controller", "name server"];
+const STOP_ORDER: [&str; 7] = ["gateway", "proxy", "master", "slave", "broker", "controller", "name server"];
 
 /// The processes, directories and files of a cluster.
-pub(crate) struct Machine {
-    world: World,
+pub(crate) struct Runner {
+    model: ClusterModel,
     documents: Documents,
-    site: Site,
-    data: DataFolder,
+    layout: HostLayout,
+    data: DataDir,
     options: Arc<LocalOptions>,
-    board: Board,
+    states: MemberStates,
     listener: Listener,
     members: Arc<dyn Members>,
     /// What members said when they were asked last.
@@ -60,18 +60,18 @@ pub(crate) struct Machine {
     running: BTreeMap<String, Running>,
     /// Each task returns the name of its member.
     supervisors: JoinSet<String>,
-    told: Told,
+    progress: ProgressReporter,
     /// Members that have run before, so that their next start is reported as a restart.
     ran: BTreeSet<String>,
     /// Whether the model has changed since it was last persisted.
-    unkept: bool,
-    errands: Vec<Errand>,
+    dirty: bool,
+    member_calls: Vec<MemberCall>,
     /// Members whose stores must be deleted.
-    freed: Vec<String>,
+    deleted_stores: Vec<String>,
     socket: Option<Socket>,
     console: Option<Console>,
     /// The error of the last command to the controllers. Commands are retried, but each error is reported only once.
-    failed_order: Option<String>,
+    last_command_error: Option<String>,
 }
 
 /// A member that was started.
@@ -82,7 +82,7 @@ struct Running {
     ended: bool,
 }
 
-impl Machine {
+impl Runner {
     /// Loads the cluster's persisted state from the data directory and starts its members.
     ///
     /// # Errors
@@ -90,7 +90,7 @@ impl Machine {
     pub(crate) fn start(
         manifest: &Validated,
         options: LocalOptions,
-        board: Board,
+        states: MemberStates,
         listener: Listener,
         members: Arc<dyn Members>,
         calls: mpsc::Sender<Call>,
@@ -100,35 +100,35 @@ impl Machine {
         let here = manifest.elsewhere().map_err(|problems| refused(problems.into()))?;
         let (kept, note) = kept_file::load(&data, &here)?;
         note.into_iter().for_each(|note| listener(Event::Note(note)));
-        let told = Told::new(&kept, here.cluster());
-        let world = World::new(here, kept, now()).map_err(refused)?;
-        let site = Site {
+        let progress = ProgressReporter::new(&persisted, local_manifest.cluster());
+        let model = ClusterModel::new(local_manifest, persisted, now()).map_err(rejected)?;
+        let layout = HostLayout {
             data: data.path.clone(),
             offset: options.port_offset,
-            stops_within: options.broker_stops_within,
+            stop_timeout: options.broker_stop_timeout,
             frontends: BTreeMap::new(),
         };
-        let mut machine = Machine {
-            world,
+        let mut runner = Runner {
+            model,
             documents: options.documents.clone(),
-            site,
+            layout,
             data,
             options: Arc::new(options),
-            board,
+            states,
             listener,
             members,
             answers: Answers::default(),
             mounted: Secret::default(),
             running: BTreeMap::new(),
             supervisors: JoinSet::new(),
-            told,
+            progress,
             ran: BTreeSet::new(),
-            unkept: false,
-            errands: Vec::new(),
-            freed: Vec::new(),
+            dirty: false,
+            member_calls: Vec::new(),
+            deleted_stores: Vec::new(),
             socket: None,
             console: None,
-            failed_order: None,
+            last_command_error: None,
         };
         match machine.begin(manifest, calls) {
             Ok(()) => Ok(machine),
@@ -139,13 +139,13 @@ impl Machine {
         }
     }
 
-    fn begin(&mut self, manifest: &Validated, calls: mpsc::Sender<Call>) -> Result<(), StartError> {
+    fn begin(&mut self, manifest: &Validated, calls: mpsc::Sender<ControlRequest>) -> Result<(), StartError> {
         secrets::read(&self.options.secrets).try_for_each(|secret| secret.map(drop))?;
-        self.world.secrets = self.given_secrets();
+        self.model.secrets = self.user_secrets();
         // Stores that exist without a state file need the inner user that sealed their passwords.
-        self.mounted = Secret::read_folder(&self.access_folder()).unwrap_or_default();
-        self.world.secrets.insert(self.world.names().access_secret(), self.mounted.clone());
-        let waiting = self.world.settle(&self.answers, now()).plan.waiting;
+        self.mounted = Secret::read_dir(&self.access_dir()).unwrap_or_default();
+        self.model.secrets.insert(self.model.names().access_secret(), self.mounted.clone());
+        let waiting = self.model.converge(&self.responses, now()).plan.waiting;
         if let Some(waiting) =
             waiting.into_iter().find(|waiting| ["SecretMissing", "SecretUnusable"].contains(&waiting.reason))
         {
@@ -156,8 +156,8 @@ impl Machine {
         if !in_use.is_empty() {
             return Err(StartError::PortsInUse(in_use));
         }
-        files::write_token(&self.site.token_file(manifest.name()), &self.world.kept.token)?;
-        self.keep()?;
+        files::write_token(&self.layout.token_file(manifest.name()), &self.model.persisted.token)?;
+        self.persist()?;
         self.mount()?;
         if let Some(note) = self.small_disk() {
             (self.listener)(Event::Note(note));
@@ -171,81 +171,83 @@ impl Machine {
 
     /// Runs one reconcile and returns whether it changed anything. Cancel-safe: the next reconcile completes any
     /// unfinished work.
-    pub(crate) async fn pass(&mut self) -> bool {
+    pub(crate) async fn reconcile(&mut self) -> bool {
         let probes = self.probe_name_servers();
         self.answers = questions(&self.world, &self.site).ask(&*self.members).await;
         self.observe(&probes.join_all().await.into_iter().flatten().collect());
-        self.world.secrets = self.given_secrets();
-        let settled = self.world.settle(&self.answers, now());
+        self.model.secrets = self.user_secrets();
+        let converged = self.model.converge(&self.responses, now());
         self.socket.iter().for_each(|socket| socket.publish(self.cluster()));
-        for event in self.told.of(&settled) {
+        for event in self.progress.new_events(&converged) {
             (self.listener)(event);
         }
-        self.errands.extend(settled.errands);
-        self.freed.extend(settled.freed);
-        self.unkept |= settled.wrote;
-        if self.unkept
-            && let Err(error) = self.keep().and_then(|()| self.mount())
+        self.member_calls.extend(converged.member_calls);
+        self.deleted_stores.extend(converged.deleted_stores);
+        self.dirty |= converged.wrote;
+        if self.dirty
+            && let Err(error) = self.persist().and_then(|()| self.mount())
         {
             // Do not act on state that is not persisted. The next reconcile retries.
             self.note(error.to_string());
             return false;
         }
-        self.unkept = false;
+        self.dirty = false;
         self.run_members();
-        let wrote = settled.wrote || !self.errands.is_empty();
-        std::mem::take(&mut self.freed).iter().for_each(|pod| self.remove_store(pod));
-        while let Some(errand) = self.errands.pop() {
-            self.run_errand(errand).await;
+        let wrote = converged.wrote || !self.member_calls.is_empty();
+        std::mem::take(&mut self.deleted_stores).iter().for_each(|pod| self.remove_store(pod));
+        while let Some(call) = self.member_calls.pop() {
+            self.run_member_call(call).await;
         }
         wrote
     }
 
     /// Applies an edited manifest, or reports why it is rejected.
     pub(crate) fn edit(&mut self, manifest: &Validated, documents: Option<Documents>) {
-        let here = manifest.elsewhere().map_err(Refused::from);
-        match here.and_then(|here| self.world.follow(here, &self.answers, now())) {
+        let local_manifest = manifest.outside_kubernetes().map_err(Rejected::from);
+        match local_manifest
+            .and_then(|local_manifest| self.model.apply_manifest(local_manifest, &self.responses, now()))
+        {
             Ok(()) => {
                 if let Some(documents) = documents {
                     self.documents = documents;
                 }
-                self.told.edited();
+                self.progress.on_edit();
                 (self.listener)(Event::EditAccepted);
             }
-            Err(Refused(problems)) => (self.listener)(Event::EditRefused { problems }),
+            Err(Rejected(problems)) => (self.listener)(Event::EditRejected { problems }),
         }
     }
 
     /// Records an annotation from a command. The next reconcile acts on it.
     pub(crate) fn annotate(&mut self, change: Annotation) {
-        self.world.annotate(change);
+        self.model.annotate(change);
     }
 
     /// Returns the cluster with the status of the last reconcile.
     pub(crate) fn cluster(&self) -> serde_json::Value {
-        let mut cluster = self.world.cluster();
-        cluster["status"]["endpoints"] = serde_json::json!(self.board.endpoints(self.world.manifest()));
+        let mut cluster = self.model.cluster();
+        cluster["status"]["endpoints"] = serde_json::json!(self.states.endpoints(self.model.manifest()));
         cluster
     }
 
     /// Waits until a supervisor exits, or forever if there is none. Cancel-safe.
     pub(crate) async fn member_ended(&mut self) {
         match self.supervisors.join_next().await {
-            Some(Ok(name)) => self.has_ended(&name),
+            Some(Ok(name)) => self.on_supervisor_exit(&name),
             // A supervisor that panicked has dropped its child, which exits when its standard input closes.
             Some(Err(_)) => {}
             None => std::future::pending().await,
         }
     }
 
-    fn has_ended(&mut self, name: &str) {
-        let stopped = self.world.pods().get(name).is_none_or(|pod| pod.terminating);
+    fn on_supervisor_exit(&mut self, name: &str) {
+        let stopped = self.model.pods().get(name).is_none_or(|pod| pod.terminating);
         match self.running.get_mut(name) {
-            Some(_) if stopped => self.forget(name),
+            Some(_) if stopped => self.remove_member(name),
             Some(running) => {
                 running.ended = true;
-                if let Some(pod) = self.world.pods_mut().get_mut(name) {
-                    pod.trouble = Some(GIVEN_UP.to_owned());
+                if let Some(pod) = self.model.pods_mut().get_mut(name) {
+                    pod.failure_reason = Some(CRASH_LOOP_BACK_OFF.to_owned());
                 }
             }
             None => {}
@@ -258,8 +260,8 @@ impl Machine {
         {
             self.note(error.to_string());
         }
-        self.board.remove(name);
-        self.world.pod_has_gone(name);
+        self.states.remove(name);
+        self.model.on_pod_exit(name);
     }
 
     /// Stops the members in [`STOP_ORDER`], killing any that exceeds its timeout. Then removes ephemeral
@@ -307,12 +309,12 @@ impl Machine {
     }
 
     /// Returns the directory with the Secret that all members read.
-    pub(crate) fn access_folder(&self) -> PathBuf {
-        self.site.access_folder(self.world.manifest().name())
+    pub(crate) fn access_dir(&self) -> PathBuf {
+        self.layout.access_dir(self.model.manifest().name())
     }
 
     /// Reads the user's Secrets. An unreadable one counts as missing, which the plan reports.
-    fn given_secrets(&self) -> BTreeMap<String, Secret> {
+    fn user_secrets(&self) -> BTreeMap<String, Secret> {
         let written =
             self.documents.secrets.iter().map(|(name, data)| (name.clone(), Secret::new(data.clone())));
         written.chain(secrets::read(&self.options.secrets).flatten()).collect()
@@ -320,9 +322,9 @@ impl Machine {
 
     /// Returns the documents with all that they depend on.
     pub(crate) fn declared(&self) -> Declared {
-        let (groups, manifest) = (groups(&self.world, &self.site), self.world.manifest());
-        let secrets = self.given_secrets().into_iter().map(|(name, secret)| (name, secret.data)).collect();
-        let mut client_config = self.world.client_config();
+        let (groups, manifest) = (groups(&self.model, &self.layout), self.model.manifest());
+        let secrets = self.user_secrets().into_iter().map(|(name, secret)| (name, secret.data)).collect();
+        let mut client_config = self.model.client_config();
         client_config.retain(|key, _| ["clusterName", "ca.crt"].contains(&key.as_str()));
         client_config.insert("namesrvAddr".to_owned(), groups.name_servers.join(";"));
         Declared {
@@ -335,8 +337,8 @@ impl Machine {
     }
 
     fn mount(&mut self) -> Result<(), StartError> {
-        let secret = self.world.access();
-        secrets::mount(&self.access_folder(), &self.mounted, &secret)?;
+        let secret = self.model.access();
+        secrets::mount(&self.access_dir(), &self.mounted, &secret)?;
         self.mounted = secret;
         Ok(())
     }
@@ -345,7 +347,7 @@ impl Machine {
     /// not ready.
     fn probe_name_servers(&self) -> JoinSet<Option<String>> {
         let name_servers = self.running.iter().filter(|(name, running)| {
-            running.placement.role == manifest::Role::NameServer && self.board.is_ready(name)
+            running.placement.role == manifest::Role::NameServer && self.states.is_ready(name)
         });
         let probes = name_servers.map(|(name, running)| {
             let (name, port) = (name.clone(), loopback(running.placement.ports.health));
@@ -354,12 +356,12 @@ impl Machine {
         probes.collect()
     }
 
-    fn observe(&mut self, silent: &BTreeSet<String>) {
-        for pod in self.world.pods_mut().values_mut() {
-            let answer = self.answers.members.get(&pod.name).and_then(Answer::known);
-            let ready = self.board.is_ready(&pod.name)
-                && !silent.contains(&pod.name)
-                && answer.is_none_or(|answer| answer.ready);
+    fn observe(&mut self, unready: &BTreeSet<String>) {
+        for pod in self.model.pods_mut().values_mut() {
+            let status = self.responses.members.get(&pod.name).and_then(Observation::known);
+            let ready = self.states.is_ready(&pod.name)
+                && !unready.contains(&pod.name)
+                && status.is_none_or(|status| status.ready);
             if pod.ready != ready {
                 pod.ready = ready;
                 pod.ready_since = Some(now());
@@ -369,45 +371,45 @@ impl Machine {
 
     /// Starts new members, stops terminating ones, and writes changed live settings.
     fn run_members(&mut self) {
-        let leaving: Vec<String> =
-            self.world.pods().values().filter(|pod| pod.terminating).map(|pod| pod.name.clone()).collect();
-        for name in leaving {
+        let terminating: Vec<String> =
+            self.model.pods().values().filter(|pod| pod.terminating).map(|pod| pod.name.clone()).collect();
+        for name in terminating {
             match self.running.get(&name) {
                 Some(running) if !running.ended => {
                     running.stop.send_replace(true);
                 }
                 // No supervisor is left to report the exit.
-                _ => self.forget(&name),
+                _ => self.remove_member(&name),
             }
         }
         match self.new_placements() {
-            Ok(placements) => placements.into_iter().for_each(|placement| self.start_late(placement)),
+            Ok(placements) => placements.into_iter().for_each(|placement| self.start_added_member(placement)),
             Err(error) => self.note(error.to_string()),
         }
         self.write_live_files();
-        self.console.iter().for_each(|console| console.follow(&self.world, &self.site));
+        self.console.iter().for_each(|console| console.update(&self.model, &self.layout));
     }
 
-    fn start_late(&mut self, placement: Placement) {
+    fn start_added_member(&mut self, placement: Placement) {
         match files::prepare(&placement) {
             Ok(()) => self.spawn(placement, false),
             Err(error) => self.note(error.to_string()),
         }
     }
 
-    fn spawn(&mut self, placement: Placement, from_the_start: bool) {
+    fn spawn(&mut self, placement: Placement, is_initial: bool) {
         let name = placement.name.clone();
-        let standing = Standing::new(placement.role, loopback(placement.ports.remoting));
-        let of_gateway = placement.ports.of_gateway;
-        self.board.add(&name, Standing { vital: from_the_start, of_gateway, ..standing });
+        let state = MemberState::new(placement.role, loopback(placement.ports.remoting));
+        let gateway = placement.ports.gateway;
+        self.states.add(&name, MemberState { essential: is_initial, gateway, ..state });
         let stop = watch::Sender::new(false);
         let supervisor = Supervisor {
             placement: placement.clone(),
             options: Arc::clone(&self.options),
-            board: self.board.clone(),
+            states: self.states.clone(),
             listener: Arc::clone(&self.listener),
             stop: stop.subscribe(),
-            from_the_start,
+            is_initial,
             ran_before: !self.ran.insert(name.clone()),
         };
         self.supervisors.spawn(async move {
@@ -422,18 +424,18 @@ impl Machine {
             return;
         }
         match Console::open(
-            &self.world,
-            &self.site,
+            &self.model,
+            &self.layout,
             self.options.gantry_bin.clone(),
             Arc::clone(&self.listener),
         ) {
             Ok(console) => self.console = Some(console),
-            Err(error) => self.note(format!("there is no console: {error:#}")),
+            Err(error) => self.note(format!("cannot start the console: {error:#}")),
         }
     }
 
-    fn open_socket(&mut self, calls: mpsc::Sender<Call>) {
-        match Socket::open(NAME_SERVER.saturating_add(self.site.offset), calls) {
+    fn open_socket(&mut self, calls: mpsc::Sender<ControlRequest>) {
+        match Socket::open(NAME_SERVER.saturating_add(self.layout.offset), calls) {
             Ok(socket) => self.socket = Some(socket),
             Err(why) => self.note(why),
         }
@@ -441,11 +443,11 @@ impl Machine {
 
     /// Returns the placements of members that should be running but are not, name servers first.
     fn new_placements(&mut self) -> Result<Vec<Placement>, StartError> {
-        frontends::seat_new(&self.world, &mut self.site).into_iter().for_each(|note| self.note(note));
-        let pods = self.world.pods_in_order().into_iter();
+        frontends::assign_ports(&self.model, &mut self.layout).into_iter().for_each(|note| self.note(note));
+        let pods = self.model.pods_in_order().into_iter();
         pods.filter(|pod| !pod.terminating && !self.running.contains_key(&pod.name))
             .map(|pod| {
-                let placed = self.site.place(&self.world, pod);
+                let placed = self.layout.place(&self.model, pod);
                 placed.map_err(|source| StartError::Port { member: pod.name.clone(), source })
             })
             .collect()
@@ -455,7 +457,7 @@ impl Machine {
         let mut notes = Vec::new();
         for pod in self.world.pods().values() {
             let Some(running) = self.running.get_mut(&pod.name) else { continue };
-            let Ok(placed) = self.site.place(&self.world, pod) else { continue };
+            let Ok(placed) = self.layout.place(&self.model, pod) else { continue };
             if placed.live == running.placement.live || pod.terminating {
                 continue;
             }
@@ -481,16 +483,16 @@ impl Machine {
                     self.note(error.to_string());
                 }
             }
-            Errand::Order { pod, order } => {
-                let Some(at) = admin_port(&self.world, &self.site, &pod) else { return };
-                let failed = self.members.order(&at, &order).await.err().map(|error| error.to_string());
-                if failed != self.failed_order {
+            MemberCall::Command { pod, command } => {
+                let Some(at) = admin_port(&self.model, &self.layout, &pod) else { return };
+                let failed = self.members.order(&at, &command).await.err().map(|error| error.to_string());
+                if failed != self.last_command_error {
                     failed.iter().for_each(|why| self.note(why.clone()));
                 }
-                self.failed_order = failed;
+                self.last_command_error = failed;
             }
             // Nothing to push: local members read their live settings from files.
-            Errand::Push { .. } => {}
+            MemberCall::Push { .. } => {}
         }
     }
 
@@ -500,8 +502,8 @@ impl Machine {
         }
     }
 
-    fn keep(&self) -> Result<(), StartError> {
-        kept_file::save(&self.data, self.world.manifest().name(), &self.world.kept)
+    fn persist(&self) -> Result<(), StartError> {
+        state_file::save(&self.data, self.model.manifest().name(), &self.model.persisted)
     }
 
     fn note(&self, text: String) {
@@ -511,12 +513,12 @@ impl Machine {
     fn small_disk(&self) -> Option<String> {
         let effective = manifest::resolve(self.world.manifest());
         let brokers = &effective.brokers;
-        let members = self.world.pods().values().filter(|pod| is_broker(pod)).count() as u64;
+        let members = self.model.pods().values().filter(|pod| is_broker(pod)).count() as u64;
         let wanted = brokers.storage_size?.0.saturating_mul(members);
         let free = self.data.free_bytes().filter(|free| *free < wanted)?;
         Some(format!(
-            "spec.brokers.storage.size asks for {} in all, but only {:.1}Gi are free below {}; brokers delete old \
-             messages from {}% disk use on",
+            "spec.brokers.storage.size requests {} in total, but only {:.1}Gi are free in {}; brokers delete old \
+             messages once disk usage reaches {}%",
             ByteSize(wanted),
             free as f64 / (1_u64 << 30) as f64,
             self.data.path.display(),

@@ -22,26 +22,26 @@ pub enum StartError {
     )]
     WithoutControllers,
     /// The manifest is incompatible with the state in the data directory.
-    #[error("{}", refused(.0))]
-    Refused(Vec<String>),
+    #[error("{}", format_rejection(.0))]
+    Rejected(Vec<String>),
     /// A Secret that the manifest refers to is missing or invalid.
-    #[error("{0}; --secret NAME=DIR makes the files of a folder a Secret")]
+    #[error("{0}; --secret NAME=DIR makes the files of a directory a Secret")]
     Secret(String),
     /// The port offset is too large.
     #[error("{member}: {source}")]
     Port { member: String, source: PortTooLarge },
     /// The state file of an earlier run cannot be parsed.
     #[error(
-        "{}: {why}; use the gantry that wrote it, or take the file away: stores are found without it, but groups that \
-         were draining take messages again",
+        "{}: {why}; use the gantry that wrote it, or remove the file: stores are found without it, but groups that \
+         were draining accept messages again",
         path.display()
     )]
-    Kept { path: PathBuf, why: String },
+    StateFile { path: PathBuf, why: String },
     /// Other processes listen on ports that the cluster needs.
     #[error("{}", ports_in_use(.0))]
     PortsInUse(Vec<PortInUse>),
     /// Another cluster is running on the data directory.
-    #[error("data folder {}: in use by another gantry up{}; stop it or give another folder with --data", path.display(), by_pid(.pid))]
+    #[error("data directory {}: in use by another gantry up{}; stop it or give another directory with --data", path.display(), by_pid(.pid))]
     DataInUse { path: PathBuf, pid: Option<u32> },
     /// A file system operation failed.
     #[error("{what} {}: {source}", path.display())]
@@ -72,9 +72,9 @@ fn ports_in_use(ports: &[PortInUse]) -> String {
     text
 }
 
-fn refused(problems: &[String]) -> String {
+fn format_rejection(problems: &[String]) -> String {
     let lines: String = problems.iter().map(|problem| format!("\n  {problem}")).collect();
-    format!("the manifest cannot follow what the data folder holds:{lines}")
+    format!("the manifest is incompatible with the state in the data directory:{lines}")
 }
 
 fn by_pid(pid: &Option<u32>) -> String {
@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_refusal_names_the_remedy() {
+    fn every_error_names_the_remedy() {
         let in_use =
             |member: &str, what, port, holder| PortInUse { member: member.to_owned(), what, port, holder };
         let java = PortHolder { pid: 7, command: "java".to_owned() };
@@ -107,7 +107,7 @@ mod tests {
             ),
             (
                 StartError::DataInUse { path: "d".into(), pid: Some(7) },
-                "data folder d: in use by another gantry up (process 7); stop it or give another folder with --data",
+                "data directory d: in use by another gantry up (process 7); stop it or give another directory with --data",
             ),
         ];
         for (error, expected) in cases {

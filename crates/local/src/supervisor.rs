@@ -22,7 +22,7 @@ use crate::ports::loopback;
 use crate::restart::{Decision, Failures};
 
 /// The exit status of a member whose settings are invalid. It is not restarted.
-pub(crate) const UNUSABLE_SETTINGS: i32 = 2;
+pub(crate) const EXIT_INVALID_SETTINGS: i32 = 2;
 
 /// A callback that receives the cluster's events.
 pub(crate) type Listener = Arc<dyn Fn(Event) + Send + Sync>;
@@ -31,12 +31,12 @@ pub(crate) type Listener = Arc<dyn Fn(Event) + Send + Sync>;
 pub(crate) struct Supervisor {
     pub(crate) placement: Placement,
     pub(crate) options: Arc<LocalOptions>,
-    pub(crate) board: Board,
+    pub(crate) states: MemberStates,
     pub(crate) listener: Listener,
     pub(crate) stop: watch::Receiver<bool>,
     /// Whether it starts with the cluster. If so, a broker waits for the name servers, and a permanent failure ends the
     /// cluster.
-    pub(crate) from_the_start: bool,
+    pub(crate) is_initial: bool,
     /// Whether the member ran before this.
     pub(crate) ran_before: bool,
 }
@@ -53,9 +53,9 @@ struct Death {
     /// How long it had been ready, or `None` if it never was.
     ready_for: Option<Duration>,
     /// Whether a restart would fail in the same way.
-    hopeless: bool,
+    permanent: bool,
     /// Whether its log may explain the exit. It cannot after an external SIGKILL.
-    knew: bool,
+    logged_cause: bool,
 }
 
 impl Supervisor {
@@ -77,7 +77,7 @@ impl Supervisor {
             let (member, how, log) = (self.name(), death.how, self.placement.log_file());
             let last_words = if death.knew { last_words(&log) } else { None };
             match decision {
-                Decision::RestartIn(restart_in) if !death.hopeless => {
+                Decision::RestartIn(restart_in) if !crash.permanent => {
                     // Keep the ports open for one immediate restart only, so that clients do not wait on a member that
                     // keeps crashing.
                     if failures.are_repeated() {
@@ -95,7 +95,7 @@ impl Supervisor {
                     if !self.from_the_start {
                         self.tell(Event::Note(failed.to_string()));
                     }
-                    self.update(|standing| standing.failed = Some(failed));
+                    self.update(|state| state.failed = Some(failed));
                     return;
                 }
             }
@@ -105,12 +105,11 @@ impl Supervisor {
     /// Delays brokers, proxies and gateways until the name servers are ready, so that their first request succeeds.
     /// Returns `false` if stopped while waiting.
     async fn wait_for_name_servers(&mut self) -> bool {
-        if !self.from_the_start || !matches!(self.placement.role, Role::Broker | Role::Proxy | Role::Gateway)
-        {
+        if !self.is_initial || !matches!(self.placement.role, Role::Broker | Role::Proxy | Role::Gateway) {
             return true;
         }
         tokio::select! {
-            () = self.board.all_ready(Some(Role::NameServer)) => true,
+            () = self.states.all_ready(Some(Role::NameServer)) => true,
             () = stopped(&mut self.stop) => false,
         }
     }
@@ -125,12 +124,12 @@ impl Supervisor {
                 return RunEnd::Died(Death { how, ready_for: None, hopeless: true, knew: false });
             }
         };
-        self.update(|standing| standing.pid = Some(child.pid()));
+        self.update(|state| state.pid = Some(child.pid()));
         let end = self.watch(&mut child, started, ran_before).await;
         *ports = child.take_ports();
-        self.update(|standing| {
-            standing.pid = None;
-            standing.ready = false;
+        self.update(|state| {
+            state.pid = None;
+            state.ready = false;
         });
         end
     }
@@ -154,16 +153,16 @@ impl Supervisor {
         let ready = Ready {
             member: self.name(),
             role: self.placement.role,
-            duty: self.placement.duty(),
+            role_label: self.placement.role_label(),
             address: loopback(self.placement.ports.remoting),
             health,
             pid: child.pid(),
             took: ready_since - started,
         };
-        self.tell(if ran_before { Event::Restarted(ready) } else { Event::Ready(ready) });
-        self.update(|standing| {
-            standing.ready = true;
-            standing.late = false;
+        self.emit(if ran_before { Event::Restarted(ready) } else { Event::Ready(ready) });
+        self.update(|state| {
+            state.ready = true;
+            state.late = false;
         });
         tokio::select! {
             end = child.wait() => died(end, Some(ready_since.elapsed())),
@@ -174,58 +173,58 @@ impl Supervisor {
     /// Waits until the member is ready, and returns `false` on timeout. There is no timeout for a responsive slave or a
     /// member that awaits an election: catching up may take hours, and a restart would not help.
     async fn ready_in_time(&self, health: SocketAddr, last: &mut NotReady) -> bool {
-        let LocalOptions { ready_within, told_after, .. } = *self.options;
-        let first = told_after.min(ready_within);
+        let LocalOptions { ready_timeout, report_after, .. } = *self.options;
+        let first = report_after.min(ready_timeout);
         if timeout(first, wait_until_ready(health, last)).await.is_ok() {
             return true;
         }
-        let mut left = ready_within - first;
+        let mut left = ready_timeout - first;
         if !left.is_zero() {
-            self.tell(Event::Note(format!("{} is not ready yet: {}", self.name(), last.reason)));
+            self.emit(Event::Note(format!("{} is not ready yet: {}", self.name(), last.reason)));
         }
         while timeout(left, wait_until_ready(health, last)).await.is_err() {
-            if !(self.placement.depends_on_others() && last.answered) {
+            if !(self.placement.depends_on_others() && last.responded) {
                 return false;
             }
-            self.go_on_without(&last.reason);
-            left = ready_within;
+            self.mark_late(&last.reason);
+            left = ready_timeout;
         }
         true
     }
 
-    fn go_on_without(&self, reason: &str) {
-        let (name, after) = (self.name(), self.options.ready_within);
-        let mut known = false;
-        self.update(|standing| known = std::mem::replace(&mut standing.late, true));
-        if !known {
+    fn mark_late(&self, reason: &str) {
+        let (name, after) = (self.name(), self.options.ready_timeout);
+        let mut was_late = false;
+        self.update(|state| was_late = std::mem::replace(&mut state.late, true));
+        if !was_late {
             let text =
-                format!("{name} is not ready after {after:?}: {reason}; the cluster goes on without it");
-            self.tell(Event::Note(text));
+                format!("{name} is not ready after {after:?}: {reason}; the cluster continues without it");
+            self.emit(Event::Note(text));
         }
     }
 
     async fn stop_child(&self, child: &mut Child) -> RunEnd {
         let limit = match self.placement.role {
-            Role::NameServer | Role::Controller => self.options.name_server_stops_within,
-            Role::Broker | Role::Proxy | Role::Gateway => self.options.broker_stops_within,
+            Role::NameServer | Role::Controller => self.options.name_server_stop_timeout,
+            Role::Broker | Role::Proxy | Role::Gateway => self.options.broker_stop_timeout,
         };
         child.terminate();
         if let Ok(end) = timeout(limit, child.wait()).await {
             let problem = end.ok().filter(|status| !status.success()).map(|status| status.to_string());
-            self.tell(Event::Stopped { member: self.name(), problem });
+            self.emit(Event::Stopped { member: self.name(), problem });
         } else {
             child.kill();
             let _ = child.wait().await;
-            self.tell(Event::Killed { member: self.name(), after: limit });
+            self.emit(Event::Killed { member: self.name(), after: limit });
         }
         RunEnd::Stopped
     }
 
-    fn update(&self, change: impl FnOnce(&mut Standing)) {
-        self.board.update(&self.placement.name, change);
+    fn update(&self, change: impl FnOnce(&mut MemberState)) {
+        self.states.update(&self.placement.name, change);
     }
 
-    fn tell(&self, event: Event) {
+    fn emit(&self, event: Event) {
         (self.listener)(event);
     }
 
@@ -239,12 +238,15 @@ fn died(end: std::io::Result<ExitStatus>, ready_for: Option<Duration>) -> RunEnd
         Ok(status) => Death {
             how: status.to_string(),
             ready_for,
-            hopeless: status.code() == Some(UNUSABLE_SETTINGS) && ready_for.is_none(),
-            knew: status.signal() != Some(Signal::KILL.as_raw()),
+            permanent: status.code() == Some(EXIT_INVALID_SETTINGS) && ready_for.is_none(),
+            logged_cause: status.signal() != Some(Signal::KILL.as_raw()),
         },
-        Err(error) => {
-            Death { how: format!("wait for the process: {error}"), ready_for, hopeless: true, knew: true }
-        }
+        Err(error) => Crash {
+            how: format!("wait for the process: {error}"),
+            ready_for,
+            permanent: true,
+            logged_cause: true,
+        },
     })
 }
 

@@ -18,23 +18,26 @@ const FORMAT: u32 = 1;
 
 /// The state of a cluster that survives a restart of the runner.
 #[derive(Debug)]
-pub(crate) struct Kept {
+pub(crate) struct PersistedState {
     /// The last accepted manifest.
     pub(crate) manifest: Option<RocketMQCluster>,
     /// The in-memory Kubernetes objects. Pods are not persisted. PVCs represent store directories.
-    pub(crate) world: Kubernetes,
+    pub(crate) kubernetes: Kubernetes,
     /// The port slot of each broker.
-    pub(crate) places: BTreeMap<String, u32>,
+    pub(crate) port_slots: BTreeMap<String, u32>,
     /// The token for the members' admin ports.
     pub(crate) token: String,
 }
 
-impl Default for Kept {
-    fn default() -> Kept {
-        let cluster =
-            ClusterFacts { namespace: NAMESPACE.to_owned(), uid: UID.to_owned(), ..ClusterFacts::default() };
-        let world = Kubernetes::new(cluster, STORAGE_CLASS, Addresses::One(LOOPBACK));
-        Kept { manifest: None, world, places: BTreeMap::new(), token: String::new() }
+impl Default for PersistedState {
+    fn default() -> PersistedState {
+        let cluster = ObservedCluster {
+            namespace: NAMESPACE.to_owned(),
+            uid: UID.to_owned(),
+            ..ObservedCluster::default()
+        };
+        let kubernetes = Kubernetes::new(cluster, STORAGE_CLASS, Addresses::Fixed(LOOPBACK));
+        PersistedState { manifest: None, kubernetes, port_slots: BTreeMap::new(), token: String::new() }
     }
 }
 
@@ -50,14 +53,14 @@ struct Claim {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum StateError {
     /// A newer version of Gantry wrote the file.
-    #[error("has format {0}, this gantry knows {FORMAT}")]
-    Later(u32),
+    #[error("has format {0}, this gantry supports format {FORMAT}")]
+    NewerFormat(u32),
     #[error(transparent)]
-    Broken(#[from] serde_json::Error),
+    Malformed(#[from] serde_json::Error),
 }
 
 #[derive(Serialize, Deserialize)]
-struct Text {
+struct StateFile {
     format: u32,
     manifest: Option<RocketMQCluster>,
     generation: i64,
@@ -71,59 +74,63 @@ struct Text {
 }
 
 #[derive(Deserialize)]
-struct Head {
+struct FormatHeader {
     format: u32,
 }
 
-impl Kept {
+impl PersistedState {
     /// Serializes the state as JSON.
     pub(crate) fn encode(&self) -> String {
-        let world = &self.world;
-        let claims = world.claims.values().map(|claim| {
-            let ClaimFacts { name, labels, annotations, requested, .. } = claim.clone();
+        let kubernetes = &self.kubernetes;
+        let claims = kubernetes.claims.values().map(|claim| {
+            let ObservedPvc { name, labels, annotations, requested, .. } = claim.clone();
             (name, Claim { labels, annotations, requested })
         });
-        let text = Text {
+        let text = StateFile {
             format: FORMAT,
             manifest: self.manifest.clone(),
-            generation: world.cluster.generation,
-            finalizers: world.cluster.finalizers.clone(),
-            status: world.cluster.status.clone(),
-            objects: world.objects.values().map(|observed| observed.json.clone()).collect(),
+            generation: kubernetes.cluster.generation,
+            finalizers: kubernetes.cluster.finalizers.clone(),
+            status: kubernetes.cluster.status.clone(),
+            objects: kubernetes.objects.values().map(|observed| observed.json.clone()).collect(),
             claims: claims.collect(),
-            places: self.places.clone(),
+            port_slots: self.port_slots.clone(),
             token: self.token.clone(),
-            last: world.last,
+            last: kubernetes.last_id,
         };
-        serde_json::to_string_pretty(&text).expect("plain data always has a JSON text")
+        serde_json::to_string_pretty(&text).expect("plain data always serializes to JSON")
     }
 
     /// Parses the state from JSON.
     ///
     /// # Errors
     /// The format is newer than this version supports, or the JSON is malformed.
-    pub(crate) fn decode(text: &str) -> Result<Kept, StateError> {
-        let head: Head = serde_json::from_str(text)?;
+    pub(crate) fn decode(text: &str) -> Result<PersistedState, StateError> {
+        let head: FormatHeader = serde_json::from_str(text)?;
         if head.format > FORMAT {
-            return Err(StateError::Later(head.format));
+            return Err(StateError::NewerFormat(head.format));
         }
-        let text: Text = serde_json::from_str(text)?;
+        let text: StateFile = serde_json::from_str(text)?;
         let objects = text.objects.into_iter().filter_map(|json| {
             let kind = Kind::ALL.into_iter().find(|kind| json["kind"] == kind.as_str())?;
             let name = json.pointer("/metadata/name")?.as_str()?.to_owned();
-            Some((ObjectRef { kind, name }, Observed::read(json, UID)))
+            Some((ObjectRef { kind, name }, ObservedObject::read(json, UID)))
         });
-        let mut kept =
-            Kept { manifest: text.manifest, places: text.places, token: text.token, ..Kept::default() };
-        kept.world.objects = objects.collect();
-        kept.world.last = text.last;
-        let cluster = &mut kept.world.cluster;
+        let mut state = PersistedState {
+            manifest: text.manifest,
+            port_slots: text.port_slots,
+            token: text.token,
+            ..PersistedState::default()
+        };
+        state.kubernetes.objects = objects.collect();
+        state.kubernetes.last_id = text.last;
+        let cluster = &mut state.kubernetes.cluster;
         (cluster.generation, cluster.finalizers, cluster.status) =
             (text.generation, text.finalizers, text.status);
         for (name, Claim { labels, annotations, requested }) in text.claims {
-            kept.add_claim(ClaimFacts { name, labels, annotations, requested, ..ClaimFacts::default() });
+            state.add_claim(ObservedPvc { name, labels, annotations, requested, ..ObservedPvc::default() });
         }
-        Ok(kept)
+        Ok(state)
     }
 
     /// Records a store that an earlier runner left, so that it is reused instead of recreated.
@@ -131,22 +138,22 @@ impl Kept {
         let requested = manifest.spec.brokers.storage.size.clone().unwrap_or_default();
         let cluster = manifest.metadata.name.clone().unwrap_or_default();
         let labels = planner::labels::selector(&cluster, planner::labels::Part::Group(group));
-        self.add_claim(ClaimFacts {
+        self.add_claim(ObservedPvc {
             name: format!("data-{pod}"),
             labels,
             requested,
-            ..ClaimFacts::default()
+            ..ObservedPvc::default()
         });
     }
 
     /// Adds a claim whose capacity equals its request, because a directory has no fixed size.
-    fn add_claim(&mut self, claim: ClaimFacts) {
-        let claim = ClaimFacts {
+    fn add_claim(&mut self, claim: ObservedPvc) {
+        let claim = ObservedPvc {
             uid: claim.name.clone(),
             capacity: Some(claim.requested.clone()),
             storage_class: Some(STORAGE_CLASS.to_owned()),
             ..claim
         };
-        self.world.claims.insert(claim.name.clone(), claim);
+        self.kubernetes.claims.insert(claim.name.clone(), claim);
     }
 }

@@ -1,6 +1,6 @@
 //! Tests of the in-memory model, with simulated members that apply every step immediately.
 
-use planner::facts::{DrainFacts, MemberFacts};
+use planner::observed::{ObservedBroker, ObservedDrain};
 
 use manifest::cluster::status::GroupState::{self, Active, Draining, Joining};
 
@@ -27,7 +27,7 @@ fn manifest(change: &[(&str, &str)]) -> Validated {
         assert!(text.contains(from), "{from}");
         text.replace(from, to)
     });
-    manifest::load(&text).unwrap().elsewhere().unwrap()
+    manifest::load(&text).unwrap().outside_kubernetes().unwrap()
 }
 
 fn at(second: i64) -> Timestamp {
@@ -35,8 +35,8 @@ fn at(second: i64) -> Timestamp {
 }
 
 /// A model with simulated members and a clock.
-struct Stage {
-    world: World,
+struct Fixture {
+    model: ClusterModel,
     second: i64,
     /// Number of unconsumed messages in every group.
     unread: u64,
@@ -44,230 +44,235 @@ struct Stage {
     done: Vec<&'static str>,
 }
 
-impl Stage {
-    fn new(manifest: Validated) -> Stage {
-        Stage::of(manifest, Kept::default()).unwrap()
+impl Fixture {
+    fn new(manifest: Validated) -> Fixture {
+        Fixture::of(manifest, PersistedState::default()).unwrap()
     }
 
-    fn of(manifest: Validated, kept: Kept) -> Result<Stage, Refused> {
-        let world = World::new(manifest, kept, at(0))?;
-        Ok(Stage { world, second: 0, unread: 0, done: Vec::new() })
+    fn of(manifest: Validated, persisted: PersistedState) -> Result<Fixture, Rejected> {
+        let model = ClusterModel::new(manifest, persisted, at(0))?;
+        Ok(Fixture { model, second: 0, unread: 0, done: Vec::new() })
     }
 
     /// Returns the state as the next runner would load it.
-    fn kept(&self) -> Kept {
-        Kept::decode(&self.world.kept.encode()).unwrap()
+    fn persisted(&self) -> PersistedState {
+        PersistedState::decode(&self.model.persisted.encode()).unwrap()
     }
 
-    fn follow(&mut self, manifest: Validated) -> Result<(), Refused> {
-        self.world.follow(manifest, &self.answers(), at(self.second))
+    fn apply_manifest(&mut self, manifest: Validated) -> Result<(), Rejected> {
+        self.model.apply_manifest(manifest, &self.statuses(), at(self.second))
     }
 
     /// Removes terminating pods, marks all others ready, and plans until nothing changes.
-    fn pass(&mut self) {
+    fn reconcile(&mut self) {
         self.second += 1;
-        let gone: Vec<String> =
-            self.world.pods().values().filter(|pod| pod.terminating).map(|pod| pod.name.clone()).collect();
-        gone.iter().for_each(|pod| self.world.pod_has_gone(pod));
-        for pod in self.world.pods_mut().values_mut().filter(|pod| !pod.ready) {
+        let terminated: Vec<String> =
+            self.model.pods().values().filter(|pod| pod.terminating).map(|pod| pod.name.clone()).collect();
+        terminated.iter().for_each(|pod| self.model.on_pod_exit(pod));
+        for pod in self.model.pods_mut().values_mut().filter(|pod| !pod.ready) {
             pod.ready = true;
             pod.ready_since = Some(at(self.second));
         }
-        let settled = self.world.settle(&self.answers(), at(self.second));
-        self.done.extend(settled.done.iter().map(|(event, _)| event));
+        let converged = self.model.converge(&self.statuses(), at(self.second));
+        self.done.extend(converged.done.iter().map(|(event, _)| event));
     }
 
-    fn pass_until_as_wanted(&mut self) {
+    fn reconcile_until_ready(&mut self) {
         for _ in 0..200 {
-            self.pass();
+            self.reconcile();
             let ready = self
-                .world
-                .kept
-                .world
+                .model
+                .persisted
+                .kubernetes
                 .cluster
                 .status
                 .conditions
                 .iter()
                 .find(|condition| condition.kind == "Ready");
-            let leaving = self.world.pods().values().any(|pod| pod.terminating);
-            if ready.is_some_and(|ready| ready.status == "True") && !leaving {
+            let terminating = self.model.pods().values().any(|pod| pod.terminating);
+            if ready.is_some_and(|ready| ready.status == "True") && !terminating {
                 return;
             }
         }
-        panic!("{:#?}", self.world.kept.world.cluster.status.conditions);
+        panic!("{:#?}", self.model.persisted.kubernetes.cluster.status.conditions);
     }
 
-    fn answers(&self) -> Answers {
-        let brokers = self.world.pods().values().filter(|pod| is_broker(pod) && pod.ready);
-        let mut answers = Answers {
-            members: brokers.map(|pod| (pod.name.clone(), Answer::Known(self.answer(pod)))).collect(),
-            ..Answers::default()
+    fn statuses(&self) -> ProbeResults {
+        let brokers = self.model.pods().values().filter(|pod| is_broker(pod) && pod.ready);
+        let mut statuses = ProbeResults {
+            members: brokers
+                .map(|pod| (pod.name.clone(), Observation::Known(self.member_status(pod))))
+                .collect(),
+            ..ProbeResults::default()
         };
         for group in 0..9 {
-            let drain =
-                DrainFacts { routes_are_read_only: true, remaining: self.unread, ..DrainFacts::default() };
-            answers.drains.insert(group, Answer::Known(drain));
-            answers.copies.insert(group, Answer::Known(0));
+            let drain = ObservedDrain {
+                routes_are_read_only: true,
+                remaining: self.unread,
+                ..ObservedDrain::default()
+            };
+            statuses.drains.insert(group, Observation::Known(drain));
+            statuses.copies.insert(group, Observation::Known(0));
         }
-        answers
+        statuses
     }
 
-    fn answer(&self, pod: &PodFacts) -> MemberFacts {
-        let live = self.world.live_settings(pod).unwrap();
+    fn member_status(&self, pod: &ObservedPod) -> ObservedBroker {
+        let live = self.model.live_settings(pod).unwrap();
         let number = |key: &str| {
             let line = live.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('=')).unwrap();
             line.parse::<u64>().unwrap()
         };
-        MemberFacts {
+        ObservedBroker {
             version: "0.1.0".to_owned(),
-            master: self.world.role_of(pod) == Some(BrokerRole::Master),
+            master: self.model.role_of(pod) == Some(BrokerRole::Master),
             store_id: Some(format!("store of {}", pod.name)),
             ready: true,
             lag_bytes: Some(0),
             in_sync: true,
             config_revision: number("configRevision"),
             permission: u8::try_from(number("brokerPermission")).unwrap(),
-            ..MemberFacts::default()
+            ..ObservedBroker::default()
         }
     }
 
     fn pods(&self) -> Vec<&str> {
-        self.world.pods_in_order().into_iter().map(|pod| pod.name.as_str()).collect()
+        self.model.pods_in_order().into_iter().map(|pod| pod.name.as_str()).collect()
     }
 
     fn states(&self) -> Vec<GroupState> {
-        let groups = &self.world.kept.world.cluster.status.brokers.group_statuses;
+        let groups = &self.model.persisted.kubernetes.cluster.status.brokers.group_statuses;
         groups.iter().map(|group| group.state).collect()
     }
 
     fn live(&self, pod: &str) -> String {
-        self.world.live_settings(&self.world.pods()[pod]).unwrap()
+        self.model.live_settings(&self.model.pods()[pod]).unwrap()
     }
 }
 
 #[test]
-fn all_members_of_a_new_cluster_are_there_before_any_of_them_answers() {
-    let mut stage = Stage::new(manifest(&[("groups: 1", "groups: 2")]));
-    stage.world.settle(&Answers::default(), at(0));
+fn new_cluster_creates_all_pods_before_any_responds() {
+    let mut fixture = Fixture::new(manifest(&[("groups: 1", "groups: 2")]));
+    fixture.model.converge(&ProbeResults::default(), at(0));
     let brokers = ["dev-broker-0-0", "dev-broker-0-1", "dev-broker-1-0", "dev-broker-1-1"];
-    assert_eq!(stage.pods(), [&["dev-namesrv-0", "dev-namesrv-1"], &brokers[..]].concat());
-    assert_eq!(brokers.map(|broker| stage.world.kept.places[broker]), [0, 1, 2, 3]);
-    assert!(stage.live("dev-broker-1-0").contains("brokerPermission=6\n"));
-    stage.pass_until_as_wanted();
-    assert_eq!(stage.world.kept.world.claims["data-dev-broker-0-1"].requested, "1Gi");
-    assert!(stage.live("dev-broker-0-1").contains("expectedStoreId=store of dev-broker-0-1\n"));
+    assert_eq!(fixture.pods(), [&["dev-namesrv-0", "dev-namesrv-1"], &brokers[..]].concat());
+    assert_eq!(brokers.map(|broker| fixture.model.persisted.port_slots[broker]), [0, 1, 2, 3]);
+    assert!(fixture.live("dev-broker-1-0").contains("brokerPermission=6\n"));
+    fixture.reconcile_until_ready();
+    assert_eq!(fixture.model.persisted.kubernetes.claims["data-dev-broker-0-1"].requested, "1Gi");
+    assert!(fixture.live("dev-broker-0-1").contains("expectedStoreId=store of dev-broker-0-1\n"));
 }
 
 #[test]
-fn a_group_comes_and_goes_while_the_others_serve_and_its_ports_are_given_again() {
-    let mut stage = Stage::new(manifest(&[]));
-    stage.pass_until_as_wanted();
-    stage.follow(manifest(&[("groups: 1", "groups: 2")])).unwrap();
-    stage.pass();
-    assert_eq!(stage.states(), [Active, Joining]);
-    assert!(stage.live("dev-broker-1-0").contains("brokerPermission=0\n"));
+fn group_is_added_and_removed_and_its_ports_are_reused() {
+    let mut fixture = Fixture::new(manifest(&[]));
+    fixture.reconcile_until_ready();
+    fixture.apply_manifest(manifest(&[("groups: 1", "groups: 2")])).unwrap();
+    fixture.reconcile();
+    assert_eq!(fixture.states(), [Active, Joining]);
+    assert!(fixture.live("dev-broker-1-0").contains("brokerPermission=0\n"));
     let mut read_only_s = 0;
     for _ in 0..60 {
-        stage.pass();
-        read_only_s += u32::from(stage.live("dev-broker-1-0").contains("brokerPermission=4\n"));
+        fixture.reconcile();
+        read_only_s += u32::from(fixture.live("dev-broker-1-0").contains("brokerPermission=4\n"));
     }
     assert_eq!(read_only_s, 20, "consumers find its queues before the first message comes");
-    stage.pass_until_as_wanted();
-    assert_eq!(stage.states(), [Active, Active]);
-    assert_eq!(stage.world.kept.places["dev-broker-1-0"], 2);
+    fixture.reconcile_until_ready();
+    assert_eq!(fixture.states(), [Active, Active]);
+    assert_eq!(fixture.model.persisted.port_slots["dev-broker-1-0"], 2);
 
-    stage.unread = 5;
-    stage.follow(manifest(&[])).unwrap();
+    fixture.unread = 5;
+    fixture.apply_manifest(manifest(&[])).unwrap();
     for _ in 0..90 {
-        stage.pass();
+        fixture.reconcile();
     }
-    assert_eq!(stage.states(), [Active, Draining]);
-    stage.unread = 0;
-    stage.pass_until_as_wanted();
-    assert_eq!(stage.states(), [Active]);
-    assert_eq!(stage.pods().len(), 4);
-    assert!(!stage.world.kept.places.contains_key("dev-broker-1-0"));
+    assert_eq!(fixture.states(), [Active, Draining]);
+    fixture.unread = 0;
+    fixture.reconcile_until_ready();
+    assert_eq!(fixture.states(), [Active]);
+    assert_eq!(fixture.pods().len(), 4);
+    assert!(!fixture.model.persisted.port_slots.contains_key("dev-broker-1-0"));
 
-    stage.follow(manifest(&[("groups: 1", "groups: 2")])).unwrap();
-    stage.pass_until_as_wanted();
-    assert_eq!(stage.pods()[4..], ["dev-broker-2-0", "dev-broker-2-1"]);
-    assert_eq!(stage.world.kept.places["dev-broker-2-0"], 2);
+    fixture.apply_manifest(manifest(&[("groups: 1", "groups: 2")])).unwrap();
+    fixture.reconcile_until_ready();
+    assert_eq!(fixture.pods()[4..], ["dev-broker-2-0", "dev-broker-2-1"]);
+    assert_eq!(fixture.model.persisted.port_slots["dev-broker-2-0"], 2);
 }
 
 #[test]
-fn what_running_members_take_over_restarts_none_and_the_rest_restarts_slaves_first() {
-    let mut stage = Stage::new(manifest(&[]));
-    stage.pass_until_as_wanted();
-    let before: Vec<String> = stage.world.pods().values().map(|pod| pod.uid.clone()).collect();
-    stage.follow(manifest(&[("size: 1Gi", "size: 1Gi, fileReservedTime: 9h")])).unwrap();
-    stage.pass_until_as_wanted();
-    assert_eq!(before, stage.world.pods().values().map(|pod| pod.uid.clone()).collect::<Vec<_>>());
-    assert!(stage.live("dev-broker-0-0").contains("fileReservedTime=9\n"));
+fn live_settings_restart_nothing_and_static_ones_restart_slaves_first() {
+    let mut fixture = Fixture::new(manifest(&[]));
+    fixture.reconcile_until_ready();
+    let before: Vec<String> = fixture.model.pods().values().map(|pod| pod.uid.clone()).collect();
+    fixture.apply_manifest(manifest(&[("size: 1Gi", "size: 1Gi, fileReservedTime: 9h")])).unwrap();
+    fixture.reconcile_until_ready();
+    assert_eq!(before, fixture.model.pods().values().map(|pod| pod.uid.clone()).collect::<Vec<_>>());
+    assert!(fixture.live("dev-broker-0-0").contains("fileReservedTime=9\n"));
 
     let change = ("groups: 1", "groups: 1\n    config: { maxMessageSize: 8MiB }");
-    stage.follow(manifest(&[change])).unwrap();
-    stage.pass();
-    let leaving = |stage: &Stage| {
-        let pods = stage.world.pods().values().filter(|pod| pod.terminating);
+    fixture.apply_manifest(manifest(&[change])).unwrap();
+    fixture.reconcile();
+    let terminating = |fixture: &Fixture| {
+        let pods = fixture.model.pods().values().filter(|pod| pod.terminating);
         pods.map(|pod| pod.name.clone()).collect::<Vec<_>>()
     };
-    assert_eq!(leaving(&stage), ["dev-broker-0-1"]);
-    stage.pass();
-    assert_eq!(leaving(&stage), [""; 0]);
-    stage.pass();
-    assert_eq!(leaving(&stage), ["dev-broker-0-0"]);
-    stage.pass_until_as_wanted();
-    let settings = stage.world.static_settings(&stage.world.pods()["dev-broker-0-0"]).unwrap();
+    assert_eq!(terminating(&fixture), ["dev-broker-0-1"]);
+    fixture.reconcile();
+    assert_eq!(terminating(&fixture), [""; 0]);
+    fixture.reconcile();
+    assert_eq!(terminating(&fixture), ["dev-broker-0-0"]);
+    fixture.reconcile_until_ready();
+    let settings = fixture.model.static_settings(&fixture.model.pods()["dev-broker-0-0"]).unwrap();
     assert!(settings.contains("maxMessageSize=8MiB\n"), "{settings}");
 }
 
 #[test]
-fn a_change_that_cannot_be_is_refused_and_changes_nothing() {
-    let mut stage = Stage::new(manifest(&[]));
-    stage.pass_until_as_wanted();
-    let before = stage.world.kept.encode();
-    let Refused(problems) = stage.follow(manifest(&[("1Gi", "512Mi")])).unwrap_err();
+fn invalid_change_is_rejected_and_changes_nothing() {
+    let mut fixture = Fixture::new(manifest(&[]));
+    fixture.reconcile_until_ready();
+    let before = fixture.model.persisted.encode();
+    let Rejected(problems) = fixture.apply_manifest(manifest(&[("1Gi", "512Mi")])).unwrap_err();
     assert!(problems[0].starts_with("spec.brokers.storage.size: \"512Mi\": cannot shrink"), "{problems:?}");
-    let Refused(problems) =
-        stage.follow(manifest(&[("groups: 1", "groups: 1\n    remove: [7]")])).unwrap_err();
+    let Rejected(problems) =
+        fixture.apply_manifest(manifest(&[("groups: 1", "groups: 1\n    remove: [7]")])).unwrap_err();
     assert_eq!(problems, ["spec.brokers.remove: there is no group 7; remove it from the list"]);
-    assert_eq!(stage.world.kept.encode(), before);
-    assert!(Stage::of(manifest(&[("1Gi", "512Mi")]), stage.kept()).is_err());
+    assert_eq!(fixture.model.persisted.encode(), before);
+    assert!(Fixture::of(manifest(&[("1Gi", "512Mi")]), fixture.persisted()).is_err());
 }
 
 #[test]
-fn the_next_runner_goes_on_from_what_is_kept_and_starts_everything_as_it_is_meant_now() {
-    let mut stage = Stage::new(manifest(&[("groups: 1", "groups: 2")]));
-    stage.pass_until_as_wanted();
+fn next_runner_resumes_from_persisted_state_with_the_new_settings() {
+    let mut fixture = Fixture::new(manifest(&[("groups: 1", "groups: 2")]));
+    fixture.reconcile_until_ready();
     let change = ("replicasPerGroup: 2", "replicasPerGroup: 2\n    config: { maxMessageSize: 8MiB }");
-    let mut next = Stage::of(manifest(&[change]), stage.kept()).unwrap();
-    next.world.settle(&Answers::default(), at(0));
+    let mut next = Fixture::of(manifest(&[change]), fixture.persisted()).unwrap();
+    next.model.converge(&ProbeResults::default(), at(0));
     // No group is removed before another one accepts messages.
     assert_eq!(next.states(), [Active, Active]);
-    assert_eq!(next.pods(), stage.pods());
-    for pod in next.world.pods().values().filter(|pod| is_broker(pod)) {
-        assert!(next.world.static_settings(pod).unwrap().contains("maxMessageSize=8MiB\n"));
+    assert_eq!(next.pods(), fixture.pods());
+    for pod in next.model.pods().values().filter(|pod| is_broker(pod)) {
+        assert!(next.model.static_settings(pod).unwrap().contains("maxMessageSize=8MiB\n"));
     }
-    next.pass_until_as_wanted();
+    next.reconcile_until_ready();
     assert_eq!(next.done, ["DrainStarted", "DrainCompleted"], "nothing restarts");
     assert_eq!(next.pods().len(), 4);
 }
 
 #[test]
-fn stores_of_a_runner_that_kept_nothing_are_taken() {
+fn stores_without_a_state_file_are_adopted() {
     let wanted = manifest(&[("groups: 1", "groups: 2")]);
-    let mut kept = Kept::default();
+    let mut persisted = PersistedState::default();
     for (pod, group) in [("dev-broker-1-0", 1), ("dev-broker-3-0", 3)] {
-        kept.adopt(wanted.cluster(), pod, group);
+        persisted.adopt(wanted.cluster(), pod, group);
     }
-    let mut stage = Stage::of(wanted, kept).unwrap();
-    stage.pass_until_as_wanted();
-    assert_eq!(stage.pods()[2..], ["dev-broker-1-0", "dev-broker-1-1", "dev-broker-3-0", "dev-broker-3-1"]);
+    let mut fixture = Fixture::of(wanted, persisted).unwrap();
+    fixture.reconcile_until_ready();
+    assert_eq!(fixture.pods()[2..], ["dev-broker-1-0", "dev-broker-1-1", "dev-broker-3-0", "dev-broker-3-1"]);
 }
 
 #[test]
-fn a_kept_text_of_a_later_version_is_not_guessed_at() {
-    let error = Kept::decode("{\"format\": 2, \"other\": true}").unwrap_err();
-    assert_eq!(error.to_string(), "has format 2, this gantry knows 1");
-    assert!(Kept::decode("{").is_err());
+fn newer_state_format_is_rejected() {
+    let error = PersistedState::decode("{\"format\": 2, \"other\": true}").unwrap_err();
+    assert_eq!(error.to_string(), "has format 2, this gantry supports format 1");
+    assert!(PersistedState::decode("{").is_err());
 }

@@ -91,9 +91,9 @@ fn the_broker_accepts_what_a_manifest_may_set() {
 #[test]
 fn the_servers_know_every_setting_of_their_members() {
     let examples = [
-        include_str!("../../../deploy/2m-2s-sync.yaml"),
-        include_str!("../../../deploy/failover.yaml"),
-        include_str!("../../../deploy/quickstart.yaml"),
+        include_str!("../../../../deploy/2m-2s-sync.yaml"),
+        include_str!("../../../../deploy/failover.yaml"),
+        include_str!("../../../../deploy/quickstart.yaml"),
     ];
     let members = |text| of_new_cluster(&manifest::load(text).unwrap(), Path::new("/data"), 0).unwrap();
     for placement in examples.into_iter().flat_map(members) {
@@ -125,7 +125,7 @@ fn all_settings(placement: &Placement) -> Vec<(String, String)> {
 /// The ends of every range of the manifest are settings the broker accepts.
 #[test]
 fn the_broker_accepts_the_extremes_of_the_manifest() {
-    let text = include_str!("../../../deploy/2m-2s-sync.yaml");
+    let text = include_str!("../../../../deploy/2m-2s-sync.yaml");
     for (storage, flush, replicas, replication) in [
         (
             "diskFullPercent: 50, fileReservedTime: 1h",

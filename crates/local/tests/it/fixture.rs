@@ -53,11 +53,11 @@ fn stand_in_member() {
     std::process::exit(0);
 }
 
-fn serve(listener: &TcpListener, answer: impl Fn() -> String) {
+fn serve(listener: &TcpListener, response: impl Fn() -> String) {
     for stream in listener.incoming() {
         let mut stream = stream.unwrap();
         let _ = stream.read(&mut [0; 1024]);
-        let _ = stream.write_all(answer().as_bytes());
+        let _ = stream.write_all(response().as_bytes());
     }
 }
 
@@ -88,12 +88,12 @@ pub fn read(path: &Path) -> BTreeMap<String, String> {
 
 /// Writes the script that members run. It first executes `before`, in which `$2` is the role, `$4` the settings file
 /// and `$6` the live settings file.
-fn command(folder: &Path, before: &str) -> PathBuf {
-    let path = folder.join("stand-in");
+fn command(dir: &Path, before: &str) -> PathBuf {
+    let path = dir.join("stand-in");
     let this = std::env::current_exe().unwrap();
     // Without --quiet, libtest on a single core leaves an unfinished line in the member's log.
     let script = format!(
-        "#!/bin/sh\n{before}\n{CONFIG}=\"$4\" {LIVE}=\"$6\" exec {} --ignored --exact stage::stand_in_member --nocapture --quiet\n",
+        "#!/bin/sh\n{before}\n{CONFIG}=\"$4\" {LIVE}=\"$6\" exec {} --ignored --exact fixture::stand_in_member --nocapture --quiet\n",
         this.display()
     );
     std::fs::write(&path, script).unwrap();
@@ -114,37 +114,37 @@ pub fn one_of_each() -> Validated {
     brokers("groups: 1, replicasPerGroup: 1, storage: { size: 1Gi }")
 }
 
-pub struct Stage {
-    pub folder: TempDir,
+pub struct Fixture {
+    pub dir: TempDir,
     pub options: LocalOptions,
     pub events: Arc<Mutex<Vec<Event>>>,
-    told: Arc<tokio::sync::Notify>,
+    notify: Arc<tokio::sync::Notify>,
     /// Number of events that [`Stage::hear`] has consumed.
-    heard: usize,
+    consumed: usize,
     _slot: Slot,
 }
 
-impl Stage {
-    pub fn new(before: &str) -> Stage {
-        let folder = tempfile::tempdir().unwrap();
-        let mut options = LocalOptions::new(command(folder.path(), before));
+impl Fixture {
+    pub fn new(before: &str) -> Fixture {
+        let dir = tempfile::tempdir().unwrap();
+        let mut options = LocalOptions::new(command(dir.path(), before));
         let slot = Slot::take();
         options.port_offset = slot.offset;
-        options.data = Some(folder.path().join("data"));
+        options.data = Some(dir.path().join("data"));
         options.restart = RestartPolicy {
             first_delay: Duration::from_millis(1),
-            longest_delay: Duration::from_millis(2),
+            max_delay: Duration::from_millis(2),
             healthy_after: Duration::ZERO,
-            give_up_after: 3,
+            max_failures: 3,
         };
-        Stage { folder, options, events: Arc::default(), told: Arc::default(), heard: 0, _slot: slot }
+        Fixture { dir, options, events: Arc::default(), notify: Arc::default(), consumed: 0, _slot: slot }
     }
 
     pub fn launch(&self, manifest: &Validated) -> Result<Cluster, StartError> {
-        let (events, told) = (Arc::clone(&self.events), Arc::clone(&self.told));
+        let (events, notify) = (Arc::clone(&self.events), Arc::clone(&self.notify));
         Cluster::launch(manifest, self.options.clone(), move |event| {
             events.lock().unwrap().push(event);
-            told.notify_one();
+            notify.notify_one();
         })
     }
 
@@ -161,37 +161,37 @@ impl Stage {
                 if let Some(event) = self.events.lock().unwrap().iter().find(|event| wanted(event)) {
                     return event.clone();
                 }
-                self.told.notified().await;
+                self.notify.notified().await;
             }
         };
         tokio::time::timeout(DEADLINE, search).await.unwrap()
     }
 
     /// Waits for a matching event among those not yet consumed, and returns descriptions of the member events up to it.
-    pub async fn hear(&mut self, wanted: impl Fn(&Event) -> bool) -> Vec<String> {
-        let from = self.heard;
+    pub async fn consume_until(&mut self, wanted: impl Fn(&Event) -> bool) -> Vec<String> {
+        let from = self.consumed;
         let search = async {
             loop {
-                let place = self.events.lock().unwrap()[from..].iter().position(&wanted);
-                if let Some(place) = place {
-                    return from + place + 1;
+                let index = self.events.lock().unwrap()[from..].iter().position(&wanted);
+                if let Some(index) = index {
+                    return from + index + 1;
                 }
-                self.told.notified().await;
+                self.notify.notified().await;
             }
         };
         let Ok(until) = tokio::time::timeout(DEADLINE, search).await else {
-            panic!("not told: {:#?}", &self.events.lock().unwrap()[from..]);
+            panic!("expected event missing: {:#?}", &self.events.lock().unwrap()[from..]);
         };
-        self.heard = until;
-        self.events.lock().unwrap()[from..until].iter().filter_map(told).collect()
+        self.consumed = until;
+        self.events.lock().unwrap()[from..until].iter().filter_map(describe).collect()
     }
 
-    pub fn story(&self) -> Vec<String> {
-        self.events.lock().unwrap().iter().filter_map(told).collect()
+    pub fn event_log(&self) -> Vec<String> {
+        self.events.lock().unwrap().iter().filter_map(describe).collect()
     }
 }
 
-pub fn told(event: &Event) -> Option<String> {
+pub fn describe(event: &Event) -> Option<String> {
     match event {
         Event::Ready(ready) => Some(format!("{} ready", ready.member)),
         Event::Restarted(ready) => Some(format!("{} restarted", ready.member)),
@@ -206,6 +206,6 @@ pub fn pid(raw: u32) -> Pid {
     Pid::from_raw(i32::try_from(raw).unwrap()).unwrap()
 }
 
-pub fn wait_until_gone(raw: u32) {
+pub fn wait_for_exit(raw: u32) {
     until(&format!("process {raw} to end"), || test_kill_process(pid(raw)).is_err());
 }

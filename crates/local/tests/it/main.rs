@@ -3,5 +3,5 @@
 
 mod config_keys;
 mod edits;
-mod stage;
+mod fixture;
 mod supervision;
