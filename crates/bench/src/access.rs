@@ -9,22 +9,22 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
 use serde::Serialize;
 
-use crate::load::{self, Goal, Pace, Sender, Shape, Stream, Target};
+use crate::load::{self, LoadProfile, Pace, Sender, StopCondition, Stream, Target};
 use crate::mock::Ack;
-use crate::options::{Name, Options};
+use crate::options::{Benchmark, Options};
 use crate::pairs::{self, Run};
 use crate::procfs;
 use crate::report::{HEADINGS, median, row};
 use crate::scenarios::{Scenario, TOPIC};
-use crate::servers::{Place, Protection, Server, Side, exchange, set_rights};
+use crate::servers::{Environment, Security, Server, Side, exchange, set_acl};
 
-const TLS: Protection = Protection { tls: true, user: false };
-const RIGHTS: Protection = Protection { tls: false, user: true };
+const TLS: Security = Security { tls: true, user: false };
+const ACL: Security = Security { tls: false, user: true };
 /// Within the usual limit of 1,024 open files.
 const IDLE_CONNECTIONS: usize = 900;
 /// Sends per second while the certificate is replaced.
 const RATE: u32 = 5_000;
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Results of the TLS and ACL benchmark.
 #[derive(Debug, Serialize)]
@@ -32,7 +32,7 @@ pub struct Access {
     rounds: Vec<Round>,
     idle_connection_kib: f64,
     renewal: Renewal,
-    withdrawal: Withdrawal,
+    withdrawal: Revocation,
 }
 
 /// Three runs of `b-64`, one after the other.
@@ -51,28 +51,27 @@ struct Renewal {
 }
 
 #[derive(Debug, Serialize)]
-struct Withdrawal {
+struct Revocation {
     master_refuses_next_request: bool,
     slave_seconds: f64,
 }
 
 /// Runs the benchmark, with one round for each requested pair.
-pub fn measure(place: &Place, options: &Options) -> Result<Access> {
+pub fn measure(env: &Environment, options: &Options) -> Result<Access> {
     let sends =
-        Scenario { protection: Protection::default(), ..Scenario::chosen(&[Name::B], options).remove(0) };
+        Scenario { security: Security::default(), ..Scenario::chosen(&[Benchmark::B], options).remove(0) };
     println!("\naccess, with {}", sends.describe());
-    let run =
-        |protection| pairs::run(Side::Gantry, &Scenario { protection, ..sends.clone() }, place, options);
-    let round = |_| Ok(Round { plain: run(Protection::default())?, tls: run(TLS)?, rights: run(RIGHTS)? });
+    let run = |security| pairs::run(Side::Gantry, &Scenario { security, ..sends.clone() }, env, options);
+    let round = |_| Ok(Round { plain: run(Security::default())?, tls: run(TLS)?, acl: run(ACL)? });
     let rounds = (0..options.pairs).map(round).collect::<Result<_>>()?;
-    let start = |ack, protection| Server::start(Side::Gantry, ack, &Place { protection, ..place.clone() });
+    let start = |ack, security| Server::start(Side::Gantry, ack, &Environment { security, ..env.clone() });
 
     let server = start(Ack::Written, TLS)?;
     let idle_connection_kib = idle_connection_kib(&server).context("hold idle connections")?;
     let renewal = renew(&server, &sends).context("replace the certificate")?;
     server.stop()?;
-    let server = start(Ack::Replicated, RIGHTS)?;
-    let withdrawal = withdraw(&server).context("withdraw a right")?;
+    let server = start(Ack::Replicated, ACL)?;
+    let withdrawal = revoke_permission(&server).context("revoke a permission")?;
     server.stop()?;
     Ok(Access { rounds, idle_connection_kib, renewal, withdrawal })
 }
@@ -81,7 +80,7 @@ impl Access {
     /// Prints the results next to their thresholds.
     pub fn print(&self) {
         let runs = |of: fn(&Round) -> &Run| self.rounds.iter().map(of).collect::<Vec<_>>();
-        let middle = |of: fn(&Round) -> f64| median(self.rounds.iter().map(of).collect());
+        let median_of = |of: fn(&Round) -> f64| median(self.rounds.iter().map(of).collect());
         println!("{HEADINGS}");
         println!("{}", row("plain", &runs(|round| &round.plain)));
         println!("{}", row("tls", &runs(|round| &round.tls)));
@@ -102,26 +101,26 @@ impl Access {
             ("TLS: idle connection, KiB", self.idle_connection_kib, "<= 24"),
             ("new certificate: failed sends", self.renewal.failed_sends as f64, "0"),
             ("new certificate: in use after, s", self.renewal.seconds, "<= 5"),
-            ("right withdrawn: still served by the master", served, "0"),
-            ("right withdrawn: refused by the slave after, s", self.withdrawal.slave_seconds, "<= 1"),
+            ("ACL revoked: still served by the master", served, "0"),
+            ("ACL revoked: rejected by the slave after, s", self.withdrawal.slave_seconds, "<= 1"),
         ] {
-            println!("{what:<48}{value:>9.3}  bar {bar}");
+            println!("{what:<48}{value:>9.3}  threshold {threshold}");
         }
     }
 }
 
 /// Sends a send-sized request that needs a permission but stores nothing. Returns whether it was authorized.
-fn is_admitted(stream: &mut Stream, target: &Target) -> Result<bool> {
+fn is_authorized(stream: &mut Stream, target: &Target) -> Result<bool> {
     let fields = Fields(&[("topic", TOPIC), ("queueId", "0")]);
-    let answer = exchange(stream, target.user.as_ref(), RequestCode::GET_MAX_OFFSET, &fields, &[0; 1024])?;
-    Ok(answer.view().header.code != ResponseCode::NO_PERMISSION.0)
+    let response = exchange(stream, target.user.as_ref(), RequestCode::GET_MAX_OFFSET, &fields, &[0; 1024])?;
+    Ok(response.view().header.code != ResponseCode::NO_PERMISSION.0)
 }
 
 fn idle_connection_kib(server: &Server) -> Result<f64> {
     let resident = || procfs::resident(server.pids()[0]).map(|(now, _)| now as f64);
     let open = |_| {
-        let mut stream = server.target.connect(PATIENCE)?;
-        is_admitted(&mut stream, &server.target).map(|_| stream)
+        let mut stream = server.target.connect(TIMEOUT)?;
+        is_authorized(&mut stream, &server.target).map(|_| stream)
     };
     // The first connection also pages in the code, so it is not counted.
     let (_first, before) = (open(0)?, resident()?);
@@ -134,7 +133,7 @@ fn renew(server: &Server, sends: &Scenario) -> Result<Renewal> {
     let goal = Goal::Time { warm_up: Duration::from_secs(1), measured: Duration::from_secs(5) };
     let replace = || {
         let target = server.replace_certificate()?;
-        seconds_until(|| Ok(target.connect(PATIENCE).is_ok()))
+        seconds_until(|| Ok(target.connect(TIMEOUT).is_ok()))
     };
     thread::scope(|scope| {
         let mut replacing = None;
@@ -149,23 +148,23 @@ fn renew(server: &Server, sends: &Scenario) -> Result<Renewal> {
     })
 }
 
-fn withdraw(server: &Server) -> Result<Withdrawal> {
+fn revoke_permission(server: &Server) -> Result<Revocation> {
     let master = &server.target;
     let slave = Target { address: server.replica.context("there is no slave")?, ..master.clone() };
-    let (mut to_master, mut to_slave) = (master.connect(PATIENCE)?, slave.connect(PATIENCE)?);
-    seconds_until(|| Ok(is_admitted(&mut to_master, master)? && is_admitted(&mut to_slave, &slave)?))?;
-    set_rights(master.address, DENY)?;
-    let answered = Instant::now();
-    let master_refuses_next_request = !is_admitted(&mut to_master, master)?;
-    seconds_until(|| Ok(!is_admitted(&mut to_slave, &slave)?))?;
-    Ok(Withdrawal { master_refuses_next_request, slave_seconds: answered.elapsed().as_secs_f64() })
+    let (mut to_master, mut to_slave) = (master.connect(TIMEOUT)?, slave.connect(TIMEOUT)?);
+    seconds_until(|| Ok(is_authorized(&mut to_master, master)? && is_authorized(&mut to_slave, &slave)?))?;
+    set_acl(master.address, DENY)?;
+    let revoked_at = Instant::now();
+    let master_refuses_next_request = !is_authorized(&mut to_master, master)?;
+    seconds_until(|| Ok(!is_authorized(&mut to_slave, &slave)?))?;
+    Ok(Revocation { master_refuses_next_request, slave_seconds: revoked_at.elapsed().as_secs_f64() })
 }
 
-fn seconds_until(mut holds: impl FnMut() -> Result<bool>) -> Result<f64> {
-    let begun = Instant::now();
-    while !holds()? {
-        ensure!(begun.elapsed() < PATIENCE, "no effect within {PATIENCE:?}");
+fn seconds_until(mut condition: impl FnMut() -> Result<bool>) -> Result<f64> {
+    let started = Instant::now();
+    while !condition()? {
+        ensure!(started.elapsed() < TIMEOUT, "no effect within {TIMEOUT:?}");
         thread::sleep(Duration::from_millis(10));
     }
-    Ok(begun.elapsed().as_secs_f64())
+    Ok(started.elapsed().as_secs_f64())
 }

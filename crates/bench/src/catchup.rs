@@ -65,31 +65,31 @@ pub struct Sends {
 
 const MIB: u64 = 1 << 20;
 /// Bytes of a record that are not its body: the fixed fields, the topic and the properties.
-pub(crate) const BESIDE_THE_BODY: u64 = 91 + 13 + 52;
+pub(crate) const RECORD_OVERHEAD: u64 = 91 + 13 + 52;
 /// Maximum number of sends in flight, both while writing the backlog and at a fixed rate.
 const WINDOW: usize = 1024;
 /// How long the load runs between checks of whether the slave has caught up.
-const LAP: Duration = Duration::from_millis(500);
+const LOAD_INTERVAL: Duration = Duration::from_millis(500);
 /// Interval at which the slave's commit log end is polled.
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The run fails if the slave makes no progress for this long.
-const STANDSTILL_LIMIT: Duration = Duration::from_secs(30);
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Measures without a throttle, then with one, each with new files.
-pub fn measure(place: &Place, options: &Options) -> Result<Vec<CatchUp>> {
+pub fn measure(env: &Environment, options: &Options) -> Result<Vec<CatchUp>> {
     let CatchUpOptions { backlog, rate, throttle } = options.catch_up;
     println!(
         "\ncatchup: a slave {backlog} MiB behind, send body={} rate={rate} conns=1 flush=async repl=async \
          broker=cpu{} load=cpu{}",
-        options.body, place.server_cpu, place.load_cpu
+        options.body, env.server_cpu, env.load_cpu
     );
-    [None, Some(throttle)].into_iter().map(|throttle| measure_one(place, options, throttle)).collect()
+    [None, Some(throttle)].into_iter().map(|throttle| measure_one(env, options, throttle)).collect()
 }
 
-fn measure_one(place: &Place, options: &Options, throttle_mib: Option<u64>) -> Result<CatchUp> {
-    let mut group = Group::start(place)?;
+fn measure_one(env: &Environment, options: &Options, throttle_mib: Option<u64>) -> Result<CatchUp> {
+    let mut group = Group::start(env)?;
     group.catch_up_bytes_per_second = throttle_mib.map(|mib| mib * MIB);
-    let mut master = group.start_master(Ack::Written, Command::new(&place.program))?;
+    let mut master = group.start_master(Ack::Written, Command::new(&env.program))?;
     let address = group.master_address();
     create_topic(address)?;
     let producer = Producer { options, address };
@@ -99,14 +99,14 @@ fn measure_one(place: &Place, options: &Options, throttle_mib: Option<u64>) -> R
     let mut slave = group.start_slave()?;
     let (progress, during) = std::thread::scope(|scope| {
         let watch = scope.spawn(|| watch(group.slave_address(), backlog));
-        let mut during = Outcome::empty();
+        let mut during = LoadResult::empty();
         while !watch.is_finished() {
             let lap = producer.send_steadily(Duration::ZERO, LAP)?;
             during.elapsed += lap.elapsed;
             during.add(lap);
         }
         let progress = watch.join().unwrap_or_else(|_| bail!("the thread that watches the slave panicked"));
-        Ok::<_, anyhow::Error>((progress.with_context(|| slave.said())?, during))
+        Ok::<_, anyhow::Error>((progress.with_context(|| slave.read_log())?, during))
     })?;
     slave.stop()?;
     master.stop()?;
@@ -155,7 +155,7 @@ struct Progress {
 }
 
 /// Waits until the slave's commit log reaches offset `target_offset`. Timing starts when its first bytes arrive.
-fn watch(slave: SocketAddr, goal: u64) -> Result<Progress> {
+fn watch(slave: SocketAddr, target_offset: u64) -> Result<Progress> {
     let mut first: Option<(u64, Instant)> = None;
     let (mut end, mut moved) = (0, Instant::now());
     loop {
@@ -166,23 +166,23 @@ fn watch(slave: SocketAddr, goal: u64) -> Result<Progress> {
         }
         if end > 0 {
             let (begin, since) = *first.get_or_insert((end, moved));
-            if end >= goal {
+            if end >= target_offset {
                 // A small backlog can be replicated entirely between two polls.
                 let bytes = if begin == end { end } else { end - begin };
-                return Ok(Progress { bytes, elapsed: (moved - since).max(LOOK_EVERY) });
+                return Ok(Progress { bytes, elapsed: (moved - since).max(POLL_INTERVAL) });
             }
         }
         ensure!(
-            moved.elapsed() < STANDSTILL_LIMIT,
-            "the slave stands at {end} of {goal} bytes for {} s",
-            STANDSTILL_LIMIT.as_secs()
+            moved.elapsed() < STALL_TIMEOUT,
+            "the slave has been stuck at {end} of {target_offset} bytes for {} s",
+            STALL_TIMEOUT.as_secs()
         );
-        std::thread::sleep(LOOK_EVERY);
+        std::thread::sleep(POLL_INTERVAL);
     }
 }
 
 impl Sends {
-    fn of(outcome: &Outcome) -> Self {
+    fn of(outcome: &LoadResult) -> Self {
         Self {
             per_second: outcome.per_second(),
             p50_us: outcome.latency_us(0.5),

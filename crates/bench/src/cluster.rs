@@ -6,7 +6,7 @@
 mod clients;
 mod plot;
 mod scratch;
-mod tally;
+mod stats;
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use client::routes::Routes;
 use serde::Serialize;
 
 use scratch::Scratch;
-pub use tally::Summary;
+pub use stats::Summary;
 
 /// Load parameters.
 #[derive(Args, Clone, Copy, Debug, Serialize)]
@@ -54,7 +54,7 @@ impl Load {
 }
 
 /// Result of a run. The summary is available even if the cleanup failed.
-pub struct Ended {
+pub struct RunResult {
     /// The measurements.
     pub summary: Result<Summary>,
     /// On failure, the error names the remaining resources and how to delete them.
@@ -75,7 +75,7 @@ pub async fn run(
     flags: &str,
     mut interrupt: impl AsyncFnMut(),
     progress: impl Fn(&str),
-) -> Result<Ended> {
+) -> Result<RunResult> {
     let mut scratch = Scratch::choose(connect().await?, load).await?;
     progress(&format!("using {}, which is deleted at the end", scratch.name));
     let summary = async {
@@ -83,5 +83,5 @@ pub async fn run(
         clients::run(load, &scratch.name, connect, interrupt(), &progress).await
     };
     let summary = summary.await;
-    Ok(Ended { summary, cleanup: scratch.delete(flags, interrupt, progress).await })
+    Ok(RunResult { summary, cleanup: scratch.delete(flags, interrupt, progress).await })
 }

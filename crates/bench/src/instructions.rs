@@ -11,7 +11,7 @@ use serde::Serialize;
 use crate::load::{self, Goal, Messages, Pace, Sender, Shape, Writes};
 use crate::mock::Ack;
 use crate::scenarios::{QUEUES, TOPIC};
-use crate::servers::{Place, Server};
+use crate::servers::{Environment, start_gantry};
 
 /// Sends of the shorter load; the longer one has twice as many.
 const SENDS: u64 = 20_000;
@@ -33,11 +33,11 @@ pub struct Instructions {
 ///
 /// # Errors
 /// Fails if valgrind is missing or the broker does not complete the load.
-pub fn measure(place: &Place) -> Result<Instructions> {
+pub fn measure(env: &Environment) -> Result<Instructions> {
     println!("\ninstructions: send body=1024 inflight={WINDOW} conns=1 flush=async header=binary, callgrind");
-    let short = count(place, SENDS)?;
-    let long = count(place, 2 * SENDS)?;
-    println!("where they go: callgrind_annotate {}", place.data.join(PROFILE).display());
+    let short = count(env, SENDS)?;
+    let long = count(env, 2 * SENDS)?;
+    println!("to see the profile: callgrind_annotate {}", env.data.join(PROFILE).display());
     let per_send = (long as f64 - short as f64) / SENDS as f64;
     Ok(Instructions { per_send, fixed: short as f64 - per_send * SENDS as f64 })
 }
@@ -48,8 +48,8 @@ fn count(place: &Place, sends: u64) -> Result<u64> {
         bail!("valgrind is not installed: apt-get install valgrind");
     }
     let mut command = Command::new("valgrind");
-    let profile = format!("--callgrind-out-file={}", place.data.join(PROFILE).display());
-    command.args(["--tool=callgrind", &profile]).arg(&place.program);
+    let profile = format!("--callgrind-out-file={}", env.data.join(PROFILE).display());
+    command.args(["--tool=callgrind", &profile]).arg(&env.program);
     // Disable the scrub: its work depends on the duration of the run, not on the number of sends.
     command.env("GANTRY_SCRUB_BYTES_PER_SECOND", "0");
     let server = Server::start_gantry(Ack::Written, place, command)?;

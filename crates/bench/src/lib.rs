@@ -43,10 +43,10 @@ pub mod topics;
 
 use anyhow::{Context, Result};
 
-use options::{Hidden, Name, Options};
+use options::{Benchmark, Hidden, Options};
 use report::Report;
 use scenarios::Scenario;
-use servers::Place;
+use servers::Environment;
 
 /// Runs `gantry bench`.
 ///
@@ -58,46 +58,46 @@ pub fn run(options: &Options) -> Result<()> {
         Some(Hidden::MockReplica { data, leader }) => return mock::run_replica(data, *leader),
         None => {}
     }
-    let place = Place::new(&options.data)?;
+    let env = Environment::new(&options.data)?;
     let names = options.names();
     let mut report = Report::new(options);
     println!("{}", report.headline());
     // The load, and everything that this process does, stays off the servers' CPU.
-    cpu::pin(place.load_cpu)?;
-    if names.contains(&Name::Limits) {
-        let cpus = limits::Cpus { server: place.server_cpu, load: place.load_cpu };
-        let directory = place.fresh_directory("limits")?;
+    cpu::pin(env.load_cpu)?;
+    if names.contains(&Benchmark::Limits) {
+        let cpus = limits::Cpus { server: env.server_cpu, load: env.load_cpu };
+        let directory = env.fresh_directory("limits")?;
         report.add_limits(limits::measure(cpus, &directory)?);
-        std::fs::remove_dir(&directory).context("remove the folder of the limits")?;
+        std::fs::remove_dir(&directory).context("remove the directory of the limits benchmark")?;
     }
     for scenario in Scenario::chosen(&names, options) {
-        let pairs = pairs::measure(&scenario, &place, options)
+        let pairs = pairs::measure(&scenario, &env, options)
             .with_context(|| format!("measure scenario {}", scenario.id))?;
         report.add_pairs(&scenario, pairs);
     }
-    if names.contains(&Name::Catchup) {
-        report.add_catch_ups(catchup::measure(&place, options).context("measure catching up")?);
+    if names.contains(&Benchmark::Catchup) {
+        report.add_catch_ups(catchup::measure(&env, options).context("measure catching up")?);
     }
-    if names.contains(&Name::Topics) {
-        report.add_topics(topics::measure(&place, options).context("measure many topics")?);
+    if names.contains(&Benchmark::Topics) {
+        report.add_topics(topics::measure(&env, options).context("measure many topics")?);
     }
     for name in &names {
         report.add_findings(match name {
-            Name::Groups => scale::groups::measure(&place, options).context("measure many groups")?,
-            Name::Cold => scale::cold::measure(&place, options).context("measure a cold backlog")?,
-            Name::Scrub => scale::scrub::measure(&place, options).context("measure the scrub")?,
-            Name::Backlog => scale::backlog::measure(&place, options).context("measure a long backlog")?,
-            Name::Connections => {
-                scale::connections::measure(&place, options).context("measure many connections")?
+            Benchmark::Groups => scale::groups::measure(&env, options).context("measure many groups")?,
+            Benchmark::Cold => scale::cold::measure(&env, options).context("measure a cold backlog")?,
+            Benchmark::Scrub => scale::scrub::measure(&env, options).context("measure the scrub")?,
+            Benchmark::Backlog => scale::backlog::measure(&env, options).context("measure a long backlog")?,
+            Benchmark::Connections => {
+                scale::connections::measure(&env, options).context("measure many connections")?
             }
             _ => continue,
         });
     }
-    if names.contains(&Name::Access) {
-        report.add_access(access::measure(&place, options).context("measure TLS and rights")?);
+    if names.contains(&Benchmark::Access) {
+        report.add_access(access::measure(&env, options).context("measure TLS and ACLs")?);
     }
-    if names.contains(&Name::Instructions) {
-        report.add_instructions(instructions::measure(&place)?);
+    if names.contains(&Benchmark::Instructions) {
+        report.add_instructions(instructions::measure(&env)?);
     }
     report.finish(options)
 }

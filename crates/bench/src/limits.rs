@@ -15,7 +15,7 @@ use serde::Serialize;
 use crate::load::new_histogram;
 
 /// How long one operation is repeated.
-const EACH: Duration = Duration::from_millis(1500);
+const MEASURE_TIME: Duration = Duration::from_millis(1500);
 
 /// The CPUs for the two ends of an exchange.
 #[derive(Clone, Copy, Debug)]
@@ -63,7 +63,7 @@ impl Limit {
 fn time_each(mut operation: impl FnMut() -> Result<()>) -> Result<Histogram<u64>> {
     let mut nanos = new_histogram();
     let begin = Instant::now();
-    while begin.elapsed() < EACH {
+    while begin.elapsed() < MEASURE_TIME {
         let start = Instant::now();
         operation()?;
         nanos.saturating_record(start.elapsed().as_nanos() as u64);

@@ -16,10 +16,10 @@ use hdrhistogram::Histogram;
 use protocol::codes::ResponseCode;
 use protocol::frame::FrameView;
 
-pub use connection::{Call, Connection};
+pub use connection::{Connection, Slot};
 pub use pace::Pace;
 pub use pull::{Puller, pull_header};
-pub use read::Reader;
+pub use read::GroupConsumer;
 pub use send::{Messages, Sender, send_header};
 pub use target::{Stream, Target};
 
@@ -34,7 +34,7 @@ pub enum Writes {
 
 /// Concurrency and pacing of a load, independent of the request type.
 #[derive(Clone, Copy, Debug)]
-pub struct Shape {
+pub struct LoadProfile {
     /// Number of connections.
     pub connections: usize,
     /// Maximum number of in-flight requests per connection.
@@ -45,7 +45,7 @@ pub struct Shape {
     pub pace: Pace,
 }
 
-impl Shape {
+impl LoadProfile {
     /// Returns a closed loop with coalesced writes.
     pub const fn pipelined(connections: usize, window: usize) -> Self {
         Self { connections, window, writes: Writes::Coalesced, pace: Pace::Window }
@@ -54,7 +54,7 @@ impl Shape {
 
 /// When a load ends.
 #[derive(Clone, Copy, Debug)]
-pub enum Goal {
+pub enum StopCondition {
     /// After a warm-up followed by a measured period.
     Time {
         /// Not counted.
@@ -69,31 +69,31 @@ pub enum Goal {
 /// Generates the requests and interprets the responses of one connection.
 pub trait Workload: Send {
     /// Appends the next request. Its opaque id must be `slot`'s.
-    fn request(&mut self, call: Call, out: &mut Vec<u8>);
+    fn request(&mut self, slot: Slot, out: &mut Vec<u8>);
 
     /// Handles the response to a request and returns how many messages it represents.
     ///
     /// # Errors
     /// Fails on an error response or a malformed one. The error is counted and the load continues.
-    fn answer(&mut self, call: Call, answer: &FrameView<'_>) -> Result<u64, String>;
+    fn on_response(&mut self, slot: Slot, response: &FrameView<'_>) -> Result<u64, String>;
 
     /// Returns whether this window slot has no more requests. Called after each response. A connection ends when all
     /// its slots are done.
-    fn is_done(&self, _: Call) -> bool {
+    fn is_done(&self, _: Slot) -> bool {
         false
     }
 }
 
 /// Checks that a response is successful. The error contains its code and remark.
-pub fn success(answer: &FrameView<'_>) -> Result<(), String> {
-    match ResponseCode(answer.header.code) {
+pub fn check_success(response: &FrameView<'_>) -> Result<(), String> {
+    match ResponseCode(response.header.code) {
         ResponseCode::SUCCESS => Ok(()),
-        code => Err(format!("{code}: {}", answer.header.remark.as_deref().unwrap_or_default())),
+        code => Err(format!("{code}: {}", response.header.remark.as_deref().unwrap_or_default())),
     }
 }
 
 /// Results of a load.
-pub struct Outcome {
+pub struct LoadResult {
     /// Messages sent or received in the measured time.
     pub messages: u64,
     /// The measured time.
@@ -106,12 +106,12 @@ pub struct Outcome {
     pub first_error: Option<String>,
 }
 
-impl Outcome {
+impl LoadResult {
     /// Fails if any request was rejected.
-    pub fn served(self) -> Result<Self> {
+    pub fn ensure_no_errors(self) -> Result<Self> {
         match &self.first_error {
             None => Ok(self),
-            Some(refusal) => bail!("{} requests were refused, the first with {refusal}", self.errors),
+            Some(error) => bail!("{} requests were rejected, the first with {error}", self.errors),
         }
     }
 
@@ -152,30 +152,30 @@ impl Phase {
 /// Fails if a connection fails before the load ends.
 pub fn run<W: Workload>(
     target: impl Into<Target>,
-    shape: Shape,
-    goal: Goal,
+    profile: LoadProfile,
+    stop: StopCondition,
     workload: impl Fn(usize) -> W,
-    mut at_edge: impl FnMut() -> Result<()>,
-) -> Result<Outcome> {
-    let (first_phase, limit) = match goal {
-        Goal::Time { .. } => (WARM_UP, u64::MAX),
-        Goal::Requests(count) => (MEASURE, count),
+    mut at_boundary: impl FnMut() -> Result<()>,
+) -> Result<LoadResult> {
+    let (first_phase, limit) = match stop {
+        StopCondition::Time { .. } => (WARM_UP, u64::MAX),
+        StopCondition::Requests(count) => (MEASURE, count),
     };
     let target = target.into();
     let phase = Phase(AtomicU8::new(first_phase));
-    let connections = (0..shape.connections)
-        .map(|i| Connection::open(&target, shape, limit, workload(i)))
+    let connections = (0..profile.connections)
+        .map(|i| Connection::open(&target, profile, limit, workload(i)))
         .collect::<Result<Vec<_>>>()?;
     std::thread::scope(|scope| {
         let phase = &phase;
         let threads: Vec<_> =
             connections.into_iter().map(|connection| scope.spawn(move || connection.run(phase))).collect();
-        let elapsed = pass_phases(phase, goal, &mut at_edge);
+        let elapsed = run_phases(phase, stop, &mut at_boundary);
         if elapsed.is_err() {
             phase.0.store(STOP, Ordering::Relaxed);
         }
         let started = Instant::now();
-        let mut total = Outcome::empty();
+        let mut total = LoadResult::empty();
         for thread in threads {
             match thread.join() {
                 Ok(outcome) => total.add(outcome?),
@@ -185,7 +185,7 @@ pub fn run<W: Workload>(
         total.elapsed = match elapsed? {
             Some(elapsed) => elapsed,
             None => {
-                at_edge()?;
+                at_boundary()?;
                 started.elapsed()
             }
         };
@@ -199,43 +199,43 @@ pub fn run<W: Workload>(
 /// The connection failed, or `other` did.
 pub fn during(
     target: impl Into<Target>,
-    shape: Shape,
+    profile: LoadProfile,
     workload: impl Workload,
     other: impl FnOnce() -> Result<()>,
-) -> Result<Outcome> {
-    let (phase, begun) = (Phase(AtomicU8::new(MEASURE)), Instant::now());
-    let connection = Connection::open(&target.into(), shape, u64::MAX, workload)?;
+) -> Result<LoadResult> {
+    let (phase, started) = (Phase(AtomicU8::new(MEASURE)), Instant::now());
+    let connection = Connection::open(&target.into(), profile, u64::MAX, workload)?;
     std::thread::scope(|scope| {
         let thread = scope.spawn(|| connection.run(&phase));
         let worked = other();
         phase.0.store(DRAIN, Ordering::Relaxed);
         let outcome = thread.join().unwrap_or_else(|_| bail!("a load thread panicked"))?;
-        worked.map(|()| Outcome { elapsed: begun.elapsed(), ..outcome })
+        worked.map(|()| LoadResult { elapsed: started.elapsed(), ..outcome })
     })
 }
 
 // Returns the measured time, or `None` when the requests are counted instead.
-fn pass_phases(
+fn run_phases(
     phase: &Phase,
-    goal: Goal,
-    at_edge: &mut impl FnMut() -> Result<()>,
+    stop: StopCondition,
+    at_boundary: &mut impl FnMut() -> Result<()>,
 ) -> Result<Option<Duration>> {
-    let Goal::Time { warm_up, measured } = goal else {
-        at_edge()?;
+    let StopCondition::Time { warm_up, measured } = stop else {
+        at_boundary()?;
         return Ok(None);
     };
     std::thread::sleep(warm_up);
-    at_edge()?;
+    at_boundary()?;
     let begin = Instant::now();
     phase.0.store(MEASURE, Ordering::Relaxed);
     std::thread::sleep(measured);
     phase.0.store(STOP, Ordering::Relaxed);
     let elapsed = begin.elapsed();
-    at_edge()?;
+    at_boundary()?;
     Ok(Some(elapsed))
 }
 
-impl Outcome {
+impl LoadResult {
     /// Returns the outcome of no load at all.
     pub fn empty() -> Self {
         Self { messages: 0, elapsed: Duration::ZERO, latency: new_histogram(), errors: 0, first_error: None }
@@ -243,7 +243,7 @@ impl Outcome {
 
     /// Adds the counts of another load. Leaves `elapsed` unchanged, because only the caller knows whether the two ran
     /// concurrently.
-    pub fn add(&mut self, other: Outcome) {
+    pub fn add(&mut self, other: LoadResult) {
         self.messages += other.messages;
         self.errors += other.errors;
         self.first_error = self.first_error.take().or(other.first_error);

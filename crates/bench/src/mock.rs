@@ -40,33 +40,33 @@ pub enum Ack {
 /// `ready PORT REPLICAS_PORT` when clients can connect.
 pub fn run(directory: &Path, ack: Ack) -> Result<()> {
     let (listener, port) = listen()?;
-    let pieces = if ack == Ack::Flushed { Pieces::Small } else { Pieces::Large };
-    let ring = Ring::create(&directory.join("ring"), RING_BYTES, pieces)?;
+    let chunk_size = if ack == Ack::Flushed { ChunkSize::Small } else { ChunkSize::Large };
+    let ring = Ring::create(&directory.join("ring"), RING_BYTES, chunk_size)?;
     let mut ready = format!("ready {port}");
-    let hold: Option<Arc<dyn Hold>> = match ack {
+    let ack_policy: Option<Arc<dyn AckPolicy>> = match ack {
         Ack::Written => None,
         Ack::Flushed => Some(Flusher::start(ring.clone())),
         Ack::Replicated => {
             let (replicas, port) = listen()?;
             ready.push_str(&format!(" {port}"));
-            Some(Leader::start(ring.clone(), replicas))
+            Some(Master::start(ring.clone(), replicas))
         }
     };
-    std::thread::spawn(move || serve(&listener, &ring, hold.as_ref()));
-    say_and_wait(&ready)
+    std::thread::spawn(move || serve(&listener, &ring, ack_policy.as_ref()));
+    print_and_wait(&ready)
 }
 
 /// Runs the mock's replica until standard input closes. Prints `ready` once it is connected to its master.
-pub fn run_replica(directory: &Path, leader: SocketAddr) -> Result<()> {
-    let ring = Ring::create(&directory.join("replica-ring"), RING_BYTES, Pieces::Large)?;
-    let leader = TcpStream::connect(leader).with_context(|| format!("connect to the leader {leader}"))?;
+pub fn run_replica(directory: &Path, master: SocketAddr) -> Result<()> {
+    let ring = Ring::create(&directory.join("replica-ring"), RING_BYTES, ChunkSize::Large)?;
+    let master = TcpStream::connect(master).with_context(|| format!("connect to the master {master}"))?;
     std::thread::spawn(move || {
         // The load generator detects the missing responses.
-        if let Err(error) = replica::follow(leader, &ring) {
+        if let Err(error) = replica::replicate(master, &ring) {
             eprintln!("mock replica: {error:#}");
         }
     });
-    say_and_wait("ready")
+    print_and_wait("ready")
 }
 
 fn listen() -> Result<(TcpListener, u16)> {
@@ -75,7 +75,7 @@ fn listen() -> Result<(TcpListener, u16)> {
     Ok((listener, port))
 }
 
-fn say_and_wait(line: &str) -> Result<()> {
+fn print_and_wait(line: &str) -> Result<()> {
     println!("{line}");
     std::io::stdout().flush()?;
     std::io::stdin().read_to_end(&mut Vec::new()).context("wait for the end of standard input")?;
@@ -84,12 +84,12 @@ fn say_and_wait(line: &str) -> Result<()> {
 
 /// Serves each connection on its own thread until the process exits. If `ack_policy` is given, it decides when
 /// responses are sent; otherwise they are sent immediately.
-pub fn serve(listener: &TcpListener, ring: &Arc<Ring>, hold: Option<&Arc<dyn Hold>>) {
+pub fn serve(listener: &TcpListener, ring: &Arc<Ring>, ack_policy: Option<&Arc<dyn AckPolicy>>) {
     for stream in listener.incoming().flatten() {
-        let (ring, hold) = (ring.clone(), hold.cloned());
+        let (ring, ack_policy) = (ring.clone(), ack_policy.cloned());
         std::thread::spawn(move || {
             // The load generator notices a connection that ends early.
-            if let Err(error) = connection::serve(stream, &ring, hold.as_deref()) {
+            if let Err(error) = connection::serve(stream, &ring, ack_policy.as_deref()) {
                 eprintln!("mock: {error:#}");
             }
         });
@@ -99,7 +99,7 @@ pub fn serve(listener: &TcpListener, ring: &Arc<Ring>, hold: Option<&Arc<dyn Hol
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::load::{self, Goal, Messages, Pace, Puller, Sender, Shape, Writes};
+    use crate::load::{self, LoadProfile, Messages, Pace, Puller, Sender, StopCondition, Writes};
     use protocol::header::Serialization;
 
     /// Small enough that the ring wraps around in every second load of 10,000 messages.
@@ -113,21 +113,22 @@ mod tests {
     impl Mock {
         fn start(ack: Ack) -> Mock {
             let directory = tempfile::tempdir().unwrap();
-            let ring = |name| Ring::create(&directory.path().join(name), RING_SIZE, Pieces::Small).unwrap();
-            let leaders = ring("ring");
-            let hold: Option<Arc<dyn Hold>> = match ack {
+            let ring =
+                |name| Ring::create(&directory.path().join(name), RING_SIZE, ChunkSize::Small).unwrap();
+            let master_ring = ring("ring");
+            let ack_policy: Option<Arc<dyn AckPolicy>> = match ack {
                 Ack::Written => None,
-                Ack::Flushed => Some(Flusher::start(leaders.clone())),
+                Ack::Flushed => Some(Flusher::start(master_ring.clone())),
                 Ack::Replicated => {
                     let (replicas, port) = listen().unwrap();
-                    let (leader, own) = ((Ipv4Addr::LOCALHOST, port), ring("replica-ring"));
-                    let leader = TcpStream::connect(leader).unwrap();
-                    std::thread::spawn(move || replica::follow(leader, &own));
-                    Some(Leader::start(leaders.clone(), replicas))
+                    let (master, own) = ((Ipv4Addr::LOCALHOST, port), ring("replica-ring"));
+                    let master = TcpStream::connect(master).unwrap();
+                    std::thread::spawn(move || replica::replicate(master, &own));
+                    Some(Master::start(master_ring.clone(), replicas))
                 }
             };
             let (listener, port) = listen().unwrap();
-            std::thread::spawn(move || serve(&listener, &leaders, hold.as_ref()));
+            std::thread::spawn(move || serve(&listener, &master_ring, ack_policy.as_ref()));
             Mock { address: (Ipv4Addr::LOCALHOST, port).into(), directory }
         }
 
@@ -136,14 +137,15 @@ mod tests {
         }
     }
 
-    fn send(address: SocketAddr, header: Serialization, writes: Writes) -> load::Outcome {
+    fn send(address: SocketAddr, header: Serialization, writes: Writes) -> load::LoadResult {
         let messages = Messages { topic: "BenchmarkTest".to_owned(), queues: 8, body: 1024, header };
-        let shape = Shape { connections: 2, window: 16, writes, pace: Pace::Window };
-        load::run(address, shape, Goal::Requests(5_000), |i| Sender::new(&messages, i), || Ok(())).unwrap()
+        let profile = LoadProfile { connections: 2, window: 16, writes, pace: Pace::Window };
+        load::run(address, profile, StopCondition::Requests(5_000), |i| Sender::new(&messages, i), || Ok(()))
+            .unwrap()
     }
 
     #[test]
-    fn every_send_is_answered_whatever_the_header_the_writes_and_the_ack() {
+    fn every_send_is_acknowledged_for_all_header_write_and_ack_modes() {
         for ack in [Ack::Written, Ack::Flushed, Ack::Replicated] {
             let mock = Mock::start(ack);
             for header in [Serialization::Binary, Serialization::Json] {
@@ -161,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn a_load_at_a_fixed_rate_takes_its_time() {
+    fn fixed_rate_load_is_paced() {
         let mock = Mock::start(Ack::Written);
         let messages = Messages {
             topic: "BenchmarkTest".to_owned(),
@@ -170,22 +172,25 @@ mod tests {
             header: Serialization::Binary,
         };
         let pace = Pace::PerSecond(1_000);
-        let shape = Shape { connections: 2, window: 16, writes: Writes::Coalesced, pace };
+        let profile = LoadProfile { connections: 2, window: 16, writes: Writes::Coalesced, pace };
         let started = std::time::Instant::now();
         let sender = |i| Sender::new(&messages, i);
-        let outcome = load::run(mock.address, shape, Goal::Requests(100), sender, || Ok(())).unwrap();
+        let outcome =
+            load::run(mock.address, profile, StopCondition::Requests(100), sender, || Ok(())).unwrap();
         assert_eq!((outcome.messages, outcome.errors), (200, 0));
         assert!(started.elapsed() >= std::time::Duration::from_millis(99), "{:?}", started.elapsed());
     }
 
     #[test]
-    fn pulls_get_whole_records_also_after_the_ring_went_round() {
+    fn pulls_return_whole_records_after_ring_wraps() {
         let mock = Mock::start(Ack::Written);
         for lap in 0..3 {
             send(mock.address, Serialization::Binary, Writes::Coalesced);
-            let shape = Shape { connections: 1, window: 4, writes: Writes::Coalesced, pace: Pace::Window };
+            let profile =
+                LoadProfile { connections: 1, window: 4, writes: Writes::Coalesced, pace: Pace::Window };
             let puller = |_| Puller::new("BenchmarkTest", Serialization::Binary, 4);
-            let outcome = load::run(mock.address, shape, Goal::Requests(1_000), puller, || Ok(())).unwrap();
+            let outcome =
+                load::run(mock.address, profile, StopCondition::Requests(1_000), puller, || Ok(())).unwrap();
             assert_eq!(
                 (outcome.messages, outcome.errors),
                 (32_000, 0),
@@ -196,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_has_every_answered_record_also_after_the_ring_went_round() {
+    fn replica_has_every_acknowledged_record_after_ring_wraps() {
         let mock = Mock::start(Ack::Replicated);
         for lap in 0..3 {
             let outcome = send(mock.address, Serialization::Binary, Writes::Coalesced);

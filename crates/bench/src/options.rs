@@ -20,7 +20,7 @@ use crate::servers::Protection;
 pub struct Options {
     /// What to measure; `all` if nothing is named
     #[arg(value_enum)]
-    pub names: Vec<Name>,
+    pub names: Vec<Benchmark>,
     /// For a to e: only these of their scenarios
     #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = crate::scenarios::ids())]
     pub only: Vec<String>,
@@ -46,7 +46,7 @@ pub struct Options {
     #[arg(long)]
     pub per_frame: bool,
     #[command(flatten)]
-    pub protection: Protection,
+    pub security: Security,
     /// Directory for the servers' files, on the disk to be measured; emptied after each run
     #[arg(long, value_name = "DIR", default_value = "target/bench-data")]
     pub data: PathBuf,
@@ -79,7 +79,7 @@ pub struct Options {
 
 /// A benchmark that can be selected on the command line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Name {
+pub enum Benchmark {
     /// Everything but `backlog`
     All,
     /// One synchronous producer
@@ -155,10 +155,10 @@ pub enum Hidden {
 
 impl Options {
     /// Returns what to measure.
-    pub fn names(&self) -> Vec<Name> {
-        if self.names.is_empty() || self.names.contains(&Name::All) {
-            let is_meant = |name: &Name| *name != Name::Backlog || self.names.contains(name);
-            Name::value_variants().iter().copied().filter(is_meant).collect()
+    pub fn names(&self) -> Vec<Benchmark> {
+        if self.names.is_empty() || self.names.contains(&Benchmark::All) {
+            let is_selected = |name: &Benchmark| *name != Benchmark::Backlog || self.names.contains(name);
+            Benchmark::value_variants().iter().copied().filter(is_selected).collect()
         } else {
             self.names.clone()
         }
@@ -179,7 +179,7 @@ impl Options {
         self.body == 1024
             && self.header == HeaderEncoding::Binary
             && !self.per_frame
-            && self.protection == Protection::default()
+            && self.security == Security::default()
     }
 }
 

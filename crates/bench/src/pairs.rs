@@ -71,14 +71,14 @@ impl Pair {
 
 /// Measures a scenario. Disturbed pairs are repeated, up to twice the requested number of pairs in total. If too few
 /// are undisturbed, disturbed ones fill up the result.
-pub fn measure(scenario: &Scenario, place: &Place, options: &Options) -> Result<Vec<Pair>> {
-    println!("\n{} broker=cpu{} load=cpu{}", scenario.describe(), place.server_cpu, place.load_cpu);
+pub fn measure(scenario: &Scenario, env: &Environment, options: &Options) -> Result<Vec<Pair>> {
+    println!("\n{} broker=cpu{} load=cpu{}", scenario.describe(), env.server_cpu, env.load_cpu);
     let wanted = options.pairs as usize;
     let (mut good, mut disturbed) = (Vec::new(), Vec::new());
     while good.len() < wanted && good.len() + disturbed.len() < 2 * wanted {
-        let gantry = run(Side::Gantry, scenario, place, options)?;
+        let gantry = run(Side::Gantry, scenario, env, options)?;
         let mock = match options.against {
-            Against::Mock => Some(run(Side::Mock, scenario, place, options)?),
+            Against::Mock => Some(run(Side::Mock, scenario, env, options)?),
             Against::None => None,
         };
         let pair = Pair { gantry, mock };
@@ -88,14 +88,14 @@ pub fn measure(scenario: &Scenario, place: &Place, options: &Options) -> Result<
     Ok(good)
 }
 
-pub(crate) fn run(side: Side, scenario: &Scenario, place: &Place, options: &Options) -> Result<Run> {
+pub(crate) fn run(side: Side, scenario: &Scenario, env: &Environment, options: &Options) -> Result<Run> {
     let server =
-        Server::start(side, scenario.ack, &Place { protection: scenario.protection, ..place.clone() })?;
-    let goal = Goal::Time { warm_up: options.warm_up(), measured: options.measured() };
+        Server::start(side, scenario.ack, &Environment { security: scenario.security, ..env.clone() })?;
+    let stop = StopCondition::Time { warm_up: options.warm_up(), measured: options.measured() };
     let pids = server.pids();
-    let mut readings = Vec::new();
+    let mut snapshots = Vec::new();
     let mut read = || {
-        readings.push(Reading::take(&pids)?);
+        snapshots.push(UsageSnapshot::take(&pids)?);
         Ok(())
     };
     let outcome = match scenario.kind {
@@ -109,9 +109,9 @@ pub(crate) fn run(side: Side, scenario: &Scenario, place: &Place, options: &Opti
             load::run(server.target.clone(), scenario.shape, goal, puller, &mut read)?
         }
     };
-    let [begin, end] = &readings[..] else { bail!("the load did not say when it began and ended") };
+    let [begin, end] = &snapshots[..] else { bail!("the load did not report its start and end") };
     if outcome.messages == 0 {
-        bail!("no message got through, first refusal: {}", outcome.first_error.unwrap_or_default());
+        bail!("no request succeeded, first error: {}", outcome.first_error.unwrap_or_default());
     }
     let result = Run::new(side, &outcome, &(end - begin), procfs::resident(pids[0])?);
     server.stop()?;
@@ -141,14 +141,14 @@ pub(crate) struct Reading {
     machine_cpu_seconds: f64,
 }
 
-pub(crate) struct Used {
+pub(crate) struct UsageDelta {
     elapsed: Duration,
     // The server's usage, then its replica's.
     pub members: Vec<Usage>,
     pub foreign_cpu: f64,
 }
 
-impl Reading {
+impl UsageSnapshot {
     pub fn take(members: &[u32]) -> Result<Self> {
         Ok(Self {
             at: Instant::now(),
@@ -159,10 +159,10 @@ impl Reading {
     }
 }
 
-impl std::ops::Sub for &Reading {
-    type Output = Used;
+impl std::ops::Sub for &UsageSnapshot {
+    type Output = UsageDelta;
 
-    fn sub(self, earlier: &Reading) -> Used {
+    fn sub(self, earlier: &UsageSnapshot) -> UsageDelta {
         let elapsed = self.at - earlier.at;
         let both = self.members.iter().zip(&earlier.members);
         let members: Vec<Usage> = both.map(|(later, earlier)| *later - *earlier).collect();
@@ -173,12 +173,12 @@ impl std::ops::Sub for &Reading {
         // Count the machine's CPUs instead of those available to this process, which may be pinned.
         let cpus = std::fs::read_to_string("/proc/stat").unwrap_or_default();
         let cpus = cpus.lines().skip(1).filter(|line| line.starts_with("cpu")).count().max(1);
-        Used { elapsed, members, foreign_cpu: foreign / elapsed.as_secs_f64() / cpus as f64 }
+        UsageDelta { elapsed, members, foreign_cpu: foreign / elapsed.as_secs_f64() / cpus as f64 }
     }
 }
 
 impl Run {
-    fn new(side: Side, outcome: &Outcome, used: &Used, (rss, peak): (u64, u64)) -> Self {
+    fn new(side: Side, outcome: &LoadResult, used: &UsageDelta, (rss, peak): (u64, u64)) -> Self {
         let server = used.members[0];
         let cpu_us = |usage: &Usage| usage.cpu_seconds * 1e6;
         // The usage readings span slightly more than the load's measured time, so scale the message count to match.

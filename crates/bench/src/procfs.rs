@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn this_process_has_used_something() {
+    fn reads_usage_of_the_current_process() {
         let pid = std::process::id();
         let (now, peak) = resident(pid).unwrap();
         assert!(now > 1 << 20 && peak >= now);
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn the_difference_of_two_readings_is_what_happened_between() {
+    fn usage_subtraction_gives_the_delta() {
         let earlier = Usage { cpu_seconds: 1.0, context_switches: 5, written_bytes: 100 };
         let later = Usage { cpu_seconds: 1.5, context_switches: 4, written_bytes: 300 };
         let expected = Usage { cpu_seconds: 0.5, context_switches: 0, written_bytes: 200 };

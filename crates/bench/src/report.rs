@@ -10,13 +10,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::access::Access;
 use crate::catchup::CatchUp;
-use crate::comparison::Findings;
+use crate::comparison::ScenarioResults;
 use crate::instructions::Instructions;
 use crate::limits::Limit;
 use crate::options::Options;
 use crate::pairs::{Pair, Run};
 use crate::procfs;
-use crate::scenarios::{Bar, Scenario};
+use crate::scenarios::{Scenario, Threshold};
 use crate::topics::ManyTopics;
 
 /// Everything that was measured.
@@ -28,17 +28,17 @@ pub struct Report {
     pairs: u32,
     seconds: u64,
     warm_up_seconds: u64,
-    scenarios: Vec<Measured>,
+    scenarios: Vec<ScenarioReport>,
     catch_ups: Vec<CatchUp>,
     topics: Option<ManyTopics>,
-    findings: Vec<Findings>,
+    findings: Vec<ScenarioResults>,
     access: Option<Access>,
     instructions: Option<Instructions>,
     limits: Vec<Limit>,
 }
 
 #[derive(Debug, Serialize)]
-struct Measured {
+struct ScenarioReport {
     id: &'static str,
     conditions: String,
     pairs: Vec<Pair>,
@@ -76,7 +76,7 @@ pub enum Verdict {
 
 /// The thresholds that `--check` reads.
 #[derive(Debug, Deserialize)]
-struct StoredBars {
+struct StoredThresholds {
     instructions_per_send: f64,
 }
 
@@ -127,7 +127,7 @@ impl Report {
         if !mock.is_empty() {
             println!("{}", row("mock", &mock));
         }
-        let ratio = Ratio::new(&pairs, scenario.bar);
+        let ratio = Ratio::new(&pairs, scenario.threshold);
         if let Some(ratio) = &ratio {
             println!("{}", ratio.describe(counted.len()));
         }
@@ -137,9 +137,14 @@ impl Report {
             some => println!("{some} of {} pairs do not count: disturbed by other processes", pairs.len()),
         }
         if let Some(error) = gantry.iter().chain(&mock).find_map(|run| run.first_error.as_ref()) {
-            println!("first refusal: {error}");
+            println!("first error: {error}");
         }
-        self.scenarios.push(Measured { id: scenario.id, conditions: scenario.describe(), pairs, ratio });
+        self.scenarios.push(ScenarioReport {
+            id: scenario.id,
+            conditions: scenario.describe(),
+            pairs,
+            ratio,
+        });
     }
 
     /// Adds and prints the results of the `topics` benchmark.
@@ -149,7 +154,7 @@ impl Report {
     }
 
     /// Adds and prints a scenario that compares Gantry with itself.
-    pub fn add_findings(&mut self, findings: Findings) {
+    pub fn add_findings(&mut self, findings: ScenarioResults) {
         print!("{findings}");
         self.findings.push(findings);
     }
@@ -203,15 +208,16 @@ impl Report {
     }
 
     fn check(&self, path: &Path) -> Result<()> {
-        let text = fs::read_to_string(path).with_context(|| format!("read the bars {}", path.display()))?;
-        let bars: StoredBars =
-            serde_json::from_str(&text).with_context(|| format!("read the bars {}", path.display()))?;
+        let text =
+            fs::read_to_string(path).with_context(|| format!("read the thresholds {}", path.display()))?;
+        let thresholds: StoredThresholds =
+            serde_json::from_str(&text).with_context(|| format!("read the thresholds {}", path.display()))?;
         let Some(counted) = self.instructions else {
             bail!("--check compares instruction counts, which were not measured: add `instructions`");
         };
-        if counted.per_send > bars.instructions_per_send {
-            let (per_send, bar) = (counted.per_send, bars.instructions_per_send);
-            bail!("{per_send:.0} user instructions per send are more than the bar of {bar:.0}");
+        if counted.per_send > thresholds.instructions_per_send {
+            let (per_send, threshold) = (counted.per_send, thresholds.instructions_per_send);
+            bail!("{per_send:.0} user instructions per send exceed the threshold of {threshold:.0}");
         }
         Ok(())
     }
@@ -223,28 +229,28 @@ pub(crate) const HEADINGS: &str = "            msg/s    p50us    p99us  p99.9us 
 pub(crate) fn row(name: &str, runs: &[&Run]) -> String {
     let replica: Vec<f64> = runs.iter().filter_map(|run| run.replica_cpu_us).collect();
     let replica = if replica.is_empty() { "-".to_owned() } else { format!("{:.2}", median(replica)) };
-    let middle = |value: fn(&Run) -> f64| median(runs.iter().map(|run| value(run)).collect());
+    let median_of = |value: fn(&Run) -> f64| median(runs.iter().map(|run| value(run)).collect());
     format!(
         "{name:<7}{:>10.0}{:>9.1}{:>9.1}{:>9.1}{:>12.2}{replica:>11}{:>14.3}{:>9.0}{:>12.0}{:>8}{:>8.0}%",
-        middle(|run| run.per_second),
-        middle(|run| run.p50_us),
-        middle(|run| run.p99_us),
-        middle(|run| run.p999_us),
-        middle(|run| run.cpu_us),
-        middle(|run| run.switches),
-        middle(|run| run.rss_mib),
-        middle(|run| run.disk_bytes),
+        median_of(|run| run.per_second),
+        median_of(|run| run.p50_us),
+        median_of(|run| run.p99_us),
+        median_of(|run| run.p999_us),
+        median_of(|run| run.cpu_us),
+        median_of(|run| run.switches),
+        median_of(|run| run.rss_mib),
+        median_of(|run| run.disk_bytes),
         runs.iter().map(|run| run.errors).sum::<u64>(),
-        middle(|run| run.foreign_cpu) * 100.0,
+        median_of(|run| run.foreign_cpu) * 100.0,
     )
 }
 
 impl Ratio {
     /// Compares the pairs that have both sides and were not disturbed, or all if all were; `None` if none
     /// has both.
-    pub fn new(pairs: &[Pair], bar: Option<Bar>) -> Option<Self> {
+    pub fn new(pairs: &[Pair], threshold: Option<Threshold>) -> Option<Self> {
         let all_disturbed = pairs.iter().all(Pair::is_disturbed);
-        let latency = matches!(bar, Some(Bar::Latency(_)));
+        let latency = matches!(threshold, Some(Threshold::Latency(_)));
         let value = |run: &Run| if latency { run.p50_us } else { run.per_second };
         let ratio = |pair: &Pair| Some(value(&pair.gantry) / value(pair.mock.as_ref()?));
         let ratios: Vec<f64> = counted(pairs).into_iter().filter_map(ratio).collect();
@@ -255,17 +261,18 @@ impl Ratio {
             median: median(ratios),
             min,
             max,
-            bar: bar.map(Bar::describe),
-            verdict: bar
-                .map(|bar| if all_disturbed { Verdict::Undecided } else { Verdict::new(bar, min, max) }),
+            threshold: threshold.map(Threshold::describe),
+            verdict: threshold.map(|threshold| {
+                if all_disturbed { Verdict::Undecided } else { Verdict::new(threshold, min, max) }
+            }),
         })
     }
 
     fn describe(&self, pairs: usize) -> String {
         let Ratio { of, median, min, max, .. } = self;
         let mut text = format!("gantry/mock {of} {median:.2} ({min:.2}-{max:.2} over {pairs} pairs)");
-        if let (Some(bar), Some(verdict)) = (&self.bar, self.verdict) {
-            text.push_str(&format!(" {bar} {}", verdict.word()));
+        if let (Some(threshold), Some(verdict)) = (&self.threshold, self.verdict) {
+            text.push_str(&format!(" {threshold} {}", verdict.word()));
         }
         text
     }
@@ -280,10 +287,10 @@ impl Verdict {
         }
     }
 
-    pub(crate) fn new(bar: Bar, min: f64, max: f64) -> Self {
-        let (worst_reaches, best_reaches) = match bar {
-            Bar::Throughput(bar) => (min >= bar, max >= bar),
-            Bar::Latency(bar) => (max <= bar, min <= bar),
+    pub(crate) fn new(threshold: Threshold, min: f64, max: f64) -> Self {
+        let (worst_reaches, best_reaches) = match threshold {
+            Threshold::Throughput(threshold) => (min >= threshold, max >= threshold),
+            Threshold::Latency(threshold) => (max <= threshold, min <= threshold),
         };
         match (worst_reaches, best_reaches) {
             (true, _) => Verdict::Reached,
@@ -336,18 +343,19 @@ mod tests {
     }
 
     #[test]
-    fn a_verdict_needs_every_pair_on_one_side_of_the_bar() {
+    fn verdict_needs_every_pair_on_one_side_of_the_threshold() {
         let cases = [
-            ([6.0, 7.0, 8.0], Bar::Throughput(0.6), Verdict::Reached),
-            ([5.9, 7.0, 8.0], Bar::Throughput(0.6), Verdict::Undecided),
-            ([3.0, 4.0, 5.9], Bar::Throughput(0.6), Verdict::Missed),
-            ([8.0, 9.0, 10.0], Bar::Latency(1.3), Verdict::Reached),
-            ([7.0, 9.0, 10.0], Bar::Latency(1.3), Verdict::Undecided),
-            ([5.0, 6.0, 7.0], Bar::Latency(1.3), Verdict::Missed),
+            ([6.0, 7.0, 8.0], Threshold::Throughput(0.6), Verdict::Reached),
+            ([5.9, 7.0, 8.0], Threshold::Throughput(0.6), Verdict::Undecided),
+            ([3.0, 4.0, 5.9], Threshold::Throughput(0.6), Verdict::Missed),
+            ([8.0, 9.0, 10.0], Threshold::Latency(1.3), Verdict::Reached),
+            ([7.0, 9.0, 10.0], Threshold::Latency(1.3), Verdict::Undecided),
+            ([5.0, 6.0, 7.0], Threshold::Latency(1.3), Verdict::Missed),
         ];
-        for (gantry, bar, verdict) in cases {
-            let ratio = Ratio::new(&gantry.map(|per_second| pair(per_second, 10.0)), Some(bar)).unwrap();
-            assert_eq!(ratio.verdict, Some(verdict), "{gantry:?} {bar:?}");
+        for (gantry, threshold, verdict) in cases {
+            let ratio =
+                Ratio::new(&gantry.map(|per_second| pair(per_second, 10.0)), Some(threshold)).unwrap();
+            assert_eq!(ratio.verdict, Some(verdict), "{gantry:?} {threshold:?}");
         }
     }
 
@@ -358,10 +366,10 @@ mod tests {
         assert_eq!(ratio.describe(3), "gantry/mock throughput 0.80 (0.20-0.90 over 3 pairs)");
         let mut disturbed = pair(1.0, 10.0);
         disturbed.gantry.foreign_cpu = 0.5;
-        let bar = Some(Bar::Throughput(0.6));
-        let ratio = Ratio::new(&[pair(8.0, 10.0), disturbed.clone()], bar).unwrap();
+        let threshold = Some(Threshold::Throughput(0.6));
+        let ratio = Ratio::new(&[pair(8.0, 10.0), disturbed.clone()], threshold).unwrap();
         assert_eq!((ratio.min, ratio.max, ratio.verdict), (0.8, 0.8, Some(Verdict::Reached)));
-        assert_eq!(Ratio::new(&[disturbed], bar).unwrap().verdict, Some(Verdict::Undecided));
+        assert_eq!(Ratio::new(&[disturbed], threshold).unwrap().verdict, Some(Verdict::Undecided));
         let alone = Pair { mock: None, ..pair(1.0, 1.0) };
         assert_eq!(Ratio::new(&[alone], None), None);
     }

@@ -2,10 +2,10 @@
 
 use protocol::header::Serialization;
 
-use crate::load::{Pace, Shape, Writes};
+use crate::load::{LoadProfile, Messages, Writes};
 use crate::mock::Ack;
-use crate::options::{Name, Options};
-use crate::servers::Protection;
+use crate::options::{Benchmark, Options};
+use crate::servers::Security;
 
 /// Number of queues of the benchmark topic.
 pub const QUEUES: usize = 8;
@@ -22,7 +22,7 @@ pub struct Scenario {
     /// Sends or pulls.
     pub kind: Kind,
     /// Connections and windows.
-    pub shape: Shape,
+    pub profile: LoadProfile,
     /// The condition for acknowledging a send.
     pub ack: Ack,
     /// Bytes of each body.
@@ -46,7 +46,7 @@ pub enum Kind {
 
 /// A threshold on the ratio of Gantry's result to the mock's or another baseline's.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Bar {
+pub enum Threshold {
     /// Minimum ratio of throughput.
     Throughput(f64),
     /// Maximum ratio of latency or another cost.
@@ -54,7 +54,7 @@ pub enum Bar {
 }
 
 struct Row {
-    name: Name,
+    name: Benchmark,
     id: &'static str,
     kind: Kind,
     connections: usize,
@@ -74,21 +74,21 @@ const fn row(name: Name, id: &'static str, window: usize, bar: Option<Bar>) -> R
 }
 
 const ROWS: [Row; 15] = [
-    row(Name::A, "a", 1, Some(Bar::Latency(1.3))),
-    row(Name::B, "b-64", 64, Some(Bar::Throughput(0.8))),
-    row(Name::B, "b-256", 256, None),
-    Row { connections: 4, ..row(Name::B, "b-4x64", 64, None) },
-    row(Name::C, "c-1", 1, Some(Bar::Latency(1.3))),
-    row(Name::C, "c-16", 16, None),
-    row(Name::C, "c-64", 64, Some(Bar::Throughput(0.9))),
-    row(Name::C, "c-256", 256, None),
-    row(Name::C, "c-1024", 1024, None),
-    row(Name::D, "d-1", 1, Some(Bar::Latency(1.3))),
-    row(Name::D, "d-16", 16, None),
-    row(Name::D, "d-64", 64, Some(Bar::Throughput(0.7))),
-    row(Name::D, "d-256", 256, None),
-    row(Name::E, "e-1", 1, Some(Bar::Throughput(0.6))),
-    row(Name::E, "e-4", 4, Some(Bar::Throughput(0.6))),
+    row(Benchmark::A, "a", 1, Some(Threshold::Latency(1.3))),
+    row(Benchmark::B, "b-64", 64, Some(Threshold::Throughput(0.8))),
+    row(Benchmark::B, "b-256", 256, None),
+    Row { connections: 4, ..row(Benchmark::B, "b-4x64", 64, None) },
+    row(Benchmark::C, "c-1", 1, Some(Threshold::Latency(1.3))),
+    row(Benchmark::C, "c-16", 16, None),
+    row(Benchmark::C, "c-64", 64, Some(Threshold::Throughput(0.9))),
+    row(Benchmark::C, "c-256", 256, None),
+    row(Benchmark::C, "c-1024", 1024, None),
+    row(Benchmark::D, "d-1", 1, Some(Threshold::Latency(1.3))),
+    row(Benchmark::D, "d-16", 16, None),
+    row(Benchmark::D, "d-64", 64, Some(Threshold::Throughput(0.7))),
+    row(Benchmark::D, "d-256", 256, None),
+    row(Benchmark::E, "e-1", 1, Some(Threshold::Throughput(0.6))),
+    row(Benchmark::E, "e-4", 4, Some(Threshold::Throughput(0.6))),
 ];
 
 /// Returns the short names of all scenarios.
@@ -98,7 +98,7 @@ pub fn ids() -> [&'static str; ROWS.len()] {
 
 impl Scenario {
     /// Returns the selected scenarios with the load given by `options`. Thresholds apply only to the standard load.
-    pub fn chosen(names: &[Name], options: &Options) -> Vec<Scenario> {
+    pub fn chosen(names: &[Benchmark], options: &Options) -> Vec<Scenario> {
         let writes = if options.per_frame { Writes::PerFrame } else { Writes::Coalesced };
         let scenario = |row: &Row| Scenario {
             id: row.id,
@@ -129,12 +129,12 @@ impl Scenario {
             Serialization::Binary => "binary",
             Serialization::Json => "json",
         };
-        let writes = match self.shape.writes {
+        let writes = match self.profile.writes {
             Writes::Coalesced => "coalesced",
             Writes::PerFrame => "per-frame",
         };
-        let tls = if self.protection.tls { " tls" } else { "" };
-        let signed = if self.protection.user { " signed" } else { "" };
+        let tls = if self.security.tls { " tls" } else { "" };
+        let signed = if self.security.user { " signed" } else { "" };
         format!(
             "{}: {what} body={} inflight={} conns={} flush={flush} repl={replication} header={header} \
              writes={writes}{tls}{signed}",
@@ -143,12 +143,12 @@ impl Scenario {
     }
 }
 
-impl Bar {
+impl Threshold {
     /// Formats the threshold for the report.
     pub fn describe(self) -> String {
         match self {
-            Bar::Throughput(ratio) => format!("bar >= {ratio:.2}"),
-            Bar::Latency(ratio) => format!("bar <= {ratio:.2} of the latency"),
+            Threshold::Throughput(ratio) => format!("threshold >= {ratio:.2}"),
+            Threshold::Latency(ratio) => format!("threshold <= {ratio:.2} of the latency"),
         }
     }
 }

@@ -1,12 +1,12 @@
 //! Runs the benchmarked servers as processes pinned to one CPU: Gantry's broker with a name server, or the mock. Each
 //! starts with new files, which are removed when it stops.
 
-mod ask;
+mod admin;
 mod gantry;
 mod mock;
 mod ports;
 mod process;
-mod protection;
+mod security;
 
 use std::fs;
 use std::net::SocketAddr;
@@ -21,11 +21,11 @@ use crate::mock::Ack;
 pub use ask::{create_topic, exchange, log_end, put, queue_end};
 pub use gantry::Group;
 pub use process::Process;
-pub use protection::{Protection, set_rights};
+pub use security::{Security, set_acl};
 
 /// The executable, data directory, CPUs and security settings used to run servers.
 #[derive(Clone, Debug)]
-pub struct Place {
+pub struct Environment {
     /// Path of the `gantry` executable.
     pub program: PathBuf,
     /// Parent directory of the servers' data directories.
@@ -35,19 +35,19 @@ pub struct Place {
     /// The load's CPU, the same one if there is no other.
     pub load_cpu: usize,
     /// Whether Gantry's servers use TLS and ACLs.
-    pub protection: Protection,
+    pub security: Security,
 }
 
-impl Place {
+impl Environment {
     /// Creates the directory `data`. Servers will be started from the current executable.
     pub fn new(data: &Path) -> Result<Self> {
-        fs::create_dir_all(data).with_context(|| format!("create the folder {}", data.display()))?;
+        fs::create_dir_all(data).with_context(|| format!("create the directory {}", data.display()))?;
         Ok(Self {
             program: std::env::current_exe().context("find this program")?,
-            data: data.canonicalize().with_context(|| format!("find the folder {}", data.display()))?,
+            data: data.canonicalize().with_context(|| format!("find the directory {}", data.display()))?,
             server_cpu: 0,
             load_cpu: cpu::count() - 1,
-            protection: Protection::default(),
+            security: Security::default(),
         })
     }
 
@@ -94,7 +94,7 @@ pub struct Server {
 
 impl Server {
     /// Starts one side and creates the topic.
-    pub fn start(side: Side, ack: Ack, place: &Place) -> Result<Self> {
+    pub fn start(side: Side, ack: Ack, env: &Environment) -> Result<Self> {
         match side {
             Side::Gantry => Self::start_gantry(ack, place, Command::new(&place.program)),
             Side::Mock => mock::start(ack, place),
@@ -113,7 +113,7 @@ impl Server {
 
     /// Replaces the certificate files. Returns a target that trusts only the new certificate.
     pub fn replace_certificate(&self) -> Result<Target> {
-        Ok(Target { tls: Some(protection::replace_certificate(&self.directory.0)?), ..self.target.clone() })
+        Ok(Target { tls: Some(security::replace_certificate(&self.directory.0)?), ..self.target.clone() })
     }
 
     /// Stops the server cleanly and removes its files. Returns the broker's log.
@@ -121,7 +121,7 @@ impl Server {
         for process in self.members.iter_mut().chain(&mut self.name_server) {
             process.stop()?;
         }
-        Ok(self.members[0].said())
+        Ok(self.members[0].read_log())
     }
 }
 

@@ -14,19 +14,19 @@ use protocol::header::Serialization;
 use protocol::requests::Fields;
 use serde::Serialize;
 
-use crate::comparison::{Comparison, Figure, Findings, GROWTH};
-use crate::load::{self, Call, Goal, Messages, Sender, Shape, Workload, Writes};
+use crate::comparison::{Comparison, GROWTH, Measurement, ScenarioResults};
+use crate::load::{self, LoadProfile, Messages, Sender, Slot, StopCondition, Workload, Writes};
 use crate::mock::Ack;
 use crate::options::Options;
-use crate::pairs::Reading;
+use crate::pairs::UsageSnapshot;
 use crate::procfs;
 use crate::scenarios::QUEUES;
-use crate::servers::{self, Group, Place, Process};
+use crate::servers::{self, Environment, Group, Process};
 
 /// Topics that one consumer group has offsets for.
 const TOPICS_PER_GROUP: usize = 10;
 /// The load profile of scenario b-64.
-const SHAPE: Shape = Shape::pipelined(1, 64);
+const PROFILE: LoadProfile = LoadProfile::pipelined(1, 64);
 
 /// Results of the `topics` benchmark.
 #[derive(Debug, Serialize)]
@@ -66,11 +66,11 @@ pub struct Round {
 
 impl ManyTopics {
     /// Compares the results with those of the broker that has one topic.
-    pub fn findings(&self) -> Findings {
+    pub fn findings(&self) -> ScenarioResults {
         let compare = |of, cpu_us: fn(&Round) -> f64| {
             let pair = |round: &Round| {
                 [round.one_topic_us, cpu_us(round)]
-                    .map(|value| Figure { value, foreign_cpu: round.foreign_cpu })
+                    .map(|value| Measurement { value, foreign_cpu: round.foreign_cpu })
             };
             Comparison::new(of, GROWTH, self.rounds.iter().map(pair))
         };
@@ -79,44 +79,44 @@ impl ManyTopics {
             compare("cpu per send, spread over all queues, us", |round| round.spread_us),
             compare("cpu per send, spread by Zipf's law, us", |round| round.zipf_us),
         ];
-        let facts = vec![
+        let measurements = vec![
             ("set up, s", self.set_up_seconds),
             ("resident per 1,000 topics, MiB", self.rss_mib_per_1000),
             ("open files more than with one topic", self.more_open_files),
             ("resident at the end, MiB", self.rss_mib),
             ("log, GiB", self.log_gib),
             ("start after a kill, s", self.start_seconds),
-            ("start without indexes, s per GiB (bar: 1)", self.scan_seconds / self.log_gib),
+            ("start without indexes, s per GiB (limit: 1)", self.scan_seconds / self.log_gib),
         ];
-        Findings { name: "topics", comparisons, facts }
+        ScenarioResults { name: "topics", comparisons, measurements }
     }
 }
 
 /// Runs the `topics` benchmark.
-pub fn measure(place: &Place, options: &Options) -> Result<ManyTopics> {
+pub fn measure(env: &Environment, options: &Options) -> Result<ManyTopics> {
     let topics = options.topics as usize;
     println!("\ntopics: {topics} of {QUEUES} queues, {} groups", topics.div_ceil(TOPICS_PER_GROUP));
-    let start = |group: &Group<'_>| group.start_master(Ack::Written, Command::new(&place.program));
-    let small = Group::start_in(place, "one-topic")?;
+    let start = |group: &Group<'_>| group.start_master(Ack::Written, Command::new(&env.program));
+    let small = Group::start_in(env, "one-topic")?;
     let small_broker = start(&small)?;
     set_up(small.master_address(), 1)?;
-    let large = Group::start(place)?;
-    let (broker, address, begun) = (start(&large)?, large.master_address(), Instant::now());
+    let large = Group::start(env)?;
+    let (broker, address, started) = (start(&large)?, large.master_address(), Instant::now());
     set_up(address, topics)?;
-    let set_up_seconds = begun.elapsed().as_secs_f64();
+    let set_up_seconds = started.elapsed().as_secs_f64();
     let pids = [small_broker.pid(), broker.pid()];
     let resident_mib = |pid| procfs::resident(pid).map(|(now, _)| now as f64 / f64::from(1 << 20));
     let rss_mib_per_1000 = (resident_mib(pids[1])? - resident_mib(pids[0])?) * 1000.0 / topics as f64;
     let more_open_files = procfs::open_files(pids[1])? as f64 - procfs::open_files(pids[0])? as f64;
 
     let round = |_| {
-        let before = Reading::take(&pids)?;
+        let before = UsageSnapshot::take(&pids)?;
         Ok(Round {
             one_topic_us: cpu_us(&small_broker, small.master_address(), options, |sender| sender)?,
             one_of_many_us: cpu_us(&broker, address, options, |sender| sender)?,
             spread_us: cpu_us(&broker, address, options, |sender| sender.spread_over(topics))?,
             zipf_us: cpu_us(&broker, address, options, |sender| sender.skewed_over(topics))?,
-            foreign_cpu: (&Reading::take(&pids)? - &before).foreign_cpu,
+            foreign_cpu: (&UsageSnapshot::take(&pids)? - &before).foreign_cpu,
         })
     };
     let rounds = (0..options.pairs).map(round).collect::<Result<_>>()?;
@@ -125,8 +125,8 @@ pub fn measure(place: &Place, options: &Options) -> Result<ManyTopics> {
     drop((small_broker, small, broker));
 
     let timed_start = || {
-        let begun = Instant::now();
-        start(&large).map(|_killed| begun.elapsed().as_secs_f64())
+        let started = Instant::now();
+        start(&large).map(|_killed| started.elapsed().as_secs_f64())
     };
     let start_seconds = timed_start()?;
     large.remove_indexes()?;
@@ -166,11 +166,11 @@ fn set_up(address: SocketAddr, topics: usize) -> Result<()> {
     };
     servers::put(address, RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST, &list)
         .context("create the groups")?;
-    let each_queue = Goal::Requests((topics * QUEUES) as u64);
+    let each_queue = StopCondition::Requests((topics * QUEUES) as u64);
     let messages = Messages { topic: topic_name(0), queues: QUEUES, body: 1, header: Serialization::Binary };
     let sender = |_| Sender::new(&messages, 0).spread_over(topics);
-    load::run(address, SHAPE, each_queue, sender, || Ok(()))?.served()?;
-    load::run(address, SHAPE, each_queue, |_| Committer(0), || Ok(()))?.served().map(drop)
+    load::run(address, PROFILE, each_queue, sender, || Ok(()))?.ensure_no_errors()?;
+    load::run(address, PROFILE, each_queue, |_| Committer(0), || Ok(()))?.ensure_no_errors().map(drop)
 }
 
 fn cpu_us(
@@ -184,8 +184,9 @@ fn cpu_us(
     let shape = if options.per_frame { Shape { writes: Writes::PerFrame, ..SHAPE } } else { SHAPE };
     let sender = |_| spread(Sender::new(&messages, 0));
     let before = procfs::usage(broker.pid())?;
-    let sent =
-        load::run(address, shape, Goal::Requests(options.sends), sender, || Ok(()))?.served()?.messages;
+    let sent = load::run(address, profile, StopCondition::Requests(options.sends), sender, || Ok(()))?
+        .ensure_no_errors()?
+        .messages;
     // Flushing and sealing continue in the background, and their CPU time belongs to this run.
     std::thread::sleep(options.warm_up());
     Ok((procfs::usage(broker.pid())? - before).cpu_seconds * 1e6 / sent as f64)
@@ -195,18 +196,18 @@ fn cpu_us(
 struct Committer(usize);
 
 impl Workload for Committer {
-    fn request(&mut self, call: Call, out: &mut Vec<u8>) {
+    fn request(&mut self, slot: Slot, out: &mut Vec<u8>) {
         let (topic, queue) = (self.0 / QUEUES, (self.0 % QUEUES).to_string());
         let (group, topic) = (group_of(topic), topic_name(topic));
         let fields =
             [("consumerGroup", &*group), ("topic", &topic), ("queueId", &queue), ("commitOffset", "1")];
         let head =
-            CommandHead::request(Serialization::Binary, RequestCode::UPDATE_CONSUMER_OFFSET.0, call.opaque());
+            CommandHead::request(Serialization::Binary, RequestCode::UPDATE_CONSUMER_OFFSET.0, slot.opaque());
         frame::encode(out, &head, &Fields(&fields), b"");
         self.0 += 1;
     }
 
-    fn answer(&mut self, _: Call, answer: &FrameView<'_>) -> Result<u64, String> {
-        load::success(answer).map(|()| 1)
+    fn on_response(&mut self, _: Slot, response: &FrameView<'_>) -> Result<u64, String> {
+        load::check_success(response).map(|()| 1)
     }
 }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use client::broker::{self, Durability, Found};
+use client::broker::{self, Durability, PullStatus};
 use client::message::{read_records, unique_key};
 use client::routes::{RoutedQueue, Routes};
 use parking_lot::Mutex;
@@ -16,12 +16,12 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::Load;
-use super::tally::{Summary, Tally};
+use super::stats::{Stats, Summary};
 use crate::load::{pull_header, send_header};
 
 /// Long polling timeout. It is short because the run waits for its last pulls: a pull that outlived the run could
 /// recreate the group.
-const HOLD: Duration = Duration::from_millis(500);
+const SUSPEND_TIMEOUT: Duration = Duration::from_millis(500);
 /// Backoff after a failure, and the interval between checks of whether the run is over.
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -33,7 +33,7 @@ struct Run {
     next: AtomicU64,
     is_sending: AtomicBool,
     is_pulling: AtomicBool,
-    tally: Mutex<Tally>,
+    stats: Mutex<Stats>,
 }
 
 /// Runs the producers and consumers. Returns once no request is in flight.
@@ -62,54 +62,54 @@ pub async fn run(
         next: 0.into(),
         is_sending: true.into(),
         is_pulling: true.into(),
-        tally: Mutex::default(),
+        stats: Mutex::default(),
     });
-    let shares = consumers.iter().cycle().zip(queues);
+    let assignments = consumers.iter().cycle().zip(queues);
     let pulling: JoinSet<()> =
-        shares.map(|(routes, queue)| run.clone().consume(routes.clone(), queue)).collect();
-    let places = (0..load.in_flight).flat_map(|_| producers);
-    let sending: JoinSet<()> = places.map(|routes| run.clone().produce(routes.clone())).collect();
+        assignments.map(|(routes, queue)| run.clone().consume(routes.clone(), queue)).collect();
+    let slots = (0..load.in_flight).flat_map(|_| producers);
+    let sending: JoinSet<()> = slots.map(|routes| run.clone().produce(routes.clone())).collect();
 
     let mut interrupt = pin!(interrupt);
     let mut interrupted =
         tokio::select! { () = run.count_seconds(&progress) => false, () = &mut interrupt => true };
     run.is_sending.store(false, Relaxed);
     let elapsed = run.start.elapsed();
-    progress("waiting for the last answers, then cleaning up");
+    progress("waiting for the last responses, then cleaning up");
     sending.join_all().await;
     if !interrupted && load.consumers > 0 {
         interrupted = tokio::select! { () = run.drain() => false, () = &mut interrupt => true };
     }
     run.is_pulling.store(false, Relaxed);
     pulling.join_all().await;
-    let tally = std::mem::take(&mut *run.tally.lock());
-    Ok(tally.finish(load, elapsed, interrupted))
+    let stats = std::mem::take(&mut *run.stats.lock());
+    Ok(stats.finish(load, elapsed, interrupted))
 }
 
 impl Run {
     async fn count_seconds(&self, progress: impl Fn(&str)) {
         for second in 1..=self.load.secs {
             sleep_until(self.start + Duration::from_secs(second)).await;
-            let counted = self.tally.lock().close_second();
+            let counted = self.stats.lock().close_second();
             progress(&format!("{second:>4}/{} s  {counted}", self.load.secs));
         }
     }
 
     async fn drain(&self) {
         let deadline = Instant::now() + self.load.timeout();
-        while !self.tally.lock().is_drained() && Instant::now() < deadline {
+        while !self.stats.lock().is_drained() && Instant::now() < deadline {
             sleep(PAUSE).await;
         }
     }
 
     async fn produce(self: Arc<Self>, routes: Routes) {
         let mut body = vec![b'x'; self.load.body as usize];
-        while let Some((number, since)) = self.next_turn().await {
+        while let Some((number, since)) = self.wait_until_due().await {
             body[..8].copy_from_slice(&((since - self.start).as_nanos() as u64).to_be_bytes());
             match self.send(&routes, number, &body).await {
-                Ok(()) => self.tally.lock().sent.record(since.elapsed()),
+                Ok(()) => self.stats.lock().sent.record(since.elapsed()),
                 Err(error) => {
-                    self.tally.lock().failed_sends += 1;
+                    self.stats.lock().failed_sends += 1;
                     self.on_failure(&routes, error).await;
                 }
             }
@@ -118,7 +118,7 @@ impl Run {
 
     /// Waits until the next message is due and returns its number and start time. A late message is timed from when it
     /// was due, so that stalls are visible. After a sleep it is timed from the wake-up, to exclude timer granularity.
-    async fn next_turn(&self) -> Option<(u64, Instant)> {
+    async fn wait_until_due(&self) -> Option<(u64, Instant)> {
         let (number, rate) = (self.next.fetch_add(1, Relaxed), u64::from(self.load.rate));
         let due = match rate {
             0 => Instant::now(),
@@ -135,7 +135,7 @@ impl Run {
 
     async fn send(&self, routes: &Routes, number: u64, body: &[u8]) -> Result<()> {
         let route = routes.get(&self.name).await?;
-        let turn = (number as usize).checked_rem(route.write.len()).context("no broker takes messages")?;
+        let turn = (number as usize).checked_rem(route.write.len()).context("no broker accepts messages")?;
         let queue = &route.write[turn];
         let properties = format!("UNIQ_KEY\u{1}{}\u{2}WAIT\u{1}true\u{2}", unique_key());
         let header = SendMessage {
@@ -145,7 +145,11 @@ impl Run {
         };
         let client = routes.connections().to(&queue.addr).await?;
         let durability = broker::send(&client, &header, body, self.load.timeout()).await?.durability;
-        ensure!(durability == Durability::AsAsked, "{} answered a send with {durability:?}", queue.addr);
+        ensure!(
+            durability == Durability::AsConfigured,
+            "{} responded to a send with {durability:?}",
+            queue.addr
+        );
         Ok(())
     }
 
@@ -161,29 +165,29 @@ impl Run {
 
     async fn pull(&self, routes: &Routes, queue: &RoutedQueue, offset: i64) -> Result<i64> {
         let route = routes.get(&self.name).await?;
-        let now_at = route.read.iter().find(|other| other.broker_name == queue.broker_name).unwrap_or(queue);
+        let current = route.read.iter().find(|other| other.broker_name == queue.broker_name).unwrap_or(queue);
         let header = PullMessage {
             consumer_group: self.name.as_str().into(),
             sys_flag: PULL_SUBSCRIPTION | PULL_SUSPEND,
-            suspend_timeout_millis: HOLD.as_millis() as i64,
+            suspend_timeout_millis: SUSPEND_TIMEOUT.as_millis() as i64,
             ..pull_header(&self.name, queue.queue_id as usize, offset)
         };
-        let client = routes.connections().to(&now_at.addr).await?;
-        let pulled = broker::pull(&client, &header, HOLD + self.load.timeout()).await?;
-        if pulled.found == Found::Messages {
+        let client = routes.connections().to(&current.addr).await?;
+        let pulled = broker::pull(&client, &header, SUSPEND_TIMEOUT + self.load.timeout()).await?;
+        if pulled.status == PullStatus::Messages {
             let (now, records) = (self.start.elapsed(), read_records(&pulled.records, &queue.broker_name));
             // A corrupt message is not counted, so it is reported as missing at the end.
             let intact = records.messages.iter().filter(|message| message.damage.is_none());
-            let mut tally = self.tally.lock();
+            let mut stats = self.stats.lock();
             for since in intact.filter_map(|message| message.body.first_chunk()) {
-                tally.received.record(now.saturating_sub(Duration::from_nanos(u64::from_be_bytes(*since))));
+                stats.received.record(now.saturating_sub(Duration::from_nanos(u64::from_be_bytes(*since))));
             }
         }
         Ok(pulled.next_offset)
     }
 
     async fn on_failure(&self, routes: &Routes, error: anyhow::Error) {
-        self.tally.lock().fail(error.to_string());
+        self.stats.lock().fail(error.to_string());
         sleep(PAUSE).await;
         // The master may have changed. If the refresh fails, keep the old route.
         let _ = routes.refresh(&self.name).await;

@@ -1,7 +1,7 @@
 //! Renders a run's latencies over time and its totals, as terminal text or a self-contained HTML page. Does no I/O.
 
 use super::Load;
-use super::tally::{Latencies, Summary};
+use super::stats::{Latencies, Summary};
 
 const COLUMNS: usize = 60;
 const ROWS_PER_DECADE: i32 = 3;
@@ -43,7 +43,7 @@ impl Summary {
         for (name, row) in [("sent", self.sent), ("received", self.received)] {
             let Latencies { messages, p50_ms, p99_ms, p999_ms, max_ms } = row;
             let rate = messages as f64 / self.seconds;
-            let [p50, p99, p999, max] = [p50_ms, p99_ms, p999_ms, max_ms].map(|ms| row.shown(ms));
+            let [p50, p99, p999, max] = [p50_ms, p99_ms, p999_ms, max_ms].map(|ms| row.format_ms(ms));
             text += &format!("{name:<9}{messages:>11}{rate:>10.0}{p50:>10}{p99:>10}{p999:>10}{max:>10}\n");
         }
         text += &format!("failed{:>14}", self.failed);

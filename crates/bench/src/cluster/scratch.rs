@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use client::ClientOptions;
-use client::admin::{Admin, AdminError, Scope, TopicWish};
+use client::admin::{Admin, AdminError, Scope, TopicUpdate};
 use client::broker_groups::{broker_groups, without_master};
 use client::groups::Groups;
 use client::routes::Routes;
@@ -14,7 +14,7 @@ use tokio::time::sleep;
 
 use super::Load;
 
-const ASK_AGAIN: Duration = Duration::from_millis(200);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
@@ -37,16 +37,16 @@ impl Scratch {
     pub async fn choose(routes: Routes, load: Load) -> Result<Self> {
         let Load { in_flight, body, consumers, .. } = load;
         // Half of the client's buffer leaves room for headers.
-        let most = ClientOptions::default().max_queued_bytes / 2 / body as usize;
+        let max_in_flight = ClientOptions::default().max_queued_bytes / 2 / body as usize;
         ensure!(
-            usize::from(in_flight) <= most,
-            "{in_flight} messages of {body} bytes are too much for one connection; use --in-flight {most}"
+            usize::from(in_flight) <= max_in_flight,
+            "{in_flight} messages of {body} bytes are too much for one connection; use --in-flight {max_in_flight}"
         );
         let brokers = broker_groups(&routes).await?;
-        let away = without_master(&brokers).join(", ");
+        let unavailable = without_master(&brokers).join(", ");
         ensure!(
-            away.is_empty(),
-            "not started: {away} has no master, and the run needs all of them; see gantry status"
+            unavailable.is_empty(),
+            "not started: {unavailable} has no master, and the run needs all of them; see gantry status"
         );
         let queues = brokers.len() * usize::from(load.queues);
         ensure!(
@@ -62,22 +62,22 @@ impl Scratch {
     /// may exist.
     pub async fn create(&mut self) -> Result<()> {
         let (admin, name) = (Admin::new(self.routes.clone()), &self.name);
-        let wish = TopicWish { topic: name.clone(), queues: Some(self.load.queues.into()) };
-        let put = admin.put_topic(&wish, &self.scope()).await;
+        let update = TopicUpdate { topic: name.clone(), queues: Some(self.load.queues.into()) };
+        let put = admin.put_topic(&update, &self.scope()).await;
         self.topic_may_exist =
-            !put.as_ref().is_err_and(is_refusal) || admin.has_topic(name).await.unwrap_or(true);
+            !put.as_ref().is_err_and(is_error_response) || admin.has_topic(name).await.unwrap_or(true);
         let queues = put?.on.len() * usize::from(self.load.queues);
         if self.load.consumers > 0 {
             self.group_may_exist = true;
             Groups::new(self.routes.clone()).put(name, |_| {}).await?;
         }
-        let (begun, limit) = (Instant::now(), self.load.timeout());
+        let (started, limit) = (Instant::now(), self.load.timeout());
         while !self.routes.refresh(name).await.is_ok_and(|route| route.read.len() >= queues) {
             ensure!(
-                begun.elapsed() < limit,
+                started.elapsed() < limit,
                 "the name server lacks queues of topic {name} after {limit:?}; see gantry status"
             );
-            sleep(ASK_AGAIN).await;
+            sleep(RETRY_INTERVAL).await;
         }
         Ok(())
     }
@@ -94,16 +94,16 @@ impl Scratch {
         let kinds = [(Kind::Topic, self.topic_may_exist), (Kind::Group, self.group_may_exist)];
         let mut left =
             self.try_to_delete(kinds.into_iter().filter_map(|(kind, may)| may.then_some(kind))).await;
-        if let Some((_, why)) = left.first() {
-            progress(&format!("{why}; trying for up to {} s, Ctrl-C gives up", self.load.timeout_secs));
+        if let Some((_, error)) = left.first() {
+            progress(&format!("{error}; trying for up to {} s, Ctrl-C gives up", self.load.timeout_secs));
         }
         while !left.is_empty() && Instant::now() < deadline {
-            tokio::select! { () = sleep(ASK_AGAIN) => {}, () = interrupt() => break }
+            tokio::select! { () = sleep(RETRY_INTERVAL) => {}, () = interrupt() => break }
             left = self.try_to_delete(left.into_iter().map(|(kind, _)| kind)).await;
         }
-        let left = Vec::from_iter(left.into_iter().map(|(kind, why)| {
+        let left = Vec::from_iter(left.into_iter().map(|(kind, error)| {
             let kind = if kind == Kind::Topic { "topic" } else { "group" };
-            format!("{why}; the {kind} may be left, remove it with: gantry {kind} delete {name}{flags}")
+            format!("{error}; the {kind} may be left, remove it with: gantry {kind} delete {name}{flags}")
         }));
         ensure!(left.is_empty(), "{}", left.join("\n"));
         Ok(())
@@ -113,7 +113,7 @@ impl Scratch {
     async fn try_to_delete(&self, kinds: impl Iterator<Item = Kind>) -> Vec<(Kind, AdminError)> {
         let mut left = Vec::new();
         for kind in kinds {
-            left.extend(self.delete_everywhere(kind).await.err().map(|why| (kind, why)));
+            left.extend(self.delete_everywhere(kind).await.err().map(|error| (kind, error)));
         }
         left
     }
@@ -128,7 +128,10 @@ impl Scratch {
             Kind::Group => Groups::new(self.routes.clone()).delete(&self.name).await?,
         }
         match self.brokers.iter().find(|name| listed.iter().all(|broker| broker.name != **name)) {
-            Some(away) => Err(AdminError::MasterAway { doing: "clean up".to_owned(), groups: away.clone() }),
+            Some(unavailable) => Err(AdminError::MasterUnavailable {
+                operation: "clean up".to_owned(),
+                groups: unavailable.clone(),
+            }),
             None => Ok(()),
         }
     }
@@ -138,6 +141,6 @@ impl Scratch {
     }
 }
 
-fn is_refusal(error: &AdminError) -> bool {
-    matches!(error, AdminError::Server { source, .. } if source.refusal().is_some())
+fn is_error_response(error: &AdminError) -> bool {
+    matches!(error, AdminError::Server { source, .. } if source.response_code().is_some())
 }

@@ -10,7 +10,7 @@ use super::Load;
 use crate::load::new_histogram;
 
 /// Messages due within this time of the end do not count as unsent, because timer granularity may have delayed them.
-const LAST_MOMENT: Duration = Duration::from_millis(100);
+const END_MARGIN: Duration = Duration::from_millis(100);
 
 /// Statistics of a whole run.
 #[derive(Debug, Serialize)]
@@ -49,7 +49,7 @@ pub struct Latencies {
 }
 
 #[derive(Default)]
-pub struct Tally {
+pub struct Stats {
     pub sent: Series,
     pub received: Series,
     pub failed_sends: u64,
@@ -77,7 +77,7 @@ impl Summary {
     }
 }
 
-impl Tally {
+impl Stats {
     pub fn fail(&mut self, why: String) {
         self.failed_this_second += 1;
         self.first_failure.get_or_insert(why);
@@ -96,7 +96,7 @@ impl Tally {
     }
 
     pub fn finish(self, load: Load, elapsed: Duration, interrupted: bool) -> Summary {
-        let sending = elapsed.min(Duration::from_secs(load.secs)).saturating_sub(LAST_MOMENT);
+        let sending = elapsed.min(Duration::from_secs(load.secs)).saturating_sub(END_MARGIN);
         let due = (sending.as_millis() * u128::from(load.rate)).div_ceil(1000) as u64;
         Summary {
             load,
@@ -132,7 +132,7 @@ impl Default for Series {
 
 impl Latencies {
     /// Formats the latency `ms` for display, or returns `-` if there were no messages.
-    pub fn shown(&self, ms: f64) -> String {
+    pub fn format_ms(&self, ms: f64) -> String {
         if self.messages == 0 { "-".to_owned() } else { format!("{ms:.2}") }
     }
 
@@ -146,7 +146,7 @@ impl Latencies {
 impl fmt::Display for Second {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (name, row) in [("sent", self.sent), ("received", self.received)] {
-            write!(out, "{name} {:>6}, p99 {:>6} ms  ", row.messages, row.shown(row.p99_ms))?;
+            write!(out, "{name} {:>6}, p99 {:>6} ms  ", row.messages, row.format_ms(row.p99_ms))?;
         }
         write!(out, "failed {}", self.failed)
     }
@@ -168,48 +168,48 @@ mod tests {
     };
 
     /// Builds a tally with one send of the given latency (ms) in each second, and nothing received.
-    fn tally(seconds: &[Option<u64>]) -> Tally {
-        let mut tally = Tally::default();
+    fn stats(seconds: &[Option<u64>]) -> Stats {
+        let mut stats = Stats::default();
         for ms in seconds {
             if let Some(ms) = ms {
-                tally.sent.record(Duration::from_millis(*ms));
+                stats.sent.record(Duration::from_millis(*ms));
             }
-            tally.close_second();
+            stats.close_second();
         }
-        tally
+        stats
     }
 
     #[test]
     fn a_missing_message_is_a_problem_if_consumers_had_time_to_get_it() {
         let problem =
-            |load, interrupted| tally(&[Some(1)]).finish(load, Duration::ZERO, interrupted).problem();
+            |load, interrupted| stats(&[Some(1)]).finish(load, Duration::ZERO, interrupted).problem();
         assert!(problem(LOAD, false).unwrap().starts_with("1 acknowledged messages were not received"));
         assert_eq!((problem(LOAD, true), problem(Load { consumers: 0, ..LOAD }, false)), (None, None));
     }
 
     #[test]
     fn a_stall_that_lasts_to_the_end_shows_as_unsent_messages() {
-        let finish = |tally: Tally, secs| tally.finish(LOAD, Duration::from_secs(secs), false);
-        let stalled = finish(tally(&[Some(1), None, None]), 3);
+        let finish = |stats: Stats, secs| stats.finish(LOAD, Duration::from_secs(secs), false);
+        let stalled = finish(stats(&[Some(1), None, None]), 3);
         assert!(stalled.unsent == 2 && stalled.text().contains("the rate was not reached"), "{stalled:?}");
-        let interrupted = finish(tally(&[Some(1)]), 1);
+        let interrupted = finish(stats(&[Some(1)]), 1);
         assert!(interrupted.unsent == 0 && !interrupted.text().contains("unsent"), "{interrupted:?}");
-        assert_eq!(finish(Tally { failed_sends: 2, ..tally(&[Some(1), None, None]) }, 4).unsent, 0);
+        assert_eq!(finish(Stats { failed_sends: 2, ..stats(&[Some(1), None, None]) }, 4).unsent, 0);
     }
 
     #[test]
-    fn no_message_is_not_shown_as_no_latency() {
-        let mut tally = tally(&[Some(1)]);
-        assert!(tally.close_second().to_string().starts_with("sent      0, p99      - ms"));
-        let text = tally.finish(LOAD, Duration::from_secs(1), false).text();
+    fn latency_without_messages_is_shown_as_dash() {
+        let mut stats = stats(&[Some(1)]);
+        assert!(stats.close_second().to_string().starts_with("sent      0, p99      - ms"));
+        let text = stats.finish(LOAD, Duration::from_secs(1), false).text();
         assert!(text.lines().any(|line| line.starts_with("received") && line.ends_with(" -")), "{text}");
     }
 
     #[test]
-    fn the_plot_of_a_long_run_keeps_a_single_slow_second_and_a_single_silent_one() {
+    fn long_plot_preserves_single_slow_and_idle_seconds() {
         let mut seconds = [Some(2); 600];
         (seconds[15], seconds[35]) = (Some(900), None);
-        let text = tally(&seconds).finish(LOAD, Duration::from_secs(600), false).text();
+        let text = stats(&seconds).finish(LOAD, Duration::from_secs(600), false).text();
         assert_eq!(text.lines().nth(1), Some("    1000 | # !"), "{text}");
     }
 }

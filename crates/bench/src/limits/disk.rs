@@ -8,7 +8,7 @@ use std::time::Instant;
 use anyhow::{Context, Result};
 use rustix::fs::FallocateFlags;
 
-use super::{EACH, Limit, time_each};
+use super::{Limit, MEASURE_TIME, time_each};
 
 const RECORD: usize = 1152;
 const BATCH: usize = 256 * 1024;
@@ -89,7 +89,7 @@ fn record_in_batch(file: &File) -> Result<Limit> {
     let batch = vec![7; BATCH];
     let mut count = 0_usize;
     let begin = Instant::now();
-    while begin.elapsed() < EACH {
+    while begin.elapsed() < MEASURE_TIME {
         file.write_all_at(&batch, (count * BATCH % FILE) as u64)?;
         count += 1;
     }

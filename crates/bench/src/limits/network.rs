@@ -7,11 +7,11 @@ use std::time::Instant;
 
 use anyhow::{Context, Result};
 
-use super::{Cpus, EACH, Limit, time_each};
+use super::{Cpus, Limit, MEASURE_TIME, time_each};
 use crate::cpu;
 
 const REQUEST: usize = 1280;
-const ANSWER: usize = 192;
+const RESPONSE: usize = 192;
 const READ_SIZE: usize = 256 * 1024;
 
 pub fn measure(cpus: Cpus) -> Result<Vec<Limit>> {
@@ -28,10 +28,10 @@ pub fn measure(cpus: Cpus) -> Result<Vec<Limit>> {
 fn ping_pong(cpus: Cpus) -> Result<hdrhistogram::Histogram<u64>> {
     let mut stream = connect_to_echo(cpus.server)?;
     cpu::pinned_to(cpus.load, || {
-        let mut answer = [0; ANSWER];
+        let mut response = [0; RESPONSE];
         time_each(|| {
             stream.write_all(&[1; REQUEST])?;
-            Ok(stream.read_exact(&mut answer)?)
+            Ok(stream.read_exact(&mut response)?)
         })
     })
 }
@@ -41,20 +41,20 @@ fn stream(operation: &'static str, window: usize, per_write: usize, cpus: Cpus) 
     let mut stream = connect_to_echo(cpus.server)?;
     cpu::pinned_to(cpus.load, || {
         let requests = vec![1; per_write * REQUEST];
-        let mut answers = vec![0; READ_SIZE];
-        let (mut may_go, mut answered_bytes) = (window, 0_usize);
+        let mut responses = vec![0; READ_SIZE];
+        let (mut free_slots, mut response_bytes) = (window, 0_usize);
         let begin = Instant::now();
-        while begin.elapsed() < EACH {
-            while may_go > 0 {
-                let count = may_go.min(per_write);
+        while begin.elapsed() < MEASURE_TIME {
+            while free_slots > 0 {
+                let count = free_slots.min(per_write);
                 stream.write_all(&requests[..count * REQUEST])?;
-                may_go -= count;
+                free_slots -= count;
             }
-            let before = answered_bytes / ANSWER;
-            answered_bytes += stream.read(&mut answers)?;
-            may_go += answered_bytes / ANSWER - before;
+            let before = response_bytes / RESPONSE;
+            response_bytes += stream.read(&mut responses)?;
+            free_slots += response_bytes / RESPONSE - before;
         }
-        Ok(Limit::of_mean(operation, (answered_bytes / ANSWER) as u64, begin.elapsed()))
+        Ok(Limit::of_mean(operation, (response_bytes / RESPONSE) as u64, begin.elapsed()))
     })
 }
 
@@ -75,7 +75,7 @@ fn connect_to_echo(server_cpu: usize) -> Result<TcpStream> {
 fn echo(mut stream: TcpStream) -> Result<()> {
     stream.set_nodelay(true)?;
     let mut requests = vec![0; READ_SIZE];
-    let answers = vec![2; READ_SIZE / REQUEST * ANSWER + ANSWER];
+    let responses = vec![2; READ_SIZE / REQUEST * RESPONSE + RESPONSE];
     let mut read_bytes = 0_usize;
     loop {
         let read = stream.read(&mut requests)?;
@@ -84,6 +84,6 @@ fn echo(mut stream: TcpStream) -> Result<()> {
         }
         let whole = (read_bytes + read) / REQUEST;
         read_bytes = (read_bytes + read) % REQUEST;
-        stream.write_all(&answers[..whole * ANSWER])?;
+        stream.write_all(&responses[..whole * RESPONSE])?;
     }
 }

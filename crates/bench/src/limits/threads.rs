@@ -34,7 +34,7 @@ pub fn wake(cpus: Cpus) -> Result<Limit> {
                 while turn.load(Ordering::Acquire) == mine + 1 {
                     // Do not wait forever for a helper thread that has exited.
                     anyhow::ensure!(!helper.is_finished(), "the helper thread could not be pinned");
-                    thread::park_timeout(super::EACH);
+                    thread::park_timeout(super::MEASURE_TIME);
                 }
                 Ok(())
             })

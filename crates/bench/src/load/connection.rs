@@ -8,25 +8,25 @@ use protocol::signature::{self, Credentials};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use super::pace::Schedule;
-use super::{Outcome, Phase, Shape, Stream, Target, Workload, Writes};
+use super::{LoadProfile, LoadResult, Phase, Stream, Target, Workload, Writes};
 
 const READ_SIZE: usize = 256 * 1024;
 
 /// The run fails if the server does not respond for this long.
-const SILENCE_LIMIT: Duration = Duration::from_secs(30);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A slot in the window of in-flight requests. A request's opaque id encodes its slot, which is freed when the response
 /// arrives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Call(usize);
+pub struct Slot(usize);
 
-impl Call {
+impl Slot {
     /// Makes every opaque id ten digits long, so that a JSON header can be patched in place.
     const BASE: i32 = 1_000_000_000;
 
     /// Returns the slot with the given index.
-    pub fn at(place: usize) -> Self {
-        Self(place)
+    pub fn at(index: usize) -> Self {
+        Self(index)
     }
 
     /// Returns its opaque id.
@@ -35,13 +35,13 @@ impl Call {
     }
 
     /// Returns its index in the window.
-    pub fn place(self) -> usize {
+    pub fn index(self) -> usize {
         self.0
     }
 
     fn of(opaque: i32, window: usize) -> Option<Self> {
-        let place = usize::try_from(opaque.checked_sub(Self::BASE)?).ok()?;
-        (place < window).then_some(Self(place))
+        let index = usize::try_from(opaque.checked_sub(Self::BASE)?).ok()?;
+        (index < window).then_some(Self(index))
     }
 }
 
@@ -52,33 +52,33 @@ pub struct Connection<W> {
     workload: W,
     writes: Writes,
     schedule: Schedule,
-    free: Vec<Call>,
+    free: Vec<Slot>,
     sent_at: Vec<Option<Instant>>,
     /// Number of window slots that the workload still uses.
-    places: usize,
+    active_slots: usize,
     left: u64,
-    outcome: Outcome,
+    outcome: LoadResult,
 }
 
 impl<W: Workload> Connection<W> {
     /// Connects to `target`. The connection stops after `limit` requests.
-    pub fn open(target: &Target, shape: Shape, limit: u64, workload: W) -> Result<Self> {
+    pub fn open(target: &Target, profile: LoadProfile, limit: u64, workload: W) -> Result<Self> {
         Ok(Self {
-            stream: target.connect(SILENCE_LIMIT)?,
+            stream: target.connect(RESPONSE_TIMEOUT)?,
             user: target.user.clone(),
             workload,
-            writes: shape.writes,
-            schedule: Schedule::new(shape.pace, Instant::now()),
-            free: (0..shape.window).rev().map(Call).collect(),
-            sent_at: vec![None; shape.window],
-            places: shape.window,
+            writes: profile.writes,
+            schedule: Schedule::new(profile.pace, Instant::now()),
+            free: (0..profile.window).rev().map(Slot).collect(),
+            sent_at: vec![None; profile.window],
+            active_slots: profile.window,
             left: limit,
-            outcome: Outcome::empty(),
+            outcome: LoadResult::empty(),
         })
     }
 
     /// Sends requests until the phase ends or the limit is reached, then waits for the outstanding responses.
-    pub(super) fn run(mut self, phase: &Phase) -> Result<Outcome> {
+    pub(super) fn run(mut self, phase: &Phase) -> Result<LoadResult> {
         let mut out = Vec::with_capacity(READ_SIZE);
         let mut input = vec![0; READ_SIZE];
         let mut filled = 0;
@@ -86,41 +86,41 @@ impl<W: Workload> Connection<W> {
             if phase.is_over() {
                 self.left = 0;
             }
-            self.send_what_may_go(&mut out)?;
-            if self.places == 0 || (self.left == 0 && self.free.len() == self.places) {
+            self.send_due_requests(&mut out)?;
+            if self.active_slots == 0 || (self.left == 0 && self.free.len() == self.active_slots) {
                 return Ok(self.outcome);
             }
-            if self.is_next_due_before_an_answer()? {
+            if self.is_next_due_before_response()? {
                 continue;
             }
             if filled == input.len() {
                 input.resize(input.len() * 2, 0);
             }
-            let read = self.stream.read(&mut input[filled..]).context("read answers")?;
+            let read = self.stream.read(&mut input[filled..]).context("read responses")?;
             if read == 0 {
                 bail!("the server closed the connection");
             }
             filled += read;
-            let used = self.take_answers(&input[..filled], phase.is_measured())?;
+            let used = self.handle_responses(&input[..filled], phase.is_measured())?;
             input.copy_within(used..filled, 0);
             filled -= used;
         }
     }
 
-    fn send_what_may_go(&mut self, out: &mut Vec<u8>) -> Result<()> {
+    fn send_due_requests(&mut self, out: &mut Vec<u8>) -> Result<()> {
         let mut now = Instant::now();
         while self.left > 0
-            && let Some(call) = self.free.last().copied()
+            && let Some(slot) = self.free.last().copied()
             && let Some(due) = self.schedule.take(now)
         {
             self.free.pop();
             self.left -= 1;
             let start = out.len();
-            self.workload.request(call, out);
+            self.workload.request(slot, out);
             if let Some(user) = &self.user {
                 sign(&out.split_off(start), user, out)?;
             }
-            self.sent_at[call.0] = Some(due);
+            self.sent_at[slot.0] = Some(due);
             if self.writes == Writes::PerFrame {
                 self.stream.write_all(out).context("write a request")?;
                 out.clear();
@@ -134,52 +134,52 @@ impl<W: Workload> Connection<W> {
 
     // Waits until the next request is due or a response arrives. Returns `false` immediately in a closed loop or when
     // the window is full.
-    fn is_next_due_before_an_answer(&self) -> Result<bool> {
+    fn is_next_due_before_response(&self) -> Result<bool> {
         let Some(due) = self.schedule.next_due().filter(|_| self.left > 0 && !self.free.is_empty()) else {
             return Ok(false);
         };
         let left = due.saturating_duration_since(Instant::now());
         let left = Timespec::try_from(left).context("wait until a request is due")?;
         let mut readable = [PollFd::new(&self.stream.tcp, PollFlags::IN)];
-        Ok(!self.stream.has_input() && poll(&mut readable, Some(&left)).context("wait for answers")? == 0)
+        Ok(!self.stream.has_input() && poll(&mut readable, Some(&left)).context("wait for responses")? == 0)
     }
 
-    fn take_answers(&mut self, input: &[u8], measured: bool) -> Result<usize> {
+    fn handle_responses(&mut self, input: &[u8], measured: bool) -> Result<usize> {
         let now = Instant::now();
         let mut used = 0;
         loop {
             match frame::decode(&input[used..]) {
-                Decoded::Frame(answer, length) => {
+                Decoded::Frame(response, length) => {
                     used += length;
-                    self.take_answer(&answer, now, measured)?;
+                    self.handle_response(&response, now, measured)?;
                 }
                 Decoded::NeedMore(_) => return Ok(used),
-                Decoded::Malformed(error) => return Err(anyhow!("malformed answer: {error}")),
+                Decoded::Malformed(error) => return Err(anyhow!("malformed response: {error}")),
             }
         }
     }
 
-    fn take_answer(&mut self, answer: &FrameView<'_>, now: Instant, measured: bool) -> Result<()> {
-        let opaque = answer.header.opaque;
-        let call = Call::of(opaque, self.sent_at.len());
-        let Some((call, sent_at)) = call.and_then(|call| Some((call, self.sent_at[call.0].take()?))) else {
-            bail!("an answer to a request that was not made, opaque {opaque}");
+    fn handle_response(&mut self, response: &FrameView<'_>, now: Instant, measured: bool) -> Result<()> {
+        let opaque = response.header.opaque;
+        let slot = Slot::of(opaque, self.sent_at.len());
+        let Some((slot, sent_at)) = slot.and_then(|slot| Some((slot, self.sent_at[slot.0].take()?))) else {
+            bail!("response to an unknown request, opaque {opaque}");
         };
-        match self.workload.answer(call, answer) {
+        match self.workload.on_response(slot, response) {
             Ok(messages) if measured => {
                 self.outcome.messages += messages;
                 self.outcome.latency.saturating_record((now - sent_at).as_nanos() as u64);
             }
             Ok(_) => {}
-            Err(refusal) => {
+            Err(error) => {
                 self.outcome.errors += 1;
-                self.outcome.first_error.get_or_insert(refusal);
+                self.outcome.first_error.get_or_insert(error);
             }
         }
-        if self.workload.is_done(call) {
-            self.places -= 1;
+        if self.workload.is_done(slot) {
+            self.active_slots -= 1;
         } else {
-            self.free.push(call);
+            self.free.push(slot);
         }
         Ok(())
     }
@@ -199,11 +199,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_opaque_id_names_its_place_and_others_are_refused() {
-        assert_eq!(Call::of(Call(3).opaque(), 4), Some(Call(3)));
-        assert_eq!(Call::of(Call(4).opaque(), 4), None);
-        for foreign in [0, -1, i32::MIN, i32::MAX] {
-            assert_eq!(Call::of(foreign, 4), None);
+    fn opaque_id_maps_to_slot_and_unknown_ids_are_rejected() {
+        assert_eq!(Slot::of(Slot(3).opaque(), 4), Some(Slot(3)));
+        assert_eq!(Slot::of(Slot(4).opaque(), 4), None);
+        for unknown in [0, -1, i32::MIN, i32::MAX] {
+            assert_eq!(Slot::of(unknown, 4), None);
         }
     }
 }

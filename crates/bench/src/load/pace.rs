@@ -61,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn in_a_closed_loop_every_request_is_due_when_it_is_asked_for() {
+    fn closed_loop_requests_are_due_immediately() {
         let now = Instant::now();
         let mut schedule = Schedule::new(Pace::Window, now);
         assert_eq!(

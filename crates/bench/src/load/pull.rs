@@ -9,7 +9,7 @@ use protocol::frame::{self, CommandHead, FrameView};
 use protocol::header::Serialization;
 use protocol::requests::{DecodeExt, PULL_SUBSCRIPTION, PullMessage, PullMessageReply};
 
-use super::{Call, Workload};
+use super::{Slot, Workload};
 
 /// Messages per pull, which is the most that a Java broker returns.
 pub const BATCH: i32 = 32;
@@ -29,29 +29,29 @@ impl Puller {
 }
 
 impl Workload for Puller {
-    fn request(&mut self, call: Call, out: &mut Vec<u8>) {
-        let head = CommandHead::request(self.header, RequestCode::PULL_MESSAGE.0, call.opaque());
+    fn request(&mut self, slot: Slot, out: &mut Vec<u8>) {
+        let head = CommandHead::request(self.header, RequestCode::PULL_MESSAGE.0, slot.opaque());
         frame::encode(
             out,
             &head,
-            &pull_header(&self.topic, call.place(), self.next_offsets[call.place()]),
+            &pull_header(&self.topic, slot.index(), self.next_offsets[slot.index()]),
             &[],
         );
     }
 
-    fn answer(&mut self, call: Call, answer: &FrameView<'_>) -> Result<u64, String> {
-        let next = &mut self.next_offsets[call.place()];
-        match ResponseCode(answer.header.code) {
+    fn on_response(&mut self, slot: Slot, response: &FrameView<'_>) -> Result<u64, String> {
+        let next = &mut self.next_offsets[slot.index()];
+        match ResponseCode(response.header.code) {
             ResponseCode::SUCCESS => {}
             // End of the queue, or retention has deleted this offset: restart from the beginning.
             ResponseCode::PULL_NOT_FOUND | ResponseCode::PULL_OFFSET_MOVED if *next > 0 => {
                 *next = 0;
                 return Ok(0);
             }
-            code => return Err(format!("{code}: {}", answer.header.remark.as_deref().unwrap_or_default())),
+            code => return Err(format!("{code}: {}", response.header.remark.as_deref().unwrap_or_default())),
         }
-        let reply = PullMessageReply::decode(&answer.header.ext).map_err(|error| error.to_string())?;
-        let count = count_records(answer.body).ok_or("the body does not end with a record")?;
+        let reply = PullMessageReply::decode(&response.header.ext).map_err(|error| error.to_string())?;
+        let count = count_records(response.body).ok_or("the body does not end with a record")?;
         *next = if reply.next_begin_offset >= reply.max_offset { 0 } else { reply.next_begin_offset };
         Ok(count)
     }

@@ -9,7 +9,7 @@ use protocol::frame::{self, CommandHead, FrameView};
 use protocol::header::{FieldValue, Serialization};
 use protocol::requests::SendMessage;
 
-use super::{Call, Workload};
+use super::{Slot, Workload};
 
 /// Parameters of the messages to send.
 #[derive(Clone, Debug)]
@@ -80,18 +80,18 @@ impl Sender {
 }
 
 impl Workload for Sender {
-    fn request(&mut self, call: Call, out: &mut Vec<u8>) {
+    fn request(&mut self, slot: Slot, out: &mut Vec<u8>) {
         let template = &self.templates[self.next as usize % self.templates.len()];
         let topic_end = out.len() + template.topic_end;
-        template.write(call, self.next, out);
+        template.write(slot, self.next, out);
         if self.topics > 1 {
             write_digits(&mut out[topic_end - 6..topic_end], self.next_topic(), 10);
         }
         self.next = self.next.wrapping_add(1);
     }
 
-    fn answer(&mut self, _: Call, answer: &FrameView<'_>) -> Result<u64, String> {
-        super::success(answer).map(|()| 1)
+    fn on_response(&mut self, _: Slot, response: &FrameView<'_>) -> Result<u64, String> {
+        super::check_success(response).map(|()| 1)
     }
 }
 
@@ -118,7 +118,7 @@ impl Template {
     fn new(messages: &Messages, queue: usize) -> Self {
         let properties = format!("UNIQ_KEY\u{1}{KEY_START}00000000\u{2}WAIT\u{1}true\u{2}");
         let request = send_header(&messages.topic, queue, &properties);
-        let opaque = Call::at(0).opaque();
+        let opaque = Slot::at(0).opaque();
         let head = CommandHead::request(messages.header, RequestCode::SEND_MESSAGE_V2.0, opaque);
         let body: Vec<u8> = (0..messages.body).map(|i| b'a' + (i % 26) as u8).collect();
         let mut bytes = Vec::new();
@@ -133,13 +133,13 @@ impl Template {
         Self { frame: bytes, opaque, key_count, topic_end }
     }
 
-    fn write(&self, call: Call, count: u32, out: &mut Vec<u8>) {
+    fn write(&self, slot: Slot, count: u32, out: &mut Vec<u8>) {
         let start = out.len();
         out.extend_from_slice(&self.frame);
         let copy = &mut out[start..];
         match self.opaque {
-            Field::Binary(at) => copy[at..at + 4].copy_from_slice(&call.opaque().to_be_bytes()),
-            Field::Digits(at) => write_digits(&mut copy[at..at + 10], call.opaque() as u32, 10),
+            Field::Binary(at) => copy[at..at + 4].copy_from_slice(&slot.opaque().to_be_bytes()),
+            Field::Digits(at) => write_digits(&mut copy[at..at + 10], slot.opaque() as u32, 10),
         }
         write_digits(&mut copy[self.key_count..self.key_count + 8], count, 16);
     }
@@ -173,7 +173,7 @@ mod tests {
         let mut sender = Sender::new(&messages, 0).spread_over(100);
         let next = |_| {
             let mut out = Vec::new();
-            sender.request(Call::at(0), &mut out);
+            sender.request(Slot::at(0), &mut out);
             let Decoded::Frame(frame, _) = frame::decode(&out) else { panic!("no frame") };
             let send = SendMessage::decode(RequestCode::SEND_MESSAGE_V2, &frame.header.ext).unwrap();
             (send.topic.into_owned(), send.queue_id)
@@ -192,7 +192,7 @@ mod tests {
             let mut out = Vec::new();
             for place in [5, 63] {
                 out.clear();
-                sender.request(Call::at(place), &mut out);
+                sender.request(Slot::at(place), &mut out);
             }
             let Decoded::Frame(frame, length) = frame::decode(&out) else { panic!("{header:?}") };
             assert_eq!((length, frame.body.len()), (out.len(), 1024));

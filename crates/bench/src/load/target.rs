@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use protocol::signature::Credentials;
 use rustls::ClientConnection;
-use tls::ClientSide;
+use tls::ClientTls;
 
 /// A server's address and the settings for connecting to it.
 #[derive(Clone)]
@@ -15,7 +15,7 @@ pub struct Target {
     /// Address of the client listener.
     pub address: SocketAddr,
     /// TLS configuration, or `None` for plaintext.
-    pub tls: Option<ClientSide>,
+    pub tls: Option<ClientTls>,
     /// Credentials for signing requests.
     pub user: Option<Credentials>,
 }
@@ -28,12 +28,12 @@ impl From<SocketAddr> for Target {
 
 impl Target {
     /// Connects and completes the TLS handshake, if any. `timeout` applies to each read and write.
-    pub fn connect(&self, silence: Duration) -> Result<Stream> {
+    pub fn connect(&self, timeout: Duration) -> Result<Stream> {
         let address = self.address;
         let mut tcp = TcpStream::connect(address).with_context(|| format!("connect to {address}"))?;
         tcp.set_nodelay(true)?;
-        tcp.set_read_timeout(Some(silence))?;
-        tcp.set_write_timeout(Some(silence))?;
+        tcp.set_read_timeout(Some(timeout))?;
+        tcp.set_write_timeout(Some(timeout))?;
         let mut tls = self.tls.as_ref().map(|side| side.begin(&address.to_string())).transpose()?;
         if let Some(tls) = &mut tls {
             // Send a whole window in one write, as without TLS.

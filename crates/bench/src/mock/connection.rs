@@ -13,14 +13,14 @@ use protocol::header::{FLAG_RESPONSE, Serialization};
 use protocol::requests::{DecodeExt, NoFields, PullMessage, PullMessageReply, SendMessageReply};
 
 use super::Ring;
-use super::held::Hold;
+use super::deferred::AckPolicy;
 use super::request::{self, Send};
-use super::ring::{HOST, Placed};
+use super::ring::{HOST, RecordOffsets};
 
 const READ_SIZE: usize = 256 * 1024;
 
 /// Serves a connection until the client closes it. `ring` is the commit log, a fixed-size file that wraps around.
-pub fn serve(stream: TcpStream, ring: &Ring, hold: Option<&dyn Hold>) -> Result<()> {
+pub fn serve(stream: TcpStream, ring: &Ring, ack_policy: Option<&dyn AckPolicy>) -> Result<()> {
     stream.set_nodelay(true)?;
     let stream = Arc::new(stream);
     let mut input = vec![0; READ_SIZE];
@@ -35,20 +35,20 @@ pub fn serve(stream: TcpStream, ring: &Ring, hold: Option<&dyn Hold>) -> Result<
             return Ok(());
         }
         filled += read;
-        let used = answer_all(&input[..filled], ring, &mut out)?;
+        let used = handle_requests(&input[..filled], ring, &mut out)?;
         input.copy_within(used..filled, 0);
         filled -= used;
-        match hold {
-            Some(hold) if !out.is_empty() => hold.hold(&stream, std::mem::take(&mut out)),
+        match ack_policy {
+            Some(ack_policy) if !out.is_empty() => ack_policy.defer(&stream, std::mem::take(&mut out)),
             _ => {
-                (&*stream).write_all(&out).context("write answers")?;
+                (&*stream).write_all(&out).context("write responses")?;
                 out.clear();
             }
         }
     }
 }
 
-fn answer_all(input: &[u8], ring: &Ring, out: &mut Vec<u8>) -> Result<usize> {
+fn handle_requests(input: &[u8], ring: &Ring, out: &mut Vec<u8>) -> Result<usize> {
     let mut sends = Vec::new();
     let mut used = 0;
     loop {
@@ -64,24 +64,24 @@ fn answer_all(input: &[u8], ring: &Ring, out: &mut Vec<u8>) -> Result<usize> {
                 used += length;
                 match RequestCode(request.header.code) {
                     RequestCode::SEND_MESSAGE_V2 => sends.push(request::read_any(&request)?),
-                    RequestCode::PULL_MESSAGE => answer_pull(&request, ring, out)?,
+                    RequestCode::PULL_MESSAGE => handle_pull(&request, ring, out)?,
                     // Other requests, such as topic creation, succeed without doing anything.
-                    _ => frame::encode(out, &CommandHead::answer(&request.header, 0, None), &NoFields, &[]),
+                    _ => frame::encode(out, &CommandHead::response(&request.header, 0, None), &NoFields, &[]),
                 }
             }
         }
     }
     if !sends.is_empty() {
-        let mut placed = Vec::with_capacity(sends.len());
-        ring.append(&sends, &mut placed)?;
-        for (send, at) in sends.iter().zip(placed) {
-            answer_send(send, at, out);
+        let mut offsets = Vec::with_capacity(sends.len());
+        ring.append(&sends, &mut offsets)?;
+        for (send, at) in sends.iter().zip(offsets) {
+            encode_send_response(send, at, out);
         }
     }
     Ok(used)
 }
 
-fn answer_send(send: &Send<'_>, at: Placed, out: &mut Vec<u8>) {
+fn encode_send_response(send: &Send<'_>, at: RecordOffsets, out: &mut Vec<u8>) {
     let mut digits = [0; 32];
     let reply = SendMessageReply {
         msg_id: Cow::Borrowed(message_id(at.physical, &mut digits)),
@@ -96,7 +96,7 @@ fn answer_send(send: &Send<'_>, at: Placed, out: &mut Vec<u8>) {
     frame::encode(out, &CommandHead { flag: FLAG_RESPONSE, ..head }, &reply, &[]);
 }
 
-fn answer_pull(request: &FrameView<'_>, ring: &Ring, out: &mut Vec<u8>) -> Result<()> {
+fn handle_pull(request: &FrameView<'_>, ring: &Ring, out: &mut Vec<u8>) -> Result<()> {
     let pull = PullMessage::decode(&request.header.ext)?;
     let count = pull.max_msg_nums.max(0);
     let reply = PullMessageReply {
@@ -105,7 +105,7 @@ fn answer_pull(request: &FrameView<'_>, ring: &Ring, out: &mut Vec<u8>) -> Resul
         min_offset: 0,
         max_offset: i64::MAX,
     };
-    let head = CommandHead::answer(&request.header, ResponseCode::SUCCESS.0, None);
+    let head = CommandHead::response(&request.header, ResponseCode::SUCCESS.0, None);
     let start = frame::begin(out, &head, &reply);
     ring.read(pull.queue_id, pull.queue_offset, count as u64, out)?;
     frame::end(out, start);

@@ -8,18 +8,18 @@ use anyhow::Result;
 use parking_lot::{Condvar, Mutex};
 
 use super::Ring;
-use super::held::{Held, Hold, send};
+use super::deferred::{AckPolicy, DeferredResponses, send};
 
 /// Defers responses until their records are flushed to disk.
 pub struct Flusher {
-    held: Mutex<Vec<Held>>,
+    pending: Mutex<Vec<DeferredResponses>>,
     arrived: Condvar,
 }
 
 impl Flusher {
     /// Starts the thread; it ends with the process.
     pub fn start(ring: Arc<Ring>) -> Arc<Self> {
-        let flusher = Arc::new(Self { held: Mutex::new(Vec::new()), arrived: Condvar::new() });
+        let flusher = Arc::new(Self { pending: Mutex::new(Vec::new()), arrived: Condvar::new() });
         let handle = flusher.clone();
         std::thread::spawn(move || {
             loop {
@@ -34,21 +34,21 @@ impl Flusher {
     }
 
     fn flush_once(&self, ring: &Ring) -> Result<()> {
-        let mut held = self.held.lock();
-        while held.is_empty() {
-            self.arrived.wait(&mut held);
+        let mut pending = self.pending.lock();
+        while pending.is_empty() {
+            self.arrived.wait(&mut pending);
         }
-        let group = std::mem::take(&mut *held);
-        drop(held);
+        let group = std::mem::take(&mut *pending);
+        drop(pending);
         ring.sync()?;
         send(group);
         Ok(())
     }
 }
 
-impl Hold for Flusher {
-    fn hold(&self, stream: &Arc<TcpStream>, answers: Vec<u8>) {
-        self.held.lock().push(Held { stream: stream.clone(), answers });
+impl AckPolicy for Flusher {
+    fn defer(&self, stream: &Arc<TcpStream>, responses: Vec<u8>) {
+        self.pending.lock().push(DeferredResponses { stream: stream.clone(), responses });
         self.arrived.notify_one();
     }
 }

@@ -11,7 +11,7 @@ use anyhow::{Context, Result};
 use parking_lot::Mutex;
 
 use super::Ring;
-use super::held::{Held, Hold, send};
+use super::deferred::{AckPolicy, DeferredResponses, send};
 
 /// Maximum number of log bytes in one frame.
 pub const MAX_BODY: usize = 256 * 1024;
@@ -21,16 +21,16 @@ pub const HEAD_SIZE: usize = 12;
 const REPORT_SIZE: usize = 8;
 
 /// Defers responses until the replica has their records.
-pub struct Leader {
+pub struct Master {
     ring: Arc<Ring>,
     link: Mutex<Option<Link>>,
-    waiting: Mutex<Waiting>,
+    pending: Mutex<PendingAcks>,
 }
 
 /// Deferred responses with the end offset of their records, and the replica's last reported offset.
 #[derive(Default)]
-struct Waiting {
-    held: Vec<(u64, Held)>,
+struct PendingAcks {
+    deferred: Vec<(u64, DeferredResponses)>,
     reported: u64,
 }
 
@@ -40,11 +40,11 @@ struct Link {
     frame: Vec<u8>,
 }
 
-impl Leader {
+impl Master {
     /// Starts the thread that serves one replica at a time. It runs until the process exits.
     pub fn start(ring: Arc<Ring>, listener: TcpListener) -> Arc<Self> {
-        let leader = Arc::new(Self { ring, link: Mutex::new(None), waiting: Mutex::default() });
-        let handle = leader.clone();
+        let master = Arc::new(Self { ring, link: Mutex::new(None), pending: Mutex::default() });
+        let handle = master.clone();
         std::thread::spawn(move || {
             for replica in listener.incoming().flatten() {
                 if let Err(error) = handle.serve(Arc::new(replica)) {
@@ -53,7 +53,7 @@ impl Leader {
                 *handle.link.lock() = None;
             }
         });
-        leader
+        master
     }
 
     fn serve(&self, replica: Arc<TcpStream>) -> Result<()> {
@@ -69,7 +69,7 @@ impl Leader {
             let whole = filled / REPORT_SIZE * REPORT_SIZE;
             if let Some(report) = input[..whole].last_chunk::<REPORT_SIZE>() {
                 let stored = u64::from_be_bytes(*report);
-                let covered = self.waiting.lock().on_report(stored);
+                let covered = self.pending.lock().on_report(stored);
                 send(covered);
                 // The first report also gives the offset to start streaming from.
                 if !linked {
@@ -84,10 +84,10 @@ impl Leader {
     }
 }
 
-impl Hold for Leader {
-    fn hold(&self, stream: &Arc<TcpStream>, answers: Vec<u8>) {
-        let held = Held { stream: stream.clone(), answers };
-        let covered = self.waiting.lock().on_held(self.ring.end(), held);
+impl AckPolicy for Master {
+    fn defer(&self, stream: &Arc<TcpStream>, responses: Vec<u8>) {
+        let deferred = DeferredResponses { stream: stream.clone(), responses };
+        let covered = self.pending.lock().on_deferred(self.ring.end(), deferred);
         send(covered);
         let mut link = self.link.lock();
         if let Some(Err(error)) = link.as_mut().map(|link| link.stream(&self.ring)) {
@@ -97,20 +97,20 @@ impl Hold for Leader {
     }
 }
 
-impl Waiting {
+impl PendingAcks {
     // Another connection's thread may already have streamed these records, and the replica may already have reported
     // them.
-    fn on_held(&mut self, end: u64, held: Held) -> Vec<Held> {
+    fn on_deferred(&mut self, end: u64, deferred: DeferredResponses) -> Vec<DeferredResponses> {
         if end <= self.reported {
-            return vec![held];
+            return vec![deferred];
         }
-        self.held.push((end, held));
+        self.deferred.push((end, deferred));
         Vec::new()
     }
 
-    fn on_report(&mut self, stored: u64) -> Vec<Held> {
+    fn on_report(&mut self, stored: u64) -> Vec<DeferredResponses> {
         self.reported = stored;
-        self.held.extract_if(.., |(end, _)| *end <= stored).map(|(_, held)| held).collect()
+        self.deferred.extract_if(.., |(end, _)| *end <= stored).map(|(_, deferred)| deferred).collect()
     }
 }
 
@@ -134,7 +134,7 @@ impl Link {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::mock::Pieces;
+    use crate::mock::ChunkSize;
     use std::net::Ipv4Addr;
 
     struct Pair {
@@ -156,27 +156,27 @@ mod tests {
     }
 
     #[test]
-    fn answers_whose_records_were_reported_before_they_are_held_leave_at_once() {
+    fn responses_for_already_reported_records_are_released_immediately() {
         let client = pair();
-        let held = || Held { stream: client.near.clone(), answers: Vec::new() };
-        let mut waiting = Waiting::default();
-        assert_eq!(waiting.on_held(10, held()).len(), 0);
-        assert_eq!(waiting.on_report(20).len(), 1);
-        assert_eq!(waiting.on_held(20, held()).len(), 1);
-        assert_eq!(waiting.on_held(21, held()).len(), 0);
+        let deferred = || DeferredResponses { stream: client.near.clone(), responses: Vec::new() };
+        let mut pending = PendingAcks::default();
+        assert_eq!(pending.on_deferred(10, deferred()).len(), 0);
+        assert_eq!(pending.on_report(20).len(), 1);
+        assert_eq!(pending.on_deferred(20, deferred()).len(), 1);
+        assert_eq!(pending.on_deferred(21, deferred()).len(), 0);
     }
 
     #[test]
-    fn answers_wait_until_a_report_covers_their_records() {
+    fn responses_wait_until_a_report_covers_their_records() {
         let directory = tempfile::tempdir().unwrap();
-        let ring = Ring::create(&directory.path().join("ring"), 1 << 20, Pieces::Small).unwrap();
+        let ring = Ring::create(&directory.path().join("ring"), 1 << 20, ChunkSize::Small).unwrap();
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         let address = listener.local_addr().unwrap();
-        let leader = Leader::start(ring.clone(), listener);
+        let master = Master::start(ring.clone(), listener);
         let mut client = pair();
-        for (log, answer) in [(b"first record", b"one"), (b"other record", b"two")] {
+        for (log, response) in [(b"first record", b"one"), (b"other record", b"two")] {
             ring.append_log(ring.end(), log).unwrap();
-            leader.hold(&client.near, answer.to_vec());
+            master.defer(&client.near, response.to_vec());
         }
         let mut replica = TcpStream::connect(address).unwrap();
         replica.write_all(&0_u64.to_be_bytes()).unwrap();

@@ -7,16 +7,16 @@ use std::net::TcpStream;
 use anyhow::{Context, Result};
 
 use super::Ring;
-use super::leader::{HEAD_SIZE, MAX_BODY};
+use super::master::{HEAD_SIZE, MAX_BODY};
 
 /// Replicates from the master until it closes the connection.
-pub fn follow(mut leader: TcpStream, ring: &Ring) -> Result<()> {
-    leader.set_nodelay(true)?;
-    leader.write_all(&ring.end().to_be_bytes()).context("report to the leader")?;
+pub fn replicate(mut master: TcpStream, ring: &Ring) -> Result<()> {
+    master.set_nodelay(true)?;
+    master.write_all(&ring.end().to_be_bytes()).context("report to the master")?;
     let mut input = vec![0; 2 * (HEAD_SIZE + MAX_BODY)];
     let mut filled = 0;
     loop {
-        let read = leader.read(&mut input[filled..]).context("read from the leader")?;
+        let read = master.read(&mut input[filled..]).context("read from the master")?;
         if read == 0 {
             return Ok(());
         }
@@ -29,7 +29,7 @@ pub fn follow(mut leader: TcpStream, ring: &Ring) -> Result<()> {
         input.copy_within(used..filled, 0);
         filled -= used;
         if used > 0 {
-            leader.write_all(&ring.end().to_be_bytes()).context("report to the leader")?;
+            master.write_all(&ring.end().to_be_bytes()).context("report to the master")?;
         }
     }
 }

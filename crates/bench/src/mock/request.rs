@@ -106,25 +106,25 @@ fn number(digits: &[u8]) -> Option<i64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::load::{Call, Messages, Sender, Workload};
+    use crate::load::{Messages, Sender, Slot, Workload};
     use protocol::frame::{self, Decoded};
 
     fn frame(header: Serialization) -> Vec<u8> {
         let messages = Messages { topic: "BenchmarkTest".to_owned(), queues: 8, body: 100, header };
         let mut out = Vec::new();
-        Sender::new(&messages, 3).request(Call::at(7), &mut out);
+        Sender::new(&messages, 3).request(Slot::at(7), &mut out);
         out
     }
 
     #[test]
-    fn the_short_way_reads_what_the_protocol_crate_reads() {
+    fn fast_path_matches_the_protocol_crate() {
         let bytes = frame(Serialization::Binary);
         let Decoded::Frame(view, length) = frame::decode(&bytes) else { panic!("a whole frame") };
         assert_eq!(read_binary(&bytes), Some((read_any(&view).unwrap(), length)));
     }
 
     #[test]
-    fn half_frames_other_codes_and_json_are_left_to_the_long_way() {
+    fn fast_path_skips_partial_frames_other_codes_and_json() {
         let bytes = frame(Serialization::Binary);
         for cut in 0..bytes.len() {
             assert_eq!(read_binary(&bytes[..cut]), None, "{cut}");

@@ -28,7 +28,7 @@ pub struct Ring {
 
 /// Size in bytes of the writes that preallocate the ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Pieces {
+pub enum ChunkSize {
     /// One page.
     Small = 4096,
     /// As much as the page cache keeps together.
@@ -44,7 +44,7 @@ struct Tail {
 
 /// The offsets assigned to an appended record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Placed {
+pub struct RecordOffsets {
     /// Physical offset, which keeps growing when the ring wraps.
     pub physical: i64,
     /// Position in the queue.
@@ -55,12 +55,12 @@ impl Ring {
     /// Creates and fills the file, so that its pages are resident and its blocks allocated. The page cache holds it in
     /// chunks of the size of these writes. `Large` chunks are cheapest to write to, but a sync writes back whole
     /// chunks.
-    pub fn create(path: &Path, size: u64, pieces: Pieces) -> Result<Arc<Self>> {
+    pub fn create(path: &Path, size: u64, chunk_size: ChunkSize) -> Result<Arc<Self>> {
         let named = || format!("create the ring {}", path.display());
         let mut options = OpenOptions::new();
         let mut file =
             options.read(true).write(true).create(true).truncate(true).open(path).with_context(named)?;
-        let chunk = vec![0; pieces as usize];
+        let chunk = vec![0; chunk_size as usize];
         for _ in 0..size / chunk.len() as u64 {
             file.write_all(&chunk).with_context(named)?;
         }
@@ -75,7 +75,7 @@ impl Ring {
     }
 
     /// Appends the records of one read under one lock and with one write; `offsets` gets one entry each.
-    pub fn append(&self, sends: &[Send<'_>], placed: &mut Vec<Placed>) -> Result<()> {
+    pub fn append(&self, sends: &[Send<'_>], offsets: &mut Vec<RecordOffsets>) -> Result<()> {
         let mut tail = self.tail.lock();
         let tail = &mut *tail;
         tail.batch.clear();
@@ -87,11 +87,11 @@ impl Ring {
         for send in sends {
             let queue = send.queue_id.rem_euclid(QUEUES as i32) as usize;
             let physical = (tail.position + tail.batch.len() as u64) as i64;
-            let at = Placed { physical, queue_offset: tail.queue_offsets[queue] };
+            let at = RecordOffsets { physical, queue_offset: tail.queue_offsets[queue] };
             tail.queue_offsets[queue] += 1;
             tail.record_size = record_size(send) as u64;
             encode(&mut tail.batch, send, at, now);
-            placed.push(at);
+            offsets.push(at);
         }
         self.file.write_all_at(&tail.batch, tail.position % self.size).context("write to the ring")?;
         tail.position += length;
@@ -151,7 +151,7 @@ fn record_size(send: &Send<'_>) -> usize {
     91 + send.body.len() + send.topic.len() + send.properties.len()
 }
 
-fn encode(out: &mut Vec<u8>, send: &Send<'_>, at: Placed, now: i64) {
+fn encode(out: &mut Vec<u8>, send: &Send<'_>, at: RecordOffsets, now: i64) {
     let size = record_size(send);
     let mut head = [0; 88];
     let mut field = |offset: usize, bytes: &[u8]| head[offset..offset + bytes.len()].copy_from_slice(bytes);

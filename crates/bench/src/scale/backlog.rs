@@ -10,11 +10,11 @@ use protocol::requests::SendMessage;
 
 use super::MIB;
 use super::broker::Broker;
-use crate::comparison::{Comparison, Figure, Findings, GROWTH};
-use crate::load::{self, Call, Goal, Shape, Workload};
+use crate::comparison::{Comparison, GROWTH, Measurement, ScenarioResults};
+use crate::load::{self, LoadProfile, Slot, StopCondition, Workload};
 use crate::options::Options;
 use crate::scenarios::{QUEUES, TOPIC};
-use crate::servers::{Place, log_end};
+use crate::servers::{Environment, log_end};
 
 /// Messages per request while the backlog is written.
 const BATCH: u64 = 125;
@@ -24,23 +24,24 @@ const STORED_BYTES: u64 = 150;
 const SEGMENT: u64 = 1 << 30;
 
 /// Fills the long backlog once, and a short one for every pair.
-pub fn measure(place: &Place, options: &Options) -> Result<Findings> {
+pub fn measure(env: &Environment, options: &Options) -> Result<ScenarioResults> {
     let (many, few) = (options.messages, options.messages / 100);
     println!("\nbacklog: {many} messages of one byte, baseline {few}; send body={}", options.body);
-    check_space(place, many)?;
-    let long = filled(place, "long-backlog", many, options)?;
+    check_space(env, many)?;
+    let long = filled(env, "long-backlog", many, options)?;
     let (mut pairs, mut memory) = (Vec::new(), Vec::new());
     for pair in 0..u64::from(options.pairs) {
-        let short = filled(place, "short-backlog", few, options)?;
+        let short = filled(env, "short-backlog", few, options)?;
         let from = (many - few) * pair / u64::from(options.pairs);
         pairs.push([costs(&short, 0, few, options)?, costs(&long, from, few, options)?]);
         memory.push(
-            [short.resident_mib()?, long.resident_mib()?].map(|value| Figure { value, foreign_cpu: 0.0 }),
+            [short.resident_mib()?, long.resident_mib()?]
+                .map(|value| Measurement { value, foreign_cpu: 0.0 }),
         );
     }
-    let (ends, log) = (long.ends()?, log_end(long.address)?);
-    let (long, seconds) = long.restart(place, &[])?;
-    ensure!(long.ends()? == ends, "after a kill the queues no longer end at {ends:?}");
+    let (max_offsets, log) = (long.max_offsets()?, log_end(long.address)?);
+    let (long, seconds) = long.restart(env, &[])?;
+    ensure!(long.max_offsets()? == max_offsets, "after a kill the queues no longer end at {max_offsets:?}");
     let cost = |of, which: usize| {
         Comparison::new(of, GROWTH, pairs.iter().map(|pair| pair.map(|costs| costs[which])))
     };
@@ -50,44 +51,45 @@ pub fn measure(place: &Place, options: &Options) -> Result<Findings> {
         cost("cpu per pulled message, from within the backlog, us", 2),
         Comparison::new("resident, MiB", None, memory),
     ];
-    let facts = vec![
+    let measurements = vec![
         ("log, MiB", log as f64 / MIB),
         ("of these in the last segment, MiB", (log % SEGMENT) as f64 / MIB),
-        ("start after a kill, s (bar: 1 per GiB of the last segment)", seconds),
+        ("start after a kill, s (limit: 1 per GiB of last segment)", seconds),
         ("resident after that start, MiB", long.resident_mib()?),
     ];
-    Ok(Findings { name: "backlog", comparisons, facts })
+    Ok(ScenarioResults { name: "backlog", comparisons, measurements })
 }
 
-fn check_space(place: &Place, messages: u64) -> Result<()> {
-    let disk = rustix::fs::statvfs(&place.data).context("ask for the free disk space")?;
+fn check_space(env: &Environment, messages: u64) -> Result<()> {
+    let disk = rustix::fs::statvfs(&env.data).context("query the free disk space")?;
     let (free, needed) = (disk.f_bavail * disk.f_frsize, messages * STORED_BYTES + 4 * SEGMENT);
     ensure!(
         free >= needed,
         "{messages} messages need {} GiB, and {} has {} GiB free; lower --messages or choose another --data",
         needed.div_ceil(1 << 30),
-        place.data.display(),
+        env.data.display(),
         free >> 30
     );
     Ok(())
 }
 
-fn filled<'a>(place: &'a Place, folder: &str, messages: u64, options: &Options) -> Result<Broker<'a>> {
-    let broker = Broker::start(place, folder, options)?;
-    let goal = Goal::Requests(messages.div_ceil(BATCH).next_multiple_of(QUEUES as u64));
-    load::run(broker.address, Shape::pipelined(1, 16), goal, |_| Filler::new(), || Ok(()))?.served()?;
+fn filled<'a>(env: &'a Environment, dir: &str, messages: u64, options: &Options) -> Result<Broker<'a>> {
+    let broker = Broker::start(env, dir, options)?;
+    let stop = StopCondition::Requests(messages.div_ceil(BATCH).next_multiple_of(QUEUES as u64));
+    load::run(broker.address, LoadProfile::pipelined(1, 16), stop, |_| Filler::new(), || Ok(()))?
+        .ensure_no_errors()?;
     Ok(broker)
 }
 
 /// Returns the CPU time of a send, of pulling it, and of pulling one of `count` messages that follow message `from`.
-fn costs(broker: &Broker<'_>, from: u64, count: u64, options: &Options) -> Result<[Figure; 3]> {
+fn costs(broker: &Broker<'_>, from: u64, count: u64, options: &Options) -> Result<[Measurement; 3]> {
     let [from, count] = [from, count].map(|messages| messages as i64 / QUEUES as i64);
     let within = vec![from..from + count; QUEUES];
     // Load the messages into the page cache first; the `cold` benchmark covers disk reads.
     broker.read(1, &within)?;
-    let before = broker.ends()?;
-    let send = broker.send(Shape::pipelined(1, 64), options.sends)?;
-    let sent: Vec<_> = before.into_iter().zip(broker.ends()?).map(|(start, end)| start..end).collect();
+    let before = broker.max_offsets()?;
+    let send = broker.send(LoadProfile::pipelined(1, 64), options.sends)?;
+    let sent: Vec<_> = before.into_iter().zip(broker.max_offsets()?).map(|(start, end)| start..end).collect();
     // The broker may have recycled their pages.
     broker.read(1, &sent)?;
     let newest = broker.sample(|| broker.read(1, &sent))?;
@@ -111,15 +113,15 @@ impl Filler {
 }
 
 impl Workload for Filler {
-    fn request(&mut self, call: Call, out: &mut Vec<u8>) {
+    fn request(&mut self, slot: Slot, out: &mut Vec<u8>) {
         let send = SendMessage { batch: true, ..load::send_header(TOPIC, self.turn % QUEUES, "") };
         let head =
-            CommandHead::request(Serialization::Binary, RequestCode::SEND_BATCH_MESSAGE.0, call.opaque());
+            CommandHead::request(Serialization::Binary, RequestCode::SEND_BATCH_MESSAGE.0, slot.opaque());
         frame::encode(out, &head, &send, &self.body);
         self.turn += 1;
     }
 
-    fn answer(&mut self, _: Call, answer: &FrameView<'_>) -> Result<u64, String> {
-        load::success(answer).map(|()| BATCH)
+    fn on_response(&mut self, _: Slot, response: &FrameView<'_>) -> Result<u64, String> {
+        load::check_success(response).map(|()| BATCH)
     }
 }

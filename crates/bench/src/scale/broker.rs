@@ -8,19 +8,19 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 
 use super::MIB;
-use crate::comparison::Figure;
-use crate::load::{self, Goal, Messages, Outcome, Pace, Reader, Sender, Shape};
+use crate::comparison::Measurement;
+use crate::load::{self, GroupConsumer, LoadProfile, LoadResult, Messages, Pace, Sender, StopCondition};
 use crate::mock::Ack;
 use crate::options::Options;
-use crate::pairs::Reading;
+use crate::pairs::UsageSnapshot;
 use crate::procfs;
 use crate::scenarios::{QUEUES, TOPIC};
 use crate::servers::{self, Group, Place, Process};
 
 /// Time to wait after the last response, because flushing continues and its CPU time belongs to the run.
-pub const SETTLE: Duration = Duration::from_millis(300);
+pub const SETTLE_TIME: Duration = Duration::from_millis(300);
 /// Maximum number of sends in flight at a fixed rate.
-const LATE: usize = 1024;
+const MAX_IN_FLIGHT: usize = 1024;
 
 pub struct Broker<'a> {
     // Killed before the group removes its files.
@@ -32,30 +32,30 @@ pub struct Broker<'a> {
 
 /// The results of a load and the broker's CPU time for it.
 pub struct Sample {
-    pub outcome: Outcome,
+    pub outcome: LoadResult,
     pub cpu_seconds: f64,
     /// Fraction of total CPU capacity used by other processes.
     foreign_cpu: f64,
 }
 
 impl Sample {
-    pub fn figure(&self, value: f64) -> Figure {
-        Figure { value, foreign_cpu: self.foreign_cpu }
+    pub fn measurement(&self, value: f64) -> Measurement {
+        Measurement { value, foreign_cpu: self.foreign_cpu }
     }
 
-    pub fn cpu_us(&self) -> Figure {
-        self.figure(self.cpu_seconds * 1e6 / self.outcome.messages as f64)
+    pub fn cpu_us(&self) -> Measurement {
+        self.measurement(self.cpu_seconds * 1e6 / self.outcome.messages as f64)
     }
 
-    pub fn latency_us(&self, quantile: f64) -> Figure {
-        self.figure(self.outcome.latency_us(quantile))
+    pub fn latency_us(&self, quantile: f64) -> Measurement {
+        self.measurement(self.outcome.latency_us(quantile))
     }
 }
 
 impl<'a> Broker<'a> {
-    pub fn start(place: &'a Place, folder: &str, options: &Options) -> Result<Self> {
-        let group = Group::start_in(place, folder)?;
-        let process = group.start_master(Ack::Written, Command::new(&place.program))?;
+    pub fn start(env: &'a Environment, dir: &str, options: &Options) -> Result<Self> {
+        let group = Group::start_in(env, dir)?;
+        let process = group.start_master(Ack::Written, Command::new(&env.program))?;
         let address = group.master_address();
         servers::create_topic(address)?;
         let (body, header) = (options.body as usize, options.header.into());
@@ -64,12 +64,12 @@ impl<'a> Broker<'a> {
     }
 
     /// Kills the broker and restarts it with extra environment variables. Also returns the seconds until it was ready.
-    pub fn restart(mut self, place: &Place, variables: &[(&str, &str)]) -> Result<(Self, f64)> {
+    pub fn restart(mut self, env: &Environment, variables: &[(&str, &str)]) -> Result<(Self, f64)> {
         drop(self.process);
-        let (begun, mut command) = (Instant::now(), Command::new(&place.program));
+        let (started, mut command) = (Instant::now(), Command::new(&env.program));
         command.envs(variables.iter().copied());
         self.process = self.group.start_master(Ack::Written, command)?;
-        Ok((self, begun.elapsed().as_secs_f64()))
+        Ok((self, started.elapsed().as_secs_f64()))
     }
 
     pub fn pid(&self) -> u32 {
@@ -81,36 +81,38 @@ impl<'a> Broker<'a> {
     }
 
     /// Returns the next offset of each queue.
-    pub fn ends(&self) -> Result<Vec<i64>> {
-        (0..QUEUES).map(|queue| servers::queue_end(self.address, queue)).collect()
+    pub fn max_offsets(&self) -> Result<Vec<i64>> {
+        (0..QUEUES).map(|queue| servers::max_offset(self.address, queue)).collect()
     }
 
     /// Runs a load and measures the broker's CPU time. Fails if any request is rejected.
-    pub fn sample(&self, load: impl FnOnce() -> Result<Outcome>) -> Result<Sample> {
-        let before = Reading::take(&[self.pid()])?;
-        let outcome = load()?.served()?;
-        let used = &Reading::take(&[self.pid()])? - &before;
+    pub fn sample(&self, load: impl FnOnce() -> Result<LoadResult>) -> Result<Sample> {
+        let before = UsageSnapshot::take(&[self.pid()])?;
+        let outcome = load()?.ensure_no_errors()?;
+        let used = &UsageSnapshot::take(&[self.pid()])? - &before;
         Ok(Sample { outcome, cpu_seconds: used.members[0].cpu_seconds, foreign_cpu: used.foreign_cpu })
     }
 
     /// Sends `count` messages as fast as the broker responds, and at least one to each queue.
-    pub fn send(&self, shape: Shape, count: u64) -> Result<Sample> {
-        let goal = Goal::Requests(count.div_ceil(shape.connections as u64).max(QUEUES as u64));
+    pub fn send(&self, profile: LoadProfile, count: u64) -> Result<Sample> {
+        let stop = StopCondition::Requests(count.div_ceil(profile.connections as u64).max(QUEUES as u64));
         self.sample(|| {
-            let outcome = load::run(self.address, shape, goal, |i| Sender::new(&self.messages, i), || Ok(()));
-            std::thread::sleep(SETTLE);
+            let outcome =
+                load::run(self.address, profile, stop, |i| Sender::new(&self.messages, i), || Ok(()));
+            std::thread::sleep(SETTLE_TIME);
             outcome
         })
     }
 
-    /// Has each of `groups` read a range of every queue.
-    pub fn read(&self, groups: usize, ranges: &[Range<i64>]) -> Result<Outcome> {
-        let (shape, goal) = (Shape::pipelined(groups, QUEUES), Goal::Requests(u64::MAX));
-        load::run(self.address, shape, goal, |group| Reader::new(group, ranges), || Ok(()))?.served()
+    /// Reads the given range of every queue with each of `groups` consumer groups.
+    pub fn read(&self, groups: usize, ranges: &[Range<i64>]) -> Result<LoadResult> {
+        let (profile, stop) = (LoadProfile::pipelined(groups, QUEUES), StopCondition::Requests(u64::MAX));
+        load::run(self.address, profile, stop, |group| GroupConsumer::new(group, ranges), || Ok(()))?
+            .ensure_no_errors()
     }
 
     /// Sends at a fixed rate with no other load.
-    pub fn send_alone(&self, rate: u32, time: Duration) -> Result<Sample> {
+    pub fn send_baseline(&self, rate: u32, time: Duration) -> Result<Sample> {
         self.send_during(rate, || {
             std::thread::sleep(time);
             Ok(())
@@ -119,9 +121,9 @@ impl<'a> Broker<'a> {
 
     /// Sends at a fixed rate until the background workload `other` returns.
     pub fn send_during(&self, rate: u32, other: impl FnOnce() -> Result<()> + Send) -> Result<Sample> {
-        let shape = Shape { pace: Pace::PerSecond(rate), ..Shape::pipelined(1, LATE) };
+        let profile = LoadProfile { pace: Pace::PerSecond(rate), ..LoadProfile::pipelined(1, MAX_IN_FLIGHT) };
         let sender = Sender::new(&self.messages, 0);
-        self.sample(|| load::during(self.address, shape, sender, || at_lowest_priority(other)))
+        self.sample(|| load::during(self.address, profile, sender, || at_lowest_priority(other)))
     }
 }
 

@@ -11,43 +11,43 @@ use rustix::fs::{Advice, fadvise};
 
 use super::MIB;
 use super::broker::Broker;
-use crate::catchup::BESIDE_THE_BODY;
-use crate::comparison::{Comparison, Findings, UNDISTURBED_SENDS};
-use crate::load::{Outcome, Shape};
+use crate::catchup::RECORD_OVERHEAD;
+use crate::comparison::{Comparison, ScenarioResults, UNDISTURBED_SENDS};
+use crate::load::{LoadProfile, LoadResult};
 use crate::options::Options;
 use crate::procfs;
 use crate::report::median;
-use crate::scenarios::Bar;
-use crate::servers::{Place, log_end};
+use crate::scenarios::Threshold;
+use crate::servers::{Environment, log_end};
 
 /// Written after the backlog, to push it out of the broker's own 64 MiB cache.
 const NEWER_MIB: u64 = 80;
 /// Minimum read speed relative to a sequential read.
-const DISK_SPEED: Option<Bar> = Some(Bar::Throughput(0.8));
+const DISK_SPEED: Option<Threshold> = Some(Threshold::Throughput(0.8));
 
 /// Writes the backlog once, and evicts it before every read.
-pub fn measure(place: &Place, options: &Options) -> Result<Findings> {
+pub fn measure(env: &Environment, options: &Options) -> Result<ScenarioResults> {
     let (backlog, rate) = (options.catch_up.backlog, options.catch_up.rate);
     println!("\ncold: one group reads {backlog} MiB from the disk, send body={} rate={rate}", options.body);
-    let broker = Broker::start(place, "cold", options)?;
-    let record = u64::from(options.body) + BESIDE_THE_BODY;
-    let write = |mib: u64| broker.send(Shape::pipelined(1, 256), (mib << 20) / record);
+    let broker = Broker::start(env, "cold", options)?;
+    let record = u64::from(options.body) + RECORD_OVERHEAD;
+    let write = |mib: u64| broker.send(LoadProfile::pipelined(1, 256), (mib << 20) / record);
     write(backlog)?;
-    let ranges: Vec<_> = broker.ends()?.into_iter().map(|end| 0..end).collect();
+    let ranges: Vec<_> = broker.max_offsets()?.into_iter().map(|end| 0..end).collect();
     let (store, bytes) = (broker.group.store(), log_end(broker.address)?);
     write(NEWER_MIB)?;
 
     let (mut speeds, mut sends, mut from_device) = (Vec::new(), Vec::new(), Vec::new());
-    let speed = |read: &Outcome| bytes as f64 / MIB / read.elapsed.as_secs_f64();
+    let speed = |read: &LoadResult| bytes as f64 / MIB / read.elapsed.as_secs_f64();
     for _ in 0..options.pairs {
         evict(&store)?;
         let disk = broker.sample(|| read_log(&store, bytes))?;
-        let alone = broker.send_alone(rate, options.measured())?;
+        let alone = broker.send_baseline(rate, options.measured())?;
         evict(&store)?;
-        let (before, mut read) = (procfs::read_bytes(broker.pid())?, Outcome::empty());
+        let (before, mut read) = (procfs::read_bytes(broker.pid())?, LoadResult::empty());
         let beside = broker.send_during(rate, || broker.read(1, &ranges).map(|all| read = all))?;
         from_device.push((procfs::read_bytes(broker.pid())? - before) as f64 / bytes as f64);
-        speeds.push([disk.figure(speed(&disk.outcome)), beside.figure(speed(&read))]);
+        speeds.push([disk.measurement(speed(&disk.outcome)), beside.measurement(speed(&read))]);
         sends.push([alone, beside]);
     }
     let latency =
@@ -58,11 +58,11 @@ pub fn measure(place: &Place, options: &Options) -> Result<Findings> {
         Comparison::new("p99 of sends, us; baseline: no reader", UNDISTURBED_SENDS, latency(0.99)),
     ];
     let busy = sends.iter().map(|[_, run]| run.cpu_seconds / run.outcome.elapsed.as_secs_f64());
-    let facts = vec![
+    let measurements = vec![
         ("bytes from the device per byte (below 1: it was not cold)", median(from_device)),
         ("share of its cpu that the broker used", median(busy.collect())),
     ];
-    Ok(Findings { name: "cold", comparisons, facts })
+    Ok(ScenarioResults { name: "cold", comparisons, measurements })
 }
 
 /// Evicts only this store's pages from the page cache.
@@ -77,8 +77,8 @@ pub(super) fn evict(store: &Path) -> Result<()> {
     Ok(())
 }
 
-fn read_log(store: &Path, mut left: u64) -> Result<Outcome> {
-    let (begun, mut buffer) = (Instant::now(), vec![0; 1 << 20]);
+fn read_log(store: &Path, mut left: u64) -> Result<LoadResult> {
+    let (started, mut buffer) = (Instant::now(), vec![0; 1 << 20]);
     for path in files(&store.join("commitlog"))? {
         let mut file = File::open(&path).with_context(|| format!("open {}", path.display()))?.take(left);
         while file.read(&mut buffer).with_context(|| format!("read {}", path.display()))? > 0 {}
@@ -88,11 +88,11 @@ fn read_log(store: &Path, mut left: u64) -> Result<Outcome> {
         }
     }
     ensure!(left == 0, "the log in {} lacks {left} bytes of the backlog", store.display());
-    Ok(Outcome { elapsed: begun.elapsed(), ..Outcome::empty() })
+    Ok(LoadResult { elapsed: started.elapsed(), ..LoadResult::empty() })
 }
 
-fn files(folder: &Path) -> Result<Vec<PathBuf>> {
-    let entries = fs::read_dir(folder).with_context(|| format!("list {}", folder.display()))?;
+fn files(dir: &Path) -> Result<Vec<PathBuf>> {
+    let entries = fs::read_dir(dir).with_context(|| format!("list {}", dir.display()))?;
     let mut paths = entries.map(|entry| Ok(entry?.path())).collect::<Result<Vec<_>>>()?;
     paths.sort();
     Ok(paths)

@@ -11,8 +11,8 @@ use protocol::json::JsonBody;
 use protocol::requests::{CreateTopic, DecodeExt, EncodeExt, NoFields, OffsetReply, QueueBound};
 use protocol::signature::{self, Credentials};
 
-use super::process::START_LIMIT;
-use super::protection::administrator;
+use super::process::START_TIMEOUT;
+use super::security::administrator;
 use crate::load::{Stream, Target};
 use crate::scenarios::{QUEUES, TOPIC};
 
@@ -29,46 +29,49 @@ pub fn create_topic(address: SocketAddr) -> Result<()> {
         order: false,
         attributes: None,
     };
-    ask(address, RequestCode::UPDATE_AND_CREATE_TOPIC, &header, b"").context("create the topic")?;
+    call(address, RequestCode::UPDATE_AND_CREATE_TOPIC, &header, b"").context("create the topic")?;
     Ok(())
 }
 
 /// Sends a request with a JSON body and no header fields.
 pub fn put(address: SocketAddr, code: RequestCode, body: &impl JsonBody) -> Result<()> {
-    ask(address, code, &NoFields, &body.encode()).map(drop)
+    call(address, code, &NoFields, &body.encode()).map(drop)
 }
 
 /// Returns the end offset of a broker's commit log.
 pub fn log_end(address: SocketAddr) -> Result<u64> {
-    let body = ask(address, RequestCode::GET_BROKER_RUNTIME_INFO, &NoFields, b"")?;
-    let facts = KvTable::decode(&body).context("read what the broker says of itself")?;
-    let end = facts.table.get("commitLogMaxOffset").context("the broker does not say where its log ends")?;
+    let body = call(address, RequestCode::GET_BROKER_RUNTIME_INFO, &NoFields, b"")?;
+    let info = KvTable::decode(&body).context("decode the broker's runtime info")?;
+    let end = info
+        .table
+        .get("commitLogMaxOffset")
+        .context("the broker's runtime info has no commitLogMaxOffset")?;
     end.parse().with_context(|| format!("read where the log ends from {end:?}"))
 }
 
 /// Returns the next offset of a queue of the benchmark topic.
-pub fn queue_end(address: SocketAddr, queue: usize) -> Result<i64> {
-    let mut stream = Target::from(address).connect(START_LIMIT)?;
+pub fn max_offset(address: SocketAddr, queue: usize) -> Result<i64> {
+    let mut stream = Target::from(address).connect(START_TIMEOUT)?;
     let fields = QueueBound { topic: TOPIC.into(), queue_id: queue as i32 };
-    let answer = exchange(&mut stream, None, RequestCode::GET_MAX_OFFSET, &fields, b"")?;
-    Ok(OffsetReply::decode(&answer.view().header.ext).context("read where a queue ends")?.offset)
+    let response = exchange(&mut stream, None, RequestCode::GET_MAX_OFFSET, &fields, b"")?;
+    Ok(OffsetReply::decode(&response.view().header.ext).context("read where a queue ends")?.offset)
 }
 
 /// Sends a request and returns the body of a successful response. The request is always signed; a server without ACLs
 /// ignores the signature.
-pub(super) fn ask(
+pub(super) fn call(
     address: SocketAddr,
     code: RequestCode,
     fields: &impl EncodeExt,
     body: &[u8],
 ) -> Result<Vec<u8>> {
-    let mut stream = Target::from(address).connect(START_LIMIT)?;
-    let answer = exchange(&mut stream, Some(&administrator()), code, fields, body)?;
-    let answer = answer.view();
-    if answer.header.code != ResponseCode::SUCCESS.0 {
-        bail!("refused with {}: {:?}", answer.header.code, answer.header.remark);
+    let mut stream = Target::from(address).connect(START_TIMEOUT)?;
+    let response = exchange(&mut stream, Some(&administrator()), code, fields, body)?;
+    let response = response.view();
+    if response.header.code != ResponseCode::SUCCESS.0 {
+        bail!("rejected with {}: {:?}", response.header.code, response.header.remark);
     }
-    Ok(answer.body.to_vec())
+    Ok(response.body.to_vec())
 }
 
 /// Sends one request and returns the response without checking its code.
@@ -88,8 +91,8 @@ pub fn exchange(
     let mut input = Vec::new();
     loop {
         match frame::decode(&input) {
-            Decoded::Frame(answer, _) => return Ok(OwnedFrame::of(&answer)),
-            Decoded::Malformed(error) => return Err(error).context("malformed answer"),
+            Decoded::Frame(response, _) => return Ok(OwnedFrame::of(&response)),
+            Decoded::Malformed(error) => return Err(error).context("malformed response"),
             Decoded::NeedMore(_) => {}
         }
         let mut chunk = [0; 4096];

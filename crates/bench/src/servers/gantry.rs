@@ -7,14 +7,14 @@ use std::process::Command;
 
 use anyhow::{Context, Result};
 
-use super::ask::create_topic;
+use super::admin::create_topic;
 use super::ports::{BrokerPorts, FreePorts};
-use super::{Directory, Place, Process, Server};
+use super::{Directory, Environment, Process, Server};
 use crate::mock::Ack;
 
 /// Starts the servers, appending the master's arguments to `command`.
-pub fn start(ack: Ack, place: &Place, command: Command) -> Result<Server> {
-    let group = Group::start(place)?;
+pub fn start(ack: Ack, env: &Environment, command: Command) -> Result<Server> {
+    let group = Group::start(env)?;
     let mut members = vec![group.start_master(ack, command)?];
     if ack == Ack::Replicated {
         let mut slave = group.start_slave()?;
@@ -23,14 +23,14 @@ pub fn start(ack: Ack, place: &Place, command: Command) -> Result<Server> {
     }
     let address = group.master_address();
     create_topic(address)?;
-    let target = place.protection.admit_load(address, &group.directory.0)?;
+    let target = env.security.prepare_target(address, &group.directory.0)?;
     let replica = (ack == Ack::Replicated).then(|| group.slave_address());
     Ok(Server { target, replica, members, name_server: Some(group.name_server), directory: group.directory })
 }
 
 /// A running name server, and the files and ports of a broker group whose members are started separately.
 pub struct Group<'a> {
-    place: &'a Place,
+    env: &'a Environment,
     ports: FreePorts,
     name_server: Process,
     directory: Directory,
@@ -42,14 +42,14 @@ type Settings = Vec<(&'static str, String)>;
 
 impl<'a> Group<'a> {
     /// Starts the name server.
-    pub fn start(place: &'a Place) -> Result<Self> {
-        Self::start_in(place, "gantry")
+    pub fn start(env: &'a Environment) -> Result<Self> {
+        Self::start_in(env, "gantry")
     }
 
     /// Starts the name server in a directory with the given name, so that two groups can run at once.
-    pub fn start_in(place: &'a Place, folder: &str) -> Result<Self> {
-        let directory = Directory(place.fresh_directory(folder)?);
-        place.protection.write_files(&directory.0)?;
+    pub fn start_in(env: &'a Environment, dir: &str) -> Result<Self> {
+        let directory = Directory(env.fresh_directory(dir)?);
+        env.security.write_files(&directory.0)?;
         let ports = FreePorts::find()?;
         let settings = vec![
             ("listenPort", ports.name_server.to_string()),
@@ -57,9 +57,9 @@ impl<'a> Group<'a> {
             ("kvConfigPath", directory.0.join("kvConfig.json").display().to_string()),
         ];
         let name_server = Member { name: "namesrv", role: "namesrv", health_port: ports.name_server + 1 };
-        let mut name_server = name_server.start(place, &directory, settings, Command::new(&place.program))?;
+        let mut name_server = name_server.start(env, &directory, settings, Command::new(&env.program))?;
         name_server.wait_until_ready()?;
-        Ok(Self { place, ports, name_server, directory, catch_up_bytes_per_second: None })
+        Ok(Self { env, ports, name_server, directory, catch_up_bytes_per_second: None })
     }
 
     /// Starts the master and waits until it is ready.
@@ -97,8 +97,8 @@ impl<'a> Group<'a> {
 
     /// Removes the index files of the master, which must not run.
     pub fn remove_indexes(&self) -> Result<()> {
-        let folder = self.store().join("index");
-        fs::remove_dir_all(&folder).with_context(|| format!("remove {}", folder.display()))
+        let dir = self.store().join("index");
+        fs::remove_dir_all(&dir).with_context(|| format!("remove {}", dir.display()))
     }
 
     /// Returns where the master serves clients.
@@ -146,13 +146,13 @@ struct Member {
 impl Member {
     fn start(
         self,
-        place: &Place,
+        env: &Environment,
         directory: &Directory,
         mut settings: Settings,
         mut command: Command,
     ) -> Result<Process> {
-        let file = |ending: &str| -> PathBuf { directory.0.join(format!("{}.{ending}", self.name)) };
-        settings.extend(place.protection.settings(&directory.0));
+        let file = |extension: &str| -> PathBuf { directory.0.join(format!("{}.{extension}", self.name)) };
+        settings.extend(env.security.settings(&directory.0));
         settings.push(("bindAddress", "127.0.0.1".to_owned()));
         settings.push(("logLevel", "warn".to_owned()));
         let text: String = settings.iter().map(|(key, value)| format!("{key}={value}\n")).collect();
@@ -160,6 +160,6 @@ impl Member {
         fs::write(&config, text).with_context(|| format!("write {}", config.display()))?;
         let log = File::create(file("log"))?;
         command.args(["member", self.role, "--config"]).arg(&config).stdout(log.try_clone()?).stderr(log);
-        Ok(place.spawn(command)?.with_health(self.health_port, file("log")))
+        Ok(env.spawn(command)?.with_health(self.health_port, file("log")))
     }
 }

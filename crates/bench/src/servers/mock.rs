@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, bail};
 
-use super::{Directory, Place, Process, Server};
+use super::{Directory, Environment, Process, Server};
 use crate::mock::Ack;
 
 /// Starts the mock, and its replica if that has to have the records as well.
@@ -19,23 +19,23 @@ pub fn start(ack: Ack, place: &Place) -> Result<Server> {
     let (mock, ports) = start_one(place, &directory, &["mock", "--ack", name])?;
     let mut members = vec![mock];
     if let Some(port) = ports.get(1) {
-        let leader = format!("{}:{port}", Ipv4Addr::LOCALHOST);
-        let (replica, _) = start_one(place, &directory, &["mock-replica", "--leader", &leader])?;
+        let master = format!("{}:{port}", Ipv4Addr::LOCALHOST);
+        let (replica, _) = start_one(env, &directory, &["mock-replica", "--leader", &master])?;
         members.push(replica);
     }
-    let port = ports.first().context("the mock does not say its port")?;
+    let port = ports.first().context("the mock did not print its port")?;
     let address = std::net::SocketAddr::from((Ipv4Addr::LOCALHOST, *port));
     Ok(Server { target: address.into(), replica: None, members, name_server: None, directory })
 }
 
 // Returns the process and the ports that it printed.
-fn start_one(place: &Place, directory: &Directory, arguments: &[&str]) -> Result<(Process, Vec<u16>)> {
-    let mut command = Command::new(&place.program);
+fn start_one(env: &Environment, directory: &Directory, arguments: &[&str]) -> Result<(Process, Vec<u16>)> {
+    let mut command = Command::new(&env.program);
     command.arg("bench").args(arguments).arg("--data").arg(&directory.0).stdout(Stdio::piped());
-    let mut process = place.spawn(command)?;
+    let mut process = env.spawn(command)?;
     let line = process.first_line()?;
     let Some(ports) = line.trim().strip_prefix("ready") else {
-        bail!("the {} did not start, it says {line:?}", arguments[0]);
+        bail!("the {} did not start, it printed {line:?}", arguments[0]);
     };
     let ports = ports.split_whitespace().map(str::parse).collect::<Result<_, _>>();
     Ok((process, ports.with_context(|| format!("read the ports of {line:?}"))?))

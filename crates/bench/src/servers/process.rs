@@ -10,11 +10,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 
 /// How long a server may take to start; under callgrind it takes long.
-pub const START_LIMIT: Duration = Duration::from_secs(120);
+pub const START_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long it may take to stop, before it is killed.
-const STOP_LIMIT: Duration = Duration::from_secs(120);
+const STOP_TIMEOUT: Duration = Duration::from_secs(120);
 /// Poll interval while a server starts or stops.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A child that ends when its standard input does, and is killed when it is dropped.
 pub struct Process {
@@ -48,30 +48,30 @@ impl Process {
 
     /// Waits for the first line of its output, which must be piped.
     pub fn first_line(&mut self) -> Result<String> {
-        let stdout = self.child.stdout.take().context("read what the server says: not piped")?;
+        let stdout = self.child.stdout.take().context("read the server's output: not piped")?;
         let mut line = String::new();
         BufReader::new(stdout).read_line(&mut line)?;
         Ok(line)
     }
 
     /// Returns its log, if it has one.
-    pub fn said(&self) -> String {
+    pub fn read_log(&self) -> String {
         self.health.as_ref().and_then(|health| fs::read_to_string(&health.log).ok()).unwrap_or_default()
     }
 
     /// Waits until the readiness probe succeeds.
     pub fn wait_until_ready(&mut self) -> Result<()> {
         let port = self.health.as_ref().context("wait for a server without a health port")?.port;
-        let deadline = Instant::now() + START_LIMIT;
-        while let Err(reason) = ask_ready(port) {
+        let deadline = Instant::now() + START_TIMEOUT;
+        while let Err(reason) = probe_ready(port) {
             if let Some(status) = self.child.try_wait()? {
-                bail!("a server ended while it started, {status}:\n{}", self.said());
+                bail!("a server ended while it started, {status}:\n{}", self.read_log());
             }
             if Instant::now() > deadline {
-                let limit = START_LIMIT.as_secs();
-                bail!("a server was not ready within {limit} s: {reason}\n{}", self.said());
+                let limit = START_TIMEOUT.as_secs();
+                bail!("a server was not ready within {limit} s: {reason}\n{}", self.read_log());
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
         Ok(())
     }
@@ -84,9 +84,9 @@ impl Process {
             if self.child.try_wait()?.is_some() {
                 return Ok(());
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
-        bail!("process {} did not stop within {} s", self.child.id(), STOP_LIMIT.as_secs())
+        bail!("process {} did not stop within {} s", self.child.id(), STOP_TIMEOUT.as_secs())
     }
 }
 
@@ -99,12 +99,12 @@ impl Drop for Process {
 }
 
 // On failure, the last line of the response gives the reason.
-fn ask_ready(health_port: u16) -> Result<()> {
+fn probe_ready(health_port: u16) -> Result<()> {
     let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, health_port))?;
-    stream.set_read_timeout(Some(START_LIMIT))?;
+    stream.set_read_timeout(Some(START_TIMEOUT))?;
     stream.write_all(b"GET /readyz HTTP/1.1\r\nhost: bench\r\nconnection: close\r\n\r\n")?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer)?;
-    ensure!(answer.starts_with("HTTP/1.1 200"), "{}", answer.lines().last().unwrap_or_default());
+    let mut response = String::new();
+    stream.read_to_string(&mut response)?;
+    ensure!(response.starts_with("HTTP/1.1 200"), "{}", response.lines().last().unwrap_or_default());
     Ok(())
 }

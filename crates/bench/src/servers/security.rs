@@ -12,15 +12,15 @@ use protocol::json::JsonBody;
 use protocol::requests::Fields;
 use protocol::signature::Credentials;
 use tls::testing::Authority;
-use tls::{Authorities, ClientSide, MEMBER_NAME, Trust};
+use tls::{Authorities, ClientTls, MEMBER_NAME, Trust};
 
-use super::ask::ask;
+use super::admin::call;
 use crate::load::Target;
 use crate::scenarios::TOPIC;
 
 /// Security features to enable in Gantry.
 #[derive(clap::Args, Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Protection {
+pub struct Security {
     /// For a to e: encrypt Gantry's connections, to the load and to its replica
     #[arg(long)]
     pub tls: bool,
@@ -39,23 +39,23 @@ fn user() -> Credentials {
     Credentials::new("bench", "bench-secret")
 }
 
-impl Protection {
+impl Security {
     /// Writes the files that [`Security::settings`] names.
-    pub(super) fn write_files(self, folder: &Path) -> Result<()> {
+    pub(super) fn write_files(self, dir: &Path) -> Result<()> {
         if self.tls {
-            issue(folder, "member", MEMBER_NAME)?;
-            issue(folder, "server", "127.0.0.1")?;
+            issue(dir, "member", MEMBER_NAME)?;
+            issue(dir, "server", "127.0.0.1")?;
         }
         if self.user {
             let Credentials { user, secret } = administrator();
-            fs::write(folder.join("super-users"), format!("{user}:{}", secret.expose()))?;
-            fs::write(folder.join("inner-users"), "bench-inner:bench-inner-secret")?;
+            fs::write(dir.join("super-users"), format!("{user}:{}", secret.expose()))?;
+            fs::write(dir.join("inner-users"), "bench-inner:bench-inner-secret")?;
         }
         Ok(())
     }
 
-    pub(super) fn settings(self, folder: &Path) -> Vec<(&'static str, String)> {
-        let path = |name: &str| folder.join(name).display().to_string();
+    pub(super) fn settings(self, dir: &Path) -> Vec<(&'static str, String)> {
+        let path = |name: &str| dir.join(name).display().to_string();
         let mut settings = Vec::new();
         if self.tls {
             settings.extend([
@@ -79,20 +79,20 @@ impl Protection {
     }
 
     /// Creates the load's user on the master if ACLs are enabled, and returns the load's connection settings.
-    pub(super) fn admit_load(self, address: SocketAddr, folder: &Path) -> Result<Target> {
+    pub(super) fn prepare_target(self, address: SocketAddr, dir: &Path) -> Result<Target> {
         if self.user {
             let Credentials { user: username, secret } = user();
             let user = UserInfo { username, password: Some(secret), ..UserInfo::default() };
-            ask(address, RequestCode::CREATE_USER, &Fields(&[("username", &user.username)]), &user.encode())
+            call(address, RequestCode::CREATE_USER, &Fields(&[("username", &user.username)]), &user.encode())
                 .context("create the load's user")?;
-            set_rights(address, acl::ALLOW)?;
+            set_acl(address, acl::ALLOW)?;
         }
-        Ok(Target { address, tls: self.tls.then(|| client(folder)).transpose()?, user: self.user.then(user) })
+        Ok(Target { address, tls: self.tls.then(|| client(dir)).transpose()?, user: self.user.then(user) })
     }
 }
 
 /// Sets the ACL that allows or denies sends and pulls for the load's user.
-pub fn set_rights(master: SocketAddr, decision: &str) -> Result<()> {
+pub fn set_acl(master: SocketAddr, decision: &str) -> Result<()> {
     let entry = |resource| EntryInfo {
         resource,
         actions: vec!["Pub".to_owned(), "Sub".to_owned()],
@@ -100,32 +100,32 @@ pub fn set_rights(master: SocketAddr, decision: &str) -> Result<()> {
         ..EntryInfo::default()
     };
     let entries = [format!("Topic:{TOPIC}"), "Group:*".to_owned()].map(entry).into();
-    let rights = AclInfo {
+    let acl_info = AclInfo {
         subject: acl::subject(&user().user),
         policies: vec![PolicyInfo { entries, policy_type: None }],
     };
-    ask(master, RequestCode::UPDATE_ACL, &Fields(&[("subject", &rights.subject)]), &rights.encode())
-        .context("set the load's rights")
+    call(master, RequestCode::UPDATE_ACL, &Fields(&[("subject", &acl_info.subject)]), &acl_info.encode())
+        .context("set the load's ACL")
         .map(drop)
 }
 
 /// Replaces the servers' certificate, and returns a client that trusts only the new one.
-pub(super) fn replace_certificate(folder: &Path) -> Result<ClientSide> {
-    issue(folder, "server", "127.0.0.1")?;
-    client(folder)
+pub(super) fn replace_certificate(dir: &Path) -> Result<ClientTls> {
+    issue(dir, "server", "127.0.0.1")?;
+    client(dir)
 }
 
-fn issue(folder: &Path, stem: &str, name: &str) -> Result<()> {
+fn issue(dir: &Path, stem: &str, name: &str) -> Result<()> {
     let authority = Authority::new("gantry bench");
     let issued = authority.issue(&[name]);
-    for (ending, text) in [("-ca.crt", authority.pem()), (".crt", issued.certificate), (".key", issued.key)] {
-        let path = folder.join(format!("{stem}{ending}"));
+    for (suffix, text) in [("-ca.crt", authority.pem()), (".crt", issued.certificate), (".key", issued.key)] {
+        let path = dir.join(format!("{stem}{suffix}"));
         fs::write(&path, text).with_context(|| format!("write {}", path.display()))?;
     }
     Ok(())
 }
 
-fn client(folder: &Path) -> Result<ClientSide> {
-    let authorities = Authorities::from_pem(&fs::read(folder.join("server-ca.crt"))?)?;
-    Ok(ClientSide::new(Trust::Only(authorities), None, None)?)
+fn client(dir: &Path) -> Result<ClientTls> {
+    let authorities = Authorities::from_pem(&fs::read(dir.join("server-ca.crt"))?)?;
+    Ok(ClientTls::new(Trust::Only(authorities), None, None)?)
 }
