@@ -94,11 +94,11 @@ impl Arguments {
             key: path("GANTRY_CERT_KEY"),
             server_name: variable("GANTRY_TLS_SERVER_NAME"),
         };
-        let folder = path("XDG_CONFIG_HOME").or_else(|| Some(path("HOME")?.join(".config")));
-        let usual = folder.map(|folder| folder.join("gantry/profile")).filter(|file| file.exists());
-        let profile = self.profile.clone().or_else(|| path("GANTRY_PROFILE")).or(usual);
+        let dir = path("XDG_CONFIG_HOME").or_else(|| Some(path("HOME")?.join(".config")));
+        let default_profile = dir.map(|dir| dir.join("gantry/profile")).filter(|file| file.exists());
+        let profile = self.profile.clone().or_else(|| path("GANTRY_PROFILE")).or(default_profile);
         let profile = profile.map(|file| Login::from_file(&file)).transpose()?.unwrap_or_default();
-        Ok(flags.over(environment).over(profile))
+        Ok(flags.with_fallback(environment).with_fallback(profile))
     }
 }
 
@@ -154,17 +154,17 @@ impl Login {
     }
 
     /// Fills unset values from `fallback`, except for another user's password.
-    fn over(mut self, weaker: Login) -> Login {
-        let is_another = self.user.is_some() && weaker.user.is_some() && self.user != weaker.user;
+    fn with_fallback(mut self, fallback: Login) -> Login {
+        let is_another = self.user.is_some() && fallback.user.is_some() && self.user != fallback.user;
         if self.secret.is_none() && self.secret_file.is_none() && !is_another {
-            (self.secret, self.secret_file) = (weaker.secret, weaker.secret_file);
+            (self.secret, self.secret_file) = (fallback.secret, fallback.secret_file);
         }
         Login {
-            user: self.user.or(weaker.user),
-            ca: self.ca.or(weaker.ca),
-            cert: self.cert.or(weaker.cert),
-            key: self.key.or(weaker.key),
-            server_name: self.server_name.or(weaker.server_name),
+            user: self.user.or(fallback.user),
+            ca: self.ca.or(fallback.ca),
+            cert: self.cert.or(fallback.cert),
+            key: self.key.or(fallback.key),
+            server_name: self.server_name.or(fallback.server_name),
             ..self
         }
     }
@@ -221,11 +221,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn flags_beat_the_environment_which_beats_the_profile_and_a_password_stays_with_its_user() {
-        let folder = tempfile::tempdir().unwrap();
-        let profile = folder.path().join("profile");
+    fn flags_override_environment_and_profile_without_mixing_users() {
+        let dir = tempfile::tempdir().unwrap();
+        let profile = dir.path().join("profile");
         std::fs::write(&profile, "\u{feff}# ops\r\nuser = ops\r\nsecretFile=password\r\n").unwrap();
-        std::fs::write(folder.path().join("password"), "filed=1\r\n").unwrap();
+        std::fs::write(dir.path().join("password"), "filed=1\r\n").unwrap();
         let environment = [("GANTRY_USER", "env"), (SECRET, "set")];
         let cases = [
             (None, &environment[..0], Some(("ops", "filed=1"))),
@@ -253,14 +253,14 @@ mod tests {
     }
 
     #[test]
-    fn half_of_the_tls_settings_is_refused_instead_of_connecting_in_plain_text() {
+    fn incomplete_tls_settings_are_rejected() {
         let named = Login { server_name: Some("mq".into()), ..Login::default() };
         assert_eq!(named.connector().unwrap_err().to_string(), "TLS needs the servers' authority; add --ca");
         assert!(Login { cert: Some("tls.crt".into()), ..Login::default() }.connector().is_err());
     }
 
     #[test]
-    fn a_profile_knows_the_home_folder_and_refuses_quotes() {
+    fn profile_expands_home_and_rejects_quotes() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let read = |text: &str| {
             std::fs::write(&file, text).unwrap();

@@ -17,11 +17,11 @@ Exit status:
   1  failed; standard error says why
   2  wrong use of the command
   3  the manifest has problems; standard error lists them
-  4  the cluster cannot start here: a port, the data folder, the version
+  4  the cluster cannot start here: a port, the data directory, the version
   5  a member died too often
-  6  the cluster answers, but a broker is missing, unreachable or out of sync; in Kubernetes: it is not Ready
+  6  the cluster responds, but a broker is missing, unreachable or out of sync; in Kubernetes: it is not Ready
 
-plan: 0 nothing to do, 2 changes, 1 refused or failed";
+plan: 0 nothing to do, 2 changes, 1 rejected or failed";
 
 /// An error with a specific exit status. Any other error exits with status 1.
 #[derive(Debug)]
@@ -32,7 +32,7 @@ pub struct Failure {
 
 impl Failure {
     /// Creates an error that exits with `status`.
-    pub fn because(status: u8, text: impl fmt::Display) -> anyhow::Error {
+    pub fn with_status(status: u8, text: impl fmt::Display) -> anyhow::Error {
         anyhow::Error::new(Failure { status, text: text.to_string() })
     }
 }
@@ -63,7 +63,7 @@ pub fn wrong_use(wrong: &clap::Error) -> ExitCode {
     match wrong.exit_code() {
         0 => ExitCode::SUCCESS,
         // For `plan`, status 2 means that there are changes.
-        _ if of_plan => ExitCode::FAILURE,
+        _ if is_plan => ExitCode::FAILURE,
         _ => ExitCode::from(2),
     }
 }
@@ -86,7 +86,7 @@ pub fn report_status(result: anyhow::Result<u8>) -> ExitCode {
     if broken_pipe {
         return ExitCode::SUCCESS;
     }
-    output::note(&format!("gantry: {}", in_words(&error)));
+    output::note(&format!("gantry: {}", format_error(&error)));
     if let Some(remedy) = error.chain().find_map(remedy) {
         output::note(&remedy);
     }
@@ -95,21 +95,21 @@ pub fn report_status(result: anyhow::Result<u8>) -> ExitCode {
 }
 
 /// Formats an error and its causes, skipping causes that the text already contains.
-pub fn in_words(error: &anyhow::Error) -> String {
-    let mut words = String::new();
+pub fn format_error(error: &anyhow::Error) -> String {
+    let mut text = String::new();
     for cause in error.chain().map(ToString::to_string) {
-        if words.is_empty() {
-            words = cause;
-        } else if !words.contains(&cause) {
-            words = format!("{words}: {cause}");
+        if text.is_empty() {
+            text = cause;
+        } else if !text.contains(&cause) {
+            text = format!("{text}: {cause}");
         }
     }
-    words
+    text
 }
 
 /// Remedies keyed by a part of the broker's remark, because an error response is wrapped in many error types.
-const REFUSALS: [(&str, &str); 5] = [
-    ("username cannot be null.", "the cluster wants to know who is asking: give --user and --secret-file"),
+const REMEDIES: [(&str, &str); 5] = [
+    ("username cannot be null.", "the cluster requires authentication: give --user and --secret-file"),
     ("check signature failed.", "the password is wrong; check --secret-file, GANTRY_SECRET or the profile"),
     (
         "access Group:TOOLS_CONSUMER",
@@ -117,18 +117,18 @@ const REFUSALS: [(&str, &str); 5] = [
     ),
     (
         "has no permission to access",
-        "a super user sees the rights with gantry access rights USER, and adds one with gantry access allow",
+        "a super user lists the permissions with gantry access rights USER, and adds one with gantry access allow",
     ),
     ("The subject of User:", "gantry access users lists the users"),
 ];
 
 fn remedy(cause: &(dyn std::error::Error + 'static)) -> Option<String> {
-    if let Some((_, remedy)) = REFUSALS.iter().find(|(words, _)| cause.to_string().contains(words)) {
+    if let Some((_, remedy)) = REMEDIES.iter().find(|(text, _)| cause.to_string().contains(text)) {
         return Some((*remedy).to_owned());
     }
     let create = |topic: &str| Some(format!("create it with: gantry topic create {topic}"));
     if let Some(SendError::Failed { topic, source, .. }) = cause.downcast_ref::<SendError>()
-        && source.refusal() == Some(ResponseCode::TOPIC_NOT_EXIST)
+        && source.response_code() == Some(ResponseCode::TOPIC_NOT_EXIST)
     {
         return create(topic);
     }
@@ -139,10 +139,10 @@ fn remedy(cause: &(dyn std::error::Error + 'static)) -> Option<String> {
     };
     match route {
         RouteError::NoTopic(topic) => create(topic),
-        RouteError::NoNameServer(error) if error.refusal().is_none() => {
+        RouteError::NoNameServer(error) if error.response_code().is_none() => {
             Some("is the cluster up? gantry up starts one; -n HOST:PORT names another, -n NAMESPACE one in Kubernetes; one that requires TLS needs --ca".to_owned())
         }
-        RouteError::NoNameServer(_) | RouteError::NoneGiven => None,
+        RouteError::NoNameServer(_) | RouteError::NotConfigured => None,
     }
 }
 
@@ -151,14 +151,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cause_is_said_once() {
+    fn cause_is_printed_once() {
         let cause = || anyhow::anyhow!("no space");
-        assert_eq!(in_words(&cause().context("write f")), "write f: no space");
-        assert_eq!(in_words(&cause().context("write f: no space")), "write f: no space");
+        assert_eq!(format_error(&cause().context("write f")), "write f: no space");
+        assert_eq!(format_error(&cause().context("write f: no space")), "write f: no space");
     }
 
     #[test]
-    fn a_topic_that_does_not_exist_comes_with_the_command_that_creates_it() {
+    fn missing_topic_suggests_the_create_command() {
         let no_topic = || RouteError::NoTopic("orders".to_owned());
         for error in [anyhow::Error::new(no_topic()).context("read"), AdminError::Route(no_topic()).into()] {
             let found = error.chain().find_map(remedy);

@@ -9,9 +9,9 @@ use manifest::cluster::ClusterStatus;
 use manifest::cluster::status::GroupState;
 use tokio::time::timeout;
 
-use crate::operated::Operated;
+use crate::managed_cluster::ManagedCluster;
 use crate::output;
-use crate::whom::{self, Whom};
+use crate::target::{self, Target};
 
 /// Timeout for a fresh status from `gantry up`, which first queries its members. Some of them may hang.
 const FRESH_STATUS_TIMEOUT: Duration = Duration::from_secs(10);
@@ -19,13 +19,13 @@ const FRESH_STATUS_TIMEOUT: Duration = Duration::from_secs(10);
 const LATEST_STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Returns the present status of the cluster behind these routes, if `gantry up` runs it.
-pub async fn of_runner(routes: &Routes) -> Option<ClusterStatus> {
-    let runner = Operated::here(&routes.name_servers().join(";")).ok()?;
+pub async fn local_status(routes: &Routes) -> Option<ClusterStatus> {
+    let runner = ManagedCluster::local(&routes.name_servers().join(";")).ok()?;
     Some(timeout(FRESH_STATUS_TIMEOUT, runner.read()).await.ok()?.ok()?.status)
 }
 
 /// Extracts the expected broker groups and the known problems from a status.
-pub fn by(status: &ClusterStatus) -> Expected {
+pub fn from_status(status: &ClusterStatus) -> Expected {
     // Groups that join or leave are not registered all the time.
     let groups = status.brokers.group_statuses.iter();
     let groups = groups.filter(|group| matches!(group.state, GroupState::Active | GroupState::Draining));
@@ -36,8 +36,8 @@ pub fn by(status: &ClusterStatus) -> Expected {
 }
 
 /// Warns if a whole broker group is missing, so that a command sees only a part of the cluster.
-pub async fn warn_if_partial(arguments: &whom::Arguments, routes: &Routes) {
-    let missing = missing_groups(routes, latest(arguments).await.as_ref().map(by)).await;
+pub async fn warn_if_partial(arguments: &target::Arguments, routes: &Routes) {
+    let missing = missing_groups(routes, latest(arguments).await.as_ref().map(from_status)).await;
     if !missing.is_empty() {
         output::note(&format!(
             "gantry: the result covers only a part of the cluster: no broker of {} is registered; see gantry status",
@@ -46,12 +46,12 @@ pub async fn warn_if_partial(arguments: &whom::Arguments, routes: &Routes) {
     }
 }
 
-async fn latest(arguments: &whom::Arguments) -> Option<ClusterStatus> {
-    let cluster = match arguments.of_topics().ok()? {
-        Whom::NameServer { address, .. } => {
-            timeout(LATEST_STATUS_TIMEOUT, Operated::here(&address).ok()?.latest()).await.ok()?.ok()?
+async fn latest(arguments: &target::Arguments) -> Option<ClusterStatus> {
+    let cluster = match arguments.topics_target().ok()? {
+        Target::NameServer { address, .. } => {
+            timeout(LATEST_STATUS_TIMEOUT, ManagedCluster::local(&address).ok()?.latest()).await.ok()?.ok()?
         }
-        kubernetes => Operated::reach(kubernetes).await.ok()?.1,
+        kubernetes => ManagedCluster::connect(kubernetes).await.ok()?.1,
     };
     Some(cluster.status)
 }

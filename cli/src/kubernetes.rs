@@ -16,10 +16,10 @@ pub mod view;
 #[cfg(feature = "kubernetes")]
 pub use api::Kubernetes;
 #[cfg(not(feature = "kubernetes"))]
-pub use left_out::{Kubernetes, forward};
+pub use stubs::{Kubernetes, forward};
 
 /// Maximum number of objects per list request. A cluster has a few hundred.
-const MOST_OBJECTS: u32 = 5_000;
+const MAX_OBJECTS: u32 = 5_000;
 
 /// Returns whether this runs as a kubectl plugin: `kubectl gantry` executes a file named `kubectl-gantry`.
 pub fn is_plugin() -> bool {
@@ -29,7 +29,7 @@ pub fn is_plugin() -> bool {
 
 /// The Kubernetes namespace and context.
 #[derive(Debug, Args, Clone, PartialEq, Eq, Default)]
-pub struct Place {
+pub struct KubeOptions {
     /// The namespace; by default that of the kubeconfig's context
     #[arg(short, long, value_name = "NAMESPACE")]
     pub namespace: Option<String>,
@@ -38,7 +38,7 @@ pub struct Place {
     pub context: Option<String>,
 }
 
-impl Place {
+impl KubeOptions {
     /// Returns the value of `-n` if it is a name server address. A namespace cannot contain a colon.
     pub fn name_server(&self) -> Option<&str> {
         self.namespace.as_deref().filter(|given| given.contains(':'))

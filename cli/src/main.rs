@@ -31,7 +31,7 @@ mod expected;
 mod explain;
 mod group;
 mod kubernetes;
-mod login;
+mod managed_cluster;
 mod manifest_file;
 mod manual;
 mod member;
@@ -99,7 +99,7 @@ enum Command {
 fn main() -> ExitCode {
     let command = match arguments() {
         Ok(arguments) => arguments.command,
-        Err(wrong) => return exit::wrong_use(&wrong),
+        Err(error) => return exit::usage_error(&error),
     };
     let result = match command {
         Command::Up(arguments) => up::run(&arguments),

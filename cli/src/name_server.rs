@@ -12,12 +12,12 @@ use tokio::time::{sleep, timeout};
 use crate::output;
 
 /// How long a new topic may take to become known to the name servers.
-const KNOWN_WITHIN: Duration = Duration::from_secs(10);
+const NEW_TOPIC_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long all brokers of a changed topic may take to become known.
-const SHOWN_WITHIN: Duration = Duration::from_secs(2);
+const ROUTE_UPDATE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long brokers may take to register at a name server that has just started.
-const REGISTERED_WITHIN: Duration = Duration::from_secs(3);
-const ASK_AGAIN: Duration = Duration::from_millis(5);
+const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Starts the runtime of a command. One thread: a command waits more than it
 /// works.
@@ -44,12 +44,12 @@ async fn shown(routes: &Routes, topic: &str, is_so: impl Fn(&Route) -> bool) {
 }
 
 /// Warns about broker groups without a master, whose data comes from slaves.
-pub fn masters_away<'a>(groups: impl IntoIterator<Item = &'a str>) {
+pub fn warn_without_master<'a>(groups: impl IntoIterator<Item = &'a str>) {
     let groups: BTreeSet<&str> = groups.into_iter().collect();
     if !groups.is_empty() {
         let groups: Vec<&str> = groups.into_iter().collect();
         output::note(&format!(
-            "gantry: no master is registered of {}: nothing is written there, and what is shown is a slave's",
+            "gantry: no master is registered for {}: writes are unavailable there, and the data shown is from a slave",
             groups.join(", ")
         ));
     }
@@ -66,15 +66,15 @@ pub async fn find_topic(routes: &Routes, topic: &str) -> anyhow::Result<()> {
         known => return known.map(drop).map_err(Into::into),
     }
     let admin = Admin::new(routes.clone());
-    let registered = timeout(REGISTERED_WITHIN, async {
+    let registered = timeout(REGISTRATION_TIMEOUT, async {
         while admin.cluster_info().await?.broker_addr_table.is_empty() {
-            sleep(ASK_AGAIN).await;
+            sleep(POLL_INTERVAL).await;
         }
         anyhow::Ok(())
     });
     registered.await.map_err(|_| {
         anyhow::anyhow!(
-            "look for topic {topic}: no broker is registered at the name server; gantry status shows who is"
+            "look for topic {topic}: no broker is registered at the name server; see gantry status"
         )
     })??;
     match admin.has_topic(topic).await? {

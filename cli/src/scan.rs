@@ -14,7 +14,7 @@ use crate::consume::GROUP;
 use crate::output;
 
 const BATCH: i32 = 32;
-const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+const PULL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Reads a topic from its first message to the last one that existed when the scan started.
 pub struct Scan {
@@ -25,9 +25,9 @@ pub struct Scan {
 }
 
 struct Queue {
-    place: QueueBounds,
+    bounds: QueueBounds,
     next_offset: i64,
-    read: VecDeque<Received>,
+    read: VecDeque<ReceivedMessage>,
 }
 
 impl Scan {
@@ -35,7 +35,7 @@ impl Scan {
     pub async fn start(routes: Routes, topic: &str, tags: &str) -> anyhow::Result<Scan> {
         let bounds = Admin::new(routes.clone()).queue_bounds(topic).await?;
         let queue =
-            |place: QueueBounds| Queue { next_offset: place.min_offset, place, read: VecDeque::new() };
+            |bounds: QueueBounds| Queue { next_offset: bounds.min_offset, bounds, read: VecDeque::new() };
         Ok(Scan {
             routes,
             topic: topic.to_owned(),
@@ -45,9 +45,9 @@ impl Scan {
     }
 
     /// Restricts the scan to the newest `max` messages of each queue.
-    pub fn newest(mut self, most: u32) -> Scan {
+    pub fn newest(mut self, max: u32) -> Scan {
         for queue in &mut self.queues {
-            queue.next_offset = queue.next_offset.max(queue.place.max_offset - i64::from(most));
+            queue.next_offset = queue.next_offset.max(queue.bounds.max_offset - i64::from(max));
         }
         self
     }
@@ -59,41 +59,41 @@ impl Scan {
     pub fn only(mut self, broker_name: &str, queue_id: i32, offset: i64) -> anyhow::Result<Scan> {
         let topic = &self.topic;
         let brokers: BTreeSet<&str> =
-            self.queues.iter().map(|queue| queue.place.queue.broker_name.as_str()).collect();
+            self.queues.iter().map(|queue| queue.bounds.queue.broker_name.as_str()).collect();
         if !brokers.contains(broker_name) {
             let known = Vec::from_iter(brokers).join(", ");
             anyhow::bail!("topic {topic} is not on a broker {broker_name}; it is on: {known}");
         }
-        self.queues.retain(|queue| queue.place.queue.broker_name == broker_name);
+        self.queues.retain(|queue| queue.bounds.queue.broker_name == broker_name);
         let last = self.queues.len() - 1;
-        self.queues.retain(|queue| queue.place.queue.queue_id == queue_id);
+        self.queues.retain(|queue| queue.bounds.queue.queue_id == queue_id);
         let Some(queue) = self.queues.first_mut() else {
             anyhow::bail!(
                 "topic {topic} has no queue {queue_id} on {broker_name}; its queues there are 0 to {last}"
             );
         };
-        let QueueBounds { min_offset, max_offset, .. } = queue.place;
+        let QueueBounds { min_offset, max_offset, .. } = queue.bounds;
         if !(min_offset..max_offset).contains(&offset) {
-            let held = match max_offset - min_offset {
+            let range = match max_offset - min_offset {
                 0 => "it is empty".to_owned(),
                 _ => format!("it holds {min_offset} to {}", max_offset - 1),
             };
             anyhow::bail!(
-                "queue {queue_id} of topic {topic} on {broker_name} has no offset {offset}; {held}"
+                "queue {queue_id} of topic {topic} on {broker_name} has no offset {offset}; {range}"
             );
         }
-        (queue.next_offset, queue.place.max_offset) = (offset, offset + 1);
+        (queue.next_offset, queue.bounds.max_offset) = (offset, offset + 1);
         Ok(self)
     }
 
     /// Returns how many messages are still to be read.
-    pub fn left(&self) -> u64 {
-        let left = |queue: &Queue| queue.read.len() as i64 + queue.place.max_offset - queue.next_offset;
+    pub fn remaining(&self) -> u64 {
+        let left = |queue: &Queue| queue.read.len() as i64 + queue.bounds.max_offset - queue.next_offset;
         self.queues.iter().map(|queue| u64::try_from(left(queue)).unwrap_or(0)).sum()
     }
 
     /// Returns the message that was stored first of those not returned yet; `None` at the end.
-    pub async fn next(&mut self) -> anyhow::Result<Option<Received>> {
+    pub async fn next(&mut self) -> anyhow::Result<Option<ReceivedMessage>> {
         for index in 0..self.queues.len() {
             self.fill(index).await?;
         }
@@ -104,39 +104,40 @@ impl Scan {
     }
 
     /// Returns up to `max` further messages, or an empty list at the end.
-    pub async fn up_to(&mut self, most: usize) -> anyhow::Result<Vec<Received>> {
-        let mut some = Vec::new();
-        while some.len() < most {
+    pub async fn up_to(&mut self, max: usize) -> anyhow::Result<Vec<ReceivedMessage>> {
+        let mut messages = Vec::new();
+        while messages.len() < max {
             let Some(message) = self.next().await? else { break };
-            some.push(message);
+            messages.push(message);
         }
-        Ok(some)
+        Ok(messages)
     }
 
     /// Pulls from a queue until it has a buffered message or reaches its end.
     async fn fill(&mut self, index: usize) -> anyhow::Result<()> {
         let queue = &mut self.queues[index];
-        while queue.read.is_empty() && queue.next_offset < queue.place.max_offset {
+        while queue.read.is_empty() && queue.next_offset < queue.bounds.max_offset {
             let request = &request(&self.topic, &self.tags, queue);
-            let pull = |client| async move { broker::pull(&client, request, ANSWER_WITHIN).await };
+            let pull = |client| async move { broker::pull(&client, request, PULL_TIMEOUT).await };
             // If the master fails during the scan, its slaves are used.
-            let mut readers = queue.place.readers.clone();
-            let pulled = readers.ask(self.routes.connections(), pull).await?;
-            queue.place.readers = readers;
-            match pulled.found {
-                Found::Messages => {
-                    let RoutedQueue { broker_name, queue_id, .. } = &queue.place.queue;
+            let mut readers = queue.bounds.readers.clone();
+            let pulled = readers.call(self.routes.connections(), pull).await?;
+            queue.bounds.readers = readers;
+            match pulled.status {
+                PullStatus::Messages => {
+                    let RoutedQueue { broker_name, queue_id, .. } = &queue.bounds.queue;
                     let read = read_records(&pulled.records, broker_name);
-                    if let Some(odd) = read.unreadable {
-                        output::note(&format!("gantry: queue {queue_id} of {broker_name}: {odd}"));
+                    if let Some(problem) = read.unreadable {
+                        output::note(&format!("gantry: queue {queue_id} of {broker_name}: {problem}"));
                     }
-                    let end = queue.place.max_offset;
+                    let end = queue.bounds.max_offset;
                     queue.read.extend(read.messages.into_iter().filter(|read| read.queue_offset < end));
                 }
-                // Nothing of ours up to where the answer says; a queue that does not move on has ended.
-                Found::NothingMatches | Found::OffsetMoved if pulled.next_offset > queue.next_offset => {}
-                Found::NothingMatches | Found::OffsetMoved | Found::NothingNew => {
-                    queue.next_offset = queue.place.max_offset;
+                // No match before the returned offset. If the offset does not advance, the queue has ended.
+                PullStatus::NothingMatches | PullStatus::OffsetMoved
+                    if pulled.next_offset > queue.next_offset => {}
+                PullStatus::NothingMatches | PullStatus::OffsetMoved | PullStatus::NothingNew => {
+                    queue.next_offset = queue.bounds.max_offset;
                     continue;
                 }
             }

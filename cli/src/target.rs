@@ -28,41 +28,41 @@ pub struct Arguments {
     #[arg(long, value_name = "NAME", global = true)]
     context: Option<String>,
     #[command(flatten)]
-    pub login: login::Arguments,
+    pub login: credentials::Arguments,
 }
 
 /// What a command connects to.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Whom {
+pub enum Target {
     /// A name server address, optionally limited to one of its clusters.
     NameServer { address: String, cluster: Option<String> },
     /// One cluster, or all clusters in the namespace.
-    Kubernetes { name: Option<String>, place: Place },
+    Kubernetes { name: Option<String>, kube_options: KubeOptions },
 }
 
 /// RocketMQ's default name server address.
-const USUAL: &str = "127.0.0.1:9876";
+const DEFAULT_ADDRESS: &str = "127.0.0.1:9876";
 /// Environment variable that names the name server if no argument does.
-const VARIABLE: &str = "NAMESRV_ADDR";
+const NAMESRV_ENV: &str = "NAMESRV_ADDR";
 
 /// The parts of the process environment that affect the target.
-struct Surroundings {
+struct Environment {
     /// Whether it runs as `kubectl gantry`.
     is_plugin: bool,
     /// The value of [`NAMESRV_ENV`].
     variable: Option<String>,
 }
 
-impl Surroundings {
-    fn look() -> Surroundings {
-        let variable = std::env::var(VARIABLE).ok().filter(|address| !address.is_empty());
-        Surroundings { is_plugin: is_plugin(), variable }
+impl Environment {
+    fn current() -> Environment {
+        let variable = std::env::var(NAMESRV_ENV).ok().filter(|address| !address.is_empty());
+        Environment { is_plugin: is_plugin(), variable }
     }
 }
 
 /// The scope of a command, which determines its default target.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum About {
+enum CommandScope {
     /// A cluster as a whole: `kubectl gantry` defaults to Kubernetes.
     Cluster,
     /// Messages and topics: `kubectl gantry` defaults to Kubernetes only with `--cluster` and without `NAMESRV_ADDR`.
@@ -70,8 +70,8 @@ enum About {
 }
 
 /// Resolves the target of a command about a whole cluster. `name` is the cluster's name in Kubernetes, if given.
-pub fn whom(arguments: &Arguments, name: Option<&String>) -> anyhow::Result<Whom> {
-    decide(arguments, name, About::Cluster, Surroundings::look())
+pub fn resolve(arguments: &Arguments, name: Option<&String>) -> anyhow::Result<Target> {
+    decide(arguments, name, CommandScope::Cluster, Environment::current())
 }
 
 impl Arguments {
@@ -105,26 +105,26 @@ impl Arguments {
     /// # Errors
     /// Both a name server and Kubernetes are given, or the target has no such cluster.
     pub async fn routes(&self) -> anyhow::Result<Routes> {
-        self.routes_for(About::Topics).await
+        self.routes_for(CommandScope::Topics).await
     }
 
     /// Returns the target that [`Arguments::routes`] connects to.
-    pub fn of_topics(&self) -> anyhow::Result<Whom> {
-        decide(self, None, About::Topics, Surroundings::look())
+    pub fn topics_target(&self) -> anyhow::Result<Target> {
+        decide(self, None, CommandScope::Topics, Environment::current())
     }
 
     /// Returns the routes for a command about the cluster as a whole; see [`resolve`].
     pub async fn routes_of_cluster(&self) -> anyhow::Result<Routes> {
-        self.routes_for(About::Cluster).await
+        self.routes_for(CommandScope::Cluster).await
     }
 
-    async fn routes_for(&self, about: About) -> anyhow::Result<Routes> {
-        match decide(self, None, about, Surroundings::look())? {
-            Whom::NameServer { address, cluster } => {
+    async fn routes_for(&self, scope: CommandScope) -> anyhow::Result<Routes> {
+        match decide(self, None, scope, Environment::current())? {
+            Target::NameServer { address, cluster } => {
                 let routes = Routes::new(Connections::new(self.login.options()?), &address);
                 let Some(cluster) = cluster else { return Ok(routes) };
                 Admin::new(routes.clone()).cluster_info_with(&cluster).await?;
-                Ok(routes.only(&cluster))
+                Ok(routes.for_cluster(&cluster))
             }
             Whom::Kubernetes { name, place } => {
                 let kubernetes = place.kubernetes(None).await?;
@@ -141,33 +141,35 @@ impl Arguments {
 fn decide(
     arguments: &Arguments,
     name: Option<&String>,
-    about: About,
-    here: Surroundings,
-) -> anyhow::Result<Whom> {
+    scope: CommandScope,
+    environment: Environment,
+) -> anyhow::Result<Target> {
     let is_address = |text: &&String| text.contains(':');
     let place = arguments.place.as_ref();
     let address = arguments.name_server.as_ref().or(place.filter(is_address));
     let namespace = arguments.namespace.as_ref().or(place.filter(|text| !is_address(text)));
-    let is_placed = namespace.is_some() || arguments.context.is_some();
+    let has_kube_options = namespace.is_some() || arguments.context.is_some();
     let cluster = arguments.cluster.clone();
-    let usually = match about {
-        About::Cluster => here.is_plugin,
-        About::Topics => here.is_plugin && cluster.is_some() && here.variable.is_none(),
+    let defaults_to_kubernetes = match scope {
+        CommandScope::Cluster => environment.is_plugin,
+        CommandScope::Topics => environment.is_plugin && cluster.is_some() && environment.variable.is_none(),
     };
-    let named = |address: String| Ok(Whom::NameServer { address, cluster: cluster.clone() });
+    let named = |address: String| Ok(Target::NameServer { address, cluster: cluster.clone() });
     match address {
-        Some(address) if name.is_some() || (is_placed && !here.is_plugin) => anyhow::bail!(
+        Some(address) if name.is_some() || (has_kube_options && !environment.is_plugin) => anyhow::bail!(
             "a name server ({address}) and a cluster in Kubernetes are both given; leave one out (with a name server \
              --cluster NAME chooses)"
         ),
         Some(address) => named(address.clone()),
-        None if name.is_some() || is_placed || usually => Ok(Whom::Kubernetes {
+        None if name.is_some() || has_kube_options || defaults_to_kubernetes => Ok(Target::Kubernetes {
             name: name.cloned().or(cluster),
-            place: Place { namespace: namespace.cloned(), context: arguments.context.clone() },
+            kube_options: KubeOptions { namespace: namespace.cloned(), context: arguments.context.clone() },
         }),
-        None => named(match here.variable {
-            Some(address) => addresses(&address).map_err(|wrong| anyhow::anyhow!("{VARIABLE}: {wrong}"))?,
-            None => USUAL.to_owned(),
+        None => named(match environment.variable {
+            Some(address) => {
+                addresses(&address).map_err(|error| anyhow::anyhow!("{NAMESRV_ENV}: {error}"))?
+            }
+            None => DEFAULT_ADDRESS.to_owned(),
         }),
     }
 }
@@ -201,24 +203,31 @@ mod tests {
         arguments: Arguments,
     }
 
-    fn decided(line: &str, about: About, is_plugin: bool, variable: Option<&str>) -> Result<Whom, String> {
+    fn decided(
+        line: &str,
+        scope: CommandScope,
+        is_plugin: bool,
+        variable: Option<&str>,
+    ) -> Result<Target, String> {
         let words = std::iter::once("gantry").chain(line.split_whitespace());
         let command = Command::try_parse_from(words).map_err(|wrong| wrong.to_string())?;
-        let here = Surroundings { is_plugin, variable: variable.map(str::to_owned) };
-        decide(&command.arguments, command.name.as_ref(), about, here).map_err(|error| error.to_string())
+        let environment = Environment { is_plugin, variable: variable.map(str::to_owned) };
+        decide(&command.arguments, command.name.as_ref(), scope, environment)
+            .map_err(|error| error.to_string())
     }
 
-    fn at(address: &str, cluster: Option<&str>) -> Whom {
-        Whom::NameServer { address: address.to_owned(), cluster: cluster.map(str::to_owned) }
+    fn at(address: &str, cluster: Option<&str>) -> Target {
+        Target::NameServer { address: address.to_owned(), cluster: cluster.map(str::to_owned) }
     }
 
-    fn of(name: Option<&str>, namespace: Option<&str>, context: Option<&str>) -> Whom {
-        let place = Place { namespace: namespace.map(str::to_owned), context: context.map(str::to_owned) };
-        Whom::Kubernetes { name: name.map(str::to_owned), place }
+    fn of(name: Option<&str>, namespace: Option<&str>, context: Option<&str>) -> Target {
+        let kube_options =
+            KubeOptions { namespace: namespace.map(str::to_owned), context: context.map(str::to_owned) };
+        Target::Kubernetes { name: name.map(str::to_owned), kube_options }
     }
 
     #[test]
-    fn an_address_is_a_name_servers_and_a_name_is_kubernetes() {
+    fn address_selects_name_server_and_name_selects_kubernetes() {
         let cases = [
             ("", false, None, at("127.0.0.1:9876", None)),
             ("", false, Some("env:1"), at("env:1", None)),
@@ -234,9 +243,9 @@ mod tests {
             ("-n host:9876", true, None, at("host:9876", None)),
         ];
         for (line, is_plugin, variable, expected) in cases {
-            assert_eq!(decided(line, About::Cluster, is_plugin, variable), Ok(expected), "{line}");
+            assert_eq!(decided(line, CommandScope::Cluster, is_plugin, variable), Ok(expected), "{line}");
         }
-        let both = decided("mq -n host:9876", About::Cluster, false, None).unwrap_err();
+        let both = decided("mq -n host:9876", CommandScope::Cluster, false, None).unwrap_err();
         assert!(
             both.starts_with("a name server (host:9876) and a cluster in Kubernetes are both given"),
             "{both}"
@@ -244,26 +253,26 @@ mod tests {
     }
 
     #[test]
-    fn topics_are_those_of_a_name_server_until_something_speaks_of_kubernetes() {
-        let usual = "127.0.0.1:9876";
+    fn topic_commands_default_to_a_name_server() {
+        let default_address = "127.0.0.1:9876";
         let cases = [
-            ("", false, None, at(usual, None)),
-            ("--cluster mq", false, None, at(usual, Some("mq"))),
+            ("", false, None, at(default_address, None)),
+            ("--cluster mq", false, None, at(default_address, Some("mq"))),
             ("-n messaging", false, Some("env:1"), of(None, Some("messaging"), None)),
             ("--cluster mq -n messaging", false, None, of(Some("mq"), Some("messaging"), None)),
             ("--cluster mq --context c", false, None, of(Some("mq"), None, Some("c"))),
-            ("", true, None, at(usual, None)),
+            ("", true, None, at(default_address, None)),
             ("--cluster mq", true, None, of(Some("mq"), None, None)),
             ("--cluster mq", true, Some("env:1"), at("env:1", Some("mq"))),
             ("--cluster mq -n host:1", true, None, at("host:1", Some("mq"))),
         ];
         for (line, is_plugin, variable, expected) in cases {
-            assert_eq!(decided(line, About::Topics, is_plugin, variable), Ok(expected), "{line}");
+            assert_eq!(decided(line, CommandScope::Topics, is_plugin, variable), Ok(expected), "{line}");
         }
     }
 
     #[test]
-    fn flags_are_repeated_as_a_shell_reads_them() {
+    fn flags_are_quoted_for_a_shell() {
         let given = ["-n", "a:1;b:2", "--cluster", "mq", "--user", "ann", "--secret-file", "my password"];
         let command = Command::parse_from(std::iter::once("gantry").chain(given));
         assert_eq!(
@@ -273,13 +282,13 @@ mod tests {
     }
 
     #[test]
-    fn a_name_server_has_a_port_and_what_is_empty_is_no_namespace() {
+    fn address_needs_a_port_and_namespace_must_not_be_empty() {
         for good in ["a:1", "a:1;b:2", "a:1; b:2;", "[::1]:9876"] {
             assert_eq!(place(good).as_deref(), Ok(good));
         }
         assert_eq!(place("a:1;messaging").unwrap_err(), "no port in messaging; a name server is HOST:PORT");
         assert!(place("").is_err());
-        let wrong = decided("", About::Topics, false, Some("host")).unwrap_err();
-        assert_eq!(wrong, "NAMESRV_ADDR: no port in host; a name server is HOST:PORT");
+        let error = decided("", CommandScope::Topics, false, Some("host")).unwrap_err();
+        assert_eq!(error, "NAMESRV_ADDR: no port in host; a name server is HOST:PORT");
     }
 }

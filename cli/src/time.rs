@@ -49,7 +49,7 @@ mod tests {
     }
 
     #[test]
-    fn a_time_is_read_as_it_is_written_or_as_how_long_ago_it_is() {
+    fn parses_timestamps_and_durations_ago() {
         let now = 1_795_267_665_123;
         let cases = [
             ("2026-11-21T13:27:45.123Z", Some(now)),

@@ -10,7 +10,7 @@ use client::broker_groups::broker_groups;
 use client::routes::Routes;
 use client::{Client, RequestError, Secret, users};
 use manifest::documents::{check_resource, check_source, plain_acl};
-use members::documents::draw_password;
+use members::documents::generate_password;
 use planner::Timestamp;
 use protocol::bodies::acl::{self, AclInfo, EntryInfo, PolicyInfo, UserInfo};
 use serde_json::json;
@@ -36,7 +36,7 @@ pub struct Arguments {
     #[command(subcommand)]
     command: Command,
     #[command(flatten)]
-    whom: whom::Arguments,
+    target: target::Arguments,
     /// Output format: text, or one JSON object per line
     #[arg(long, value_enum, default_value_t = Format::Text, global = true)]
     output: Format,
@@ -166,30 +166,32 @@ impl Subject<'_> {
     /// can be repeated.
     async fn create(&self, file: Option<&Path>, is_super: bool) -> anyhow::Result<()> {
         let (name, password) = (self.name, password(file)?);
-        let mut lacking = false;
+        let mut is_missing = false;
         for group in broker_groups(&self.routes).await? {
             let get = |client| async move { users::get_user(&client, name, TIMEOUT).await };
-            lacking |= group.ask_master(self.routes.connections(), "look for the user", get).await?.is_none();
+            is_missing |=
+                group.call_master(self.routes.connections(), "look for the user", get).await?.is_none();
         }
-        anyhow::ensure!(lacking, "user {name} exists; gantry access update changes it");
+        anyhow::ensure!(is_missing, "user {name} exists; gantry access update changes it");
         let user = UserInfo {
             username: name.to_owned(),
             password: Some(password.clone()),
             user_type: Some(user_type(is_super)),
             ..UserInfo::default()
         };
-        let on =
-            self.tell(async |client| users::put_user(client, &user, TIMEOUT).await.map(|()| true)).await?;
-        self.say("created", &on, file.is_none().then_some(&password))
+        let on = self
+            .apply_on_masters(async |client| users::put_user(client, &user, TIMEOUT).await.map(|()| true))
+            .await?;
+        self.print_result("created", &on, file.is_none().then_some(&password))
     }
 
-    async fn update(&self, wish: &Update) -> anyhow::Result<()> {
-        let file = wish.password_file.as_deref();
+    async fn update(&self, update: &Update) -> anyhow::Result<()> {
+        let file = update.password_file.as_deref();
         let user = UserInfo {
             username: self.name.to_owned(),
-            password: (wish.rotate || file.is_some()).then(|| password(file)).transpose()?,
-            user_type: wish.is_super.map(user_type),
-            user_status: wish
+            password: (update.rotate || file.is_some()).then(|| password(file)).transpose()?,
+            user_type: update.is_super.map(user_type),
+            user_status: update
                 .enabled
                 .map(|enabled| if enabled { acl::ENABLE } else { acl::DISABLE }.to_owned()),
             previous_password: None,
@@ -197,20 +199,21 @@ impl Subject<'_> {
                 .overlap
                 .map(|overlap| now().checked_add(overlap).unwrap_or(Timestamp::MAX).as_millisecond()),
         };
-        let drawn = user.password.as_ref().filter(|_| wish.rotate);
-        let on =
-            self.tell(async |client| users::update_user(client, &user, TIMEOUT).await.map(|()| true)).await?;
-        self.say("updated", &on, drawn)
+        let generated = user.password.as_ref().filter(|_| update.rotate);
+        let on = self
+            .apply_on_masters(async |client| users::update_user(client, &user, TIMEOUT).await.map(|()| true))
+            .await?;
+        self.print_result("updated", &on, generated)
     }
 
     async fn delete(&self) -> anyhow::Result<()> {
-        let on = self.tell(async |client| {
+        let on = self.apply_on_masters(async |client| {
             let exists = users::get_user(client, self.name, TIMEOUT).await?.is_some();
             users::delete_user(client, self.name, TIMEOUT).await.map(|()| exists)
         });
         let on = on.await?;
         anyhow::ensure!(!on.is_empty(), "there is no user {}; gantry access users lists them", self.name);
-        self.say("deleted", &on, None)
+        self.print_result("deleted", &on, None)
     }
 
     async fn put(&self, policy: &Policy, decision: &str) -> anyhow::Result<()> {
@@ -228,7 +231,7 @@ impl Subject<'_> {
 
     async fn revoke(&self, resource: &str) -> anyhow::Result<()> {
         let name = self.name;
-        let on = self.tell(async |client| {
+        let on = self.apply_on_masters(async |client| {
             let Some(found) = users::get_acl(client, name, TIMEOUT).await? else { return Ok(false) };
             let mut left = found.clone();
             left.policies
@@ -245,20 +248,24 @@ impl Subject<'_> {
             !on.is_empty(),
             "user {name} has no policy for {resource}; gantry access rights {name} lists them"
         );
-        self.say(&format!("policy for {resource} removed"), &on, None)
+        self.print_result(&format!("policy for {resource} removed"), &on, None)
     }
 
     /// Applies `change` on every master, even after one fails, so that a revocation takes effect wherever it can.
     /// Returns the broker groups on which something changed.
-    async fn tell(
+    async fn apply_on_masters(
         &self,
         change: impl AsyncFn(&Client) -> Result<bool, RequestError>,
     ) -> anyhow::Result<Vec<String>> {
-        let (doing, change) = (format!("change user {}", self.name), &change);
+        let (operation, change) = (format!("change user {}", self.name), &change);
         let (mut changed, mut failed) = (Vec::new(), None);
         for group in broker_groups(&self.routes).await? {
             match group
-                .ask_master(self.routes.connections(), &doing, |client| async move { change(&client).await })
+                .call_master(
+                    self.routes.connections(),
+                    &operation,
+                    |client| async move { change(&client).await },
+                )
                 .await
             {
                 Ok(has_changed) => changed.extend(has_changed.then_some(group.name)),
@@ -274,7 +281,7 @@ impl Subject<'_> {
         }
     }
 
-    fn say(&self, done: &str, on: &[String], password: Option<&Secret>) -> anyhow::Result<()> {
+    fn print_result(&self, done: &str, on: &[String], password: Option<&Secret>) -> anyhow::Result<()> {
         let (line, password) =
             (format!("user {}: {done} on {}", self.name, on.join(", ")), password.map(Secret::expose));
         match (self.format, password) {
@@ -294,11 +301,11 @@ impl Subject<'_> {
 
 fn import(file: &Path, cluster: &str) -> anyhow::Result<()> {
     let import = plain_acl::import(&input(file)?, cluster)
-        .map_err(|why| Failure::because(BAD_MANIFEST, format!("{}: {why}", file.display())))?;
+        .map_err(|why| Failure::with_status(BAD_MANIFEST, format!("{}: {why}", file.display())))?;
     output::line(import.yaml.strip_suffix('\n').unwrap_or_default())?;
     match import.findings.is_empty() {
         true => Ok(()),
-        false => Err(Failure::because(
+        false => Err(Failure::with_status(
             INCOMPLETE,
             format!("not carried over:\n  {}", import.findings.join("\n  ")),
         )),
@@ -314,7 +321,7 @@ fn input(file: &Path) -> anyhow::Result<String> {
 }
 
 fn password(file: Option<&Path>) -> anyhow::Result<Secret> {
-    file.map_or_else(|| Ok(draw_password(PASSWORD_LENGTH)), login::read_password).map(Secret::new)
+    file.map_or_else(|| Ok(generate_password(PASSWORD_LENGTH)), credentials::read_password).map(Secret::new)
 }
 
 fn user_type(is_super: bool) -> String {

@@ -18,7 +18,7 @@ pub struct Restart {
     /// The cluster
     name: String,
     #[command(flatten)]
-    place: Place,
+    kube_options: KubeOptions,
 }
 
 /// Approves a waiting rollout, so that it restarts the masters.
@@ -27,7 +27,7 @@ pub struct Approve {
     /// The cluster
     name: String,
     #[command(flatten)]
-    place: Place,
+    kube_options: KubeOptions,
 }
 
 /// Discards a broker's store. The broker starts empty, and a slave replicates from its master.
@@ -48,7 +48,7 @@ pub struct ReplaceStore {
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
-    place: Place,
+    kube_options: KubeOptions,
 }
 
 pub fn restart(arguments: &Restart) -> anyhow::Result<()> {
@@ -66,14 +66,14 @@ pub fn restart(arguments: &Restart) -> anyhow::Result<()> {
 }
 
 /// Describes what delays the restart of some or all members, if anything does.
-pub fn restart_waits(manifest: &Validated, now: Timestamp) -> Option<String> {
+pub fn restart_blocker(manifest: &Validated, now: Timestamp) -> Option<String> {
     let spec = &manifest.cluster().spec;
     let rollout = &spec.brokers.rollout;
     if spec.paused {
         return Some("its members restart when spec.paused is false again".to_owned());
     }
     if spec.stopped {
-        return Some("no member runs, spec.stopped is true: they start anew when it is false".to_owned());
+        return Some("no member runs, spec.stopped is true: they start when it is false".to_owned());
     }
     let closed = closed_window(&rollout.window, now).ok().flatten();
     let approval = rollout.approval == Approval::Supervised;
@@ -112,12 +112,12 @@ pub fn replace_store(arguments: &ReplaceStore) -> anyhow::Result<()> {
     })
 }
 
-fn done(cluster: &ClusterFacts, text: &str) -> anyhow::Result<()> {
+fn done(cluster: &ObservedCluster, text: &str) -> anyhow::Result<()> {
     Ok(output::line(&format!("{}: {text}", cluster.name))?)
 }
 
 /// Returns the id of the rollout that awaits approval.
-pub fn rollout_to_approve(cluster: &ClusterFacts) -> anyhow::Result<String> {
+pub fn rollout_to_approve(cluster: &ObservedCluster) -> anyhow::Result<String> {
     let waits = |reason: &str| cluster.status.conditions.iter().any(|condition| condition.reason == reason);
     match &cluster.status.rollout {
         Some(rollout) if waits("AwaitingApproval") => Ok(rollout.id.clone()),
@@ -126,7 +126,7 @@ pub fn rollout_to_approve(cluster: &ClusterFacts) -> anyhow::Result<String> {
                 "rollout {} of {} waits for no approval now: {}",
                 rollout.id,
                 cluster.name,
-                rollout.waiting_for.as_deref().unwrap_or("it goes on by itself")
+                rollout.waiting_for.as_deref().unwrap_or("it continues automatically")
             )
         }
         None => anyhow::bail!("{} has no rollout: nothing waits for approval", cluster.name),
@@ -134,24 +134,24 @@ pub fn rollout_to_approve(cluster: &ClusterFacts) -> anyhow::Result<String> {
 }
 
 /// Returns the value of the `REPLACE` annotation, a list of `POD=STORE` entries, with the store of `pod` added.
-fn named(cluster: &ClusterFacts, pod: &str, is_sure: bool) -> anyhow::Result<String> {
+fn replace_annotation(cluster: &ObservedCluster, pod: &str, confirmed: bool) -> anyhow::Result<String> {
     let groups = &cluster.status.brokers.group_statuses;
     let members: Vec<_> = groups.iter().flat_map(|group| &group.members).collect();
     let Some(member) = members.iter().find(|member| member.pod == pod) else {
         let pods: Vec<&str> = members.iter().map(|member| member.pod.as_str()).collect();
-        anyhow::bail!("{pod} is no broker of {}; there are: {}", cluster.name, pods.join(", "));
+        anyhow::bail!("{pod} is not a broker of {}; there are: {}", cluster.name, pods.join(", "));
     };
     let Some(store) = &member.store_id else {
-        anyhow::bail!("{pod} has had no store yet: there is nothing to give up");
+        anyhow::bail!("{pod} has had no store yet: there is nothing to replace");
     };
-    if !is_sure {
+    if !confirmed {
         let is_elected = groups.iter().any(|group| group.epoch.is_some() && group.members.contains(member));
         let lost = match pod.ends_with("-0") {
-            _ if is_elected => "it copies from the member that leads, and messages that only it had are lost",
+            _ if is_elected => "it copies from the current master, and messages that only it had are lost",
             true => "it is the master: messages that only it had are lost",
             false => "it copies from its master again",
         };
-        anyhow::bail!("what was on the volume of {pod} is given up: {lost}; say so with --yes");
+        anyhow::bail!("the data on the volume of {pod} will be discarded: {lost}; confirm with --yes");
     }
     let before = cluster.annotations.get(REPLACE).map(String::as_str).unwrap_or_default();
     // Drop any entry for a previous store of this member.
@@ -168,34 +168,34 @@ mod tests {
 
     use super::*;
 
-    fn cluster(status: Value, annotation: Option<&str>) -> ClusterFacts {
+    fn cluster(status: Value, annotation: Option<&str>) -> ObservedCluster {
         let annotations = json!({ REPLACE: annotation });
         let cluster = json!({ "metadata": { "name": "mq", "annotations": annotations }, "status": status });
-        ClusterFacts::read(&cluster).unwrap()
+        ObservedCluster::read(&cluster).unwrap()
     }
 
     #[test]
-    fn a_restart_says_what_it_waits_for() {
-        let said = |set: &[&str], rollout: &Value| {
+    fn restart_reports_what_delays_it() {
+        let message = |set: &[&str], rollout: &Value| {
             let mut spec = json!({ "version": "0.1.0", "brokers": { "storage": { "size": "1Gi" }, "rollout": rollout } });
             set.iter().for_each(|field| spec[*field] = json!(true));
             let metadata = json!({ "name": "mq" });
             let mq = json!({ "apiVersion": manifest::API_VERSION, "kind": manifest::KIND, "metadata": metadata, "spec": spec });
-            restart_waits(&manifest::read(&mq).unwrap(), "2030-01-01T00:00:00Z".parse().unwrap())
+            restart_blocker(&manifest::read(&mq).unwrap(), "2030-01-01T00:00:00Z".parse().unwrap())
         };
         let supervised = json!({ "approval": "Supervised" });
         let weekly = json!({ "window": [{ "schedule": "0 2 * * 6", "duration": "4h" }] });
         let window = "its members wait: no window of spec.brokers.rollout.window is open; the next opens at 2030-01-05T02:00:00Z";
         let cases = [
             (&["paused"][..], &weekly, "its members restart when spec.paused is false again"),
-            (&["stopped"], &weekly, "no member runs, spec.stopped is true: they start anew when it is false"),
+            (&["stopped"], &weekly, "no member runs, spec.stopped is true: they start when it is false"),
             (&[], &supervised, "its members restart one by one; masters wait for gantry approve mq"),
             (&[], &weekly, window),
         ];
         for (set, rollout, expected) in cases {
-            assert_eq!(said(set, rollout).as_deref(), Some(expected), "{set:?} {rollout}");
+            assert_eq!(message(set, rollout).as_deref(), Some(expected), "{set:?} {rollout}");
         }
-        assert_eq!(said(&[], &json!({})), None);
+        assert_eq!(message(&[], &json!({})), None);
     }
 
     #[test]
@@ -204,41 +204,42 @@ mod tests {
         let rollout = json!({ "id": "abc", "reason": "", "done": 1, "total": 2 });
         let waits = cluster(json!({ "rollout": rollout, "conditions": condition("AwaitingApproval") }), None);
         assert_eq!(rollout_to_approve(&waits).unwrap(), "abc");
-        let goes_on = cluster(json!({ "rollout": rollout, "conditions": condition("RollingOut") }), None);
-        let text = rollout_to_approve(&goes_on).unwrap_err().to_string();
-        assert_eq!(text, "rollout abc of mq waits for no approval now: it goes on by itself");
+        let in_progress = cluster(json!({ "rollout": rollout, "conditions": condition("RollingOut") }), None);
+        let text = rollout_to_approve(&in_progress).unwrap_err().to_string();
+        assert_eq!(text, "rollout abc of mq waits for no approval now: it continues automatically");
         let nothing = rollout_to_approve(&cluster(json!({}), None)).unwrap_err().to_string();
         assert_eq!(nothing, "mq has no rollout: nothing waits for approval");
     }
 
     #[test]
-    fn a_store_is_given_up_only_by_name_and_with_a_word() {
+    fn store_replacement_needs_a_known_pod_and_confirmation() {
         let status = json!({ "brokers": { "groupStatuses": [{ "index": 0, "members": [
             { "ordinal": 0, "pod": "mq-broker-0-0", "storeId": "a" },
             { "ordinal": 1, "pod": "mq-broker-0-1", "storeId": "b" }, { "ordinal": 2, "pod": "mq-broker-0-2" },
         ] }] } });
-        let asked = |annotation: Option<&str>, pod: &str, sure: bool| {
-            named(&cluster(status.clone(), annotation), pod, sure).map_err(|error| error.to_string())
+        let replace = |annotation: Option<&str>, pod: &str, sure: bool| {
+            replace_annotation(&cluster(status.clone(), annotation), pod, sure)
+                .map_err(|error| error.to_string())
         };
         let cases = [
-            (asked(None, "mq-broker-0-1", true), Ok("mq-broker-0-1=b")),
-            (asked(Some("mq-broker-0-0=a"), "mq-broker-0-1", true), Ok("mq-broker-0-0=a,mq-broker-0-1=b")),
-            (asked(Some("mq-broker-0-1=old"), "mq-broker-0-1", true), Ok("mq-broker-0-1=b")),
+            (replace(None, "mq-broker-0-1", true), Ok("mq-broker-0-1=b")),
+            (replace(Some("mq-broker-0-0=a"), "mq-broker-0-1", true), Ok("mq-broker-0-0=a,mq-broker-0-1=b")),
+            (replace(Some("mq-broker-0-1=old"), "mq-broker-0-1", true), Ok("mq-broker-0-1=b")),
             (
-                asked(None, "mq-broker-0-2", true),
-                Err("mq-broker-0-2 has had no store yet: there is nothing to give up"),
+                replace(None, "mq-broker-0-2", true),
+                Err("mq-broker-0-2 has had no store yet: there is nothing to replace"),
             ),
             (
-                asked(None, "mq-broker-0-0", false),
+                replace(None, "mq-broker-0-0", false),
                 Err(
-                    "what was on the volume of mq-broker-0-0 is given up: it is the master: messages that only it had are \
-                     lost; say so with --yes",
+                    "the data on the volume of mq-broker-0-0 will be discarded: it is the master: messages that only it had are \
+                     lost; confirm with --yes",
                 ),
             ),
             (
-                asked(None, "mq-broker-7-0", true),
+                replace(None, "mq-broker-7-0", true),
                 Err(
-                    "mq-broker-7-0 is no broker of mq; there are: mq-broker-0-0, mq-broker-0-1, mq-broker-0-2",
+                    "mq-broker-7-0 is not a broker of mq; there are: mq-broker-0-0, mq-broker-0-1, mq-broker-0-2",
                 ),
             ),
         ];

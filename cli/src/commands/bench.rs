@@ -4,13 +4,13 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use ::bench::cluster::{self, Ended, Load, Summary};
+use ::bench::cluster::{self, Load, RunResult, Summary};
 use anyhow::{Context, anyhow};
 use clap::{Args, Subcommand};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::output::{self, Format};
-use crate::{exit, whom};
+use crate::{exit, target};
 
 #[derive(Args)]
 pub struct Arguments {
@@ -40,7 +40,7 @@ struct Cluster {
     #[arg(long, value_enum, default_value_t = Format::Text)]
     output: Format,
     #[command(flatten)]
-    whom: whom::Arguments,
+    target: target::Arguments,
 }
 
 /// Runs the selected benchmark.
@@ -52,14 +52,14 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         check_writable(path).with_context(|| format!("--html {} cannot be written", path.display()))?;
     }
     let runtime = tokio::runtime::Runtime::new().context("start the runtime")?;
-    let Ended { summary, cleanup } = runtime.block_on(async {
+    let RunResult { summary, cleanup } = runtime.block_on(async {
         let interrupt = interrupt().context("listen for signals")?;
-        let Cluster { load, whom, .. } = &**arguments;
-        cluster::run(*load, async || whom.routes().await, &whom.flags(), interrupt, output::note).await
+        let Cluster { load, target, .. } = &**arguments;
+        cluster::run(*load, async || target.routes().await, &target.flags(), interrupt, output::note).await
     })?;
     let reported = summary.and_then(|summary| report(arguments, &summary));
     if let (Err(error), Err(_)) = (&reported, &cleanup) {
-        output::note(&format!("gantry: {}", exit::in_words(error)));
+        output::note(&format!("gantry: {}", exit::format_error(error)));
     }
     cleanup.and(reported)
 }

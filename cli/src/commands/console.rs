@@ -61,7 +61,7 @@ pub struct Arguments {
     #[arg(long, hide = true)]
     inherit_socket: bool,
     #[command(flatten, next_help_heading = "Which cluster")]
-    whom: whom::Arguments,
+    target: target::Arguments,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -76,26 +76,29 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
 
 async fn serve(arguments: &Arguments) -> anyhow::Result<()> {
     if let Some(name) = &arguments.name
-        && let whom::Whom::Kubernetes { place, .. } = whom::whom(&arguments.whom, Some(name))?
+        && let target::Target::Kubernetes { kube_options, .. } =
+            target::resolve(&arguments.target, Some(name))?
     {
-        return forwarded::serve(place.kubernetes(None).await?, name, arguments.listen).await;
+        return forwarded::serve(kube_options.kubernetes(None).await?, name, arguments.listen).await;
     }
     let (login, address) = (login(arguments)?, arguments.listen);
     login.check(address.ip())?;
     let routes = match &arguments.member_tls {
-        Some(file) => member::routes(&arguments.whom, file)?,
-        None => arguments.whom.routes().await?,
+        Some(file) => member::routes(&arguments.target, file)?,
+        None => arguments.target.routes().await?,
     };
     let options = Options {
         routes,
-        expected: |routes| Box::pin(async { expected::of_runner(routes).await.as_ref().map(expected::by) }),
+        expected: |routes| {
+            Box::pin(async { expected::local_status(routes).await.as_ref().map(expected::from_status) })
+        },
         login,
         hosts: arguments.host.clone(),
         read_only: arguments.read_only,
         sample: arguments.sample,
         owners_file: arguments.owners_file.clone(),
         kubernetes: match &arguments.kubernetes {
-            Some(name) => Some(Rc::new(resource::Cluster::find(name, arguments.whom.context()).await?)),
+            Some(name) => Some(Rc::new(resource::Cluster::find(name, arguments.target.context()).await?)),
             None => None,
         },
     };

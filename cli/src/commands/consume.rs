@@ -12,7 +12,7 @@ use crate::expected::warn_if_partial;
 use crate::name_server::{find_topic, masters_away, runtime};
 use crate::output::{self, Format};
 use crate::scan::Scan;
-use crate::{utc, whom};
+use crate::{target, time};
 
 /// A group that every broker knows from its start; nothing is ever committed for it.
 pub const GROUP: &str = "TOOLS_CONSUMER";
@@ -37,7 +37,7 @@ pub struct Arguments {
     #[arg(long, value_name = "TAGS", default_value = "*")]
     tags: String,
     #[command(flatten)]
-    whom: whom::Arguments,
+    target: target::Arguments,
     /// Output format: text, or one JSON object per message
     #[arg(long, value_enum, default_value_t = Format::Text)]
     output: Format,
@@ -97,7 +97,7 @@ async fn follow(arguments: &Arguments, routes: Routes) -> anyhow::Result<()> {
     let options = ConsumerOptions {
         tags: arguments.tags.clone(),
         start,
-        ..ConsumerOptions::new(GROUP, &arguments.topic)
+        ..ConsumerOptions::new(TOOLS_GROUP, &arguments.topic)
     };
     let mut consumer = Consumer::start(routes, options).await?;
     let mut left = arguments.count;
@@ -120,18 +120,18 @@ async fn follow(arguments: &Arguments, routes: Routes) -> anyhow::Result<()> {
     }
 }
 
-fn show(message: &Received, format: Format) -> std::io::Result<()> {
+fn show(message: &ReceivedMessage, format: Format) -> std::io::Result<()> {
     match format {
         Format::Text => output::line(&text(message)),
         Format::Json => output::json(&to_json(message)),
     }
 }
 
-fn text(message: &Received) -> String {
-    let Received { broker_name, queue_id, queue_offset, .. } = message;
+fn text(message: &ReceivedMessage) -> String {
+    let ReceivedMessage { broker_name, queue_id, queue_offset, .. } = message;
     let tag = message.tag().map(|tag| format!("  tag={tag}")).unwrap_or_default();
     let keys = message.property(names::KEYS).map(|keys| format!("  keys={keys}")).unwrap_or_default();
-    let stored = utc::format(message.store_timestamp);
+    let stored = time::format(message.store_timestamp);
     let damage = message.damage.map(|problem| format!("  (as stored: {problem})")).unwrap_or_default();
     format!(
         "{stored}  {broker_name} queue {queue_id} at {queue_offset}{tag}{keys}  {}{damage}",
@@ -165,7 +165,7 @@ pub fn to_json(message: &Received) -> Value {
         Err(_) => Value::Null,
     };
     let hex: Option<String> =
-        body.is_null().then(|| message.body.iter().map(|byte| format!("{byte:02x}")).collect());
+        body.is_none().then(|| message.body.iter().map(|byte| format!("{byte:02x}")).collect());
     let mut shown = json!({
         "id": message.id, "topic": message.topic, "broker": message.broker_name, "queue": message.queue_id,
         "offset": message.queue_offset, "born_ms": message.born_timestamp, "stored_ms": message.store_timestamp,
@@ -183,7 +183,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_body_is_shown_in_one_line_that_cannot_disturb_a_terminal() {
+    fn body_is_escaped_and_truncated_to_one_line() {
         let cases: [(&[u8], &str); 4] = [
             ("grüß dich".as_bytes(), "grüß dich"),
             (b"a\nb\x1b[31m", "a\\nb\\u{1b}[31m"),

@@ -15,7 +15,7 @@ use crate::name_server::runtime;
 use crate::operated::{Operated, condition};
 use crate::output::{self, Format};
 use crate::table::table;
-use crate::whom;
+use crate::target;
 
 /// Shows a cluster's controllers and the masters they have elected, or rebuilds them.
 ///
@@ -26,7 +26,7 @@ pub struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
-    whom: whom::Arguments,
+    target: target::Arguments,
     /// Output format: tables, or one JSON object
     #[arg(long, value_enum, default_value_t = Format::Text, global = true)]
     output: Format,
@@ -44,7 +44,7 @@ enum Command {
 
 /// Condition reason that indicates that a rebuild is needed.
 const STATE_LOST: &str = "StateLost";
-const REBUILT_WITHIN: Duration = Duration::from_secs(120);
+const REBUILD_TIMEOUT: Duration = Duration::from_secs(120);
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let cluster = runtime()?.block_on(async {
@@ -88,7 +88,7 @@ pub fn last_failover(last: &LastFailover) -> String {
     )
 }
 
-async fn rebuild(operated: &Operated, cluster: &ClusterFacts) -> anyhow::Result<ClusterFacts> {
+async fn rebuild(managed: &ManagedCluster, cluster: &ObservedCluster) -> anyhow::Result<ObservedCluster> {
     let lost = condition(cluster, STATE_LOST).and(identity(cluster)).with_context(|| {
         format!("the controllers of {} have not lost their state: there is nothing to rebuild", cluster.name)
     })?;
@@ -98,18 +98,18 @@ async fn rebuild(operated: &Operated, cluster: &ClusterFacts) -> anyhow::Result<
     anyhow::ensure!(
         left.is_empty(),
         "a rebuild needs all controllers empty, and state is left on {}; on Kubernetes delete the volume claim and the pod, \
-         with gantry up remove the member's folder store and end its process",
+         with gantry up remove the member's store directory and end its process",
         left.join(", ")
     );
-    operated.annotate(REBUILD_CONTROLLERS, Some(lost)).await?;
-    operated.wait(REBUILT_WITHIN, |now| identity(now) != Some(lost) && problems(now).is_empty()).await
+    managed.annotate(REBUILD_CONTROLLERS, Some(lost)).await?;
+    managed.wait(REBUILD_TIMEOUT, |now| identity(now) != Some(lost) && problems(now).is_empty()).await
 }
 
-fn identity(cluster: &ClusterFacts) -> Option<&str> {
+fn identity(cluster: &ObservedCluster) -> Option<&str> {
     cluster.status.controllers.as_ref()?.identity.as_deref()
 }
 
-fn problems(cluster: &ClusterFacts) -> Vec<String> {
+fn problems(cluster: &ObservedCluster) -> Vec<String> {
     if let Some(lost) = condition(cluster, STATE_LOST) {
         return vec![lost.message.clone()];
     }
@@ -131,7 +131,7 @@ fn problems(cluster: &ClusterFacts) -> Vec<String> {
     problems
 }
 
-fn as_json(cluster: &ClusterFacts) -> Value {
+fn as_json(cluster: &ObservedCluster) -> Value {
     let status = &cluster.status;
     let group = |GroupStatus { index, name, master, epoch, in_sync, .. }: &GroupStatus| json!({ "index": index, "name": name, "master": master, "epoch": epoch, "inSync": in_sync });
     json!({
@@ -143,7 +143,7 @@ fn as_json(cluster: &ClusterFacts) -> Value {
     })
 }
 
-fn text(cluster: &ClusterFacts) -> String {
+fn text(cluster: &ObservedCluster) -> String {
     let (status, dash) = (&cluster.status, || "-".to_owned());
     let mut groups = table(["GROUP", "NAME", "MASTER", "EPOCH", "IN SYNC"], usize::MAX);
     for group in &status.brokers.group_statuses {
@@ -179,7 +179,7 @@ mod tests {
                 "at": "2030-01-01T00:00:00Z", "elected": "60ms", "writable": "90ms",
             },
         });
-        let cluster = ClusterFacts::read(&json!({ "status": status })).unwrap();
+        let cluster = ObservedCluster::read(&json!({ "status": status })).unwrap();
         let expected = "\
 CONTROLLER  ROLE      READY  NODE ID
 c-0         follower  yes    1f

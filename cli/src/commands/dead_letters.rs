@@ -18,17 +18,17 @@ use crate::name_server::{masters_away, runtime};
 use crate::output::{self, Format};
 use crate::scan::Scan;
 use crate::table::table;
-use crate::{utc, whom};
+use crate::{target, time};
 
 mod copies;
 mod resend;
 
-use copies::Copies;
+use copies::were_resent;
 
 /// Number of newest dead letters per queue that `list` reads to find their topics and whether they were resent.
-const READ_FOR_LIST: u32 = 1_000;
+const LIST_SAMPLE_SIZE: u32 = 1_000;
 /// Number of dead letters processed concurrently.
-const AT_ONCE: usize = 32;
+const CONCURRENCY: usize = 32;
 
 /// Shows and resends the dead letters of consumer groups.
 ///
@@ -42,7 +42,7 @@ pub struct Arguments {
     #[arg(long, value_enum, default_value_t = Format::Text, global = true)]
     output: Format,
     #[command(flatten, next_help_heading = "Which cluster")]
-    whom: whom::Arguments,
+    target: target::Arguments,
 }
 
 #[derive(Subcommand)]
@@ -124,9 +124,9 @@ struct Summary {
 
 async fn list(routes: &Routes, format: Format) -> anyhow::Result<()> {
     let topics = Admin::new(routes.clone()).topics().await?;
-    let copies = Copies::start(routes).await?;
+    let search = Search::start(routes).await?;
     let mut rows = Vec::new();
-    let mut away = BTreeSet::new();
+    let mut unavailable = BTreeSet::new();
     for group in topics.iter().filter_map(|topic| topic.strip_prefix(DLQ_PREFIX)) {
         let route = match routes.get(&dlq_topic(group)).await {
             // Deleted since the topics were listed.
@@ -137,15 +137,15 @@ async fn list(routes: &Routes, format: Format) -> anyhow::Result<()> {
         if route.members.is_empty() && routes.cluster().is_some() {
             continue;
         }
-        away.extend(route.without_master().into_iter().map(str::to_owned));
-        match summary(routes, &copies, group).await {
+        unavailable.extend(route.without_master().into_iter().map(str::to_owned));
+        match summary(routes, &search, group).await {
             Ok(summary) => rows.extend(summary.map(|summary| (group, summary))),
             Err(error) => {
-                output::note(&format!("gantry: dead letters of group {group}: {}", in_words(&error)))
+                output::note(&format!("gantry: dead letters of group {group}: {}", format_error(&error)))
             }
         }
     }
-    masters_away(away.iter().map(String::as_str));
+    warn_without_master(unavailable.iter().map(String::as_str));
     match format {
         Format::Json => rows.iter().try_for_each(|(group, summary)| {
             output::json(&json!({
@@ -176,8 +176,8 @@ impl Summary {
         [
             group.to_owned(),
             topics.join(","),
-            utc::format(self.oldest_ms),
-            utc::format(self.newest_ms),
+            time::format(self.oldest_ms),
+            time::format(self.newest_ms),
             self.letters.to_string(),
             sent_again,
         ]
@@ -185,17 +185,17 @@ impl Summary {
 }
 
 /// Summarizes a group's dead letters. Returns `None` if none is retained.
-async fn summary(routes: &Routes, copies: &Copies, group: &str) -> anyhow::Result<Option<Summary>> {
+async fn summary(routes: &Routes, search: &Search, group: &str) -> anyhow::Result<Option<Summary>> {
     let topic = dlq_topic(group);
     let open = || Scan::start(routes.clone(), &topic, "*");
     let mut scan = open().await?;
-    let letters = scan.left();
+    let letters = scan.remaining();
     let Some(oldest) = scan.next().await? else { return Ok(None) };
-    let mut newest = open().await?.newest(READ_FOR_LIST);
+    let mut newest = open().await?.newest(LIST_SAMPLE_SIZE);
     let mut summary = Summary { letters, oldest_ms: oldest.store_timestamp, ..Summary::default() };
     loop {
-        let some = newest.up_to(AT_ONCE).await?;
-        let Some(last) = some.last() else { return Ok(Some(summary)) };
+        let batch = newest.up_to(CONCURRENCY).await?;
+        let Some(last) = batch.last() else { return Ok(Some(summary)) };
         summary.newest_ms = last.store_timestamp;
         summary.read += some.len() as u64;
         summary.topics.extend(some.iter().filter_map(first_topic).map(str::to_owned));
@@ -206,9 +206,9 @@ async fn summary(routes: &Routes, copies: &Copies, group: &str) -> anyhow::Resul
 
 async fn show(routes: &Routes, group: &str, max: u32, format: Format) -> anyhow::Result<()> {
     let scan = open(routes, group).await?;
-    masters_away(routes.get(&dlq_topic(group)).await?.without_master());
-    let copies = Copies::start(routes).await?;
-    let all = scan.left();
+    warn_without_master(routes.get(&dlq_topic(group)).await?.without_master());
+    let search = Search::start(routes).await?;
+    let all = scan.remaining();
     // The limit applies per queue, so the total may exceed it.
     let mut letters = scan.newest(max).up_to(usize::MAX).await?;
     let letters = letters.split_off(letters.len().saturating_sub(max as usize));
@@ -216,7 +216,7 @@ async fn show(routes: &Routes, group: &str, max: u32, format: Format) -> anyhow:
     for some in letters.chunks(AT_ONCE) {
         sent.extend(copies.sent(some).await);
     }
-    let letters: Vec<(Received, Sent)> = letters.into_iter().zip(sent).collect();
+    let letters: Vec<(ReceivedMessage, Sent)> = letters.into_iter().zip(sent).collect();
     match format {
         Format::Json => {
             letters.iter().try_for_each(|(letter, sent)| output::json(&to_json(group, letter, sent)))?
@@ -236,9 +236,9 @@ async fn show(routes: &Routes, group: &str, max: u32, format: Format) -> anyhow:
 
 type Sent = anyhow::Result<bool>;
 
-fn to_json(group: &str, letter: &Received, sent: &Sent) -> serde_json::Value {
+fn to_json(group: &str, letter: &ReceivedMessage, sent: &Sent) -> serde_json::Value {
     json!({
-        "id": letter.id, "group": group, "topic": first_topic(letter), "failed": letter.reconsume_times,
+        "id": letter.id, "group": group, "topic": original_topic(letter), "failed": letter.reconsume_times,
         "given_up_ms": letter.store_timestamp, "sent_ms": letter.born_timestamp, "tag": letter.tag(),
         "keys": letter.property(names::KEYS), "first_offset_id": letter.property(names::ORIGIN_MESSAGE_ID),
         "broker": letter.broker_name, "queue": letter.queue_id, "offset": letter.queue_offset,
@@ -246,7 +246,7 @@ fn to_json(group: &str, letter: &Received, sent: &Sent) -> serde_json::Value {
     })
 }
 
-fn row(letter: &Received, sent: &Sent) -> [String; 7] {
+fn row(letter: &ReceivedMessage, sent: &Sent) -> [String; 7] {
     let property = |name| one_line(letter.property(name).unwrap_or_default());
     let sent = match sent {
         Ok(true) => "yes",
@@ -255,8 +255,8 @@ fn row(letter: &Received, sent: &Sent) -> [String; 7] {
     };
     [
         one_line(&letter.id),
-        first_topic(letter).unwrap_or("unknown").to_owned(),
-        utc::format(letter.store_timestamp),
+        original_topic(letter).unwrap_or("unknown").to_owned(),
+        time::format(letter.store_timestamp),
         property(names::TAGS),
         property(names::KEYS),
         sent.to_owned(),
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_known_of_some_letters_is_not_said_of_all() {
+    fn summary_shows_sample_size_when_partial() {
         let known = |letters| {
             Summary { letters, read: 1_000, sent_again: 7, ..Summary::default() }.row("g")[5].clone()
         };

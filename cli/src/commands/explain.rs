@@ -32,14 +32,14 @@ pub struct Arguments {
     #[arg(short, long, value_name = "FILE", conflicts_with = "name")]
     file: Option<PathBuf>,
     #[command(flatten)]
-    place: Place,
+    kube_options: KubeOptions,
     /// Output format: text, or one JSON object
     #[arg(long, value_enum, default_value_t = Format::Text)]
     output: Format,
 }
 
 /// Maximum number of events fetched.
-const MOST_EVENTS: u32 = 2_000;
+const MAX_EVENTS: u32 = 2_000;
 /// Default name of the operator's Lease in the Helm chart. Used for older operators, whose Lease has no label.
 const LEASE: &str = "gantry-operator";
 
@@ -104,7 +104,7 @@ async fn look(place: &Place, name: Option<&str>) -> anyhow::Result<Explanation> 
 /// A cluster in Kubernetes, with the explanation of its state.
 pub struct Examined {
     pub json: serde_json::Value,
-    pub cluster: ClusterFacts,
+    pub cluster: ObservedCluster,
     pub explanation: Explanation,
     /// Events of the cluster, its pods and its PVCs.
     pub events: Vec<Event>,
@@ -128,9 +128,9 @@ pub async fn examine(kubernetes: &Kubernetes, name: &str) -> anyhow::Result<Exam
     };
     // Skip unreadable clusters, such as those written by another operator version: they must not prevent this
     // explanation.
-    let others: Vec<ClusterFacts> =
-        others.iter().filter_map(|other| ClusterFacts::read(other).ok()).collect();
-    let seen = Seen {
+    let others: Vec<ObservedCluster> =
+        others.iter().filter_map(|other| ObservedCluster::read(other).ok()).collect();
+    let observed = ExplainInput {
         cluster: &cluster,
         pods: &pods,
         claims: &claims,
@@ -140,7 +140,7 @@ pub async fn examine(kubernetes: &Kubernetes, name: &str) -> anyhow::Result<Exam
         lease: lease(kubernetes).await?,
         others: &others,
     };
-    let explanation = explain(&seen, Timestamp::now());
+    let explanation = explain(&observed, Timestamp::now());
     let objects = pods.iter().map(|pod| &pod.metadata).chain(claims.iter().map(|claim| &claim.metadata));
     let ours = Vec::from_iter(objects.map(|object| object.name.as_deref()).chain([Some(name)]));
     let events =
@@ -154,8 +154,8 @@ async fn lease(kubernetes: &Kubernetes) -> anyhow::Result<Option<Lease>> {
     let (label, value) = OPERATOR;
     let ours = ListParams::default().labels(&format!("{label}={value}"));
     let named = ListParams::default().fields(&format!("metadata.name={LEASE}"));
-    for these in [ours, named] {
-        let leases: Vec<Lease> = kubernetes.list_where_allowed("leases", &these).await?;
+    for params in [ours, named] {
+        let leases: Vec<Lease> = kubernetes.list_where_allowed("leases", &params).await?;
         let renewed = |lease: &Lease| Some(lease.spec.as_ref()?.renew_time.as_ref()?.0);
         if let Some(last) = leases.into_iter().max_by_key(renewed) {
             return Ok(Some(last));

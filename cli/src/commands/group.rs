@@ -24,11 +24,11 @@ use crate::expected::warn_if_partial;
 use crate::name_server::{masters_away, runtime};
 use crate::output::{self, Format};
 use crate::table::table;
-use crate::whom;
+use crate::target;
 
 mod clients;
-mod goal;
-mod moves;
+mod offsets;
+mod reset_target;
 mod settings;
 
 /// Shows, creates and deletes consumer groups, and resets their offsets.
@@ -37,7 +37,7 @@ pub struct Arguments {
     #[command(subcommand)]
     command: Command,
     #[command(flatten)]
-    whom: whom::Arguments,
+    target: target::Arguments,
     /// Output format: a table or JSON
     #[arg(long, value_enum, default_value_t = Format::Text, global = true)]
     output: Format,
@@ -67,8 +67,8 @@ enum Command {
     Reset {
         group: String,
         /// Target: earliest, latest, a time (2026-12-21T07:30:00Z), a duration ago (90s, 10m, 2h, 3d), or an offset
-        #[arg(long, value_name = "WHERE", value_parser = goal::parse)]
-        to: Goal,
+        #[arg(long, value_name = "WHERE", value_parser = reset_target::parse)]
+        to: ResetTarget,
         /// Only in this topic; by default in all topics that the group reads, except retry topics
         #[arg(long)]
         topic: Option<String>,
@@ -153,7 +153,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
 async fn list(groups: &Groups, all: bool, format: Format) -> anyhow::Result<()> {
     let (mut groups, without_master) = groups.list().await?;
     groups.retain(|name, _| all || !is_system_group(name));
-    masters_away(without_master.iter().map(String::as_str));
+    warn_without_master(without_master.iter().map(String::as_str));
     match format {
         Format::Json => groups.iter().try_for_each(|(name, group)| {
             output::json(&json!({
@@ -200,11 +200,11 @@ async fn describe(groups: &Groups, group: &str, format: Format) -> anyhow::Resul
             output::json(&json!({
                 "group": group, "topic": at.topic, "broker": at.broker_name, "queue": at.queue_id,
                 "offset": at.committed, "min_offset": at.min_offset, "max_offset": at.max_offset,
-                "unread": at.lag(), "waits_ms": waits(since), "client": holder(at),
+                "unread": at.lag(), "waits_ms": age_ms(since), "client": assigned_consumer(at),
             }))
         })?,
         Format::Text => {
-            for line in about(&described, &members) {
+            for line in header_lines(&described, &members) {
                 output::line(&line)?;
             }
             let header = ["TOPIC", "BROKER", "HELD BY", "QUEUE", "OFFSET", "MAX OFFSET", "UNREAD", "WAITING"];
@@ -213,18 +213,18 @@ async fn describe(groups: &Groups, group: &str, format: Format) -> anyhow::Resul
                 table.add_row([
                     at.topic.clone(),
                     at.broker_name.clone(),
-                    holder(at).unwrap_or_else(|| "-".to_owned()),
+                    assigned_consumer(at).unwrap_or_else(|| "-".to_owned()),
                     at.queue_id.to_string(),
                     at.committed.map_or_else(|| "-".to_owned(), |offset| offset.to_string()),
                     at.max_offset.to_string(),
                     at.lag().to_string(),
-                    waits(since).map_or_else(|| "-".to_owned(), words::time),
+                    age_ms(since).map_or_else(|| "-".to_owned(), format::time),
                 ]);
             }
             output::line(&table.trim_fmt())?;
             let unread = described.lite_lag + described.queues.iter().map(|(at, _)| at.lag()).sum::<i64>();
-            let longest = described.queues.iter().filter_map(|(_, since)| waits(since)).max();
-            let longest = longest.map(|ms| format!(", the oldest waits for {}", words::time(ms)));
+            let longest = described.queues.iter().filter_map(|(_, since)| age_ms(since)).max();
+            let longest = longest.map(|ms| format!(", the oldest waits for {}", format::time(ms)));
             output::line(&format!("{unread} unread{}", longest.unwrap_or_default()))?;
         }
     }
@@ -232,17 +232,18 @@ async fn describe(groups: &Groups, group: &str, format: Format) -> anyhow::Resul
 }
 
 /// Describes a group's members and settings. Brokers with identical settings share one line.
-fn about(described: &Described, members: &Members) -> Vec<String> {
-    let mut lines = vec![clients::who(members)];
-    let mut said: Vec<(String, Vec<&str>)> = Vec::new();
+fn header_lines(described: &GroupDescription, members: &Members) -> Vec<String> {
+    let mut lines = vec![clients::summary_line(members)];
+    let mut distinct: Vec<(String, Vec<&str>)> = Vec::new();
     for (broker, settings) in &described.settings {
         let text = settings_text(settings);
-        match said.iter_mut().find(|(known, _)| *known == text) {
+        match distinct.iter_mut().find(|(known, _)| *known == text) {
             Some((_, brokers)) => brokers.push(broker),
-            None => said.push((text, vec![broker])),
+            None => distinct.push((text, vec![broker])),
         }
     }
-    lines.extend(said.iter().map(|(text, brokers)| format!("settings on {}: {text}", brokers.join(", "))));
+    lines
+        .extend(distinct.iter().map(|(text, brokers)| format!("settings on {}: {text}", brokers.join(", "))));
     lines
 }
 
@@ -276,7 +277,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn settings_are_said_once_for_all_brokers_that_share_them() {
+    fn identical_settings_share_one_line() {
         let group = |retry_max_times| SubscriptionGroupConfig { retry_max_times, ..Default::default() };
         let strict = SubscriptionGroupConfig {
             consume_enable: false,
@@ -285,15 +286,15 @@ mod tests {
             ..Default::default()
         };
         let settings = [("a", group(16)), ("b", group(16)), ("c", strict)];
-        let described = Described {
+        let described = GroupDescription {
             settings: settings.map(|(name, settings)| (name.to_owned(), settings)).into(),
-            ..Described::default()
+            ..GroupDescription::default()
         };
         let expected = [
-            "nobody is connected",
+            "no members are connected",
             "settings on a, b: 16 retries, then dead letters",
             "settings on c: may not consume; may not broadcast; in order",
         ];
-        assert_eq!(about(&described, &Members::default()), expected);
+        assert_eq!(header_lines(&described, &Members::default()), expected);
     }
 }

@@ -19,9 +19,9 @@ pub struct Arguments {
 /// # Errors
 /// The directory cannot be created or written to.
 pub fn run(arguments: &Arguments, command: clap::Command) -> anyhow::Result<()> {
-    let folder = &arguments.folder;
-    let written = std::fs::create_dir_all(folder).and_then(|()| clap_mangen::generate_to(command, folder));
-    written.with_context(|| format!("write manual pages to {}", folder.display()))
+    let dir = &arguments.folder;
+    let written = std::fs::create_dir_all(dir).and_then(|()| clap_mangen::generate_to(command, dir));
+    written.with_context(|| format!("write manual pages to {}", dir.display()))
 }
 
 #[cfg(test)]
@@ -31,15 +31,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_command_that_is_shown_has_a_page() {
-        let folder = tempfile::tempdir().unwrap();
+    fn every_visible_command_has_a_page() {
+        let dir = tempfile::tempdir().unwrap();
         let command = crate::Arguments::command();
-        run(&Arguments { folder: folder.path().join("man1") }, command.clone()).unwrap();
+        run(&Arguments { folder: dir.path().join("man1") }, command.clone()).unwrap();
         for command in command.get_subcommands() {
-            let page = folder.path().join(format!("man1/gantry-{}.1", command.get_name()));
+            let page = dir.path().join(format!("man1/gantry-{}.1", command.get_name()));
             assert_eq!(page.exists(), !command.is_hide_set(), "{}", page.display());
         }
-        let page = std::fs::read_to_string(folder.path().join("man1/gantry-up.1")).unwrap();
+        let page = std::fs::read_to_string(dir.path().join("man1/gantry-up.1")).unwrap();
         assert!(page.contains("port\\-offset"), "{page}");
     }
 }

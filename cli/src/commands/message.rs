@@ -40,19 +40,19 @@ enum Command {
     /// Lists messages, one per line
     ///
     /// Scheduled, retry and dead letter records of a message have the same id, and are listed too.
-    Find(Which),
+    Find(Selector),
     /// Shows the details of messages: body, properties, and when and where they were sent and stored
-    Show(Which),
+    Show(Selector),
     /// Shows whether each consumer group of the topic has consumed a message
     ///
     /// Consumers commit their offsets every 5 seconds, so a consumed message can show as "not yet" for that long.
-    Consumers(Which),
+    Consumers(Selector),
     /// Sends a message again, as a new one with the same content, tag, keys and properties
     ///
     /// Every consumer group of the topic receives it, including groups that consumed it before.
     Resend {
         #[command(flatten)]
-        which: Which,
+        selector: Selector,
         /// Sends it to this topic instead of the one it was first sent to
         #[arg(long, value_name = "TOPIC")]
         to: Option<String>,
@@ -113,8 +113,8 @@ fn show(messages: &[Received], format: Format) -> anyhow::Result<()> {
 async fn consumers(search: &Search, found: &[Received], format: Format) -> anyhow::Result<()> {
     for message in sent_ones(found) {
         let tracks = tracks::tracks(search, message, found).await?;
-        for silent in &tracks.silent {
-            output::note(&format!("gantry: {silent}; what is tried again there is not known"));
+        for unreachable in &tracks.unreachable {
+            output::note(&format!("gantry: {unreachable}; retries on it are unknown"));
         }
         match format {
             Format::Json => {
@@ -127,15 +127,15 @@ async fn consumers(search: &Search, found: &[Received], format: Format) -> anyho
 }
 
 /// Filters out scheduled, half and retry records, unless there are no others.
-fn sent_ones(found: &[Received]) -> Vec<&Received> {
-    let sent: Vec<&Received> = found.iter().filter(|message| !is_on_its_way(message)).collect();
+fn original_records(found: &[ReceivedMessage]) -> Vec<&ReceivedMessage> {
+    let sent: Vec<&ReceivedMessage> = found.iter().filter(|message| !is_in_internal_topic(message)).collect();
     if sent.is_empty() { found.iter().collect() } else { sent }
 }
 
-fn track_to_json(message: &Received, track: &Track) -> serde_json::Value {
+fn track_to_json(message: &ReceivedMessage, track: &Track) -> serde_json::Value {
     let state = match track.state {
         State::Consumed => "consumed",
-        State::TriedAgain => "tried_again",
+        State::Retrying => "tried_again",
         State::DeadLetter => "dead_letter",
         State::Filtered => "filtered",
         State::NotYet => "not_yet",
@@ -149,23 +149,23 @@ fn track_to_json(message: &Received, track: &Track) -> serde_json::Value {
     })
 }
 
-fn tracks_text(message: &Received, tracks: &[Track]) -> String {
-    let Received { id, topic, broker_name, queue_id, queue_offset, .. } = message;
+fn tracks_text(message: &ReceivedMessage, tracks: &[Track]) -> String {
+    let ReceivedMessage { id, topic, broker_name, queue_id, queue_offset, .. } = message;
     let place =
         format!("{} in topic {topic}, {broker_name} queue {queue_id} at {queue_offset}", one_line(id));
     if tracks.is_empty() {
-        let way = text::way(message).map(|way| format!(" ({way})")).unwrap_or_default();
-        return format!("{place}{way}: no group consumes this topic");
+        let origin = text::describe_origin(message).map(|origin| format!(" ({origin})")).unwrap_or_default();
+        return format!("{place}{origin}: no group consumes this topic");
     }
     let mut table = table(["GROUP", "STATE", "FAILED", "CLIENTS", "NEXT OFFSET"], 2);
     for track in tracks {
         let state = match track.state {
             State::Consumed => "consumed",
-            State::TriedAgain => "failed, is tried again",
+            State::Retrying => "failed, will be retried",
             State::DeadLetter => "given up, a dead letter",
-            State::Filtered => "passed over, not its tag",
+            State::Filtered => "filtered out by tag",
             State::NotYet => "not yet",
-            State::NotOnline => "not yet, nobody is online",
+            State::NotOnline => "not yet, no client is online",
             State::Broadcast => "unknown, each client keeps its own offset",
         };
         let next = track.next_offset.map(|next| next.to_string()).unwrap_or_default();
@@ -225,14 +225,14 @@ impl Sending<'_> {
 /// Producer group of resent messages, as shown in the brokers' producer lists.
 pub const PRODUCER_GROUP: &str = "gantry-resend";
 
-fn in_words(message: &Received, new: &Message, doing: &str) -> String {
+fn describe_resend(message: &ReceivedMessage, new: &Message, verb: &str) -> String {
     let tag = new.tag.as_deref().map(|tag| format!(", tag {}", one_line(tag))).unwrap_or_default();
     let keys = match new.keys.as_slice() {
         [] => String::new(),
         keys => format!(", keys {}", one_line(&keys.join(" "))),
     };
     format!(
-        "{doing} message {} ({} bytes{tag}{keys}) as a new one to topic {}: every group that consumes it gets the message",
+        "{verb} message {} ({} bytes{tag}{keys}) as a new one to topic {}: every group that consumes it gets the message",
         one_line(&message.id),
         message.body.len(),
         new.topic
@@ -240,8 +240,8 @@ fn in_words(message: &Received, new: &Message, doing: &str) -> String {
 }
 
 /// Returns the message to resend. Fails unless all found records have the same id.
-fn the_one(found: &[Received]) -> anyhow::Result<&Received> {
-    let message = sent_ones(found)[0];
+fn single_message(found: &[ReceivedMessage]) -> anyhow::Result<&ReceivedMessage> {
+    let message = original_records(found)[0];
     let mut ids: Vec<&str> = found.iter().map(|message| message.id.as_str()).collect();
     ids.sort_unstable();
     ids.dedup();
@@ -262,11 +262,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_message_is_sent_again_and_it_is_the_one_that_was_sent() {
+    fn resend_picks_the_original_record_of_a_single_message() {
         let sent = || stored("T", "UNIQ_KEY\u{1}K");
         let tried = || stored("%RETRY%g", "UNIQ_KEY\u{1}K\u{2}RETRY_TOPIC\u{1}T");
         let half = || stored("RMQ_SYS_TRANS_HALF_TOPIC", "UNIQ_KEY\u{1}K\u{2}REAL_TOPIC\u{1}T");
-        let topic = |found: &[Received]| the_one(found).map(|message| message.topic.clone());
+        let topic = |found: &[ReceivedMessage]| single_message(found).map(|message| message.topic.clone());
         assert_eq!(topic(&[half(), sent(), tried()]).unwrap(), "T");
         assert_eq!(topic(&[tried()]).unwrap(), "%RETRY%g");
         let undecided = topic(&[half()]).unwrap_err().to_string();
@@ -279,10 +279,10 @@ mod tests {
     }
 
     #[test]
-    fn each_group_has_a_line_with_what_became_of_the_message() {
+    fn each_group_has_a_line_with_its_consumption_state() {
         let track = Track {
             group: "billing".to_owned(),
-            state: State::TriedAgain,
+            state: State::Retrying,
             failed: 2,
             next_offset: Some(7),
             clients: 1,
@@ -290,8 +290,8 @@ mod tests {
         let text = tracks_text(&stored("T", "UNIQ_KEY\u{1}K"), &[track]);
         let lines: Vec<Vec<&str>> = text.lines().map(|line| line.split_whitespace().collect()).collect();
         assert_eq!(lines[0].join(" "), "K in topic T, b queue 0 at 5");
-        assert_eq!(lines[2].join(" "), "billing failed, is tried again 2 1 7");
-        let nobody = tracks_text(&stored("%DLQ%g", "UNIQ_KEY\u{1}K\u{2}RETRY_TOPIC\u{1}T"), &[]);
-        assert!(nobody.ends_with("): no group consumes this topic"), "{nobody}");
+        assert_eq!(lines[2].join(" "), "billing failed, will be retried 2 1 7");
+        let no_groups = tracks_text(&stored("%DLQ%g", "UNIQ_KEY\u{1}K\u{2}RETRY_TOPIC\u{1}T"), &[]);
+        assert!(no_groups.ends_with("): no group consumes this topic"), "{no_groups}");
     }
 }

@@ -50,7 +50,7 @@ pub struct Arguments {
     #[command(subcommand)]
     stage: Stage,
     /// All name servers of the old cluster, joined by ;
-    #[arg(long, value_name = "HOST:PORT", global = true, value_parser = whom::addresses)]
+    #[arg(long, value_name = "HOST:PORT", global = true, value_parser = target::addresses)]
     from: Option<String>,
     /// The old cluster's name, if its name servers serve several
     #[arg(long, value_name = "NAME", global = true)]
@@ -77,7 +77,7 @@ pub struct Arguments {
     #[arg(long, value_name = "DURATION", global = true, default_value = "24h", value_parser = duration)]
     timeout: Duration,
     #[command(flatten)]
-    whom: whom::Arguments,
+    target: target::Arguments,
 }
 
 #[derive(Subcommand)]
@@ -125,7 +125,7 @@ async fn run_stage(arguments: &Arguments) -> anyhow::Result<()> {
     if matches!(arguments.stage, Stage::Drain { undo: true }) && !is_ordered {
         return reopen::reopen(&old, new).await;
     }
-    let mut runner = Runner::new(Observer::new(old, new.await?), choices, arguments.timeout);
+    let mut runner = Runner::new(Observer::new(old, new.await?), options, arguments.timeout);
     match &arguments.stage {
         Stage::Check => runner.run(&[Side::Old], check::decide).await,
         Stage::Status => runner.run(&[Side::Old, Side::New], status::decide).await,
@@ -134,10 +134,10 @@ async fn run_stage(arguments: &Arguments) -> anyhow::Result<()> {
             runner.run(&[], copy::decide).await
         }
         Stage::Join { undo, manifest, print } => {
-            runner.manifest = Manifest::find(&arguments.whom, manifest.as_deref(), *print).await?;
+            runner.manifest = Manifest::find(&arguments.target, manifest.as_deref(), *print).await?;
             // Always declare the final registration: an interrupted run may have left an edit that the brokers have not
             // applied yet.
-            runner.ends_with = Some(if *undo { Membership::Outside } else { Membership::ReadWrite });
+            runner.ends_with = Some(if *undo { Registration::Unregistered } else { Registration::ReadWrite });
             match undo {
                 false => runner.run(&[], join::decide).await,
                 true => runner.run(&[Side::New], join::decide_undo).await,
@@ -146,7 +146,7 @@ async fn run_stage(arguments: &Arguments) -> anyhow::Result<()> {
         Stage::Drain { undo } if is_ordered => {
             let from = if *undo { Side::New } else { Side::Old };
             runner.observer.only_topics = arguments.ordered.iter().cloned().collect();
-            runner.run(&[from], |facts, choices| ordered::decide(facts, choices, from)).await
+            runner.run(&[from], |snapshot, options| ordered::decide(snapshot, options, from)).await
         }
         Stage::Drain { .. } => runner.run(&[Side::Old], drain::decide).await,
         Stage::Finish => runner.run(&[Side::Old], drain::decide_finish).await,
@@ -170,12 +170,12 @@ impl Arguments {
         Ok(OldCluster { connections, name_servers, name: self.from_cluster.clone() })
     }
 
-    fn choices(&self) -> anyhow::Result<Choices> {
+    fn options(&self) -> anyhow::Result<StageOptions> {
         if let Some(topic) = self.ordered.iter().find(|topic| self.unordered.contains(topic)) {
             anyhow::bail!("topic {topic} is given as --ordered and as --unordered; leave one out");
         }
         let set = |names: &[String]| names.iter().cloned().collect();
-        Ok(Choices {
+        Ok(StageOptions {
             ordered: set(&self.ordered),
             unordered: set(&self.unordered),
             accepted: set(&self.accept),

@@ -45,7 +45,7 @@ pub struct Arguments {
     #[arg(long)]
     effective: bool,
     #[command(flatten)]
-    place: Place,
+    kube_options: KubeOptions,
     /// Output format: text, or one JSON object
     #[arg(long, value_enum, default_value_t = Format::Text)]
     output: Format,
@@ -54,7 +54,7 @@ pub struct Arguments {
 /// Exit status when there are changes.
 const CHANGES: u8 = 2;
 /// Exit status when the manifest, or the change to it, is invalid.
-const REFUSED: u8 = 1;
+const REJECTED: u8 = 1;
 
 /// Returns the exit status.
 ///
@@ -63,7 +63,7 @@ const REFUSED: u8 = 1;
 pub fn run(arguments: &Arguments) -> anyhow::Result<u8> {
     let planned = plan(arguments);
     if let (Format::Json, Err(error)) = (arguments.output, &planned) {
-        output::json(&Report { refused: vec![in_words(error)], ..Report::default() })?;
+        output::json(&Report { refused: vec![format_error(error)], ..Report::default() })?;
     }
     planned
 }
@@ -115,7 +115,7 @@ fn show(arguments: &Arguments, report: &Report) -> anyhow::Result<u8> {
     if !report.refused.is_empty() {
         let refused: String = report.refused.iter().map(|text| format!("\n  {text}")).collect();
         output::note(&format!("gantry: {} is refused:{refused}", arguments.file.display()));
-        return Ok(REFUSED);
+        return Ok(REJECTED);
     }
     Ok(if report.is_empty() { 0 } else { CHANGES })
 }
@@ -158,7 +158,7 @@ fn anew(after: &Validated, now: Timestamp) -> Report {
 }
 
 /// Plans the change from a cluster that runs the manifest `before`.
-fn from(before: &Validated, after: &Validated, now: Timestamp) -> anyhow::Result<Report> {
+fn plan_change(before: &Validated, after: &Validated, now: Timestamp) -> anyhow::Result<Report> {
     if before.name() != after.name() {
         anyhow::bail!(
             "metadata.name: the manifests are of two clusters, {} and {}; compare two of one cluster",
@@ -167,11 +167,11 @@ fn from(before: &Validated, after: &Validated, now: Timestamp) -> anyhow::Result
         );
     }
     if let Err(problems) = manifest::check_change(before, after) {
-        return Ok(refused(&problems));
+        return Ok(rejection_report(&problems));
     }
-    let mut facts = settled(&running(before)?, &usual_operator(), now);
+    let mut observed = settled(&running(before)?, &default_operator(), now);
     if before.cluster().spec.stopped {
-        facts = rehearse(before, &facts, now).after;
+        observed = simulate(before, &observed, now).after;
     }
     facts.cluster.generation += 1;
     facts.cluster.annotations = after.cluster().metadata.annotations.clone().unwrap_or_default();
@@ -179,17 +179,17 @@ fn from(before: &Validated, after: &Validated, now: Timestamp) -> anyhow::Result
     let owned = facts.objects.iter().map(|(reference, observed)| (reference.clone(), observed.json.clone()));
     let objects = changed(&facts, &rehearsal, &owned.collect());
     let fields = manifest::changes(before, after);
-    Ok(without_kubernetes(finish(after, Report::of(&facts, &rehearsal, fields, objects))))
+    Ok(add_offline_notes(finish(after, Report::of(&observed, &dry_run, fields, objects))))
 }
 
 /// Adds notes about values that only Kubernetes can determine.
-fn without_kubernetes(mut report: Report) -> Report {
-    let made_up = |value: &Value| {
+fn add_offline_notes(mut report: Report) -> Report {
+    let is_placeholder = |value: &Value| {
         let text = value.to_string();
         ["198.51.100.", "192.0.2.", "203.0.113.", "10.96."].iter().any(|range| text.contains(range))
     };
     let paths = report.objects.iter().flat_map(|object| &object.paths);
-    if paths.filter_map(|path| path.after.as_ref()).any(made_up) {
+    if paths.filter_map(|path| path.after.as_ref()).any(is_placeholder) {
         report.notes.push("addresses and node ports are made up: Kubernetes gives them".to_owned());
     }
     if report.objects.iter().any(|object| ["PodMonitor", "PrometheusRule"].contains(&object.kind)) {
@@ -212,11 +212,11 @@ fn running(before: &Validated) -> anyhow::Result<Validated> {
 /// Plans the change to a cluster in Kubernetes.
 async fn live(arguments: &Arguments, after: Validated, now: Timestamp) -> anyhow::Result<Report> {
     let named = after.cluster().metadata.namespace.clone();
-    let kubernetes = arguments.place.kubernetes(named.as_deref()).await;
-    let kubernetes = kubernetes.context("--live asks Kubernetes, --from OLD would ask nobody")?;
+    let kubernetes = arguments.kube_options.kubernetes(named.as_deref()).await;
+    let kubernetes = kubernetes.context("--live needs Kubernetes, --from OLD works offline")?;
     let after = in_namespace(&after, &kubernetes.namespace)?;
     let Some(json) = kubernetes.cluster(after.name()).await? else {
-        let mut report = anew(&after, now);
+        let mut report = plan_creation(&after, now);
         report.notes.push(format!(
             "there is no cluster {} in namespace {} yet",
             after.name(),
@@ -228,31 +228,31 @@ async fn live(arguments: &Arguments, after: Validated, now: Timestamp) -> anyhow
     if let Ok(before) = &before
         && let Err(problems) = manifest::check_edit(before, &after)
     {
-        return Ok(refused(&problems));
+        return Ok(rejection_report(&problems));
     }
     let view = View::read(&kubernetes, &json).await?;
     let mut facts = view.facts();
     let fields = before.as_ref().map(|before| manifest::changes(before, &after)).unwrap_or_default();
     if !fields.is_empty() || before.is_err() {
-        facts.cluster.generation += 1;
+        observed.cluster.generation += 1;
     }
     facts.cluster.annotations.extend(after.cluster().metadata.annotations.clone().unwrap_or_default());
     // What runs is of the last manifest that was accepted.
     let running = view.accepted.as_ref().map(|spec| json!({ "metadata": json["metadata"], "spec": spec }));
     let running = running.and_then(|json| manifest::read(&json).ok()).or(before.ok());
-    let owned = running.map(|running| planner::objects(&running, &facts, now)).unwrap_or_default();
+    let owned = running.map(|running| planner::objects(&running, &observed, now)).unwrap_or_default();
     let owned = owned.into_iter().map(|object| (object.reference, object.json)).collect();
-    let mut rehearsal = rehearse(&after, &facts, now);
-    if find_foreign(&kubernetes, &mut facts, &rehearsal).await? {
-        rehearsal = rehearse(&after, &facts, now);
+    let mut dry_run = simulate(&after, &observed, now);
+    if find_name_conflicts(&kubernetes, &mut observed, &dry_run).await? {
+        dry_run = simulate(&after, &observed, now);
     }
     let mut report = Report::of(&facts, &rehearsal, fields, changed(&facts, &rehearsal, &owned));
     if facts.cluster.deleting {
         report.notes.push("the cluster is being deleted".to_owned());
     }
-    let ready = facts.cluster.status.conditions.iter().find(|condition| condition.kind == "Ready");
+    let ready = observed.cluster.status.conditions.iter().find(|condition| condition.kind == "Ready");
     if let Some(ready) = ready.filter(|ready| ready.status != "True") {
-        report.notes.push(format!("not all is well already: {}: {}", ready.reason, ready.message));
+        report.notes.push(format!("the cluster is already not ready: {}: {}", ready.reason, ready.message));
     }
     Ok(finish(&after, report))
 }
@@ -265,27 +265,27 @@ fn in_namespace(manifest: &Validated, namespace: &str) -> anyhow::Result<Validat
 
 /// Finds objects with a planned name but another owner, and returns whether there are any. They lack the cluster's
 /// label, so lists do not include them.
-async fn find_foreign(
+async fn find_name_conflicts(
     kubernetes: &Kubernetes,
-    facts: &mut Facts,
-    rehearsal: &Rehearsal,
+    observed: &mut Observed,
+    dry_run: &DryRun,
 ) -> anyhow::Result<bool> {
     let mut found = false;
-    for moment in &rehearsal.moments {
-        let Moment::Step(step) = moment else { continue };
+    for entry in &dry_run.timeline {
+        let TimelineEntry::Step(step) = entry else { continue };
         let (Action::Create(object)
         | Action::CreateSecret { object, .. }
-        | Action::Issue(Issue { object, .. })) = &step.action
+        | Action::WriteSecret(SecretWrite { object, .. })) = &step.action
         else {
             continue;
         };
         let reference = object.reference.clone();
-        if facts.objects.contains_key(&reference) {
+        if observed.objects.contains_key(&reference) {
             continue;
         }
         let controller = kubernetes.controller_of(&reference).await?;
-        if controller.is_some_and(|uid| uid != facts.cluster.uid) {
-            facts.objects.insert(reference, Observed { foreign: true, ..Observed::default() });
+        if controller.is_some_and(|uid| uid != observed.cluster.uid) {
+            observed.objects.insert(reference, ObservedObject { foreign: true, ..ObservedObject::default() });
             found = true;
         }
     }

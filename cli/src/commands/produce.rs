@@ -11,10 +11,10 @@ use serde_json::json;
 
 use crate::name_server::{runtime, wait_until_known};
 use crate::output::{self, Format};
-use crate::{utc, whom};
+use crate::{target, time};
 
 /// Above this many messages, text output shows only the total.
-const MOST_LINES: u64 = 20;
+const MAX_LINES: u64 = 20;
 
 /// Sends messages to a topic.
 #[derive(Args)]
@@ -46,7 +46,7 @@ pub struct Arguments {
     #[arg(long, value_name = "TIME", conflicts_with = "delay", value_parser = time)]
     deliver_at: Option<i64>,
     #[command(flatten)]
-    whom: whom::Arguments,
+    target: target::Arguments,
     /// Output format: text, or one JSON object per message
     #[arg(long, value_enum, default_value_t = Format::Text)]
     output: Format,
@@ -92,8 +92,8 @@ fn message(arguments: &Arguments, number: u64) -> Message {
 
 fn report(arguments: &Arguments, receipt: &Receipt) -> std::io::Result<()> {
     let Receipt { id, broker_name, sent } = receipt;
-    let but = match sent.durability {
-        Durability::AsAsked => None,
+    let caveat = match sent.durability {
+        Durability::AsConfigured => None,
         Durability::FlushDiskTimeout => Some("not on disk in time"),
         Durability::FlushReplicaTimeout => Some("not on the replicas in time"),
         Durability::NoReplica => Some("there is no replica"),
@@ -101,17 +101,17 @@ fn report(arguments: &Arguments, receipt: &Receipt) -> std::io::Result<()> {
     match arguments.output {
         Format::Json => output::json(&json!({
             "id": id, "broker": broker_name, "queue": sent.queue_id, "offset": sent.queue_offset,
-            "stored": true, "but": but,
+            "stored": true, "but": caveat,
         })),
-        Format::Text if arguments.count <= MOST_LINES || but.is_some() => {
-            let but = but.map(|but| format!(", but {but}")).unwrap_or_default();
+        Format::Text if arguments.count <= MAX_LINES || caveat.is_some() => {
+            let caveat = caveat.map(|caveat| format!(", but {caveat}")).unwrap_or_default();
             let (queue, offset) = (sent.queue_id, sent.queue_offset);
             // A timer gets its offset in the queue when it is delivered.
             let place = match arguments.delay.or(arguments.deliver_at) {
                 Some(_) => format!("for queue {queue}"),
                 None => format!("queue {queue} at {offset}"),
             };
-            output::line(&format!("stored {id} in {broker_name} {place}{but}"))
+            output::line(&format!("stored {id} in {broker_name} {place}{caveat}"))
         }
         Format::Text => Ok(()),
     }

@@ -4,7 +4,7 @@
 use clap::Args;
 use client::health::{Expected, Row, Status, assess, observe};
 use client::routes::Routes;
-use client::{Connections, words};
+use client::{Connections, format};
 use comfy_table::CellAlignment;
 
 use crate::exit::{DEGRADED, Failure};
@@ -12,7 +12,7 @@ use crate::expected;
 use crate::name_server::runtime;
 use crate::output::{self, Format};
 use crate::table::table;
-use crate::whom::{self, Whom};
+use crate::target::{self, Target};
 
 mod cluster;
 
@@ -26,7 +26,7 @@ pub struct Arguments {
     /// A cluster in Kubernetes
     name: Option<String>,
     #[command(flatten)]
-    whom: whom::Arguments,
+    target: target::Arguments,
     /// In Kubernetes: keeps running and prints again on every change
     #[arg(short, long)]
     watch: bool,
@@ -48,25 +48,25 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
 }
 
 async fn by_name_server(routes: &Routes, cluster: Option<&str>, format: Format) -> anyhow::Result<()> {
-    let (observed, runner) = tokio::join!(observe(routes, cluster), expected::of_runner(routes));
+    let (observed, local_status) = tokio::join!(observe(routes, cluster), expected::local_status(routes));
     let observed = observed?;
     if observed.iter().all(|broker| broker.denied)
-        && let Some(why) = observed.iter().find_map(|broker| broker.answer.as_ref().err())
+        && let Some(why) = observed.iter().find_map(|broker| broker.report.as_ref().err())
     {
-        anyhow::bail!("the brokers answer, but their status needs the right Get on the cluster: {why}");
+        anyhow::bail!("the brokers answer, but their status needs the Get permission on the cluster: {why}");
     }
     // The name servers of `gantry up` may know other clusters too, as in a migration.
-    let is_meant = |expected: &Expected| {
+    let is_relevant = |expected: &Expected| {
         cluster.is_none() || observed.iter().any(|broker| expected.groups.contains_key(&broker.group))
     };
-    let expected = runner.as_ref().map(expected::by).filter(is_meant);
+    let expected = local_status.as_ref().map(expected::from_status).filter(is_relevant);
     let status = assess(routes, observed, expected).await;
     match format {
         Format::Json => status.rows.iter().try_for_each(output::json)?,
         Format::Text => write_table(&status)?,
     }
     // Name servers do not know proxies and gateways.
-    let frontends = runner.iter().filter(|_| format == Format::Text).flat_map(cluster::frontends);
+    let frontends = local_status.iter().filter(|_| format == Format::Text).flat_map(cluster::frontends);
     frontends.for_each(|line| output::note(&line));
     status.attention.iter().for_each(|found| output::note(&format!("gantry: {found}")));
     if status.problems.is_empty() {
@@ -113,8 +113,8 @@ fn cells(row: &Row) -> [String; 10] {
         row.address.clone(),
         number(row.log_end),
         number(row.acked),
-        row.lag_bytes.map_or_else(|| "-".to_owned(), words::bytes),
-        row.lag_ms.map_or_else(|| "-".to_owned(), words::time),
+        row.lag_bytes.map_or_else(|| "-".to_owned(), format::bytes),
+        row.lag_ms.map_or_else(|| "-".to_owned(), format::time),
         in_sync,
     ]
 }

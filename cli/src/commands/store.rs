@@ -11,7 +11,7 @@ use store::disk::Disk;
 use store::disk::real::RealDisk;
 
 use crate::output::{self, Format};
-use crate::utc;
+use crate::time;
 
 /// Check and show the files of a stopped broker.
 #[derive(Subcommand)]
@@ -60,7 +60,7 @@ pub fn run(command: &Command) -> anyhow::Result<()> {
 /// Locks the store, so that no broker starts while its files are read. Fails if a broker is running.
 fn lock(dir: &Path) -> anyhow::Result<Box<dyn Send + Sync>> {
     if !dir.join("commitlog").is_dir() {
-        bail!("{} is not the storePathRootDir of a broker: it has no folder commitlog", dir.display());
+        bail!("{} is not the storePathRootDir of a broker: it has no commitlog directory", dir.display());
     }
     // A missing store.json means the first format. Other I/O problems show up when the store is read.
     if let Ok(text) = std::fs::read(dir.join("store.json")) {
@@ -150,7 +150,7 @@ fn show(record: &Record<'_>, format: Format) -> anyhow::Result<()> {
             output::line(&format!(
                 "{:>14}  {}  {} queue {} at {}  {} bytes  {}",
                 line.physical_offset,
-                utc::format(line.store_timestamp),
+                time::format(line.store_timestamp),
                 line.topic,
                 line.queue_id,
                 line.queue_offset,

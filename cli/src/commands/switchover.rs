@@ -14,7 +14,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use crate::name_server::runtime;
 use crate::operated::{Operated, condition};
 use crate::output::{self, Format};
-use crate::whom;
+use crate::target;
 
 /// Moves the master role of a broker group to another member, in a cluster with controllers.
 ///
@@ -38,7 +38,7 @@ pub struct Arguments {
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     timeout: u64,
     #[command(flatten)]
-    whom: whom::Arguments,
+    target: target::Arguments,
     /// Output format: text, or one JSON object
     #[arg(long, value_enum, default_value_t = Format::Text)]
     output: Format,
@@ -66,7 +66,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     })
 }
 
-fn find_group<'a>(cluster: &'a ClusterFacts, given: &str) -> anyhow::Result<&'a GroupStatus> {
+fn find_group<'a>(cluster: &'a ObservedCluster, given: &str) -> anyhow::Result<&'a GroupStatus> {
     let groups = &cluster.status.brokers.group_statuses;
     groups.iter().find(|group| group.name == given || given.parse() == Ok(group.index)).with_context(|| {
         let known: Vec<String> =
@@ -92,7 +92,7 @@ fn decide_request(group: &GroupStatus, arguments: &Arguments) -> anyhow::Result<
         match arguments.unclean {
             true => ensure!(
                 arguments.yes,
-                "acknowledged messages that {pod} lacks are lost for good; say so with --yes"
+                "acknowledged messages that {pod} lacks are lost permanently; confirm with --yes"
             ),
             false => ensure!(
                 group.in_sync.contains(&member.ordinal),
@@ -104,35 +104,35 @@ fn decide_request(group: &GroupStatus, arguments: &Arguments) -> anyhow::Result<
 }
 
 /// Submits the request, waits for it, and returns the group with its new master.
-async fn carry_out(
-    operated: &Operated,
-    cluster: &ClusterFacts,
+async fn execute(
+    managed: &ManagedCluster,
+    cluster: &ObservedCluster,
     request: Request,
     arguments: &Arguments,
 ) -> anyhow::Result<GroupStatus> {
     let key = if arguments.unclean { ELECT_UNCLEAN } else { SWITCHOVER };
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
-    operated.annotate(key, annotation(cluster, key, request.group, Some(request)).as_deref()).await?;
+    managed.annotate(key, annotation(cluster, key, request.group, Some(request)).as_deref()).await?;
     let limit = Duration::from_secs(arguments.timeout);
     let (last, when) = tokio::select! {
-        last = operated.wait(limit, |cluster| outcome(cluster, request).is_some()) => (last, format!("after {limit:?}")),
-        _ = interrupt.recv() => (operated.read().await, "yet".to_owned()),
-        _ = terminate.recv() => (operated.read().await, "yet".to_owned()),
+        last = managed.wait(limit, |cluster| outcome(cluster, request).is_some()) => (last, format!("after {limit:?}")),
+        _ = interrupt.recv() => (managed.read().await, "yet".to_owned()),
+        _ = terminate.recv() => (managed.read().await, "yet".to_owned()),
     };
     // Always withdraw the request: left in place, it could be executed unexpectedly later.
     let others = annotation(last.as_ref().unwrap_or(cluster), key, request.group, None);
-    let withdrawn = operated.annotate(key, others.as_deref()).await;
+    let withdrawn = managed.annotate(key, others.as_deref()).await;
     withdrawn.with_context(|| format!("withdraw {key}={request}, which may still be carried out"))?;
     outcome(&last?, request).with_context(|| {
         format!(
-            "group {} has no new master {when}, and the request is withdrawn; gantry controllers shows how it is",
+            "group {} has no new master {when}, and the request is withdrawn; gantry controllers shows the current state",
             request.group
         )
     })?
 }
 
 /// Returns the annotation with the request for one group replaced or removed. Requests for other groups are kept.
-fn annotation(cluster: &ClusterFacts, key: &str, group: u32, request: Option<Request>) -> Option<String> {
+fn annotation(cluster: &ObservedCluster, key: &str, group: u32, request: Option<Request>) -> Option<String> {
     let present =
         cluster.annotations.get(key).into_iter().flat_map(|list| list.split(',')).filter_map(Request::read);
     let entries: Vec<String> =
@@ -141,17 +141,17 @@ fn annotation(cluster: &ClusterFacts, key: &str, group: u32, request: Option<Req
 }
 
 /// Returns the result of a request, or `None` while it is pending.
-fn outcome(cluster: &ClusterFacts, request: Request) -> Option<anyhow::Result<GroupStatus>> {
+fn outcome(cluster: &ObservedCluster, request: Request) -> Option<anyhow::Result<GroupStatus>> {
     let group = cluster.group(request.group)?;
     if group.epoch?.unsigned_abs() <= request.epoch {
-        let refusal = condition(cluster, "RequestRefused")
-            .filter(|refusal| refusal.message.contains(&request.to_string()))?;
-        return Some(Err(anyhow::anyhow!("{}", refusal.message)));
+        let rejection = condition(cluster, "RequestRefused")
+            .filter(|rejection| rejection.message.contains(&request.to_string()))?;
+        return Some(Err(anyhow::anyhow!("{}", rejection.message)));
     }
-    let master = cluster.leader(request.group).ordinal()?;
+    let master = cluster.master(request.group).ordinal()?;
     Some(match request.to {
         Some(to) if to != master => Err(anyhow::anyhow!(
-            "member {master} of {} was elected meanwhile, not {to}; ask again",
+            "member {master} of {} was elected meanwhile, not {to}; repeat the command",
             group.name
         )),
         _ => Ok(group.clone()),
@@ -185,19 +185,19 @@ mod tests {
     }
 
     /// Group 4 in epoch 7: member 0 is the master, 1 is in sync, 2 is not.
-    fn cluster() -> ClusterFacts {
+    fn cluster() -> ObservedCluster {
         let members = [0, 1, 2]
             .map(|ordinal| json!({ "ordinal": ordinal, "pod": format!("g-{ordinal}"), "ready": true }));
         let group = json!({ "index": 4, "name": "g", "master": "g-0", "epoch": 7, "inSync": [0, 1], "members": members });
         let metadata = json!({ "name": "mq", "annotations": { SWITCHOVER: "4@6,5@2=1" } });
-        ClusterFacts::read(
+        ObservedCluster::read(
             &json!({ "metadata": metadata, "status": { "brokers": { "groupStatuses": [group] } } }),
         )
         .unwrap()
     }
 
     #[test]
-    fn what_cannot_be_done_is_refused_before_it_is_asked_for() {
+    fn invalid_request_is_rejected_before_submission() {
         let cases = [
             ("4", "4@7"),
             ("g --to 1", "4@7=1"),
@@ -208,7 +208,7 @@ mod tests {
             ("g --to 2", "--to 2: g-2 is not in sync; wait until it is, or leave --to out"),
             (
                 "g --to 2 --unclean",
-                "acknowledged messages that g-2 lacks are lost for good; say so with --yes",
+                "acknowledged messages that g-2 lacks are lost permanently; confirm with --yes",
             ),
         ];
         for (line, expected) in cases {
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_is_done_when_the_wanted_member_leads_a_later_epoch() {
+    fn request_completes_when_the_target_is_master_of_a_later_epoch() {
         let is_done =
             |entry| outcome(&cluster(), Request::read(entry).unwrap()).map(|outcome| outcome.is_ok());
         assert_eq!(

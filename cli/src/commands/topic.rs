@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::Context;
 use clap::{Args, Subcommand};
-use client::admin::{Admin, QueueBounds, Scope, TopicOn, TopicPut, TopicWish};
+use client::admin::{Admin, QueueBounds, Scope, TopicChange, TopicUpdate, TopicUpdateResult};
 use client::routes::{Route, RouteError, Routes};
 pub use client::system_topics::is_system_topic;
 use protocol::bodies::topic_config::{TopicConfig, perm};
@@ -15,7 +15,7 @@ use crate::expected::warn_if_partial;
 use crate::name_server::{find_topic, masters_away, runtime, wait_until_known, wait_until_shown};
 use crate::output::{self, Format};
 use crate::table::table;
-use crate::whom;
+use crate::target;
 
 /// Lists, creates, deletes and describes topics.
 #[derive(Args)]
@@ -23,7 +23,7 @@ pub struct Arguments {
     #[command(subcommand)]
     command: Command,
     #[command(flatten)]
-    whom: whom::Arguments,
+    target: target::Arguments,
     /// Output format: a table or JSON
     #[arg(long, value_enum, default_value_t = Format::Text, global = true)]
     output: Format,
@@ -87,7 +87,7 @@ async fn list(routes: &Routes, all: bool, format: Format) -> anyhow::Result<()> 
             Err(error) => return Err(error.into()),
         }
     }
-    masters_away(rows.iter().flat_map(|(_, route)| route.without_master()));
+    warn_without_master(rows.iter().flat_map(|(_, route)| route.without_master()));
     match format {
         Format::Json => rows.iter().try_for_each(|(topic, route)| {
             output::json(&json!({
@@ -106,13 +106,13 @@ async fn list(routes: &Routes, all: bool, format: Format) -> anyhow::Result<()> 
     Ok(())
 }
 
-async fn create(routes: &Routes, wish: &TopicWish, format: Format) -> anyhow::Result<()> {
-    let put = Admin::new(routes.clone()).put_topic(wish, &scope(routes)).await?;
-    let topic = &wish.topic;
+async fn create(routes: &Routes, update: &TopicUpdate, format: Format) -> anyhow::Result<()> {
+    let put = Admin::new(routes.clone()).put_topic(update, &scope(routes)).await?;
+    let topic = &update.topic;
     wait_until_known(routes, topic).await.with_context(|| format!("topic {topic} is on its brokers"))?;
     // Best effort: a joining or read-only group appears differently in the route, or not at all, and gets its clients
     // later.
-    wait_until_shown(routes, topic, |route| put.on.iter().all(|on| is_shown(route, on))).await;
+    wait_for_route(routes, topic, |route| put.on.iter().all(|on| is_in_route(route, on))).await;
     match format {
         Format::Text => lines(topic, &put).iter().try_for_each(|line| output::line(line))?,
         Format::Json => {
@@ -124,20 +124,20 @@ async fn create(routes: &Routes, wish: &TopicWish, format: Format) -> anyhow::Re
     }
     if !put.without_master.is_empty() {
         output::note(&format!(
-            "gantry: no master is registered of {}: create the topic again when it is back",
+            "gantry: no master is registered for {}: create the topic again when it is back",
             put.without_master.join(", ")
         ));
     }
     Ok(())
 }
 
-fn is_shown(route: &Route, on: &TopicOn) -> bool {
+fn is_in_route(route: &Route, on: &TopicChange) -> bool {
     let queues = route.write.iter().filter(|queue| queue.broker_name == on.broker_name).count();
     i32::try_from(queues) == Ok(on.after.write_queue_nums) || !perm::is_writeable(on.after.perm)
 }
 
 /// Summarizes the result on all brokers in one word.
-fn result(put: &TopicPut) -> &'static str {
+fn result(put: &TopicUpdateResult) -> &'static str {
     if put.on.iter().any(|on| on.before.is_none()) {
         "created"
     } else if put.on.iter().any(|on| on.before.as_ref() != Some(&on.after)) {
@@ -148,8 +148,8 @@ fn result(put: &TopicPut) -> &'static str {
 }
 
 /// Describes the result. Brokers with the same result share one line.
-fn lines(topic: &str, put: &TopicPut) -> Vec<String> {
-    let mut said: Vec<(String, &str, Vec<&str>)> = Vec::new();
+fn lines(topic: &str, put: &TopicUpdateResult) -> Vec<String> {
+    let mut distinct: Vec<(String, &str, Vec<&str>)> = Vec::new();
     for on in &put.on {
         let after = queues(&on.after);
         let (what, and) = match &on.before {
@@ -157,15 +157,15 @@ fn lines(topic: &str, put: &TopicPut) -> Vec<String> {
             Some(before) if *before == on.after => (format!("exists with {after}"), "; nothing is changed"),
             Some(before) => (format!("changed from {} to {after}", queues(before)), ""),
         };
-        match said.iter_mut().find(|(known, ..)| *known == what) {
+        match distinct.iter_mut().find(|(known, ..)| *known == what) {
             Some((.., brokers)) => brokers.push(&on.broker_name),
-            None => said.push((what, and, vec![&on.broker_name])),
+            None => distinct.push((what, and, vec![&on.broker_name])),
         }
     }
     let line = |(what, and, brokers): &(String, &str, Vec<&str>)| {
         format!("topic {topic} {what} on {}{and}", brokers.join(", "))
     };
-    said.iter().map(line).collect()
+    distinct.iter().map(line).collect()
 }
 
 fn queues(config: &TopicConfig) -> String {
@@ -194,7 +194,7 @@ async fn delete(routes: &Routes, topic: &str, format: Format) -> anyhow::Result<
     }
     if !unreached.is_empty() {
         output::note(&format!(
-            "gantry: name server {} does not answer: if it runs, it shows the topic until it starts anew",
+            "gantry: name server {} does not respond: if it is running, it shows the topic until it restarts",
             unreached.join(", ")
         ));
     }
@@ -204,25 +204,25 @@ async fn delete(routes: &Routes, topic: &str, format: Format) -> anyhow::Result<
 async fn describe(routes: &Routes, topic: &str, format: Format) -> anyhow::Result<()> {
     find_topic(routes, topic).await?;
     let queues = Admin::new(routes.clone()).queue_bounds(topic).await?;
-    masters_away(routes.get(topic).await?.without_master());
-    let held = |queue: &QueueBounds| queue.max_offset - queue.min_offset;
+    warn_without_master(routes.get(topic).await?.without_master());
+    let message_count = |queue: &QueueBounds| queue.max_offset - queue.min_offset;
     match format {
         Format::Json => queues.iter().try_for_each(|queue| {
             output::json(&json!({
                 "topic": topic, "broker": queue.queue.broker_name, "queue": queue.queue.queue_id,
-                "min_offset": queue.min_offset, "max_offset": queue.max_offset, "messages": held(queue),
+                "min_offset": queue.min_offset, "max_offset": queue.max_offset, "messages": message_count(queue),
             }))
         })?,
         Format::Text => {
             let mut table = table(["BROKER", "QUEUE", "MIN OFFSET", "MAX OFFSET", "MESSAGES"], 1);
             for queue in &queues {
                 let numbers =
-                    [i64::from(queue.queue.queue_id), queue.min_offset, queue.max_offset, held(queue)];
+                    [i64::from(queue.queue.queue_id), queue.min_offset, queue.max_offset, message_count(queue)];
                 let row = std::iter::once(queue.queue.broker_name.clone());
                 table.add_row(row.chain(numbers.map(|number| number.to_string())));
             }
             output::line(&table.trim_fmt())?;
-            output::line(&format!("{} messages", queues.iter().map(held).sum::<i64>()))?;
+            output::line(&format!("{} messages", queues.iter().map(message_count).sum::<i64>()))?;
         }
     }
     Ok(())
@@ -237,7 +237,7 @@ fn topic_name(text: &str) -> Result<String, String> {
         return Err(format!("must have 1 to {MAX_TOPIC} characters"));
     }
     match illegal_character(text) {
-        Some(letter) => Err(format!("must be letters, digits, _, -, % and |, without {letter:?}")),
+        Some(character) => Err(format!("must be letters, digits, _, -, % and |, without {character:?}")),
         None => Ok(text.to_owned()),
     }
 }
@@ -246,12 +246,12 @@ fn topic_name(text: &str) -> Result<String, String> {
 mod tests {
     use protocol::bodies::cluster_info::ClusterInfo;
 
-    use client::admin::USUAL_QUEUES;
+    use client::admin::DEFAULT_QUEUES;
 
     use super::*;
 
     #[test]
-    fn topics_that_no_user_made_are_not_listed() {
+    fn system_topics_are_not_listed() {
         let mut info = ClusterInfo::default();
         info.cluster_addr_table.insert("DefaultCluster".to_owned(), BTreeSet::new());
         info.broker_addr_table.insert("dev-broker-0".to_owned(), Default::default());
@@ -272,23 +272,23 @@ mod tests {
     }
 
     #[test]
-    fn what_became_of_a_topic_is_said_of_all_brokers_with_one_line_for_the_same() {
+    fn brokers_with_the_same_result_share_one_line() {
         let config = |write, read, perm| TopicConfig {
             write_queue_nums: write,
             read_queue_nums: read,
             perm,
             ..TopicConfig::default()
         };
-        let on = |name: &str, before: Option<TopicConfig>, after| TopicOn {
+        let on = |name: &str, before: Option<TopicConfig>, after| TopicChange {
             broker_name: name.to_owned(),
             before,
             after,
         };
-        let said = |on: Vec<TopicOn>| {
-            let put = TopicPut { on, without_master: Vec::new() };
+        let distinct = |on: Vec<TopicChange>| {
+            let put = TopicUpdateResult { on, without_master: Vec::new() };
             (result(&put), lines("T", &put).join("\n"))
         };
-        let usual = || config(USUAL_QUEUES, USUAL_QUEUES, 6);
+        let usual = || config(DEFAULT_QUEUES, DEFAULT_QUEUES, 6);
         let read_only = || config(16, 16, 4);
         let cases = [
             (
@@ -309,12 +309,12 @@ mod tests {
             ),
         ];
         for (on, (result, text)) in cases {
-            assert_eq!(said(on), (result, text.to_owned()));
+            assert_eq!(distinct(on), (result, text.to_owned()));
         }
     }
 
     #[test]
-    fn a_topic_name_is_checked_before_anybody_is_asked() {
+    fn topic_name_is_validated_locally() {
         assert_eq!(topic_name("orders-1_%|A"), Ok("orders-1_%|A".to_owned()));
         assert_eq!(topic_name("a b"), Err("must be letters, digits, _, -, % and |, without ' '".to_owned()));
         assert_eq!(topic_name(""), Err("must have 1 to 127 characters".to_owned()));

@@ -15,10 +15,10 @@ use crate::expected::warn_if_partial;
 use crate::name_server::runtime;
 use crate::output::{self, Format};
 use crate::table::table;
-use crate::{utc, whom};
+use crate::{target, time};
 
 /// Maximum number of transactions scanned per broker group.
-const LOOKED_THROUGH: usize = 10_000;
+const MAX_SCANNED: usize = 10_000;
 
 /// Shows open and discarded transactions, and triggers transaction checks.
 #[derive(Args)]
@@ -26,7 +26,7 @@ pub struct Arguments {
     #[command(subcommand)]
     command: Command,
     #[command(flatten)]
-    whom: whom::Arguments,
+    target: target::Arguments,
     /// Output format: a table or JSON
     #[arg(long, value_enum, default_value_t = Format::Text, global = true)]
     output: Format,
@@ -70,18 +70,18 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
 }
 
 /// A transaction and its current state.
-struct Found {
+struct Transaction {
     broker_name: String,
     state: State,
 }
 
 enum State {
-    Open { one: OpenTransaction, check_max: i64, producers: i64 },
-    GivenUp(GivenUp),
+    Open { transaction: OpenTransaction, check_max: i64, producers: i64 },
+    Discarded(DiscardedTransaction),
 }
 
 /// Fields common to open and discarded transactions.
-struct Facts<'a> {
+struct TransactionInfo<'a> {
     offset_msg_id: &'a str,
     msg_id: &'a str,
     producer_group: &'a str,
@@ -90,29 +90,29 @@ struct Facts<'a> {
     since: i64,
 }
 
-impl Found {
-    fn facts(&self) -> Facts<'_> {
+impl Transaction {
+    fn info(&self) -> TransactionInfo<'_> {
         match &self.state {
-            State::Open { one, .. } => Facts {
-                offset_msg_id: &one.offset_msg_id,
-                msg_id: &one.msg_id,
-                producer_group: &one.producer_group,
-                topic: &one.topic,
-                since: one.stored_at,
+            State::Open { transaction, .. } => TransactionInfo {
+                offset_msg_id: &transaction.offset_msg_id,
+                msg_id: &transaction.msg_id,
+                producer_group: &transaction.producer_group,
+                topic: &transaction.topic,
+                since: transaction.stored_at,
             },
-            State::GivenUp(one) => Facts {
-                offset_msg_id: &one.offset_msg_id,
-                msg_id: &one.msg_id,
-                producer_group: &one.producer_group,
-                topic: &one.topic,
-                since: one.born_at,
+            State::Discarded(transaction) => TransactionInfo {
+                offset_msg_id: &transaction.offset_msg_id,
+                msg_id: &transaction.msg_id,
+                producer_group: &transaction.producer_group,
+                topic: &transaction.topic,
+                since: transaction.born_at,
             },
         }
     }
 
-    fn is_called(&self, id: &str) -> bool {
-        let facts = self.facts();
-        [facts.offset_msg_id, facts.msg_id]
+    fn has_id(&self, id: &str) -> bool {
+        let info = self.info();
+        [info.offset_msg_id, info.msg_id]
             .iter()
             .any(|known| !known.is_empty() && known.eq_ignore_ascii_case(id))
     }
@@ -122,22 +122,22 @@ impl Found {
     }
 
     fn json(&self) -> Value {
-        let facts = self.facts();
+        let info = self.info();
         let mut shown = json!({
-            "id": facts.msg_id, "half_message": facts.offset_msg_id, "producer_group": facts.producer_group,
-            "topic": facts.topic, "broker": self.broker_name, "since_ms": facts.since,
+            "id": info.msg_id, "half_message": info.offset_msg_id, "producer_group": info.producer_group,
+            "topic": info.topic, "broker": self.broker_name, "since_ms": info.since,
         });
         match &self.state {
-            State::Open { one, check_max, producers } => {
+            State::Open { transaction, check_max, producers } => {
                 shown["state"] = json!("open");
-                shown["asked"] = json!(one.asked);
+                shown["asked"] = json!(transaction.asked);
                 shown["check_max"] = json!(check_max);
-                shown["next_check_ms"] = json!(one.next_check);
+                shown["next_check_ms"] = json!(transaction.next_check);
                 shown["producers"] = json!(producers);
             }
-            State::GivenUp(one) => {
+            State::Discarded(transaction) => {
                 shown["state"] = json!("given up");
-                shown["given_up_ms"] = json!(one.given_up_at);
+                shown["given_up_ms"] = json!(transaction.discarded_at);
             }
         }
         shown
@@ -146,54 +146,60 @@ impl Found {
     /// Describes the transaction's state.
     fn state(&self, now_ms: i64) -> String {
         match &self.state {
-            State::Open { one, check_max, producers: 0 } => {
-                format!("open, asked {} of {check_max} times; no producer is connected", one.asked)
+            State::Open { transaction, check_max, producers: 0 } => {
+                format!("open, asked {} of {check_max} times; no producer is connected", transaction.asked)
             }
-            State::Open { one, check_max, .. } => {
+            State::Open { transaction, check_max, .. } => {
                 format!(
                     "open, asked {} of {check_max} times, again in {}",
-                    one.asked,
-                    until(one.next_check, now_ms)
+                    transaction.asked,
+                    until(transaction.next_check, now_ms)
                 )
             }
-            State::GivenUp(one) => format!("given up {} ago", since(one.given_up_at, now_ms)),
+            State::Discarded(transaction) => {
+                format!("given up {} ago", since(transaction.discarded_at, now_ms))
+            }
         }
     }
 }
 
 /// Returns the transactions up to the scan limit: open ones first, oldest first. Warns about broker groups whose open
 /// transactions are unknown.
-async fn find(transactions: &Transactions, group: Option<&str>) -> anyhow::Result<Vec<Found>> {
-    let open = transactions.open(group, LOOKED_THROUGH).await?;
-    not_known(&open).iter().for_each(|note| output::note(&format!("gantry: {note}")));
+async fn find(transactions: &Transactions, group: Option<&str>) -> anyhow::Result<Vec<Transaction>> {
+    let open = transactions.open(group, MAX_SCANNED).await?;
+    unknown_warnings(&open).iter().for_each(|note| output::note(&format!("gantry: {note}")));
     let mut found = Vec::new();
     for (broker_name, open) in open {
         let Open::Known(known) = open else { continue };
-        for one in known.halves {
-            let producers = known.groups.get(&one.producer_group).map_or(0, |group| group.producers);
-            let state = State::Open { one, check_max: known.check_max, producers };
-            found.push(Found { broker_name: broker_name.clone(), state });
+        for transaction in known.halves {
+            let producers = known.groups.get(&transaction.producer_group).map_or(0, |group| group.producers);
+            let state = State::Open { transaction, check_max: known.check_max, producers };
+            found.push(Transaction { broker_name: broker_name.clone(), state });
         }
     }
-    found.sort_by_key(|one| one.facts().since);
-    for (broker_name, given_up) in transactions.given_up(LOOKED_THROUGH).await? {
-        let wanted = given_up.into_iter().filter(|one| group.is_none_or(|group| one.producer_group == group));
-        found
-            .extend(wanted.map(|one| Found { broker_name: broker_name.clone(), state: State::GivenUp(one) }));
+    found.sort_by_key(|transaction| transaction.info().since);
+    for (broker_name, discarded) in transactions.discarded(MAX_SCANNED).await? {
+        let wanted = discarded
+            .into_iter()
+            .filter(|transaction| group.is_none_or(|group| transaction.producer_group == group));
+        found.extend(wanted.map(|transaction| Transaction {
+            broker_name: broker_name.clone(),
+            state: State::Discarded(transaction),
+        }));
     }
     Ok(found)
 }
 
 /// Returns a warning for each broker group whose open transactions are unknown.
-fn not_known(open: &BTreeMap<String, Open>) -> Vec<String> {
+fn unknown_warnings(open: &BTreeMap<String, Open>) -> Vec<String> {
     let note = |(name, open): (&String, &Open)| match open {
         Open::Known(_) | Open::AtMost(0) => None,
-        Open::AtMost(most) => Some(format!(
-            "{name} does not say which transactions are open, at most {most} are: its broker is older than this command, \
+        Open::AtMost(max) => Some(format!(
+            "{name} does not say which transactions are open, at most {max} are: its broker is older than this command, \
              or a Java broker"
         )),
         Open::NoMaster => Some(format!(
-            "no master is registered of {name}: only it knows which transactions are open, and they wait for it"
+            "no master is registered for {name}: only it knows which transactions are open, and they wait for it"
         )),
     };
     open.iter().filter_map(note).collect()
@@ -201,7 +207,7 @@ fn not_known(open: &BTreeMap<String, Open>) -> Vec<String> {
 
 async fn count_all(transactions: &Transactions, format: Format) -> anyhow::Result<()> {
     let open = transactions.open(None, 0).await?;
-    not_known(&open).iter().for_each(|note| output::note(&format!("gantry: {note}")));
+    unknown_warnings(&open).iter().for_each(|note| output::note(&format!("gantry: {note}")));
     let mut rows: BTreeMap<(String, String), (OpenTransactionsOfGroup, i64, i64)> = BTreeMap::new();
     for (broker, open) in open {
         let Open::Known(known) = open else { continue };
@@ -209,16 +215,16 @@ async fn count_all(transactions: &Transactions, format: Format) -> anyhow::Resul
             rows.insert((group, broker.clone()), (counted, known.check_max, 0));
         }
     }
-    for (broker, given_up) in transactions.given_up(LOOKED_THROUGH).await? {
-        for one in given_up {
-            rows.entry((one.producer_group, broker.clone())).or_default().2 += 1;
+    for (broker, discarded) in transactions.discarded(MAX_SCANNED).await? {
+        for transaction in discarded {
+            rows.entry((transaction.producer_group, broker.clone())).or_default().2 += 1;
         }
     }
     let now = now_ms();
     match format {
-        Format::Json => rows.iter().try_for_each(|((group, broker), (open, check_max, given_up))| {
+        Format::Json => rows.iter().try_for_each(|((group, broker), (open, check_max, discarded))| {
             output::json(&json!({
-                "producer_group": group, "broker": broker, "open": open.open, "given_up": given_up,
+                "producer_group": group, "broker": broker, "open": open.open, "given_up": discarded,
                 "oldest_ms": (open.open > 0).then_some(open.stored_at), "asked": open.asked, "check_max": check_max,
                 "next_check_ms": (open.open > 0).then_some(open.next_check), "producers": open.producers,
             }))
@@ -228,7 +234,7 @@ async fn count_all(transactions: &Transactions, format: Format) -> anyhow::Resul
             let header =
                 ["PRODUCER GROUP", "BROKER", "OPEN", "OLDEST", "ASKED", "NEXT CHECK", "PRODUCERS", "GIVEN UP"];
             let mut table = table(header, 2);
-            for ((group, broker), (open, check_max, given_up)) in &rows {
+            for ((group, broker), (open, check_max, discarded)) in &rows {
                 let of_open = |text: String| if open.open > 0 { text } else { "-".to_owned() };
                 table.add_row([
                     group.clone(),
@@ -238,7 +244,7 @@ async fn count_all(transactions: &Transactions, format: Format) -> anyhow::Resul
                     of_open(format!("{} of {check_max}", open.asked)),
                     of_open(if open.producers > 0 { until(open.next_check, now) } else { "-".to_owned() }),
                     of_open(open.producers.to_string()),
-                    given_up.to_string(),
+                    discarded.to_string(),
                 ]);
             }
             output::line(&table.trim_fmt())?;
@@ -252,7 +258,7 @@ async fn list(transactions: &Transactions, group: &str, count: usize, format: Fo
     let found = find(transactions, Some(group)).await?;
     let shown = &found[..count.min(found.len())];
     match format {
-        Format::Json => shown.iter().try_for_each(|one| output::json(&one.json()))?,
+        Format::Json => shown.iter().try_for_each(|transaction| output::json(&transaction.json()))?,
         Format::Text if found.is_empty() => {
             output::line(&format!(
                 "no transaction of producer group {group} is open, and none was given up"
@@ -261,14 +267,14 @@ async fn list(transactions: &Transactions, group: &str, count: usize, format: Fo
         Format::Text => {
             let now = now_ms();
             let mut table = table(["HALF MESSAGE", "TOPIC", "BROKER", "AGE", "STATE"], 5);
-            for one in shown {
-                let facts = one.facts();
+            for transaction in shown {
+                let info = transaction.info();
                 let row = [
-                    facts.offset_msg_id,
-                    facts.topic,
-                    &one.broker_name,
-                    &since(facts.since, now),
-                    &one.state(now),
+                    info.offset_msg_id,
+                    info.topic,
+                    &transaction.broker_name,
+                    &since(info.since, now),
+                    &transaction.state(now),
                 ];
                 table.add_row(row);
             }
@@ -284,9 +290,9 @@ async fn list(transactions: &Transactions, group: &str, count: usize, format: Fo
     Ok(())
 }
 
-async fn find_one(transactions: &Transactions, id: &str) -> anyhow::Result<Found> {
+async fn find_one(transactions: &Transactions, id: &str) -> anyhow::Result<Transaction> {
     // Open transactions come first, because a discarded one may have been reopened.
-    match find(transactions, None).await?.into_iter().find(|one| one.is_called(id)) {
+    match find(transactions, None).await?.into_iter().find(|transaction| transaction.has_id(id)) {
         Some(found) => Ok(found),
         None => bail!(
             "no transaction {id} is open or was given up: it has a verdict, or there never was one; gantry transaction \
@@ -297,7 +303,7 @@ async fn find_one(transactions: &Transactions, id: &str) -> anyhow::Result<Found
 
 async fn describe(transactions: &Transactions, id: &str, format: Format) -> anyhow::Result<()> {
     let found = find_one(transactions, id).await?;
-    let message = transactions.message(&found.broker_name, found.facts().offset_msg_id).await?;
+    let message = transactions.message(&found.broker_name, found.info().offset_msg_id).await?;
     let property = |name| message.as_ref().and_then(|message| message.property(name));
     if format == Format::Json {
         let mut shown = found.json();
@@ -307,42 +313,42 @@ async fn describe(transactions: &Transactions, id: &str, format: Format) -> anyh
         shown["bytes"] = json!(message.as_ref().map(|message| message.body.len()));
         return Ok(output::json(&shown)?);
     }
-    let (facts, now) = (found.facts(), now_ms());
+    let (info, now) = (found.info(), now_ms());
     let mut lines = vec![
-        ("transaction", facts.msg_id.to_owned()),
-        ("half message", format!("{} on {}", facts.offset_msg_id, found.broker_name)),
+        ("transaction", info.msg_id.to_owned()),
+        ("half message", format!("{} on {}", info.offset_msg_id, found.broker_name)),
         ("state", found.state(now)),
-        ("producer group", facts.producer_group.to_owned()),
-        ("topic", facts.topic.to_owned()),
-        ("sent", format!("{}, {} ago", utc::format(facts.since), since(facts.since, now))),
+        ("producer group", info.producer_group.to_owned()),
+        ("topic", info.topic.to_owned()),
+        ("sent", format!("{}, {} ago", time::format(info.since), since(info.since, now))),
     ];
     lines.extend(property(names::KEYS).map(|keys| ("keys", keys.to_owned())));
     lines.extend(property(names::TAGS).map(|tag| ("tag", tag.to_owned())));
     if let Some(message) = &message {
         lines.push(("producer", message.born_host.to_string()));
-        lines.push(("content", words::bytes(message.body.len() as i64)));
+        lines.push(("content", format::bytes(message.body.len() as i64)));
     }
     Ok(lines.iter().try_for_each(|(name, value)| output::line(&format!("{name:<15} {value}")))?)
 }
 
 async fn check(transactions: &Transactions, id: &str, format: Format) -> anyhow::Result<()> {
     let found = find_one(transactions, id).await?;
-    let (facts, was_open) = (found.facts(), found.is_open());
-    if !was_open && !facts.msg_id.is_empty() {
+    let (info, was_open) = (found.info(), found.is_open());
+    if !was_open && !info.msg_id.is_empty() {
         // Reopening it again would deliver the message twice.
-        let delivered = transactions.is_delivered(&found.broker_name, facts.topic, facts.msg_id).await?;
+        let delivered = transactions.is_delivered(&found.broker_name, info.topic, info.msg_id).await?;
         if delivered {
             bail!(
                 "transaction {} was committed since it was given up: topic {} has its message",
-                facts.msg_id,
-                facts.topic
+                info.msg_id,
+                info.topic
             );
         }
     }
-    transactions.resume(&found.broker_name, facts.offset_msg_id).await?;
+    transactions.resume(&found.broker_name, info.offset_msg_id).await?;
     match format {
         Format::Json => output::json(&json!({
-            "id": facts.msg_id, "half_message": facts.offset_msg_id, "broker": found.broker_name,
+            "id": info.msg_id, "half_message": info.offset_msg_id, "broker": found.broker_name,
             "result": if was_open { "asked" } else { "open again" },
         }))?,
         Format::Text if was_open => output::line(&format!("the producer of transaction {id} is asked now"))?,
@@ -353,7 +359,7 @@ async fn check(transactions: &Transactions, id: &str, format: Format) -> anyhow:
     if matches!(found.state, State::Open { producers: 0, .. }) {
         output::note(&format!(
             "gantry: no producer of group {} is connected to {}: it is asked when one is",
-            facts.producer_group, found.broker_name
+            info.producer_group, found.broker_name
         ));
     }
     Ok(())
@@ -364,11 +370,11 @@ fn now_ms() -> i64 {
 }
 
 fn since(ms: i64, now_ms: i64) -> String {
-    words::time((now_ms - ms).max(0))
+    format::time((now_ms - ms).max(0))
 }
 
 fn until(ms: i64, now_ms: i64) -> String {
-    words::time((ms - now_ms).max(0))
+    format::time((ms - now_ms).max(0))
 }
 
 #[cfg(test)]
@@ -376,41 +382,42 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_transaction_is_called_by_its_id_or_that_of_its_half_message() {
-        let one = OpenTransaction {
+    fn transaction_matches_its_id_or_half_message_id() {
+        let transaction = OpenTransaction {
             msg_id: "AC10".to_owned(),
             offset_msg_id: "7F00".to_owned(),
             asked: 2,
             next_check: 5_000,
             ..OpenTransaction::default()
         };
-        let found = |producers| Found {
+        let found = |producers| Transaction {
             broker_name: "b".to_owned(),
-            state: State::Open { one: one.clone(), check_max: 15, producers },
+            state: State::Open { transaction: transaction.clone(), check_max: 15, producers },
         };
-        assert_eq!(["ac10", "7f00", "7F", ""].map(|id| found(1).is_called(id)), [true, true, false, false]);
+        assert_eq!(["ac10", "7f00", "7F", ""].map(|id| found(1).has_id(id)), [true, true, false, false]);
         assert_eq!(found(1).state(2_000), "open, asked 2 of 15 times, again in 3.0 s");
         assert_eq!(found(0).state(2_000), "open, asked 2 of 15 times; no producer is connected");
-        let given_up = State::GivenUp(GivenUp { given_up_at: 1_000, ..GivenUp::default() });
-        let found = Found { broker_name: "b".to_owned(), state: given_up };
-        assert_eq!((found.state(61_000), found.is_called("")), ("given up 1 m 0 s ago".to_owned(), false));
+        let discarded =
+            State::Discarded(DiscardedTransaction { discarded_at: 1_000, ..DiscardedTransaction::default() });
+        let found = Transaction { broker_name: "b".to_owned(), state: discarded };
+        assert_eq!((found.state(61_000), found.has_id("")), ("given up 1 m 0 s ago".to_owned(), false));
     }
 
     #[test]
-    fn what_is_not_known_is_said_with_its_reason() {
+    fn unknown_transactions_are_reported_with_a_reason() {
         let open = [
             ("a", Open::Known(Default::default())),
             ("b", Open::AtMost(7)),
             ("c", Open::NoMaster),
             ("d", Open::AtMost(0)),
         ];
-        let notes = not_known(&open.map(|(name, open)| (name.to_owned(), open)).into());
+        let notes = unknown_warnings(&open.map(|(name, open)| (name.to_owned(), open)).into());
         assert_eq!(notes.len(), 2);
         assert!(
             notes[0].starts_with("b does not say which transactions are open, at most 7 are"),
             "{}",
             notes[0]
         );
-        assert!(notes[1].starts_with("no master is registered of c"), "{}", notes[1]);
+        assert!(notes[1].starts_with("no master is registered for c"), "{}", notes[1]);
     }
 }

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use clap::Args;
 use client::Connections;
-use client::health::{Row, judge, observe};
+use client::health::{Row, evaluate, observe};
 use client::routes::Routes;
 use local::{Cluster, Event, LocalOptions, StartError};
 use manifest::{Bundle, Validated};
@@ -21,7 +21,7 @@ use crate::manifest_file;
 use crate::name_server::runtime;
 use crate::output::{self, Format};
 use lines::{Line, Summary, longest_name};
-use watched::Watched;
+use watched::WatchedFile;
 
 mod lines;
 mod watched;
@@ -38,10 +38,10 @@ pub struct Arguments {
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     /// Adds this to every port
-    #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u16).range(0..=i64::from(local::ports::LARGEST_OFFSET)))]
+    #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u16).range(0..=i64::from(local::ports::MAX_OFFSET)))]
     port_offset: u16,
     /// Uses the files in a directory as the keys of a Secret that the manifest refers to; changes are applied
-    #[arg(long = "secret", value_name = "NAME=DIR", value_parser = named_folder)]
+    #[arg(long = "secret", value_name = "NAME=DIR", value_parser = parse_named_dir)]
     secrets: Vec<(String, PathBuf)>,
     /// Does not serve the web console
     #[arg(long)]
@@ -52,9 +52,9 @@ pub struct Arguments {
 }
 
 /// Signals within this time of the first one count as a single stop request.
-const ONE_WISH: Duration = Duration::from_secs(1);
+const SIGNAL_DEBOUNCE: Duration = Duration::from_secs(1);
 /// Lines buffered while standard output is blocked. Further lines are dropped.
-const MOST_LINES: usize = 1_000;
+const MAX_BUFFERED_LINES: usize = 1_000;
 /// Note printed when no manifest is given.
 const BUILT_IN: &str = "no manifest was given: this is the quickstart; gantry up FILE runs what a file says";
 /// Exit status after a second stop signal.
@@ -64,7 +64,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let (Bundle { cluster: manifest, documents }, file) = match &arguments.file {
         Some(file) => {
             let text = manifest_file::read(file)?;
-            (read_manifest(&file.display().to_string(), &text)?, Some(Watched::new(file, text)))
+            (read_manifest(&file.display().to_string(), &text)?, Some(WatchedFile::new(file, text)))
         }
         None => (read_manifest("that is built in", manifest_file::QUICKSTART)?, None),
     };
@@ -77,10 +77,9 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     runtime()?.block_on(run_cluster(&manifest, file, options, arguments))
 }
 
-fn named_folder(text: &str) -> Result<(String, PathBuf), &'static str> {
-    let pair = text.split_once('=').filter(|(name, folder)| !name.is_empty() && !folder.is_empty());
-    pair.map(|(name, folder)| (name.to_owned(), folder.into()))
-        .ok_or("must be NAME=DIR, such as admin=./admin")
+fn parse_named_dir(text: &str) -> Result<(String, PathBuf), &'static str> {
+    let pair = text.split_once('=').filter(|(name, dir)| !name.is_empty() && !dir.is_empty());
+    pair.map(|(name, dir)| (name.to_owned(), dir.into())).ok_or("must be NAME=DIR, such as admin=./admin")
 }
 
 fn read_manifest(which: &str, text: &str) -> anyhow::Result<Bundle> {
@@ -99,33 +98,33 @@ fn ignored(manifest: &Validated) -> Option<String> {
 
 async fn run_cluster(
     manifest: &Validated,
-    mut file: Option<Watched>,
+    mut file: Option<WatchedFile>,
     options: LocalOptions,
     arguments: &Arguments,
 ) -> anyhow::Result<()> {
     let mut stop = Stop::on_signals().context("listen for signals")?;
-    let kept = options.data.is_some();
+    let persistent = options.data.is_some();
     let effective = manifest::resolve(manifest);
     let (lines, writer) = start_writer(arguments.output, longest_name(&effective));
     let notes = file.is_none().then(|| BUILT_IN.to_owned()).into_iter().chain(ignored(manifest));
-    notes.for_each(|note| tell(&lines, Line::Event(Event::Note(note))));
-    let told = lines.clone();
-    let cluster = Cluster::launch(manifest, options, move |event| tell(&told, Line::Event(event)))
-        .map_err(|error| Failure::because(status_of(&error), error))?;
+    notes.for_each(|note| emit(&lines, Line::Event(Event::Note(note))));
+    let event_lines = lines.clone();
+    let cluster = Cluster::launch(manifest, options, move |event| emit(&event_lines, Line::Event(event)))
+        .map_err(|error| Failure::with_status(status_of(&error), error))?;
     let failed = {
         // Watch for edits from the start: an edit may be needed to make the cluster ready.
         let mut following = pin!(follow(&mut file, &cluster, &lines));
         let mut failed = tokio::select! {
             ready = cluster.ready() => ready.err(),
-            () = stop.asked() => None,
+            () = stop.requested() => None,
             never = &mut following => never,
         };
-        if failed.is_none() && stop.asked_at.is_none() {
-            let closed = closed(&cluster).await;
-            tell(&lines, Line::ClusterReady(Summary::of(&cluster, manifest, kept, closed)));
+        if failed.is_none() && stop.requested_at.is_none() {
+            let unwritable = unwritable_masters(&cluster).await;
+            emit(&lines, Line::ClusterReady(Summary::of(&cluster, manifest, persistent, unwritable)));
             failed = tokio::select! {
                 failed = cluster.failed() => Some(failed),
-                () = stop.asked() => None,
+                () = stop.requested() => None,
                 never = &mut following => never,
             };
         }
@@ -133,59 +132,59 @@ async fn run_cluster(
     };
     tokio::select! {
         () = cluster.stop() => {}
-        () = stop.asked_again() => {
-            output::note("gantry: told again to stop: leaving, the members end by themselves");
+        () = stop.requested_again() => {
+            output::note("gantry: second stop signal: exiting, the members stop by themselves");
             std::process::exit(INTERRUPTED);
         }
     }
     drop(lines);
     // A closed standard output is not a failure.
     let _ = writer.join();
-    failed.map_or(Ok(()), |failed| Err(Failure::because(MEMBER_FAILED, failed)))
+    failed.map_or(Ok(()), |failed| Err(Failure::with_status(MEMBER_FAILED, failed)))
 }
 
 /// Returns the running masters that are not writable, each with the reason.
-async fn closed(cluster: &Cluster) -> Vec<String> {
+async fn unwritable_masters(cluster: &Cluster) -> Vec<String> {
     let routes = Routes::new(Connections::new(cluster.caller().options()), &cluster.name_server_address());
     // Unresponsive members are reported by other events.
     let Ok(observed) = observe(&routes, None).await else { return Vec::new() };
-    let masters = judge(observed).rows.into_iter().filter(|row| row.takes_messages == Some(false));
-    let why = |row: Row| row.problem.unwrap_or_else(|| "takes no messages: it is only to be read".to_owned());
+    let masters = evaluate(observed).rows.into_iter().filter(|row| row.takes_messages == Some(false));
+    let why = |row: Row| row.problem.unwrap_or_else(|| "takes no messages: it is read-only".to_owned());
     masters.map(|row| format!("{} {}", row.group.clone(), why(row))).collect()
 }
 
 fn status_of(error: &StartError) -> u8 {
     match error {
-        StartError::Refused(_) => BAD_MANIFEST,
+        StartError::Rejected(_) => BAD_MANIFEST,
         _ => CANNOT_START,
     }
 }
 
 /// Passes every edit of the file to the cluster. Never returns.
-async fn follow<T>(file: &mut Option<Watched>, cluster: &Cluster, lines: &SyncSender<Line>) -> T {
+async fn follow<T>(file: &mut Option<WatchedFile>, cluster: &Cluster, lines: &SyncSender<Line>) -> T {
     let Some(file) = file else { return pending().await };
     loop {
         match file.edited().await {
             Ok(bundle) => {
                 if let Some(note) = ignored(&bundle.cluster) {
-                    tell(lines, Line::Event(Event::Note(note)));
+                    emit(lines, Line::Event(Event::Note(note)));
                 }
                 cluster.edit_all(bundle);
             }
-            Err(problems) => tell(lines, Line::Event(Event::EditRefused { problems })),
+            Err(problems) => emit(lines, Line::Event(Event::EditRejected { problems })),
         }
     }
 }
 
 /// Starts the thread that writes output, so that a blocked terminal does not stall any member.
 fn start_writer(format: Format, width: usize) -> (SyncSender<Line>, JoinHandle<std::io::Result<()>>) {
-    let (lines, heard) = mpsc::sync_channel::<Line>(MOST_LINES);
-    let writer = std::thread::spawn(move || heard.iter().try_for_each(|line| line.write(format, width)));
+    let (lines, receiver) = mpsc::sync_channel::<Line>(MAX_BUFFERED_LINES);
+    let writer = std::thread::spawn(move || receiver.iter().try_for_each(|line| line.write(format, width)));
     (lines, writer)
 }
 
 /// Queues a line for the writer. Drops it if the writer has exited or is blocked.
-fn tell(lines: &SyncSender<Line>, line: Line) {
+fn emit(lines: &SyncSender<Line>, line: Line) {
     let _ = lines.try_send(line);
 }
 
@@ -193,7 +192,7 @@ fn tell(lines: &SyncSender<Line>, line: Line) {
 struct Stop {
     interrupt: Signal,
     terminate: Signal,
-    asked_at: Option<Instant>,
+    requested_at: Option<Instant>,
 }
 
 impl Stop {
@@ -201,25 +200,25 @@ impl Stop {
         Ok(Stop {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
-            asked_at: None,
+            requested_at: None,
         })
     }
 
-    async fn asked(&mut self) {
+    async fn requested(&mut self) {
         tokio::select! {
             _ = self.interrupt.recv() => {}
             _ = self.terminate.recv() => {}
         }
-        self.asked_at.get_or_insert_with(Instant::now);
+        self.requested_at.get_or_insert_with(Instant::now);
     }
 
     /// Waits for a second signal, or for the first one if the stop has another cause. Two signals in quick succession
     /// count as one, because a shell or `timeout` signals the process and then its group.
-    async fn asked_again(&mut self) {
+    async fn requested_again(&mut self) {
         loop {
-            let before = self.asked_at;
-            self.asked().await;
-            if before.is_none_or(|before| before.elapsed() >= ONE_WISH) {
+            let before = self.requested_at;
+            self.requested().await;
+            if before.is_none_or(|before| before.elapsed() >= SIGNAL_DEBOUNCE) {
                 return;
             }
         }

@@ -13,10 +13,10 @@ use planner::object::{Kind, ObjectRef};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::{Place, of_cluster};
+use super::{KubeOptions, cluster_selector};
 
-const ANSWER_WITHIN: Duration = Duration::from_secs(15);
-const CONNECT_WITHIN: Duration = Duration::from_secs(5);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Field manager name used for writes.
 const MANAGER: &str = "gantry-cli";
 /// Remedy shown when no kubeconfig is usable.
@@ -31,36 +31,36 @@ pub struct Kubernetes {
     address: String,
 }
 
-impl Place {
+impl KubeOptions {
     /// Loads the kubeconfig without sending a request. `default_namespace` is used if no namespace was given.
     ///
     /// # Errors
     /// There is no configuration, or it cannot be used.
-    pub async fn kubernetes(&self, usual: Option<&str>) -> anyhow::Result<Kubernetes> {
+    pub async fn kubernetes(&self, default_namespace: Option<&str>) -> anyhow::Result<Kubernetes> {
         // Fails only if a provider is already installed.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let mut config = match &self.context {
-            Some(context) => of_context(context).await?,
+            Some(context) => config_for_context(context).await?,
             None => Config::infer().await.map_err(|error| {
                 // The kubeconfig error is more useful than the in-cluster error.
                 let why =
                     std::error::Error::source(&error).map_or_else(|| error.to_string(), ToString::to_string);
-                anyhow::anyhow!("find a Kubernetes: {why}; {REMEDY}")
+                anyhow::anyhow!("load the kubeconfig: {why}; {REMEDY}")
             })?,
         };
-        config.connect_timeout = Some(CONNECT_WITHIN);
-        config.read_timeout = Some(ANSWER_WITHIN);
+        config.connect_timeout = Some(CONNECT_TIMEOUT);
+        config.read_timeout = Some(RESPONSE_TIMEOUT);
         let address = config.cluster_url.to_string();
-        let named = self.namespace.as_deref().or(usual);
+        let named = self.namespace.as_deref().or(default_namespace);
         let namespace = named.map_or_else(|| config.default_namespace.clone(), str::to_owned);
         let client = Client::try_from(config.clone()).with_context(|| format!("connect to {address}"))?;
         Ok(Kubernetes { client, config, namespace, address })
     }
 }
 
-async fn of_context(context: &str) -> anyhow::Result<Config> {
+async fn config_for_context(context: &str) -> anyhow::Result<Config> {
     let kubeconfig =
-        Kubeconfig::read().map_err(|error| anyhow::anyhow!("find a Kubernetes: {error}; {REMEDY}"))?;
+        Kubeconfig::read().map_err(|error| anyhow::anyhow!("load the kubeconfig: {error}; {REMEDY}"))?;
     let known: Vec<&str> = kubeconfig.contexts.iter().map(|known| known.name.as_str()).collect();
     if !known.contains(&context) {
         anyhow::bail!("there is no context {context} in the kubeconfig; there: {}", known.join(", "));
@@ -122,7 +122,7 @@ impl Kubernetes {
             Ok(object) => Ok(Some(serde_json::to_value(object).context("read the cluster")?)),
             // An unknown kind also gives 404, but without a name in the details.
             Err(kube::Error::Api(status)) if status.code == 404 && knows_kind(&status) => Ok(None),
-            Err(error) => Err(self.in_words(&format!("read cluster {name}"), error)),
+            Err(error) => Err(self.describe_error(&format!("read cluster {name}"), error)),
         }
     }
 
@@ -130,7 +130,7 @@ impl Kubernetes {
     ///
     /// # Errors
     /// Also fails if it does not exist, and then lists the clusters that do.
-    pub async fn the_cluster(&self, name: &str) -> anyhow::Result<Value> {
+    pub async fn require_cluster(&self, name: &str) -> anyhow::Result<Value> {
         match self.cluster(name).await? {
             Some(cluster) => Ok(cluster),
             None => {
@@ -149,7 +149,7 @@ impl Kubernetes {
         let patch = serde_json::json!({ "metadata": { "annotations": { key: value } } });
         let params = PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() };
         let done = self.api(&clusters()).patch_metadata(name, &params, &Patch::Merge(&patch)).await;
-        done.map(|_| ()).map_err(|error| self.in_words(&format!("annotate cluster {name}"), error))
+        done.map(|_| ()).map_err(|error| self.describe_error(&format!("annotate cluster {name}"), error))
     }
 
     /// Merges fields into a cluster's spec; null removes one.
@@ -157,11 +157,11 @@ impl Kubernetes {
         let patch = serde_json::json!({ "spec": spec });
         let params = PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() };
         let done = self.api(&clusters()).patch(name, &params, &Patch::Merge(&patch)).await;
-        done.map(|_| ()).map_err(|error| self.in_words(&format!("edit cluster {name}"), error))
+        done.map(|_| ()).map_err(|error| self.describe_error(&format!("edit cluster {name}"), error))
     }
 
     /// Lists a cluster's owned objects of one kind. Returns `None` if the API server does not know the kind.
-    pub async fn children(&self, kind: Kind, cluster: &str) -> anyhow::Result<Option<Vec<Value>>> {
+    pub async fn owned_objects(&self, kind: Kind, cluster: &str) -> anyhow::Result<Option<Vec<Value>>> {
         let resource = resource(kind.api_version(), kind.as_str(), kind.plural());
         let (api, params) = (self.api(&resource), of_cluster(cluster));
         let to_json = |object: Result<Value, serde_json::Error>| object.context("read a child");
@@ -178,7 +178,7 @@ impl Kubernetes {
             Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),
             // Few clusters have a Certificate, and the user's RBAC role need not cover cert-manager.
             Err(kube::Error::Api(status)) if status.code == 403 && kind == Kind::Certificate => Ok(None),
-            Err(error) => Err(self.in_words(&format!("list {}", kind.plural()), error)),
+            Err(error) => Err(self.describe_error(&format!("list {}", kind.plural()), error)),
         }
     }
 
@@ -194,7 +194,7 @@ impl Kubernetes {
                 Ok(Some(owner.map(|owner| owner.uid).unwrap_or_default()))
             }
             Err(kube::Error::Api(status)) if [403, 404].contains(&status.code) => Ok(None),
-            Err(error) => Err(self.in_words(&format!("read {reference}"), error)),
+            Err(error) => Err(self.describe_error(&format!("read {reference}"), error)),
         }
     }
 
@@ -208,7 +208,7 @@ impl Kubernetes {
     {
         let api: Api<K> = Api::namespaced(self.client.clone(), &self.namespace);
         let listed = api.list(params).await;
-        listed.map(|list| list.items).map_err(|error| self.in_words(&format!("list {what}"), error))
+        listed.map(|list| list.items).map_err(|error| self.describe_error(&format!("list {what}"), error))
     }
 
     /// Lists objects cluster-wide. Returns `None` if that is forbidden.
@@ -246,7 +246,7 @@ impl Kubernetes {
         match api.list(params).await {
             Ok(list) => Ok(Some(list.items)),
             Err(kube::Error::Api(status)) if [401, 403].contains(&status.code) => Ok(None),
-            Err(error) => Err(self.in_words(&format!("list {what}"), error)),
+            Err(error) => Err(self.describe_error(&format!("list {what}"), error)),
         }
     }
 
@@ -255,7 +255,7 @@ impl Kubernetes {
     }
 
     /// Adds the failed operation and a remedy to an error.
-    fn in_words(&self, what: &str, error: kube::Error) -> anyhow::Error {
+    fn describe_error(&self, what: &str, error: kube::Error) -> anyhow::Error {
         let what = format!("{what} in namespace {}", self.namespace);
         match error {
             kube::Error::Api(status) => {
@@ -263,14 +263,14 @@ impl Kubernetes {
                     404 => {
                         "this Kubernetes does not know the kind RocketMQCluster: is the operator installed?"
                     }
-                    401 | 403 => "the user of this kubeconfig may not (--context names another)",
-                    _ => "the API server refused",
+                    401 | 403 => "the user of this kubeconfig is not authorized (--context names another)",
+                    _ => "the API server rejected the request",
                 };
                 anyhow::anyhow!("{what}: {remedy}: {}", status.message)
             }
             error => {
                 let text = format!(
-                    "{what}: no answer from the API server {} (--context names another)",
+                    "{what}: no response from the API server {} (--context names another)",
                     self.address
                 );
                 anyhow::Error::new(error).context(text)

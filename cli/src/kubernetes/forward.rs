@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::Context;
-use client::connections::{Opened, Way};
+use client::connections::{Tunnel, TunnelFuture};
 use client::routes::Routes;
 use client::tls::Connector;
 use client::{Client, ClientOptions, Connections, namesrv};
@@ -24,11 +24,11 @@ use tokio::io::copy_bidirectional;
 use tokio::net::TcpListener;
 use tokio::time::timeout;
 
-use super::{Kubernetes, of_cluster};
+use super::{Kubernetes, cluster_selector};
 use crate::output;
 
 /// Timeout for this process to connect to the local port opened for it.
-const TAKEN_WITHIN: Duration = Duration::from_secs(5);
+const ACCEPT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Name of the brokers' container port for clients.
 const REMOTING: &str = "remoting";
 
@@ -41,8 +41,8 @@ pub async fn routes(
     name: &str,
     mut options: ClientOptions,
 ) -> anyhow::Result<Routes> {
-    let json = kubernetes.the_cluster(name).await?;
-    let cluster = ClusterFacts::read(&json)?;
+    let json = kubernetes.require_cluster(name).await?;
+    let cluster = ObservedCluster::read(&json)?;
     let mut listeners = json["spec"]["listeners"].as_array().into_iter().flatten();
     let requires_tls =
         listeners.any(|listener| listener["name"] == INTERNAL && listener["tls"]["mode"] == "Required");
@@ -61,14 +61,14 @@ pub async fn routes(
         options: options.clone(),
         brokers: Mutex::default(),
     };
-    Ok(Routes::new(Connections::by(Arc::new(forward), options), &name_servers))
+    Ok(Routes::new(Connections::with_tunnel(Arc::new(forward), options), &name_servers))
 }
 
 /// Builds a TLS connector that trusts the CA published by the operator for the cluster's clients.
 async fn published_authority(kubernetes: &Kubernetes, cluster: &str) -> anyhow::Result<Connector> {
     let name = Names { cluster: cluster.to_owned(), namespace: String::new(), domain: String::new() }
         .client_config();
-    let configs = kubernetes.children(Kind::ConfigMap, cluster).await?.unwrap_or_default();
+    let configs = kubernetes.owned_objects(Kind::ConfigMap, cluster).await?.unwrap_or_default();
     let config = configs.iter().find(|config| config["metadata"]["name"] == name);
     let pem = config.and_then(|config| config["data"][SERVER.authorities].as_str());
     let pem = pem.with_context(|| {
@@ -94,8 +94,8 @@ struct Port {
     number: u16,
 }
 
-impl Way for Forward {
-    fn open<'a>(&'a self, addr: &'a str) -> Opened<'a> {
+impl Tunnel for Forward {
+    fn open<'a>(&'a self, addr: &'a str) -> TunnelFuture<'a> {
         Box::pin(async move {
             let port = self.find(addr).await.map_err(|error| io::Error::other(format!("{error:#}")))?;
             self.forward(&port).await
@@ -112,53 +112,53 @@ impl Forward {
         if let Some(port) = known() {
             return Ok(port);
         }
-        let found = self.look().await?;
+        let found = self.resolve_brokers().await?;
         *self.brokers.lock().unwrap_or_else(PoisonError::into_inner) = found;
         known().with_context(|| format!("no broker of cluster {} is at {addr} now", self.cluster))
     }
 
     /// Maps the brokers' advertised addresses to pod ports, by querying a name server and Kubernetes.
-    async fn look(&self) -> anyhow::Result<BTreeMap<String, Port>> {
-        let cluster = ClusterFacts::read(&self.kubernetes.the_cluster(&self.cluster).await?)?;
-        let pods: Vec<Pod> = self.kubernetes.list("pods", &of_cluster(&self.cluster)).await?;
+    async fn resolve_brokers(&self) -> anyhow::Result<BTreeMap<String, Port>> {
+        let cluster = ObservedCluster::read(&self.kubernetes.require_cluster(&self.cluster).await?)?;
+        let pods: Vec<Pod> = self.kubernetes.list("pods", &cluster_selector(&self.cluster)).await?;
         let mut failed = anyhow::anyhow!("there is no name server");
         for addr in &self.name_servers {
-            let asked = async {
-                let begins = self.forward(&name_server(addr)?).await?;
-                let client = Client::connect(&begins, self.options.clone()).await?;
+            let request = async {
+                let local_address = self.forward(&name_server(addr)?).await?;
+                let client = Client::connect(&local_address, self.options.clone()).await?;
                 anyhow::Ok(namesrv::cluster_info(&client).await?)
             };
-            match asked.await {
+            match request.await {
                 Ok(info) => return Ok(brokers(&info, &cluster.status.brokers.group_statuses, &pods)),
                 Err(error) => failed = error,
             }
         }
-        Err(failed.context("ask a name server for the brokers"))
+        Err(failed.context("query a name server for the brokers"))
     }
 
     /// Opens a local port that forwards one connection to a pod's port, and returns its address.
     async fn forward(&self, port: &Port) -> io::Result<String> {
         let Port { pod, number } = port.clone();
         let opened = self.pods.portforward(&pod, &[number]).await;
-        let mut forwarder = opened.map_err(|error| io::Error::other(in_words(&pod, &error)))?;
-        let (stream, trouble) = (forwarder.take_stream(number), forwarder.take_error(number));
-        let (Some(mut stream), Some(trouble)) = (stream, trouble) else {
+        let mut forwarder = opened.map_err(|error| io::Error::other(describe_error(&pod, &error)))?;
+        let (stream, forward_error) = (forwarder.take_stream(number), forwarder.take_error(number));
+        let (Some(mut stream), Some(forward_error)) = (stream, forward_error) else {
             return Err(io::Error::other(format!("port {number} of pod {pod} is not forwarded")));
         };
         let listener = TcpListener::bind("127.0.0.1:0").await?;
-        let begins = listener.local_addr()?.to_string();
+        let local_address = listener.local_addr()?.to_string();
         tokio::spawn(async move {
-            let Ok(Ok((mut socket, _))) = timeout(TAKEN_WITHIN, listener.accept()).await else { return };
+            let Ok(Ok((mut socket, _))) = timeout(ACCEPT_TIMEOUT, listener.accept()).await else { return };
             drop(listener);
             let _ = socket.set_nodelay(true);
             let copied = copy_bidirectional(&mut socket, &mut stream);
             // The client only sees a lost connection. The reason comes from Kubernetes.
             tokio::select! {
                 _ = copied => {}
-                Some(why) = trouble => output::note(&format!("gantry: pod {pod}: {}", why.trim())),
+                Some(why) = forward_error => output::note(&format!("gantry: pod {pod}: {}", why.trim())),
             }
         });
-        Ok(begins)
+        Ok(local_address)
     }
 }
 
@@ -201,15 +201,15 @@ fn brokers(info: &ClusterInfo, groups: &[GroupStatus], pods: &[Pod]) -> BTreeMap
 }
 
 /// Describes why port forwarding to a pod failed.
-pub fn in_words(pod: &str, error: &kube::Error) -> String {
-    let doing = format!("reach pod {pod} through the API server");
+pub fn describe_error(pod: &str, error: &kube::Error) -> String {
+    let operation = format!("reach pod {pod} through the API server");
     match error {
         kube::Error::Api(status) if [401, 403].contains(&status.code) => format!(
-            "{doing}: the user of this kubeconfig needs the right to create pods/portforward: {}",
+            "{operation}: the user of this kubeconfig needs permission to create pods/portforward: {}",
             status.message
         ),
-        kube::Error::Api(status) => format!("{doing}: {}", status.message),
-        error => format!("{doing}: {error}"),
+        kube::Error::Api(status) => format!("{operation}: {}", status.message),
+        error => format!("{operation}: {error}"),
     }
 }
 
@@ -221,7 +221,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_that_clients_are_told_lead_to_pods() {
+    fn advertised_addresses_map_to_pods() {
         let port = |pod: &str, number| Port { pod: pod.to_owned(), number };
         assert_eq!(name_server("mq-namesrv-0.messaging.svc:9876").unwrap(), port("mq-namesrv-0", 9876));
         let groups = json!([{ "index": 3, "name": "mq-broker-3", "members": [

@@ -10,17 +10,17 @@ use serde_json::Value;
 
 /// Returns the inferred settings, with defaults for those that cannot be inferred.
 pub fn operator_settings(
-    objects: &BTreeMap<ObjectRef, Observed>,
+    objects: &BTreeMap<ObjectRef, ObservedObject>,
     status: &ClusterStatus,
 ) -> OperatorSettings {
-    let usual = OperatorSettings::default();
+    let defaults = OperatorSettings::default();
     let of_kind = |kind: Kind| {
         let objects =
             objects.iter().filter(move |(reference, observed)| reference.kind == kind && !observed.foreign);
         objects.map(|(_, observed)| &observed.json)
     };
     let peer = of_kind(Kind::NetworkPolicy).find_map(operator_peer);
-    let (namespace, pod_labels) = peer.unwrap_or((usual.namespace, usual.pod_labels));
+    let (namespace, pod_labels) = peer.unwrap_or((defaults.namespace, defaults.pod_labels));
     OperatorSettings {
         version: status.operator.version.clone(),
         image_prefix: of_kind(Kind::StatefulSet).find_map(image_prefix).unwrap_or_default(),
@@ -29,7 +29,7 @@ pub fn operator_settings(
         pod_labels,
         monitoring_kinds: false,
         certificate_kind: false,
-        others_first: Vec::new(),
+        blocking_clusters: Vec::new(),
     }
 }
 
@@ -60,12 +60,12 @@ fn operator_peer(policy: &Value) -> Option<(String, BTreeMap<String, String>)> {
 
 #[cfg(test)]
 mod tests {
-    use planner::rehearse::settled;
+    use planner::dry_run::settled;
 
     use super::*;
 
     #[test]
-    fn what_the_operator_was_started_with_shows_in_its_objects() {
+    fn settings_are_inferred_from_owned_objects() {
         let manifest = "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: { name: mq }\n\
                         spec: { version: 0.1.0, brokers: { groups: 1, storage: { size: 1Gi } } }\n";
         let manifest = manifest::load(manifest).unwrap();

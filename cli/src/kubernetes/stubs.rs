@@ -7,7 +7,7 @@ use kube::core::params::ListParams;
 use planner::object::{Kind, ObjectRef};
 use serde_json::Value;
 
-use super::Place;
+use super::KubeOptions;
 
 /// An API server client that cannot be constructed.
 pub struct Kubernetes {
@@ -15,9 +15,9 @@ pub struct Kubernetes {
     never: Infallible,
 }
 
-impl Place {
+impl KubeOptions {
     /// Always fails, explaining how to build with Kubernetes support.
-    pub async fn kubernetes(&self, _usual: Option<&str>) -> anyhow::Result<Kubernetes> {
+    pub async fn kubernetes(&self, _default_namespace: Option<&str>) -> anyhow::Result<Kubernetes> {
         anyhow::bail!(
             "this gantry was built without the feature `kubernetes`; build it with `cargo install --locked --path cli`"
         )
@@ -30,10 +30,10 @@ impl Kubernetes {
     pub async fn clusters_where_allowed(&self) -> anyhow::Result<Vec<Value>> { match self.never {} }
     pub async fn clusters(&self) -> anyhow::Result<Vec<Value>> { match self.never {} }
     pub async fn cluster(&self, _: &str) -> anyhow::Result<Option<Value>> { match self.never {} }
-    pub async fn the_cluster(&self, _: &str) -> anyhow::Result<Value> { match self.never {} }
+    pub async fn require_cluster(&self, _: &str) -> anyhow::Result<Value> { match self.never {} }
     pub async fn annotate(&self, _: &str, _: &str, _: Option<&str>) -> anyhow::Result<()> { match self.never {} }
     pub async fn patch_spec(&self, _: &str, _: &Value) -> anyhow::Result<()> { match self.never {} }
-    pub async fn children(&self, _: Kind, _: &str) -> anyhow::Result<Option<Vec<Value>>> { match self.never {} }
+    pub async fn owned_objects(&self, _: Kind, _: &str) -> anyhow::Result<Option<Vec<Value>>> { match self.never {} }
     pub async fn controller_of(&self, _: &ObjectRef) -> anyhow::Result<Option<String>> { match self.never {} }
     pub async fn list<K>(&self, _: &str, _: &ListParams) -> anyhow::Result<Vec<K>> { match self.never {} }
     pub async fn list_everywhere<K>(&self, _: &str, _: &ListParams) -> anyhow::Result<Option<Vec<K>>> { match self.never {} }

@@ -90,11 +90,11 @@ fn known<K, F>(
     listed: Option<Vec<K>>,
     name: impl Fn(&K) -> Option<String>,
     read: impl Fn(&K) -> F,
-) -> Answer<BTreeMap<String, F>> {
+) -> Observation<BTreeMap<String, F>> {
     match listed {
-        Some(listed) => {
-            Answer::Known(listed.iter().filter_map(|object| Some((name(object)?, read(object)))).collect())
-        }
-        None => Answer::Unknown,
+        Some(listed) => Observation::Known(
+            listed.iter().filter_map(|object| Some((name(object)?, read(object)))).collect(),
+        ),
+        None => Observation::Unknown,
     }
 }

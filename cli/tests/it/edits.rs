@@ -14,10 +14,10 @@ use rustix::process::{Signal, test_kill_process};
 use serde_json::{Value, json};
 use testkit::wait::{DEADLINE, until};
 
-use crate::place::{Place, Up, gantry, outcome, pid};
+use crate::fixture::{ClusterDir, Up, gantry, outcome, pid};
 
 /// Makes a read-only group reject sends immediately, without a grace period for producers with a stale route.
-const AT_ONCE: &str = ", config: { writeGraceMillis: \"0\" }";
+const NO_WRITE_GRACE: &str = ", config: { writeGraceMillis: \"0\" }";
 
 fn manifest(groups: u32, replicas: u32, more: &str) -> String {
     format!(
@@ -29,7 +29,7 @@ fn manifest(groups: u32, replicas: u32, more: &str) -> String {
     )
 }
 
-impl Place {
+impl ClusterDir {
     fn gantry(&self, arguments: &[&str]) -> (Option<i32>, String) {
         outcome(gantry().args(arguments).env("NAMESRV_ADDR", self.name_server()).output().unwrap())
     }
@@ -47,7 +47,7 @@ impl Place {
             let route = routes.refresh("orders").await.unwrap();
             route.write.iter().any(|queue| queue.broker_name == group)
         };
-        until(&format!("producers to be led to {group}"), || block_on(written_to()));
+        until(&format!("producers to be routed to {group}"), || block_on(written_to()));
     }
 
     /// Consumes `count` messages as group `readers` and commits the offsets.
@@ -82,18 +82,18 @@ fn of_member<'a>(events: &'a [Value], kind: &str) -> Vec<&'a str> {
     events.map(|event| event["member"].as_str().unwrap()).collect()
 }
 
-fn runs(event: &Value) -> bool {
+fn is_running(event: &Value) -> bool {
     test_kill_process(pid(event["pid"].as_u64().unwrap())).is_ok()
 }
 
 #[test]
-fn a_group_comes_with_the_topics_of_the_others_and_goes_when_its_messages_are_read() {
-    let place = Place::new(&manifest(1, 1, AT_ONCE));
+fn added_group_inherits_topics_and_is_removed_once_drained() {
+    let place = ClusterDir::new(&manifest(1, 1, NO_WRITE_GRACE));
     let mut up = Up::start(place.command());
     up.event("cluster_ready");
     assert_eq!(place.gantry(&["topic", "create", "orders", "--queues", "4"]).0, Some(0));
     place.produce("a", 20);
-    place.edit(&manifest(2, 1, AT_ONCE));
+    place.edit(&manifest(2, 1, NO_WRITE_GRACE));
     let events = up.events_until("as_wanted");
     let joined = events.iter().find(|event| event["member"] == "dev-broker-1-0").unwrap();
     place.wait_until_written_to("dev-broker-1");
@@ -101,30 +101,30 @@ fn a_group_comes_with_the_topics_of_the_others_and_goes_when_its_messages_are_re
     assert_eq!(place.read(60), bodies("a", 20).chain(bodies("b", 40)).collect());
 
     place.produce("c", 40);
-    place.edit(&manifest(1, 1, AT_ONCE));
+    place.edit(&manifest(1, 1, NO_WRITE_GRACE));
     let mut waiting = up.event("waiting");
     while waiting["reason"] != "IdleGroup" {
         waiting = up.event("waiting");
     }
-    let words = waiting["text"].as_str().unwrap();
-    assert!(words.starts_with("group 1: consumer group readers has 20 messages to read"), "{words}");
-    assert!(runs(joined), "it goes although 20 messages are not read");
+    let expected = waiting["text"].as_str().unwrap();
+    assert!(expected.starts_with("group 1: consumer group readers has 20 messages to read"), "{expected}");
+    assert!(is_running(joined), "stopped with 20 unread messages");
     assert_eq!(place.read(40), bodies("c", 40).collect());
     assert_eq!(of_member(&up.events_until("as_wanted"), "stopped"), ["dev-broker-1-0"]);
-    assert!(!runs(joined));
+    assert!(!is_running(joined));
     place.produce("d", 8);
     assert_eq!(place.read(8), bodies("d", 8).collect());
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
 }
 
 #[test]
-fn what_running_brokers_take_over_holds_without_a_restart() {
-    let place = Place::new(&manifest(1, 1, ""));
+fn live_setting_applies_without_a_restart() {
+    let place = ClusterDir::new(&manifest(1, 1, ""));
     let mut up = Up::start(place.command());
     up.event("cluster_ready");
     let produce = ["produce", "orders", "--body", "x"];
-    let refused = place.gantry(&produce);
-    assert_ne!(refused.0, Some(0), "{}", refused.1);
+    let rejected = place.gantry(&produce);
+    assert_ne!(rejected.0, Some(0), "{}", rejected.1);
     place.edit(&manifest(1, 1, ", autoCreateTopics: true"));
     let events = up.events_until("as_wanted");
     assert_eq!(of_member(&events, "stopped"), [""; 0]);
@@ -134,8 +134,8 @@ fn what_running_brokers_take_over_holds_without_a_restart() {
 }
 
 #[test]
-fn what_needs_a_restart_restarts_the_slave_first() {
-    let place = Place::new(&manifest(1, 2, ""));
+fn static_setting_restarts_the_slave_first() {
+    let place = ClusterDir::new(&manifest(1, 2, ""));
     let mut up = Up::start(place.command());
     up.event("cluster_ready");
     assert_eq!(place.gantry(&["topic", "create", "orders"]).0, Some(0));
@@ -151,8 +151,8 @@ fn what_needs_a_restart_restarts_the_slave_first() {
 }
 
 #[test]
-fn an_edit_that_cannot_be_followed_is_told_and_the_cluster_goes_on() {
-    let place = Place::new(&manifest(1, 1, ""));
+fn invalid_edit_is_reported_and_the_cluster_keeps_running() {
+    let place = ClusterDir::new(&manifest(1, 1, ""));
     let mut up = Up::start(place.command());
     let events = up.events_until("cluster_ready");
     let cases = [
@@ -163,24 +163,24 @@ fn an_edit_that_cannot_be_followed_is_told_and_the_cluster_goes_on() {
         (&manifest(1, 1, "").replace("version: 0", "version: 7"), "spec.version: \"7."),
         (&manifest(1, 1, ", remove: [9]"), "spec.brokers.remove: there is no group 9"),
     ];
-    for (text, words) in cases {
+    for (text, expected) in cases {
         place.edit(text);
-        let refused = up.event("edit_refused");
-        let said = refused["problems"][0].as_str().unwrap();
-        assert!(said.starts_with(words), "{said}");
+        let rejected = up.event("edit_refused");
+        let message = rejected["problems"][0].as_str().unwrap();
+        assert!(message.starts_with(expected), "{message}");
     }
     std::fs::remove_file(place.file()).unwrap();
     assert!(up.event("edit_refused")["problems"][0].as_str().unwrap().contains("No such file"));
     let members = events.iter().filter(|event| event["event"] == "ready");
-    assert!(members.into_iter().all(runs));
+    assert!(members.into_iter().all(is_running));
     place.edit(&manifest(1, 1, ", flush: { interval: 7ms }"));
     up.event("as_wanted");
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
 }
 
 #[test]
-fn the_next_run_goes_on_from_what_the_data_folder_holds() {
-    let place = Place::new(&manifest(2, 1, AT_ONCE));
+fn next_run_resumes_from_the_data_directory() {
+    let place = ClusterDir::new(&manifest(2, 1, NO_WRITE_GRACE));
     let mut up = Up::start(place.command());
     up.event("cluster_ready");
     assert_eq!(place.gantry(&["topic", "create", "orders", "--queues", "4"]).0, Some(0));
@@ -189,12 +189,12 @@ fn the_next_run_goes_on_from_what_the_data_folder_holds() {
     place.produce("b", 40);
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
 
-    place.edit(&manifest(2, 1, AT_ONCE).replace("1Gi", "512Mi"));
-    let refused = place.refused();
-    assert_eq!(refused.0, Some(3));
-    assert!(refused.1.contains("  spec.brokers.storage.size: \"512Mi\": cannot shrink"), "{}", refused.1);
+    place.edit(&manifest(2, 1, NO_WRITE_GRACE).replace("1Gi", "512Mi"));
+    let rejected = place.run_to_exit();
+    assert_eq!(rejected.0, Some(3));
+    assert!(rejected.1.contains("  spec.brokers.storage.size: \"512Mi\": cannot shrink"), "{}", rejected.1);
 
-    place.edit(&manifest(1, 1, AT_ONCE));
+    place.edit(&manifest(1, 1, NO_WRITE_GRACE));
     let mut up = Up::start(place.command());
     up.event("cluster_ready");
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0), "stopped while a group drains");
@@ -204,9 +204,9 @@ fn the_next_run_goes_on_from_what_the_data_folder_holds() {
     assert_eq!(of_member(&up.events_until("as_wanted"), "stopped"), ["dev-broker-1-0"]);
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
 
-    let kept: Value =
+    let persisted: Value =
         serde_json::from_str(&std::fs::read_to_string(place.data().join("dev-cluster.json")).unwrap())
             .unwrap();
-    assert_eq!(kept["status"]["brokers"]["nextGroupIndex"], json!(2));
+    assert_eq!(persisted["status"]["brokers"]["nextGroupIndex"], json!(2));
     assert!(place.data().join("dev-broker-1-0/store/commitlog").exists(), "whenScaled is Retain");
 }

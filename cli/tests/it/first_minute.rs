@@ -56,7 +56,7 @@ impl Quickstart {
     }
 
     /// Runs a command that must fail and returns its standard error.
-    fn refused(&self, arguments: &[&str]) -> String {
+    fn gantry_error(&self, arguments: &[&str]) -> String {
         let output = self.command(arguments).output().unwrap();
         assert_eq!(output.status.code(), Some(1), "gantry {arguments:?}");
         String::from_utf8(output.stderr).unwrap()
@@ -80,7 +80,7 @@ fn bodies(messages: &[Value]) -> Vec<&str> {
 }
 
 #[test]
-fn what_was_sent_is_shown_in_its_order_with_tag_keys_and_properties() {
+fn consume_shows_messages_in_order_with_tag_keys_and_properties() {
     let cluster = Quickstart::start();
     let sent = cluster.json(&[
         "produce",
@@ -138,13 +138,13 @@ fn a_topic_is_created_described_listed_and_deleted() {
     assert!(cluster.gantry(&["topic", "list", "--all"]).contains("TBW102"));
     cluster.gantry(&["topic", "delete", "orders"]);
     assert_eq!(cluster.json(&["topic", "list"]), [Value::Null; 0]);
-    let refused = cluster.refused(&["topic", "delete", "orders"]);
+    let refused = cluster.gantry_error(&["topic", "delete", "orders"]);
     assert_eq!(refused, "gantry: topic orders does not exist\ncreate it with: gantry topic create orders\n");
     cluster.stop();
 }
 
 #[test]
-fn a_broker_that_serves_is_all_that_a_cluster_of_one_has() {
+fn status_shows_the_single_broker() {
     let cluster = Quickstart::start();
     let rows = cluster.json(&["status"]);
     assert_eq!(rows.len(), 1);
@@ -167,7 +167,7 @@ fn a_broker_that_serves_is_all_that_a_cluster_of_one_has() {
     assert!(cluster.json(&["status"])[0]["log_end"].as_i64().unwrap() > before);
     let table = cluster.gantry(&["status"]);
     assert!(table.starts_with("CLUSTER ") && table.trim_end().ends_with("1 of 1"), "{table}");
-    let refused = cluster.refused(&["status", "--cluster", "Other"]);
+    let refused = cluster.gantry_error(&["status", "--cluster", "Other"]);
     assert_eq!(refused, "gantry: cluster Other is not known to the name server; known are: DefaultCluster\n");
     cluster.stop();
 }
@@ -191,7 +191,7 @@ fn following_a_topic_shows_messages_as_they_come() {
 }
 
 #[test]
-fn people_read_where_each_message_went_and_what_it_says() {
+fn text_output_shows_location_and_body() {
     let cluster = Quickstart::start();
     let sent = cluster.gantry(&["produce", "orders", "--body", "hello\tyou"]);
     assert!(sent.starts_with("stored ") && sent.contains(" in quickstart-broker-0 queue "), "{sent}");

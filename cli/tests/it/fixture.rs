@@ -27,23 +27,23 @@ pub fn manifest(name_servers: u32) -> String {
 }
 
 /// A temporary directory with a manifest, and a reserved port range.
-pub struct Place {
-    folder: TempDir,
+pub struct ClusterDir {
+    dir: TempDir,
     pub offset: u16,
     _slot: Slot,
 }
 
-impl Place {
-    pub fn new(text: &str) -> Place {
+impl ClusterDir {
+    pub fn new(text: &str) -> ClusterDir {
         let slot = Slot::take();
-        let place = Place { folder: tempfile::tempdir().unwrap(), offset: slot.offset, _slot: slot };
+        let place = ClusterDir { dir: tempfile::tempdir().unwrap(), offset: slot.offset, _slot: slot };
         place.edit(text);
         place
     }
 
     /// Replaces the manifest atomically, as an editor does.
     pub fn edit(&self, text: &str) {
-        let new = self.folder.path().join("cluster.yaml.new");
+        let new = self.dir.path().join("cluster.yaml.new");
         std::fs::write(&new, text).unwrap();
         std::fs::rename(new, self.file()).unwrap();
     }
@@ -53,11 +53,11 @@ impl Place {
     }
 
     pub fn file(&self) -> PathBuf {
-        self.folder.path().join("cluster.yaml")
+        self.dir.path().join("cluster.yaml")
     }
 
     pub fn data(&self) -> PathBuf {
-        self.folder.path().join("data")
+        self.dir.path().join("data")
     }
 
     pub fn command(&self) -> Command {
@@ -67,20 +67,20 @@ impl Place {
         command
     }
 
-    pub fn refused(&self) -> (Option<i32>, String) {
+    pub fn run_to_exit(&self) -> (Option<i32>, String) {
         outcome(self.command().output().unwrap())
     }
 }
 
 /// Runs a binary's built-in quickstart, and checks that a message can be produced and consumed and that the directory
 /// stays empty.
-pub fn serves_in_an_empty_folder(program: &Path) {
+pub fn assert_serves_in_empty_dir(program: &Path) {
     let slot = Slot::take();
     let offset = slot.offset;
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let command = |arguments: &[&str]| {
         let mut command = Command::new(program);
-        command.args(arguments).current_dir(folder.path()).stdin(Stdio::null());
+        command.args(arguments).current_dir(dir.path()).stdin(Stdio::null());
         command.env("NAMESRV_ADDR", format!("127.0.0.1:{}", 9876 + offset));
         command
     };
@@ -92,7 +92,7 @@ pub fn serves_in_an_empty_folder(program: &Path) {
     let read = command(&["consume", "orders"]).output().unwrap();
     assert!(read.stdout.ends_with(b" hello\n"), "{read:?}");
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
-    assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
+    assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0);
 }
 
 pub fn outcome(output: Output) -> (Option<i32>, String) {
@@ -124,7 +124,7 @@ impl Up {
         let mut events: Vec<Value> = Vec::new();
         while events.last().is_none_or(|event| event["event"] != kind) {
             let Ok(line) = self.lines.recv_timeout(DEADLINE) else {
-                panic!("no event {kind}; gantry up ended or said only: {events:#?}");
+                panic!("no event {kind}; gantry up exited or printed only: {events:#?}");
             };
             events.push(serde_json::from_str(&line).unwrap());
         }
@@ -153,6 +153,6 @@ pub fn pid(raw: u64) -> Pid {
     Pid::from_raw(i32::try_from(raw).unwrap()).unwrap()
 }
 
-pub fn wait_until_gone(pid: Pid) {
+pub fn wait_for_exit(pid: Pid) {
     until(&format!("process {pid:?} to end"), || test_kill_process(pid).is_err());
 }

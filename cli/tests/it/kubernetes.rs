@@ -27,7 +27,7 @@ fn document(edits: &[(&str, Value)]) -> Value {
 }
 
 /// A fully reconciled cluster, created by an operator with a custom image registry.
-fn complete() -> Facts {
+fn complete() -> Observed {
     let operator = OperatorSettings {
         image_prefix: "registry.example.com/".to_owned(),
         namespace: "operators".to_owned(),
@@ -45,12 +45,12 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8(bytes.to_vec()).unwrap()
 }
 
-fn said(output: &Output) -> String {
+fn combined_output(output: &Output) -> String {
     format!("{}{}", text(&output.stdout), text(&output.stderr))
 }
 
 #[test]
-fn a_live_plan_says_what_a_plan_from_the_old_manifest_says() {
+fn live_plan_matches_offline_plan() {
     let server = server();
     server.file("old.yaml", &document(&[]));
     let edits: [&[(&str, Value)]; 6] = [
@@ -65,8 +65,8 @@ fn a_live_plan_says_what_a_plan_from_the_old_manifest_says() {
         server.file("new.yaml", &document(edit));
         let json = |arguments: &[&str]| -> (Option<i32>, Value) {
             let output = server.gantry(&[&["plan", "new.yaml", "--output", "json"], arguments].concat());
-            let json: Value =
-                serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", said(&output)));
+            let json: Value = serde_json::from_slice(&output.stdout)
+                .unwrap_or_else(|_| panic!("{}", combined_output(&output)));
             (output.status.code(), json)
         };
         let (offline, live) = (json(&["--from", "old.yaml"]), json(&["--live"]));
@@ -87,7 +87,7 @@ fn a_live_plan_says_what_a_plan_from_the_old_manifest_says() {
 }
 
 #[test]
-fn a_live_plan_refuses_what_the_api_server_would() {
+fn live_plan_rejects_what_the_api_server_would() {
     let server = server();
     server.file("new.yaml", &document(&[("brokers.storage", json!({ "size": "5Gi" }))]));
     let output = server.gantry(&["plan", "new.yaml", "--live"]);
@@ -98,7 +98,7 @@ fn a_live_plan_refuses_what_the_api_server_would() {
 }
 
 #[test]
-fn an_object_of_someone_else_is_in_the_way() {
+fn live_plan_rejects_a_name_conflict() {
     let server = server();
     let services = "/api/v1/namespaces/messaging/services/mq-broker-2-0";
     server
@@ -108,22 +108,22 @@ fn an_object_of_someone_else_is_in_the_way() {
         .insert(services.to_owned(), json!({ "metadata": { "name": "mq-broker-2-0" } }));
     server.file("new.yaml", &document(&[("brokers.groups", json!(3))]));
     let output = server.gantry(&["plan", "new.yaml", "--live"]);
-    assert_eq!(output.status.code(), Some(1), "{}", said(&output));
+    assert_eq!(output.status.code(), Some(1), "{}", combined_output(&output));
     assert!(
-        said(&output).contains("Service mq-broker-2-0 exists and belongs to someone else"),
+        combined_output(&output).contains("Service mq-broker-2-0 exists and belongs to someone else"),
         "{}",
-        said(&output)
+        combined_output(&output)
     );
 }
 
 #[test]
-fn a_cluster_that_is_not_there_is_a_new_one() {
+fn live_plan_treats_a_missing_cluster_as_new() {
     let server = server();
     let mut new = document(&[]);
     new["metadata"]["name"] = json!("other");
     server.file("new.yaml", &new);
     let output = server.gantry(&["plan", "new.yaml", "--live"]);
-    assert_eq!(output.status.code(), Some(2), "{}", said(&output));
+    assert_eq!(output.status.code(), Some(2), "{}", combined_output(&output));
     assert!(text(&output.stdout).contains("there is no cluster other in namespace messaging yet"));
 }
 
@@ -131,7 +131,7 @@ fn a_cluster_that_is_not_there_is_a_new_one() {
 fn status_shows_conditions_groups_and_members() {
     let server = server();
     let output = server.gantry(&["status", "mq"]);
-    assert_eq!(output.status.code(), Some(0), "{}", said(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", combined_output(&output));
     let shown = text(&output.stdout);
     assert!(shown.starts_with("mq in messaging: AllInSync: everything is as the manifest says"), "{shown}");
     let lines: Vec<Vec<&str>> = shown.lines().map(|line| line.split_whitespace().collect()).collect();
@@ -144,12 +144,12 @@ fn status_shows_conditions_groups_and_members() {
     assert_eq!((json["ready"].clone(), json["status"]["brokers"]["groups"].clone()), (json!(true), json!(2)));
     let all = server.gantry(&["status", "-n", "messaging"]);
     assert_eq!(all.status.code(), Some(0));
-    assert!(text(&all.stdout).lines().nth(1).unwrap().starts_with("mq"), "{}", said(&all));
+    assert!(text(&all.stdout).lines().nth(1).unwrap().starts_with("mq"), "{}", combined_output(&all));
 }
 
 /// The chart names the lease after its release.
 #[test]
-fn an_operator_that_is_down_is_found_by_its_lease_whatever_its_name() {
+fn explain_finds_a_down_operator_by_its_lease() {
     const EVERYWHERE: &str = "/apis/coordination.k8s.io/v1/leases";
     const HERE: &str = "/apis/coordination.k8s.io/v1/namespaces/messaging/leases";
     let lease = |name: &str, labels: Value, renewed: &str| {
@@ -172,7 +172,7 @@ fn an_operator_that_is_down_is_found_by_its_lease_whatever_its_name() {
             Some("OperatorDown"),
         ),
         ("it is nowhere", EVERYWHERE, vec![of_others], None),
-        ("the user may look only here", HERE, vec![old], Some(down)),
+        ("the user may list only this namespace", HERE, vec![old], Some(down)),
     ];
     for (name, place, leases, expected) in cases {
         let server = server();
@@ -188,10 +188,10 @@ fn an_operator_that_is_down_is_found_by_its_lease_whatever_its_name() {
 }
 
 #[test]
-fn a_cluster_that_is_not_ready_is_shown_and_explained_and_ends_with_6() {
-    let mut facts = complete();
+fn unready_cluster_is_explained_and_exits_with_6() {
+    let mut observed = complete();
     let why = "the master of group 0 is not ready: ImagePullBackOff";
-    for condition in &mut facts.cluster.status.conditions {
+    for condition in &mut observed.cluster.status.conditions {
         if ["Ready", "Available"].contains(&condition.kind.as_str()) {
             condition.status = "False".to_owned();
             condition.reason =
@@ -199,37 +199,39 @@ fn a_cluster_that_is_not_ready_is_shown_and_explained_and_ends_with_6() {
             condition.message = why.to_owned();
         }
     }
-    let server = ApiServer::start(&document(&[]), &facts);
+    let server = ApiServer::start(&document(&[]), &observed);
     let status = server.gantry(&["status", "mq"]);
     assert_eq!(status.status.code(), Some(6));
-    let expected = format!(
-        "gantry: not all is as it should be:\n  mq: Unavailable: {why} (gantry explain mq says more)\n"
-    );
+    let expected =
+        format!("gantry: the cluster is degraded:\n  mq: Unavailable: {why} (gantry explain mq says more)\n");
     assert_eq!(text(&status.stderr), expected);
     let explained = server.gantry(&["explain", "mq"]);
     assert_eq!(explained.status.code(), Some(6));
-    let words = text(&explained.stdout);
+    let output_text = text(&explained.stdout);
     assert!(
-        words.starts_with(&format!(
+        output_text.starts_with(&format!(
             "mq: it is not ready (Unavailable): {why}\n\nAvailable=False GroupWithoutMaster\n"
         )),
-        "{words}"
+        "{output_text}"
     );
-    assert!(words.contains("\n  do:    Mend what keeps the master's pod from running."), "{words}");
+    assert!(
+        output_text.contains("\n  do:    Fix what keeps the master's pod from running."),
+        "{output_text}"
+    );
 }
 
 #[test]
-fn a_cluster_that_is_well_is_said_to_be() {
+fn ready_cluster_is_reported_as_ready() {
     // The name is optional, because it is the only cluster.
     for arguments in [&["explain", "mq"][..], &["explain"]] {
         let output = server().gantry(arguments);
-        assert_eq!(output.status.code(), Some(0), "{}", said(&output));
+        assert_eq!(output.status.code(), Some(0), "{}", combined_output(&output));
         assert_eq!(text(&output.stdout), "mq: it is ready: everything is as the manifest says and in sync\n");
     }
 }
 
 #[test]
-fn who_names_no_cluster_is_told_which_there_are() {
+fn omitted_cluster_name_lists_the_candidates() {
     let server = server();
     let of = |name: &str| json!({ "apiVersion": "gantry.rs/v1alpha1", "kind": "RocketMQCluster", "metadata": { "name": name } });
     let cases = [
@@ -245,7 +247,7 @@ fn who_names_no_cluster_is_told_which_there_are() {
 }
 
 #[test]
-fn what_cannot_be_found_is_said_with_what_is_there() {
+fn not_found_errors_list_what_exists() {
     let server = server();
     let cases: [(&[&str], &str); 3] = [
         (
@@ -265,7 +267,7 @@ fn what_cannot_be_found_is_said_with_what_is_there() {
     for (arguments, expected) in cases {
         let output = server.gantry(arguments);
         assert_eq!(output.status.code(), Some(1), "{arguments:?}");
-        assert!(text(&output.stderr).starts_with(expected), "{arguments:?}: {}", said(&output));
+        assert!(text(&output.stderr).starts_with(expected), "{arguments:?}: {}", combined_output(&output));
     }
 }
 
@@ -273,15 +275,15 @@ fn what_cannot_be_found_is_said_with_what_is_there() {
 fn requests_are_annotations_of_the_cluster() {
     let server = server();
     let restart = server.gantry(&["restart", "mq"]);
-    assert_eq!(restart.status.code(), Some(0), "{}", said(&restart));
+    assert_eq!(restart.status.code(), Some(0), "{}", combined_output(&restart));
     let replace = server.gantry(&["replace-store", "mq", "mq-broker-0-1", "--yes"]);
-    assert_eq!(replace.status.code(), Some(0), "{}", said(&replace));
+    assert_eq!(replace.status.code(), Some(0), "{}", combined_output(&replace));
     assert_eq!(server.gantry(&["replace-store", "mq", "--clear"]).status.code(), Some(0));
     let approve = server.gantry(&["approve", "mq"]);
     assert_eq!(text(&approve.stderr), "gantry: mq has no rollout: nothing waits for approval\n");
     let asked = server.asked.lock().unwrap();
     let write = format!("PATCH {CLUSTERS}/mq");
-    let patches: Vec<Value> = asked
+    let patches: Vec<Value> = requests
         .iter()
         .filter(|(request, _)| *request == write)
         .map(|(_, body)| serde_json::from_str(body).unwrap())
@@ -298,26 +300,26 @@ fn requests_are_annotations_of_the_cluster() {
 
 /// kubectl runs a file `kubectl-gantry` for `kubectl gantry`.
 #[test]
-fn as_a_plugin_of_kubectl_status_is_of_kubernetes() {
+fn status_defaults_to_kubernetes_as_a_kubectl_plugin() {
     let server = server();
-    let plugin = server.folder().join("kubectl-gantry");
+    let plugin = server.dir().join("kubectl-gantry");
     std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_gantry"), &plugin).unwrap();
     let output = server.command(plugin.clone(), &["status"]);
-    assert_eq!(output.status.code(), Some(0), "{}", said(&output));
-    assert!(text(&output.stdout).starts_with("NAME"), "{}", said(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", combined_output(&output));
+    assert!(text(&output.stdout).starts_with("NAME"), "{}", combined_output(&output));
     let help = server.command(plugin, &["status", "--help"]);
-    assert!(text(&help.stdout).contains("Usage: kubectl gantry status"), "{}", said(&help));
+    assert!(text(&help.stdout).contains("Usage: kubectl gantry status"), "{}", combined_output(&help));
 }
 
 #[test]
-fn a_switchover_that_no_operator_carries_out_is_withdrawn() {
+fn switchover_without_an_operator_is_withdrawn() {
     let fixed = server().gantry(&["switchover", "1", "-n", "messaging"]);
     assert!(
-        said(&fixed).starts_with("gantry: mq has no controllers, and its masters are fixed"),
+        combined_output(&fixed).starts_with("gantry: mq has no controllers, and its masters are fixed"),
         "{}",
-        said(&fixed)
+        combined_output(&fixed)
     );
-    let (server, facts) = server_with_controllers();
+    let (server, observed) = server_with_controllers();
     let output = server.gantry(&["switchover", "1", "--to", "1", "--timeout", "1", "-n", "messaging"]);
     assert_eq!(output.status.code(), Some(1));
     assert!(said(&output).contains("the request is withdrawn"), "{}", said(&output));
@@ -341,18 +343,18 @@ fn status_plan_and_explain_know_controllers() {
     for (arguments, expected) in cases {
         let output = server.gantry(arguments);
         assert!(
-            output.status.success() && said(&output).contains(expected),
+            output.status.success() && combined_output(&output).contains(expected),
             "{arguments:?}: {}",
-            said(&output)
+            combined_output(&output)
         );
     }
 }
 
-fn server_with_controllers() -> (ApiServer, Facts) {
+fn server_with_controllers() -> (ApiServer, Observed) {
     let document = document(&[("brokers.replication.mode", json!("Controller"))]);
     let manifest = manifest::load(&document.to_string()).unwrap();
-    let facts = settled(&manifest, &OperatorSettings::default(), "2030-01-01T00:00:00Z".parse().unwrap());
-    let server = ApiServer::start(&document, &facts);
+    let observed = settled(&manifest, &OperatorSettings::default(), "2030-01-01T00:00:00Z".parse().unwrap());
+    let server = ApiServer::start(&document, &observed);
     server.file("mq.yaml", &document);
-    (server, facts)
+    (server, observed)
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
-use crate::place::serves_in_an_empty_folder;
+use crate::fixture::assert_serves_in_empty_dir;
 
 /// Expected files under `usr`, besides one manual page per command.
 const FILES: [&str; 7] = [
@@ -24,7 +24,7 @@ fn run(command: &mut Command) {
 }
 
 #[test]
-fn each_package_gives_a_command_that_serves_in_an_empty_folder() {
+fn each_package_serves_from_an_empty_directory() {
     let packages = tempfile::tempdir().unwrap();
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/packages");
     run(Command::new(script).arg(packages.path()).env("GANTRY", env!("CARGO_BIN_EXE_gantry")));
@@ -48,7 +48,7 @@ fn each_package_gives_a_command_that_serves_in_an_empty_folder() {
         if kind != "tgz" {
             let missing: Vec<&str> = FILES.into_iter().filter(|file| !usr.join(file).exists()).collect();
             assert_eq!(missing, [""; 0], "{package:?}");
-            serves_in_an_empty_folder(&usr.join("bin/gantry"));
+            assert_serves_in_empty_dir(&usr.join("bin/gantry"));
         }
         kinds.insert(kind);
     }

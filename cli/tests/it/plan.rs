@@ -137,7 +137,7 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8(bytes.to_vec()).unwrap()
 }
 
-fn said(output: &Output) -> String {
+fn combined_output(output: &Output) -> String {
     format!("{}{}", text(&output.stdout), text(&output.stderr))
 }
 
@@ -147,8 +147,8 @@ fn without_hashes(text: &str) -> String {
     let mut rest = text;
     while let Some(place) = rest.find(['-', '=']) {
         let (before, after) = rest.split_at(place + 1);
-        let hash = after.chars().take_while(|letter| letter.is_ascii_hexdigit()).count();
-        let ends = !after[hash..].starts_with(|letter: char| letter.is_alphanumeric());
+        let hash = after.chars().take_while(|character| character.is_ascii_hexdigit()).count();
+        let ends = !after[hash..].starts_with(|character: char| character.is_alphanumeric());
         out.push_str(before);
         rest = if hash == 8 && ends {
             out.push_str("HASH");
@@ -174,15 +174,15 @@ fn compare(name: &str, said: &str) -> Option<String> {
 }
 
 #[test]
-fn what_is_said_of_each_edit_is_committed() {
+fn output_of_each_edit_matches_golden_files() {
     let mut stale = Vec::new();
     for Edit { name, before, after, status } in edits() {
         let files = Files::new();
         files.write("old.yaml", &document(&[&before]));
         files.write("new.yaml", &document(&[&before, &after]));
         let output = files.plan(&["new.yaml", "--from", "old.yaml"]);
-        assert_eq!(output.status.code(), Some(status), "{name}: {}", said(&output));
-        stale.extend(compare(&format!("{name}.txt"), &said(&output)));
+        assert_eq!(output.status.code(), Some(status), "{name}: {}", combined_output(&output));
+        stale.extend(compare(&format!("{name}.txt"), &combined_output(&output)));
         if AS_JSON.contains(&name) {
             let output = files.plan(&["new.yaml", "--from", "old.yaml", "--output", "json"]);
             assert_eq!(output.status.code(), Some(status), "{name}");
@@ -204,13 +204,13 @@ fn a_new_cluster_is_all_objects() {
     files.write("new.yaml", &document(&[]));
     let output = files.plan(&["new.yaml"]);
     assert_eq!(output.status.code(), Some(2));
-    let stale = compare("new.txt", &said(&output));
+    let stale = compare("new.txt", &combined_output(&output));
     assert_eq!(stale, None, "run: GOLDEN=write make test ONLY='package(gantry) & test(/^plan::/)'");
 }
 
 /// An edit and its revert both show changes, and an unchanged manifest shows none.
 #[test]
-fn an_edit_and_back_is_no_edit() {
+fn only_an_unchanged_manifest_exits_with_0() {
     let files = Files::new();
     files.write("old.yaml", &document(&[]));
     files.write("new.yaml", &document(&[&json!({ "brokers": { "flush": { "mode": "Sync" } } })]));
@@ -227,11 +227,15 @@ fn a_stopped_cluster_starts_again() {
     files.write("new.yaml", &document(&[]));
     let output = files.plan(&["new.yaml", "--from", "old.yaml"]);
     assert_eq!(output.status.code(), Some(2));
-    assert!(said(&output).contains("StatefulSet mq-broker-0 goes to 2 pods"), "{}", said(&output));
+    assert!(
+        combined_output(&output).contains("StatefulSet mq-broker-0 goes to 2 pods"),
+        "{}",
+        combined_output(&output)
+    );
 }
 
 #[test]
-fn whatever_cannot_be_planned_ends_with_1_and_says_why() {
+fn planning_errors_exit_with_1_and_a_reason() {
     let files = Files::new();
     files.write("mq.yaml", &document(&[]));
     let mut other = document(&[]);
@@ -264,12 +268,16 @@ fn whatever_cannot_be_planned_ends_with_1_and_says_why() {
     for (arguments, expected) in cases {
         let output = files.plan(arguments);
         assert_eq!(output.status.code(), Some(1), "{arguments:?}");
-        assert!(said(&output).starts_with(expected), "{arguments:?}: {}", said(&output));
+        assert!(
+            combined_output(&output).starts_with(expected),
+            "{arguments:?}: {}",
+            combined_output(&output)
+        );
     }
 }
 
 #[test]
-fn who_asks_for_json_gets_json_also_of_what_cannot_be_planned() {
+fn planning_errors_are_also_printed_as_json() {
     let output = Files::new().plan(&["none.yaml", "--output", "json"]);
     assert_eq!(output.status.code(), Some(1));
     let json: Value = serde_json::from_slice(&output.stdout).unwrap();
@@ -289,7 +297,7 @@ fn the_effective_manifest_is_a_manifest() {
         (json["objects"].clone(), json["restarts"].clone()),
         (json!([]), json!([])),
         "{}",
-        said(&again)
+        combined_output(&again)
     );
 }
 
@@ -301,5 +309,5 @@ fn documents_are_compared_and_no_password_is_shown() {
     std::fs::write(files.0.path().join("new.yaml"), new.replace("change-me", "changed")).unwrap();
     assert_eq!(files.plan(&["old.yaml", "--from", "old.yaml"]).status.code(), Some(0));
     let output = files.plan(&["new.yaml", "--from", "old.yaml"]);
-    assert_eq!((output.status.code(), compare("documents.txt", &said(&output))), (Some(2), None));
+    assert_eq!((output.status.code(), compare("documents.txt", &combined_output(&output))), (Some(2), None));
 }

@@ -17,7 +17,7 @@ struct NameServer {
     address: String,
     /// A registration lasts as long as its connection.
     registered: Vec<(Runtime, Client)>,
-    _folder: TempDir,
+    _dir: TempDir,
     _slot: Slot,
 }
 
@@ -28,8 +28,8 @@ impl NameServer {
              spec: {{ version: {}, nameServers: {{ replicas: 1 }}, brokers: {{ groups: 0, storage: {{ size: 1Gi }} }} }}\n",
             env!("CARGO_PKG_VERSION")
         );
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("cluster.yaml");
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("cluster.yaml");
         std::fs::write(&file, &text).unwrap();
         let slot = Slot::take();
         let offset = slot.offset;
@@ -37,7 +37,7 @@ impl NameServer {
             .arg("up")
             .arg(file)
             .args(["--output", "json", "--port-offset", &offset.to_string(), "--data"])
-            .arg(folder.path().join("data"))
+            .arg(dir.path().join("data"))
             .stdout(Stdio::piped())
             .spawn()
             .unwrap();
@@ -45,7 +45,7 @@ impl NameServer {
         assert!(lines.any(|line| line.unwrap().contains("cluster_ready")));
         std::thread::spawn(move || lines.count());
         let address = format!("127.0.0.1:{}", 9876 + offset);
-        NameServer { up, address, registered: Vec::new(), _folder: folder, _slot: slot }
+        NameServer { up, address, registered: Vec::new(), _dir: dir, _slot: slot }
     }
 
     /// Registers a broker at an address with no listener, and returns the address.
@@ -95,7 +95,7 @@ fn text(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn brokers_that_do_not_answer_are_rows_and_the_exit_status_says_that_something_is_wrong() {
+fn unreachable_brokers_are_listed_and_exit_with_6() {
     let mut name_server = NameServer::start();
     let master = name_server.register("a", 0);
     let slave = name_server.register("a", 1);
@@ -110,18 +110,18 @@ fn brokers_that_do_not_answer_are_rows_and_the_exit_status_says_that_something_i
         ("slave".into(), slave.as_str().into(), false.into()),
     ];
     assert_eq!(seen, expected.each_ref().map(|(role, address, reachable)| (role, address, reachable)));
-    let words = text(&output.stderr);
+    let stderr = text(&output.stderr);
     assert!(
-        words.starts_with("gantry: not all is as it should be:\n  master 0 of a does not answer: "),
-        "{words}"
+        stderr.starts_with("gantry: the cluster is degraded:\n  master 0 of a does not answer: "),
+        "{stderr}"
     );
-    assert!(words.contains("\n  slave 1 of a does not answer: "), "{words}");
+    assert!(stderr.contains("\n  slave 1 of a does not answer: "), "{stderr}");
 }
 
 #[test]
-fn a_name_server_without_brokers_is_no_cluster_that_is_well() {
+fn name_server_without_brokers_is_degraded() {
     let name_server = NameServer::start();
     let output = name_server.status(&[]);
     assert_eq!(output.status.code(), Some(6));
-    assert_eq!(text(&output.stderr), "gantry: not all is as it should be:\n  no broker is registered\n");
+    assert_eq!(text(&output.stderr), "gantry: the cluster is degraded:\n  no broker is registered\n");
 }

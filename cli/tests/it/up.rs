@@ -10,12 +10,14 @@ use std::process::Stdio;
 
 use rustix::process::{Signal, kill_process};
 
-use crate::place::{Place, Up, gantry, manifest, outcome, pid, serves_in_an_empty_folder, wait_until_gone};
+use crate::fixture::{
+    ClusterDir, Up, assert_serves_in_empty_dir, gantry, manifest, outcome, pid, wait_for_exit,
+};
 
 #[test]
-fn a_cluster_gets_ready_and_stops_as_asked() {
+fn cluster_becomes_ready_and_stops_on_a_signal() {
     for signal in [Signal::TERM, Signal::INT] {
-        let place = Place::new(&manifest(2));
+        let place = ClusterDir::new(&manifest(2));
         let mut up = Up::start(place.command());
         let members = [up.event("ready"), up.event("ready")];
         let ready = up.event("cluster_ready");
@@ -25,19 +27,20 @@ fn a_cluster_gets_ready_and_stops_as_asked() {
         assert_eq!(status.code(), Some(0));
         assert_eq!(events.iter().map(|event| &event["event"]).collect::<Vec<_>>(), ["stopped", "stopped"]);
         assert!(events.iter().all(|event| event["problem"].is_null()), "{events:?}");
-        members.iter().for_each(|member| wait_until_gone(pid(member["pid"].as_u64().unwrap())));
+        members.iter().for_each(|member| wait_for_exit(pid(member["pid"].as_u64().unwrap())));
     }
 }
 
 #[test]
-fn without_a_manifest_the_quickstart_runs_in_any_folder() {
-    serves_in_an_empty_folder(Path::new(env!("CARGO_BIN_EXE_gantry")));
+fn quickstart_runs_without_a_manifest() {
+    assert_serves_in_empty_dir(Path::new(env!("CARGO_BIN_EXE_gantry")));
 }
 
 #[test]
-fn what_only_matters_on_kubernetes_is_ignored_with_a_note() {
-    let place =
-        Place::new(&manifest(1).replace("groups: 0,", "groups: 0, scheduling: { antiAffinity: Required },"));
+fn kubernetes_only_fields_are_ignored_with_a_note() {
+    let place = ClusterDir::new(
+        &manifest(1).replace("groups: 0,", "groups: 0, scheduling: { antiAffinity: Required },"),
+    );
     let mut up = Up::start(place.command());
     let note = "ignored here, it only matters on Kubernetes: spec.brokers.scheduling.antiAffinity";
     assert_eq!(up.event("note")["text"], note);
@@ -46,8 +49,8 @@ fn what_only_matters_on_kubernetes_is_ignored_with_a_note() {
 }
 
 #[test]
-fn two_signals_at_once_are_one_wish_to_stop() {
-    let place = Place::new(&manifest(1));
+fn two_quick_signals_count_as_one() {
+    let place = ClusterDir::new(&manifest(1));
     let mut up = Up::start(place.command());
     up.event("cluster_ready");
     kill_process(up.pid(), Signal::INT).unwrap();
@@ -56,8 +59,8 @@ fn two_signals_at_once_are_one_wish_to_stop() {
 }
 
 #[test]
-fn people_read_a_line_per_member_the_address_and_how_to_send_a_first_message() {
-    let place = Place::new(&manifest(1));
+fn text_output_lists_members_address_and_first_steps() {
+    let place = ClusterDir::new(&manifest(1));
     let mut process = place.command().stdout(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(process.stdout.take().unwrap()).lines();
     let mut read: Vec<String> = Vec::new();
@@ -89,18 +92,18 @@ fn people_read_a_line_per_member_the_address_and_how_to_send_a_first_message() {
 
 #[test]
 fn members_end_when_gantry_is_killed() {
-    let place = Place::new(&manifest(2));
+    let place = ClusterDir::new(&manifest(2));
     let mut up = Up::start(place.command());
     let members = [up.event("ready"), up.event("ready")];
     kill_process(up.pid(), Signal::KILL).unwrap();
-    members.iter().for_each(|member| wait_until_gone(pid(member["pid"].as_u64().unwrap())));
+    members.iter().for_each(|member| wait_for_exit(pid(member["pid"].as_u64().unwrap())));
     let log = std::fs::read_to_string(place.data().join("dev-namesrv-0/log")).unwrap();
-    assert!(log.contains("stopping: the runner is gone"), "{log}");
+    assert!(log.contains("stopping: the runner has exited"), "{log}");
 }
 
 #[test]
 fn a_killed_member_is_reported_and_comes_back() {
-    let place = Place::new(&manifest(1));
+    let place = ClusterDir::new(&manifest(1));
     let mut up = Up::start(place.command());
     let before = up.event("ready")["pid"].as_u64().unwrap();
     kill_process(pid(before), Signal::KILL).unwrap();
@@ -112,7 +115,7 @@ fn a_killed_member_is_reported_and_comes_back() {
 
 #[test]
 fn a_port_in_use_is_named_with_its_member_and_the_remedy() {
-    let place = Place::new(&manifest(1));
+    let place = ClusterDir::new(&manifest(1));
     let port = 9776 + place.offset;
     let _taken = TcpListener::bind(("127.0.0.1", port)).unwrap();
     let (this, command) = (std::process::id(), std::fs::read_to_string("/proc/self/comm").unwrap());
@@ -121,60 +124,60 @@ fn a_port_in_use_is_named_with_its_member_and_the_remedy() {
          stop it, or move all ports with --port-offset 1000\n",
         command.trim_end()
     );
-    assert_eq!(place.refused(), (Some(4), expected));
+    assert_eq!(place.run_to_exit(), (Some(4), expected));
 }
 
 #[test]
-fn a_second_cluster_on_the_same_data_is_refused() {
-    let place = Place::new(&manifest(1));
+fn second_cluster_on_the_same_data_is_rejected() {
+    let place = ClusterDir::new(&manifest(1));
     let mut up = Up::start(place.command());
     up.event("cluster_ready");
-    let (status, words) = place.refused();
+    let (status, stderr) = place.run_to_exit();
     assert_eq!(status, Some(4));
-    let holder = format!("in use by another gantry up (process {})", up.process.id());
-    assert!(words.contains(&holder), "{words}");
+    let assigned_consumer = format!("in use by another gantry up (process {})", up.process.id());
+    assert!(stderr.contains(&assigned_consumer), "{stderr}");
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
 }
 
 #[test]
-fn a_member_that_cannot_run_ends_the_cluster_with_its_last_words() {
-    let place = Place::new(&manifest(1));
+fn failing_member_stops_the_cluster_with_its_last_output() {
+    let place = ClusterDir::new(&manifest(1));
     let mut command = place.command();
     // The environment applies to settings that the manifest leaves unset.
     command.env("GANTRY_MAX_CONNECTIONS", "none");
-    let (status, words) = outcome(command.output().unwrap());
+    let (status, stderr) = outcome(command.output().unwrap());
     assert_eq!(status, Some(5));
     assert!(
-        words.starts_with("gantry: dev-namesrv-0 is given up: exit status: 2; it last said: "),
-        "{words}"
+        stderr.starts_with("gantry: dev-namesrv-0 has failed permanently: exit status: 2; last log line: "),
+        "{stderr}"
     );
-    assert!(words.contains("maxConnections=none: allowed is 1 to 1000000"), "{words}");
+    assert!(stderr.contains("maxConnections=none: allowed is 1 to 1000000"), "{stderr}");
 }
 
 #[test]
 fn all_problems_of_a_manifest_are_listed() {
-    let place = Place::new(&manifest(1).replace("groups: 0", "groups: -1, colour: red"));
-    let (status, words) = place.refused();
+    let place = ClusterDir::new(&manifest(1).replace("groups: 0", "groups: -1, colour: red"));
+    let (status, stderr) = place.run_to_exit();
     assert_eq!(status, Some(3));
-    let lines: Vec<&str> = words.lines().collect();
+    let lines: Vec<&str> = stderr.lines().collect();
     assert_eq!(lines[0], format!("gantry: manifest {} cannot be used:", place.file().display()));
-    assert!(lines[1].starts_with("  spec.brokers.colour: \"red\": unknown field"), "{words}");
+    assert!(lines[1].starts_with("  spec.brokers.colour: \"red\": unknown field"), "{stderr}");
     assert_eq!(lines[2..], ["  spec.brokers.groups: -1: must be between 0 and 64"]);
     assert!(!place.data().exists());
 }
 
 #[test]
-fn a_manifest_that_is_not_there_and_a_wrong_option_have_their_own_status() {
+fn missing_manifest_and_invalid_option_have_distinct_statuses() {
     let missing = outcome(gantry().args(["up", "nothing.yaml"]).output().unwrap());
-    let words = "gantry: read manifest nothing.yaml: No such file or directory (os error 2)\n";
-    assert_eq!(missing, (Some(1), words.to_owned()));
+    let stderr = "gantry: read manifest nothing.yaml: No such file or directory (os error 2)\n";
+    assert_eq!(missing, (Some(1), stderr.to_owned()));
     let wrong = gantry().args(["up", "--port-offset", "50000", "x"]).output().unwrap();
     assert_eq!(wrong.status.code(), Some(2));
 }
 
 #[test]
-fn data_stays_when_a_folder_is_given_and_goes_otherwise() {
-    let place = Place::new(&manifest(1));
+fn data_is_retained_only_with_a_data_directory() {
+    let place = ClusterDir::new(&manifest(1));
     let mut up = Up::start(place.command());
     up.event("cluster_ready");
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
@@ -190,13 +193,13 @@ fn data_stays_when_a_folder_is_given_and_goes_otherwise() {
 }
 
 #[test]
-fn without_a_cluster_commands_say_how_to_get_one() {
-    let place = Place::new(&manifest(1));
+fn commands_without_a_cluster_suggest_starting_one() {
+    let place = ClusterDir::new(&manifest(1));
     let address = format!("127.0.0.1:{}", 9876 + place.offset);
-    let (status, words) = outcome(gantry().args(["topic", "list", "-n", &address]).output().unwrap());
+    let (status, stderr) = outcome(gantry().args(["topic", "list", "-n", &address]).output().unwrap());
     assert_eq!(status, Some(1));
     assert_eq!(
-        words.lines().last(),
+        stderr.lines().last(),
         Some(
             "is the cluster up? gantry up starts one; -n HOST:PORT names another, -n NAMESPACE one in Kubernetes; one that requires TLS needs --ca"
         )

@@ -10,30 +10,30 @@ use rustix::process::{Signal, kill_process};
 use serde_json::Value;
 use testkit::wait::until;
 
-use crate::place::{Place, Up, gantry, pid, wait_until_gone};
+use crate::fixture::{ClusterDir, Up, gantry, pid, wait_for_exit};
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/2m-2s-sync.yaml");
 const A: &str = "two-slaves-sync-broker-0";
 const B: &str = "two-slaves-sync-broker-1";
 
 struct Cluster {
-    place: Place,
+    place: ClusterDir,
     up: Up,
     /// Process ids by member name.
     processes: BTreeMap<String, u64>,
 }
 
 /// Exit status and output of a command.
-struct Left {
+struct CommandOutput {
     status: i32,
-    said: String,
-    notes: String,
+    stdout: String,
+    stderr: String,
 }
 
 impl Cluster {
     fn start() -> Cluster {
         let text = std::fs::read_to_string(FILE).unwrap();
-        let place = Place::new(&text);
+        let place = ClusterDir::new(&text);
         let mut up = Up::start(place.command());
         let mut cluster = {
             let events = up.events_until("cluster_ready");
@@ -42,32 +42,36 @@ impl Cluster {
             Cluster { place, up, processes }
         };
         assert_eq!(cluster.processes.len(), 6);
-        cluster.wait_until_well();
+        cluster.wait_until_healthy();
         cluster
     }
 
-    fn run(&self, line: &str) -> Left {
+    fn run(&self, line: &str) -> CommandOutput {
         let first = 9876 + self.place.offset;
         let address = format!("127.0.0.1:{first};127.0.0.1:{}", first + 1);
         let output = gantry().args(line.split(' ')).env("NAMESRV_ADDR", address).output().unwrap();
         let text = |bytes| String::from_utf8(bytes).unwrap();
-        Left { status: output.status.code().unwrap(), said: text(output.stdout), notes: text(output.stderr) }
+        CommandOutput {
+            status: output.status.code().unwrap(),
+            stdout: text(output.stdout),
+            stderr: text(output.stderr),
+        }
     }
 
     /// Runs a command that succeeds.
-    fn good(&self, line: &str) -> Left {
-        let left = self.run(line);
-        assert_eq!(left.status, 0, "gantry {line}: {}{}", left.said, left.notes);
-        left
+    fn run_ok(&self, line: &str) -> CommandOutput {
+        let result = self.run(line);
+        assert_eq!(result.status, 0, "gantry {line}: {}{}", result.stdout, result.stderr);
+        result
     }
 
     fn json(&self, line: &str) -> Vec<Value> {
-        let said = self.good(&format!("{line} --output json")).said;
-        said.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+        let stdout = self.run_ok(&format!("{line} --output json")).stdout;
+        stdout.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
     }
 
     /// Returns a topic's message count twice: from `consume` and from `topic describe`.
-    fn held(&self, topic: &str) -> (usize, i64) {
+    fn message_counts(&self, topic: &str) -> (usize, i64) {
         let queues = self.json(&format!("topic describe {topic}"));
         let counted = queues.iter().map(|queue| queue["messages"].as_i64().unwrap()).sum();
         (self.json(&format!("consume {topic}")).len(), counted)
@@ -77,23 +81,23 @@ impl Cluster {
     fn without(&mut self, member: &str, then: impl FnOnce(&Cluster)) {
         kill_process(self.up.pid(), Signal::STOP).unwrap();
         kill_process(pid(self.processes[member]), Signal::KILL).unwrap();
-        self.wait_until("status shows it", |left| left.status == 6 || member.contains("namesrv"));
+        self.wait_until("status shows it", |result| result.status == 6 || member.contains("namesrv"));
         then(self);
         kill_process(self.up.pid(), Signal::CONT).unwrap();
         let back = self.up.event("restarted");
         assert_eq!(name(&back), member);
         self.processes.insert(name(&back), back["pid"].as_u64().unwrap());
-        self.wait_until_well();
+        self.wait_until_healthy();
     }
 
-    fn wait_until_well(&mut self) {
-        self.wait_until("all is well", |left| left.status == 0);
+    fn wait_until_healthy(&mut self) {
+        self.wait_until("the cluster to be healthy", |result| result.status == 0);
     }
 
-    fn wait_until(&self, what: &str, is_so: impl Fn(&Left) -> bool) {
+    fn wait_until(&self, what: &str, is_expected: impl Fn(&CommandOutput) -> bool) {
         until(what, || {
-            let left = self.run("status");
-            if is_so(&left) { Ok(()) } else { Err(format!("{}{}", left.said, left.notes)) }
+            let result = self.run("status");
+            if is_expected(&result) { Ok(()) } else { Err(format!("{}{}", result.stdout, result.stderr)) }
         });
     }
 }
@@ -103,23 +107,23 @@ fn name(event: &Value) -> String {
 }
 
 #[test]
-fn every_command_works_on_a_cluster_with_slaves_whoever_is_away() {
+fn every_command_works_with_any_member_down() {
     let mut cluster = Cluster::start();
-    whole(&cluster);
-    group_commands::whole(&cluster);
+    healthy(&cluster);
+    group_commands::healthy(&cluster);
     cluster.without(&format!("{A}-0"), |cluster| {
-        master_away(cluster);
-        group_commands::master_away(cluster);
+        master_down(cluster);
+        group_commands::master_down(cluster);
     });
     assert_eq!(
-        cluster.good("topic create late").said,
+        cluster.run_ok("topic create late").stdout,
         format!(
             "topic late created with 3 queues on {A}\ntopic late exists with 3 queues on {B}; nothing is changed\n"
         )
     );
     cluster.without(&format!("{B}-1"), |cluster| {
-        slave_away(cluster);
-        group_commands::slave_away(cluster);
+        slave_down(cluster);
+        group_commands::slave_down(cluster);
     });
     assert_eq!(
         cluster.json("topic list").len(),
@@ -127,13 +131,13 @@ fn every_command_works_on_a_cluster_with_slaves_whoever_is_away() {
         "what is deleted without a slave does not come back with it"
     );
     cluster.without("two-slaves-sync-namesrv-0", |cluster| {
-        name_server_away(cluster);
-        group_commands::name_server_away(cluster);
+        name_server_down(cluster);
+        group_commands::name_server_down(cluster);
     });
     let data = cluster.place.data();
     let (status, _) = cluster.up.stop(Signal::TERM);
     assert_eq!(status.code(), Some(0));
-    cluster.processes.values().for_each(|process| wait_until_gone(pid(*process)));
+    cluster.processes.values().for_each(|process| wait_for_exit(pid(*process)));
     for member in [A, B].iter().flat_map(|group| [format!("{group}-0"), format!("{group}-1")]) {
         for command in ["check", "dump"] {
             let store = data.join(&member).join("store");
@@ -143,87 +147,91 @@ fn every_command_works_on_a_cluster_with_slaves_whoever_is_away() {
     }
 }
 
-fn whole(cluster: &Cluster) {
-    let created = cluster.good("topic create orders --queues 4").said;
+fn healthy(cluster: &Cluster) {
+    let created = cluster.run_ok("topic create orders --queues 4").stdout;
     assert_eq!(created, format!("topic orders created with 4 queues on {A}, {B}\n"));
-    cluster.good("produce orders --count 16");
-    assert_eq!(cluster.held("orders"), (16, 16));
+    cluster.run_ok("produce orders --count 16");
+    assert_eq!(cluster.message_counts("orders"), (16, 16));
     // Repeating the command changes only what it specifies.
     let exists = format!("topic orders exists with 4 queues on {A}, {B}; nothing is changed\n");
-    assert_eq!(cluster.good("topic create orders").said, exists);
+    assert_eq!(cluster.run_ok("topic create orders").stdout, exists);
     let fewer = format!("topic orders changed from 4 queues to 1 queue to write and 4 to read on {A}, {B}\n");
-    assert_eq!(cluster.good("topic create orders --queues 1").said, fewer);
-    assert_eq!(cluster.held("orders"), (16, 16), "no message is hidden");
-    cluster.good("topic create orders --queues 4");
+    assert_eq!(cluster.run_ok("topic create orders --queues 1").stdout, fewer);
+    assert_eq!(cluster.message_counts("orders"), (16, 16), "no message is hidden");
+    cluster.run_ok("topic create orders --queues 4");
     assert_eq!(cluster.json("consume orders --follow --from earliest --count 16").len(), 16);
     // A recreated topic is empty on every broker.
-    let refused = cluster.run("produce gone");
+    let rejected = cluster.run("produce gone");
     assert_eq!(
-        (refused.status, refused.notes.lines().last()),
+        (rejected.status, rejected.stderr.lines().last()),
         (1, Some("create it with: gantry topic create gone"))
     );
-    cluster.good("topic create gone");
-    cluster.good("produce gone --count 8");
-    cluster.good("topic delete gone");
-    cluster.good("topic create gone");
-    assert_eq!(cluster.held("gone"), (0, 0));
-    cluster.good("topic delete gone");
+    cluster.run_ok("topic create gone");
+    cluster.run_ok("produce gone --count 8");
+    cluster.run_ok("topic delete gone");
+    cluster.run_ok("topic create gone");
+    assert_eq!(cluster.message_counts("gone"), (0, 0));
+    cluster.run_ok("topic delete gone");
     let topics = cluster.json("topic list");
     assert_eq!((topics.len(), &topics[0]["write_queues"]), (1, &8.into()));
-    let plan = cluster.good(&format!("plan {FILE} --from {FILE}"));
-    assert_eq!(plan.said, "two-slaves-sync: nothing to do\n");
-    cluster.good(&format!("explain -f {FILE}"));
+    let plan = cluster.run_ok(&format!("plan {FILE} --from {FILE}"));
+    assert_eq!(plan.stdout, "two-slaves-sync: nothing to do\n");
+    cluster.run_ok(&format!("explain -f {FILE}"));
 }
 
-fn master_away(cluster: &Cluster) {
+fn master_down(cluster: &Cluster) {
     let status = cluster.run("status");
     assert!(
-        status.notes.contains(&format!("{A} has no master: only slaves are registered")),
+        status.stderr.contains(&format!("{A} has no master: only slaves are registered")),
         "{}",
-        status.notes
+        status.stderr
     );
-    let away = format!("gantry: no master is registered of {A}");
+    let warning = format!("gantry: no master is registered for {A}");
     for command in ["consume orders", "topic describe orders", "topic list"] {
-        let left = cluster.good(command);
-        assert!(left.notes.starts_with(&away), "{command}: {}", left.notes);
+        let result = cluster.run_ok(command);
+        assert!(result.stderr.starts_with(&warning), "{command}: {}", result.stderr);
     }
-    assert_eq!(cluster.held("orders"), (16, 16), "slaves have what their master had");
+    assert_eq!(cluster.message_counts("orders"), (16, 16), "slaves have what their master had");
     let topics = cluster.json("topic list");
     assert_eq!(topics[0]["brokers"], serde_json::json!([A, B]));
     assert_eq!((&topics[0]["write_queues"], &topics[0]["read_queues"]), (&4.into(), &8.into()));
     assert_eq!(cluster.json("consume orders --follow --from earliest --count 16").len(), 16);
-    cluster.good("produce orders --count 4");
-    let created = cluster.good("topic create late --queues 3");
-    assert_eq!(created.said, format!("topic late created with 3 queues on {B}\n"));
-    assert!(created.notes.starts_with(&away), "{}", created.notes);
-    let refused = cluster.run("topic delete orders");
+    cluster.run_ok("produce orders --count 4");
+    let created = cluster.run_ok("topic create late --queues 3");
+    assert_eq!(created.stdout, format!("topic late created with 3 queues on {B}\n"));
+    assert!(created.stderr.starts_with(&warning), "{}", created.stderr);
+    let rejected = cluster.run("topic delete orders");
     let why = format!(
-        "gantry: delete topic orders: no master is registered of {A}; nothing is done before it is back\n"
+        "gantry: delete topic orders: no master is registered for {A}; nothing is done until it is available\n"
     );
-    assert_eq!((refused.status, refused.notes), (1, why));
-    assert_eq!(cluster.held("orders"), (20, 20));
+    assert_eq!((rejected.status, rejected.stderr), (1, why));
+    assert_eq!(cluster.message_counts("orders"), (20, 20));
 }
 
-fn slave_away(cluster: &Cluster) {
+fn slave_down(cluster: &Cluster) {
     let status = cluster.run("status");
     let missing = format!("{B} has 1 of the 2 members that other groups have");
-    assert!(status.notes.contains(&missing), "{}", status.notes);
-    assert_eq!(cluster.held("orders"), (20, 20));
-    cluster.good("topic delete late");
+    assert!(status.stderr.contains(&missing), "{}", status.stderr);
+    assert_eq!(cluster.message_counts("orders"), (20, 20));
+    cluster.run_ok("topic delete late");
 }
 
-fn name_server_away(cluster: &Cluster) {
+fn name_server_down(cluster: &Cluster) {
     let status = cluster.run("status");
     let dead = format!("\n  name server {} does not answer: ", cluster.place.name_server());
-    assert!(status.status == 6 && status.notes.contains(&dead), "{}", status.notes);
-    cluster.good("produce orders --count 2");
-    assert_eq!(cluster.held("orders"), (22, 22));
-    cluster.good("topic create more");
-    let deleted = cluster.good("topic delete more");
-    assert!(deleted.notes.contains("does not answer: if it runs, it shows the topic"), "{}", deleted.notes);
+    assert!(status.status == 6 && status.stderr.contains(&dead), "{}", status.stderr);
+    cluster.run_ok("produce orders --count 2");
+    assert_eq!(cluster.message_counts("orders"), (22, 22));
+    cluster.run_ok("topic create more");
+    let deleted = cluster.run_ok("topic delete more");
+    assert!(
+        deleted.stderr.contains("does not respond: if it is running, it shows the topic"),
+        "{}",
+        deleted.stderr
+    );
     let missing = cluster.run("consume more");
     assert_eq!(
-        (missing.status, missing.notes.lines().next()),
+        (missing.status, missing.stderr.lines().next()),
         (1, Some("gantry: topic more does not exist"))
     );
 }

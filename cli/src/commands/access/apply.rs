@@ -8,8 +8,8 @@ use client::routes::Routes;
 use manifest::documents::{Document, Documents, PlacementType, Spec};
 use members::documents::{Session, Target};
 use members::{Group, Master};
-use planner::documents::{Facts, Reason};
-use planner::facts::GroupState;
+use planner::documents::{PlanInput, Reason};
+use planner::observed::GroupState;
 use serde_json::json;
 
 use crate::exit::{BAD_MANIFEST, Failure};
@@ -27,7 +27,7 @@ pub fn read(file: &Path) -> anyhow::Result<Documents> {
             problems => problems,
         },
     };
-    Err(Failure::because(
+    Err(Failure::with_status(
         BAD_MANIFEST,
         format!("{} cannot be used:\n  {}", file.display(), problems.join("\n  ")),
     ))
@@ -63,7 +63,7 @@ pub async fn apply(
         name_servers: routes.name_servers().to_vec(),
         cluster_name: routes.cluster().map(str::to_owned),
     };
-    let mut facts = Facts::of_file(documents);
+    let mut input = PlanInput::of_file(documents);
     let (session, mut plan) =
         Session::plan(routes.connections().clone(), target, &mut facts, super::now()).await;
     for master in &facts.masters {
@@ -73,10 +73,10 @@ pub async fn apply(
             .map_err(|why| anyhow::anyhow!("nothing was changed: {}: {why}", master.name))?;
     }
     if !dry_run {
-        session.carry_out(&mut plan).await;
+        session.execute(&mut plan).await;
     }
     let changed: BTreeSet<_> = plan.calls.iter().map(|call| &call.entity).collect();
-    for (document, outcome) in facts.documents.iter().zip(&plan.outcomes) {
+    for (document, outcome) in input.documents.iter().zip(&plan.outcomes) {
         let entity = document.entity();
         let result = match outcome.reason {
             Reason::InSync if !changed.contains(&entity) => "unchanged",

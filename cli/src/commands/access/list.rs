@@ -10,7 +10,7 @@ use client::{Client, RequestError, users};
 use protocol::bodies::acl;
 use serde_json::json;
 
-use crate::name_server::masters_away;
+use crate::name_server::warn_without_master;
 use crate::output::{self, Format};
 use crate::table::table;
 
@@ -54,7 +54,7 @@ pub async fn rights(routes: &Routes, of: Option<&str>, format: Format) -> anyhow
             "there is no user {name}; gantry access users lists them"
         );
     }
-    let rows = gather(routes, "list rights", async |client| {
+    let rows = gather(routes, "list permissions", async |client| {
         let mut rows = Vec::new();
         for found in users::list_acls(client, TIMEOUT).await? {
             let name = found.subject.split_once(':').map_or("", |(_, name)| name);
@@ -96,14 +96,16 @@ pub async fn rights(routes: &Routes, of: Option<&str>, format: Format) -> anyhow
 /// Queries every broker group, and returns each row with the groups that reported it.
 async fn gather<Row: Ord>(
     routes: &Routes,
-    doing: &str,
-    ask: impl AsyncFn(&Client) -> Result<Vec<Row>, RequestError>,
+    operation: &str,
+    query: impl AsyncFn(&Client) -> Result<Vec<Row>, RequestError>,
 ) -> anyhow::Result<BTreeMap<Row, Vec<String>>> {
-    let (groups, ask) = (broker_groups(routes).await?, &ask);
-    masters_away(without_master(&groups));
+    let (groups, query) = (broker_groups(routes).await?, &query);
+    warn_without_master(without_master(&groups));
     let mut rows: BTreeMap<Row, Vec<String>> = BTreeMap::new();
     for group in groups {
-        for row in group.ask(routes.connections(), doing, |client| async move { ask(&client).await }).await? {
+        for row in
+            group.call(routes.connections(), operation, |client| async move { query(&client).await }).await?
+        {
             rows.entry(row).or_default().push(group.name.clone());
         }
     }

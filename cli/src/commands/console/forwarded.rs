@@ -15,17 +15,17 @@ use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-use crate::kubernetes::forward::in_words;
-use crate::kubernetes::{Kubernetes, of_cluster};
+use crate::kubernetes::forward::describe_error;
+use crate::kubernetes::{Kubernetes, cluster_selector};
 use crate::output;
 
 /// Further connections wait to be accepted. A browser opens six.
-const MOST_CONNECTIONS: usize = 64;
+const MAX_CONNECTIONS: usize = 64;
 
 /// Prints the link and forwards until Ctrl-C or SIGTERM.
 pub async fn serve(kubernetes: Kubernetes, name: &str, address: SocketAddr) -> anyhow::Result<()> {
     anyhow::ensure!(
-        kubernetes.the_cluster(name).await?["spec"]["console"]["enabled"] == true,
+        kubernetes.require_cluster(name).await?["spec"]["console"]["enabled"] == true,
         "cluster {name} has no console; set spec.console.enabled to true, or run one here: gantry console --cluster {name} -n {}",
         kubernetes.namespace
     );
@@ -39,7 +39,7 @@ pub async fn serve(kubernetes: Kubernetes, name: &str, address: SocketAddr) -> a
     let mut connections = JoinSet::new();
     loop {
         tokio::select! {
-            accepted = listener.accept(), if connections.len() < MOST_CONNECTIONS => {
+            accepted = listener.accept(), if connections.len() < MAX_CONNECTIONS => {
                 let (socket, _) = accepted.context("accept a connection")?;
                 connections.spawn(forward(kubernetes.clone(), name.to_owned(), socket));
             }
@@ -57,7 +57,7 @@ async fn forward(kubernetes: Kubernetes, cluster: String, mut socket: TcpStream)
     let name = pod.metadata.name.as_deref().unwrap_or_default();
     let port = port(&pod).with_context(|| format!("pod {name} has no port"))?;
     let opened = kubernetes.pods()?.portforward(name, &[port]).await;
-    let mut forwarder = opened.map_err(|error| anyhow::anyhow!(in_words(name, &error)))?;
+    let mut forwarder = opened.map_err(|error| anyhow::anyhow!(describe_error(name, &error)))?;
     let mut stream =
         forwarder.take_stream(port).with_context(|| format!("port {port} of pod {name} is not forwarded"))?;
     let _ = socket.set_nodelay(true);
@@ -68,9 +68,9 @@ async fn forward(kubernetes: Kubernetes, cluster: String, mut socket: TcpStream)
 }
 
 async fn ready_pod(kubernetes: &Kubernetes, cluster: &str) -> anyhow::Result<Pod> {
-    let pods: Vec<Pod> = kubernetes.list("pods", &of_cluster(cluster)).await?;
+    let pods: Vec<Pod> = kubernetes.list("pods", &cluster_selector(cluster)).await?;
     let serves = |pod: &Pod| {
-        let pod = PodFacts::read(pod);
+        let pod = ObservedPod::read(pod);
         pod.ready
             && !pod.terminating
             && pod.labels.get(COMPONENT).is_some_and(|role| role == Stateless::Console.as_str())

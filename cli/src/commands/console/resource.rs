@@ -1,7 +1,7 @@
 //! The console's access to Kubernetes: the equivalents of `gantry explain`, `restart` and `approve`.
 
 use anyhow::Context;
-use console::kubernetes::{Answer, Event, Resource};
+use console::kubernetes::{ApiFuture, Event, Resource};
 use planner::Timestamp;
 use planner::labels::{APPROVE, RESTART};
 
@@ -10,7 +10,7 @@ use crate::explain::{Examined, examine};
 use crate::kubernetes::{Kubernetes, Place};
 use crate::requests::{restart_waits, rollout_to_approve};
 
-const MOST_EVENTS: usize = 30;
+const MAX_EVENTS: usize = 30;
 
 /// One `RocketMQCluster`.
 pub struct Cluster {
@@ -23,8 +23,8 @@ impl Cluster {
     pub async fn find(path: &str, context: Option<String>) -> anyhow::Result<Cluster> {
         let (namespace, name) =
             path.split_once('/').with_context(|| format!("--kubernetes is {path}; write NAMESPACE/NAME"))?;
-        let place = Place { namespace: Some(namespace.to_owned()), context };
-        Ok(Cluster { kubernetes: place.kubernetes(None).await?, name: name.to_owned() })
+        let kube_options = KubeOptions { namespace: Some(namespace.to_owned()), context };
+        Ok(Cluster { kubernetes: kube_options.kubernetes(None).await?, name: name.to_owned() })
     }
 
     async fn read(&self) -> anyhow::Result<Resource> {
@@ -43,12 +43,12 @@ impl Cluster {
             }
         }));
         events.sort_by_key(|event| std::cmp::Reverse(event.time_ms));
-        events.truncate(MOST_EVENTS);
+        events.truncate(MAX_EVENTS);
         Ok(Resource {
             awaits_approval: rollout_to_approve(&cluster).ok(),
             restart_waits: manifest::read(&json)
                 .ok()
-                .and_then(|manifest| restart_waits(&manifest, Timestamp::now())),
+                .and_then(|manifest| restart_blocker(&manifest, Timestamp::now())),
             namespace: cluster.namespace,
             status: cluster.status,
             explanation,
@@ -56,23 +56,26 @@ impl Cluster {
         })
     }
 
-    fn annotate(&self, key: &'static str, value: String) -> Answer<'_, ()> {
+    fn annotate(&self, key: &'static str, value: String) -> ApiFuture<'_, ()> {
         Box::pin(async move {
-            self.kubernetes.annotate(&self.name, key, Some(&value)).await.map_err(|error| in_words(&error))
+            self.kubernetes
+                .annotate(&self.name, key, Some(&value))
+                .await
+                .map_err(|error| format_error(&error))
         })
     }
 }
 
 impl console::kubernetes::Kubernetes for Cluster {
-    fn look(&self) -> Answer<'_, Resource> {
-        Box::pin(async { self.read().await.map_err(|error| in_words(&error)) })
+    fn fetch(&self) -> ApiFuture<'_, Resource> {
+        Box::pin(async { self.read().await.map_err(|error| format_error(&error)) })
     }
 
-    fn restart(&self) -> Answer<'_, ()> {
+    fn restart(&self) -> ApiFuture<'_, ()> {
         self.annotate(RESTART, format!("{:.0}", Timestamp::now()))
     }
 
-    fn approve<'a>(&'a self, rollout: &'a str) -> Answer<'a, ()> {
+    fn approve<'a>(&'a self, rollout: &'a str) -> ApiFuture<'a, ()> {
         self.annotate(APPROVE, rollout.to_owned())
     }
 }

@@ -10,7 +10,7 @@ use client::again::{again, first_topic};
 use client::message::{Received, WRONG_CHECKSUM};
 use client::producer::{Producer, ProducerOptions, Receipt, SendError};
 use client::routes::Routes;
-use client::together::together;
+use client::search::Search;
 use indicatif::{ProgressBar, ProgressStyle};
 use protocol::names::dlq_topic;
 use serde_json::json;
@@ -24,7 +24,7 @@ use crate::output::{self, Format};
 use crate::scan::Scan;
 
 /// Above this many dead letters, a progress bar replaces the line per message.
-const MOST_LINES: u64 = 20;
+const MAX_LINES: u64 = 20;
 
 #[derive(Args)]
 pub struct Resend {
@@ -45,20 +45,20 @@ pub struct Resend {
 /// Source of the dead letters to resend.
 enum Letters {
     All(Scan),
-    Chosen(Vec<Received>),
+    Chosen(Vec<ReceivedMessage>),
 }
 
 impl Letters {
-    async fn next(&mut self) -> anyhow::Result<Vec<Received>> {
+    async fn next(&mut self) -> anyhow::Result<Vec<ReceivedMessage>> {
         match self {
-            Letters::All(scan) => scan.up_to(AT_ONCE).await,
-            Letters::Chosen(letters) => Ok(letters.drain(..letters.len().min(AT_ONCE)).collect()),
+            Letters::All(scan) => scan.up_to(CONCURRENCY).await,
+            Letters::Chosen(letters) => Ok(letters.drain(..letters.len().min(CONCURRENCY)).collect()),
         }
     }
 
     fn left(&self) -> u64 {
         match self {
-            Letters::All(scan) => scan.left(),
+            Letters::All(scan) => scan.remaining(),
             Letters::Chosen(letters) => letters.len() as u64,
         }
     }
@@ -66,51 +66,51 @@ impl Letters {
 
 /// Counts of dead letters by outcome.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Sum {
+struct Totals {
     /// Number resent, by topic.
     sent: BTreeMap<String, u64>,
     sent_before: u64,
     /// Number that cannot be sent, by reason.
-    left_out: BTreeMap<String, u64>,
+    skipped: BTreeMap<String, u64>,
 }
 
 impl Resend {
     pub async fn run(&self, routes: &Routes, format: Format) -> anyhow::Result<()> {
-        let copies = Copies::start(routes).await?;
-        let mut letters = self.letters(routes, &copies).await?;
-        masters_away(routes.get(&dlq_topic(&self.group)).await?.without_master());
+        let search = Search::start(routes).await?;
+        let mut letters = self.letters(routes, &search).await?;
+        warn_without_master(routes.get(&dlq_topic(&self.group)).await?.without_master());
         let options = ProducerOptions { group: PRODUCER_GROUP.to_owned(), ..ProducerOptions::default() };
         let run = Run {
-            wish: self,
+            arguments: self,
             targets: Targets::start(routes).await?,
             producer: Producer::new(routes.clone(), options),
-            copies,
-            lines: format == Format::Json || letters.left() <= MOST_LINES,
+            search,
+            lines: format == Format::Json || letters.left() <= MAX_LINES,
             format,
         };
         let progress = progress(letters.left(), run.lines);
         let interrupted = interrupted();
-        let mut sum = Sum::default();
+        let mut totals = Totals::default();
         let mut ended = Ok(());
         while ended.is_ok() && !interrupted.load(Ordering::Relaxed) {
-            let room = self.limit.map_or(u64::MAX, |limit| limit.saturating_sub(sum.sent()));
-            let some = if room > 0 { letters.next().await? } else { Vec::new() };
-            if some.is_empty() {
+            let quota = self.limit.map_or(u64::MAX, |limit| limit.saturating_sub(totals.sent()));
+            let batch = if quota > 0 { letters.next().await? } else { Vec::new() };
+            if batch.is_empty() {
                 break;
             }
-            let count = some.len() as u64;
-            ended = run.handle(some, room, &mut sum).await;
+            let count = batch.len() as u64;
+            ended = run.handle(batch, quota, &mut totals).await;
             progress.inc(count);
         }
         progress.finish_and_clear();
         if format == Format::Text {
-            output::line(&self.in_words(&sum))?;
+            output::line(&self.summary_text(&totals))?;
         }
         if interrupted.load(Ordering::Relaxed) {
-            output::note("gantry: interrupted; the same command goes on with the other letters");
+            output::note("gantry: interrupted; the same command continues with the remaining dead letters");
         }
-        ended.context("not all letters are sent, and the same command goes on with the others")?;
-        match sum.left_out.values().sum::<u64>() {
+        ended.context("not all letters are sent, repeat the command to continue")?;
+        match totals.skipped.values().sum::<u64>() {
             1.. if !self.dry_run => anyhow::bail!(
                 "some letters cannot be sent; gantry message resend ID --to TOPIC sends one to another topic"
             ),
@@ -118,7 +118,7 @@ impl Resend {
         }
     }
 
-    async fn letters(&self, routes: &Routes, copies: &Copies) -> anyhow::Result<Letters> {
+    async fn letters(&self, routes: &Routes, search: &Search) -> anyhow::Result<Letters> {
         let group = &self.group;
         let all = open(routes, group).await?;
         if self.ids.is_empty() {
@@ -142,11 +142,11 @@ impl Resend {
         Ok(Letters::Chosen(chosen))
     }
 
-    fn in_words(&self, sum: &Sum) -> String {
+    fn summary_text(&self, totals: &Totals) -> String {
         let sent = if self.dry_run { "would be sent again" } else { "sent again" };
-        let plural = if sum.sent() == 1 { "letter" } else { "letters" };
-        let mut text = format!("{} dead {plural} of group {} {sent}", sum.sent(), self.group);
-        match Vec::from_iter(&sum.sent).as_slice() {
+        let plural = if totals.sent() == 1 { "letter" } else { "letters" };
+        let mut text = format!("{} dead {plural} of group {} {sent}", totals.sent(), self.group);
+        match Vec::from_iter(&totals.sent).as_slice() {
             [] => {}
             [(topic, _)] => text.push_str(&format!(" to topic {topic}")),
             several => {
@@ -154,13 +154,13 @@ impl Resend {
                 text.push_str(&format!(" ({})", Vec::from_iter(each).join(", ")));
             }
         }
-        if sum.sent_before > 0 {
-            text.push_str(&format!("; {} had been before", sum.sent_before));
+        if totals.sent_before > 0 {
+            text.push_str(&format!("; {} had been before", totals.sent_before));
         }
-        for (why, count) in &sum.left_out {
+        for (why, count) in &totals.skipped {
             text.push_str(&format!("\n{count} cannot be: {why}"));
         }
-        if self.dry_run && sum.sent() > 0 {
+        if self.dry_run && totals.sent() > 0 {
             text.push_str(
                 "\nevery group that consumes the topic gets them, also if it has consumed them before",
             );
@@ -169,54 +169,61 @@ impl Resend {
     }
 }
 
-impl Sum {
+impl Totals {
     fn sent(&self) -> u64 {
         self.sent.values().sum()
     }
 
-    fn add(&mut self, letter: &Received) {
-        let topic = first_topic(letter).unwrap_or_default().to_owned();
+    fn add(&mut self, letter: &ReceivedMessage) {
+        let topic = original_topic(letter).unwrap_or_default().to_owned();
         *self.sent.entry(topic).or_default() += 1;
     }
 }
 
 struct Run<'a> {
-    wish: &'a Resend,
+    arguments: &'a Resend,
     targets: Targets,
     producer: Producer,
-    copies: Copies,
+    search: Search,
     /// Whether to print one line per dead letter.
     lines: bool,
     format: Format,
 }
 
 impl Run<'_> {
-    /// Sends those of some letters that can be and were not, up to `room`.
-    async fn handle(&self, letters: Vec<Received>, room: u64, sum: &mut Sum) -> anyhow::Result<()> {
+    /// Sends up to `quota` of `letters`, skipping those that were already resent or cannot be sent.
+    async fn handle(
+        &self,
+        letters: Vec<ReceivedMessage>,
+        quota: u64,
+        totals: &mut Totals,
+    ) -> anyhow::Result<()> {
         let mut to_send = Vec::new();
         for (letter, sent) in letters.iter().zip(self.copies.sent(&letters).await) {
             if sent.context("nobody can say whether a letter was sent before")? {
                 sum.sent_before += 1;
                 self.tell(letter, "sent_before", None)?;
             } else if let Err(why) = self.check(letter).await {
-                let why = in_words(&why);
-                self.tell(letter, "cannot_be_sent", Some(&why))?;
-                *sum.left_out.entry(why).or_default() += 1;
-            } else if (to_send.len() as u64) < room {
+                let why = format_error(&why);
+                self.print_result(letter, "cannot_be_sent", Some(&why))?;
+                *totals.skipped.entry(why).or_default() += 1;
+            } else if (to_send.len() as u64) < quota {
                 to_send.push(letter);
             }
         }
-        if self.wish.dry_run {
-            to_send.iter().for_each(|letter| sum.add(letter));
-            return to_send.iter().try_for_each(|letter| Ok(self.tell(letter, "would_be_sent", None)?));
+        if self.arguments.dry_run {
+            to_send.iter().for_each(|letter| totals.add(letter));
+            return to_send
+                .iter()
+                .try_for_each(|letter| Ok(self.print_result(letter, "would_be_sent", None)?));
         }
-        let results = together(to_send.iter().map(|letter| self.send(letter))).await;
+        let results = spawn_all(to_send.iter().map(|letter| self.send(letter))).await;
         let mut failed = None;
         for (letter, result) in to_send.into_iter().zip(results) {
             match result {
                 Ok(_) => {
-                    sum.add(letter);
-                    self.tell(letter, "sent", None)?;
+                    totals.add(letter);
+                    self.print_result(letter, "sent", None)?;
                 }
                 Err(error) => failed = failed.or(Some(error)),
             }
@@ -224,8 +231,8 @@ impl Run<'_> {
         failed.map_or(Ok(()), |error| Err(error.into()))
     }
 
-    async fn check(&self, letter: &Received) -> anyhow::Result<()> {
-        let topic = first_topic(letter).context("it does not say which topic it was sent to")?;
+    async fn check(&self, letter: &ReceivedMessage) -> anyhow::Result<()> {
+        let topic = original_topic(letter).context("it does not say which topic it was sent to")?;
         if letter.damage == Some(WRONG_CHECKSUM) {
             anyhow::bail!("it is not what was sent, {WRONG_CHECKSUM}");
         }
@@ -242,7 +249,7 @@ impl Run<'_> {
         let (topic, copy) = (first_topic(letter), copies::id(letter));
         match self.format {
             Format::Json => output::json(&json!({
-                "id": letter.id, "group": self.wish.group, "topic": topic, "result": result, "why": why, "new_id": copy,
+                "id": letter.id, "group": self.arguments.group, "topic": topic, "result": result, "why": why, "new_id": copy,
             })),
             Format::Text if self.lines && why.is_none() => {
                 let (id, topic) = (one_line(&letter.id), topic.unwrap_or("unknown"));
@@ -259,8 +266,8 @@ impl Run<'_> {
 }
 
 /// Creates the progress bar, which is drawn only on a terminal.
-fn progress(letters: u64, is_told_anyway: bool) -> ProgressBar {
-    if is_told_anyway {
+fn progress(letters: u64, hidden: bool) -> ProgressBar {
+    if hidden {
         return ProgressBar::hidden();
     }
     let style = ProgressStyle::with_template("{wide_bar} {pos} of {len} letters, {eta} left");
@@ -284,24 +291,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_sum_says_what_was_sent_what_had_been_and_what_cannot_be() {
+    fn summary_counts_sent_already_sent_and_skipped() {
         let resend = |dry_run| Resend { group: "g".to_owned(), ids: Vec::new(), limit: None, dry_run };
         let counted = |entries: &[(&str, u64)]| -> BTreeMap<String, u64> {
             entries.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect()
         };
-        let sum = Sum {
+        let totals = Totals {
             sent: counted(&[("T", 1)]),
             sent_before: 3,
-            left_out: counted(&[("topic U does not exist", 2)]),
+            skipped: counted(&[("topic U does not exist", 2)]),
         };
         assert_eq!(
-            resend(false).in_words(&sum),
+            resend(false).summary_text(&totals),
             "1 dead letter of group g sent again to topic T; 3 had been before\n2 cannot be: topic U does not exist"
         );
-        assert_eq!(resend(false).in_words(&Sum::default()), "0 dead letters of group g sent again");
-        let several = Sum { sent: counted(&[("T", 2), ("U", 7)]), ..Sum::default() };
+        assert_eq!(resend(false).summary_text(&Totals::default()), "0 dead letters of group g sent again");
+        let several = Totals { sent: counted(&[("T", 2), ("U", 7)]), ..Totals::default() };
         assert_eq!(
-            resend(true).in_words(&several),
+            resend(true).summary_text(&several),
             "9 dead letters of group g would be sent again (2 to topic T, 7 to topic U)\n\
              every group that consumes the topic gets them, also if it has consumed them before"
         );

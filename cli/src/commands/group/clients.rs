@@ -3,7 +3,7 @@
 
 use anyhow::bail;
 use client::groups::Groups;
-use client::groups::members::{Doing, Member, Members};
+use client::groups::members::{Member, Members, RunningInfo};
 use protocol::bodies::heartbeat::{ConsumeType, MessageModel};
 use serde_json::json;
 
@@ -22,12 +22,12 @@ pub async fn show(groups: &Groups, group: &str, format: Format) -> anyhow::Resul
         Format::Json => members.members.iter().try_for_each(|member| {
             output::json(&json!({
                 "group": group, "client": member.id, "addresses": member.addresses, "language": member.language,
-                "version": version(member.version), "subscriptions": member.doing.as_ref().map(|doing| &doing.subscriptions),
-                "queues": member.doing.as_ref().map(|doing| doing.queues.len()),
+                "version": version(member.version), "subscriptions": member.running_info.as_ref().map(|info| &info.subscriptions),
+                "queues": member.running_info.as_ref().map(|info| info.queues.len()),
             }))
         })?,
         Format::Text => {
-            output::line(&who(&members))?;
+            output::line(&summary_line(&members))?;
             if !members.members.is_empty() {
                 let mut table = table(["CLIENT", "ADDRESS", "LANGUAGE", "VERSION", "SUBSCRIPTIONS", "QUEUES"], 5);
                 members.members.iter().for_each(|member| _ = table.add_row(row(member)));
@@ -35,41 +35,42 @@ pub async fn show(groups: &Groups, group: &str, format: Format) -> anyhow::Resul
             }
         }
     }
-    faults(&members).iter().for_each(|fault| output::note(&format!("gantry: {fault}")));
+    warnings(&members).iter().for_each(|warning| output::note(&format!("gantry: {warning}")));
     Ok(())
 }
 
 /// Describes the number of members and their consumption mode.
-pub fn who(members: &Members) -> String {
+pub fn summary_line(members: &Members) -> String {
     let count = match members.members.len() {
-        0 => return "nobody is connected".to_owned(),
+        0 => return "no members are connected".to_owned(),
         1 => "1 member is connected".to_owned(),
         count => format!("{count} members are connected"),
     };
-    let way = match members.consume_type {
-        ConsumeType::ConsumeActively => "pulls when it wants",
-        ConsumeType::ConsumePassively => "gets messages as they come",
-        ConsumeType::ConsumePop => "pops messages",
+    let mode = match members.consume_type {
+        ConsumeType::ConsumeActively => "uses pull consumers",
+        ConsumeType::ConsumePassively => "uses push consumers",
+        ConsumeType::ConsumePop => "uses POP consumers",
     };
     match members.message_model {
-        MessageModel::Clustering => format!("{count}; the group shares its messages and {way}"),
+        MessageModel::Clustering => format!("{count}; the group shares its messages and {mode}"),
         MessageModel::Broadcasting => format!("{count}; each gets every message and keeps its own offsets"),
     }
 }
 
 fn row(member: &Member) -> [String; 6] {
     let unknown = || "-".to_owned();
-    let wishes = |doing: &Doing| {
-        let wishes = doing.subscriptions.iter().map(|(topic, wish)| format!("{topic}: {wish}"));
-        wishes.collect::<Vec<_>>().join("; ")
+    let subscriptions = |info: &RunningInfo| {
+        let subscriptions =
+            info.subscriptions.iter().map(|(topic, expression)| format!("{topic}: {expression}"));
+        subscriptions.collect::<Vec<_>>().join("; ")
     };
     [
         member.id.clone(),
         member.addresses.first().cloned().unwrap_or_default(),
         member.language.clone(),
         version(member.version),
-        member.doing.as_ref().map_or_else(unknown, wishes),
-        member.doing.as_ref().map_or_else(unknown, |doing| doing.queues.len().to_string()),
+        member.running_info.as_ref().map_or_else(unknown, subscriptions),
+        member.running_info.as_ref().map_or_else(unknown, |info| info.queues.len().to_string()),
     ]
 }
 
@@ -86,32 +87,33 @@ fn version(number: i32) -> String {
     format!("{}.{}.{patch}{snapshot}", 4 + minor / 10, minor % 10)
 }
 
-/// Says what keeps the group from getting all of its messages once.
-fn faults(members: &Members) -> Vec<String> {
-    let mut faults = Vec::new();
-    for (topic, wishes) in members.disagreements() {
-        let said: Vec<String> = wishes.iter().map(|(wish, ids)| wanted(*wish, ids)).collect();
-        faults.push(format!(
+/// Returns warnings about client configurations that lose or duplicate messages.
+fn warnings(members: &Members) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (topic, subscriptions) in members.inconsistent_subscriptions() {
+        let variants: Vec<String> =
+            subscriptions.iter().map(|(expression, ids)| describe_subscription(*expression, ids)).collect();
+        warnings.push(format!(
             "members subscribe differently to topic {topic}, and messages are lost to some: {}; give all the same \
              subscriptions, or groups of their own",
-            said.join(", ")
+            variants.join(", ")
         ));
     }
-    faults.extend(members.shared_ids.iter().map(|id| {
+    warnings.extend(members.shared_ids.iter().map(|id| {
         format!("several members have the client id {id} at once and read the same queues; give each its own instance name")
     }));
-    faults
+    warnings
 }
 
-fn wanted(wish: Option<&str>, ids: &[&str]) -> String {
+fn describe_subscription(expression: Option<&str>, ids: &[&str]) -> String {
     /// Maximum number of client ids listed; the rest are only counted.
-    const NAMED: usize = 3;
-    let mut by = ids.iter().take(NAMED).copied().collect::<Vec<_>>().join(", ");
-    if ids.len() > NAMED {
-        by.push_str(&format!(" and {} more", ids.len() - NAMED));
+    const MAX_LISTED: usize = 3;
+    let mut by = ids.iter().take(MAX_LISTED).copied().collect::<Vec<_>>().join(", ");
+    if ids.len() > MAX_LISTED {
+        by.push_str(&format!(" and {} more", ids.len() - MAX_LISTED));
     }
-    match wish {
-        Some(wish) => format!("\"{wish}\" by {by}"),
+    match expression {
+        Some(expression) => format!("\"{expression}\" by {by}"),
         None => format!("not at all by {by}"),
     }
 }
@@ -123,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn versions_are_those_of_javas_releases() {
+    fn version_numbers_map_to_java_releases() {
         let cases = [
             (479, "5.3.3"),
             (413, "5.0.0"),
@@ -141,18 +143,18 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_names_the_topic_what_each_wants_and_the_remedy() {
-        let member = |id: &str, wish: &str| Member {
+    fn warning_names_topic_subscriptions_and_remedy() {
+        let member = |id: &str, expression: &str| Member {
             id: id.to_owned(),
-            doing: Some(Doing {
-                subscriptions: BTreeMap::from([("orders".to_owned(), wish.to_owned())]),
-                ..Doing::default()
+            running_info: Some(RunningInfo {
+                subscriptions: BTreeMap::from([("orders".to_owned(), expression.to_owned())]),
+                ..RunningInfo::default()
             }),
             ..Member::default()
         };
         let same = ["a", "b", "c", "d"].map(|id| member(id, "*"));
         let mut members = Members { members: same.into(), ..Members::default() };
-        assert_eq!(faults(&members), Vec::<String>::new());
+        assert_eq!(warnings(&members), Vec::<String>::new());
         members.members.push(member("e", "paid"));
         members.shared_ids.insert("a".to_owned());
         let expected = [
@@ -160,6 +162,6 @@ mod tests {
              \"paid\" by e; give all the same subscriptions, or groups of their own",
             "several members have the client id a at once and read the same queues; give each its own instance name",
         ];
-        assert_eq!(faults(&members), expected);
+        assert_eq!(warnings(&members), expected);
     }
 }

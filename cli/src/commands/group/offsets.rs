@@ -2,7 +2,7 @@
 
 use anyhow::{anyhow, bail};
 use client::groups::Groups;
-use client::groups::moves::{Move, MoveError, Plan, Wish};
+use client::groups::reset::{OffsetChange, Plan, ResetError, ResetRequest};
 use client::routes::Routes;
 use serde_json::json;
 
@@ -10,22 +10,27 @@ use crate::name_server::find_topic;
 use crate::output::{self, Format};
 use crate::table::table;
 
-pub async fn reset(routes: &Routes, wish: &Wish, dry_run: bool, format: Format) -> anyhow::Result<()> {
-    if let Some(topic) = &wish.topic {
+pub async fn reset(
+    routes: &Routes,
+    request: &ResetRequest,
+    dry_run: bool,
+    format: Format,
+) -> anyhow::Result<()> {
+    if let Some(topic) = &request.topic {
         find_topic(routes, topic).await?;
     }
-    let (groups, group) = (Groups::new(routes.clone()), &wish.group);
-    let mut plan = groups.plan_reset(wish).await.map_err(with_remedy)?;
+    let (groups, group) = (Groups::new(routes.clone()), &request.group);
+    let mut plan = groups.plan_reset(request).await.map_err(with_remedy)?;
     if plan.moves.is_empty() {
         bail!(
             "consumer group {group} reads no such queue; gantry group describe {group} shows those that it reads"
         );
     }
-    show_first(&plan, format)?;
+    print_plan(&plan, format)?;
     if !dry_run {
-        groups.reset(wish, &mut plan).await?;
+        groups.reset(request, &mut plan).await?;
     }
-    show_last(group, &plan, dry_run, format)
+    print_result(group, &plan, dry_run, format)
 }
 
 pub async fn copy(
@@ -36,7 +41,7 @@ pub async fn copy(
     format: Format,
 ) -> anyhow::Result<()> {
     if from == to {
-        bail!("{from} is one group; name another one that is to get its offsets");
+        bail!("{from} is both source and target; name another target group");
     }
     if let Some(topic) = topic {
         find_topic(routes, topic).await?;
@@ -48,80 +53,82 @@ pub async fn copy(
             "consumer group {from} has no offsets to copy; gantry group describe {from} shows what it has read"
         );
     }
-    show_first(&plan, format)?;
+    print_plan(&plan, format)?;
     if !dry_run {
         groups.copy(from, to, &plan).await?;
     }
-    if plan.makes_group() {
-        let made = if dry_run { "would be made" } else { "was made" };
+    if plan.creates_group() {
+        let created = if dry_run { "would be created" } else { "was created" };
         output::note(&format!(
-            "gantry: consumer group {to} did not exist, and {made} with the settings of {from}"
+            "gantry: consumer group {to} did not exist, and {created} with the settings of {from}"
         ));
     }
-    show_last(to, &plan, dry_run, format)
+    print_result(to, &plan, dry_run, format)
 }
 
-fn with_remedy(error: MoveError) -> anyhow::Error {
+fn with_remedy(error: ResetError) -> anyhow::Error {
     match error {
-        // Its causes have remedies of their own.
-        MoveError::Admin(error) => error.into(),
-        MoveError::NoBroker { .. } => error.into(),
-        MoveError::NoGroup(_) => anyhow!("{error}; gantry group list shows those that do"),
-        MoveError::Broadcasting(_) => anyhow!("{error}; set where they begin in the consumers themselves"),
-        MoveError::Outside { .. } => anyhow!("{error}; --topic, --broker and --queue choose one queue"),
+        // These errors already include a remedy.
+        ResetError::Admin(error) => error.into(),
+        ResetError::NoBroker { .. } => error.into(),
+        ResetError::NoGroup(_) => anyhow!("{error}; gantry group list shows those that do"),
+        ResetError::Broadcasting(_) => anyhow!("{error}; set the start offsets in the consumers themselves"),
+        ResetError::OffsetOutOfRange { .. } => {
+            anyhow!("{error}; --topic, --broker and --queue choose one queue")
+        }
     }
 }
 
 /// Prints the plan before applying it, so that the user has the previous offsets to undo the change.
-fn show_first(plan: &Plan, format: Format) -> anyhow::Result<()> {
+fn print_plan(plan: &Plan, format: Format) -> anyhow::Result<()> {
     if format == Format::Json {
         return Ok(());
     }
     let header = ["TOPIC", "BROKER", "QUEUE", "OFFSET", "NEW OFFSET", "AGAIN", "SKIPPED"];
     let mut table = table(header, 2);
-    for one in &plan.moves {
+    for change in &plan.moves {
         table.add_row([
-            one.from.topic.clone(),
-            one.from.broker_name.clone(),
-            one.from.queue_id.to_string(),
-            one.from.committed.map_or_else(|| "-".to_owned(), |offset| offset.to_string()),
-            one.to.to_string(),
-            one.again().to_string(),
-            one.skipped().to_string(),
+            change.from.topic.clone(),
+            change.from.broker_name.clone(),
+            change.from.queue_id.to_string(),
+            change.from.committed.map_or_else(|| "-".to_owned(), |offset| offset.to_string()),
+            change.to.to_string(),
+            change.replayed().to_string(),
+            change.skipped().to_string(),
         ]);
     }
     output::line(&table.trim_fmt())?;
     Ok(())
 }
 
-fn show_last(group: &str, plan: &Plan, dry_run: bool, format: Format) -> anyhow::Result<()> {
+fn print_result(group: &str, plan: &Plan, dry_run: bool, format: Format) -> anyhow::Result<()> {
     match format {
         Format::Text => output::line(&outcome(group, &plan.moves, dry_run))?,
-        Format::Json => plan.moves.iter().try_for_each(|one| {
+        Format::Json => plan.moves.iter().try_for_each(|change| {
             output::json(&json!({
-                "group": group, "topic": one.from.topic, "broker": one.from.broker_name, "queue": one.from.queue_id,
-                "offset": one.from.committed, "new_offset": one.to, "again": one.again(), "skipped": one.skipped(),
+                "group": group, "topic": change.from.topic, "broker": change.from.broker_name, "queue": change.from.queue_id,
+                "offset": change.from.committed, "new_offset": change.to, "again": change.replayed(), "skipped": change.skipped(),
                 "dry_run": dry_run,
             }))
         })?,
     }
     if !plan.without_master.is_empty() {
         output::note(&format!(
-            "gantry: no master is registered of {}: there the group stays where it is; do it again when it is back",
+            "gantry: no master is registered for {}: there the group stays where it is; do it again when it is back",
             plan.without_master.join(", ")
         ));
     }
     Ok(())
 }
 
-fn outcome(group: &str, moves: &[Move], dry_run: bool) -> String {
-    let again: i64 = moves.iter().map(Move::again).sum();
-    let skipped: i64 = moves.iter().map(Move::skipped).sum();
+fn outcome(group: &str, moves: &[OffsetChange], dry_run: bool) -> String {
+    let again: i64 = moves.iter().map(OffsetChange::replayed).sum();
+    let skipped: i64 = moves.iter().map(OffsetChange::skipped).sum();
     match dry_run {
         true => format!("{again} messages would come again, {skipped} would be skipped; nothing is changed"),
-        false => format!(
-            "consumer group {group} goes on there: {again} messages come again, {skipped} are skipped"
-        ),
+        false => {
+            format!("consumer group {group} is reset: {again} messages come again, {skipped} are skipped")
+        }
     }
 }
 
@@ -132,8 +139,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_outcome_counts_over_all_queues_and_says_whether_anything_has_changed() {
-        let one = |committed, to| Move {
+    fn outcome_sums_all_queues_and_marks_a_dry_run() {
+        let change = |committed, to| OffsetChange {
             from: Position {
                 topic: "T".to_owned(),
                 broker_name: "b".to_owned(),
@@ -144,14 +151,14 @@ mod tests {
             },
             to,
         };
-        let moves = [one(10, 5), one(10, 20), one(3, 1)];
+        let moves = [change(10, 5), change(10, 20), change(3, 1)];
         assert_eq!(
             outcome("G", &moves, true),
             "7 messages would come again, 10 would be skipped; nothing is changed"
         );
         assert_eq!(
             outcome("G", &moves, false),
-            "consumer group G goes on there: 7 messages come again, 10 are skipped"
+            "consumer group G is reset: 7 messages come again, 10 are skipped"
         );
     }
 }

@@ -10,14 +10,14 @@ pub fn parse(text: &str) -> Result<Goal, String> {
     parse_at(text, i64::try_from(now.as_millis()).unwrap_or(i64::MAX))
 }
 
-fn parse_at(text: &str, now_ms: i64) -> Result<Goal, String> {
+fn parse_at(text: &str, now_ms: i64) -> Result<ResetTarget, String> {
     match text {
-        "earliest" => return Ok(Goal::Earliest),
-        "latest" => return Ok(Goal::Latest),
+        "earliest" => return Ok(ResetTarget::Earliest),
+        "latest" => return Ok(ResetTarget::Latest),
         _ => {}
     }
     if let Ok(offset @ 0..) = text.parse() {
-        return Ok(Goal::Offset(offset));
+        return Ok(ResetTarget::Offset(offset));
     }
     let time = ago(text).map(|ms| now_ms.saturating_sub(ms)).or_else(|| time(text));
     let usage = "write earliest, latest, a time such as 2026-12-21T07:30:00Z, so long ago as 90s, 10m, 2h or 3d, or an offset";
@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_goal_is_a_word_a_time_or_an_offset() {
+    fn parses_keywords_times_and_offsets() {
         const NOW: i64 = 1_795_267_665_123;
         let cases = [
             ("earliest", Goal::Earliest),
@@ -119,13 +119,13 @@ mod tests {
             ("2000-02-29T00:00:00Z", Goal::Time(951_782_400_000)),
             ("2100-02-28T23:59:59Z", Goal::Time(4_107_542_399_000)),
         ];
-        for (text, goal) in cases {
-            assert_eq!(parse_at(text, NOW), Ok(goal), "{text}");
+        for (text, target) in cases {
+            assert_eq!(parse_at(text, NOW), Ok(target), "{text}");
         }
     }
 
     #[test]
-    fn what_is_none_of_them_is_refused_with_what_can_be_written() {
+    fn invalid_target_is_rejected_with_usage() {
         let wrong = [
             "",
             "-1",
@@ -147,13 +147,13 @@ mod tests {
             "1970-01-01T00:00+01:00",
         ];
         for text in wrong {
-            let refused = parse_at(text, 1_000).unwrap_err();
-            assert!(refused.starts_with("write earliest, latest, a time such as"), "{text}: {refused}");
+            let error = parse_at(text, 1_000).unwrap_err();
+            assert!(error.starts_with("write earliest, latest, a time such as"), "{text}: {error}");
         }
     }
 
     #[test]
-    fn a_time_is_read_as_it_is_shown() {
+    fn formatted_time_round_trips() {
         for ms in (0..4_000_000_000_000).step_by(9_876_543_210) {
             assert_eq!(time(&crate::utc::format(ms)), Some(ms));
         }

@@ -5,9 +5,9 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use client::admin::Admin;
-use client::message::Received;
+use client::message::ReceivedMessage;
 use client::routes::Routes;
-use client::search::{Found, KeyOf, Search, Wanted};
+use client::search::{KeyQuery, Search, SearchKey, SearchResult};
 use protocol::message::read_offset_msg_id;
 use protocol::names::{SCHEDULE_TOPIC, TRACE_TOPIC};
 
@@ -15,10 +15,10 @@ use super::text::one_line;
 use crate::name_server::find_topic;
 use crate::output;
 use crate::scan::Scan;
-use crate::utc;
+use crate::time;
 
 #[derive(Args)]
-pub struct Which {
+pub struct Selector {
     /// The message id that clients show, or the offset id (broker address and physical offset)
     #[arg(required_unless_present_any = ["key", "offset"], conflicts_with_all = ["key", "offset"])]
     id: Option<String>,
@@ -53,28 +53,30 @@ fn time(text: &str) -> Result<i64, String> {
     utc::parse(text, i64::try_from(now.as_millis()).unwrap_or(i64::MAX))
 }
 
-impl Which {
+impl Selector {
     /// Returns at least one message, the oldest first.
     ///
     /// # Errors
     /// No message matches. The error reports where it searched.
-    pub async fn find(&self, routes: &Routes, search: &Search) -> anyhow::Result<Vec<Received>> {
+    pub async fn find(&self, routes: &Routes, search: &Search) -> anyhow::Result<Vec<ReceivedMessage>> {
         let found = match (&self.id, &self.key) {
             (Some(id), _) => search.by_id(id, self.topics(routes).await?).await,
             (None, Some(key)) => {
-                let key = KeyOf::Application(key.clone());
-                search.by_key(&Wanted { topics: self.topics(routes).await?, key, times: self.times() }).await
+                let key = SearchKey::Application(key.clone());
+                search
+                    .by_key(&KeyQuery { topics: self.topics(routes).await?, key, times: self.times() })
+                    .await
             }
-            (None, None) => self.at_place(routes).await?,
+            (None, None) => self.at_offset(routes).await?,
         };
-        for silent in &found.silent {
-            output::note(&format!("gantry: {silent}; what it has is not shown"));
+        for unreachable in &found.unreachable {
+            output::note(&format!("gantry: {unreachable}; its messages are not shown"));
         }
         let messages = self.choose(found.messages);
         if messages.is_empty() {
-            anyhow::bail!(self.nothing(search));
+            anyhow::bail!(self.not_found_message(search));
         }
-        if found.is_cut {
+        if found.is_truncated {
             output::note(
                 "gantry: a broker gives only its newest messages with a key: older ones with --until TIME",
             );
@@ -101,17 +103,17 @@ impl Which {
         Ok(topics)
     }
 
-    async fn at_place(&self, routes: &Routes) -> anyhow::Result<Found> {
+    async fn at_offset(&self, routes: &Routes) -> anyhow::Result<SearchResult> {
         // clap ensures that these options are given together.
         let (topic, broker) =
             (self.topic.as_deref().unwrap_or_default(), self.broker.as_deref().unwrap_or_default());
         find_topic(routes, topic).await?;
         let scan = Scan::start(routes.clone(), topic, "*").await?;
         let mut scan = scan.only(broker, self.queue.unwrap_or(0), self.offset.unwrap_or(0))?;
-        Ok(Found { messages: scan.next().await?.into_iter().collect(), ..Found::default() })
+        Ok(SearchResult { messages: scan.next().await?.into_iter().collect(), ..SearchResult::default() })
     }
 
-    fn choose(&self, mut messages: Vec<Received>) -> Vec<Received> {
+    fn choose(&self, mut messages: Vec<ReceivedMessage>) -> Vec<ReceivedMessage> {
         messages.retain(|message| self.times().contains(&message.store_timestamp));
         let older = messages.len().saturating_sub(self.max as usize);
         if older > 0 {
@@ -120,9 +122,9 @@ impl Which {
         messages.split_off(older)
     }
 
-    fn nothing(&self, search: &Search) -> String {
+    fn not_found_message(&self, search: &Search) -> String {
         let place = match &self.topic {
-            Some(topic) => format!("topic {topic}; without --topic all topics are looked through"),
+            Some(topic) => format!("topic {topic}; without --topic all topics are searched"),
             None => "any topic".to_owned(),
         };
         let times = if self.since.or(self.until).is_some() { " at these times" } else { "" };
@@ -130,7 +132,7 @@ impl Which {
             (Some(id), _) => match read_offset_msg_id(id) {
                 Some((address, offset)) => format!(
                     "message {id} is not there{times}: it is that of the broker at {address}, position {offset} of its log; \
-                     only the brokers of this cluster were asked: {}",
+                     only the brokers of this cluster were searched: {}",
                     search.addresses().join(", ")
                 ),
                 None => format!("no message with id {} is found{times} in {place}", one_line(id)),
@@ -151,16 +153,16 @@ mod tests {
     #[derive(Parser)]
     struct Command {
         #[command(flatten)]
-        which: Which,
+        selector: Selector,
     }
 
-    fn read(line: &str) -> Result<Which, clap::Error> {
+    fn read(line: &str) -> Result<Selector, clap::Error> {
         let words = std::iter::once("gantry").chain(line.split_whitespace());
-        Command::try_parse_from(words).map(|command| command.which)
+        Command::try_parse_from(words).map(|command| command.selector)
     }
 
     #[test]
-    fn a_message_is_named_in_one_of_three_ways() {
+    fn message_is_selected_by_id_key_or_offset() {
         let good = ["ID", "ID --topic T", "--key k --since 2h", "--topic T --broker b --queue 0 --offset 7"];
         for line in good {
             assert!(read(line).is_ok(), "{line}");

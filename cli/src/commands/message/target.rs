@@ -23,7 +23,7 @@ impl Targets {
     /// The topic is a system topic, or does not exist (a send would auto-create it).
     pub async fn check(&self, topic: &str) -> anyhow::Result<()> {
         if is_system_topic(topic, &self.info) {
-            anyhow::bail!("topic {topic} is the brokers' own: messages are sent to topics of users only");
+            anyhow::bail!("topic {topic} is a system topic: messages can only be sent to user topics");
         }
         self.routes.get(topic).await?;
         Ok(())

@@ -12,14 +12,14 @@ use crate::consume::{self, escaped};
 use crate::utc;
 
 /// Maximum number of body characters in text output.
-const LONGEST_BODY: usize = 10_000;
+const MAX_BODY_CHARS: usize = 10_000;
 
 /// Returns the cells of a message in a table.
-pub fn row(message: &Received) -> [String; 8] {
+pub fn row(message: &ReceivedMessage) -> [String; 8] {
     let property = |name| one_line(message.property(name).unwrap_or_default());
     [
         one_line(&message.id),
-        utc::format(message.store_timestamp),
+        time::format(message.store_timestamp),
         message.topic.clone(),
         property(names::TAGS),
         property(names::KEYS),
@@ -30,9 +30,9 @@ pub fn row(message: &Received) -> [String; 8] {
 }
 
 /// Formats all details of a message, with the body last.
-pub fn everything(message: &Received) -> String {
-    let Received { broker_name, queue_id, queue_offset, .. } = message;
-    let (stored, born) = (utc::format(message.store_timestamp), utc::format(message.born_timestamp));
+pub fn details(message: &ReceivedMessage) -> String {
+    let ReceivedMessage { broker_name, queue_id, queue_offset, .. } = message;
+    let (stored, born) = (time::format(message.store_timestamp), time::format(message.born_timestamp));
     let mut lines = vec![
         ("id", one_line(&message.id)),
         ("topic", message.topic.clone()),
@@ -41,7 +41,7 @@ pub fn everything(message: &Received) -> String {
         ("offset id", message.offset_id()),
         ("sent", format!("{born} from {}", message.born_host)),
     ];
-    lines.extend(way(message).map(|way| ("way", way)));
+    lines.extend(describe_origin(message).map(|origin| ("way", origin)));
     let property = |name| message.property(name).filter(|value| !value.is_empty()).map(one_line);
     lines.extend(property(names::TAGS).map(|tag| ("tag", tag)));
     lines.extend(property(names::KEYS).map(|keys| ("keys", keys)));
@@ -56,7 +56,7 @@ pub fn everything(message: &Received) -> String {
     format!("{}{}", lines.join("\n"), content(message))
 }
 
-fn size(message: &Received) -> String {
+fn size(message: &ReceivedMessage) -> String {
     let (plain, stored) = (message.body.len(), message.stored_body.len());
     match message.damage {
         Some(damage) => format!("{stored} bytes as they are stored: {damage}"),
@@ -65,9 +65,9 @@ fn size(message: &Received) -> String {
     }
 }
 
-fn content(message: &Received) -> String {
+fn content(message: &ReceivedMessage) -> String {
     let Ok(text) = std::str::from_utf8(&message.body) else {
-        return "; not a text, --output json has it in hexadecimal digits".to_owned();
+        return "; binary, --output json shows it in hexadecimal".to_owned();
     };
     if text.is_empty() {
         return String::new();
@@ -81,14 +81,14 @@ fn content(message: &Received) -> String {
 }
 
 /// Converts all details of a message for JSON output.
-pub fn to_json(message: &Received) -> Value {
+pub fn to_json(message: &ReceivedMessage) -> Value {
     let mut shown = consume::to_json(message);
     shown["offset_id"] = json!(message.offset_id());
     shown["stored_by"] = json!(message.store_host);
     shown["log_offset"] = json!(message.log_offset);
     shown["flag"] = json!(message.flag);
-    shown["first_topic"] = json!(first_topic(message));
-    shown["way"] = json!(way(message));
+    shown["first_topic"] = json!(original_topic(message));
+    shown["way"] = json!(describe_origin(message));
     shown
 }
 
@@ -100,11 +100,11 @@ pub mod tests {
     use super::*;
 
     /// A message as a broker named b returns it.
-    pub fn stored(topic: &str, properties: &str) -> Received {
+    pub fn stored(topic: &str, properties: &str) -> ReceivedMessage {
         with_body(topic, properties, b"hello\tyou\n")
     }
 
-    fn with_body(topic: &str, properties: &str, body: &[u8]) -> Received {
+    fn with_body(topic: &str, properties: &str, body: &[u8]) -> ReceivedMessage {
         let mut bytes = Vec::new();
         let host = "10.0.0.1:10911".parse().unwrap();
         let record = NewRecord {
@@ -120,7 +120,7 @@ pub mod tests {
     }
 
     #[test]
-    fn a_message_says_in_words_what_it_was_made_from() {
+    fn origin_of_a_message_is_described() {
         let cases = [
             ("T", "", None),
             ("T", "DELAY\u{1}3\u{2}REAL_TOPIC\u{1}T", Some("delivered after delay level 3")),
@@ -163,13 +163,17 @@ pub mod tests {
             ),
         ];
         for (topic, properties, expected) in cases {
-            assert_eq!(way(&stored(topic, properties)).as_deref(), expected, "{topic} {properties}");
+            assert_eq!(
+                describe_origin(&stored(topic, properties)).as_deref(),
+                expected,
+                "{topic} {properties}"
+            );
         }
     }
 
     #[test]
-    fn everything_about_a_message_is_shown_and_nothing_of_it_disturbs_a_terminal() {
-        let shown = everything(&stored("T", "UNIQ_KEY\u{1}K\u{2}TAGS\u{1}new\u{2}colour\u{1}\u{1b}[31m"));
+    fn details_are_complete_and_escaped() {
+        let shown = details(&stored("T", "UNIQ_KEY\u{1}K\u{2}TAGS\u{1}new\u{2}colour\u{1}\u{1b}[31m"));
         let expected = "\
 id          K
 topic       T
@@ -186,10 +190,7 @@ content     10 bytes
 
 hello\\tyou";
         assert_eq!(shown, expected);
-        let binary = everything(&with_body("T", "", &[0xff, 0xfe]));
-        assert!(
-            binary.ends_with("2 bytes; not a text, --output json has it in hexadecimal digits"),
-            "{binary}"
-        );
+        let binary = details(&with_body("T", "", &[0xff, 0xfe]));
+        assert!(binary.ends_with("2 bytes; binary, --output json shows it in hexadecimal"), "{binary}");
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use protocol::bodies::acl::subject;
 
-use super::facts::{Facts, Group};
+use super::snapshot::{Group, Snapshot};
 use super::step::Change;
 
 /// Returns whether an old group uses ACL 2.0, whose users can be listed with their passwords.
@@ -19,8 +19,8 @@ pub fn has_file(old: &Group) -> bool {
 
 /// Returns the users and ACLs that a new group lacks. Users without a password belong to the new cluster and are left
 /// unchanged.
-pub fn lacking(facts: &Facts, target: &Group) -> Vec<Change> {
-    let old = || facts.old.iter().rev();
+pub fn missing_users(snapshot: &Snapshot, target: &Group) -> Vec<Change> {
+    let old = || snapshot.old.iter().rev();
     let users: BTreeMap<_, _> =
         old().flat_map(|group| &group.users).map(|user| (&user.username, user)).collect();
     let acls: BTreeMap<_, _> = old().flat_map(|group| &group.acls).map(|acl| (&acl.subject, acl)).collect();

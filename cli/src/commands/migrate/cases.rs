@@ -10,20 +10,22 @@ use protocol::bodies::running_info::{ConsumerRunningInfo, ProcessQueueInfo};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
 
-use super::facts::Side::{New, Old};
-use super::facts::{Choices, Consumer, EXTERNAL, Facts, Group, Membership, NameServer, PERMISSION, Side};
+use super::snapshot::Side::{New, Old};
+use super::snapshot::{
+    Consumer, EXTERNAL, Group, NameServer, PERMISSION, Registration, Side, Snapshot, StageOptions,
+};
 use super::step::{Action, Change, Step, Stopwatch};
 use super::{check, copy, drain, join, ordered, status};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-struct World {
-    facts: Facts,
-    choices: Choices,
+struct Fixture {
+    snapshot: Snapshot,
+    options: StageOptions,
 }
 
 /// Group `g` reads topic `T`, which has one queue with five messages on the old side.
-fn fresh() -> World {
+fn fresh() -> Fixture {
     let group = |name: &str| Group {
         name: name.to_owned(),
         master: format!("{name}:1"),
@@ -38,73 +40,74 @@ fn fresh() -> World {
         report: Some(ConsumerRunningInfo::default()),
         broadcasts: false,
     };
-    let facts = Facts {
+    let snapshot = Snapshot {
         old: vec![group("old")],
         new: vec![group("new")],
         consumers: vec![consumer],
-        ..Facts::default()
+        ..Snapshot::default()
     };
-    let mut world = World { facts, choices: Choices { route_time: MINUTE, ..Choices::default() } };
-    world.group(Old).backlog.as_mut().unwrap().ends.insert(("T".into(), 0), 5);
-    world.set(Old, PERMISSION, "6").set(New, "externalListener", "internal").topic(Old, "T", 6).reader(Old)
+    let mut fixture =
+        Fixture { snapshot, options: StageOptions { route_time: MINUTE, ..StageOptions::default() } };
+    fixture.group(Old).backlog.as_mut().unwrap().ends.insert(("T".into(), 0), 5);
+    fixture.set(Old, PERMISSION, "6").set(New, "externalListener", "internal").topic(Old, "T", 6).reader(Old)
 }
 
-fn copied() -> World {
+fn copied() -> Fixture {
     fresh().topic(New, "T", 6).reader(New)
 }
 
-fn readable() -> World {
+fn readable() -> Fixture {
     copied().set(New, EXTERNAL, "ns:1")
 }
 
-fn joined() -> World {
+fn joined() -> Fixture {
     readable().set(New, "externalPermission", "6")
 }
 
-fn closed() -> World {
+fn closed() -> Fixture {
     joined().set(Old, PERMISSION, "4")
 }
 
-impl World {
+impl Fixture {
     fn group(&mut self, side: Side) -> &mut Group {
-        if side == Old { &mut self.facts.old[0] } else { &mut self.facts.new[0] }
+        if side == Old { &mut self.snapshot.old[0] } else { &mut self.snapshot.new[0] }
     }
 
-    fn with<T>(mut self, edit: impl FnOnce(&mut World) -> T) -> World {
+    fn with<T>(mut self, edit: impl FnOnce(&mut Fixture) -> T) -> Fixture {
         edit(&mut self);
         self
     }
 
-    fn set(mut self, side: Side, key: &str, value: &str) -> World {
+    fn set(mut self, side: Side, key: &str, value: &str) -> Fixture {
         let group = self.group(side);
         group.members.entry(group.master.clone()).or_default().insert(key.into(), value.into());
         self.registered()
     }
 
-    fn topic(mut self, side: Side, name: &str, perm: i32) -> World {
+    fn topic(mut self, side: Side, name: &str, perm: i32) -> Fixture {
         let topic =
             TopicConfig { topic_name: name.into(), perm, read_queue_nums: 1, ..TopicConfig::default() };
         self.group(side).topics.insert(name.into(), topic);
         self.registered()
     }
 
-    fn reader(mut self, side: Side) -> World {
+    fn reader(mut self, side: Side) -> Fixture {
         let group = SubscriptionGroupConfig { group_name: "g".into(), ..Default::default() };
         self.group(side).groups.insert("g".into(), group);
         self.with(|w| w.group(side).offsets.insert("T@g".into(), [(0, 5)].into()))
     }
 
-    fn unread(self, side: Side) -> World {
+    fn unread(self, side: Side) -> Fixture {
         self.with(|w| w.group(side).backlog.as_mut().unwrap().messages = 2)
     }
 
-    fn orderly(self) -> World {
+    fn orderly(self) -> Fixture {
         let properties = [("PROP_CONSUMEORDERLY".into(), "true".into())].into();
-        self.with(|w| w.facts.consumers[0].report.as_mut().unwrap().properties = properties)
+        self.with(|w| w.snapshot.consumers[0].report.as_mut().unwrap().properties = properties)
     }
 
-    fn broadcasting(mut self, offsets: &[(&str, i64)]) -> World {
-        let consumer = &mut self.facts.consumers[0];
+    fn broadcasting(mut self, offsets: &[(&str, i64)]) -> Fixture {
+        let consumer = &mut self.snapshot.consumers[0];
         consumer.broadcasts = true;
         for &(broker, commit_offset) in offsets {
             let queue = MessageQueue { broker_name: broker.into(), topic: "T".into(), queue_id: 0 };
@@ -119,19 +122,20 @@ impl World {
     }
 
     /// Adds a second name server that still has the routes of `before`.
-    fn stale(self, before: World) -> World {
-        self.with(|w| w.facts.name_servers.extend(before.facts.name_servers))
+    fn stale(self, before: Fixture) -> Fixture {
+        self.with(|w| w.snapshot.name_servers.extend(before.snapshot.name_servers))
     }
 
-    fn registered(mut self) -> World {
-        let (old, new) = (&self.facts.old[0], &self.facts.new[0]);
-        let guest = match self.facts.membership().1 {
-            Membership::Outside => None,
-            Membership::ReadOnly => Some((new, 4)),
-            Membership::ReadWrite => Some((new, 6)),
+    fn registered(mut self) -> Fixture {
+        let (old, new) = (&self.snapshot.old[0], &self.snapshot.new[0]);
+        let joined_group = match self.snapshot.registration().1 {
+            Registration::Unregistered => None,
+            Registration::ReadOnly => Some((new, 4)),
+            Registration::ReadWrite => Some((new, 6)),
         };
         let mut server = NameServer { address: "ns:1".into(), ..NameServer::default() };
-        for (group, permission) in guest.into_iter().chain([(old, old.setting(PERMISSION).parse().unwrap())])
+        for (group, permission) in
+            joined_group.into_iter().chain([(old, old.setting(PERMISSION).parse().unwrap())])
         {
             let known =
                 BrokerData { broker_addrs: [(0, group.master.clone())].into(), ..BrokerData::default() };
@@ -145,42 +149,42 @@ impl World {
                 server.routes.entry(name.clone()).or_default().queue_datas.push(queues);
             }
         }
-        self.facts.name_servers = vec![server];
+        self.snapshot.name_servers = vec![server];
         self
     }
 }
 
-fn words(step: &Step) -> String {
+fn describe(step: &Step) -> String {
     let action = |Action { address, change, .. }: &Action| match change {
         Change::Topic(topic) => format!("{address} {}={}", topic.topic_name, topic.perm),
         other => format!("{address} {} {}", other.subject().0, other.subject().1),
     };
     match step {
         Step::Apply(actions) => actions.iter().map(action).collect::<Vec<_>>().join(", "),
-        Step::Declare(membership) => format!("{membership:?}"),
+        Step::SetRegistration(registration) => format!("{registration:?}"),
         Step::After(condition, then) if condition.ends.is_empty() => {
-            format!("{:?}, {}", condition.time, words(then))
+            format!("{:?}, {}", condition.time, describe(then))
         }
-        Step::After(condition, then) => format!("quiet {:?}, {}", condition.time, words(then)),
+        Step::After(condition, then) => format!("quiet {:?}, {}", condition.time, describe(then)),
         Step::Wait(why) => format!("wait {why}"),
-        Step::Refuse(why) => format!("refuse {why}"),
+        Step::Fail(why) => format!("refuse {why}"),
         Step::Done(text) => format!("done {text}"),
     }
 }
 
 /// Checks each case's decision. An expectation is the whole step, or a prefix, `…` and a substring.
-fn expect<const N: usize>(decide: impl Fn(&Facts, &Choices) -> Step, cases: [(World, &str); N]) {
-    for (row, (world, expected)) in cases.into_iter().enumerate() {
-        let decided = words(&decide(&world.facts, &world.choices));
-        let fits = expected.split_once('…').map_or(decided == expected, |(start, part)| {
+fn expect<const N: usize>(decide: impl Fn(&Snapshot, &StageOptions) -> Step, cases: [(Fixture, &str); N]) {
+    for (row, (fixture, expected)) in cases.into_iter().enumerate() {
+        let decided = describe(&decide(&fixture.snapshot, &fixture.options));
+        let is_match = expected.split_once('…').map_or(decided == expected, |(start, part)| {
             decided.starts_with(start) && decided.contains(part)
         });
-        assert!(fits, "row {row}: expected {expected}, decided {decided}");
+        assert!(is_match, "row {row}: expected {expected}, decided {decided}");
     }
 }
 
 #[test]
-fn check_finds_what_clients_would_notice() {
+fn check_finds_client_visible_differences() {
     let both = |key, old, new| fresh().set(Old, key, old).set(New, key, new);
     let clash = || fresh().with(|w| w.group(New).name = "old".into());
     expect(
@@ -191,7 +195,7 @@ fn check_finds_what_clients_would_notice() {
             (both("maxMessageSize", "10", "9"), "refuse…maxMessageSize is 10 on old and 9 on new"),
             (
                 both("maxMessageSize", "10", "9")
-                    .with(|w| w.choices.accepted.insert("maxMessageSize".into())),
+                    .with(|w| w.options.accepted.insert("maxMessageSize".into())),
                 "done…",
             ),
             (both("messageDelayLevel", "1s 2s", "1s 5s"), "refuse…messageDelayLevel"),
@@ -204,7 +208,7 @@ fn check_finds_what_clients_would_notice() {
             (fresh().set(Old, "namesrvAddr", "a:1;b:1"), "refuse…all of them in --from"),
             (fresh().set(New, "externalListener", "out"), "refuse…no address for listener out"),
             (fresh().with(|w| w.group(Old).static_topics.insert("T".into())), "refuse…logical queues"),
-            (clash().with(|w| w.choices.accepted.insert("old".into())), "refuse…another broker named old"),
+            (clash().with(|w| w.options.accepted.insert("old".into())), "refuse…another broker named old"),
             (fresh().orderly(), "done…topic T counts as ordered"),
             (copied().orderly(), "refuse…writable on both"),
         ],
@@ -214,7 +218,7 @@ fn check_finds_what_clients_would_notice() {
 #[test]
 fn copy_creates_what_is_missing_and_holds_ordered_topics_back() {
     let late = || joined().topic(Old, "U", 6);
-    let unordered = || fresh().orderly().with(|w| w.choices.unordered.insert("T".into()));
+    let unordered = || fresh().orderly().with(|w| w.options.unordered.insert("T".into()));
     expect(
         copy::decide,
         [
@@ -223,14 +227,17 @@ fn copy_creates_what_is_missing_and_holds_ordered_topics_back() {
             (joined().with(|w| w.group(New).offsets.clear()), "done…"),
             (copied(), "done…"),
             (fresh().orderly().reader(New), "done…except T"),
-            (fresh().with(|w| w.facts.consumers[0].report = None), "new:1 consumer group g"),
+            (fresh().with(|w| w.snapshot.consumers[0].report = None), "new:1 consumer group g"),
             (unordered(), "new:1 T=6, new:1 consumer group g"),
             (
                 unordered().with(|w| w.group(Old).topics.get_mut("T").unwrap().order = true),
                 "new:1 consumer group g",
             ),
             (late(), "new:1 U=4"),
-            (late().topic(New, "U", 4).with(|w| w.group(New).unopened.insert("U".into())), "60s, new:1 U=6"),
+            (
+                late().topic(New, "U", 4).with(|w| w.group(New).never_written.insert("U".into())),
+                "60s, new:1 U=6",
+            ),
             (late().topic(New, "U", 4), "done…except U"),
         ],
     );
@@ -238,7 +245,7 @@ fn copy_creates_what_is_missing_and_holds_ordered_topics_back() {
 
 #[test]
 fn join_admits_producers_only_after_consumers() {
-    let cut_off = || readable().with(|w| w.facts.consumers[0].connected_to.remove("new"));
+    let cut_off = || readable().with(|w| w.snapshot.consumers[0].connected_to.remove("new"));
     expect(
         join::decide,
         [
@@ -248,7 +255,7 @@ fn join_admits_producers_only_after_consumers() {
             (readable().stale(copied()), "wait new is not registered…"),
             (readable(), "60s, ReadWrite"),
             (cut_off(), "60s, wait consumer c of group g…"),
-            (cut_off().with(|w| w.choices.accepted.insert("g".into())), "60s, ReadWrite"),
+            (cut_off().with(|w| w.options.accepted.insert("g".into())), "60s, ReadWrite"),
             (readable().broadcasting(&[("old", 5)]), "60s, wait consumer c…"),
             (readable().broadcasting(&[("old", 5), ("new", -1)]), "60s, ReadWrite"),
             (joined().stale(readable()), "wait…does not route topic T"),
@@ -258,7 +265,7 @@ fn join_admits_producers_only_after_consumers() {
 }
 
 #[test]
-fn the_new_brokers_leave_only_when_the_old_ones_take_everything_and_nothing_is_unread() {
+fn join_undo_requires_writable_old_brokers_and_no_backlog() {
     expect(
         join::decide_undo,
         [
@@ -269,7 +276,7 @@ fn the_new_brokers_leave_only_when_the_old_ones_take_everything_and_nothing_is_u
             (joined(), "ReadOnly"),
             (readable().stale(joined()), "wait…still routes producers"),
             (readable().unread(New), "wait new holds 2…"),
-            (readable(), "quiet 60s, Outside"),
+            (readable(), "quiet 60s, Unregistered"),
             (copied().stale(readable()), "wait…still registered"),
             (copied(), "done…"),
         ],
@@ -278,8 +285,9 @@ fn the_new_brokers_leave_only_when_the_old_ones_take_everything_and_nothing_is_u
 
 #[test]
 fn drain_and_finish_wait_for_every_reader() {
-    let slave =
-        |w: &mut World| w.group(Old).members.insert("old:2".into(), [(PERMISSION.into(), "6".into())].into());
+    let slave = |w: &mut Fixture| {
+        w.group(Old).members.insert("old:2".into(), [(PERMISSION.into(), "6".into())].into())
+    };
     let cases = || {
         [
             (readable(), "refuse…join first"),
@@ -291,13 +299,13 @@ fn drain_and_finish_wait_for_every_reader() {
             (closed().unread(Old), "wait old holds 2…"),
             (closed().broadcasting(&[("old", 4)]), "wait…has not read topic T"),
             (closed().broadcasting(&[]), "wait…does not report"),
-            (closed().broadcasting(&[]).with(|w| w.choices.abandoned.insert("g".into())), "quiet 60s, done…"),
+            (closed().broadcasting(&[]).with(|w| w.options.abandoned.insert("g".into())), "quiet 60s, done…"),
             (closed().broadcasting(&[("old", 5)]), "quiet 60s, done…"),
         ]
     };
     expect(drain::decide, cases());
-    let of_finish = |(world, step): (World, &'static str)| {
-        (world, if step.starts_with("quiet") { step } else { "refuse keep…" })
+    let of_finish = |(fixture, step): (Fixture, &'static str)| {
+        (fixture, if step.starts_with("quiet") { step } else { "refuse keep…" })
     };
     expect(drain::decide_finish, cases().map(of_finish));
 }
@@ -305,15 +313,15 @@ fn drain_and_finish_wait_for_every_reader() {
 #[test]
 fn an_ordered_topic_is_never_writable_on_both_sides() {
     let at = |old, new| {
-        joined().topic(Old, "T", old).topic(New, "T", new).with(|w| w.choices.ordered.insert("T".into()))
+        joined().topic(Old, "T", old).topic(New, "T", new).with(|w| w.options.ordered.insert("T".into()))
     };
-    let pin = |w: &mut World| {
-        w.facts.name_servers[0].routes.get_mut("T").unwrap().order_topic_conf = Some("old:1".into())
+    let pin = |w: &mut Fixture| {
+        w.snapshot.name_servers[0].routes.get_mut("T").unwrap().order_topic_conf = Some("old:1".into())
     };
     expect(
-        |facts, choices| ordered::decide(facts, choices, Old),
+        |snapshot, options| ordered::decide(snapshot, options, Old),
         [
-            (at(6, 4).with(|w| w.choices.ordered.insert("X".into())), "refuse…no topic X"),
+            (at(6, 4).with(|w| w.options.ordered.insert("X".into())), "refuse…no topic X"),
             (at(6, 4).with(pin), "refuse…updateOrderConf"),
             (at(6, 4).set(New, EXTERNAL, ""), "refuse…join first"),
             (at(6, 4).with(|w| w.group(New).topics.clear()), "new:1 T=4"),
@@ -325,7 +333,7 @@ fn an_ordered_topic_is_never_writable_on_both_sides() {
         ],
     );
     expect(
-        |facts, choices| ordered::decide(facts, choices, New),
+        |snapshot, options| ordered::decide(snapshot, options, New),
         [
             (at(4, 6).set(Old, PERMISSION, "4"), "refuse…drain --undo first"),
             (at(4, 6), "quiet 5s, new:1 T=4"),
@@ -345,9 +353,11 @@ fn users_are_copied_and_both_clusters_must_admit_the_same_clients() {
     let acl = AclInfo { subject: "User:u".into(), policies: vec![policy] };
     let enforcing = || copied().set(New, "aclMode", "enforce");
     let secured = || {
-        let world =
+        let fixture =
             enforcing().set(Old, "authenticationEnabled", "true").set(Old, "authorizationEnabled", "true");
-        world.with(|w| w.group(Old).users.push(user(Some("a")))).with(|w| w.group(Old).acls.push(acl.clone()))
+        fixture
+            .with(|w| w.group(Old).users.push(user(Some("a"))))
+            .with(|w| w.group(Old).acls.push(acl.clone()))
     };
     let known = |password| secured().with(|w| w.group(New).users.push(user(password)));
     expect(
@@ -382,14 +392,14 @@ fn status_names_the_stage() {
 }
 
 #[test]
-fn a_message_or_a_failed_look_restarts_the_wait() {
+fn new_message_or_failed_poll_restarts_the_wait() {
     let quiet = |end| {
-        let world =
+        let fixture =
             closed().with(|w| w.group(Old).backlog.as_mut().unwrap().ends.insert(("T".into(), 0), end));
-        drain::decide(&world.facts, &world.choices)
+        drain::decide(&fixture.snapshot, &fixture.options)
     };
     let (mut stopwatch, start) = (Stopwatch::default(), Instant::now());
-    let looks = [
+    let polls = [
         (0, quiet(5)),
         (70, quiet(6)),
         (100, Step::Wait(String::new())),
@@ -397,7 +407,7 @@ fn a_message_or_a_failed_look_restarts_the_wait() {
         (200, quiet(6)),
         (201, quiet(6)),
     ];
-    let done = looks.map(|(second, step)| {
+    let done = polls.map(|(second, step)| {
         let began = start + Duration::from_secs(second);
         matches!(stopwatch.on_step(step, began, began + Duration::from_secs(1)), Step::Done(_))
     });

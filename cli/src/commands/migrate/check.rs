@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::facts::{Choices, EXTERNAL, Facts, Group, Membership, Side};
-use super::step::{Step, some_of};
-use super::{drain, ordered, rights, status};
+use super::snapshot::{EXTERNAL, Group, Registration, Side, Snapshot, StageOptions};
+use super::step::{Step, abbreviate_list};
+use super::{acl, drain, ordered, status};
 
 /// How a setting of the new cluster must relate to the old one's.
 #[derive(Clone, Copy)]
@@ -41,22 +41,20 @@ const UNCOUNTED: [(&str, &str); 4] = [
 const ATTRIBUTES: [(&str, &str); 3] =
     [("queue.type", "SimpleCQ"), ("cleanup.policy", "DELETE"), ("reserve.time", "-1")];
 
-pub fn decide(facts: &Facts, choices: &Choices) -> Step {
+pub fn decide(snapshot: &Snapshot, options: &StageOptions) -> Step {
     let report =
-        [status::groups(facts)].into_iter().chain(notes(facts, choices)).collect::<Vec<_>>().join("\n");
-    match problems(facts, choices).as_slice() {
+        [status::groups(snapshot)].into_iter().chain(notes(snapshot, options)).collect::<Vec<_>>().join("\n");
+    match problems(snapshot, options).as_slice() {
         [] => Step::Done(format!("{report}\nNothing stands in the way.\nNext: gantry migrate copy")),
-        problems => {
-            Step::Refuse(format!("the new cluster cannot join yet\n{report}\n{}", problems.join("\n")))
-        }
+        problems => Step::Fail(format!("the new cluster cannot join yet\n{report}\n{}", problems.join("\n"))),
     }
 }
 
 /// Returns a line for each problem that has not been accepted.
-pub fn problems(facts: &Facts, choices: &Choices) -> Vec<String> {
+pub fn problems(snapshot: &Snapshot, options: &StageOptions) -> Vec<String> {
     let mut found: BTreeMap<&str, String> = BTreeMap::new();
-    for old in &facts.old {
-        found.extend(facts.new.iter().flat_map(|new| differences(old, new)));
+    for old in &snapshot.old {
+        found.extend(snapshot.new.iter().flat_map(|new| differences(old, new)));
         for (key, what) in UNCOUNTED.into_iter().filter(|(key, _)| old.setting(key) == "true") {
             found.insert(
                 key,
@@ -64,28 +62,34 @@ pub fn problems(facts: &Facts, choices: &Choices) -> Vec<String> {
             );
         }
         let listed = old.setting("namesrvAddr");
-        if listed.split(';').filter(|address| !address.trim().is_empty()).count() > facts.name_servers.len() {
+        if listed.split(';').filter(|address| !address.trim().is_empty()).count()
+            > snapshot.name_servers.len()
+        {
             found.insert(
                 "namesrvAddr",
                 format!("{} registers with {listed}; give all of them in --from", old.name),
             );
         }
     }
-    for (topic, what) in unsupported_topics(facts) {
+    for (topic, what) in unsupported_topics(snapshot) {
         found.insert(
             topic,
             format!("topic {topic} has {what}, which Gantry does not support; it stays behind"),
         );
     }
-    found.retain(|name, _| !choices.accepted.contains(*name));
+    found.retain(|name, _| !options.accepted.contains(*name));
     let acceptable = found.into_iter().map(|(name, text)| format!("{text} (or --accept {name})"));
-    conflicts(facts, choices).into_iter().chain(acceptable).map(|text| format!("problem: {text}")).collect()
+    conflicts(snapshot, options)
+        .into_iter()
+        .chain(acceptable)
+        .map(|text| format!("problem: {text}"))
+        .collect()
 }
 
 /// Returns the old topics that cannot be copied, each with its unsupported feature.
-pub fn unsupported_topics(facts: &Facts) -> BTreeMap<&str, String> {
+pub fn unsupported_topics(snapshot: &Snapshot) -> BTreeMap<&str, String> {
     let mut found = BTreeMap::new();
-    for group in &facts.old {
+    for group in &snapshot.old {
         found.extend(group.static_topics.iter().map(|topic| (topic.as_str(), "logical queues".to_owned())));
         for (name, topic) in &group.topics {
             for (key, supported) in ATTRIBUTES {
@@ -98,11 +102,11 @@ pub fn unsupported_topics(facts: &Facts) -> BTreeMap<&str, String> {
 }
 
 /// Returns the problems that `--accept` cannot override.
-fn conflicts(facts: &Facts, choices: &Choices) -> Vec<String> {
+fn conflicts(snapshot: &Snapshot, options: &StageOptions) -> Vec<String> {
     let mut found = Vec::new();
-    for group in &facts.new {
+    for group in &snapshot.new {
         let name = &group.name;
-        let mut known = facts.name_servers.iter().filter_map(|server| server.groups.get(name));
+        let mut known = snapshot.name_servers.iter().filter_map(|server| server.groups.get(name));
         if known.any(|known| !group.is_registered_as(known)) {
             found.push(format!("the old name servers know another broker named {name}; create the new cluster with another spec.brokers.groupNameTemplate"));
         }
@@ -114,18 +118,21 @@ fn conflicts(facts: &Facts, choices: &Choices) -> Vec<String> {
         }
         let joined = group.setting(EXTERNAL);
         if !joined.is_empty()
-            && !facts.name_servers.iter().all(|server| joined.split(';').any(|one| one == server.address))
+            && !snapshot.name_servers.iter().all(|server| joined.split(';').any(|one| one == server.address))
         {
             found.push(format!(
                 "{name} registers with {joined}; make spec.nameServers.external and --from agree"
             ));
         }
     }
-    for (topic, reason) in ordered::topics(facts, choices) {
-        if reason.is_certain && facts.is_open(Side::Old, topic) && facts.is_open(Side::New, topic) {
+    for (topic, reason) in ordered::topics(snapshot, options) {
+        if reason.is_certain
+            && snapshot.accepts_writes(Side::Old, topic)
+            && snapshot.accepts_writes(Side::New, topic)
+        {
             found.push(format!(
                 "topic {topic} is ordered ({}) and writable on both clusters; make it read-only on the new one, or pass --unordered {topic}",
-                reason.words
+                reason.description
             ));
         }
     }
@@ -148,7 +155,7 @@ fn differences(old: &Group, new: &Group) -> Vec<(&'static str, String)> {
             ));
         }
     }
-    found.extend(rights::problem(old, new).map(|text| ("acl", text)));
+    found.extend(acl::problem(old, new).map(|text| ("acl", text)));
     let waits_for_slaves = |group: &Group| {
         group.setting("brokerRole") == "SYNC_MASTER" || group.setting("enableControllerMode") == "true"
     };
@@ -162,43 +169,44 @@ fn differences(old: &Group, new: &Group) -> Vec<(&'static str, String)> {
     found
 }
 
-fn notes(facts: &Facts, choices: &Choices) -> Vec<String> {
+fn notes(snapshot: &Snapshot, options: &StageOptions) -> Vec<String> {
     let mut notes = Vec::new();
-    let cluster = |side| facts.side(side).first().map_or("", |group| group.setting("brokerClusterName"));
+    let cluster = |side| snapshot.side(side).first().map_or("", |group| group.setting("brokerClusterName"));
     let (old, new) = (cluster(Side::Old), cluster(Side::New));
     if old != new {
         notes.push(format!(
             "the cluster's name changes from {old} to {new}; if clients use request-reply or tools name the cluster, create the new one with spec.clusterName: {old}"
         ));
     }
-    if facts.membership().1 == Membership::Outside {
+    if snapshot.registration().1 == Registration::Unregistered {
         notes.push(
             "every client must be able to reach the new addresses above (spec.nameServers.externalListener)"
                 .to_owned(),
         );
     }
-    for (topic, reason) in
-        ordered::topics(facts, choices).iter().filter(|(topic, _)| facts.is_open(Side::Old, topic))
+    for (topic, reason) in ordered::topics(snapshot, options)
+        .iter()
+        .filter(|(topic, _)| snapshot.accepts_writes(Side::Old, topic))
     {
         notes.push(format!(
             "topic {topic} counts as ordered: {}; it moves with drain --ordered",
-            reason.words
+            reason.description
         ));
     }
-    let readers = facts.old.iter().flat_map(|at| {
+    let readers = snapshot.old.iter().flat_map(|at| {
         at.offsets
             .keys()
             .filter_map(|key| Some(key.split_once('@')?.1))
             .filter(|group| at.groups.contains_key(*group))
     });
-    let away: BTreeSet<_> =
-        readers.filter(|group| !facts.consumers.iter().any(|one| one.group == *group)).collect();
-    if !away.is_empty() {
+    let offline: BTreeSet<_> =
+        readers.filter(|group| !snapshot.consumers.iter().any(|one| one.group == *group)).collect();
+    if !offline.is_empty() {
         notes.push(format!(
             "these groups are not connected; if one consumes in order, name its topics with --ordered: {}",
-            some_of(away)
+            abbreviate_list(offline)
         ));
     }
-    notes.extend(facts.old.iter().filter_map(|group| drain::held(facts, choices, group)));
+    notes.extend(snapshot.old.iter().filter_map(|group| drain::describe_backlog(snapshot, options, group)));
     notes.into_iter().map(|note| format!("note: {note}")).collect()
 }

@@ -9,14 +9,14 @@ use std::time::{Duration, Instant};
 
 use client::groups::requests::running_info;
 use client::{Client, RequestError, survey};
-use members::{LookError, each};
+use members::{QueryError, try_join_limited};
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::running_info::ConsumerRunningInfo;
 
-use super::facts::{Consumer, Group};
+use super::snapshot::{Consumer, Group};
 
 /// Delay before a clustering group that did not respond is queried again.
-const ASK_AGAIN: Duration = Duration::from_secs(60);
+const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Cached running info per clustering group: when a member was queried, and its response.
 #[derive(Default)]
@@ -24,9 +24,9 @@ pub struct Consumers(BTreeMap<String, (Instant, Option<ConsumerRunningInfo>)>);
 
 impl Consumers {
     /// Returns all consumers connected to these masters.
-    pub async fn look(&mut self, masters: &[(&Group, &Client)]) -> Result<Vec<Consumer>, LookError> {
+    pub async fn poll(&mut self, masters: &[(&Group, &Client)]) -> Result<Vec<Consumer>, QueryError> {
         let mut all = connected(masters).await?;
-        self.0.retain(|_, (asked, report)| report.is_some() || asked.elapsed() < ASK_AGAIN);
+        self.0.retain(|_, (queried_at, report)| report.is_some() || queried_at.elapsed() < RETRY_INTERVAL);
         let mut by_client: BTreeMap<String, Vec<_>> = BTreeMap::new();
         for (consumer, master) in &mut all {
             match self.0.get(&consumer.group) {
@@ -39,7 +39,7 @@ impl Consumers {
             }
             by_client.entry(consumer.id.clone()).or_default().push((consumer, &*master));
         }
-        each(by_client.into_values().map(ask_in_turn)).await?;
+        try_join_limited(by_client.into_values().map(query_sequentially)).await?;
         for (consumer, _) in &all {
             if let Some((_, report @ None)) = self.0.get_mut(&consumer.group) {
                 *report = consumer.report.clone();
@@ -49,7 +49,7 @@ impl Consumers {
     }
 }
 
-async fn ask_in_turn(consumers: Vec<(&mut Consumer, &Client)>) -> Result<(), RequestError> {
+async fn query_sequentially(consumers: Vec<(&mut Consumer, &Client)>) -> Result<(), RequestError> {
     for (consumer, master) in consumers {
         consumer.report = running_info(master, &consumer.group, &consumer.id).await.ok();
     }
@@ -57,17 +57,18 @@ async fn ask_in_turn(consumers: Vec<(&mut Consumer, &Client)>) -> Result<(), Req
 }
 
 /// Returns each consumer with a master through which it can be queried.
-async fn connected(masters: &[(&Group, &Client)]) -> Result<Vec<(Consumer, Client)>, LookError> {
+async fn connected(masters: &[(&Group, &Client)]) -> Result<Vec<(Consumer, Client)>, QueryError> {
     let mut all = BTreeMap::new();
     for &(at, master) in masters {
-        let answers = each(at.groups.keys().map(|group| survey::consumers(master, group))).await?;
-        for (group, answer) in at.groups.keys().zip(answers) {
-            let Some(answer) = answer else { continue };
-            for id in answer.connection_set.into_iter().map(|connection| connection.client_id) {
+        let responses =
+            try_join_limited(at.groups.keys().map(|group| survey::consumers(master, group))).await?;
+        for (group, response) in at.groups.keys().zip(responses) {
+            let Some(response) = response else { continue };
+            for id in response.connection_set.into_iter().map(|connection| connection.client_id) {
                 let new = Consumer { group: group.clone(), id: id.clone(), ..Consumer::default() };
                 let (consumer, _) = all.entry((group, id)).or_insert((new, master.clone()));
-                consumer.topics.extend(answer.subscription_table.keys().cloned());
-                consumer.broadcasts |= answer.message_model == MessageModel::Broadcasting;
+                consumer.topics.extend(response.subscription_table.keys().cloned());
+                consumer.broadcasts |= response.message_model == MessageModel::Broadcasting;
                 consumer.connected_to.insert(at.name.clone());
             }
         }

@@ -6,16 +6,16 @@ use std::collections::BTreeMap;
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::names::RETRY_PREFIX;
 
-use super::facts::{Choices, Facts, Group, Membership, Side};
-use super::step::{Action, Change, Step, some_of};
-use super::{check, join, ordered, rights};
+use super::snapshot::{Group, Registration, Side, Snapshot, StageOptions};
+use super::step::{Action, Change, Step, abbreviate_list};
+use super::{acl, check, join, ordered};
 
-pub fn decide(facts: &Facts, choices: &Choices) -> Step {
-    catch_up(facts, choices, Side::Old).unwrap_or_else(|| {
-        let left = stranded(facts, choices, Side::Old);
+pub fn decide(snapshot: &Snapshot, options: &StageOptions) -> Step {
+    copy_missing(snapshot, options, Side::Old).unwrap_or_else(|| {
+        let left = stranded(snapshot, options, Side::Old);
         let but = match left.is_empty() {
             true => String::new(),
-            false => format!(", except {} (gantry migrate check says why)", some_of(left)),
+            false => format!(", except {} (gantry migrate check says why)", abbreviate_list(left)),
         };
         Step::Done(format!(
             "The new cluster has all topics and consumer groups{but}.\nNext: gantry migrate join"
@@ -24,20 +24,21 @@ pub fn decide(facts: &Facts, choices: &Choices) -> Step {
 }
 
 /// Returns the next step that gives the other side what `from` has; `None` when it has everything.
-pub fn catch_up(facts: &Facts, choices: &Choices, from: Side) -> Option<Step> {
-    let (ordered, unsupported) = (ordered::topics(facts, choices), check::unsupported_topics(facts));
-    let mut topics = topics_of(facts.side(from));
+pub fn copy_missing(snapshot: &Snapshot, options: &StageOptions, from: Side) -> Option<Step> {
+    let (ordered, unsupported) = (ordered::topics(snapshot, options), check::unsupported_topics(snapshot));
+    let mut topics = topics_of(snapshot.side(from));
     topics.retain(|name, _| !ordered.contains_key(name) && !unsupported.contains_key(name));
-    create(facts, from, &topics).or_else(|| open(facts, choices, from.other(), &topics))
+    create(snapshot, from, &topics).or_else(|| open(snapshot, options, from.other(), &topics))
 }
 
-/// Returns the topics whose producers would have nowhere to send if `from` took no more messages.
-pub fn stranded<'a>(facts: &'a Facts, choices: &Choices, from: Side) -> Vec<&'a str> {
-    let only_there = |topic: &&str| facts.is_open(from, topic) && !facts.is_open(from.other(), topic);
-    topics_of(facts.side(from))
+/// Returns the topics that would have no writable queue if `from` became read-only.
+pub fn stranded<'a>(snapshot: &'a Snapshot, options: &StageOptions, from: Side) -> Vec<&'a str> {
+    let only_there =
+        |topic: &&str| snapshot.accepts_writes(from, topic) && !snapshot.accepts_writes(from.other(), topic);
+    topics_of(snapshot.side(from))
         .into_keys()
         .filter(only_there)
-        .filter(|topic| !choices.abandoned.contains(*topic))
+        .filter(|topic| !options.abandoned.contains(*topic))
         .collect()
 }
 
@@ -49,28 +50,28 @@ pub fn topics_of(groups: &[Group]) -> BTreeMap<&str, &TopicConfig> {
 }
 
 /// Returns the next step that creates all consumer groups, users and these topics on the other side.
-pub fn create(facts: &Facts, from: Side, topics: &BTreeMap<&str, &TopicConfig>) -> Option<Step> {
+pub fn create(snapshot: &Snapshot, from: Side, topics: &BTreeMap<&str, &TopicConfig>) -> Option<Step> {
     let to = from.other();
     let on_all = |changes: &dyn Fn(&Group) -> Vec<Change>| {
         let of_group = |group| changes(group).into_iter().map(move |change| change.on(to, group));
-        Step::apply(facts.side(to).iter().flat_map(of_group).collect())
+        Step::apply(snapshot.side(to).iter().flat_map(of_group).collect())
     };
     // Brokers reject offsets for topics and groups that do not exist yet.
-    on_all(&|target| definitions(facts, from, topics, target))
-        .or_else(|| on_all(&|target| positions(facts, from, target)))
+    on_all(&|target| definitions(snapshot, from, topics, target))
+        .or_else(|| on_all(&|target| positions(snapshot, from, target)))
 }
 
 fn definitions(
-    facts: &Facts,
+    snapshot: &Snapshot,
     from: Side,
     topics: &BTreeMap<&str, &TopicConfig>,
     target: &Group,
 ) -> Vec<Change> {
-    let is_routed = from == Side::New || facts.membership().1 != Membership::Outside;
+    let is_routed = from == Side::New || snapshot.registration().1 != Registration::Unregistered;
     let lacks = |topic: &str| match from {
         Side::Old => !target.topics.contains_key(topic),
         // The old cluster's layout stays as it is.
-        Side::New => !facts.old.iter().any(|group| group.topics.contains_key(topic)),
+        Side::New => !snapshot.old.iter().any(|group| group.topics.contains_key(topic)),
     };
     let topics = topics.iter().filter(|(name, _)| lacks(name)).map(|(name, topic)| {
         // Consumers must discover a queue before its first message. Retry topics are exempt: they are read from the
@@ -79,7 +80,7 @@ fn definitions(
         let perm = if waits { topic.perm & !perm::WRITE } else { topic.perm };
         Change::Topic(TopicConfig { perm, ..(*topic).clone() })
     });
-    let groups: BTreeMap<_, _> = facts.side(from).iter().rev().flat_map(|group| &group.groups).collect();
+    let groups: BTreeMap<_, _> = snapshot.side(from).iter().rev().flat_map(|group| &group.groups).collect();
     let groups =
         groups.into_iter().filter(|(name, _)| !target.groups.contains_key(*name)).map(|(_, group)| {
             let mut group = Box::new(group.clone());
@@ -87,21 +88,21 @@ fn definitions(
                 group.attributes.iter().map(|(key, value)| (format!("+{key}"), value.clone())).collect();
             Change::Group(group)
         });
-    let users = if from == Side::Old { rights::lacking(facts, target) } else { Vec::new() };
+    let users = if from == Side::Old { acl::missing_users(snapshot, target) } else { Vec::new() };
     topics.chain(groups).chain(users).collect()
 }
 
 /// Returns the missing offsets and request modes. Offset 0 makes an offline group start at the first message when it
 /// reconnects.
-fn positions(facts: &Facts, from: Side, target: &Group) -> Vec<Change> {
-    let takes_messages = from == Side::New || facts.membership().1 == Membership::ReadWrite;
+fn positions(snapshot: &Snapshot, from: Side, target: &Group) -> Vec<Change> {
+    let is_in_use = from == Side::New || snapshot.registration().1 == Registration::ReadWrite;
     let mut changes = Vec::new();
-    let offsets: BTreeMap<_, _> = facts.side(from).iter().flat_map(|group| &group.offsets).collect();
+    let offsets: BTreeMap<_, _> = snapshot.side(from).iter().flat_map(|group| &group.offsets).collect();
     for key in offsets.into_keys() {
         let Some((topic, group)) = key.split_once('@') else { continue };
         let Some(config) = target.topics.get(topic) else { continue };
         // On a queue that is in use, offset 0 would replay its history.
-        if !target.groups.contains_key(group) || (takes_messages && !target.unopened.contains(topic)) {
+        if !target.groups.contains_key(group) || (is_in_use && !target.never_written.contains(topic)) {
             continue;
         }
         let lacks = |queue: &i32| !target.offsets.get(key).is_some_and(|known| known.contains_key(queue));
@@ -114,7 +115,7 @@ fn positions(facts: &Facts, from: Side, target: &Group) -> Vec<Change> {
     }
     // RocketMQ 4 has no request modes.
     if !target.setting("defaultMessageRequestMode").is_empty() {
-        let modes = facts.side(from).iter().rev().flat_map(|group| &group.modes);
+        let modes = snapshot.side(from).iter().rev().flat_map(|group| &group.modes);
         let mut modes: BTreeMap<_, _> =
             modes.map(|mode| ((&mode.topic, &mode.consumer_group), mode)).collect();
         target.modes.iter().for_each(|mode| _ = modes.remove(&(&mode.topic, &mode.consumer_group)));
@@ -126,34 +127,40 @@ fn positions(facts: &Facts, from: Side, target: &Group) -> Vec<Change> {
     changes
 }
 
-/// Opens topics that were created read-only, once consumers have found them.
-fn open(facts: &Facts, choices: &Choices, to: Side, topics: &BTreeMap<&str, &TopicConfig>) -> Option<Step> {
+/// Makes topics that were created read-only writable, once consumers have discovered them.
+fn open(
+    snapshot: &Snapshot,
+    options: &StageOptions,
+    to: Side,
+    topics: &BTreeMap<&str, &TopicConfig>,
+) -> Option<Step> {
     let is_wanted = |topic: &str| topics.get(topic).is_some_and(|topic| perm::is_writeable(topic.perm));
-    let actions =
-        set_writable(facts, to, true, |group, topic| group.unopened.contains(topic) && is_wanted(topic));
+    let actions = set_writable(snapshot, to, true, |group, topic| {
+        group.never_written.contains(topic) && is_wanted(topic)
+    });
     let what = format!(
         "consumers find the new queues of {}",
-        some_of(actions.iter().map(|action| action.change.subject().1))
+        abbreviate_list(actions.iter().map(|action| action.change.subject().1))
     );
     let step = Step::apply(actions)?;
-    if to == Side::New && facts.membership().1 == Membership::Outside {
+    if to == Side::New && snapshot.registration().1 == Registration::Unregistered {
         return Some(step);
     }
     Some(
-        join::missing_reader(facts, choices, to)
-            .map_or_else(|| Step::after(choices.route_time, &what, step), Step::Wait),
+        join::missing_consumer(snapshot, options, to)
+            .map_or_else(|| Step::after(options.route_time, &what, step), Step::Wait),
     )
 }
 
 /// Returns the actions that make the selected topics of a side writable, or read-only.
 pub fn set_writable(
-    facts: &Facts,
+    snapshot: &Snapshot,
     side: Side,
     writable: bool,
     selects: impl Fn(&Group, &str) -> bool,
 ) -> Vec<Action> {
     let all =
-        facts.side(side).iter().flat_map(|group| group.topics.values().map(move |topic| (group, topic)));
+        snapshot.side(side).iter().flat_map(|group| group.topics.values().map(move |topic| (group, topic)));
     all.filter(|(group, topic)| {
         perm::is_writeable(topic.perm) != writable && selects(group, &topic.topic_name)
     })

@@ -8,9 +8,9 @@ use daemon::files::{Mode, replace};
 use manifest::cluster::ExternalAccess;
 use serde_json::{Value, json};
 
-use super::facts::Membership;
+use super::snapshot::Registration;
 use crate::kubernetes::Kubernetes;
-use crate::whom::{self, Whom};
+use crate::target::{self, Target};
 use crate::{manifest_file, output};
 
 const KEYS: [&str; 2] = ["external", "externalAccess"];
@@ -24,8 +24,12 @@ pub enum Manifest {
 }
 
 impl Manifest {
-    pub async fn find(whom: &whom::Arguments, file: Option<&Path>, print: bool) -> anyhow::Result<Manifest> {
-        match (whom::whom(whom, None)?, file) {
+    pub async fn find(
+        target: &target::Arguments,
+        file: Option<&Path>,
+        print: bool,
+    ) -> anyhow::Result<Manifest> {
+        match (target::resolve(target, None)?, file) {
             _ if print => Ok(Manifest::Printed),
             (_, Some(file)) => file
                 .canonicalize()
@@ -39,17 +43,17 @@ impl Manifest {
                 };
                 Ok(Manifest::Kubernetes(Box::new(kubernetes), name))
             }
-            (Whom::NameServer { .. }, None) => anyhow::bail!(
+            (Target::NameServer { .. }, None) => anyhow::bail!(
                 "join edits the new cluster's manifest; give the file that gantry up runs with --manifest, or use --print"
             ),
         }
     }
 
-    pub async fn declare(&self, name_servers: &[String], membership: Membership) -> anyhow::Result<()> {
-        let (external, access) = match membership {
-            Membership::Outside => (&[][..], ExternalAccess::ReadOnly),
-            Membership::ReadOnly => (name_servers, ExternalAccess::ReadOnly),
-            Membership::ReadWrite => (name_servers, ExternalAccess::ReadWrite),
+    pub async fn declare(&self, name_servers: &[String], registration: Registration) -> anyhow::Result<()> {
+        let (external, access) = match registration {
+            Registration::Unregistered => (&[][..], ExternalAccess::ReadOnly),
+            Registration::ReadOnly => (name_servers, ExternalAccess::ReadOnly),
+            Registration::ReadWrite => (name_servers, ExternalAccess::ReadWrite),
         };
         let entries = entries(external, access);
         match self {
@@ -179,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn a_layout_that_is_not_understood_is_left_alone() {
+    fn unsupported_layout_is_not_edited() {
         let list = text("  nameServers:\n    external:\n    - b:1\n");
         assert_eq!(edited(&list, &["a:1".to_owned()], ExternalAccess::ReadOnly), None);
     }

@@ -3,48 +3,48 @@
 use protocol::bodies::topic_config::perm;
 use protocol::names::RETRY_PREFIX;
 
-use super::facts::{Choices, Consumer, Facts, Group, Membership, Side, takes_messages};
+use super::snapshot::{Consumer, Group, Registration, Side, Snapshot, StageOptions, is_writable};
 use super::step::Step;
 use super::{check, copy, drain};
 
-pub fn decide(facts: &Facts, choices: &Choices) -> Step {
-    let (least, most) = facts.membership();
-    let problems = check::problems(facts, choices);
-    if most != Membership::ReadWrite && !problems.is_empty() {
-        return Step::Refuse(format!("the new cluster cannot join:\n{}", problems.join("\n")));
+pub fn decide(snapshot: &Snapshot, options: &StageOptions) -> Step {
+    let (lowest, highest) = snapshot.registration();
+    let problems = check::problems(snapshot, options);
+    if highest != Registration::ReadWrite && !problems.is_empty() {
+        return Step::Fail(format!("the new cluster cannot join:\n{}", problems.join("\n")));
     }
-    if let Some(step) = copy::catch_up(facts, choices, Side::Old) {
+    if let Some(step) = copy::copy_missing(snapshot, options, Side::Old) {
         return step;
     }
-    match (least, most) {
-        (Membership::ReadWrite, _) => facts.missing_route(Side::New, perm::WRITE).map_or_else(
+    match (lowest, highest) {
+        (Registration::ReadWrite, _) => snapshot.missing_route(Side::New, perm::WRITE).map_or_else(
             || Step::Done("The new brokers take messages.\nNext: gantry migrate drain".to_owned()),
             Step::Wait,
         ),
-        (_, Membership::ReadWrite) => Step::Declare(Membership::ReadWrite),
-        (Membership::Outside, _) => Step::Declare(Membership::ReadOnly),
-        (Membership::ReadOnly, _) => match facts.missing_route(Side::New, perm::READ) {
+        (_, Registration::ReadWrite) => Step::SetRegistration(Registration::ReadWrite),
+        (Registration::Unregistered, _) => Step::SetRegistration(Registration::ReadOnly),
+        (Registration::ReadOnly, _) => match snapshot.missing_route(Side::New, perm::READ) {
             Some(missing) => Step::Wait(missing),
             None => {
-                let open = missing_reader(facts, choices, Side::New)
-                    .map_or(Step::Declare(Membership::ReadWrite), Step::Wait);
-                Step::after(choices.route_time, "consumers find the new queues", open)
+                let open = missing_consumer(snapshot, options, Side::New)
+                    .map_or(Step::SetRegistration(Registration::ReadWrite), Step::Wait);
+                Step::after(options.route_time, "consumers find the new queues", open)
             }
         },
     }
 }
 
-pub fn decide_undo(facts: &Facts, choices: &Choices) -> Step {
-    let most = facts.membership().1;
-    if most == Membership::Outside {
+pub fn decide_undo(snapshot: &Snapshot, options: &StageOptions) -> Step {
+    let highest = snapshot.registration().1;
+    if highest == Registration::Unregistered {
         let is_known = |group: &&Group| {
-            facts
+            snapshot
                 .name_servers
                 .iter()
                 .filter_map(|server| server.groups.get(&group.name))
                 .any(|known| group.is_registered_as(known))
         };
-        return match facts.new.iter().find(is_known) {
+        return match snapshot.new.iter().find(is_known) {
             Some(group) => {
                 Step::Wait(format!("{} is still registered with the old name servers", group.name))
             }
@@ -52,45 +52,51 @@ pub fn decide_undo(facts: &Facts, choices: &Choices) -> Step {
         };
     }
     if let Some(step) =
-        refuse_unless_open(facts, Side::Old).or_else(|| drain::prepare(facts, choices, Side::New))
+        require_writable(snapshot, Side::Old).or_else(|| drain::prepare(snapshot, options, Side::New))
     {
         return step;
     }
-    match most {
-        Membership::ReadWrite => Step::Declare(Membership::ReadOnly),
-        _ => drain::when_drained(facts, choices, Side::New, |_| true, Step::Declare(Membership::Outside)),
+    match highest {
+        Registration::ReadWrite => Step::SetRegistration(Registration::ReadOnly),
+        _ => drain::when_drained(
+            snapshot,
+            options,
+            Side::New,
+            |_| true,
+            Step::SetRegistration(Registration::Unregistered),
+        ),
     }
 }
 
 /// Returns a step that fails the stage if the side is not writable.
-pub fn refuse_unless_open(facts: &Facts, side: Side) -> Option<Step> {
-    let (is_open, remedy) = match side {
+pub fn require_writable(snapshot: &Snapshot, side: Side) -> Option<Step> {
+    let (accepts_writes, remedy) = match side {
         Side::Old => {
-            (facts.old.iter().flat_map(|group| group.members.values()).all(takes_messages), "drain --undo")
+            (snapshot.old.iter().flat_map(|group| group.members.values()).all(is_writable), "drain --undo")
         }
-        Side::New => (facts.membership().0 == Membership::ReadWrite, "join"),
+        Side::New => (snapshot.registration().0 == Registration::ReadWrite, "join"),
     };
-    let side = side.word();
-    (!is_open).then(|| {
-        Step::Refuse(format!("the {side} brokers take no messages; run gantry migrate {remedy} first"))
+    let side = side.as_str();
+    (!accepts_writes).then(|| {
+        Step::Fail(format!("the {side} brokers take no messages; run gantry migrate {remedy} first"))
     })
 }
 
-/// Names a route or a consumer that does not reach a side yet. A consumer that cannot connect there would miss what is sent
-/// there.
-pub fn missing_reader(facts: &Facts, choices: &Choices, side: Side) -> Option<String> {
-    let mut consumers = facts.consumers.iter().filter(|consumer| !choices.accepted.contains(&consumer.group));
-    facts.missing_route(side, perm::READ).or_else(|| {
+/// Describes a route or consumer that does not reach a side yet. Such a consumer would miss the messages sent there.
+pub fn missing_consumer(snapshot: &Snapshot, options: &StageOptions, side: Side) -> Option<String> {
+    let mut consumers =
+        snapshot.consumers.iter().filter(|consumer| !options.accepted.contains(&consumer.group));
+    snapshot.missing_route(side, perm::READ).or_else(|| {
         consumers.find_map(|consumer| {
-            let missed = facts.side(side).iter().find(|group| !has_found(consumer, group))?;
+            let missed = snapshot.side(side).iter().find(|group| !has_discovered_queues(consumer, group))?;
             let address = missed.external_address().unwrap_or_else(|| missed.master.clone());
             let (Consumer { group, id, .. }, name) = (consumer, &missed.name);
-            Some(format!("consumer {id} of group {group} does not read {name} at {address} yet (--accept {group} goes on without it)"))
+            Some(format!("consumer {id} of group {group} does not read {name} at {address} yet (--accept {group} continues without it)"))
         })
     })
 }
 
-fn has_found(consumer: &Consumer, group: &Group) -> bool {
+fn has_discovered_queues(consumer: &Consumer, group: &Group) -> bool {
     let offsets = consumer.offsets(&group.name).filter(|_| consumer.broadcasts);
     let topics = consumer.topics.iter().filter(|topic| !topic.starts_with(RETRY_PREFIX));
     let mut readable =

@@ -10,7 +10,7 @@ use client::broker::TIMEOUT;
 use client::routes::Routes;
 use client::{Client, Connections, RequestError, namesrv, replica, survey, users};
 use members::backlog::{Scope, backlog, is_for_consumers};
-use members::{each, is_system_group};
+use members::{is_system_group, try_join_limited};
 use protocol::bodies::route::{BrokerData, MASTER_ID};
 use protocol::bodies::subscription_group::SubscriptionGroupWrapper;
 use protocol::bodies::topic_config::{TopicConfigSerializeWrapper, perm};
@@ -47,13 +47,13 @@ pub struct Observer {
 impl OldCluster {
     /// Fetches the broker groups registered with a name server.
     pub async fn groups_at(&self, address: &str) -> anyhow::Result<BTreeMap<String, BrokerData>> {
-        let asked = async { namesrv::cluster_info(&self.connections.to(address).await?).await };
-        Ok(asked.await.with_context(|| format!("ask old name server {address}"))?.broker_addr_table)
+        let request = async { namesrv::cluster_info(&self.connections.to(address).await?).await };
+        Ok(request.await.with_context(|| format!("query old name server {address}"))?.broker_addr_table)
     }
 
     /// Selects the old cluster's name among the clusters that its name servers serve.
     pub fn choose(&self, clusters: BTreeSet<&str>) -> anyhow::Result<String> {
-        let all = some_of(&clusters);
+        let all = abbreviate_list(&clusters);
         match (&self.name, clusters.first()) {
             (_, None) => anyhow::bail!(
                 "no old broker is registered with {}; check --from",
@@ -83,42 +83,47 @@ impl Observer {
     }
 
     /// Polls both clusters once, and counts the backlog of the sides in `counted`.
-    pub async fn look(&mut self, counted: &[Side], choices: &Choices) -> anyhow::Result<Facts> {
-        let mut facts = Facts { new: self.new_groups().await?, ..Facts::default() };
+    pub async fn poll(&mut self, counted: &[Side], options: &StageOptions) -> anyhow::Result<Snapshot> {
+        let mut snapshot = Snapshot { new: self.new_groups().await?, ..Snapshot::default() };
         if let Some(exported) = &self.exported {
-            return Ok(Facts { old: vec![exported.clone()], ..facts });
+            return Ok(Snapshot { old: vec![exported.clone()], ..snapshot });
         }
         for address in &self.old.name_servers {
             let groups = self.old.groups_at(address).await?;
-            facts.name_servers.push(NameServer { address: address.clone(), groups, routes: BTreeMap::new() });
+            snapshot.name_servers.push(NameServer {
+                address: address.clone(),
+                groups,
+                routes: BTreeMap::new(),
+            });
         }
-        facts.old = self.old_groups(&facts).await?;
-        let names: BTreeSet<String> = facts.all().map(|group| group.name.clone()).collect();
-        if let Some(gone) = self.seen.difference(&names).next() {
+        snapshot.old = self.old_groups(&snapshot).await?;
+        let names: BTreeSet<String> = snapshot.all().map(|group| group.name.clone()).collect();
+        if let Some(missing) = self.seen.difference(&names).next() {
             anyhow::bail!(
-                "{gone} is no longer registered; bring it back, or repeat the command to go on without it"
+                "{missing} is no longer registered; bring it back, or repeat the command to continue without it"
             );
         }
         self.seen = names;
-        self.add_routes(&mut facts).await?;
-        self.add_users(&mut facts).await.context("list users and rights, which takes a super user")?;
+        self.add_routes(&mut snapshot).await?;
+        self.add_users(&mut snapshot).await.context("list users and ACLs, which requires a super user")?;
         let mut masters = Vec::new();
         for side in [Side::Old, Side::New] {
-            for group in facts.side(side) {
+            for group in snapshot.side(side) {
                 masters.push((side, self.connections(side).to(&group.master).await?));
             }
         }
-        let at: Vec<_> = facts.all().zip(masters.iter().map(|(_, master)| master)).collect();
-        facts.consumers = self.consumers.look(&at).await?;
-        let scope = Scope { topics: &self.only_topics, without: &choices.abandoned };
-        for (index, group) in facts.old.iter_mut().chain(&mut facts.new).enumerate() {
+        let at: Vec<_> = snapshot.all().zip(masters.iter().map(|(_, master)| master)).collect();
+        snapshot.consumers = self.consumers.poll(&at).await?;
+        let scope = Scope { topics: &self.only_topics, without: &options.abandoned };
+        for (index, group) in snapshot.old.iter_mut().chain(&mut snapshot.new).enumerate() {
             if counted.contains(&masters[index].0) {
                 let mut others: Vec<Client> = masters.iter().map(|(_, master)| master.clone()).collect();
-                let held = backlog(&others.remove(index), others, scope).await;
-                group.backlog = Some(held.with_context(|| format!("count what {} holds", group.name))?);
+                let counted_backlog = backlog(&others.remove(index), others, scope).await;
+                group.backlog =
+                    Some(counted_backlog.with_context(|| format!("count the backlog of {}", group.name))?);
             }
         }
-        Ok(facts)
+        Ok(snapshot)
     }
 
     async fn new_groups(&self) -> anyhow::Result<Vec<Group>> {
@@ -134,11 +139,11 @@ impl Observer {
         Ok(groups)
     }
 
-    async fn old_groups(&self, facts: &Facts) -> anyhow::Result<Vec<Group>> {
+    async fn old_groups(&self, snapshot: &Snapshot) -> anyhow::Result<Vec<Group>> {
         let is_new = |known: &BrokerData| {
-            facts.new.iter().any(|new| new.name == known.broker_name && new.is_registered_as(known))
+            snapshot.new.iter().any(|new| new.name == known.broker_name && new.is_registered_as(known))
         };
-        let mut all: Vec<_> = facts.name_servers.iter().flat_map(|server| &server.groups).collect();
+        let mut all: Vec<_> = snapshot.name_servers.iter().flat_map(|server| &server.groups).collect();
         // If name servers disagree, use the entry with the most members.
         all.sort_by_key(|(_, known)| known.broker_addrs.len());
         let known: BTreeMap<_, _> = all.into_iter().filter(|(_, known)| !is_new(known)).collect();
@@ -146,10 +151,10 @@ impl Observer {
         let groups =
             self.read_groups(Side::Old, known.into_values().filter(|group| group.cluster == cluster)).await?;
         // A new broker mistaken for an old one would be made read-only.
-        if let Some(guest) = groups.iter().find(|group| !group.setting(EXTERNAL).is_empty()) {
+        if let Some(joined) = groups.iter().find(|group| !group.setting(EXTERNAL).is_empty()) {
             anyhow::bail!(
                 "{} has joined the old cluster, but the new name servers do not know it; check -n",
-                guest.name
+                joined.name
             );
         }
         Ok(groups)
@@ -178,11 +183,11 @@ impl Observer {
         Ok(groups)
     }
 
-    async fn add_users(&self, facts: &mut Facts) -> Result<(), RequestError> {
-        let is_secured = facts.old.iter().any(|old| rights::has_users(old) || rights::has_file(old));
-        let old = facts.old.iter_mut().filter(|old| rights::has_users(old)).map(|old| (Side::Old, old));
+    async fn add_users(&self, snapshot: &mut Snapshot) -> Result<(), RequestError> {
+        let is_secured = snapshot.old.iter().any(|old| acl::has_users(old) || acl::has_file(old));
+        let old = snapshot.old.iter_mut().filter(|old| acl::has_users(old)).map(|old| (Side::Old, old));
         for (side, group) in
-            old.chain(facts.new.iter_mut().filter(|_| is_secured).map(|new| (Side::New, new)))
+            old.chain(snapshot.new.iter_mut().filter(|_| is_secured).map(|new| (Side::New, new)))
         {
             let master = self.connections(side).to(&group.master).await?;
             group.users = users::list_users(&master, TIMEOUT).await?;
@@ -191,11 +196,12 @@ impl Observer {
         Ok(())
     }
 
-    async fn add_routes(&self, facts: &mut Facts) -> anyhow::Result<()> {
-        let topics: BTreeSet<String> = facts.all().flat_map(|group| group.topics.keys().cloned()).collect();
-        for server in &mut facts.name_servers {
+    async fn add_routes(&self, snapshot: &mut Snapshot) -> anyhow::Result<()> {
+        let topics: BTreeSet<String> =
+            snapshot.all().flat_map(|group| group.topics.keys().cloned()).collect();
+        for server in &mut snapshot.name_servers {
             let client = self.old.connections.to(&server.address).await?;
-            let routes = each(topics.iter().map(|topic| members::route(&client, topic))).await?;
+            let routes = try_join_limited(topics.iter().map(|topic| members::route(&client, topic))).await?;
             server.routes = topics
                 .iter()
                 .zip(routes)
@@ -223,14 +229,14 @@ async fn read_group(connections: &Connections, known: &BrokerData) -> anyhow::Re
     for address in known.broker_addrs.values() {
         group.members.insert(address.clone(), replica::settings(&connections.to(address).await?).await?);
     }
-    let mut own = survey::system_topics(&master).await?;
+    let mut system_topics = survey::system_topics(&master).await?;
     // A trace topic of another name is an ordinary topic for Gantry.
-    own.remove(group.setting("msgTraceTopicName"));
-    own.insert(TRACE_TOPIC.to_owned());
-    remove_internals(&mut group, &own);
+    system_topics.remove(group.setting("msgTraceTopicName"));
+    system_topics.insert(TRACE_TOPIC.to_owned());
+    remove_internals(&mut group, &system_topics);
     for (name, _) in group.topics.iter().filter(|(_, topic)| !perm::is_writeable(topic.perm)) {
         if survey::queues(&master, name).await?.values().all(|queue| queue.max_offset == 0) {
-            group.unopened.insert(name.clone());
+            group.never_written.insert(name.clone());
         }
     }
     Ok(group)
@@ -238,11 +244,11 @@ async fn read_group(connections: &Connections, known: &BrokerData) -> anyhow::Re
 
 /// Removes system topics and groups. A group's retry topic is kept: consumers send to it directly when a read-only
 /// broker rejects their send-back.
-fn remove_internals(group: &mut Group, own: &BTreeSet<String>) {
+fn remove_internals(group: &mut Group, system_topics: &BTreeSet<String>) {
     group.groups.retain(|name, _| !is_system_group(name));
     group.topics.retain(|name, _| {
         let is_owned = name.strip_prefix(RETRY_PREFIX).is_none_or(|of| group.groups.contains_key(of));
-        is_for_consumers(name) && !own.contains(name) && is_owned
+        is_for_consumers(name) && !system_topics.contains(name) && is_owned
     });
 }
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 use protocol::bodies::topic_config::perm;
 use protocol::names::RETRY_PREFIX;
 
-use super::facts::{Choices, Facts, Side};
-use super::step::{Step, some_of};
+use super::snapshot::{Side, Snapshot, StageOptions};
+use super::step::{Step, abbreviate_list};
 use super::{copy, drain, join};
 
 /// Producers count as paused after this long without a message. Late messages are still drained afterwards.
@@ -18,87 +18,97 @@ const PAUSED_AFTER: Duration = Duration::from_secs(5);
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Reason {
     pub is_certain: bool,
-    pub words: String,
+    pub description: String,
 }
 
 /// Returns the ordered topics. Most can be detected only from their consumers; if unsure, a topic counts as ordered.
-pub fn topics<'a>(facts: &'a Facts, choices: &'a Choices) -> BTreeMap<&'a str, Reason> {
+pub fn topics<'a>(snapshot: &'a Snapshot, options: &'a StageOptions) -> BTreeMap<&'a str, Reason> {
     let mut found: Vec<(&str, bool, String)> = Vec::new();
-    let answered: BTreeSet<_> =
-        facts.consumers.iter().filter(|one| one.report.is_some()).map(|one| &one.group).collect();
-    for consumer in &facts.consumers {
+    let responded: BTreeSet<_> =
+        snapshot.consumers.iter().filter(|one| one.report.is_some()).map(|one| &one.group).collect();
+    for consumer in &snapshot.consumers {
         let group = &consumer.group;
         let is_declared =
-            facts.all().any(|at| at.groups.get(group).is_some_and(|group| group.consume_message_orderly));
-        let (is_certain, words) =
+            snapshot.all().any(|at| at.groups.get(group).is_some_and(|group| group.consume_message_orderly));
+        let (is_certain, description) =
             if is_declared || consumer.report.as_ref().is_some_and(|report| report.is_orderly()) {
                 (true, format!("group {group} consumes it in order"))
-            } else if !answered.contains(group) {
+            } else if !responded.contains(group) {
                 (false, format!("group {group} does not say whether it consumes in order"))
             } else {
                 continue;
             };
-        found.extend(consumer.topics.iter().map(|topic| (topic.as_str(), is_certain, words.clone())));
+        found.extend(consumer.topics.iter().map(|topic| (topic.as_str(), is_certain, description.clone())));
     }
-    let all = || facts.all().flat_map(|group| &group.topics);
-    let certain = |words: &'static str| move |topic: &'a String| (topic.as_str(), true, words.to_owned());
+    let all = || snapshot.all().flat_map(|group| &group.topics);
+    let certain =
+        |description: &'static str| move |topic: &'a String| (topic.as_str(), true, description.to_owned());
     found.extend(
         all()
             .filter(|(_, topic)| members::is_ordered(topic))
             .map(|(name, _)| name)
             .map(certain("its settings say so")),
     );
-    found.retain(|(topic, ..)| !topic.starts_with(RETRY_PREFIX) && !choices.unordered.contains(*topic));
+    found.retain(|(topic, ..)| !topic.starts_with(RETRY_PREFIX) && !options.unordered.contains(*topic));
     // `--unordered` cannot override these: a read-only Java broker rejects sends to a topic with `order=true`, and
     // producers ignore permissions when there is an order configuration.
     found.extend(
         all().filter(|(_, topic)| topic.order).map(|(name, _)| name).map(certain("it has order=true")),
     );
-    found.extend(pinned(facts).map(certain("the name servers have an order configuration for it")));
-    found.extend(choices.ordered.iter().map(certain("--ordered names it")));
+    found.extend(pinned(snapshot).map(certain("the name servers have an order configuration for it")));
+    found.extend(options.ordered.iter().map(certain("--ordered names it")));
     found.sort();
-    found.into_iter().map(|(topic, is_certain, words)| (topic, Reason { is_certain, words })).collect()
+    found
+        .into_iter()
+        .map(|(topic, is_certain, description)| (topic, Reason { is_certain, description }))
+        .collect()
 }
 
 /// Returns the topics whose brokers an order configuration lists.
-fn pinned(facts: &Facts) -> impl Iterator<Item = &String> {
-    let routes = facts.name_servers.iter().flat_map(|server| &server.routes);
+fn pinned(snapshot: &Snapshot) -> impl Iterator<Item = &String> {
+    let routes = snapshot.name_servers.iter().flat_map(|server| &server.routes);
     routes
         .filter(|(_, route)| route.order_topic_conf.as_ref().is_some_and(|conf| !conf.is_empty()))
         .map(|(topic, _)| topic)
 }
 
 /// Moves the topics of `--ordered` away from one side. Backlogs must be counted for these topics only.
-pub fn decide(facts: &Facts, choices: &Choices, from: Side) -> Step {
-    let (to, moves) = (from.other(), |topic: &str| choices.ordered.contains(topic));
-    let mut topics = copy::topics_of(facts.side(from));
+pub fn decide(snapshot: &Snapshot, options: &StageOptions, from: Side) -> Step {
+    let (to, moves) = (from.other(), |topic: &str| options.ordered.contains(topic));
+    let mut topics = copy::topics_of(snapshot.side(from));
     topics.retain(|name, _| moves(name));
-    if let Some(topic) = choices.ordered.iter().find(|topic| !topics.contains_key(topic.as_str())) {
-        return Step::Refuse(format!("the {} brokers have no topic {topic}; check --ordered", from.word()));
+    if let Some(topic) = options.ordered.iter().find(|topic| !topics.contains_key(topic.as_str())) {
+        return Step::Fail(format!("the {} brokers have no topic {topic}; check --ordered", from.as_str()));
     }
-    if let Some(topic) = pinned(facts).find(|topic| moves(topic)) {
-        return Step::Refuse(format!(
+    if let Some(topic) = pinned(snapshot).find(|topic| moves(topic)) {
+        return Step::Fail(format!(
             "an order configuration ties topic {topic} to its brokers; pause its producers, then run mqadmin updateOrderConf \
              -m delete -t {topic}"
         ));
     }
-    if let Some(step) = join::refuse_unless_open(facts, to).or_else(|| copy::create(facts, from, &topics)) {
+    if let Some(step) = join::require_writable(snapshot, to).or_else(|| copy::create(snapshot, from, &topics))
+    {
         return step;
     }
-    if let Some(close) = Step::apply(copy::set_writable(facts, from, false, |_, topic| moves(topic))) {
-        let time = PAUSED_AFTER.min(choices.route_time);
-        return Step::after_quiet(facts.side(from), time, "the producers of these topics are paused", close);
+    if let Some(close) = Step::apply(copy::set_writable(snapshot, from, false, |_, topic| moves(topic))) {
+        let time = PAUSED_AFTER.min(options.route_time);
+        return Step::after_quiet(
+            snapshot.side(from),
+            time,
+            "the producers of these topics are paused",
+            close,
+        );
     }
-    if let Some(open) = Step::apply(copy::set_writable(facts, to, true, |_, topic| moves(topic))) {
-        let open = join::missing_reader(facts, choices, to).map_or(open, Step::Wait);
-        return drain::when_drained(facts, choices, from, moves, open);
+    if let Some(open) = Step::apply(copy::set_writable(snapshot, to, true, |_, topic| moves(topic))) {
+        let open = join::missing_consumer(snapshot, options, to).map_or(open, Step::Wait);
+        return drain::when_drained(snapshot, options, from, moves, open);
     }
     let done = format!(
         "The {} brokers take the messages of {}. Resume the producers.",
-        to.word(),
-        some_of(&choices.ordered)
+        to.as_str(),
+        abbreviate_list(&options.ordered)
     );
     // A producer that fetched the route while only some groups were writable would choose other queues later.
-    let done = Step::after(choices.route_time, "producers fetch the complete route", Step::Done(done));
-    facts.missing_route(to, perm::WRITE).map_or(done, Step::Wait)
+    let done = Step::after(options.route_time, "producers fetch the complete route", Step::Done(done));
+    snapshot.missing_route(to, perm::WRITE).map_or(done, Step::Wait)
 }

@@ -13,7 +13,7 @@ use super::observe::OldCluster;
 use crate::{exit, output};
 
 /// Timeout for listing the new cluster's broker groups, which are then skipped.
-const NEW_CLUSTER_WITHIN: Duration = Duration::from_secs(10);
+const NEW_CLUSTER_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub async fn reopen(
     old: &OldCluster,
@@ -21,11 +21,11 @@ pub async fn reopen(
 ) -> anyhow::Result<()> {
     let new = async { anyhow::Ok(Admin::new(new.await?).cluster_info().await?.broker_addr_table) };
     let new =
-        tokio::time::timeout(NEW_CLUSTER_WITHIN, new).await.ok().and_then(Result::ok).unwrap_or_default();
+        tokio::time::timeout(NEW_CLUSTER_TIMEOUT, new).await.ok().and_then(Result::ok).unwrap_or_default();
     let mut failures = Vec::new();
     let mut brokers = BTreeMap::new();
     for address in &old.name_servers {
-        let groups = old.groups_at(address).await.map_err(|error| failures.push(exit::in_words(&error)));
+        let groups = old.groups_at(address).await.map_err(|error| failures.push(exit::format_error(&error)));
         for (name, group) in groups.unwrap_or_default() {
             if !new.contains_key(&name) {
                 brokers.extend(

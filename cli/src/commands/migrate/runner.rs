@@ -14,95 +14,95 @@ use super::step::{Action, Change, Step, Stopwatch, some_of};
 use crate::{exit, output};
 
 /// The poll interval is a fifth of the route time, within these bounds.
-const SHORTEST_PAUSE: Duration = Duration::from_millis(200);
-const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+const MIN_POLL_INTERVAL: Duration = Duration::from_millis(200);
+const MAX_POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Attempts for the first poll. Once both clusters have responded, failed polls are retried until the timeout.
-const FIRST_LOOKS: u32 = 5;
+const FIRST_POLL_ATTEMPTS: u32 = 5;
 
 /// Runs one stage.
 pub struct Runner {
     pub observer: Observer,
     pub manifest: Manifest,
     /// Registration that the manifest must declare when the stage completes.
-    pub ends_with: Option<Membership>,
-    choices: Choices,
+    pub ends_with: Option<Registration>,
+    options: StageOptions,
     timeout: Duration,
-    declared: Option<Membership>,
+    declared: Option<Registration>,
 }
 
 impl Runner {
-    pub fn new(observer: Observer, choices: Choices, timeout: Duration) -> Runner {
-        Runner { observer, manifest: Manifest::Printed, ends_with: None, choices, timeout, declared: None }
+    pub fn new(observer: Observer, options: StageOptions, timeout: Duration) -> Runner {
+        Runner { observer, manifest: Manifest::Printed, ends_with: None, options, timeout, declared: None }
     }
 
     /// Runs a stage that needs the backlog of the sides in `counted`.
     pub async fn run(
         &mut self,
         counted: &[Side],
-        decide: impl Fn(&Facts, &Choices) -> Step,
+        decide: impl Fn(&Snapshot, &StageOptions) -> Step,
     ) -> anyhow::Result<()> {
-        let pause = (self.choices.route_time / 5).clamp(SHORTEST_PAUSE, LONGEST_PAUSE);
-        let (mut stopwatch, mut said, start) = (Stopwatch::default(), String::new(), Instant::now());
-        let mut facts = Ok(self.first_look(counted).await?);
+        let pause = (self.options.route_time / 5).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL);
+        let (mut stopwatch, mut last_line, start) = (Stopwatch::default(), String::new(), Instant::now());
+        let mut snapshot = Ok(self.first_poll(counted).await?);
         let mut began = start;
         loop {
-            let step = facts.map_or_else(
-                |error| Step::Wait(exit::in_words(&error)),
-                |facts| decide(&facts, &self.choices),
+            let step = snapshot.map_or_else(
+                |error| Step::Wait(exit::format_error(&error)),
+                |snapshot| decide(&snapshot, &self.options),
             );
             let step = stopwatch.on_step(step, began, Instant::now());
-            let pause = if matches!(step, Step::Apply(_)) { SHORTEST_PAUSE } else { pause };
+            let pause = if matches!(step, Step::Apply(_)) { MIN_POLL_INTERVAL } else { pause };
             let line = match step {
                 Step::Done(text) => return self.finish(&text).await,
-                Step::Refuse(why) => anyhow::bail!(why),
+                Step::Fail(why) => anyhow::bail!(why),
                 Step::Wait(why) => format!("waiting: {why}"),
                 Step::After(condition, _) => {
                     format!("waiting {} while {}", format_duration(condition.time), condition.what)
                 }
                 Step::Apply(actions) => self.apply(&actions).await?,
-                Step::Declare(membership) => {
-                    self.declare(membership).await?;
-                    "waiting: the new brokers have not taken over the edit of the manifest yet".to_owned()
+                Step::SetRegistration(registration) => {
+                    self.declare(registration).await?;
+                    "waiting: the new brokers have not applied the manifest edit yet".to_owned()
                 }
             };
             if start.elapsed() >= self.timeout {
                 let timeout = format_duration(self.timeout);
                 anyhow::bail!(
-                    "not done within --timeout {timeout}; repeat the command to go on. Last: {line}"
+                    "not done within --timeout {timeout}; repeat the command to continue. Last: {line}"
                 );
             }
-            if line != said {
+            if line != last_line {
                 output::note(&line);
-                said = line;
+                last_line = line;
             }
             tokio::time::sleep(pause).await;
             began = Instant::now();
-            facts = self.observer.look(counted, &self.choices).await;
+            snapshot = self.observer.poll(counted, &self.options).await;
         }
     }
 
-    async fn first_look(&mut self, counted: &[Side]) -> anyhow::Result<Facts> {
-        for _ in 1..FIRST_LOOKS {
-            if let Ok(facts) = self.observer.look(counted, &self.choices).await {
-                return Ok(facts);
+    async fn first_poll(&mut self, counted: &[Side]) -> anyhow::Result<Snapshot> {
+        for _ in 1..FIRST_POLL_ATTEMPTS {
+            if let Ok(snapshot) = self.observer.poll(counted, &self.options).await {
+                return Ok(snapshot);
             }
-            tokio::time::sleep(SHORTEST_PAUSE).await;
+            tokio::time::sleep(MIN_POLL_INTERVAL).await;
         }
-        self.observer.look(counted, &self.choices).await
+        self.observer.poll(counted, &self.options).await
     }
 
     async fn finish(&mut self, text: &str) -> anyhow::Result<()> {
-        if let Some(membership) = self.ends_with.filter(|_| !matches!(self.manifest, Manifest::Printed)) {
-            self.declare(membership).await?;
+        if let Some(registration) = self.ends_with.filter(|_| !matches!(self.manifest, Manifest::Printed)) {
+            self.declare(registration).await?;
         }
         Ok(output::line(text)?)
     }
 
-    async fn declare(&mut self, membership: Membership) -> anyhow::Result<()> {
-        if self.declared.replace(membership) == Some(membership) {
+    async fn declare(&mut self, registration: Registration) -> anyhow::Result<()> {
+        if self.declared.replace(registration) == Some(registration) {
             return Ok(());
         }
-        self.manifest.declare(&self.observer.old.name_servers, membership).await
+        self.manifest.declare(&self.observer.old.name_servers, registration).await
     }
 
     /// Sends the requests and returns a summary of them. A request without a response is decided again after the next
@@ -112,13 +112,14 @@ impl Runner {
         for action in actions {
             let (kind, name) = action.change.subject();
             match self.send(action).await {
-                Ok(()) => _ = done.entry((action.side.word(), kind)).or_default().insert(name),
+                Ok(()) => _ = done.entry((action.side.as_str(), kind)).or_default().insert(name),
                 Err(RequestError::Call(error)) => return Ok(format!("waiting: set {kind} {name}: {error}")),
                 Err(error) => anyhow::bail!("set {kind} {name}: {error}"),
             }
         }
-        let lines =
-            done.iter().map(|((side, kind), names)| format!("{side} brokers: set {kind} {}", some_of(names)));
+        let lines = done
+            .iter()
+            .map(|((side, kind), names)| format!("{side} brokers: set {kind} {}", abbreviate_list(names)));
         Ok(lines.collect::<Vec<_>>().join("\n"))
     }
 
@@ -133,7 +134,7 @@ impl Runner {
             }
             Change::User(user) => users::create_user(client, user, broker::TIMEOUT).await,
             Change::Acl(acl) => users::put_acl(client, acl, broker::TIMEOUT).await,
-            Change::Close => broker::set_config(client, PERMISSION, "4").await,
+            Change::MakeReadOnly => broker::set_config(client, PERMISSION, "4").await,
         }
     }
 }

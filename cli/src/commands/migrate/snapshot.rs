@@ -27,15 +27,15 @@ pub enum Side {
 
 /// How a new broker is registered with the old name servers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Membership {
-    Outside,
+pub enum Registration {
+    Unregistered,
     ReadOnly,
     ReadWrite,
 }
 
 /// The options that decisions depend on.
 #[derive(Debug, Clone, Default)]
-pub struct Choices {
+pub struct StageOptions {
     pub ordered: BTreeSet<String>,
     pub unordered: BTreeSet<String>,
     /// Problems and consumer groups that `--accept` ignores.
@@ -48,7 +48,7 @@ pub struct Choices {
 
 /// Observed state of both clusters.
 #[derive(Debug, Clone, Default)]
-pub struct Facts {
+pub struct Snapshot {
     pub old: Vec<Group>,
     pub new: Vec<Group>,
     /// The old cluster's name servers.
@@ -67,7 +67,7 @@ pub struct Group {
     pub topics: BTreeMap<String, TopicConfig>,
     pub static_topics: BTreeSet<String>,
     /// Read-only topics that have never had a message here.
-    pub unopened: BTreeSet<String>,
+    pub never_written: BTreeSet<String>,
     pub groups: BTreeMap<String, SubscriptionGroupConfig>,
     pub modes: Vec<SetMessageRequestMode>,
     /// By `topic@group` and queue.
@@ -105,12 +105,12 @@ impl Side {
         if self == Side::Old { Side::New } else { Side::Old }
     }
 
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         if self == Side::Old { "old" } else { "new" }
     }
 }
 
-impl Facts {
+impl Snapshot {
     pub fn side(&self, side: Side) -> &[Group] {
         if side == Side::Old { &self.old } else { &self.new }
     }
@@ -120,21 +120,21 @@ impl Facts {
     }
 
     /// Returns the lowest and highest registration mode among the new brokers, according to their settings.
-    pub fn membership(&self) -> (Membership, Membership) {
+    pub fn registration(&self) -> (Registration, Registration) {
         let of = |settings: &Settings| match (
             setting(settings, EXTERNAL),
             setting(settings, "externalPermission"),
         ) {
-            ("", _) => Membership::Outside,
-            (_, "6") => Membership::ReadWrite,
-            _ => Membership::ReadOnly,
+            ("", _) => Registration::Unregistered,
+            (_, "6") => Registration::ReadWrite,
+            _ => Registration::ReadOnly,
         };
         let all = || self.new.iter().flat_map(|group| group.members.values()).map(of);
-        (all().min().unwrap_or(Membership::Outside), all().max().unwrap_or(Membership::Outside))
+        (all().min().unwrap_or(Registration::Unregistered), all().max().unwrap_or(Registration::Unregistered))
     }
 
     /// Returns whether a topic's own permission makes it writable on any group of a side.
-    pub fn is_open(&self, side: Side, topic: &str) -> bool {
+    pub fn accepts_writes(&self, side: Side, topic: &str) -> bool {
         self.side(side)
             .iter()
             .any(|group| group.topics.get(topic).is_some_and(|topic| perm::is_writeable(topic.perm)))
@@ -219,7 +219,7 @@ pub fn setting<'a>(settings: &'a Settings, key: &str) -> &'a str {
 }
 
 /// Returns whether a broker's `brokerPermission` allows writes.
-pub fn takes_messages(settings: &Settings) -> bool {
+pub fn is_writable(settings: &Settings) -> bool {
     setting(settings, PERMISSION).parse().map_or(true, perm::is_writeable)
 }
 

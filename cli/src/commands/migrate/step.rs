@@ -8,19 +8,19 @@ use protocol::bodies::assignment::SetMessageRequestMode;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
 
-use super::facts::{Group, Membership, Side};
+use super::snapshot::{Group, Registration, Side};
 
 /// What to do next.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Step {
     Apply(Vec<Action>),
     /// Write this mode into the new cluster's manifest, once per run, and wait until its brokers apply it.
-    Declare(Membership),
+    SetRegistration(Registration),
     /// Poll again. The text describes what is missing.
     Wait(String),
     /// Continue with the step once every poll has found the same condition for its duration.
     After(Condition, Box<Step>),
-    Refuse(String),
+    Fail(String),
     Done(String),
 }
 
@@ -55,7 +55,7 @@ pub enum Change {
         queue: i32,
     },
     /// Makes a whole broker read-only.
-    Close,
+    MakeReadOnly,
 }
 
 impl Step {
@@ -95,7 +95,7 @@ impl Change {
             Change::Offset { group, .. } => ("first offsets of", group),
             Change::User(user) => ("user", &user.username),
             Change::Acl(acl) => ("rights of", &acl.subject),
-            Change::Close => ("brokerPermission", "4"),
+            Change::MakeReadOnly => ("brokerPermission", "4"),
         }
     }
 }
@@ -120,10 +120,10 @@ impl Stopwatch {
 }
 
 /// Joins the first ten names, and counts the rest.
-pub fn some_of<T: AsRef<str>>(names: impl IntoIterator<Item = T>) -> String {
-    const MOST: usize = 10;
+pub fn abbreviate_list<T: AsRef<str>>(names: impl IntoIterator<Item = T>) -> String {
+    const MAX_NAMES: usize = 10;
     let mut names = names.into_iter();
-    let first: Vec<String> = names.by_ref().take(MOST).map(|name| name.as_ref().to_owned()).collect();
+    let first: Vec<String> = names.by_ref().take(MAX_NAMES).map(|name| name.as_ref().to_owned()).collect();
     match names.count() {
         0 => first.join(", "),
         more => format!("{} and {more} more", first.join(", ")),

@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn controllers_and_the_floor_are_shown_where_only_the_mode_asks_for_them() {
+    fn controller_mode_fills_in_controllers_and_min_in_sync_replicas() {
         let text = "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: { name: mq }\n\
                     spec: { version: 0.1.0, brokers: { replication: { mode: Controller }, storage: { size: 1Gi } } }\n";
         let manifest = manifest::load(text).unwrap();
@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_shown_means_the_same_and_decides_what_was_left_open() {
+    fn effective_manifest_is_equivalent_and_has_defaults() {
         let text = "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: { name: mq }\n\
                     spec: { version: 0.1.0, brokers: { replication: { mode: Sync }, storage: { size: 1Gi } } }\n";
         let manifest = manifest::load(text).unwrap();

@@ -26,9 +26,9 @@ pub fn text(report: &Report) -> String {
             report.cluster,
             plural(report.fields.len(), "field"),
             plural(report.restarts.len(), "restart"),
-            plural(report.write_pauses.len(), "write pause"),
-        );
-    }
+            plural(report.write_pauses.len(), "write pause")
+        ),
+    };
     section(&mut out, "Fields", fields(report));
     section(&mut out, "Objects", objects(&report.objects));
     let numbered = report.restarts.iter().enumerate();
@@ -65,7 +65,7 @@ fn fields(report: &Report) -> Vec<String> {
         })
         .collect();
     let width = rows.iter().map(|(change, _)| change.chars().count()).max().unwrap_or(0);
-    rows.into_iter().map(|(change, mark)| format!("{change:width$}  {mark}")).collect()
+    rows.into_iter().map(|(change, class)| format!("{change:width$}  {class}")).collect()
 }
 
 /// Formats the changed objects. A new version changes a label on every object, so those changes share one line.
@@ -92,10 +92,10 @@ fn object(object: &ObjectChange) -> Vec<String> {
         Change::Removed => '-',
     };
     let mut lines = vec![format!("{sign} {} {}", object.kind, object.name)];
-    let paths = object.paths.iter().take(MOST_PATHS);
+    let paths = object.paths.iter().take(MAX_PATHS);
     lines.extend(paths.map(|path| format!("    {}: {}", path.path, change(&path.before, &path.after))));
-    if object.paths.len() > MOST_PATHS {
-        lines.push(format!("    and {} more", object.paths.len() - MOST_PATHS));
+    if object.paths.len() > MAX_PATHS {
+        lines.push(format!("    and {} more", object.paths.len() - MAX_PATHS));
     }
     lines
 }
@@ -117,13 +117,13 @@ fn change(before: &Option<Value>, after: &Option<Value>) -> String {
 /// Truncates a long text to a window around its first difference, which is at character `same`.
 fn shortened(text: &str, same: usize) -> String {
     let length = text.chars().count();
-    if length <= LONGEST_VALUE {
+    if length <= MAX_VALUE_CHARS {
         return text.to_owned();
     }
-    let cut = (same + CONTEXT).saturating_sub(LONGEST_VALUE).min(length - LONGEST_VALUE);
-    let middle: String = text.chars().skip(cut).take(LONGEST_VALUE).collect();
+    let start = (same + CONTEXT).saturating_sub(MAX_VALUE_CHARS).min(length - MAX_VALUE_CHARS);
+    let middle: String = text.chars().skip(start).take(MAX_VALUE_CHARS).collect();
     let dots = |is: bool| if is { "..." } else { "" };
-    format!("{}{middle}{}", dots(cut > 0), dots(cut + LONGEST_VALUE < length))
+    format!("{}{middle}{}", dots(start > 0), dots(start + MAX_VALUE_CHARS < length))
 }
 
 fn plural(count: usize, what: &str) -> String {

@@ -8,7 +8,7 @@ use client::words;
 use manifest::cluster::ClusterStatus;
 use manifest::cluster::status::{Condition, GroupStatus, MemberStatus};
 use planner::Timestamp;
-use planner::facts::ClusterFacts;
+use planner::observed::ObservedCluster;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -19,12 +19,12 @@ use crate::output::{self, Format};
 use crate::table::table;
 
 /// Poll interval of `--watch`.
-const LOOK_AGAIN: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// JSON output for one cluster.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Shown<'a> {
+struct ClusterOutput<'a> {
     name: &'a str,
     namespace: &'a str,
     ready: bool,
@@ -35,28 +35,33 @@ struct Shown<'a> {
 /// Shows one cluster, or all of the namespace.
 ///
 /// # Errors
-/// Also that one is not ready.
-pub async fn show(place: &Place, name: Option<&str>, watch: bool, format: Format) -> anyhow::Result<()> {
-    let kubernetes = place.kubernetes(None).await?;
+/// Also fails if a cluster is not ready.
+pub async fn show(
+    kube_options: &KubeOptions,
+    name: Option<&str>,
+    watch: bool,
+    format: Format,
+) -> anyhow::Result<()> {
+    let kubernetes = kube_options.kubernetes(None).await?;
     let mut before = None;
     loop {
         let clusters = read(&kubernetes, name).await?;
-        let mut now = look(&clusters, name.is_some(), format)?;
+        let mut now = render(&clusters, name.is_some(), format)?;
         now.truncate(now.trim_end().len());
         if before.as_ref() != Some(&now) {
             output::line(&now)?;
         }
         if !watch {
-            return verdict(&clusters, &kubernetes.namespace);
+            return ensure_ready(&clusters, &kubernetes.namespace);
         }
         before = Some(now);
-        tokio::time::sleep(LOOK_AGAIN).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-async fn read(kubernetes: &Kubernetes, name: Option<&str>) -> anyhow::Result<Vec<ClusterFacts>> {
+async fn read(kubernetes: &Kubernetes, name: Option<&str>) -> anyhow::Result<Vec<ObservedCluster>> {
     let found: Vec<Value> = match name {
-        Some(name) => vec![kubernetes.the_cluster(name).await?],
+        Some(name) => vec![kubernetes.require_cluster(name).await?],
         None => kubernetes.clusters().await?,
     };
     let read = |json: &Value| {
@@ -68,9 +73,9 @@ async fn read(kubernetes: &Kubernetes, name: Option<&str>) -> anyhow::Result<Vec
     found.iter().map(read).collect()
 }
 
-fn look(clusters: &[ClusterFacts], one: bool, format: Format) -> anyhow::Result<String> {
+fn render(clusters: &[ObservedCluster], one: bool, format: Format) -> anyhow::Result<String> {
     if format == Format::Json {
-        let lines = clusters.iter().map(|cluster| serde_json::to_string(&shown(cluster)));
+        let lines = clusters.iter().map(|cluster| serde_json::to_string(&to_output(cluster)));
         return Ok(lines.collect::<Result<Vec<_>, _>>()?.join("\n"));
     }
     match clusters {
@@ -79,8 +84,8 @@ fn look(clusters: &[ClusterFacts], one: bool, format: Format) -> anyhow::Result<
     }
 }
 
-fn shown(cluster: &ClusterFacts) -> Shown<'_> {
-    Shown {
+fn to_output(cluster: &ObservedCluster) -> ClusterOutput<'_> {
+    ClusterOutput {
         name: &cluster.name,
         namespace: &cluster.namespace,
         ready: is_ready(cluster),
@@ -89,9 +94,9 @@ fn shown(cluster: &ClusterFacts) -> Shown<'_> {
     }
 }
 
-fn verdict(clusters: &[ClusterFacts], namespace: &str) -> anyhow::Result<()> {
+fn ensure_ready(clusters: &[ObservedCluster], namespace: &str) -> anyhow::Result<()> {
     if clusters.is_empty() {
-        return Err(Failure::because(DEGRADED, format!("there is no cluster in namespace {namespace}")));
+        return Err(Failure::with_status(DEGRADED, format!("there is no cluster in namespace {namespace}")));
     }
     let not_ready: Vec<&ClusterFacts> = clusters.iter().filter(|cluster| !is_ready(cluster)).collect();
     if not_ready.is_empty() {
@@ -105,26 +110,26 @@ fn verdict(clusters: &[ClusterFacts], namespace: &str) -> anyhow::Result<()> {
 }
 
 /// Returns whether the operator reports Ready for the current generation.
-pub fn is_ready(cluster: &ClusterFacts) -> bool {
-    let of_now = cluster.status.observed_generation == Some(cluster.generation);
-    of_now && ready(cluster).is_some_and(|ready| ready.status == "True")
+pub fn is_ready(cluster: &ObservedCluster) -> bool {
+    let is_current = cluster.status.observed_generation == Some(cluster.generation);
+    is_current && ready(cluster).is_some_and(|ready| ready.status == "True")
 }
 
-fn ready(cluster: &ClusterFacts) -> Option<&Condition> {
+fn ready(cluster: &ObservedCluster) -> Option<&Condition> {
     cluster.status.conditions.iter().find(|condition| condition.kind == "Ready")
 }
 
-fn headline(cluster: &ClusterFacts) -> String {
+fn headline(cluster: &ObservedCluster) -> String {
     match ready(cluster) {
-        None => "no operator has looked at it".to_owned(),
+        None => "no operator has reconciled it".to_owned(),
         Some(ready) if ready.status == "True" && !is_ready(cluster) => {
-            "the operator has not looked at the last change".to_owned()
+            "the operator has not reconciled the last change".to_owned()
         }
         Some(ready) => format!("{}: {}", ready.reason, ready.message),
     }
 }
 
-fn overview(clusters: &[ClusterFacts]) -> String {
+fn overview(clusters: &[ObservedCluster]) -> String {
     const HEADER: [&str; 8] =
         ["NAME", "READY", "STATUS", "VERSION", "GROUPS", "WRITABLE", "MEMBERS", "IN SYNC"];
     let mut table = table(HEADER, 4);
@@ -146,7 +151,7 @@ fn overview(clusters: &[ClusterFacts]) -> String {
 }
 
 /// Formats the full status of one cluster.
-fn details(cluster: &ClusterFacts, now: Timestamp) -> String {
+fn details(cluster: &ObservedCluster, now: Timestamp) -> String {
     let status = &cluster.status;
     let mut out = String::new();
     let _ = writeln!(out, "{} in {}: {}", cluster.name, cluster.namespace, headline(cluster));
@@ -263,7 +268,7 @@ fn cells(group: &GroupStatus, member: &MemberStatus) -> [String; 9] {
         // The status records only the order of magnitude.
         member.lag_bytes.map_or_else(dash, |lag| match lag {
             0 => "0 B".to_owned(),
-            lag => format!("~{}", words::bytes(lag)),
+            lag => format!("~{}", format::bytes(lag)),
         }),
         member.disk_used_percent.map_or_else(dash, |percent| format!("{percent} %")),
         member.message.clone().unwrap_or_default(),
@@ -291,7 +296,7 @@ fn rollout(out: &mut String, status: &ClusterStatus) {
         rollout.id, rollout.done, rollout.total, rollout.reason
     );
     if let Some(current) = &rollout.current {
-        let _ = writeln!(out, "  at work: {current}");
+        let _ = writeln!(out, "  in progress: {current}");
     }
     if let Some(waits) = &rollout.waiting_for {
         let _ = writeln!(out, "  waits: {waits}");
@@ -301,7 +306,7 @@ fn rollout(out: &mut String, status: &ClusterStatus) {
 /// Formats the time elapsed since `time`.
 pub fn since(time: &str, now: Timestamp) -> String {
     match time.parse::<Timestamp>() {
-        Ok(then) => words::time((now.as_second() - then.as_second()).max(0) * 1_000),
+        Ok(then) => format::time((now.as_second() - then.as_second()).max(0) * 1_000),
         Err(_) => "-".to_owned(),
     }
 }
@@ -313,7 +318,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_that_the_operator_reports_is_shown() {
+    fn details_show_the_full_status() {
         let cluster = json!({
             "metadata": { "name": "mq", "namespace": "messaging", "generation": 3 },
             "status": {
@@ -349,7 +354,7 @@ mod tests {
                 "storage": { "resizing": ["data-mq-broker-0-0"], "lost": [] },
             },
         });
-        let cluster = ClusterFacts::read(&cluster).unwrap();
+        let cluster = ObservedCluster::read(&cluster).unwrap();
         let expected = "\
 mq in messaging: RollingOut: 3 of 5 pods are up to date
 version 0.1.0 on the way to 0.1.1; 1 of 1 groups take messages; 2 of 2 members in sync; 1 of 1 name servers ready
@@ -379,16 +384,16 @@ Volumes that grow: data-mq-broker-0-0
     }
 
     #[test]
-    fn ready_is_only_what_was_said_of_the_manifest_as_it_is_now() {
+    fn ready_requires_the_current_generation() {
         let ready = json!([{
             "type": "Ready", "status": "True", "reason": "AllInSync", "message": "", "lastTransitionTime": "",
         }]);
         let cluster = |observed: Option<i64>| {
             let status = json!({ "conditions": ready, "observedGeneration": observed });
-            ClusterFacts::read(&json!({ "metadata": { "generation": 2 }, "status": status })).unwrap()
+            ObservedCluster::read(&json!({ "metadata": { "generation": 2 }, "status": status })).unwrap()
         };
         assert!(is_ready(&cluster(Some(2))));
         assert!(!is_ready(&cluster(Some(1))) && !is_ready(&cluster(None)));
-        assert_eq!(headline(&cluster(Some(1))), "the operator has not looked at the last change");
+        assert_eq!(headline(&cluster(Some(1))), "the operator has not reconciled the last change");
     }
 }

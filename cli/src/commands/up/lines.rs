@@ -28,16 +28,16 @@ pub struct Summary {
     endpoints: Box<Endpoints>,
     console: Option<String>,
     data: PathBuf,
-    kept: bool,
+    persistent: bool,
     topics_are_created: bool,
     /// Masters that are not writable, with the reason.
-    closed: Vec<String>,
+    unwritable: Vec<String>,
 }
 
 impl Summary {
     /// Builds the summary. `persistent` is whether the data outlives the cluster; `unwritable` lists the masters that are
     /// not writable.
-    pub fn of(cluster: &Cluster, manifest: &Validated, kept: bool, closed: Vec<String>) -> Summary {
+    pub fn of(cluster: &Cluster, manifest: &Validated, persistent: bool, unwritable: Vec<String>) -> Summary {
         let effective = manifest::resolve(manifest);
         Summary {
             authority: cluster.authority(),
@@ -47,14 +47,14 @@ impl Summary {
             endpoints: Box::new(cluster.endpoints(manifest)),
             console: cluster.console_link().map(str::to_owned),
             data: cluster.data().to_owned(),
-            kept,
+            persistent,
             topics_are_created: effective.brokers.auto_create_topics,
-            closed,
+            unwritable,
         }
     }
 
     fn text(&self) -> String {
-        let kept = if self.kept { "" } else { "  (goes at the end; keep it with --data DIR)" };
+        let persistent = if self.persistent { "" } else { "  (deleted on exit; keep it with --data DIR)" };
         let Endpoints { proxy, mqtt, amqp, .. } = &*self.endpoints;
         let frontends: String =
             [("Proxy for gRPC", proxy), ("Gateway for MQTT", mqtt), ("Gateway for AMQP and JMS", amqp)]
@@ -62,8 +62,8 @@ impl Summary {
                 .filter_map(|(what, address)| Some(format!("\n{what} clients: {}", address.as_ref()?)))
                 .collect();
         let console = self.console.as_ref().map(|link| format!("\nConsole: {link}")).unwrap_or_default();
-        let usual = self.name_server == "127.0.0.1:9876";
-        let address = if usual { String::new() } else { format!(" -n '{}'", self.name_server) };
+        let is_default = self.name_server == "127.0.0.1:9876";
+        let address = if is_default { String::new() } else { format!(" -n '{}'", self.name_server) };
         let address = address + &self.login;
         let authority =
             self.authority.as_ref().map(|file| format!("\nAuthority for TLS clients: {}", file.display()));
@@ -73,19 +73,19 @@ impl Summary {
         } else {
             format!("\n  gantry topic create TopicTest{address}")
         };
-        let next = match self.closed.as_slice() {
+        let next = match self.unwritable.as_slice() {
             [] => format!(
                 "Send a first message and read it back:{create}\n  \
                  gantry produce TopicTest --body hello{address}\n  \
                  gantry consume TopicTest --from earliest{address}"
             ),
-            closed => format!(
-                "Not all of it takes messages:\n  {}\nOf a full disk: make room there, or give --data a folder on another.",
-                closed.join("\n  ")
+            unwritable => format!(
+                "Not all of it takes messages:\n  {}\nIf a disk is full: free some space, or give --data a directory on another disk.",
+                unwritable.join("\n  ")
             ),
         };
         format!(
-            "\nCluster {} is ready. Name server: {}{frontends}{console}{authority}\nData and logs: {}{kept}\n\n{next}\n\n\
+            "\nCluster {} is ready. Name server: {}{frontends}{console}{authority}\nData and logs: {}{persistent}\n\n{next}\n\n\
              Ctrl-C stops the cluster.",
             self.cluster_name,
             self.name_server,
@@ -125,15 +125,15 @@ impl Line {
     fn json(&self) -> Value {
         let ready = |event: &str, ready: &Ready| {
             json!({
-                "event": event, "member": ready.member, "role": ready.role.as_str(), "duty": ready.duty, "pid": ready.pid,
+                "event": event, "member": ready.member, "role": ready.role.as_str(), "duty": ready.role_label, "pid": ready.pid,
                 "address": ready.address, "health": ready.health, "took_ms": millis(ready.took),
             })
         };
         match self {
             Line::Event(Event::Ready(member)) => ready("ready", member),
             Line::Event(Event::Restarted(member)) => ready("restarted", member),
-            Line::Event(Event::Died { member, how, last_words, log, restart_in }) => json!({
-                "event": "died", "member": member, "how": how, "last_words": last_words, "log": log,
+            Line::Event(Event::Died { member, how, last_log_line, log, restart_in }) => json!({
+                "event": "died", "member": member, "how": how, "last_words": last_log_line, "log": log,
                 "restart_in_ms": millis(*restart_in),
             }),
             Line::Event(Event::Stopped { member, problem }) => {
@@ -146,7 +146,7 @@ impl Line {
                 json!({ "event": "elected", "member": member, "group": group, "epoch": epoch })
             }
             Line::Event(Event::EditAccepted) => json!({ "event": "edit_accepted" }),
-            Line::Event(Event::EditRefused { problems }) => {
+            Line::Event(Event::EditRejected { problems }) => {
                 json!({ "event": "edit_refused", "problems": problems })
             }
             Line::Event(Event::Step { reason, text }) => {
@@ -158,13 +158,13 @@ impl Line {
             Line::Event(Event::DocumentsApplied { changed }) => {
                 json!({ "event": "documents_applied", "changed": changed })
             }
-            Line::Event(Event::AsWanted) => json!({ "event": "as_wanted" }),
+            Line::Event(Event::Converged) => json!({ "event": "as_wanted" }),
             Line::Event(Event::Note(text)) => json!({ "event": "note", "text": text }),
             Line::ClusterReady(summary) => {
                 let mut line = json!({
                     "event": "cluster_ready", "cluster": summary.cluster_name, "console": summary.console,
                     "proxy": summary.endpoints.proxy, "mqtt": summary.endpoints.mqtt, "amqp": summary.endpoints.amqp,
-                    "name_server": summary.name_server, "data": summary.data, "closed": summary.closed,
+                    "name_server": summary.name_server, "data": summary.data, "closed": summary.unwritable,
                 });
                 if let Some(file) = &summary.authority {
                     line["ca"] = json!(file);
@@ -179,7 +179,7 @@ impl Line {
             format!(
                 "{:width$}  {word:9}  {:11}  {:21}  {} ms",
                 ready.member,
-                ready.duty,
+                ready.role_label,
                 ready.address.to_string(),
                 millis(ready.took)
             )
@@ -187,12 +187,14 @@ impl Line {
         match self {
             Line::Event(Event::Ready(member)) => ready("ready", member),
             Line::Event(Event::Restarted(member)) => ready("restarted", member),
-            Line::Event(Event::Died { member, how, last_words, log, restart_in }) => {
-                let words =
-                    last_words.as_ref().map(|words| format!("\n  it last said: {words}")).unwrap_or_default();
+            Line::Event(Event::Died { member, how, last_log_line, log, restart_in }) => {
+                let last_line = last_log_line
+                    .as_ref()
+                    .map(|last_line| format!("\n  last log line: {last_line}"))
+                    .unwrap_or_default();
                 let when = if restart_in.is_zero() { "now".to_owned() } else { format!("in {restart_in:?}") };
                 format!(
-                    "{member:width$}  died       {how}; starting it again {when}{words}\n  its log is {}",
+                    "{member:width$}  died       {how}; starting it again {when}{last_line}\n  its log is {}",
                     log.display()
                 )
             }
@@ -224,7 +226,7 @@ impl Line {
                 ..=5 => format!("applied: {}", changed.join(", ")),
                 count => format!("applied: {} and {} more", changed[..3].join(", "), count - 3),
             },
-            Line::Event(Event::AsWanted) => "edit: done, the cluster is as the manifest says".to_owned(),
+            Line::Event(Event::Converged) => "edit: done, the cluster is as the manifest says".to_owned(),
             Line::Event(Event::Note(text)) => format!("note: {text}"),
             Line::ClusterReady(summary) => summary.text(),
         }

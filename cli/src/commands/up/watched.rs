@@ -9,24 +9,24 @@ use tokio::time::sleep;
 use crate::manifest_file;
 
 /// An edit is accepted when two consecutive polls read the same content, so that a partly written file is ignored.
-const PAUSE: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A manifest file that is watched for edits.
-pub struct Watched {
+pub struct WatchedFile {
     path: PathBuf,
     /// The content last handled, whether or not it was valid.
-    taken: Content,
+    handled: Content,
     /// The content read by the last poll.
-    found: Content,
+    last_read: Content,
 }
 
 /// A file's text, or why it cannot be read.
 type Content = Result<String, String>;
 
-impl Watched {
+impl WatchedFile {
     /// Watches a file whose current content, `text`, has already been handled.
-    pub fn new(path: &Path, text: String) -> Watched {
-        Watched { path: path.to_owned(), found: Ok(text.clone()), taken: Ok(text) }
+    pub fn new(path: &Path, text: String) -> WatchedFile {
+        WatchedFile { path: path.to_owned(), last_read: Ok(text.clone()), handled: Ok(text) }
     }
 
     /// Waits for the next edit and returns the manifest. Safe to cancel.
@@ -35,13 +35,13 @@ impl Watched {
     /// The edited file is unreadable or invalid. The next call waits for another edit.
     pub async fn edited(&mut self) -> Result<Bundle, Vec<String>> {
         loop {
-            sleep(PAUSE).await;
+            sleep(POLL_INTERVAL).await;
             let now = read(&self.path);
-            let complete = now == self.found;
-            self.found = now;
-            if complete && self.found != self.taken {
-                self.taken = self.found.clone();
-                return match &self.taken {
+            let complete = now == self.last_read;
+            self.last_read = now;
+            if complete && self.last_read != self.handled {
+                self.handled = self.last_read.clone();
+                return match &self.handled {
                     Ok(text) => manifest::load_all(text)
                         .map_err(|problems| problems.0.iter().map(ToString::to_string).collect()),
                     Err(why) => Err(vec![why.clone()]),

@@ -9,13 +9,13 @@ use serde_json::Value;
 use testkit::wait::until;
 
 use crate::edits::secured::{SECURED, manifest, with_admin};
-use crate::place::{Place, Up, gantry, outcome, pid};
+use crate::fixture::{ClusterDir, Up, gantry, outcome, pid};
 
 #[test]
-fn a_run_on_a_secured_cluster_leaves_it_as_it_was_however_it_ends() {
+fn bench_cleans_up_a_secured_cluster_however_it_ends() {
     let text = manifest(SECURED, "groups: 2, replicasPerGroup: 1")
         .replace("config: {", "config: { maxMessageSize: 64KiB,");
-    let place = Place::new(&text);
+    let place = ClusterDir::new(&text);
     let mut up = Up::start(with_admin(&place));
     let ca = up.event("cluster_ready")["ca"].as_str().unwrap().to_owned();
     let anonymous = |line: &str| {
@@ -42,12 +42,12 @@ fn a_run_on_a_secured_cluster_leaves_it_as_it_was_however_it_ends() {
     let mut run =
         bench("--secs 120 --rate 100").stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     // The pipe closes here, as when a terminal is closed.
-    let under_way =
+    let started =
         BufReader::new(run.stderr.take().unwrap()).lines().any(|line| line.unwrap().contains("1/120 s"));
     let during = [printed(admin("topic list")), printed(admin("group list"))];
     kill_process(pid(run.id().into()), Signal::INT).unwrap();
     let stopped = run.wait_with_output().unwrap();
-    assert!(under_way && stopped.status.success(), "{stopped:?}");
+    assert!(started && stopped.status.success(), "{stopped:?}");
     assert_eq!(serde_json::from_slice::<Value>(&stopped.stdout).unwrap()["interrupted"], true);
     assert!(during.iter().all(|list| names_a_run(list)), "{during:?}");
 
@@ -57,23 +57,26 @@ fn a_run_on_a_secured_cluster_leaves_it_as_it_was_however_it_ends() {
         (anonymous("bench cluster"), "give --user"),
         (bench("--secs 1 --html no/plot.html"), "--html no/plot.html cannot be written"),
     ];
-    for (mut command, words) in failures {
-        let (status, said) = outcome(command.output().unwrap());
-        assert!(status == Some(1) && said.contains(words) && !said.contains("may be left"), "{said}");
+    for (mut command, expected) in failures {
+        let (status, output_text) = outcome(command.output().unwrap());
+        assert!(
+            status == Some(1) && output_text.contains(expected) && !output_text.contains("may be left"),
+            "{output_text}"
+        );
     }
 
     until("the topics and groups of the runs to be deleted", || {
         let lists = ["topic list", "group list"].map(|line| printed(admin(line)));
         lists.into_iter().find(|list| names_a_run(list)).map_or(Ok(()), Err)
     });
-    let kept = printed(admin("consume gantry-bench-0"));
-    assert!(kept.ends_with(" mine\n") && kept.lines().count() == 1, "{kept}");
+    let remaining = printed(admin("consume gantry-bench-0"));
+    assert!(remaining.ends_with(" mine\n") && remaining.lines().count() == 1, "{remaining}");
     assert!(up.stop(Signal::TERM).0.success());
 }
 
 #[test]
-fn a_run_that_cannot_clean_up_says_so_gives_up_on_a_signal_and_prints_commands_for_the_same_cluster() {
-    let place = Place::new(&crate::edits::manifest(1, 1, ""));
+fn failed_cleanup_stops_on_a_signal_and_prints_cleanup_commands() {
+    let place = ClusterDir::new(&crate::edits::manifest(1, 1, ""));
     let mut up = Up::start(place.command());
     up.event("cluster_ready");
     let mut run = gantry();

@@ -5,7 +5,7 @@ use std::fs;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::place::{Place, Up, gantry};
+use crate::fixture::{ClusterDir, Up, gantry};
 
 const ADMIN: (&str, &str) = ("admin", "change-me");
 
@@ -21,12 +21,12 @@ fn topic(name: &str, fields: &str) -> String {
     )
 }
 
-impl Place {
+impl ClusterDir {
     /// Runs a command in the manifest's directory. Returns its standard output, or its standard error if it fails.
     fn run_as(&self, (user, secret): (&str, &str), line: &str) -> Result<String, String> {
-        let (mut command, folder) = (gantry(), self.file().with_file_name(""));
-        command.args(line.split(' ')).args(["-n", &self.name_server()]).current_dir(&folder);
-        command.envs([("GANTRY_USER", user), ("GANTRY_SECRET", secret)]).env("XDG_CONFIG_HOME", folder);
+        let (mut command, dir) = (gantry(), self.file().with_file_name(""));
+        command.args(line.split(' ')).args(["-n", &self.name_server()]).current_dir(&dir);
+        command.envs([("GANTRY_USER", user), ("GANTRY_SECRET", secret)]).env("XDG_CONFIG_HOME", dir);
         let (output, text) = (command.output().unwrap(), |bytes| String::from_utf8(bytes).unwrap());
         if output.status.success() {
             Ok(text(output.stdout).trim().to_owned())
@@ -36,35 +36,39 @@ impl Place {
     }
 
     #[track_caller]
-    fn refuses(&self, who: (&str, &str), line: &str, words: &str) {
-        let said = self.run_as(who, line).unwrap_err();
-        assert!(said.contains(words), "{line}: {said}");
+    fn assert_rejected(&self, credentials: (&str, &str), line: &str, expected: &str) {
+        let output_text = self.run_as(credentials, line).unwrap_err();
+        assert!(output_text.contains(expected), "{line}: {output_text}");
     }
 
-    fn kept(&self, file: &str) -> String {
+    fn documents_file(&self, file: &str) -> String {
         fs::read_to_string(self.data().join("shop-documents").join(file)).unwrap()
     }
 }
 
 /// Edits the manifest and returns the changes of the first reconcile that changes `awaited`.
-fn applied(place: &Place, up: &mut Up, text: &str, awaited: &str) -> String {
+fn applied(place: &ClusterDir, up: &mut Up, text: &str, awaited: &str) -> String {
     place.edit(text);
     up.event("edit_accepted");
-    let mut looks = std::iter::repeat_with(|| up.event("documents_applied")["changed"].to_string());
-    looks.find(|changed| changed.contains(awaited)).unwrap()
+    let mut reconciles = std::iter::repeat_with(|| up.event("documents_applied")["changed"].to_string());
+    reconciles.find(|changed| changed.contains(awaited)).unwrap()
 }
 
 #[test]
 fn documents_are_applied_before_ready_then_adopt_correct_rotate_and_delete() {
     let many: String = (0..101).map(|index| topic(&format!("t{index}"), "")).collect();
-    let place = Place::new(&(example() + &many));
+    let place = ClusterDir::new(&(example() + &many));
     let mut up = Up::start(place.command());
     let mut events = up.events_until("cluster_ready");
-    let first = place.kept("checkout-credentials/password");
+    let first = place.documents_file("checkout-credentials/password");
     place.run_as(("checkout", &first), "produce orders --count 8").unwrap();
-    place.refuses(("checkout", &first), "produce t100", "no permission to access Topic:t100");
-    for who in [("", ""), ("checkout", &*first)] {
-        place.refuses(who, "status", "the brokers answer, but their status needs the right Get");
+    place.assert_rejected(("checkout", &first), "produce t100", "no permission to access Topic:t100");
+    for credentials in [("", ""), ("checkout", &*first)] {
+        place.assert_rejected(
+            credentials,
+            "status",
+            "the brokers answer, but their status needs the Get permission",
+        );
     }
 
     for line in [
@@ -79,34 +83,37 @@ fn documents_are_applied_before_ready_then_adopt_correct_rotate_and_delete() {
     // A reconcile may have corrected the drift before this edit, so the edit includes a change of its own.
     let changed = applied(&place, &mut up, &(example() + &old + &topic("new", "")), "topic new");
     assert!(!changed.contains("topic old"), "{changed}");
-    assert!(place.kept("documents.json").contains("writeQueues is 2 instead of 4"));
-    place.refuses(("checkout", &first), "produce t100", "no permission");
-    let owners: Value = serde_json::from_str(&place.kept("owners.json")).unwrap();
+    assert!(place.documents_file("documents.json").contains("writeQueues is 2 instead of 4"));
+    place.assert_rejected(("checkout", &first), "produce t100", "no permission");
+    let owners: Value = serde_json::from_str(&place.documents_file("owners.json")).unwrap();
     assert_eq!(owners["topics"], json!({ "new": "new", "old": "old", "orders": "orders" }));
 
     let rotated =
         example().replace("  name: checkout\n", "  name: checkout\n  annotations: { gantry.rs/rotate: a }\n");
     applied(&place, &mut up, &rotated, "user checkout");
-    let blocked = place.kept("documents.json");
+    let blocked = place.documents_file("documents.json");
     assert!(blocked.contains("topic old is not deleted: it holds messages"), "{blocked}");
-    let second = place.kept("checkout-credentials/password");
+    let second = place.documents_file("checkout-credentials/password");
     assert_ne!(first, second);
     for password in [&first, &second] {
         place.run_as(("checkout", password), "produce orders --count 8").unwrap();
     }
     let forced = topic("old", "reclaimPolicy: Delete, force: true");
     applied(&place, &mut up, &format!("{rotated}  password: {{ overlap: 0s }}\n{forced}"), "user checkout");
-    place.refuses(("checkout", &first), "produce orders", "check signature failed");
+    place.assert_rejected(("checkout", &first), "produce orders", "check signature failed");
     events.extend(up.stop(Signal::TERM).1);
-    let said = json!(events).to_string() + &place.kept("documents.json");
-    assert!([&*first, &*second, ADMIN.1].iter().all(|password| !said.contains(password)), "{said}");
+    let output_text = json!(events).to_string() + &place.documents_file("documents.json");
+    assert!(
+        [&*first, &*second, ADMIN.1].iter().all(|password| !output_text.contains(password)),
+        "{output_text}"
+    );
 
     // Topic and user leave the file between two runs.
     place.edit(example().rsplit_once("---").unwrap().0);
     let mut up = Up::start(place.command());
     up.event("cluster_ready");
-    place.refuses(("checkout", &second), "produce orders", "User:checkout is not found");
-    place.refuses(ADMIN, "produce old", "gantry topic create old");
+    place.assert_rejected(("checkout", &second), "produce orders", "User:checkout is not found");
+    place.assert_rejected(ADMIN, "produce old", "gantry topic create old");
     assert!(!place.data().join("shop-documents/checkout-credentials").exists());
     assert_eq!(place.run_as(ADMIN, "consume orders").unwrap().lines().count(), 24);
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
@@ -115,39 +122,39 @@ fn documents_are_applied_before_ready_then_adopt_correct_rotate_and_delete() {
 #[test]
 fn gantry_access_changes_every_master_over_tls_and_applies_an_imported_file_once() {
     let tls = "  tls: {}\n  listeners: [{ name: internal, type: PodIP, port: 10911, tls: { mode: Required } }]\n  acl:";
-    let place = Place::new(&example().replace("  acl:", tls));
+    let place = ClusterDir::new(&example().replace("  acl:", tls));
     let mut up = Up::start(place.command());
     let ca = up.event("cluster_ready")["ca"].take();
     let write = |file: &str, text: &str| fs::write(place.file().with_file_name(file), text).unwrap();
-    place.refuses(ADMIN, "access users", "--ca");
+    place.assert_rejected(ADMIN, "access users", "--ca");
     fs::create_dir(place.file().with_file_name("gantry")).unwrap();
     write("gantry/profile", &format!("ca={}", ca.as_str().unwrap()));
-    place.refuses(("", ""), "access users", "give --user and --secret-file");
+    place.assert_rejected(("", ""), "access users", "give --user and --secret-file");
 
     let admin = |line: &str| place.run_as(ADMIN, line).unwrap();
     let first = admin("access create app");
-    place.refuses(ADMIN, "access create app", "user app exists");
+    place.assert_rejected(ADMIN, "access create app", "user app exists");
     admin("access allow app Topic:ord* pub,sub --from 127.0.0.0/8");
     let expected = json!({
         "user": "app", "resource": "Topic:ord*", "effect": "Allow", "actions": ["Pub", "Sub"], "type": "Custom",
         "source_ips": ["127.0.0.0/8"], "brokers": ["shop-broker-0", "shop-broker-1"],
     });
     assert_eq!(admin("access rights app --output json"), expected.to_string());
-    place.refuses(ADMIN, "access rights ap", "there is no user ap");
-    place.refuses(("app", "wrong"), "produce orders", "the password is wrong");
+    place.assert_rejected(ADMIN, "access rights ap", "there is no user ap");
+    place.assert_rejected(("app", "wrong"), "produce orders", "the password is wrong");
     admin("produce orders");
-    place.refuses(("app", &first), "consume orders", "access allow USER Group:TOOLS_CONSUMER Sub");
+    place.assert_rejected(("app", &first), "consume orders", "access allow USER Group:TOOLS_CONSUMER Sub");
     admin("access allow app Group:TOOLS_CONSUMER Sub");
     place.run_as(("app", &first), "consume orders").unwrap();
     admin("access deny app Topic:orders all");
-    place.refuses(("app", &first), "produce orders", "the decision is deny");
+    place.assert_rejected(("app", &first), "produce orders", "the decision is deny");
     admin("access revoke app Topic:orders");
-    place.refuses(ADMIN, "access revoke app Topic:odrers", "has no policy for");
+    place.assert_rejected(ADMIN, "access revoke app Topic:odrers", "has no policy for");
     write("password", &admin("access update app --rotate --overlap 1h"));
     place.run_as(("app", &first), "produce orders").unwrap();
     place.run_as(("", ""), "produce orders --user app --secret-file password").unwrap();
     admin("access update app --enabled false");
-    place.refuses(("app", &first), "produce orders", "is disabled");
+    place.assert_rejected(("app", &first), "produce orders", "is disabled");
     admin("access delete app");
     assert!(!admin("access users").contains("app"));
 

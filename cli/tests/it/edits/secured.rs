@@ -14,20 +14,20 @@ use serde_json::Value;
 use testkit::wait::{DEADLINE, until};
 
 use crate::edits::block_on;
-use crate::place::{Place, Up};
+use crate::fixture::{ClusterDir, Up};
 
 pub const SECURED: &str = "tls: { internal: Required }, acl: { enabled: true, superUserSecretRef: { name: admin } }, \
                        listeners: [{ name: internal, type: PodService, port: 10911, tls: { mode: Required } }],";
 const PASSWORD: &str = "correct-horse";
 
 #[test]
-fn a_cluster_with_slaves_and_controllers_is_closed_and_opened_again_without_a_restart() {
+fn tls_and_acl_toggle_without_a_restart_with_slaves_and_controllers() {
     let text = |more: &str| {
         let brokers =
             "groups: 1, replicasPerGroup: 2, replication: { mode: Controller, minInSyncReplicas: 2 }";
         manifest(&format!("{more} controllers: {{ replicas: 3 }},"), brokers)
     };
-    let place = Place::new(&text(""));
+    let place = ClusterDir::new(&text(""));
     let mut up = Up::start(with_admin(&place));
     up.event("cluster_ready");
     until_sent(&place, ClientOptions::default());
@@ -36,7 +36,7 @@ fn a_cluster_with_slaves_and_controllers_is_closed_and_opened_again_without_a_re
     let admin = login(&place, "admin");
     // Acknowledged only when the slave has it too.
     until_sent(&place, admin.clone());
-    until_refused(
+    until_rejected(
         &place,
         ClientOptions { signer: Signer::default(), ..admin.clone() },
         "username cannot be null",
@@ -50,15 +50,17 @@ fn a_cluster_with_slaves_and_controllers_is_closed_and_opened_again_without_a_re
 }
 
 #[test]
-fn a_group_that_joins_gets_the_users_and_they_outlive_the_runner() {
+fn added_group_gets_the_users_and_they_survive_a_restart() {
     let text = |groups: u32| {
         manifest(SECURED, &format!("groups: {groups}, replicasPerGroup: 1, topicInheritance: None"))
     };
-    let place = Place::new(&text(1));
-    let (status, said) = place.refused();
+    let place = ClusterDir::new(&text(1));
+    let (status, output_text) = place.run_to_exit();
     assert!(
-        status != Some(0) && said.contains("there is no Secret admin") && said.contains("--secret"),
-        "{said}"
+        status != Some(0)
+            && output_text.contains("there is no Secret admin")
+            && output_text.contains("--secret"),
+        "{output_text}"
     );
     let mut up = Up::start(with_admin(&place));
     assert!(up.event("cluster_ready")["ca"].as_str().unwrap().ends_with("dev-access/ca.crt"));
@@ -76,7 +78,7 @@ fn a_group_that_joins_gets_the_users_and_they_outlive_the_runner() {
     assert_eq!(block_on(account(10931)), block_on(account(10911)));
 
     fs::write(place.file().with_file_name("admin").join("password"), "another").unwrap();
-    until_refused(&place, login(&place, "admin"), "check signature failed");
+    until_rejected(&place, login(&place, "admin"), "check signature failed");
     assert!(up.stop(Signal::TERM).0.success());
 
     // Stores are found without the state file, and their passwords must still decrypt.
@@ -97,17 +99,17 @@ pub fn manifest(more: &str, brokers: &str) -> String {
     )
 }
 
-pub fn with_admin(place: &Place) -> Command {
-    let folder = place.file().with_file_name("admin");
-    fs::create_dir_all(&folder).unwrap();
-    fs::write(folder.join("username"), "admin\n").unwrap();
-    fs::write(folder.join("password"), PASSWORD).unwrap();
+pub fn with_admin(place: &ClusterDir) -> Command {
+    let dir = place.file().with_file_name("admin");
+    fs::create_dir_all(&dir).unwrap();
+    fs::write(dir.join("username"), "admin\n").unwrap();
+    fs::write(dir.join("password"), PASSWORD).unwrap();
     let mut command = place.command();
-    command.arg(format!("--secret=admin={}", folder.display()));
+    command.arg(format!("--secret=admin={}", dir.display()));
     command
 }
 
-fn edit(place: &Place, up: &mut Up, text: &str) {
+fn edit(place: &ClusterDir, up: &mut Up, text: &str) {
     place.edit(text);
     let events = [up.events_until("edit_accepted"), up.events_until("as_wanted")].concat();
     let ended = |event: &Value| ["stopped", "died"].iter().any(|kind| event["event"] == *kind);
@@ -115,7 +117,7 @@ fn edit(place: &Place, up: &mut Up, text: &str) {
 }
 
 /// Returns client options that verify the servers' CA and name.
-fn login(place: &Place, user: &str) -> ClientOptions {
+fn login(place: &ClusterDir, user: &str) -> ClientOptions {
     let authority = fs::read(place.data().join("dev-access/ca.crt")).unwrap();
     ClientOptions {
         tls: Connector::client(&authority, None, Some("localhost")).unwrap(),
@@ -142,7 +144,7 @@ async fn add_user(master: &Client, name: &str) {
     users::put_acl(master, &AclInfo { subject: subject(name), policies }, DEADLINE).await.unwrap();
 }
 
-fn send(place: &Place, options: ClientOptions) -> Result<(), String> {
+fn send(place: &ClusterDir, options: ClientOptions) -> Result<(), String> {
     block_on(async {
         let routes = Routes::new(Connections::new(options), &place.name_server());
         let sent =
@@ -151,15 +153,19 @@ fn send(place: &Place, options: ClientOptions) -> Result<(), String> {
     })
 }
 
-fn until_sent(place: &Place, options: ClientOptions) {
+fn until_sent(place: &ClusterDir, options: ClientOptions) {
     until_send(place, &options, Result::is_ok);
 }
 
-fn until_refused(place: &Place, options: ClientOptions, words: &str) {
-    until_send(place, &options, |sent| sent.as_ref().is_err_and(|why| why.contains(words)));
+fn until_rejected(place: &ClusterDir, options: ClientOptions, expected: &str) {
+    until_send(place, &options, |sent| sent.as_ref().is_err_and(|why| why.contains(expected)));
 }
 
-fn until_send(place: &Place, options: &ClientOptions, is_expected: impl Fn(&Result<(), String>) -> bool) {
+fn until_send(
+    place: &ClusterDir,
+    options: &ClientOptions,
+    is_expected: impl Fn(&Result<(), String>) -> bool,
+) {
     until("the expected result of a send", || match send(place, options.clone()) {
         sent if is_expected(&sent) => Ok(()),
         sent => Err(format!("{sent:?}")),

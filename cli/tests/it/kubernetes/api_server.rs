@@ -55,7 +55,7 @@ impl ApiServer {
 
     /// Returns a command configured to use this server.
     pub fn prepared(&self, program: PathBuf, arguments: &[&str]) -> Command {
-        let kubeconfig = self.folder.path().join("kubeconfig");
+        let kubeconfig = self.dir.path().join("kubeconfig");
         let text = json!({
             "apiVersion": "v1", "kind": "Config", "current-context": "usual", "users": [{ "name": "u", "user": {} }],
             "clusters": [{ "name": "c", "cluster": { "server": self.address } }],
@@ -67,17 +67,17 @@ impl ApiServer {
         std::fs::write(&kubeconfig, text.to_string()).unwrap();
         let mut command = Command::new(program);
         command.args(arguments).env("KUBECONFIG", kubeconfig).env_remove("NAMESRV_ADDR");
-        command.current_dir(self.folder.path());
+        command.current_dir(self.dir.path());
         command
     }
 
     /// Writes a manifest into the commands' working directory.
     pub fn file(&self, name: &str, manifest: &Value) {
-        std::fs::write(self.folder.path().join(name), manifest.to_string()).unwrap();
+        std::fs::write(self.dir.path().join(name), manifest.to_string()).unwrap();
     }
 
-    pub fn folder(&self) -> &std::path::Path {
-        self.folder.path()
+    pub fn dir(&self) -> &std::path::Path {
+        self.dir.path()
     }
 }
 
@@ -162,11 +162,11 @@ fn objects(manifest: &Value, facts: &Facts) -> Objects {
     let mut objects = Objects::new();
     let mut cluster = manifest.clone();
     cluster["metadata"] = json!({
-        "name": facts.cluster.name, "namespace": NAMESPACE, "uid": facts.cluster.uid, "resourceVersion": "7",
-        "generation": facts.cluster.generation, "finalizers": facts.cluster.finalizers,
+        "name": observed.cluster.name, "namespace": NAMESPACE, "uid": observed.cluster.uid, "resourceVersion": "7",
+        "generation": observed.cluster.generation, "finalizers": observed.cluster.finalizers,
     });
-    let mut status = facts.cluster.status.clone();
-    status.observed_generation = Some(facts.cluster.generation);
+    let mut status = observed.cluster.status.clone();
+    status.observed_generation = Some(observed.cluster.generation);
     cluster["status"] = json!(status);
     objects.insert(format!("{CLUSTERS}/{}", facts.cluster.name), cluster.clone());
     objects.insert(CLUSTERS.to_owned(), list(vec![cluster]));
@@ -178,9 +178,9 @@ fn objects(manifest: &Value, facts: &Facts) -> Objects {
     }
     for (reference, observed) in &facts.objects {
         let place = of_kind(reference.kind.api_version(), reference.kind.plural());
-        let mut json = observed.json.clone();
-        json["metadata"]["uid"] = json!(observed.uid);
-        json["metadata"]["resourceVersion"] = json!(observed.resource_version);
+        let mut json = owned.json.clone();
+        json["metadata"]["uid"] = json!(owned.uid);
+        json["metadata"]["resourceVersion"] = json!(owned.resource_version);
         // A default that Kubernetes adds.
         if json["kind"] == "StatefulSet" {
             json["spec"]["minReadySeconds"] = json!(0);
@@ -221,7 +221,7 @@ fn lease() -> Value {
     } })
 }
 
-fn pod(pod: &PodFacts) -> Value {
+fn pod(pod: &ObservedPod) -> Value {
     let volumes: Vec<Value> =
         pod.config_maps.iter().map(|name| json!({ "name": name, "configMap": { "name": name } })).collect();
     json!({
@@ -236,7 +236,7 @@ fn pod(pod: &PodFacts) -> Value {
     })
 }
 
-fn claim(claim: &ClaimFacts) -> Value {
+fn claim(claim: &ObservedPvc) -> Value {
     json!({
         "metadata": { "name": claim.name, "uid": claim.uid, "labels": claim.labels, "annotations": claim.annotations },
         "spec": {

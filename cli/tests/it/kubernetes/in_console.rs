@@ -17,15 +17,15 @@ impl Drop for Console {
     }
 }
 
-fn header<'a>(answer: &'a str, name: &str) -> &'a str {
-    answer.lines().find_map(|line| line.strip_prefix(name)).unwrap_or_else(|| panic!("{answer}"))
+fn header<'a>(response: &'a str, name: &str) -> &'a str {
+    response.lines().find_map(|line| line.strip_prefix(name)).unwrap_or_else(|| panic!("{response}"))
 }
 
 #[test]
 fn the_console_shows_the_resource_and_annotates_it_only_when_confirmed() {
-    let mut facts = crate::kubernetes::complete();
-    facts.cluster.status.conditions[0].reason = "AwaitingApproval".to_owned();
-    facts.cluster.status.rollout = Some(RolloutStatus {
+    let mut observed = crate::kubernetes::complete();
+    observed.cluster.status.conditions[0].reason = "AwaitingApproval".to_owned();
+    observed.cluster.status.rollout = Some(RolloutStatus {
         id: "r7".into(),
         reason: "Restart".into(),
         done: 2,
@@ -33,7 +33,7 @@ fn the_console_shows_the_resource_and_annotates_it_only_when_confirmed() {
         current: None,
         waiting_for: None,
     });
-    let server = ApiServer::start(&crate::kubernetes::document(&[]), &facts);
+    let server = ApiServer::start(&crate::kubernetes::document(&[]), &observed);
     // A name server that closes every connection: Kubernetes matters most when the cluster is down.
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let name_server = listener.local_addr().unwrap().to_string();
@@ -49,23 +49,23 @@ fn the_console_shows_the_resource_and_annotates_it_only_when_confirmed() {
     );
     let link = BufReader::new(console.0.stdout.take().unwrap()).lines().next().unwrap().unwrap();
     let (address, key) = header(&link, "Console: http://").split_once('/').unwrap();
-    let ask = |request: &str, cookie: &str, form: &str| {
-        let (mut stream, mut answer) = (TcpStream::connect(address).unwrap(), String::new());
+    let send = |request: &str, cookie: &str, form: &str| {
+        let (mut stream, mut response) = (TcpStream::connect(address).unwrap(), String::new());
         write!(stream, "{request} HTTP/1.0\r\nhost: {address}\r\ncookie: {cookie}\r\n").unwrap();
         write!(stream, "content-length: {}\r\n\r\n{form}", form.len()).unwrap();
-        stream.read_to_string(&mut answer).unwrap();
-        answer
+        stream.read_to_string(&mut response).unwrap();
+        response
     };
-    let login = ask(&format!("GET /{key}"), "", "");
+    let login = send(&format!("GET /{key}"), "", "");
     let cookie = header(&login, "set-cookie: ");
-    let page = ask("GET /brokers", cookie, "");
-    for words in [
-        "The cluster does not answer",
+    let page = send("GET /brokers", cookie, "");
+    for expected in [
+        "The cluster does not respond",
         "Conditions of messaging/mq",
         "Rollout r7: 2 of 4 done",
         "Approve rollout",
     ] {
-        assert!(page.contains(words), "{words}: {page}");
+        assert!(page.contains(expected), "{expected}: {page}");
     }
     for (form, annotation) in
         [("do=approve", format!("{APPROVE}\":\"r7\"")), ("do=restart", format!("{RESTART}\":\"20"))]
@@ -74,7 +74,7 @@ fn the_console_shows_the_resource_and_annotates_it_only_when_confirmed() {
             || server.asked.lock().unwrap().iter().filter(|(_, body)| body.contains(&annotation)).count();
         let confirm = format!("POST {}", header(&ask("POST /changes", cookie, form), "location: "));
         assert_eq!(writes(), 0);
-        ask(&confirm, cookie, "");
+        send(&confirm, cookie, "");
         assert_eq!(writes(), 1, "{form}");
     }
 }

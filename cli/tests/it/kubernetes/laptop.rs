@@ -4,9 +4,9 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 use std::process::{Child, Stdio};
 
-use planner::facts::OperatorSettings;
+use planner::dry_run::settled;
 use planner::object::{Kind, ObjectRef};
-use planner::rehearse::settled;
+use planner::observed::OperatorSettings;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use testkit::wait::DEADLINE;
@@ -15,20 +15,21 @@ use crate::kubernetes::api_server::{ApiServer, CLUSTERS};
 use crate::place::{Place, Up};
 
 /// Starts a local cluster, and a mock API server that presents its members as pods.
-fn start(more: &str) -> (Up, ApiServer, Place) {
+fn start(more: &str) -> (Up, ApiServer, ClusterDir) {
     let text = format!(
         "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: mq, namespace: messaging }}\n\
          spec: {{ version: {}, {more} nameServers: {{ replicas: 1 }}, \
          brokers: {{ groups: 2, replicasPerGroup: 1, storage: {{ size: 1Gi }} }} }}\n",
         env!("CARGO_PKG_VERSION")
     );
-    let place = Place::new(&text);
+    let place = ClusterDir::new(&text);
     let mut up = Up::start(place.command());
     let events = up.events_until("cluster_ready");
     let manifest = manifest::load(&text).unwrap();
-    let mut facts = settled(&manifest, &OperatorSettings::default(), "2030-01-01T00:00:00Z".parse().unwrap());
+    let mut observed =
+        settled(&manifest, &OperatorSettings::default(), "2030-01-01T00:00:00Z".parse().unwrap());
     if let Some(file) = events.last().unwrap()["ca"].as_str() {
-        let config = facts.objects.get_mut(&ObjectRef::new(Kind::ConfigMap, "mq-client")).unwrap();
+        let config = observed.objects.get_mut(&ObjectRef::new(Kind::ConfigMap, "mq-client")).unwrap();
         config.json["data"]["ca.crt"] = json!(std::fs::read_to_string(file).unwrap());
     }
     let server = ApiServer::start(&json!(manifest.cluster()), &facts);
@@ -50,7 +51,7 @@ fn start(more: &str) -> (Up, ApiServer, Place) {
         pod.unwrap()["spec"]["containers"][0]["ports"] =
             json!([{ "name": "remoting", "containerPort": port }]);
     }
-    drop(objects);
+    drop(store);
     (up, server, place)
 }
 
@@ -109,15 +110,15 @@ impl Drop for Console {
 }
 
 #[test]
-fn the_link_to_a_console_in_kubernetes_logs_in_whoever_may_read_its_password() {
-    let place = Place::new(&crate::place::manifest(1));
+fn console_link_logs_in_a_user_who_may_read_the_password() {
+    let place = ClusterDir::new(&crate::fixture::manifest(1));
     let mut up = Up::start(place.command());
     up.event("cluster_ready");
-    let text = crate::place::manifest(1).replace("brokers:", "console: { enabled: true }, brokers:");
+    let text = crate::fixture::manifest(1).replace("brokers:", "console: { enabled: true }, brokers:");
     let manifest = manifest::load(&text).unwrap();
-    let facts = settled(&manifest, &OperatorSettings::default(), "2030-01-01T00:00:00Z".parse().unwrap());
-    let server = ApiServer::start(&json!(manifest.cluster()), &facts);
-    std::fs::write(server.folder().join("password"), "open sesame").unwrap();
+    let observed = settled(&manifest, &OperatorSettings::default(), "2030-01-01T00:00:00Z".parse().unwrap());
+    let server = ApiServer::start(&json!(manifest.cluster()), &observed);
+    std::fs::write(server.dir().join("password"), "open sesame").unwrap();
     let (_pod, port, _) = Console::start(&server, &["--password-file=password", "-n", &place.name_server()]);
 
     let secret = "/api/v1/namespaces/messaging/secrets/dev-console";

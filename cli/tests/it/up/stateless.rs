@@ -7,7 +7,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use testkit::wait::{DEADLINE, poll, until};
 
-use crate::place::{Place, Up, gantry, manifest, pid, wait_until_gone};
+use crate::fixture::{ClusterDir, Up, gantry, manifest, pid, wait_for_exit};
 
 fn with_proxy(fields: &str) -> String {
     manifest(1).replace("brokers:", &format!("proxy: {{ {fields} }}, brokers:"))
@@ -27,13 +27,13 @@ fn starts_session(address: &str, request: &str, form: &str) -> bool {
         form.len()
     );
     write!(stream, "{request} HTTP/1.1\r\n{head}\r\n\r\n{form}").unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).unwrap();
-    answer.to_lowercase().contains("\r\nset-cookie:")
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    response.to_lowercase().contains("\r\nset-cookie:")
 }
 
 /// Finds the console process by the key file on its command line.
-fn console(place: &Place) -> Option<Pid> {
+fn console(place: &ClusterDir) -> Option<Pid> {
     let key = place.data().canonicalize().unwrap().join("dev-console/key");
     std::fs::read_dir("/proc").unwrap().flatten().find_map(|process| {
         let command = std::fs::read_to_string(process.path().join("cmdline")).ok()?;
@@ -48,29 +48,29 @@ fn console(place: &Place) -> Option<Pid> {
 }
 
 #[test]
-fn the_console_starts_at_a_visit_comes_back_and_ends_with_a_killed_runner() {
-    let place = Place::new(&manifest(1));
+fn console_starts_on_demand_restarts_and_exits_with_the_runner() {
+    let place = ClusterDir::new(&manifest(1));
     let mut up = Up::start(place.command());
     let link = up.event("cluster_ready")["console"].as_str().unwrap().to_owned();
     assert_eq!(console(&place), None);
     assert!(!logs_in(&format!("{link}0")));
     kill_process(console(&place).unwrap(), Signal::KILL).unwrap();
-    assert!(up.event("note")["text"].as_str().unwrap().starts_with("the console has ended (signal: 9"));
+    assert!(up.event("note")["text"].as_str().unwrap().starts_with("the console has exited (signal: 9"));
     assert!(logs_in(&link));
     let second = console(&place).unwrap();
     kill_process(up.pid(), Signal::KILL).unwrap();
-    wait_until_gone(second);
+    wait_for_exit(second);
 }
 
 #[test]
 fn proxy_and_console_move_when_their_ports_are_taken() {
-    let place = Place::new(&with_proxy("enabled: true, replicas: 1"));
-    let usual = [8081, 9875].map(|port| format!("127.0.0.1:{}", port + place.offset));
-    let _taken = usual.each_ref().map(TcpListener::bind);
+    let place = ClusterDir::new(&with_proxy("enabled: true, replicas: 1"));
+    let default_addresses = [8081, 9875].map(|port| format!("127.0.0.1:{}", port + place.offset));
+    let _taken = default_addresses.each_ref().map(TcpListener::bind);
     let mut up = Up::start(place.command());
     assert!(up.event("note")["text"].as_str().unwrap().starts_with("dev-proxy-0 listens on port "));
     let ready = up.event("cluster_ready");
-    assert_ne!(ready["proxy"], usual[0]);
+    assert_ne!(ready["proxy"], default_addresses[0]);
     TcpStream::connect(ready["proxy"].as_str().unwrap()).unwrap();
     assert!(logs_in(ready["console"].as_str().unwrap()));
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
@@ -80,17 +80,17 @@ fn proxy_and_console_move_when_their_ports_are_taken() {
 fn a_gateway_replaces_the_ports_that_are_taken_and_status_says_where_it_is() {
     let text = with_proxy("enabled: true, replicas: 1")
         .replace("brokers:", "gateway: { enabled: true, replicas: 1 }, brokers:");
-    let place = Place::new(&text);
+    let place = ClusterDir::new(&text);
     let _taken = [1883, 5671, 5672].map(|port| TcpListener::bind(("127.0.0.1", port + place.offset)));
     let mut up = Up::start(place.command());
     let ready = up.event("cluster_ready");
     let [grpc, mqtt, amqp] = ["proxy", "mqtt", "amqp"].map(|protocol| ready[protocol].as_str().unwrap());
     let greet = |address: &str, greeting: &[u8]| {
-        let (mut stream, mut answer) = (TcpStream::connect(address).unwrap(), [0; 4]);
+        let (mut stream, mut response) = (TcpStream::connect(address).unwrap(), [0; 4]);
         stream.set_read_timeout(Some(DEADLINE)).unwrap();
         stream.write_all(greeting).unwrap();
-        stream.read_exact(&mut answer).unwrap();
-        answer
+        stream.read_exact(&mut response).unwrap();
+        response
     };
     assert_eq!(greet(mqtt, b"\x10\x0d\0\x04MQTT\x04\x02\0\0\0\x01a"), [0x20, 2, 0, 0]);
     assert_eq!(&greet(amqp, b"AMQP\x03\x01\0\0"), b"AMQP");
@@ -113,7 +113,7 @@ fn a_gateway_replaces_the_ports_that_are_taken_and_status_says_where_it_is() {
 
 #[test]
 fn edits_add_proxies_replace_them_one_by_one_and_remove_them() {
-    let place = Place::new(&manifest(1));
+    let place = ClusterDir::new(&manifest(1));
     let mut command = place.command();
     command.arg("--no-console");
     let mut up = Up::start(command);
@@ -139,10 +139,10 @@ fn edits_add_proxies_replace_them_one_by_one_and_remove_them() {
 }
 
 #[test]
-fn all_reach_a_cluster_that_requires_tls_and_viewers_log_in_as_its_users() {
+fn frontends_work_with_required_tls_and_viewers_log_in_as_users() {
     let text = include_str!("../../../../deploy/security/secured.yaml")
         .replace("  acl:", "  proxy: { enabled: true, replicas: 1 }\n  gateway: { enabled: true }\n  acl:");
-    let (place, secret) = (Place::new(&text), tempfile::tempdir().unwrap());
+    let (place, secret) = (ClusterDir::new(&text), tempfile::tempdir().unwrap());
     // Encodings that Notepad and PowerShell write.
     let password = Vec::from_iter("\u{feff}open-sesame-1234\r\n".encode_utf16().flat_map(u16::to_le_bytes));
     std::fs::write(secret.path().join("username"), "\u{feff}admin\r\n").unwrap();

@@ -18,16 +18,16 @@ use crate::whole_cluster::{A, B, Cluster};
 const GROUP: &str = "app";
 
 /// A raw remoting connection to a server.
-struct Talk {
+struct Connection {
     stream: TcpStream,
     buffer: Vec<u8>,
 }
 
-impl Talk {
-    fn connect(address: &str) -> Talk {
+impl Connection {
+    fn connect(address: &str) -> Connection {
         let stream = TcpStream::connect(address).unwrap();
         stream.set_read_timeout(Some(DEADLINE)).unwrap();
-        Talk { stream, buffer: Vec::new() }
+        Connection { stream, buffer: Vec::new() }
     }
 
     fn write(&mut self, head: &CommandHead<'_>, fields: &[(&str, &str)], body: &[u8]) {
@@ -46,9 +46,9 @@ impl Talk {
                 self.buffer.drain(..used);
                 return Some(next);
             }
-            let mut some = [0; 4096];
-            match self.stream.read(&mut some) {
-                Ok(read @ 1..) => self.buffer.extend_from_slice(&some[..read]),
+            let mut chunk = [0; 4096];
+            match self.stream.read(&mut chunk) {
+                Ok(read @ 1..) => self.buffer.extend_from_slice(&chunk[..read]),
                 _ => return None,
             }
         }
@@ -58,8 +58,8 @@ impl Talk {
     fn call(&mut self, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) -> Vec<u8> {
         self.write(&CommandHead::request(Serialization::Json, code.0, 1), fields, body);
         loop {
-            let (result, _, body, is_answer) = self.next().unwrap();
-            if is_answer {
+            let (result, _, body, is_response) = self.next().unwrap();
+            if is_response {
                 assert_eq!(result, 0, "{code}");
                 return body;
             }
@@ -70,33 +70,33 @@ impl Talk {
 /// Returns the address of a broker group's master.
 fn master(cluster: &Cluster, group: &str) -> String {
     let name_server = format!("127.0.0.1:{}", 9876 + cluster.place.offset);
-    let info = Talk::connect(&name_server).call(RequestCode::GET_BROKER_CLUSTER_INFO, &[], b"");
+    let info = Connection::connect(&name_server).call(RequestCode::GET_BROKER_CLUSTER_INFO, &[], b"");
     ClusterInfo::decode(&info).unwrap().broker_addr_table[group].broker_addrs[&0].clone()
 }
 
 /// Starts a client that is a producer and a consumer of the group with one queue. It reports its running info until its
 /// connection closes.
 fn member(address: &str, id: &str, wanted: &str, queue: i32) -> (TcpStream, JoinHandle<()>) {
-    let mut talk = Talk::connect(address);
+    let mut connection = Connection::connect(address);
     let subscription = format!(r#"[{{"topic":"orders","subString":"{wanted}"}}]"#);
     let beat = format!(
         r#"{{"clientID":"{id}","producerDataSet":[{{"groupName":"payments"}}],
             "consumerDataSet":[{{"groupName":"{GROUP}","subscriptionDataSet":{subscription}}}]}}"#
     );
-    talk.call(RequestCode::HEART_BEAT, &[], beat.as_bytes());
+    connection.call(RequestCode::HEART_BEAT, &[], beat.as_bytes());
     let info = format!(
         r#"{{"mqTable":{{{{"brokerName":"{A}","queueId":{queue},"topic":"orders"}}:{{}}}},"subscriptionSet":{subscription}}}"#
     );
-    talk.stream.set_read_timeout(None).unwrap();
-    let stream = talk.stream.try_clone().unwrap();
+    connection.stream.set_read_timeout(None).unwrap();
+    let stream = connection.stream.try_clone().unwrap();
     let serve = move || {
-        while let Some((code, opaque, _, is_answer)) = talk.next() {
-            if !is_answer && code == RequestCode::GET_CONSUMER_RUNNING_INFO.0 {
+        while let Some((code, opaque, _, is_response)) = connection.next() {
+            if !is_response && code == RequestCode::GET_CONSUMER_RUNNING_INFO.0 {
                 let head = CommandHead {
                     flag: FLAG_RESPONSE,
                     ..CommandHead::request(Serialization::Json, 0, opaque)
                 };
-                talk.write(&head, &[], info.as_bytes());
+                connection.write(&head, &[], info.as_bytes());
             }
         }
     };
@@ -112,23 +112,23 @@ fn unread(cluster: &Cluster, group: &str) -> i64 {
 }
 
 /// Commits the group's offsets for all 16 messages of topic `orders`, then runs every group and transaction command.
-pub fn whole(cluster: &Cluster) {
-    let empty = cluster.good("group list").said;
+pub fn healthy(cluster: &Cluster) {
+    let empty = cluster.run_ok("group list").stdout;
     assert_eq!(empty, "GROUP  TOPICS  MEMBERS  UNREAD\n");
     for queue in cluster.json("topic describe orders") {
         let (number, end) = (queue["queue"].to_string(), queue["max_offset"].to_string());
         let fields =
             [("consumerGroup", GROUP), ("topic", "orders"), ("queueId", &number), ("commitOffset", &end)];
         let broker = master(cluster, queue["broker"].as_str().unwrap());
-        Talk::connect(&broker).call(RequestCode::UPDATE_CONSUMER_OFFSET, &fields, b"");
+        Connection::connect(&broker).call(RequestCode::UPDATE_CONSUMER_OFFSET, &fields, b"");
     }
     let listed = cluster.json("group list");
     assert_eq!((&listed[0]["group"], &listed[0]["unread"], listed.len()), (&GROUP.into(), &0.into(), 1));
 
     let planned = cluster.json("group reset app --to earliest --dry-run");
     assert_eq!((sum(&planned, "again"), unread(cluster, GROUP)), (16, 0), "only planned");
-    let reset = cluster.good("group reset app --to earliest").said;
-    assert!(reset.ends_with("group app goes on there: 16 messages come again, 0 are skipped\n"), "{reset}");
+    let reset = cluster.run_ok("group reset app --to earliest").stdout;
+    assert!(reset.ends_with("group app is reset: 16 messages come again, 0 are skipped\n"), "{reset}");
     assert_eq!(unread(cluster, GROUP), 16);
     assert_eq!(sum(&cluster.json("group reset app --to latest --topic orders"), "skipped"), 16);
     let one = cluster.json(&format!("group reset app --to 0 --topic orders --queue 0 --broker {A}"));
@@ -136,55 +136,55 @@ pub fn whole(cluster: &Cluster) {
     assert_eq!(sum(&cluster.json("group skip app"), "skipped"), sum(&one, "again"));
     let outside = cluster.run("group reset app --to 1000 --topic orders");
     assert!(
-        outside.notes.starts_with("gantry: offset 1000 is not in queue 0 of topic orders on"),
+        outside.stderr.starts_with("gantry: offset 1000 is not in queue 0 of topic orders on"),
         "{}",
-        outside.notes
+        outside.stderr
     );
 
-    let copied = cluster.good("group copy app other");
-    assert!(copied.notes.contains("group other did not exist, and was made"), "{}", copied.notes);
+    let copied = cluster.run_ok("group copy app other");
+    assert!(copied.stderr.contains("group other did not exist, and was created"), "{}", copied.stderr);
     assert_eq!(unread(cluster, "other"), 0);
     for command in
         ["group describe gone", "group clients gone", "group reset gone --to earliest", "group copy gone app"]
     {
-        let refused = cluster.run(command);
+        let rejected = cluster.run(command);
         let why = "gantry: consumer group gone does not exist; gantry group list shows those that do\n";
-        assert_eq!((refused.status, refused.notes.as_str()), (1, why), "{command}");
+        assert_eq!((rejected.status, rejected.stderr.as_str()), (1, why), "{command}");
     }
 
     let broker = master(cluster, A);
     let members = [member(&broker, "one", "*", 0), member(&broker, "two", "paid", 1)];
-    let clients = cluster.good("group clients app");
+    let clients = cluster.run_ok("group clients app");
     assert!(
-        clients.notes.contains(r#"topic orders, and messages are lost to some: "*" by one, "paid" by two"#),
+        clients.stderr.contains(r#"topic orders, and messages are lost to some: "*" by one, "paid" by two"#),
         "{}",
-        clients.notes
+        clients.stderr
     );
     let holders: Vec<_> =
         cluster.json("group describe app").iter().map(|queue| queue["client"].clone()).collect();
     assert_eq!(holders[..3], ["one".into(), "two".into(), Value::Null]);
     transactions(cluster, &broker);
     created_and_deleted(cluster);
-    for (connection, answers) in members {
+    for (connection, responder) in members {
         connection.shutdown(std::net::Shutdown::Both).unwrap();
-        answers.join().unwrap();
+        responder.join().unwrap();
     }
 }
 
 /// A change keeps the settings that it does not name, and only a group without members can be deleted.
 fn created_and_deleted(cluster: &Cluster) {
-    let usual = cluster.json("group create brief");
+    let defaults = cluster.json("group create brief");
     let changed = cluster.json("group create brief --retries 3");
-    assert!(changed.len() == 2 && changed != usual, "{changed:?}");
+    assert!(changed.len() == 2 && changed != defaults, "{changed:?}");
     assert_ne!(cluster.json("group create brief --consume false"), changed);
     assert_eq!(cluster.json("group create brief --consume true"), changed);
-    cluster.good("group copy app brief");
-    cluster.good("group delete brief");
+    cluster.run_ok("group copy app brief");
+    cluster.run_ok("group delete brief");
     for (group, why) in
         [("brief", "does not exist"), (GROUP, "has members"), ("TOOLS_CONSUMER", "belongs to the brokers")]
     {
-        let refused = cluster.run(&format!("group delete {group}"));
-        assert!(refused.status == 1 && refused.notes.contains(why), "{}", refused.notes);
+        let rejected = cluster.run(&format!("group delete {group}"));
+        assert!(rejected.status == 1 && rejected.stderr.contains(why), "{}", rejected.stderr);
     }
 }
 
@@ -203,7 +203,7 @@ fn transactions(cluster: &Cluster, broker: &str) {
         ("i", properties),
         ("j", "0"),
     ];
-    Talk::connect(broker).call(RequestCode::SEND_MESSAGE_V2, &fields, b"paid");
+    Connection::connect(broker).call(RequestCode::SEND_MESSAGE_V2, &fields, b"paid");
     let counted = cluster.json("transaction list");
     assert_eq!(
         (counted.len(), &counted[0]["producer_group"], &counted[0]["open"]),
@@ -215,56 +215,63 @@ fn transactions(cluster: &Cluster, broker: &str) {
         (&listed[0]["id"], &listed[0]["state"], &listed[0]["topic"]),
         (&"T1".into(), &"open".into(), &"orders".into())
     );
-    let shown = cluster.good("transaction describe T1").said;
+    let shown = cluster.run_ok("transaction describe T1").stdout;
     assert!(shown.contains("keys            k\n") && shown.contains("content         4 B\n"), "{shown}");
-    assert_eq!(cluster.good("transaction check T1").said, "the producer of transaction T1 is asked now\n");
+    assert_eq!(
+        cluster.run_ok("transaction check T1").stdout,
+        "the producer of transaction T1 is asked now\n"
+    );
     let unknown = cluster.run("transaction check T2");
     assert!(
-        unknown.notes.starts_with("gantry: no transaction T2 is open or was given up"),
+        unknown.stderr.starts_with("gantry: no transaction T2 is open or was given up"),
         "{}",
-        unknown.notes
+        unknown.stderr
     );
 }
 
 /// With the first group's master down, commands work on the other group, and reads use the slave.
-pub fn master_away(cluster: &Cluster) {
+pub fn master_down(cluster: &Cluster) {
     for command in ["group list", "group describe app"] {
-        let left = cluster.good(command);
+        let result = cluster.run_ok(command);
         assert!(
-            left.notes.starts_with(&format!("gantry: no master is registered of {A}")),
+            result.stderr.starts_with(&format!("gantry: no master is registered for {A}")),
             "{command}: {}",
-            left.notes
+            result.stderr
         );
     }
     assert_eq!(cluster.json("group list")[0]["group"], GROUP);
-    let reset = cluster.good("group reset app --to earliest --output json");
+    let reset = cluster.run_ok("group reset app --to earliest --output json");
     assert!(
-        reset.notes.contains(&format!("no master is registered of {A}: there the group stays")),
+        reset.stderr.contains(&format!("no master is registered for {A}: there the group stays")),
         "{}",
-        reset.notes
+        reset.stderr
     );
-    assert!(reset.said.lines().all(|row| row.contains(B)), "{}", reset.said);
-    let refused = cluster.run(&format!("group reset app --to earliest --broker {A}"));
+    assert!(reset.stdout.lines().all(|row| row.contains(B)), "{}", reset.stdout);
+    let rejected = cluster.run(&format!("group reset app --to earliest --broker {A}"));
     assert!(
-        refused.notes.contains(&format!("no master is registered of {A}; nothing is done")),
+        rejected.stderr.contains(&format!("no master is registered for {A}; nothing is done")),
         "{}",
-        refused.notes
+        rejected.stderr
     );
-    let open = cluster.good("transaction list");
-    assert!(open.notes.contains(&format!("no master is registered of {A}: only it knows")), "{}", open.notes);
+    let open = cluster.run_ok("transaction list");
+    assert!(
+        open.stderr.contains(&format!("no master is registered for {A}: only it knows")),
+        "{}",
+        open.stderr
+    );
 }
 
 /// All commands work with a slave down.
-pub fn slave_away(cluster: &Cluster) {
+pub fn slave_down(cluster: &Cluster) {
     let before = unread(cluster, GROUP);
     assert!(before > 0);
     assert_eq!(sum(&cluster.json("group skip app"), "skipped"), before);
     assert_eq!(unread(cluster, GROUP), 0);
-    cluster.good("group copy app third");
+    cluster.run_ok("group copy app third");
 }
 
 /// All commands work with one of two name servers down.
-pub fn name_server_away(cluster: &Cluster) {
+pub fn name_server_down(cluster: &Cluster) {
     assert_eq!(cluster.json("group list").len(), 3);
-    assert_eq!(cluster.json("transaction list payments").len(), 1, "its master was away, and knows it again");
+    assert_eq!(cluster.json("transaction list payments").len(), 1, "the restarted master recovered it");
 }

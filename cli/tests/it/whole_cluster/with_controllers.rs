@@ -9,18 +9,18 @@ use rustix::process::{Signal, kill_process};
 use serde_json::{Value, json};
 use testkit::wait::until;
 
-use crate::place::{Place, Up, gantry, outcome, pid};
+use crate::fixture::{ClusterDir, Up, gantry, outcome, pid};
 
 #[test]
-fn masters_change_by_command_and_by_death_and_lost_controllers_are_rebuilt() {
+fn masters_change_by_switchover_and_failover_and_lost_controllers_are_rebuilt() {
     let place = place("controllers: { replicas: 3 },", 3, "Controller");
     let (mut up, events) = start(&place);
     let shown: Value = json(&place, "controllers");
     assert_eq!((&shown["controllers"]["ready"], &shown["problems"]), (&json!(3), &json!([])));
     eventually(&place, "topic create orders");
     eventually(&place, "produce orders --body first");
-    let refused = run(&place, "controllers rebuild").unwrap_err();
-    assert!(refused.contains("there is nothing to rebuild"), "{refused}");
+    let error = run(&place, "controllers rebuild").unwrap_err();
+    assert!(error.contains("there is nothing to rebuild"), "{error}");
 
     let switched = json(&place, "switchover 0 --to 2");
     assert_eq!((&switched["group"], &switched["to"]), (&json!("dev-broker-0"), &json!("dev-broker-0-2")));
@@ -50,7 +50,7 @@ fn masters_change_by_command_and_by_death_and_lost_controllers_are_rebuilt() {
     };
     (0..2).for_each(empty);
     let up = start_without_state();
-    wait_for_complaint(&place, "controllers rebuild", "state is left on dev-controller-2");
+    wait_for_failure(&place, "controllers rebuild", "state is left on dev-controller-2");
     up.stop(Signal::TERM);
     empty(2);
     let mut up = start_without_state();
@@ -63,7 +63,7 @@ fn masters_change_by_command_and_by_death_and_lost_controllers_are_rebuilt() {
 }
 
 #[test]
-fn a_member_that_is_not_in_sync_leads_only_on_a_persons_word() {
+fn out_of_sync_member_becomes_master_only_when_confirmed() {
     let place = place("controllers: { replicas: 1, failover: { unclean: Manual } },", 2, "Controller");
     let (up, events) = start(&place);
     eventually(&place, "topic create orders");
@@ -71,8 +71,8 @@ fn a_member_that_is_not_in_sync_leads_only_on_a_persons_word() {
     let behind = Suspended::new(pid_of(&events, "dev-broker-0-1"));
     // Acknowledged only once the other member has left the sync state set.
     eventually(&place, "produce orders --body alone");
-    let refused = run(&place, "switchover 0 --to 1").unwrap_err();
-    assert!(refused.contains("dev-broker-0-1 is not in sync"), "{refused}");
+    let error = run(&place, "switchover 0 --to 1").unwrap_err();
+    assert!(error.contains("dev-broker-0-1 is not in sync"), "{error}");
     let master = Suspended::new(pid_of(&events, "dev-broker-0-0"));
     drop(behind);
     assert_eq!(json(&place, "switchover 0 --to 1 --unclean --yes")["to"], "dev-broker-0-1");
@@ -80,7 +80,7 @@ fn a_member_that_is_not_in_sync_leads_only_on_a_persons_word() {
     eventually(&place, "produce orders --body after");
     wait_for_bodies(&place, &["kept", "after"]);
     for command in ["status", "explain"] {
-        wait_for_complaint(&place, command, "may have lost acknowledged messages");
+        wait_for_failure(&place, command, "may have lost acknowledged messages");
     }
     stop(up);
 }
@@ -93,22 +93,22 @@ fn a_lost_store_and_silent_controllers_are_reported_and_an_interrupted_switchove
     let lost = Suspended::new(pid_of(&events, "dev-broker-0-2"));
     std::fs::rename(place.data().join("dev-broker-0-2/store"), place.data().join("lost")).unwrap();
     kill_process(lost.0, Signal::KILL).unwrap();
-    wait_for_complaint(&place, "status", "dev-broker-0 has 2 of its 3 members");
-    wait_for_complaint(&place, "explain", "dev is not ready");
+    wait_for_failure(&place, "status", "dev-broker-0 has 2 of its 3 members");
+    wait_for_failure(&place, "explain", "dev is not ready");
     eventually(&place, "replace-store dev dev-broker-0-2 --yes");
     eventually(&place, "explain");
     eventually(&place, "status");
 
     let controller = Suspended::new(pid_of(&events, "dev-controller-0"));
-    wait_for_complaint(&place, "status", "reaches no leading controller");
+    wait_for_failure(&place, "status", "reaches no leading controller");
     let mut command = gantry();
     command.args(["switchover", "0", "--timeout", "3600", "-n", &place.name_server()]);
     let mut command = command.stderr(Stdio::null()).spawn().unwrap();
     until("the command to give the expected result", || {
-        asks_for_switchover(&place).then_some(()).ok_or("no request".to_owned())
+        has_switchover_request(&place).then_some(()).ok_or("no request".to_owned())
     });
     kill_process(pid(command.id().into()), Signal::INT).unwrap();
-    assert_eq!((command.wait().unwrap().code(), asks_for_switchover(&place)), (Some(1), false));
+    assert_eq!((command.wait().unwrap().code(), has_switchover_request(&place)), (Some(1), false));
     drop(controller);
     stop(up);
 }
@@ -116,7 +116,7 @@ fn a_lost_store_and_silent_controllers_are_reported_and_an_interrupted_switchove
 #[test]
 fn a_missing_group_and_a_frozen_name_server_are_reported_everywhere() {
     let text = manifest("controllers: { replicas: 1 },", 1, "Controller");
-    let place = Place::new(
+    let place = ClusterDir::new(
         &text.replace("groups: 1", "groups: 2").replace("Servers: { replicas: 1", "Servers: { replicas: 2"),
     );
     let (up, events) = start(&place);
@@ -133,16 +133,16 @@ fn a_missing_group_and_a_frozen_name_server_are_reported_everywhere() {
     // `gantry up` is found by its first name server, so with the second one the controllers must report the missing
     // group.
     for address in [&place.name_server(), &second] {
-        for (line, code, words) in
+        for (line, code, expected) in
             [("status", 6, missing), ("topic describe orders", 0, partial), ("group list", 0, partial)]
         {
             until("the group to be missed", || {
                 forget();
-                let (exit, said) =
+                let (exit, output_text) =
                     outcome(gantry().args(line.split(' ')).args(["-n", address]).output().unwrap());
-                (exit == Some(code) && said.contains(words))
+                (exit == Some(code) && output_text.contains(expected))
                     .then_some(())
-                    .ok_or(format!("{line}: {exit:?} {said}"))
+                    .ok_or(format!("{line}: {exit:?} {output_text}"))
             });
         }
     }
@@ -154,7 +154,7 @@ fn a_missing_group_and_a_frozen_name_server_are_reported_everywhere() {
     eventually(&place, "status");
 
     let frozen = Suspended::new(pid_of(&events, "dev-namesrv-1"));
-    wait_for_complaint(&place, "explain", "dev-namesrv-1 is not ready");
+    wait_for_failure(&place, "explain", "dev-namesrv-1 is not ready");
     drop(frozen);
     stop(up);
 }
@@ -177,7 +177,7 @@ fn controllers_restored_to_an_earlier_epoch_have_lost_their_state() {
     std::fs::rename(&backup, &store).unwrap();
     kill_process(frozen.0, Signal::KILL).unwrap();
     for command in ["status", "explain"] {
-        wait_for_complaint(&place, command, "StateLost");
+        wait_for_failure(&place, command, "StateLost");
     }
     // Brokers that restart report no epoch, because the controllers do not let them register.
     up.stop(Signal::TERM);
@@ -187,13 +187,13 @@ fn controllers_restored_to_an_earlier_epoch_have_lost_their_state() {
 }
 
 #[test]
-fn a_folder_of_a_fixed_mode_moves_to_controllers_with_its_messages() {
+fn fixed_mode_data_moves_to_controller_mode_with_its_messages() {
     let place = place("", 2, "Sync");
     let (up, _) = start(&place);
     eventually(&place, "topic create orders");
     eventually(&place, "produce orders --body fixed");
-    let refused = run(&place, "switchover 0").unwrap_err();
-    assert!(refused.contains("dev has no controllers, and its masters are fixed"), "{refused}");
+    let error = run(&place, "switchover 0").unwrap_err();
+    assert!(error.contains("dev has no controllers, and its masters are fixed"), "{error}");
     stop(up);
     place.edit(&manifest("controllers: { replicas: 1 },", 2, "Controller"));
     let mut up = Up::start(place.command());
@@ -215,11 +215,11 @@ fn manifest(controllers: &str, replicas: u32, mode: &str) -> String {
     )
 }
 
-fn place(controllers: &str, replicas: u32, mode: &str) -> Place {
-    Place::new(&manifest(controllers, replicas, mode))
+fn place(controllers: &str, replicas: u32, mode: &str) -> ClusterDir {
+    ClusterDir::new(&manifest(controllers, replicas, mode))
 }
 
-fn start(place: &Place) -> (Up, Vec<Value>) {
+fn start(place: &ClusterDir) -> (Up, Vec<Value>) {
     let mut up = Up::start(place.command());
     let events = up.events_until("cluster_ready");
     (up, events)
@@ -256,28 +256,30 @@ impl Drop for Suspended {
 }
 
 /// Returns standard output, or standard error of a command that failed.
-fn run(place: &Place, line: &str) -> Result<String, String> {
+fn run(place: &ClusterDir, line: &str) -> Result<String, String> {
     let output = gantry().args(line.split(' ')).args(["-n", &place.name_server()]).output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
     if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
 }
 
 /// Retries a command until it succeeds, because on a busy machine an election may be in progress at any time.
-fn eventually(place: &Place, line: &str) -> String {
+fn eventually(place: &ClusterDir, line: &str) -> String {
     until("the command to give the expected result", || {
         run(place, line).map_err(|why| format!("{line}: {why}"))
     })
 }
 
-fn json(place: &Place, line: &str) -> Value {
+fn json(place: &ClusterDir, line: &str) -> Value {
     eventually(place, &format!("{line} --output json")).parse().unwrap()
 }
 
-fn wait_for_complaint(place: &Place, line: &str, words: &str) {
+fn wait_for_failure(place: &ClusterDir, line: &str, expected: &str) {
     until("the command to give the expected result", || {
         let output = gantry().args(line.split(' ')).args(["-n", &place.name_server()]).output().unwrap();
-        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        (!output.status.success() && said.contains(words)).then_some(()).ok_or(format!("{line}: {said}"))
+        let output_text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        (!output.status.success() && output_text.contains(expected))
+            .then_some(())
+            .ok_or(format!("{line}: {output_text}"))
     });
 }
 
@@ -319,13 +321,14 @@ fn overview(link: &str) -> String {
     get("?format=json", login.split_once("set-cookie: ").unwrap().1.split(';').next().unwrap())
 }
 
-fn asks_for_switchover(place: &Place) -> bool {
+fn has_switchover_request(place: &ClusterDir) -> bool {
     let port = place.name_server().rsplit_once(':').unwrap().1.parse().unwrap();
-    let cluster = tokio::runtime::Runtime::new().unwrap().block_on(local::control::ask(port, None)).unwrap();
+    let cluster =
+        tokio::runtime::Runtime::new().unwrap().block_on(local::control::query(port, None)).unwrap();
     cluster["metadata"]["annotations"][planner::labels::SWITCHOVER].is_string()
 }
 
-fn wait_for_bodies(place: &Place, bodies: &[&str]) {
+fn wait_for_bodies(place: &ClusterDir, bodies: &[&str]) {
     until("the command to give the expected result", || {
         let read = run(place, "consume orders --from earliest")?;
         bodies.iter().all(|body| read.contains(body)).then_some(()).ok_or(read)
