@@ -58,8 +58,8 @@ pub fn metric(port: u16, name: &str, labels: &str) -> Option<f64> {
 /// Sums the metric `name` in the Prometheus text `text`, over all series that contain `labels`.
 pub fn sum(text: &str, name: &str, labels: &str) -> Option<f64> {
     let lines = text.lines().filter(|line| line.starts_with(name) && line.contains(labels));
-    let ours = lines.filter(|line| matches!(line.as_bytes().get(name.len()), Some(b'{' | b' ')));
-    let values: Vec<f64> = ours.filter_map(|line| line.rsplit(' ').next()?.parse().ok()).collect();
+    let matching = lines.filter(|line| matches!(line.as_bytes().get(name.len()), Some(b'{' | b' ')));
+    let values: Vec<f64> = matching.filter_map(|line| line.rsplit(' ').next()?.parse().ok()).collect();
     (!values.is_empty()).then(|| values.iter().sum())
 }
 
@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_metric_is_summed_over_its_labels_and_told_from_one_with_a_longer_name() {
+    fn metric_is_summed_over_labels_and_not_confused_with_a_longer_name() {
         let text = "# HELP x y\nlag{a=\"1\"} 3\nlag{a=\"2\"} 4.5\nlag_bytes 7\nup 1\n";
         assert_eq!(sum(text, "lag", ""), Some(7.5));
         assert_eq!(sum(text, "lag", "a=\"2\""), Some(4.5));

@@ -71,9 +71,9 @@ mod tests {
 
     #[test]
     fn the_same_seed_gives_the_same_stream() {
-        let draw = |seed| (0..10).map(|i| Random::nth(seed, i).bits()).collect::<Vec<_>>();
-        assert_eq!(draw(7), draw(7));
-        assert_ne!(draw(7), draw(8));
+        let generate = |seed| (0..10).map(|i| Random::nth(seed, i).bits()).collect::<Vec<_>>();
+        assert_eq!(generate(7), generate(7));
+        assert_ne!(generate(7), generate(8));
         assert_eq!(Random::new(1).bytes(13).len(), 13);
     }
 }
