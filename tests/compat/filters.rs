@@ -13,7 +13,7 @@ use testkit::random::Random;
 use testkit::setting::setting;
 use tests::java;
 
-const KEPT: &str = include_str!("../../broker/src/reads/filter/judged.tsv");
+const SAVED_CASES: &str = include_str!("../../broker/src/filter/judged.tsv");
 
 /// An expression and the properties of a message, `name=value`.
 #[derive(Clone)]
@@ -23,33 +23,33 @@ struct Case {
 }
 
 #[test]
-fn filters_say_what_java_says() {
-    let mut judge = Judge::start();
-    for line in KEPT.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
-        let (kept, case) = line.split_once('\t').expect("a verdict before each case");
-        assert_eq!(judge.ask(case), kept, "Java's verdict has changed: {case}");
+fn filter_results_match_java() {
+    let mut oracle = JavaOracle::start();
+    for line in SAVED_CASES.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        let (expected, case) = line.split_once('\t').expect("a result before each case");
+        assert_eq!(oracle.evaluate(case), expected, "Java's result has changed: {case}");
     }
     let (pairs, seed) = (setting("FILTER_PAIRS", 5_000), setting("FILTER_SEED", 1));
-    let mut said = [0; 3];
+    let mut counts = [0; 3];
     let mut differences = Vec::new();
     for index in 0..pairs {
         let case = generator::case(&mut Random::nth(seed, index));
-        let java = judge.ask(&case.line());
-        said[["refused", "no", "yes"]
+        let java = oracle.evaluate(&case.line());
+        counts[["refused", "no", "yes"]
             .iter()
             .position(|word| *word == java)
-            .expect("one of three verdicts")] += 1;
-        if java != case.verdict() {
-            let case = smallest(case, |case| judge.ask(&case.line()) != case.verdict());
-            let java = judge.ask(&case.line());
-            differences.push(format!("{java}\t{}\t# ours: {}, number {index}", case.line(), case.verdict()));
+            .expect("one of three results")] += 1;
+        if java != case.result() {
+            let case = minimize(case, |case| oracle.evaluate(&case.line()) != case.result());
+            let java = oracle.evaluate(&case.line());
+            differences.push(format!("{java}\t{}\t# ours: {}, number {index}", case.line(), case.result()));
         }
     }
-    println!("{pairs} pairs of seed {seed}: {} refused, {} no, {} yes", said[0], said[1], said[2]);
+    println!("{pairs} pairs of seed {seed}: {} refused, {} no, {} yes", counts[0], counts[1], counts[2]);
     assert!(differences.is_empty(), "{} differences:\n{}", differences.len(), differences.join("\n"));
     assert!(
-        said.iter().all(|count| count * 10 >= pairs),
-        "hardly one of the verdicts was asked for: {said:?}"
+        counts.iter().all(|count| count * 10 >= pairs),
+        "one result covers less than 10% of the cases: {counts:?}"
     );
 }
 
@@ -60,7 +60,7 @@ impl Case {
         fields.iter().map(|field| field.replace('\n', "␊").replace('\t', "␉")).collect::<Vec<_>>().join("\t")
     }
 
-    fn verdict(&self) -> &'static str {
+    fn result(&self) -> &'static str {
         match Program::compile(&self.expression) {
             Err(_) => "refused",
             Ok(program) => {
@@ -72,7 +72,7 @@ impl Case {
 }
 
 /// Minimizes a case while the predicate stays true: removes parts of the expression, longest first, then properties.
-fn smallest(mut case: Case, mut holds: impl FnMut(&Case) -> bool) -> Case {
+fn minimize(mut case: Case, mut predicate: impl FnMut(&Case) -> bool) -> Case {
     let mut length = case.expression.chars().count();
     while length > 0 {
         let mut at = 0;
@@ -82,9 +82,9 @@ fn smallest(mut case: Case, mut holds: impl FnMut(&Case) -> bool) -> Case {
                 break;
             }
             let expression: String = text[..at].iter().chain(&text[at + length..]).collect();
-            let less = Case { expression, ..case.clone() };
-            if !less.expression.is_empty() && holds(&less) {
-                case = less;
+            let smaller = Case { expression, ..case.clone() };
+            if !smaller.expression.is_empty() && predicate(&smaller) {
+                case = smaller;
             } else {
                 at += 1;
             }
@@ -92,43 +92,43 @@ fn smallest(mut case: Case, mut holds: impl FnMut(&Case) -> bool) -> Case {
         length /= 2;
     }
     for at in (0..case.properties.len()).rev() {
-        let mut less = case.clone();
-        less.properties.remove(at);
-        if holds(&less) {
-            case = less;
+        let mut smaller = case.clone();
+        smaller.properties.remove(at);
+        if predicate(&smaller) {
+            case = smaller;
         }
     }
     case
 }
 
 /// Runs `tests/compat/reference/src/main/java/Filters.java`, which prints one result line per input line.
-struct Judge {
+struct JavaOracle {
     process: Child,
     input: ChildStdin,
     output: BufReader<ChildStdout>,
 }
 
-impl Judge {
-    fn start() -> Judge {
+impl JavaOracle {
+    fn start() -> JavaOracle {
         let mut command = java::program("Filters");
         let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("java starts");
         let input = process.stdin.take().expect("it is piped");
         let output = BufReader::new(process.stdout.take().expect("it is piped"));
-        Judge { process, input, output }
+        JavaOracle { process, input, output }
     }
 
     /// Returns Java's result for a case.
-    fn ask(&mut self, case: &str) -> String {
-        writeln!(self.input, "{case}").expect("the judge listens");
-        let mut answer = String::new();
-        self.output.read_line(&mut answer).expect("the judge answers");
-        let (verdict, echo) = answer.trim_end_matches('\n').split_once('\t').expect("a verdict");
-        assert_eq!(echo, case, "the judge has read something else");
-        verdict.into()
+    fn evaluate(&mut self, case: &str) -> String {
+        writeln!(self.input, "{case}").expect("the Java process accepts input");
+        let mut response = String::new();
+        self.output.read_line(&mut response).expect("the Java process responds");
+        let (result, echo) = response.trim_end_matches('\n').split_once('\t').expect("a result");
+        assert_eq!(echo, case, "the Java process echoed a different case");
+        result.into()
     }
 }
 
-impl Drop for Judge {
+impl Drop for JavaOracle {
     fn drop(&mut self) {
         // It may be in the middle of a line when a test fails.
         let _ = self.process.kill();

@@ -23,7 +23,7 @@ use tests::gateway::Gateway;
 use tests::talk::{Answer, Talk};
 use tls::testing::Authority;
 
-struct Rig {
+struct Fixture {
     /// Never fails over, so checks can count deliveries.
     steady: Cluster,
     hasty: Gateway,
@@ -37,11 +37,11 @@ fn jms_clients_work_unmodified() {
     let (steady, failing) = (cluster(2, 1, "Async"), cluster(1, 3, "Controller"));
     create_topic(&failing, "Ledger");
 
-    let (folder, authority, names) =
+    let (dir, authority, names) =
         (tempfile::tempdir().unwrap(), Authority::new("company"), steady.name_server(0));
     let file = |name: &str, text: &str| {
-        fs::write(folder.path().join(name), text).unwrap();
-        folder.path().join(name).display().to_string()
+        fs::write(dir.path().join(name), text).unwrap();
+        dir.path().join(name).display().to_string()
     };
     let issued = authority.issue(&["127.0.0.1"]);
     let secure = Gateway::start(
@@ -75,16 +75,16 @@ fn jms_clients_work_unmodified() {
         .arg(format!("-Dnames={names}"))
         .arg(format!("-Dauthority={}", file("ca.crt", &authority.pem())))
         .arg(format!("-Dkills={}", setting("JMS_KILLS", 2)))
-        .arg(format!("-Duser.home={}", folder.path().display()))
+        .arg(format!("-Duser.home={}", dir.path().display()))
         .args(["-cp", classpath.trim(), "Checks"])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    let (rig, mut answers) = (Rig { steady, hasty, failing, victim }, java.stdin.take().unwrap());
+    let (fixture, mut responses) = (Fixture { steady, hasty, failing, victim }, java.stdin.take().unwrap());
     for line in BufReader::new(java.stdout.take().unwrap()).lines().map(Result::unwrap) {
         match line.strip_prefix("? ") {
-            Some(request) => writeln!(answers, "{}", rig.serve(request)).unwrap(),
+            Some(request) => writeln!(responses, "{}", fixture.serve(request)).unwrap(),
             None => println!("{line}"),
         }
     }
@@ -93,35 +93,40 @@ fn jms_clients_work_unmodified() {
         "a check failed\n{}\n{}\n{}",
         a.log(),
         secure.log(),
-        rig.victim.log()
+        fixture.victim.log()
     );
     [a, b, secure].iter().for_each(await_empty);
 }
 
-impl Rig {
+impl Fixture {
     fn serve(&self, request: &str) -> String {
-        let Rig { steady, failing, .. } = self;
+        let Fixture { steady, failing, .. } = self;
         match Vec::from_iter(request.split(' '))[..] {
             ["topic", name] => create_topic(steady, name),
             ["routed", name] => return (routed_groups(steady, name) > 0).to_string(),
             ["group", name] => {
-                let answers = ask(steady, RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, &[("group", name)], "");
-                return answers.iter().any(|answer| answer.code == ResponseCode::SUCCESS).to_string();
+                let responses = call_all_groups(
+                    steady,
+                    RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG,
+                    &[("group", name)],
+                    "",
+                );
+                return responses.iter().any(|response| response.code == ResponseCode::SUCCESS).to_string();
             }
             ["backlog", group, topic] => {
                 let sum = |code| -> i64 {
                     let of = |queue| {
-                        ask(
+                        call_all_groups(
                             steady,
                             code,
                             &[("consumerGroup", group), ("topic", topic), ("queueId", queue)],
                             "",
                         )
                     };
-                    let answers = ["0", "1"].into_iter().flat_map(of);
-                    answers
-                        .filter(|answer| answer.code == ResponseCode::SUCCESS)
-                        .map(|answer| answer.number("offset"))
+                    let responses = ["0", "1"].into_iter().flat_map(of);
+                    responses
+                        .filter(|response| response.code == ResponseCode::SUCCESS)
+                        .map(|response| response.number("offset"))
                         .sum()
                 };
                 return (sum(RequestCode::GET_MAX_OFFSET) - sum(RequestCode::QUERY_CONSUMER_OFFSET))
@@ -160,20 +165,20 @@ impl Rig {
     }
 
     fn change_user(&self, code: RequestCode, name: &str, body: serde_json::Value) {
-        for answer in ask(
+        for response in call_all_groups(
             &self.steady,
             code,
             &[("username", name), ("subject", &format!("User:{name}"))],
             &body.to_string(),
         ) {
-            assert_eq!(answer.code, ResponseCode::SUCCESS, "{answer:?}");
+            assert_eq!(response.code, ResponseCode::SUCCESS, "{response:?}");
         }
     }
 }
 
 fn cluster(groups: u32, replicas: u32, mode: &str) -> Cluster {
     let controllers = if mode == "Controller" { "controllers: { replicas: 1 }" } else { "" };
-    Cluster::of(&format!(
+    Cluster::from_manifest(&format!(
         "apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata: {{ name: jms }}
@@ -193,28 +198,35 @@ spec:
     ))
 }
 
-/// Asks each broker group.
-fn ask(cluster: &Cluster, code: RequestCode, fields: &[(&str, &str)], body: &str) -> Vec<Answer> {
+/// Sends a request to each broker group.
+fn call_all_groups(
+    cluster: &Cluster,
+    code: RequestCode,
+    fields: &[(&str, &str)],
+    body: &str,
+) -> Vec<Response> {
     let one = |group| {
-        let talk = Talk::connect(&cluster.broker(group))?.signing(Some(cluster.inner_user()));
-        talk.waiting(DEADLINE)?.call(code, &Fields(fields), body.as_bytes())
+        let connection = Connection::connect(&cluster.broker(group))?.signing(Some(cluster.inner_user()));
+        connection.with_timeout(DEADLINE)?.call(code, &Fields(fields), body.as_bytes())
     };
-    (0..cluster.shape().0).map(|group| one(group).unwrap()).collect()
+    (0..cluster.topology().0).map(|group| one(group).unwrap()).collect()
 }
 
 fn create_topic(cluster: &Cluster, name: &str) {
     let fields = [("topic", name), ("readQueueNums", "2"), ("writeQueueNums", "2"), ("perm", "6")];
     until("a topic to be created", || {
-        let answers = ask(cluster, RequestCode::UPDATE_AND_CREATE_TOPIC, &fields, "");
-        answers.iter().all(|answer| answer.code == ResponseCode::SUCCESS).then_some(())
+        let responses = call_all_groups(cluster, RequestCode::UPDATE_AND_CREATE_TOPIC, &fields, "");
+        responses.iter().all(|response| response.code == ResponseCode::SUCCESS).then_some(())
     });
-    until("its route", || (routed_groups(cluster, name) == cluster.shape().0 as usize).then_some(()));
+    until("its route", || (routed_groups(cluster, name) == cluster.topology().0 as usize).then_some(()));
 }
 
 fn routed_groups(cluster: &Cluster, topic: &str) -> usize {
-    let mut talk = Talk::connect(&cluster.name_server(0)).unwrap().waiting(DEADLINE).unwrap();
-    let answer = talk.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", topic)]), b"").unwrap();
-    TopicRouteData::decode(&answer.body).map_or(0, |route| route.queue_datas.len())
+    let mut connection =
+        Connection::connect(&cluster.name_server(0)).unwrap().with_timeout(DEADLINE).unwrap();
+    let response =
+        connection.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", topic)]), b"").unwrap();
+    TopicRouteData::decode(&response.body).map_or(0, |route| route.queue_datas.len())
 }
 
 /// Waits until the gateway has released all state of its disconnected clients.

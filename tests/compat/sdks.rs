@@ -18,7 +18,7 @@ fn the_examples_of_the_manual_receive_what_they_send() {
     for (language, source) in EXAMPLES {
         assert!(PAGE.contains(source), "the manual shows another example in {language}");
     }
-    let mut cluster = Cluster::of(include_str!("../../deploy/quickstart.yaml"));
+    let mut cluster = Cluster::from_manifest(include_str!("../../deploy/quickstart.yaml"));
     let proxy = until("the proxy's address", || {
         cluster
             .printed()
@@ -32,6 +32,6 @@ fn the_examples_of_the_manual_receive_what_they_send() {
         let id = lines.lines().find_map(|line| line.strip_suffix(" hello")?.rsplit("received ").next());
         assert!(id.is_some_and(|id| lines.contains(&format!("sent {id}\n"))), "{language}: {lines}");
     }
-    assert_eq!(cluster.complaints(), Vec::<String>::new());
+    assert_eq!(cluster.logged_warnings(), Vec::<String>::new());
     assert!(cluster.stop());
 }

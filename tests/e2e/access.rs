@@ -7,7 +7,7 @@ use crate::cluster::{Cluster, LONG, Manifest};
 use crate::kube::{Kube, until};
 use crate::load::{Login, Options};
 use crate::say;
-use crate::tools::{gantry, words};
+use crate::tools::{combined_output, gantry};
 
 const PASSWORD: &str = "correct-horse-battery";
 const MORE: &str = "  tls: { validity: 2m, renewBefore: 80s }
@@ -39,18 +39,18 @@ pub fn access(kube: &Kube, namespace: &str) -> String {
     assert!(open.starts_with("spec.acl.enforcement is Report"), "{open}");
     until("a command without a user is served", LONG, || {
         let output = describe(&[]);
-        output.status.success().then_some(()).ok_or_else(|| words(&output))
+        output.status.success().then_some(()).ok_or_else(|| combined_output(&output))
     });
-    say!("access", "TLS is required, rights are reported");
+    say!("access", "TLS is required, ACL violations are reported");
 
     kube.ctl(&format!("delete secret -n {namespace} safe-members-ca"));
     cluster.patch(r#"{"acl": {"enforcement": "Enforce"}}"#);
     cluster.until_condition("Secured", "True", "Protected", LONG);
-    until("a command without a user is refused", LONG, || {
-        let said = words(&describe(&[]));
-        said.contains("username cannot be null").then_some(()).ok_or(said)
+    until("a command without a user is rejected", LONG, || {
+        let printed = combined_output(&describe(&[]));
+        printed.contains("username cannot be null").then_some(()).ok_or(printed)
     });
-    say!("access", "rights are enforced, members have another authority");
+    say!("access", "ACLs are enforced, members have a new CA");
 
     until("the first certificate has expired", LONG, || {
         (Timestamp::now().as_second() > first_end.as_second())
@@ -60,17 +60,21 @@ pub fn access(kube: &Kube, namespace: &str) -> String {
     let file = tempfile::NamedTempFile::new().expect("a temporary file");
     std::fs::write(&file, PASSWORD).expect("a file of our own");
     let signed = describe(&["--user", "admin", "--secret-file", &file.path().display().to_string()]);
-    assert!(signed.status.success(), "a new connection gets a valid certificate: {}", words(&signed));
+    assert!(
+        signed.status.success(),
+        "a new connection gets a valid certificate: {}",
+        combined_output(&signed)
+    );
     cluster.until_settled(LONG);
-    let ledger = load.judge();
+    let ledger = load.verify();
     assert_eq!(ledger.failed, before.failed, "{ledger:?}");
-    assert_eq!(cluster.identities(""), pods, "nobody restarted");
+    assert_eq!(cluster.identities(""), pods, "no pod restarted");
     for pod in pods.keys() {
         assert!(!kube.ctl(&format!("logs -n {namespace} {pod}")).contains(PASSWORD), "the log of {pod}");
     }
     format!(
-        "certificates renewed, TLS required, rights reported and enforced, no restart; {}",
-        ledger.words()
+        "certificates renewed, TLS required, ACLs reported and enforced, no restart; {}",
+        ledger.summary()
     )
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use protocol::codes::RequestCode;
 use protocol::requests::Fields;
 use serde_json::Value;
-use tests::talk::Talk;
+use tests::connection::Connection;
 
 use crate::cluster::{Cluster, LONG, Manifest};
 use crate::kube::{Kube, until};
@@ -28,22 +28,22 @@ pub fn addresses(kube: &Kube, namespace: &str) -> String {
         Manifest { name_servers: 2, storage: "type: EmptyDir", more: &more, ..Manifest::named("ways") };
     let cluster = Cluster::ready(kube, namespace, &manifest);
     let mut figures = Vec::new();
-    for (listener, begins) in [("internal", "10.198."), ("node", "10.197.0.1"), ("named", "ways-broker-0-")] {
+    for (listener, prefix) in [("internal", "10.198."), ("node", "10.197.0.1"), ("named", "ways-broker-0-")] {
         let servers = match listener {
             "internal" => cluster.name_servers(),
             _ => endpoints(&cluster, listener).join(";"),
         };
-        let told = told(&cluster, listener);
+        let told = advertised(&cluster, listener);
         assert!(
-            told.len() == 2 && told.iter().all(|address| address.starts_with(begins)),
-            "{listener} tells {told:?}"
+            told.len() == 2 && told.iter().all(|address| address.starts_with(prefix)),
+            "{listener} advertises {told:?}"
         );
         let passed =
             cluster.checks_at(&servers, listener, "5.3.3", &["--group", "core", "--only", "push-many"]);
-        say!("addresses", "{listener}: {servers} tell {told:?}; {passed}");
+        say!("addresses", "{listener}: {servers} advertise {told:?}; {passed}");
         figures.push(format!("{listener} {passed}"));
     }
-    figures.push(moved(&cluster));
+    figures.push(move_slave(&cluster));
     let before = cluster.uids("ways-broker");
     cluster.patch(r#"{"listeners": [{"name": "internal", "type": "PodService", "port": 10911}]}"#);
     cluster.until_settled(LONG);
@@ -55,7 +55,7 @@ pub fn addresses(kube: &Kube, namespace: &str) -> String {
 }
 
 /// Moves the slave to another node and checks that clients get its new address without other pods restarting.
-fn moved(cluster: &Cluster<'_>) -> String {
+fn move_slave(cluster: &Cluster<'_>) -> String {
     let Cluster { kube, namespace, .. } = cluster;
     let slave = cluster.broker(0, 1);
     let node_of = |pod: Option<Value>| {
@@ -82,19 +82,19 @@ fn moved(cluster: &Cluster<'_>) -> String {
     let service = kube.get(&format!("/api/v1/namespaces/{namespace}/services/{slave}-node"));
     let port = service.expect("the slave's service")["spec"]["ports"][0]["nodePort"].clone();
     let expected = format!("{}:{port}", host["address"].as_str().unwrap_or_default());
-    until(&format!("clients are led to {expected}"), LONG, || {
-        let told = told(cluster, "node");
+    until(&format!("clients are routed to {expected}"), LONG, || {
+        let told = advertised(cluster, "node");
         if told.contains(&expected) { Ok(()) } else { Err(format!("to {told:?}")) }
     });
     cluster.until_settled(LONG);
     assert_eq!(others(), before, "nothing restarts because a slave is elsewhere");
-    say!("addresses", "{slave} moved from {left} to {node}, and clients are told {expected}");
+    say!("addresses", "{slave} moved from {left} to {node}, and clients get {expected}");
     "a slave moved".to_owned()
 }
 
 /// Returns a listener's name server addresses from the cluster status.
 fn endpoints(cluster: &Cluster<'_>, listener: &str) -> Vec<String> {
-    until(&format!("the status says where {listener} is"), LONG, || {
+    until(&format!("the status lists the endpoints of {listener}"), LONG, || {
         let status = cluster.status();
         let list = status["endpoints"]["byListener"][listener].as_array().into_iter().flatten();
         let list: Vec<String> = list.filter_map(|address| address.as_str().map(str::to_owned)).collect();
@@ -103,7 +103,7 @@ fn endpoints(cluster: &Cluster<'_>, listener: &str) -> Vec<String> {
 }
 
 /// Queries a name server pod on the listener's port for the broker addresses.
-fn told(cluster: &Cluster<'_>, listener: &str) -> BTreeSet<String> {
+fn advertised(cluster: &Cluster<'_>, listener: &str) -> BTreeSet<String> {
     until(&format!("name servers know brokers of {listener}"), Duration::from_secs(60), || {
         let pod = cluster.pod("ways-namesrv-0").ok_or("no pod")?;
         let ports = pod["spec"]["containers"][0]["ports"].as_array().cloned().unwrap_or_default();
@@ -113,10 +113,11 @@ fn told(cluster: &Cluster<'_>, listener: &str) -> BTreeSet<String> {
             .ok_or_else(|| format!("{ports:?}"))?;
         let address =
             format!("{}:{}", pod["status"]["podIP"].as_str().unwrap_or_default(), port["containerPort"]);
-        let mut talk = Talk::connect(&address).map_err(|e| format!("{address}: {e}"))?;
-        let answer =
-            talk.call(RequestCode::GET_BROKER_CLUSTER_INFO, &Fields(&[]), b"").map_err(|e| e.to_string())?;
-        let body = String::from_utf8_lossy(&answer.body).into_owned();
+        let mut connection = Connection::connect(&address).map_err(|e| format!("{address}: {e}"))?;
+        let response = connection
+            .call(RequestCode::GET_BROKER_CLUSTER_INFO, &Fields(&[]), b"")
+            .map_err(|e| e.to_string())?;
+        let body = String::from_utf8_lossy(&response.body).into_owned();
         // {"brokerAddrs":{0:"HOST:PORT",1:"HOST:PORT"},...
         let map = body
             .split("\"brokerAddrs\":{")

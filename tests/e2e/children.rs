@@ -13,7 +13,7 @@ use crate::load::Options;
 use crate::say;
 
 /// How long a deleted or changed child may be missing.
-const BACK: Duration = Duration::from_secs(5);
+const RESTORE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Kinds of child resources, as kubectl names them, with their API paths. PVCs are not owned by the cluster.
 const KINDS: &[(&str, &str)] = &[
@@ -55,15 +55,15 @@ pub fn children(kube: &Kube, namespace: &str) -> String {
         assert_eq!(self::addresses(&cluster), addresses, "clients know them");
     }
     lost_address(&cluster);
-    assert!(slowest.0 < bound(BACK), "{} was back after {:?} only", slowest.1, slowest.0);
+    assert!(slowest.0 < bound(RESTORE_TIMEOUT), "{} was back after {:?} only", slowest.1, slowest.0);
     let edits = edits(&cluster);
     new_secret(&cluster);
     load.until("messages flow", LONG, |ledger| ledger.missing < 100);
-    let ledger = load.judge();
+    let ledger = load.verify();
     format!(
         "{count} children deleted, back within {:.1} s; {edits} hand edits reverted; {}",
         slowest.0.as_secs_f64(),
-        ledger.words()
+        ledger.summary()
     )
 }
 
@@ -86,7 +86,7 @@ fn lost_address(cluster: &Cluster<'_>) {
     let taken = before.as_str().expect("an address");
     // The API server releases the IP shortly after the Service is deleted.
     let steal = format!("create service clusterip -n {namespace} thief --tcp=80 --clusterip={taken}");
-    until("somebody else has the address", LONG, || {
+    until("another Service has the address", LONG, || {
         let output = kube.ctl_with(&steal, "");
         output
             .status
@@ -184,7 +184,7 @@ fn edits(cluster: &Cluster<'_>) -> usize {
         kube.ctl(&format!("annotate {kind} -n {namespace} {name} example.com/mine=yes"));
         let mut command = kube.kubectl();
         crate::kube::run(command.args(["patch", kind, "-n", namespace, name, "--type=json", "-p", edit]));
-        until(&format!("{field} of {kind} {name} is as it was"), bound(BACK), || {
+        until(&format!("{field} of {kind} {name} is as it was"), bound(RESTORE_TIMEOUT), || {
             let now = kube.get(&path).ok_or("it is not there")?;
             (owned(&now, field) == owned(&before, field))
                 .then_some(())

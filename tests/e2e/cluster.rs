@@ -12,13 +12,13 @@ use crate::load::{Load, Options, client_pod};
 pub const LONG: Duration = Duration::from_secs(180);
 
 /// Timeout of a group of checks. `core` takes 30 s on an idle machine.
-const CHECKS: Duration = Duration::from_secs(300);
+const CHECKS_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The checks of group `core` that measure latency.
 const LATENCY: &str = "long-poll-latency,pull-long-poll";
 
 /// Request timeout of the clients in checks. Other scenarios may keep the machine busy.
-const PATIENCE_MS: u32 = 15_000;
+const CLIENT_TIMEOUT_MS: u32 = 15_000;
 
 /// Manifest of a scenario's cluster. Commit log segments are small because many share one disk.
 pub struct Manifest<'a> {
@@ -166,8 +166,8 @@ impl<'a> Cluster<'a> {
     /// # Panics
     /// When the API server rejects the patch.
     pub fn patch(&self, spec: &str) {
-        let refused = self.try_patch(spec).err();
-        assert!(refused.is_none(), "patch {spec}: {}", refused.unwrap_or_default());
+        let error = self.try_patch(spec).err();
+        assert!(error.is_none(), "patch {spec}: {}", error.unwrap_or_default());
     }
 
     /// Applies a merge patch to the spec. Returns kubectl's error output on rejection.
@@ -213,9 +213,9 @@ impl<'a> Cluster<'a> {
     }
 
     /// Returns the cluster's pods with the given name prefix.
-    pub fn pods(&self, beginning: &str) -> Vec<Value> {
+    pub fn pods(&self, prefix: &str) -> Vec<Value> {
         let pods = self.list("pods", "/api/v1");
-        pods.into_iter().filter(|pod| pod_name(pod).starts_with(beginning)).collect()
+        pods.into_iter().filter(|pod| pod_name(pod).starts_with(prefix)).collect()
     }
 
     /// Lists the cluster's objects of a kind, given its plural name and API path.
@@ -225,14 +225,14 @@ impl<'a> Cluster<'a> {
     }
 
     /// Returns the UIDs of the pods with the given name prefix, to detect replaced pods.
-    pub fn uids(&self, beginning: &str) -> BTreeMap<String, String> {
-        self.pods(beginning).iter().map(|pod| (pod_name(pod).to_owned(), uid(pod))).collect()
+    pub fn uids(&self, prefix: &str) -> BTreeMap<String, String> {
+        self.pods(prefix).iter().map(|pod| (pod_name(pod).to_owned(), uid(pod))).collect()
     }
 
     /// Returns the UID and restart count of the pods with the given name prefix, to detect replacements and container
     /// restarts.
-    pub fn identities(&self, beginning: &str) -> BTreeMap<String, (String, u64)> {
-        let pods = self.pods(beginning);
+    pub fn identities(&self, prefix: &str) -> BTreeMap<String, (String, u64)> {
+        let pods = self.pods(prefix);
         pods.iter().map(|pod| (pod_name(pod).to_owned(), (uid(pod), restarts(pod)))).collect()
     }
 
@@ -280,12 +280,12 @@ impl<'a> Cluster<'a> {
         let more = format!(
             "    name: checks
     env: [ {{ name: TIMED, value: \"{timed}\" }} ]
-    command: [ clients, {client}, --namesrv, \"{servers}\", --patience, \"{PATIENCE_MS}\", {options} ]
+    command: [ clients, {client}, --namesrv, \"{servers}\", --patience, \"{CLIENT_TIMEOUT_MS}\", {options} ]
 "
         );
         kube.apply(namespace, &client_pod(&format!("name: {pod}"), &more));
         let path = format!("/api/v1/namespaces/{namespace}/pods/{pod}");
-        let ended = until(&format!("{namespace}/{pod} ends"), CHECKS, || {
+        let ended = until(&format!("{namespace}/{pod} ends"), CHECKS_TIMEOUT, || {
             let phase =
                 kube.get(&path).map(|pod| pod["status"]["phase"].as_str().unwrap_or_default().to_owned());
             match phase.as_deref() {

@@ -8,17 +8,17 @@ use crate::kube::{Kube, until};
 
 /// Prints what helps to understand a failed scenario.
 pub fn describe(kube: &Kube, namespace: &str) {
-    for words in [
+    for args in [
         format!("get rocketmqclusters,statefulsets,pods,pvc,services -o wide -n {namespace}"),
         format!("get rocketmqclusters -o yaml -n {namespace}"),
         format!("get events -n {namespace} --sort-by=.lastTimestamp"),
         format!("describe pods -n {namespace}"),
         format!("logs -n {SYSTEM} -l app.kubernetes.io/name=gantry-operator --prefix --tail=200"),
     ] {
-        let output = kube.kubectl().args(words.split_whitespace()).output();
+        let output = kube.kubectl().args(args.split_whitespace()).output();
         let text =
             output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default();
-        println!("--- kubectl {words}\n{text}");
+        println!("--- kubectl {args}\n{text}");
     }
     let pods = kube.list(&format!("/api/v1/namespaces/{namespace}/pods"));
     for pod in pods.iter().map(crate::cluster::pod_name) {
@@ -49,8 +49,8 @@ pub fn operator_errors(kube: &Kube) -> Vec<String> {
         for previous in ["--previous=false", "--previous=true"] {
             let output = kube.kubectl().args(["logs", "-n", SYSTEM, pod, previous]).output();
             let text = output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned());
-            let ours = |line: &&str| line.contains("ERROR") && !line.contains(" kube_client");
-            lines.extend(text.unwrap_or_default().lines().filter(ours).map(str::to_owned));
+            let is_operator_error = |line: &&str| line.contains("ERROR") && !line.contains(" kube_client");
+            lines.extend(text.unwrap_or_default().lines().filter(is_operator_error).map(str::to_owned));
         }
     }
     lines

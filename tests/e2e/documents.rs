@@ -9,7 +9,7 @@ use testkit::timed::bound;
 
 use crate::cluster::{Cluster, LONG, Manifest};
 use crate::kube::{Kube, until};
-use crate::tools::{gantry, words};
+use crate::tools::{combined_output, gantry};
 
 const TOPICS: usize = 1_000;
 const DECLARED_WITHIN: Duration = Duration::from_secs(30);
@@ -24,7 +24,7 @@ struct Team<'a> {
 
 pub fn documents(kube: &Kube, namespace: &str) -> String {
     let other = format!("{namespace}-team");
-    crate::words::remove(kube, &other);
+    crate::diagnostics::remove(kube, &other);
     kube.namespace(&other);
     let (user, password) = ADMIN;
     kube.ctl(&format!("create secret generic admin -n {namespace} --from-literal=username={user} --from-literal=password={password}"));
@@ -69,8 +69,9 @@ fn adopt_and_correct(home: &Team<'_>) {
         read.contains("kept").then_some(()).ok_or(read)
     });
     let retyped = home.document("Topic", "orders", json!({ "messageType": "FIFO" }));
-    let refused = words(&home.kube.ctl_with(&format!("apply -n {} -f -", home.namespace), &retyped));
-    assert!(refused.contains("messageType cannot change"), "{refused}");
+    let rejection =
+        combined_output(&home.kube.ctl_with(&format!("apply -n {} -f -", home.namespace), &retyped));
+    assert!(rejection.contains("messageType cannot change"), "{rejection}");
 }
 
 fn rotate(home: &Team<'_>) {
@@ -95,7 +96,7 @@ fn rotate(home: &Team<'_>) {
     until("the edited Secret is followed", LONG, || {
         (home.password("app") == "chosen-two").then_some(()).ok_or_else(String::new)
     });
-    home.refuses(("app", "chosen-one"), "produce orders", "check signature failed");
+    home.assert_rejected(("app", "chosen-one"), "produce orders", "check signature failed");
 }
 
 fn confine(cluster: &Cluster<'_>, team: &Team<'_>) {
@@ -120,7 +121,7 @@ fn confine(cluster: &Cluster<'_>, team: &Team<'_>) {
     let tenant = ("tenant", password.as_str());
     team.run_as(tenant, "produce own").expect("its own topic takes messages");
     for line in ["produce undeclared", "produce orders", "access users"] {
-        team.refuses(tenant, line, "has no permission");
+        team.assert_rejected(tenant, line, "has no permission");
     }
     team.kube.ctl(&format!("delete -n {} rkt/undeclared rkt/orders --timeout=120s", team.namespace));
     let topics = team.admin("topic list");
@@ -128,7 +129,7 @@ fn confine(cluster: &Cluster<'_>, team: &Team<'_>) {
 
     cluster.patch(r#"{"allowedNamespaces": null}"#);
     team.until("Topic", "own", "NotAllowed");
-    team.refuses(tenant, "produce own", "has no permission");
+    team.assert_rejected(tenant, "produce own", "has no permission");
 }
 
 fn delete(home: &Team<'_>) {
@@ -152,7 +153,7 @@ fn many(home: &Team<'_>) -> Duration {
         for part in topics.chunks(TOPICS / 4) {
             scope.spawn(move || {
                 let created = home.kube.ctl_with(create, &part.concat());
-                assert!(created.status.success(), "{}", words(&created));
+                assert!(created.status.success(), "{}", combined_output(&created));
             });
         }
     });
@@ -217,18 +218,18 @@ impl Team<'_> {
         writeln!(profile, "user={user}\nsecret={secret}").expect("room for two lines");
         let path = profile.path().display().to_string();
         let output = gantry(self.home, &line.split(' ').chain(["--profile", &path]).collect::<Vec<_>>());
-        if output.status.success() { Ok(words(&output)) } else { Err(words(&output)) }
+        if output.status.success() { Ok(combined_output(&output)) } else { Err(combined_output(&output)) }
     }
 
     fn admin(&self, line: &str) -> String {
         self.run_as(ADMIN, line).unwrap_or_else(|why| panic!("gantry {line}: {why}"))
     }
 
-    fn refuses(&self, who: (&str, &str), line: &str, expected: &str) {
-        let said = self.run_as(who, line);
+    fn assert_rejected(&self, who: (&str, &str), line: &str, expected: &str) {
+        let output = self.run_as(who, line);
         assert!(
-            said.as_ref().is_err_and(|said| said.contains(expected)),
-            "gantry {line} as {}: {said:?}",
+            output.as_ref().is_err_and(|output| output.contains(expected)),
+            "gantry {line} as {}: {output:?}",
             who.0
         );
     }

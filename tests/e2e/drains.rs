@@ -10,7 +10,7 @@ use crate::load::Options;
 use crate::say;
 
 /// Longest allowed gap between acknowledgements: one send to a stopping master plus its retry on another group.
-const SILENCE: Duration = Duration::from_secs(5);
+const MAX_ACK_GAP: Duration = Duration::from_secs(5);
 
 /// Drains each node in turn with `kubectl drain`, then uncordons it.
 pub fn drains(kube: &Kube, namespace: &str) -> String {
@@ -29,19 +29,19 @@ pub fn drains(kube: &Kube, namespace: &str) -> String {
         assert!(hit.len() < 4, "{hit:?} are all on {node}");
         load.mark();
         // Only the cluster's pods: the load stays where it is.
-        let words = format!(
+        let args = format!(
             "drain {node} --pod-selector=gantry.rs/cluster=drained --delete-emptydir-data --timeout={}s",
             LONG.as_secs()
         );
-        let away = kube.cordon(&node);
-        run(kube.kubectl().args(words.split_whitespace()));
+        let cordon = kube.cordon(&node);
+        run(kube.kubectl().args(args.split_whitespace()));
         assert_eq!(on_it(&cluster), Vec::<String>::new());
         cluster.until_settled(LONG);
-        drop(away);
+        drop(cordon);
         let ledger = load.status();
         say!("drains", "{node} with {hit:?}: silence {} ms", ledger.silence.as_millis());
         assert!(
-            ledger.silence < bound(SILENCE),
+            ledger.silence < bound(MAX_ACK_GAP),
             "{:?} without SEND_OK while {node} was drained: {ledger:?}",
             ledger.silence
         );
@@ -51,6 +51,6 @@ pub fn drains(kube: &Kube, namespace: &str) -> String {
         0..100 => Ok(()),
         missing => Err(format!("{missing} are missing")),
     });
-    let ledger = load.judge();
-    format!("3 nodes drained, at most {} ms without SEND_OK; {}", figures.join(", "), ledger.words())
+    let ledger = load.verify();
+    format!("3 nodes drained, at most {} ms without SEND_OK; {}", figures.join(", "), ledger.summary())
 }

@@ -10,11 +10,11 @@ use crate::kube::Kube;
 use crate::say;
 
 /// How long three groups of two may take from apply to Ready.
-const READY: Duration = Duration::from_secs(60);
+const READY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Replacements for what the examples need but this host lacks: a storage class, eight cores, external addresses, and 1
 /// GiB for the first segment of each of thirty commit logs.
-const INSTEAD: &[(&str, &str)] = &[
+const REPLACEMENTS: &[(&str, &str)] = &[
     ("  brokers:\n", "  brokers:\n    config: { mappedFileSizeCommitLog: 64MiB }\n"),
     ("size: 500Gi, storageClassName: fast-ssd", "size: 100Gi"),
     (
@@ -29,12 +29,12 @@ const INSTEAD: &[(&str, &str)] = &[
 pub fn example(name: &str) -> String {
     let file = root().join(format!("deploy/{name}.yaml"));
     let text = std::fs::read_to_string(&file).unwrap_or_else(|e| panic!("read {}: {e}", file.display()));
-    INSTEAD.iter().fold(text, |text, (asked, instead)| text.replace(asked, instead))
+    REPLACEMENTS.iter().fold(text, |text, (from, to)| text.replace(from, to))
 }
 
 /// The names of the examples.
 fn names() -> Vec<String> {
-    let entries = std::fs::read_dir(root().join("deploy")).expect("the folder deploy").flatten();
+    let entries = std::fs::read_dir(root().join("deploy")).expect("the deploy directory").flatten();
     let files = entries.filter_map(|entry| entry.file_name().into_string().ok());
     let mut names: Vec<String> =
         files.filter_map(|file| Some(file.strip_suffix(".yaml")?.to_owned())).collect();
@@ -48,7 +48,7 @@ fn names() -> Vec<String> {
 pub fn ready(kube: &Kube, namespace: &str) -> String {
     let manifest = example("2m-2s-async").replace("groups: 2", "groups: 3");
     let cluster = Cluster::apply(kube, namespace, &manifest);
-    let time = cluster.wait_ready(bound(READY));
+    let time = cluster.wait_ready(bound(READY_TIMEOUT));
     cluster.patch(r#"{"brokers": {"autoCreateTopics": true}}"#);
     cluster.until_settled(LONG);
     cluster.check_latency("5.3.3");

@@ -13,7 +13,7 @@ use crate::load::{Load, Options};
 use crate::say;
 
 /// Timeout of a rolling restart of eleven pods, most of them sequential.
-const ROLL: Duration = Duration::from_secs(400);
+const ROLLOUT_TIMEOUT: Duration = Duration::from_secs(400);
 
 /// A disruption of the cluster, mainly of the master of its first group.
 type Event = fn(&Cluster<'_>, &Load);
@@ -39,8 +39,8 @@ pub fn failover(kube: &Kube, namespace: &str) -> String {
         let (marked, epoch_before, begin) = (load.mark(), epoch(&cluster), Instant::now());
         event(&cluster, &load);
         until_replaced(&cluster, epoch_before);
-        heal(&cluster);
-        flows(&cluster, &load);
+        wait_until_recovered(&cluster);
+        wait_for_traffic(&cluster, &load);
         let (ledger, last) = (load.status(), cluster.status()["lastFailover"].take());
         let failed = ledger.failed - marked.failed;
         let text = format!(
@@ -53,34 +53,34 @@ pub fn failover(kube: &Kube, namespace: &str) -> String {
         failed_in.extend((is_planned && failed > 0).then_some(what));
         figures.push(text);
     }
-    let ledger = load.judge();
+    let ledger = load.verify();
     assert!(failed_in.is_empty(), "sends failed in {failed_in:?}: {:?}", ledger.failures);
-    format!("{}; {}", figures.join(", "), ledger.words())
+    format!("{}; {}", figures.join(", "), ledger.summary())
 }
 
 /// Migrates a `Sync` group to `Controller` mode and reads the earlier messages from the promoted slave.
 pub fn migration(kube: &Kube, namespace: &str) -> String {
     let manifest = Manifest { more: "    replication: { mode: Sync }\n", ..Manifest::named("moved") };
     let (cluster, load) = Cluster::under_load(kube, namespace, &manifest, &Options::light());
-    load.hold_consumer();
+    load.pause_consumer();
     load.mark();
     cluster.patch(r#"{"controllers": {"replicas": 1}, "brokers": {"replication": {"mode": "Controller"}}}"#);
     until_replaced(&cluster, 0);
-    heal(&cluster);
-    hand_over(&cluster, 1);
-    flows(&cluster, &load);
+    wait_until_recovered(&cluster);
+    switch_master_to(&cluster, 1);
+    wait_for_traffic(&cluster, &load);
     let silence = load.status().silence;
     load.resume_consumer();
-    format!("its only group paused for {:.1} s; {}", silence.as_secs_f64(), load.judge().words())
+    format!("its only group paused for {:.1} s; {}", silence.as_secs_f64(), load.verify().summary())
 }
 
 fn switchover(cluster: &Cluster<'_>, _: &Load) {
-    hand_over(cluster, if master(cluster) == cluster.broker(0, 2) { 1 } else { 2 });
+    switch_master_to(cluster, if master(cluster) == cluster.broker(0, 2) { 1 } else { 2 });
 }
 
 fn upgrade(cluster: &Cluster<'_>, _: &Load) {
     cluster.patch(&format!("{{\"version\": \"{NEXT_VERSION}\"}}"));
-    cluster.until_settled(ROLL);
+    cluster.until_settled(ROLLOUT_TIMEOUT);
     for pod in cluster.pods("") {
         let image = pod["spec"]["containers"][0]["image"].as_str().unwrap_or_default();
         assert!(image.ends_with(NEXT_VERSION), "{} runs {image}", pod_name(&pod));
@@ -96,12 +96,12 @@ fn drains(cluster: &Cluster<'_>, _: &Load) {
             "drain {node} --pod-selector=gantry.rs/cluster={name} --delete-emptydir-data --timeout={seconds}s"
         ));
         // Its member cannot come back yet.
-        until("an address is turned", LONG, || match turned(cluster)[..] {
-            [] => Err("each leads to its own pod".to_owned()),
+        until("a Service is redirected", LONG, || match redirected_services(cluster)[..] {
+            [] => Err("each selects its own pod".to_owned()),
             _ => Ok(()),
         });
         drop(away);
-        heal(cluster);
+        wait_until_recovered(cluster);
     }
 }
 
@@ -121,11 +121,11 @@ fn cut_off(cluster: &Cluster<'_>, load: &Load) {
     let node = if operators.iter().any(|pod| is_on(pod, 1)) { 2 } else { 1 };
     let member =
         (0..3).find(|ordinal| cluster.pod(&cluster.broker(0, *ordinal)).is_some_and(|pod| is_on(&pod, node)));
-    hand_over(cluster, member.expect("a member on every node"));
+    switch_master_to(cluster, member.expect("a member on every node"));
     let before = epoch(cluster);
     let away = cluster.kube.without_node(node);
     let begin = Instant::now();
-    flows(cluster, load);
+    wait_for_traffic(cluster, load);
     say!(
         "failover",
         "without node{node} its group took messages within {:.1} s",
@@ -136,12 +136,12 @@ fn cut_off(cluster: &Cluster<'_>, load: &Load) {
 }
 
 /// Makes a member master with the switchover annotation, repeating the request if an election intervenes.
-fn hand_over(cluster: &Cluster<'_>, to: u32) {
+fn switch_master_to(cluster: &Cluster<'_>, to: u32) {
     let Cluster { kube, namespace, name, .. } = cluster;
-    let mut asked = None;
-    until(&format!("member {to} leads"), LONG, || {
+    let mut requested_epoch = None;
+    until(&format!("member {to} is the master"), LONG, || {
         let now = epoch(cluster);
-        if asked.replace(now) != Some(now) {
+        if requested_epoch.replace(now) != Some(now) {
             kube.ctl(&format!(
                 "annotate --overwrite -n {namespace} rktmq/{name} gantry.rs/switchover=0@{now}={to}"
             ));
@@ -163,8 +163,8 @@ fn epoch(cluster: &Cluster<'_>) -> u64 {
 }
 
 fn master(cluster: &Cluster<'_>) -> String {
-    until("somebody leads", LONG, || {
-        group(cluster)["master"].as_str().map(str::to_owned).ok_or("nobody does".to_owned())
+    until("the group has a master", LONG, || {
+        group(cluster)["master"].as_str().map(str::to_owned).ok_or("it has none".to_owned())
     })
 }
 
@@ -175,22 +175,22 @@ fn until_replaced(cluster: &Cluster<'_>, before: u64) {
 }
 
 /// Returns the Services that are redirected to another member's pod.
-fn turned(cluster: &Cluster<'_>) -> Vec<String> {
-    let is_turned = |service: &&Value| {
+fn redirected_services(cluster: &Cluster<'_>) -> Vec<String> {
+    let is_redirected = |service: &&Value| {
         let pod = service["spec"]["selector"]["statefulset.kubernetes.io/pod-name"].as_str();
         pod.is_some_and(|pod| pod != pod_name(service))
     };
     cluster
         .list("services", "/api/v1")
         .iter()
-        .filter(is_turned)
+        .filter(is_redirected)
         .map(|service| pod_name(service).to_owned())
         .collect()
 }
 
-fn heal(cluster: &Cluster<'_>) {
+fn wait_until_recovered(cluster: &Cluster<'_>) {
     until("all are back at their own addresses", LONG, || {
-        let mut away = turned(cluster);
+        let mut away = redirected_services(cluster);
         away.extend(cluster.pods("").iter().filter(|pod| !is_ready(pod)).map(|pod| pod_name(pod).to_owned()));
         away.is_empty().then_some(()).ok_or_else(|| format!("{away:?} are not"))
     });
@@ -198,7 +198,7 @@ fn heal(cluster: &Cluster<'_>) {
 }
 
 /// Waits until the first group has acknowledged more messages than could have been in flight.
-fn flows(cluster: &Cluster<'_>, load: &Load) {
+fn wait_for_traffic(cluster: &Cluster<'_>, load: &Load) {
     let group = format!("{}-broker-0", cluster.name);
     let before = load.status().acknowledged_by(&group);
     load.until("the first group takes messages", LONG, |ledger| ledger.acknowledged_by(&group) > before + 50);

@@ -2,22 +2,22 @@
 
 use crate::cluster::{Cluster, LONG, Manifest};
 use crate::kube::{Kube, until};
-use crate::tools::{gantry, words};
+use crate::tools::{combined_output, gantry};
 
 mod wire;
 
 pub fn gateway(kube: &Kube, namespace: &str) -> String {
     let manifest = Manifest { replicas: 1, more: "  gateway: { enabled: true }\n", ..Manifest::named("mq") };
     let cluster = Cluster::ready(kube, namespace, &manifest);
-    let says = |command: &[&str], expected: &str| {
-        until(&format!("gantry {command:?} says {expected}"), LONG, || {
+    let expect_output = |command: &[&str], expected: &str| {
+        until(&format!("gantry {command:?} prints {expected}"), LONG, || {
             let output = gantry(namespace, command);
-            let said = words(&output);
-            (output.status.success() && said.contains(expected)).then_some(()).ok_or(said)
+            let printed = combined_output(&output);
+            (output.status.success() && printed.contains(expected)).then_some(()).ok_or(printed)
         })
     };
-    says(&["status", "mq"], &format!("mq-gateway.{namespace}.svc:5672; 2 of 2 gateways ready"));
-    says(&["topic", "create", "things"], "topic things");
+    expect_output(&["status", "mq"], &format!("mq-gateway.{namespace}.svc:5672; 2 of 2 gateways ready"));
+    expect_output(&["topic", "create", "things"], "topic things");
     // Services are reachable from this host once kube-proxy has their endpoints.
     until("a subscriber gets what is sent by MQTT and by AMQP", LONG, || {
         let service = kube
@@ -27,7 +27,7 @@ pub fn gateway(kube: &Kube, namespace: &str) -> String {
         wire::exchange((host, 1883), (host, 5672)).map_err(|error| error.to_string())
     });
     for body in ["by-mqtt", "by-amqp"] {
-        says(&["consume", "things"], body);
+        expect_output(&["consume", "things"], body);
     }
     let brokers = cluster.identities("mq-broker");
     cluster.patch(r#"{"gateway": null}"#);

@@ -20,8 +20,8 @@ pub const NEXT_VERSION: &str = "0.1.1";
 pub const PREFIX: &str = "docker.io/library/";
 
 /// Builds the images, starts the nodes and installs the operator; with `keep`, all of it stays.
-pub fn up(keep: bool) -> (Kube, Down) {
-    let down = Down::new(keep);
+pub fn up(keep: bool) -> (Kube, Teardown) {
+    let down = Teardown::new(keep);
     if std::env::var_os("E2E_AS_IS").is_some() {
         return (Kube::connect(), down);
     }
@@ -59,8 +59,8 @@ fn operator(kube: &Kube, image: &Path) {
 ///
 /// # Panics
 /// When it fails.
-pub fn helm(words: &str) {
-    run(script().arg("helm").args(words.split_whitespace()).current_dir(root()));
+pub fn helm(args: &str) {
+    run(script().arg("helm").args(args.split_whitespace()).current_dir(root()));
 }
 
 /// Packs the programs of this build into images, and returns the archives: the operator's first. `E2E_IMAGES=release` builds
@@ -95,16 +95,16 @@ fn images() -> Vec<PathBuf> {
 
 /// Tears down the Kubernetes cluster when dropped. A helper shell waits for its input to close, so teardown also
 /// happens if this process is killed.
-pub struct Down {
+pub struct Teardown {
     watch: Option<Child>,
 }
 
-impl Down {
-    fn new(keep: bool) -> Down {
+impl Teardown {
+    fn new(keep: bool) -> Teardown {
         let up_already = script().arg("config").output().is_ok_and(|output| output.status.success());
         if keep || up_already {
             say!("kube", "it stays up{}", if up_already { ", as it was found" } else { "" });
-            return Down { watch: None };
+            return Teardown { watch: None };
         }
         use std::os::unix::process::CommandExt;
         // Another command of `kube` may be at work when this process is killed.
@@ -118,7 +118,7 @@ impl Down {
             .process_group(0)
             .spawn()
             .expect("sh starts");
-        Down { watch: Some(watch) }
+        Teardown { watch: Some(watch) }
     }
 
     fn owner(&self) -> String {
@@ -126,7 +126,7 @@ impl Down {
     }
 }
 
-impl Drop for Down {
+impl Drop for Teardown {
     fn drop(&mut self) {
         let Some(mut watch) = self.watch.take() else { return };
         if let Some(mut input) = watch.stdin.take() {

@@ -13,9 +13,9 @@ use crate::load::{Ledger, Load, Options};
 use crate::say;
 
 /// How long the API server is stopped.
-const API_AWAY: Duration = Duration::from_secs(60);
+const API_DOWNTIME: Duration = Duration::from_secs(60);
 /// Longest allowed gap between acknowledgements while no broker is affected.
-const UNNOTICED: Duration = Duration::from_secs(2);
+const MAX_ACK_GAP: Duration = Duration::from_secs(2);
 
 /// Injects each fault in turn and waits for recovery in between.
 pub fn kills(kube: &Kube, namespace: &str) -> String {
@@ -34,8 +34,8 @@ pub fn kills(kube: &Kube, namespace: &str) -> String {
             load.mark();
             let begin = Instant::now();
             hit(&cluster);
-            heal(&cluster);
-            load.until("messages flow", LONG, flows(&load.status()));
+            wait_until_recovered(&cluster);
+            load.until("messages flow", LONG, traffic_resumed(&load.status()));
             let Ledger { silence, failed, .. } = load.status();
             let text =
                 format!("{what} {:.0} s (silence {} ms)", begin.elapsed().as_secs_f64(), silence.as_millis());
@@ -45,8 +45,8 @@ pub fn kills(kube: &Kube, namespace: &str) -> String {
     }
     figures.push(operator(&cluster, &load));
     figures.push(api_server(&cluster, &load));
-    let ledger = load.judge();
-    format!("{}; {}", figures.join(", "), ledger.words())
+    let ledger = load.verify();
+    format!("{}; {}", figures.join(", "), ledger.summary())
 }
 
 fn process(cluster: &Cluster<'_>) {
@@ -82,7 +82,7 @@ fn delete(cluster: &Cluster<'_>, pod: &str) {
     cluster
         .kube
         .ctl(&format!("delete pod -n {} {pod} --force --grace-period=0 --wait=false", cluster.namespace));
-    until(&format!("{pod} is another"), LONG, || {
+    until(&format!("{pod} is replaced"), LONG, || {
         let now = cluster.pod(pod).ok_or("it is not there")?;
         (now["metadata"]["uid"] != before["metadata"]["uid"]).then_some(()).ok_or("it is not".to_owned())
     });
@@ -97,11 +97,11 @@ fn node(cluster: &Cluster<'_>) {
     assert!(!hit.is_empty(), "no broker is on nodes 1 and 2");
     say!("kills", "node{victim} goes, with {hit:?}");
     let away = cluster.kube.without_node(victim);
-    until(&format!("node{victim} is given up"), LONG, || {
+    until(&format!("node{victim} is considered lost"), LONG, || {
         let gone = hit.iter().all(|pod| cluster.pod(pod).is_some_and(|pod| !is_ready(&pod)));
         gone.then_some(()).ok_or("its pods are Ready".to_owned())
     });
-    until("the cluster says so", LONG, || match cluster.condition("Ready") {
+    until("the cluster is not Ready", LONG, || match cluster.condition("Ready") {
         Some((status, ..)) if status == "True" => Err("it is Ready".to_owned()),
         _ => Ok(()),
     });
@@ -118,10 +118,10 @@ fn operator(cluster: &Cluster<'_>, load: &Load) -> String {
         std::thread::sleep(Duration::from_millis(random.below(3000) as u64));
         kill_operator(cluster.kube);
     }
-    heal(cluster);
+    wait_until_recovered(cluster);
     assert_eq!(cluster.status()["brokers"]["groups"], 3);
     load.until("the new group takes messages", LONG, |ledger| ledger.acknowledged_by("kills-broker-2") > 0);
-    unnoticed(load, &marked, "the operator was killed");
+    assert_clients_unaffected(load, &marked, "the operator was killed");
     format!("operator killed {times} times while a group came")
 }
 
@@ -150,7 +150,7 @@ fn api_server(cluster: &Cluster<'_>, load: &Load) -> String {
     };
     // One that had been deleted may still be in the list.
     assert!(operators.iter().filter(kill).count() > 0, "an operator was there to be killed");
-    during("clients do not notice", API_AWAY, || {
+    during("clients do not notice", API_DOWNTIME, || {
         let now = load.status();
         match now.failed == marked.failed && now.silence < max_silence() {
             true => Ok(()),
@@ -158,28 +158,28 @@ fn api_server(cluster: &Cluster<'_>, load: &Load) -> String {
         }
     });
     drop(away);
-    heal(cluster);
-    unnoticed(load, &marked, "API server and operator were away");
+    wait_until_recovered(cluster);
+    assert_clients_unaffected(load, &marked, "API server and operator were down");
     format!(
-        "API server and operator away for {} s unnoticed (silence {} ms)",
-        API_AWAY.as_secs(),
+        "API server and operator down for {} s unnoticed (silence {} ms)",
+        API_DOWNTIME.as_secs(),
         load.status().silence.as_millis()
     )
 }
 
 /// Returns the allowed gap between acknowledgements. Even in untimed runs it is well below the API server's downtime.
 fn max_silence() -> Duration {
-    if is_timed() { UNNOTICED } else { API_AWAY / 2 }
+    if is_timed() { MAX_ACK_GAP } else { API_DOWNTIME / 2 }
 }
 
-fn unnoticed(load: &Load, marked: &Ledger, what: &str) {
+fn assert_clients_unaffected(load: &Load, marked: &Ledger, what: &str) {
     let now = load.status();
     assert_eq!(now.failed, marked.failed, "sends failed while {what}: {:?}", now.failures);
     assert!(now.silence < max_silence(), "no acknowledgement for {:?} while {what}", now.silence);
 }
 
 /// Waits until every pod is ready and the cluster is Ready for its current spec.
-fn heal(cluster: &Cluster<'_>) {
+fn wait_until_recovered(cluster: &Cluster<'_>) {
     until("every pod is ready", LONG, || {
         let pods = cluster.pods("");
         let away: Vec<&str> = pods.iter().filter(|pod| !is_ready(pod)).map(pod_name).collect();
@@ -189,7 +189,7 @@ fn heal(cluster: &Cluster<'_>) {
 }
 
 /// Returns a predicate that holds once 200 more messages are acknowledged and the consumer has nearly caught up.
-fn flows(before: &Ledger) -> impl Fn(&Ledger) -> bool + use<> {
+fn traffic_resumed(before: &Ledger) -> impl Fn(&Ledger) -> bool + use<> {
     let acknowledged = before.acknowledged;
     move |now| now.acknowledged >= acknowledged + 200 && now.missing < 100
 }

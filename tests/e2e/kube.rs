@@ -11,7 +11,7 @@ use serde_json::Value;
 pub use tests::command::output as run;
 
 /// Each poll costs the API server a few milliseconds.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A running cluster of nodes.
 pub struct Kube {
@@ -47,9 +47,9 @@ impl Kube {
             .expect("kubectl starts");
         let mut line = String::new();
         let output = proxy.stdout.take().expect("its output is a pipe");
-        BufReader::new(output).read_line(&mut line).expect("kubectl proxy says where it listens");
+        BufReader::new(output).read_line(&mut line).expect("kubectl proxy prints its address");
         let port = line.trim().rsplit(':').next().and_then(|port| port.parse().ok());
-        let port = port.unwrap_or_else(|| panic!("kubectl proxy says {line:?} instead of an address"));
+        let port = port.unwrap_or_else(|| panic!("kubectl proxy printed {line:?} instead of an address"));
         Kube { kubectl, config, proxy, port, volumes: Mutex::new(()) }
     }
 
@@ -64,15 +64,15 @@ impl Kube {
     ///
     /// # Panics
     /// When it fails.
-    pub fn ctl(&self, words: &str) -> String {
-        run(self.kubectl().args(words.split_whitespace()))
+    pub fn ctl(&self, args: &str) -> String {
+        run(self.kubectl().args(args.split_whitespace()))
     }
 
     /// Runs `kubectl` with whitespace-separated arguments and `input` on standard input.
-    pub fn ctl_with(&self, words: &str, input: &str) -> Output {
+    pub fn ctl_with(&self, args: &str, input: &str) -> Output {
         let mut child = self
             .kubectl()
-            .args(words.split_whitespace())
+            .args(args.split_whitespace())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
@@ -89,8 +89,8 @@ impl Kube {
     /// When the API server rejects it.
     pub fn apply(&self, namespace: &str, manifest: &str) {
         let output = self.ctl_with(&format!("apply -n {namespace} -f -"), manifest);
-        let complaint = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "kubectl apply: {complaint}\n{manifest}");
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "kubectl apply: {stderr}\n{manifest}");
     }
 
     /// Creates a namespace that enforces the `restricted` Pod Security Standard.
@@ -104,11 +104,11 @@ impl Kube {
         let mut stream = TcpStream::connect(("127.0.0.1", self.port)).ok()?;
         stream.set_read_timeout(Some(Duration::from_secs(10))).ok()?;
         write!(stream, "GET {path} HTTP/1.0\r\nHost: localhost\r\n\r\n").ok()?;
-        let mut answer = Vec::new();
-        stream.read_to_end(&mut answer).ok()?;
-        let body = answer.windows(4).position(|four| four == b"\r\n\r\n")? + 4;
-        let head = String::from_utf8_lossy(&answer[..body]);
-        head.lines().next()?.contains(" 200 ").then(|| serde_json::from_slice(&answer[body..]).ok())?
+        let mut response = Vec::new();
+        stream.read_to_end(&mut response).ok()?;
+        let body = response.windows(4).position(|four| four == b"\r\n\r\n")? + 4;
+        let head = String::from_utf8_lossy(&response[..body]);
+        head.lines().next()?.contains(" 200 ").then(|| serde_json::from_slice(&response[body..]).ok())?
     }
 
     /// Returns the items of a list, or none if the API server is unavailable.
@@ -136,8 +136,8 @@ impl Kube {
     }
 
     /// Takes a node off the network; it is connected again when the value is dropped.
-    pub fn without_node(&self, number: u32) -> Away {
-        Away::begin(
+    pub fn without_node(&self, number: u32) -> Outage {
+        Outage::begin(
             ["node".to_owned(), number.to_string(), "down".to_owned()],
             ["node".to_owned(), number.to_string(), "up".to_owned()],
         )
@@ -150,8 +150,8 @@ impl Kube {
     }
 
     /// Stops the API server; it is started again when the value is dropped.
-    pub fn without_api(&self) -> Away {
-        Away::begin(["api", "stop"].map(str::to_owned), ["api", "start"].map(str::to_owned))
+    pub fn without_api(&self) -> Outage {
+        Outage::begin(["api", "stop"].map(str::to_owned), ["api", "start"].map(str::to_owned))
     }
 
     /// Kills the process of a pod's only container, as seen from the host.
@@ -178,19 +178,19 @@ impl Drop for Cordon<'_> {
 }
 
 /// An outage of a node or the API server, which ends when this is dropped.
-pub struct Away {
+pub struct Outage {
     back: Vec<String>,
 }
 
-impl Away {
-    fn begin<const N: usize>(take: [String; N], back: [String; N]) -> Away {
-        let away = Away { back: back.to_vec() };
+impl Outage {
+    fn begin<const N: usize>(take: [String; N], back: [String; N]) -> Outage {
+        let away = Outage { back: back.to_vec() };
         run(script().args(take));
         away
     }
 }
 
-impl Drop for Away {
+impl Drop for Outage {
     fn drop(&mut self) {
         let back = script().args(&self.back).status();
         assert!(
@@ -214,7 +214,7 @@ impl Drop for Kube {
 /// After `limit`, with `what` and the last error.
 #[track_caller]
 pub fn until<T>(what: &str, limit: Duration, condition: impl FnMut() -> Result<T, String>) -> T {
-    testkit::wait::poll(what, limit, LOOK_EVERY, condition)
+    testkit::wait::poll(what, limit, POLL_INTERVAL, condition)
 }
 
 /// Asserts that `condition` keeps succeeding for `time`.
@@ -225,6 +225,6 @@ pub fn during(what: &str, time: Duration, mut condition: impl FnMut() -> Result<
     let end = Instant::now() + time;
     while Instant::now() < end {
         condition().unwrap_or_else(|why| panic!("{what}: {why}"));
-        std::thread::sleep(LOOK_EVERY);
+        std::thread::sleep(POLL_INTERVAL);
     }
 }

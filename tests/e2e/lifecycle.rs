@@ -9,15 +9,15 @@ use crate::say;
 use crate::tools::{gantry, words as words_of};
 
 /// How long to check that nothing changes.
-const STAYS: Duration = Duration::from_secs(10);
+const OBSERVATION_TIME: Duration = Duration::from_secs(10);
 
 /// From apply to the end, with messages that outlive a stop.
 pub fn lifecycle(kube: &Kube, namespace: &str) -> String {
     let manifest = Manifest { more: "  deletion: { protection: true }\n", ..Manifest::named("life") };
     let (cluster, load) = Cluster::under_load(kube, namespace, &manifest, &Options::light());
 
-    let created = as_the_manual_says(namespace);
-    assert!(created.contains("by-hand"), "a topic is made from outside: {created}");
+    let created = create_topic_as_documented(namespace);
+    assert!(created.contains("by-hand"), "a topic is created from outside: {created}");
 
     let before = cluster.identities("life-broker");
     for replicas in [3, 2] {
@@ -40,13 +40,13 @@ pub fn lifecycle(kube: &Kube, namespace: &str) -> String {
         (2, false) => Ok(()),
         other => Err(format!("{other:?}")),
     };
-    during("nothing is written while the cluster is paused", STAYS, nothing);
+    during("nothing is written while the cluster is paused", OBSERVATION_TIME, nothing);
     cluster.patch(r#"{"paused": false, "nameServers": {"replicas": 2}}"#);
     until("what was deleted is back", LONG, || budget(&cluster).map(|_| ()).ok_or("it is not".to_owned()));
     cluster.until_settled(LONG);
-    say!("lifecycle", "paused and went on");
+    say!("lifecycle", "paused and resumed");
 
-    load.hold_consumer();
+    load.pause_consumer();
     load.until("messages wait for their consumer", LONG, |ledger| ledger.missing > 200);
     cluster.stop();
     cluster.until_condition("Stopped", "True", "Requested", LONG);
@@ -54,45 +54,45 @@ pub fn lifecycle(kube: &Kube, namespace: &str) -> String {
     cluster.patch(r#"{"stopped": false}"#);
     cluster.until_settled(LONG);
     load.resume_consumer();
-    let ledger = load.judge();
-    say!("lifecycle", "stopped and started: {}", ledger.words());
+    let ledger = load.verify();
+    say!("lifecycle", "stopped and started: {}", ledger.summary());
 
-    let refused = kube.ctl_with(&format!("delete rktmq -n {namespace} life --wait=false"), "");
-    let said = String::from_utf8_lossy(&refused.stderr).into_owned();
+    let rejected = kube.ctl_with(&format!("delete rktmq -n {namespace} life --wait=false"), "");
+    let stderr = String::from_utf8_lossy(&rejected.stderr).into_owned();
     let remedy = r#"--type merge -p '{"spec":{"deletion":{"protection":false}}}'"#;
     let words = format!(
         "spec.deletion.protection is true: set it to false first: kubectl patch rktmq life -n {namespace} {remedy}"
     );
-    assert!(!refused.status.success() && said.contains(&words), "deleting a protected cluster: {said}");
+    assert!(!rejected.status.success() && stderr.contains(&words), "deleting a protected cluster: {stderr}");
     let marked = cluster.get().map(|cluster| cluster["metadata"]["deletionTimestamp"].clone());
     assert_eq!(marked, Some(serde_json::Value::Null), "the deletion has not begun");
     cluster.patch(r#"{"deletion": {"protection": false, "policy": "Retain"}}"#);
     kube.ctl(&format!("delete rktmq -n {namespace} life --wait=false"));
-    gone(&cluster);
+    wait_until_deleted(&cluster);
     assert_eq!(claims(&cluster).len(), 2, "policy Retain keeps the volumes");
 
     let again = Manifest { more: "  deletion: { policy: Delete }\n", ..Manifest::named("brief") };
     let brief = Cluster::ready(kube, namespace, &again);
     kube.ctl(&format!("delete rktmq -n {namespace} brief --wait=false"));
-    gone(&brief);
+    wait_until_deleted(&brief);
     assert_eq!(claims(&brief).len(), 0, "policy Delete removes the volumes");
     format!(
         "name servers 1, 3, 2 without a broker restart; paused; stopped and started; protected, retained, deleted; {}",
-        ledger.words()
+        ledger.summary()
     )
 }
 
 /// Creates a topic with the command from the manual, run outside the cluster where name server DNS names do not
 /// resolve.
-fn as_the_manual_says(namespace: &str) -> String {
+fn create_topic_as_documented(namespace: &str) -> String {
     let manual = include_str!("../../docs/kubernetes.md");
-    let (_, rest) = manual.split_once("\nkubectl gantry topic create ").expect("the manual makes a topic");
+    let (_, rest) = manual.split_once("\nkubectl gantry topic create ").expect("the manual creates a topic");
     let words = rest.lines().next().unwrap_or_default();
     let command =
         format!("topic create {words}").replace("orders", "by-hand").replace("two-slaves-async", "life");
-    let made = gantry(namespace, &command.split_whitespace().collect::<Vec<_>>());
-    assert!(made.status.success(), "{}", words_of(&made));
-    words_of(&made)
+    let created = gantry(namespace, &command.split_whitespace().collect::<Vec<_>>());
+    assert!(created.status.success(), "{}", words_of(&created));
+    words_of(&created)
 }
 
 impl Cluster<'_> {
@@ -106,7 +106,7 @@ impl Cluster<'_> {
 }
 
 /// Waits until a cluster and all its child resources are deleted.
-fn gone(cluster: &Cluster<'_>) {
+fn wait_until_deleted(cluster: &Cluster<'_>) {
     let Cluster { kube, namespace, name, .. } = cluster;
     until(&format!("{name} is gone"), LONG, || {
         cluster.get().map_or(Ok(()), |left| Err(left["status"].to_string()))

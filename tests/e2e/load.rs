@@ -12,9 +12,9 @@ use crate::kube::{Kube, until};
 
 /// Timeout for the first messages: the JVM starts on a busy machine, fetches routes, and the consumer gets its queues
 /// at the next rebalance (20 s).
-const START: Duration = Duration::from_secs(180);
+const START_TIMEOUT: Duration = Duration::from_secs(180);
 /// Timeout for consuming the backlog, allowing for a rebalance, a queue lock and a stuck pull.
-const REST: Duration = Duration::from_secs(180);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Options of the load pod.
 pub struct Options<'a> {
@@ -92,7 +92,7 @@ pub struct Ledger {
     /// Consumed more than once.
     pub repeated: u64,
     /// Conflicting messages at one position, or messages that were never sent.
-    pub strange: u64,
+    pub unexpected: u64,
     /// The longest send since the mark.
     pub longest: Duration,
     /// The longest time without an acknowledgement since the mark.
@@ -124,15 +124,15 @@ impl Load {
         kube.apply(namespace, &client_pod(&metadata, &more));
         let path = format!("/api/v1/namespaces/{namespace}/pods/{name}");
         let what = format!("load {namespace}/{name}");
-        let address = until(&format!("{what} has an address"), START, || {
+        let address = until(&format!("{what} has an address"), START_TIMEOUT, || {
             let ip = kube.get(&path).and_then(|pod| Some(pod["status"]["podIP"].as_str()?.to_owned()));
             ip.map(|ip| format!("{ip}:7000")).ok_or_else(|| "it has none".to_owned())
         });
         let ended = || kube.get(&path).is_some_and(|pod| pod["status"]["phase"] == "Failed");
         let load = Load { address, what };
-        until(&format!("messages of {} flow", load.what), START, || {
+        until(&format!("messages of {} flow", load.what), START_TIMEOUT, || {
             assert!(!ended(), "{} ended; its log says why", load.what);
-            let ledger = load.ask("status").map_err(|e| e.to_string())?;
+            let ledger = load.try_command("status").map_err(|e| e.to_string())?;
             let flows = ledger.acknowledged >= 50 && ledger.consumed >= 50;
             flows.then_some(()).ok_or_else(|| format!("{ledger:?}"))
         });
@@ -141,28 +141,28 @@ impl Load {
 
     /// Returns the ledger.
     pub fn status(&self) -> Ledger {
-        self.tell("status")
+        self.command("status")
     }
 
     /// Resets the longest send and the longest acknowledgement gap, and returns the ledger.
     pub fn mark(&self) -> Ledger {
-        self.tell("mark")
+        self.command("mark")
     }
 
     /// Pauses the consumer without shutting down its client.
-    pub fn hold_consumer(&self) {
-        self.tell("hold");
+    pub fn pause_consumer(&self) {
+        self.command("hold");
     }
 
     /// Resumes the paused consumer.
     pub fn resume_consumer(&self) {
-        self.tell("read");
+        self.command("read");
     }
 
     /// Waits until `condition` holds for the ledger.
     pub fn until(&self, what: &str, limit: Duration, condition: impl Fn(&Ledger) -> bool) -> Ledger {
         until(&format!("{}: {what}", self.what), limit, || {
-            let ledger = self.ask("status").map_err(|e| e.to_string())?;
+            let ledger = self.try_command("status").map_err(|e| e.to_string())?;
             condition(&ledger).then(|| ledger.clone()).ok_or_else(|| format!("{ledger:?}"))
         })
     }
@@ -170,39 +170,44 @@ impl Load {
     /// Stops sending, waits until everything that was acknowledged is consumed, and returns the ledger.
     ///
     /// # Panics
-    /// When something acknowledged is not consumed, or when something strange was.
-    pub fn judge(&self) -> Ledger {
-        self.tell("stop");
-        let ledger = until(&format!("{}: everything acknowledged is consumed", self.what), REST, || {
-            let ledger = self.ask("status").map_err(|e| e.to_string())?;
-            match ledger.open + ledger.missing {
-                0 => Ok(ledger),
-                _ => Err(format!("at {}: {ledger:?}", ledger.some_missing)),
-            }
-        });
-        assert_eq!(ledger.strange, 0, "{}: messages nobody sent, or two in one place: {ledger:?}", self.what);
+    /// When an acknowledged message is not consumed, or an unexpected one is.
+    pub fn verify(&self) -> Ledger {
+        self.command("stop");
+        let ledger =
+            until(&format!("{}: everything acknowledged is consumed", self.what), CATCH_UP_TIMEOUT, || {
+                let ledger = self.try_command("status").map_err(|e| e.to_string())?;
+                match ledger.open + ledger.missing {
+                    0 => Ok(ledger),
+                    _ => Err(format!("at {}: {ledger:?}", ledger.some_missing)),
+                }
+            });
+        assert_eq!(
+            ledger.unexpected, 0,
+            "{}: unsent messages, or two at one position: {ledger:?}",
+            self.what
+        );
         assert!(ledger.acknowledged > 0, "{}: nothing was acknowledged: {ledger:?}", self.what);
         ledger
     }
 
-    fn tell(&self, command: &str) -> Ledger {
-        until(&format!("{} answers", self.what), Duration::from_secs(30), || {
-            self.ask(command).map_err(|e| e.to_string())
+    fn command(&self, command: &str) -> Ledger {
+        until(&format!("{} responds", self.what), Duration::from_secs(30), || {
+            self.try_command(command).map_err(|e| e.to_string())
         })
     }
 
-    fn ask(&self, command: &str) -> std::io::Result<Ledger> {
+    fn try_command(&self, command: &str) -> std::io::Result<Ledger> {
         let mut stream = TcpStream::connect(&self.address)?;
         stream.set_read_timeout(Some(Duration::from_secs(10)))?;
         writeln!(stream, "{command}")?;
         let mut line = String::new();
         BufReader::new(stream).read_line(&mut line)?;
-        Ok(Ledger::of(&serde_json::from_str(&line)?))
+        Ok(Ledger::from_json(&serde_json::from_str(&line)?))
     }
 }
 
 impl Ledger {
-    fn of(json: &Value) -> Ledger {
+    fn from_json(json: &Value) -> Ledger {
         let number = |name: &str| json[name].as_u64().unwrap_or_else(|| panic!("{name} in {json}"));
         let brokers = json["brokers"].as_object().into_iter().flatten().map(|(name, broker)| {
             let number = |field: &str| broker[field].as_u64().unwrap_or(0);
@@ -217,7 +222,7 @@ impl Ledger {
             consumed: number("consumed"),
             missing: number("missing"),
             repeated: number("repeated"),
-            strange: number("strange"),
+            unexpected: number("strange"),
             longest: Duration::from_millis(number("longestMillis")),
             silence: Duration::from_millis(number("silenceMillis")),
             failures: failures.filter_map(|f| f.as_str().map(str::to_owned)).collect(),
@@ -232,7 +237,7 @@ impl Ledger {
     }
 
     /// Formats the counters for the scenario's result line.
-    pub fn words(&self) -> String {
+    pub fn summary(&self) -> String {
         let Ledger { acknowledged, consumed, failed, late, repeated, .. } = self;
         format!(
             "{acknowledged} acknowledged, 0 lost ({consumed} consumed, {repeated} again), {failed} failed, {late} late"

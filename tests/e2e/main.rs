@@ -51,7 +51,7 @@ struct Scenario {
 }
 
 /// Three scenarios keep two cores busy. With more, sends hit the clients' default timeout.
-const AT_ONCE: usize = 3;
+const MAX_CONCURRENCY: usize = 3;
 
 const SCENARIOS: &[Scenario] = &[
     Scenario { name: "examples", round: 1, run: examples::checks },
@@ -85,7 +85,7 @@ const ON_REQUEST: &[&str] = &["migrate", "takeover"];
 /// Result of a scenario.
 struct Outcome {
     name: &'static str,
-    figures: Result<String, String>,
+    summary: Result<String, String>,
     time: Duration,
 }
 
@@ -116,69 +116,73 @@ fn main() -> ExitCode {
             let is_usual = chosen.is_empty() && !ON_REQUEST.contains(&scenario.name);
             scenario.round == round && (is_usual || chosen.contains(&scenario.name))
         };
-        outcomes.extend(side_by_side(&kube, SCENARIOS.iter().filter(wanted)));
+        outcomes.extend(run_concurrently(&kube, SCENARIOS.iter().filter(wanted)));
     }
-    let complaints = words::operator_errors(&kube);
+    let operator_errors = diagnostics::operator_errors(&kube);
     drop(kube);
     drop(down);
-    table(&outcomes);
-    complaints.iter().take(20).for_each(|line| println!("the operator complained: {line}"));
-    let passed = outcomes.iter().all(|outcome| outcome.figures.is_ok()) && complaints.is_empty();
+    print_results(&outcomes);
+    operator_errors.iter().take(20).for_each(|line| println!("operator error: {line}"));
+    let passed = outcomes.iter().all(|outcome| outcome.summary.is_ok()) && operator_errors.is_empty();
     match passed && !outcomes.is_empty() {
         true => ExitCode::SUCCESS,
         false => ExitCode::FAILURE,
     }
 }
 
-fn side_by_side(kube: &Kube, scenarios: impl Iterator<Item = &'static Scenario> + Send) -> Vec<Outcome> {
+fn run_concurrently(kube: &Kube, scenarios: impl Iterator<Item = &'static Scenario> + Send) -> Vec<Outcome> {
     let left = Mutex::new(scenarios);
     let next = || left.lock().unwrap_or_else(|e| e.into_inner()).next();
     std::thread::scope(|scope| {
-        let lane = || std::iter::from_fn(next).map(|scenario| pass(kube, scenario)).collect::<Vec<_>>();
-        let lanes: Vec<_> = (0..if is_timed() { 1 } else { AT_ONCE }).map(|_| scope.spawn(lane)).collect();
+        let lane =
+            || std::iter::from_fn(next).map(|scenario| run_scenario(kube, scenario)).collect::<Vec<_>>();
+        let lanes: Vec<_> =
+            (0..if is_timed() { 1 } else { MAX_CONCURRENCY }).map(|_| scope.spawn(lane)).collect();
         lanes.into_iter().flat_map(|lane| lane.join().expect("a scenario's panic is caught")).collect()
     })
 }
 
-fn pass(kube: &Kube, scenario: &'static Scenario) -> Outcome {
+fn run_scenario(kube: &Kube, scenario: &'static Scenario) -> Outcome {
     let Scenario { name, run, .. } = scenario;
     let namespace = format!("e2e-{name}");
     let begin = Instant::now();
     say!(name, "begins");
-    let figures = catch_unwind(AssertUnwindSafe(|| {
-        words::remove(kube, &namespace);
+    let summary = catch_unwind(AssertUnwindSafe(|| {
+        diagnostics::remove(kube, &namespace);
         kube.volumes();
         kube.namespace(&namespace);
         run(kube, &namespace)
     }));
-    let figures = figures.map_err(|panic| match panic.downcast::<String>() {
+    let summary = summary.map_err(|panic| match panic.downcast::<String>() {
         Ok(text) => *text,
-        Err(panic) => panic.downcast_ref::<&str>().map_or("a panic without words", |text| *text).to_owned(),
+        Err(panic) => {
+            panic.downcast_ref::<&str>().map_or("a panic without a message", |text| *text).to_owned()
+        }
     });
-    match &figures {
-        Ok(figures) => say!(name, "ok: {figures}"),
+    match &summary {
+        Ok(summary) => say!(name, "ok: {summary}"),
         Err(why) => {
             say!(name, "FAILED: {why}");
-            words::describe(kube, &namespace);
+            diagnostics::describe(kube, &namespace);
         }
     }
     // The load of a failed scenario would slow down those that follow until they fail too.
-    if figures.is_ok() || std::env::var_os("E2E_KEEP").is_none() {
+    if summary.is_ok() || std::env::var_os("E2E_KEEP").is_none() {
         kube.ctl(&format!("delete namespace {namespace} --wait=false --ignore-not-found"));
     }
-    Outcome { name, figures, time: begin.elapsed() }
+    Outcome { name, summary, time: begin.elapsed() }
 }
 
-fn table(outcomes: &[Outcome]) {
+fn print_results(outcomes: &[Outcome]) {
     println!();
-    for Outcome { name, figures, time } in outcomes {
-        let (verdict, text) = match figures {
+    for Outcome { name, summary, time } in outcomes {
+        let (status, text) = match summary {
             Ok(text) => ("ok", text.as_str()),
             Err(why) => ("FAILED", why.lines().next().unwrap_or_default()),
         };
-        println!("{verdict:6} {name:12} {:4.0} s  {text}", time.as_secs_f64());
+        println!("{status:6} {name:12} {:4.0} s  {text}", time.as_secs_f64());
     }
-    let failed = outcomes.iter().filter(|outcome| outcome.figures.is_err()).count();
+    let failed = outcomes.iter().filter(|outcome| outcome.summary.is_err()).count();
     println!("{} passed, {failed} failed", outcomes.len() - failed);
 }
 

@@ -28,7 +28,7 @@ pub fn migrate(kube: &Kube, namespace: &str) -> String {
 
     let command = |words: &[&str]| tools::command(namespace, words);
     let mut migration = Migration::start(&old, &command);
-    migration.there_and_back();
+    migration.migrate_and_roll_back();
     let figures = migration.replace();
 
     let registered = old.brokers();

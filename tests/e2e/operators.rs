@@ -17,12 +17,12 @@ pub fn two(kube: &Kube, namespace: &str) -> String {
     let manifest = Manifest::named("twice");
     let (cluster, load) = Cluster::under_load(kube, namespace, &manifest, &Options::default());
     let second = Second::install(kube);
-    let said = until("the second operator says that it rests", LONG, || {
+    let note = until("the second operator reports that it ignores the cluster", LONG, || {
         let events = kube.list(&format!("/apis/events.k8s.io/v1/namespaces/{namespace}/events"));
         let found = events.iter().find(|event| event["reason"] == "OtherOperator");
         found.map(|event| event["note"].to_string()).ok_or_else(|| format!("{} events", events.len()))
     });
-    assert!(said.contains(&format!("operated by {SYSTEM}/gantry-operator")), "{said}");
+    assert!(note.contains(&format!("operated by {SYSTEM}/gantry-operator")), "{note}");
     let logs = kube.ctl(&format!("logs -n {SYSTEM} -l app.kubernetes.io/instance={SECOND} --tail=-1"));
     assert!(logs.contains("leaves it alone"), "the log of the second operator: {logs}");
     cluster.scale(2);
@@ -42,9 +42,12 @@ pub fn two(kube: &Kube, namespace: &str) -> String {
         "annotate rktmq -n {namespace} twice --overwrite gantry.rs/operator={SYSTEM}/gantry-operator"
     ));
     drop(second);
-    let ledger = load.judge();
+    let ledger = load.verify();
     assert_eq!(ledger.failed, 0, "{:?}", ledger.failures);
-    format!("the second operator rested, said so, and took over when told; {}", ledger.words())
+    format!(
+        "the second operator ignored the cluster, reported that, and managed it once annotated; {}",
+        ledger.summary()
+    )
 }
 
 /// The second Helm release, uninstalled on drop.

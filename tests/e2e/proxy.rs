@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::cluster::{Cluster, LONG, Manifest};
 use crate::install::root;
 use crate::kube::{Kube, run, script, until};
-use crate::tools::{gantry, words};
+use crate::tools::{combined_output, gantry};
 
 const ROLES: &str = "  proxy: { enabled: true, resources: { requests: { cpu: 10m } } }
   console: { enabled: true, serviceAccountName: gantry-console }
@@ -26,7 +26,7 @@ pub fn proxy(kube: &Kube, namespace: &str) -> String {
     let manifest = Manifest { replicas: 1, more: ROLES, ..Manifest::named("mq") };
     let cluster = Cluster::apply(kube, namespace, &manifest.text().replace("config: { ", SETTINGS));
     cluster.wait_ready(LONG);
-    let status = words(&gantry(namespace, &["status", "mq"]));
+    let status = combined_output(&gantry(namespace, &["status", "mq"]));
     assert!(status.contains(&format!("mq-proxy.{namespace}.svc:8081; 2 of 2 proxies ready")), "{status}");
     console(&cluster);
     let passed = checks(&cluster);
@@ -36,7 +36,7 @@ pub fn proxy(kube: &Kube, namespace: &str) -> String {
 
 /// Runs tests/compat/grpc on this host, which reaches Services.
 fn checks(cluster: &Cluster) -> String {
-    let logs = tempfile::tempdir().expect("a temporary folder");
+    let logs = tempfile::tempdir().expect("a temporary directory");
     let checks = || {
         let mut command = Command::new(root().join("tests/compat/grpc/run"));
         command.env("ACCEPTANCE_TMP", logs.path());
@@ -60,7 +60,7 @@ fn checks(cluster: &Cluster) -> String {
         .arg("--restart")
         .arg(format!("{rollout} restart deployment/mq-proxy && {rollout} status deployment/mq-proxy"));
     let output = command.output().expect("tests/compat/grpc/run starts");
-    let printed = words(&output);
+    let printed = combined_output(&output);
     let rest = printed.lines().filter(|line| !line.starts_with("ok ")).collect::<Vec<_>>().join("\n");
     assert!(output.status.success(), "gRPC checks failed: {rest}");
     rest
@@ -82,7 +82,7 @@ fn console(cluster: &Cluster) {
     let (head, _) = get(local, path, "");
     let cookie = head.lines().find_map(|line| line.strip_prefix("set-cookie: ")?.split(';').next());
     let cookie = cookie.unwrap_or_else(|| panic!("the link does not log in: {head}"));
-    until("the console shows the broker and what Kubernetes says", LONG, || {
+    until("the console shows the broker and its Kubernetes status", LONG, || {
         let (head, page) = get(local, "brokers", cookie);
         let shown = page["brokers"][0]["group"] == "mq-broker-0" && page["kubernetes"].is_object();
         shown.then_some(()).ok_or_else(|| format!("{head}{page}"))
@@ -125,15 +125,15 @@ fn get(address: &str, path: &str, cookie: &str) -> (String, Value) {
             stream,
             "GET /{path} HTTP/1.1\r\nHost: {address}\r\nAccept: application/json\r\nCookie: {cookie}\r\n\r\n"
         )?;
-        let (mut answer, mut head) = (BufReader::new(stream), String::new());
-        while answer.read_line(&mut head)? > 2 {}
+        let (mut response, mut head) = (BufReader::new(stream), String::new());
+        while response.read_line(&mut head)? > 2 {}
         let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
         std::io::Result::Ok((
             head,
-            serde_json::from_reader(answer.take(length.unwrap_or(0))).unwrap_or_default(),
+            serde_json::from_reader(response.take(length.unwrap_or(0))).unwrap_or_default(),
         ))
     };
-    exchange().unwrap_or_else(|error| panic!("ask the console at {address}: {error}"))
+    exchange().unwrap_or_else(|error| panic!("query the console at {address}: {error}"))
 }
 
 /// A running `gantry console NAME`, killed on drop.

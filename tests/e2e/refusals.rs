@@ -19,50 +19,50 @@ pub fn refusals(kube: &Kube, namespace: &str) -> String {
     let mut wrong = Vec::new();
     let (mut by_server, mut by_operator) = (0, 0);
     for (name, text) in files() {
-        let refused = Refusal::of(&text).and_then(|refusal| {
-            match refusal.reason {
+        let result = ExpectedRejection::parse(&text).and_then(|expected| {
+            match expected.reason {
                 None => by_server += 1,
                 Some(_) => by_operator += 1,
             }
-            refusal.is_made(kube, namespace, &text)
+            expected.verify(kube, namespace, &text)
         });
-        if let Err(why) = refused {
+        if let Err(why) = result {
             say!("refusals", "{name}: {why}");
             wrong.push(name);
         }
     }
-    assert!(wrong.is_empty(), "not refused as they should be: {wrong:?}");
+    assert!(wrong.is_empty(), "not rejected as expected: {wrong:?}");
     good.wait_ready(LONG);
     edit(&good);
     format!(
-        "{by_server} manifests refused by the API server, {by_operator} by the operator; a cluster with a bad edit went on"
+        "{by_server} manifests rejected by the API server, {by_operator} by the operator; a cluster with a bad edit went on"
     )
 }
 
 /// The component expected to reject a manifest, and its message.
-struct Refusal<'a> {
+struct ExpectedRejection<'a> {
     /// Condition reason set by the operator, or `None` if the API server rejects the manifest.
     reason: Option<&'a str>,
     field: &'a str,
     words: &'a str,
 }
 
-impl Refusal<'_> {
-    fn of(text: &str) -> Result<Refusal<'_>, String> {
+impl ExpectedRejection<'_> {
+    fn parse(text: &str) -> Result<ExpectedRejection<'_>, String> {
         let line = text.lines().next().and_then(|line| line.strip_prefix("# ")).unwrap_or_default();
         let mut parts = line.splitn(3, ": ");
         let (Some(who), Some(field), Some(words)) = (parts.next(), parts.next(), parts.next()) else {
-            return Err(format!("its first line does not say who refuses it: {line}"));
+            return Err(format!("its first line does not name the rejecting component: {line}"));
         };
         match who.split_once(' ') {
-            None if who == "api-server" => Ok(Refusal { reason: None, field, words }),
-            Some(("operator", reason)) => Ok(Refusal { reason: Some(reason), field, words }),
-            _ => Err(format!("nobody is called {who}")),
+            None if who == "api-server" => Ok(ExpectedRejection { reason: None, field, words }),
+            Some(("operator", reason)) => Ok(ExpectedRejection { reason: Some(reason), field, words }),
+            _ => Err(format!("unknown component {who}")),
         }
     }
 
     /// Applies the manifest and checks that it is rejected as expected.
-    fn is_made(&self, kube: &Kube, namespace: &str, text: &str) -> Result<(), String> {
+    fn verify(&self, kube: &Kube, namespace: &str, text: &str) -> Result<(), String> {
         let documents: Vec<&str> = text.split("\n---\n").collect();
         if let [good, _] = documents[..] {
             let cluster = Cluster::apply(kube, namespace, good);
@@ -72,19 +72,19 @@ impl Refusal<'_> {
         }
         let bad = documents.last().unwrap_or(&"");
         let output = kube.ctl_with(&format!("apply -n {namespace} -f -"), bad);
-        let complaint = String::from_utf8_lossy(&output.stderr).into_owned();
-        let said = match (self.reason, output.status.success()) {
-            (None, false) => complaint,
-            (None, true) => return Err("the API server took it".to_owned()),
-            (Some(_), false) => return Err(format!("the API server refused it: {complaint}")),
+        let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+        let message = match (self.reason, output.status.success()) {
+            (None, false) => stderr,
+            (None, true) => return Err("the API server accepted it".to_owned()),
+            (Some(_), false) => return Err(format!("the API server rejected it: {stderr}")),
             (Some(reason), true) => {
                 let cluster = Cluster::named(kube, namespace, bad);
                 cluster.until_condition("SpecAccepted", "False", reason, LONG)
             }
         };
-        match said.contains(self.field) && said.contains(self.words) {
+        match message.contains(self.field) && message.contains(self.words) {
             true => Ok(()),
-            false => Err(format!("the words are others: {said}")),
+            false => Err(format!("unexpected message: {message}")),
         }
     }
 }
@@ -103,13 +103,13 @@ fn edit(cluster: &Cluster<'_>) {
     cluster.until_condition("SpecAccepted", "True", "Accepted", LONG);
     cluster.until_settled(LONG);
     assert_eq!(cluster.uids(""), before, "nothing changed");
-    let ledger = load.judge();
+    let ledger = load.verify();
     assert_eq!(ledger.failed, 0, "{:?}", ledger.failures);
 }
 
 fn files() -> Vec<(String, String)> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("e2e/refusals");
-    let entries = fs::read_dir(&folder).unwrap_or_else(|e| panic!("read {}: {e}", folder.display()));
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("e2e/refusals");
+    let entries = fs::read_dir(&dir).unwrap_or_else(|e| panic!("read {}: {e}", dir.display()));
     let mut files: Vec<_> = entries.flatten().map(|entry| entry.path()).collect();
     files.sort();
     let read =

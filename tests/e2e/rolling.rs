@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use protocol::codes::RequestCode;
 use protocol::requests::Fields;
-use tests::talk::Talk;
+use tests::connection::Connection;
 
 use crate::cluster::{Cluster, LONG, Manifest, is_ready, pod_name, uid};
 use crate::install::NEXT_VERSION;
@@ -16,7 +16,7 @@ use crate::say;
 
 /// Each of two masters waits a minute for producers to leave before it restarts. With the other pods, that is nearly
 /// four minutes on a busy machine.
-const ROLL: Duration = Duration::from_secs(600);
+const ROLLOUT_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// A live setting, an upgrade, and a setting that needs a restart.
 pub fn rolling(kube: &Kube, namespace: &str) -> String {
@@ -30,7 +30,7 @@ pub fn rolling(kube: &Kube, namespace: &str) -> String {
     assert_eq!(cluster.identities(""), before, "a live setting restarts nothing");
     say!("rolling", "live settings took effect");
 
-    let upgrade = roll(&cluster, &load, &format!("{{\"version\": \"{NEXT_VERSION}\"}}"), "");
+    let upgrade = rolling_restart(&cluster, &load, &format!("{{\"version\": \"{NEXT_VERSION}\"}}"), "");
     assert_eq!(cluster.status()["version"], NEXT_VERSION);
     for pod in cluster.pods("roll-") {
         let image = pod["spec"]["containers"][0]["image"].as_str().unwrap_or_default().to_owned();
@@ -38,29 +38,33 @@ pub fn rolling(kube: &Kube, namespace: &str) -> String {
     }
     say!("rolling", "upgrade: {upgrade}");
 
-    let restart =
-        roll(&cluster, &load, r#"{"brokers": {"config": {"maxMessageSize": "8MiB"}}}"#, "roll-broker");
+    let restart = rolling_restart(
+        &cluster,
+        &load,
+        r#"{"brokers": {"config": {"maxMessageSize": "8MiB"}}}"#,
+        "roll-broker",
+    );
     say!("rolling", "restart: {restart}");
 
-    let ledger = load.judge();
+    let ledger = load.verify();
     assert_eq!(ledger.failed, 0, "sends failed: {:?}", ledger.failures);
-    format!("upgrade {upgrade}; restart key {restart}; {}", ledger.words())
+    format!("upgrade {upgrade}; restart key {restart}; {}", ledger.summary())
 }
 
 /// Patches the spec and waits until every pod with the name prefix is replaced. At most one member per group may be
 /// unavailable, slaves go first, and no send may fail.
-fn roll(cluster: &Cluster<'_>, load: &Load, spec: &str, beginning: &str) -> String {
+fn rolling_restart(cluster: &Cluster<'_>, load: &Load, spec: &str, prefix: &str) -> String {
     let before = cluster.identities("");
     let marked = load.mark();
     let begin = Instant::now();
     cluster.patch(spec);
     let order = std::thread::scope(|scope| {
         let rollout = scope.spawn(|| {
-            until("everything has restarted", ROLL, || {
+            until("everything has restarted", ROLLOUT_TIMEOUT, || {
                 let now = cluster.identities("");
                 let old: Vec<&String> = now
                     .iter()
-                    .filter(|(name, id)| name.starts_with(beginning) && before.get(*name) == Some(*id))
+                    .filter(|(name, id)| name.starts_with(prefix) && before.get(*name) == Some(*id))
                     .map(|(name, _)| name)
                     .collect();
                 if old.is_empty() { Ok(()) } else { Err(format!("{old:?} have not")) }
@@ -79,7 +83,7 @@ fn roll(cluster: &Cluster<'_>, load: &Load, spec: &str, beginning: &str) -> Stri
     let other = cluster
         .identities("")
         .into_iter()
-        .filter(|(name, id)| !name.starts_with(beginning) && before.get(name) != Some(id));
+        .filter(|(name, id)| !name.starts_with(prefix) && before.get(name) != Some(id));
     assert_eq!(other.count(), 0, "nothing else restarts");
     let Ledger { failed, longest, silence, failures, .. } = load.status();
     assert_eq!(failed, marked.failed, "sends failed: {failures:?}");
@@ -109,9 +113,9 @@ fn watch(
         }
         let ready: BTreeSet<&str> = pods.iter().filter(|pod| is_ready(pod)).map(pod_name).collect();
         for group in 0..2 {
-            let away =
+            let unavailable =
                 (0..2).filter(|ordinal| !ready.contains(cluster.broker(group, *ordinal).as_str())).count();
-            assert!(away <= 1, "both members of group {group} are away");
+            assert!(unavailable <= 1, "both members of group {group} are unavailable");
         }
         let servers = before.keys().filter(|name| name.contains("-namesrv-"));
         assert!(
@@ -134,15 +138,15 @@ fn live_everywhere(cluster: &Cluster<'_>, line: &str) {
     let settings = |pod: &str| {
         let pod = cluster.pod(pod).ok_or("no such pod")?;
         let address = format!("{}:10911", pod["status"]["podIP"].as_str().unwrap_or_default());
-        let mut talk = Talk::connect(&address).map_err(|e| format!("{address}: {e}"))?;
-        let answer =
-            talk.call(RequestCode::GET_BROKER_CONFIG, &Fields(&[]), b"").map_err(|e| e.to_string())?;
-        Ok::<_, String>(String::from_utf8_lossy(&answer.body).into_owned())
+        let mut connection = Connection::connect(&address).map_err(|e| format!("{address}: {e}"))?;
+        let response =
+            connection.call(RequestCode::GET_BROKER_CONFIG, &Fields(&[]), b"").map_err(|e| e.to_string())?;
+        Ok::<_, String>(String::from_utf8_lossy(&response.body).into_owned())
     };
     for pod in (0..2).flat_map(|group| (0..2).map(move |ordinal| cluster.broker(group, ordinal))) {
         until(&format!("{pod} runs with {line}"), LONG, || {
-            let said = settings(&pod)?;
-            said.lines().any(|said| said == line).then_some(()).ok_or(said)
+            let config = settings(&pod)?;
+            config.lines().any(|config| config == line).then_some(()).ok_or(config)
         });
     }
 }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::kube::Kube;
 
-#[path = "../../manifest/tests/it/rules/cases.rs"]
+#[path = "../../crates/manifest/tests/it/rules/cases.rs"]
 #[allow(clippy::unwrap_used)]
 mod cases;
 
@@ -16,34 +16,39 @@ use cases::{Change, cases, cluster};
 pub fn rules(kube: &Kube, namespace: &str) -> String {
     let cases = cases();
     for (number, case) in cases.iter().enumerate() {
-        let accepted = asked(kube, namespace, &format!("rule-{number}-a"), &case.accepts);
+        let accepted = dry_run(kube, namespace, &format!("rule-{number}-a"), &case.accepts);
         assert!(
             accepted.status.success(),
-            "{} refuses {}: {}",
+            "{} rejects {}: {}",
             case.message,
             case.accepts.new,
-            words(&accepted)
+            stderr_of(&accepted)
         );
-        let refused = asked(kube, namespace, &format!("rule-{number}-r"), &case.refuses);
-        let said = words(&refused);
-        assert!(!refused.status.success(), "{}: {} is accepted", case.message, case.refuses.new);
-        assert!(said.contains(case.message), "{}: {} is refused with {said}", case.message, case.refuses.new);
+        let rejected = dry_run(kube, namespace, &format!("rule-{number}-r"), &case.rejects);
+        let printed = stderr_of(&rejected);
+        assert!(!rejected.status.success(), "{}: {} is accepted", case.message, case.rejects.new);
+        assert!(
+            printed.contains(case.message),
+            "{}: {} is rejected with {printed}",
+            case.message,
+            case.rejects.new
+        );
     }
     for (name, good) in [("a", true), ("a-1", true), ("1a", false), ("a-", false), ("a.b", false)] {
-        let output = asked(kube, namespace, name, &Change { old: None, new: json!({}) });
-        assert_eq!(output.status.success(), good, "a cluster named {name}: {}", words(&output));
+        let output = dry_run(kube, namespace, name, &Change { old: None, new: json!({}) });
+        assert_eq!(output.status.success(), good, "a cluster named {name}: {}", stderr_of(&output));
     }
     kube.ctl(&format!("delete rktmq -n {namespace} --all"));
-    people(kube, namespace);
-    format!("{} cases of rules, each accepting and refusing; who may what", cases.len())
+    check_user_roles(kube, namespace);
+    format!("{} cases of rules, each accepting and rejecting; RBAC roles", cases.len())
 }
 
 /// Checks that the built-in `view` and `edit` roles cover RocketMQClusters.
-fn people(kube: &Kube, namespace: &str) {
+fn check_user_roles(kube: &Kube, namespace: &str) {
     for role in ["view", "edit"] {
         kube.ctl(&format!("create rolebinding {role} -n {namespace} --clusterrole={role} --user={role}"));
     }
-    for (user, verb, part, may) in [
+    for (user, verb, part, allowed) in [
         ("view", "list", "", true),
         ("view", "patch", "", false),
         ("edit", "delete", "", true),
@@ -53,13 +58,13 @@ fn people(kube: &Kube, namespace: &str) {
         let asked = format!(
             "auth can-i {verb} rocketmqclusters.gantry.rs --subresource={part} --as={user} -n {namespace}"
         );
-        let said = String::from_utf8_lossy(&kube.ctl_with(&asked, "").stdout).into_owned();
-        assert_eq!(said.trim() == "yes", may, "{asked}: {said}");
+        let printed = String::from_utf8_lossy(&kube.ctl_with(&asked, "").stdout).into_owned();
+        assert_eq!(printed.trim() == "yes", allowed, "{asked}: {printed}");
     }
 }
 
 /// Applies the change's old manifest, if any, then the new one as a server-side dry run.
-fn asked(kube: &Kube, namespace: &str, name: &str, change: &Change) -> Output {
+fn dry_run(kube: &Kube, namespace: &str, name: &str, change: &Change) -> Output {
     if let Some(old) = &change.old {
         kube.apply(namespace, &paused(name, old));
     }
@@ -72,6 +77,6 @@ fn paused(name: &str, spec: &Value) -> String {
     manifest.to_string()
 }
 
-fn words(output: &Output) -> String {
+fn stderr_of(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
 }

@@ -26,14 +26,14 @@ pub fn groups(kube: &Kube, namespace: &str) -> String {
     load.until("the second group takes messages", LONG, written("scale-broker-1", 50));
     load.until("the third group takes messages", LONG, written("scale-broker-2", 50));
     load.until("the new groups are read", LONG, |ledger| ledger.missing < 200);
-    say!("scaling", "3 groups: {}", load.status().words());
+    say!("scaling", "3 groups: {}", load.status().summary());
 
-    load.hold_consumer();
+    load.pause_consumer();
     let before = load.status();
     cluster.scale(2);
     cluster.until_condition("ScaleIn", "False", "Draining", LONG);
     until("the third group drains", LONG, || is(&group(&cluster, 2)["state"], "Draining"));
-    let read_only = quiet(&load, "scale-broker-2");
+    let read_only = wait_until_idle(&load, "scale-broker-2");
     say!(
         "scaling",
         "draining: {} more messages went to the group",
@@ -41,15 +41,15 @@ pub fn groups(kube: &Kube, namespace: &str) -> String {
     );
 
     cluster.scale(3);
-    until("the drain is taken back", LONG, || is(&group(&cluster, 2)["state"], "Active"));
+    until("the drain is cancelled", LONG, || is(&group(&cluster, 2)["state"], "Active"));
     load.until("the group takes messages again", LONG, written("scale-broker-2", read_only + 50));
     cluster.until_settled(LONG);
-    say!("scaling", "the drain was taken back");
+    say!("scaling", "the drain was cancelled");
 
     cluster.scale(2);
     until("the third group drains", LONG, || is(&group(&cluster, 2)["state"], "Draining"));
-    quiet(&load, "scale-broker-2");
-    let stays = || match group(&cluster, 2)["state"] == "Draining" && set(&cluster, 2).is_some() {
+    wait_until_idle(&load, "scale-broker-2");
+    let stays = || match group(&cluster, 2)["state"] == "Draining" && stateful_set(&cluster, 2).is_some() {
         true => Ok(()),
         false => Err(format!("{}", group(&cluster, 2))),
     };
@@ -65,7 +65,7 @@ pub fn groups(kube: &Kube, namespace: &str) -> String {
     let (acknowledged, consumed) = ledger.brokers["scale-broker-2"];
     assert!(consumed >= acknowledged, "the group went before its messages were read: {ledger:?}");
     until("its pods are gone", LONG, || {
-        match cluster.pods("scale-broker-2").len() + usize::from(set(&cluster, 2).is_some()) {
+        match cluster.pods("scale-broker-2").len() + usize::from(stateful_set(&cluster, 2).is_some()) {
             0 => Ok(()),
             left => Err(format!("{left} objects are left")),
         }
@@ -75,16 +75,16 @@ pub fn groups(kube: &Kube, namespace: &str) -> String {
     let claims = kube.list(&format!("/api/v1/namespaces/{namespace}/persistentvolumeclaims"));
     assert_eq!(claims.len(), 6, "the volumes of the group that went are kept");
 
-    let ledger = load.judge();
+    let ledger = load.verify();
     assert_eq!(ledger.failed, 0, "sends failed: {:?}", ledger.failures);
     format!(
-        "1 to 3 to 2 groups of 2, a drain taken back, {unread} unread messages waited for: {}",
-        ledger.words()
+        "1 to 3 to 2 groups of 2, a drain cancelled, {unread} unread messages waited for: {}",
+        ledger.summary()
     )
 }
 
 /// Waits until a broker stops acknowledging sends, and returns its total.
-fn quiet(load: &crate::load::Load, broker: &str) -> u64 {
+fn wait_until_idle(load: &crate::load::Load, broker: &str) -> u64 {
     until(&format!("producers leave {broker}"), LONG, || {
         let before = load.status().acknowledged_by(broker);
         std::thread::sleep(Duration::from_secs(2));
@@ -100,7 +100,7 @@ fn group(cluster: &Cluster<'_>, index: u32) -> Value {
     groups.find(|group| group["index"] == index).cloned().unwrap_or_default()
 }
 
-fn set(cluster: &Cluster<'_>, group: u32) -> Option<Value> {
+fn stateful_set(cluster: &Cluster<'_>, group: u32) -> Option<Value> {
     let Cluster { kube, namespace, name, .. } = cluster;
     kube.get(&format!("/apis/apps/v1/namespaces/{namespace}/statefulsets/{name}-broker-{group}"))
 }

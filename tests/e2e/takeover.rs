@@ -2,7 +2,7 @@
 //! takes over its volume.
 
 use tests::migration::OldCluster;
-use tests::takeover::{CONFIG, JAVA, Pending};
+use tests::takeover::{CONFIG, JAVA_CONFIG, Pending};
 
 use crate::cluster::{Cluster, LONG, Manifest, is_ready};
 use crate::install::PREFIX;
@@ -15,7 +15,7 @@ pub fn takeover(kube: &Kube, namespace: &str) -> String {
     };
     // Spaces separate the settings of a Java cluster.
     let word = |key: &str, value: &str| format!("{key}={} ", value.replace(' ', "\\u0020"));
-    let old = OldCluster::single_at(HOST, &settings(word, &[CONFIG, JAVA].concat()));
+    let old = OldCluster::single_at(HOST, &settings(word, &[CONFIG, JAVA_CONFIG].concat()));
     let (java, names) = (old.brokers().remove(0), old.name_server());
     let slave = include_str!("../../deploy/takeover/slave.yaml")
         .replace(
@@ -32,7 +32,7 @@ pub fn takeover(kube: &Kube, namespace: &str) -> String {
         testkit::http::sum(&kube.ctl(&format!("get --raw {pods}/{pod}:5557/proxy/metrics")), name, "")
     };
     // The manual requires this pause between creating the last topic and stopping the master.
-    let pending = Pending::on(&java, || std::thread::sleep(std::time::Duration::from_secs(11)));
+    let pending = Pending::create_on(&java, || std::thread::sleep(std::time::Duration::from_secs(11)));
     old.kill("broker0");
     kube.ctl(&format!("-n {namespace} delete pod takeover-0"));
 
@@ -58,6 +58,6 @@ pub fn takeover(kube: &Kube, namespace: &str) -> String {
         [master, _] if *master != java => Ok(master.clone()),
         others => Err(format!("{others:?}")),
     });
-    pending.judge(&master, |name| metric(&cluster.broker(0, 0), name));
-    "delayed, timer, half and popped messages came once".to_owned()
+    pending.verify(&master, |name| metric(&cluster.broker(0, 0), name));
+    "delayed, timer, half and popped messages were delivered once".to_owned()
 }

@@ -12,37 +12,49 @@ pub fn tools(kube: &Kube, namespace: &str) -> String {
     let manifest = Manifest { groups: 2, replicas: 1, ..Manifest::named("tools") };
     let cluster = Cluster::ready(kube, namespace, &manifest);
     let manifest = manifest.text();
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let plan = |text: &str| {
-        let file = folder.path().join("cluster.yaml");
-        fs::write(&file, text).expect("a file in our own folder");
+        let file = dir.path().join("cluster.yaml");
+        fs::write(&file, text).expect("the test directory is writable");
         gantry(namespace, &["plan", "--live", &file.display().to_string()])
     };
     let generation = || cluster.get().expect("the cluster can be read")["metadata"]["generation"].clone();
     let before = generation();
     let same = plan(&manifest);
-    assert_eq!(same.status.code(), Some(0), "nothing to do: {}", words(&same));
+    assert_eq!(same.status.code(), Some(0), "nothing to do: {}", combined_output(&same));
     let restart = plan(&manifest.replace("config: { ", "config: { maxMessageSize: 8MiB, "));
-    assert_eq!(restart.status.code(), Some(2), "{}", words(&restart));
+    assert_eq!(restart.status.code(), Some(2), "{}", combined_output(&restart));
     for word in ["tools-broker-0-0", "tools-broker-1-0", "maxMessageSize"] {
-        assert!(words(&restart).contains(word), "the plan names {word}: {}", words(&restart));
+        assert!(
+            combined_output(&restart).contains(word),
+            "the plan names {word}: {}",
+            combined_output(&restart)
+        );
     }
-    let refused = plan(&manifest.replace("size: 1Gi", "size: 512Mi"));
-    assert_eq!(refused.status.code(), Some(1), "{}", words(&refused));
-    assert!(words(&refused).contains("spec.brokers.storage.size"), "{}", words(&refused));
+    let rejected = plan(&manifest.replace("size: 1Gi", "size: 512Mi"));
+    assert_eq!(rejected.status.code(), Some(1), "{}", combined_output(&rejected));
+    assert!(
+        combined_output(&rejected).contains("spec.brokers.storage.size"),
+        "{}",
+        combined_output(&rejected)
+    );
     assert_eq!(generation(), before, "the plans wrote nothing");
-    say!("tools", "plan:\n{}", words(&restart));
+    say!("tools", "plan:\n{}", combined_output(&restart));
 
     let status = gantry(namespace, &["status", "tools"]);
-    assert_eq!(status.status.code(), Some(0), "{}", words(&status));
-    assert!(words(&status).contains("tools-broker-0"), "{}", words(&status));
-    say!("tools", "status:\n{}", words(&status));
+    assert_eq!(status.status.code(), Some(0), "{}", combined_output(&status));
+    assert!(combined_output(&status).contains("tools-broker-0"), "{}", combined_output(&status));
+    say!("tools", "status:\n{}", combined_output(&status));
 
     cluster.patch(r#"{"brokers": {"storage": {"size": "2Gi"}}}"#);
     cluster.until_condition("StorageResized", "False", "ExpansionUnsupported", LONG);
     let explained = gantry(namespace, &["explain", "tools"]);
-    assert!(words(&explained).contains("allowVolumeExpansion"), "the remedy is named: {}", words(&explained));
-    say!("tools", "explain:\n{}", words(&explained));
+    assert!(
+        combined_output(&explained).contains("allowVolumeExpansion"),
+        "the remedy is named: {}",
+        combined_output(&explained)
+    );
+    say!("tools", "explain:\n{}", combined_output(&explained));
     "plan (0, 2, 1), status and explain".to_owned()
 }
 
@@ -60,6 +72,6 @@ pub fn command(namespace: &str, words: &[&str]) -> Command {
 }
 
 /// Returns a command's standard output followed by its standard error.
-pub fn words(output: &Output) -> String {
+pub fn combined_output(output: &Output) -> String {
     format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
 }

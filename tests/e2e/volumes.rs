@@ -10,7 +10,7 @@ use crate::load::Options;
 use crate::say;
 
 /// How long to check that nothing changes.
-const STAYS: Duration = Duration::from_secs(15);
+const OBSERVATION_TIME: Duration = Duration::from_secs(15);
 
 /// Runs each case in turn on one cluster and verifies its messages at the end.
 pub fn volumes(kube: &Kube, namespace: &str) -> String {
@@ -22,12 +22,12 @@ pub fn volumes(kube: &Kube, namespace: &str) -> String {
     let lost = lost(&cluster);
     let grown = grown(&cluster);
     load.until("messages flow", LONG, |ledger| ledger.missing < 50);
-    format!("{swapped}; {lost}; {grown}; {}", load.judge().words())
+    format!("{swapped}; {lost}; {grown}; {}", load.verify().summary())
 }
 
 /// Swaps the volumes of two masters while the cluster is stopped: neither may run on the other's.
 fn swapped(cluster: &Cluster<'_>) -> String {
-    let (first, second) = (folder(cluster, 0, 0), folder(cluster, 1, 0));
+    let (first, second) = (volume_dir(cluster, 0, 0), volume_dir(cluster, 1, 0));
     cluster.stop();
     swap(&first, &second);
     cluster.patch(r#"{"stopped": false}"#);
@@ -35,7 +35,7 @@ fn swapped(cluster: &Cluster<'_>) -> String {
     say!("volumes", "swapped: {message}");
     assert!(message.contains("vols-broker-"), "the message names the member: {message}");
     let masters = || [cluster.broker(0, 0), cluster.broker(1, 0)];
-    during("members with each other's volumes are held and do not crash", STAYS, || {
+    during("members with each other's volumes stay unready and do not crash", OBSERVATION_TIME, || {
         let wrong = masters()
             .into_iter()
             .find(|pod| cluster.pod(pod).is_none_or(|pod| is_ready(&pod) || restarts(&pod) > 0));
@@ -45,34 +45,34 @@ fn swapped(cluster: &Cluster<'_>) -> String {
     swap(&first, &second);
     cluster.patch(r#"{"stopped": false}"#);
     cluster.until_settled(LONG);
-    "two swapped volumes refused, good when swapped back".to_owned()
+    "two swapped volumes rejected, accepted when swapped back".to_owned()
 }
 
 /// Empties a slave's volume. The member must stay unready until `onLostVolume` allows replacing it.
 fn lost(cluster: &Cluster<'_>) -> String {
     let pod = cluster.broker(0, 1);
-    let folder = folder(cluster, 0, 1);
-    for entry in fs::read_dir(&folder).expect("the volume's folder").flatten() {
+    let dir = volume_dir(cluster, 0, 1);
+    for entry in fs::read_dir(&dir).expect("the volume's directory").flatten() {
         fs::remove_dir_all(entry.path()).or_else(|_| fs::remove_file(entry.path())).expect("we are root");
     }
     cluster.kube.kill(&cluster.namespace, &pod);
     let message = cluster.until_condition("Degraded", "True", "VolumeLost", LONG);
     say!("volumes", "lost: {message}");
     assert!(message.contains(&pod), "the message names the member: {message}");
-    during("a member whose volume was lost is held", STAYS, || {
-        let held = cluster.pod(&pod).is_some_and(|pod| !is_ready(&pod));
-        held.then_some(()).ok_or_else(|| format!("{pod} runs"))
+    during("a member whose volume was lost stays unready", OBSERVATION_TIME, || {
+        let is_blocked = cluster.pod(&pod).is_some_and(|pod| !is_ready(&pod));
+        is_blocked.then_some(()).ok_or_else(|| format!("{pod} runs"))
     });
     cluster.patch(r#"{"brokers": {"storage": {"onLostVolume": "Replace"}}}"#);
     cluster.until_settled(LONG);
-    "a slave's lost volume held, copied anew with onLostVolume: Replace".to_owned()
+    "a slave's lost volume blocked it, replicated again with onLostVolume: Replace".to_owned()
 }
 
 /// Expands all volumes.
 fn grown(cluster: &Cluster<'_>) -> String {
     cluster.patch(r#"{"brokers": {"storage": {"size": "2Gi"}}}"#);
     let Cluster { kube, namespace, .. } = cluster;
-    until("claims and templates say 2Gi", LONG, || {
+    until("PVCs and templates have 2Gi", LONG, || {
         run(script().arg("resize"));
         let claims = kube.list(&format!("/api/v1/namespaces/{namespace}/persistentvolumeclaims"));
         let sets = kube.list(&format!("/apis/apps/v1/namespaces/{namespace}/statefulsets"));
@@ -89,16 +89,16 @@ fn grown(cluster: &Cluster<'_>) -> String {
     "4 volumes grown from 1Gi to 2Gi".to_owned()
 }
 
-fn folder(cluster: &Cluster<'_>, group: u32, ordinal: u32) -> std::path::PathBuf {
+fn volume_dir(cluster: &Cluster<'_>, group: u32, ordinal: u32) -> std::path::PathBuf {
     cluster.kube.volume_of(&cluster.namespace, &format!("data-{}", cluster.broker(group, ordinal)))
 }
 
 /// Swaps the contents of two directories, which are mounted and cannot be renamed.
 fn swap(one: &Path, other: &Path) {
     let aside = one.with_extension("aside");
-    fs::create_dir(&aside).expect("a folder beside the volumes");
+    fs::create_dir(&aside).expect("a directory next to the volumes");
     for (from, to) in [(one, aside.as_path()), (other, one), (aside.as_path(), other)] {
-        for entry in fs::read_dir(from).expect("a volume's folder").flatten() {
+        for entry in fs::read_dir(from).expect("a volume's directory").flatten() {
             fs::rename(entry.path(), to.join(entry.file_name())).expect("both are on one disk");
         }
     }

@@ -20,7 +20,7 @@ use tests::mutate::mutate;
 /// No input exceeds 256 KiB, so a decoder that allocates this much has trusted an unchecked length.
 const ADDRESS_SPACE: u64 = 512 << 20;
 /// Time limit per input, sufficient even for a debug build on a busy machine.
-const SLOWEST: Duration = Duration::from_secs(10);
+const CASE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Broken inputs per target, after its valid ones.
 const CASES: u64 = 1_000;
@@ -56,25 +56,25 @@ fn no_decoder_panics_hangs_or_trusts_a_length() {
 /// Runs one target for its cases and its share of the time, or one case of it.
 fn run(target: &Target, seed: u64, share: Duration, only: Option<u64>) -> Result<u64, String> {
     if let Some(index) = only {
-        return one(target, seed, index).map(|()| 1);
+        return run_case(target, seed, index).map(|()| 1);
     }
     let end = Instant::now() + share;
     let mut index = 0;
     while Instant::now() < end || index < target.seeds.len() as u64 + CASES {
-        one(target, seed, index)?;
+        run_case(target, seed, index)?;
         index += 1;
     }
     Ok(index)
 }
 
 /// Runs one case; it depends on nothing but the seed and the index.
-fn one(target: &Target, seed: u64, index: u64) -> Result<(), String> {
+fn run_case(target: &Target, seed: u64, index: u64) -> Result<(), String> {
     let input = input(target, seed, index);
     let started = Instant::now();
     let outcome = catch_unwind(AssertUnwindSafe(|| (target.run)(&input)));
     let reason = match outcome {
         Err(_) => last_panic().clone(),
-        Ok(()) if started.elapsed() > bound(SLOWEST) => format!("took {:?}", started.elapsed()),
+        Ok(()) if started.elapsed() > bound(CASE_TIMEOUT) => format!("took {:?}", started.elapsed()),
         Ok(()) => return Ok(()),
     };
     Err(format!(

@@ -11,7 +11,7 @@ use store::index::sealed::IndexFile;
 use store::{Batch, Store, StoreConfig, Stored, check};
 
 const SEGMENT: u64 = 16 * 1024;
-const FOLDER: &str = "/store";
+const STORE_DIR: &str = "/store";
 
 /// The files of a good store: two full segments, a third one begun, their indexes, and a deleted topic.
 fn files() -> &'static [(PathBuf, Vec<u8>)] {
@@ -25,10 +25,10 @@ fn files() -> &'static [(PathBuf, Vec<u8>)] {
         store.delete_topic("Gone").expect("a good disk");
         append(&store, "Gone", 0).expect("a good disk");
         store.close();
-        let folders = ["commitlog", "index", ""];
-        let paths = folders.iter().flat_map(|folder| {
-            let folder = Path::new(FOLDER).join(folder);
-            disk.list(&folder).expect("a good disk").into_iter().map(move |name| folder.join(name))
+        let dirs = ["commitlog", "index", ""];
+        let paths = dirs.iter().flat_map(|dir| {
+            let dir = Path::new(STORE_DIR).join(dir);
+            disk.list(&dir).expect("a good disk").into_iter().map(move |name| dir.join(name))
         });
         let content = |path: PathBuf| Some((path.clone(), read_all(&disk, &path).ok()??));
         let mut files: Vec<_> = paths.filter_map(content).filter(|(_, bytes)| !bytes.is_empty()).collect();
@@ -65,7 +65,7 @@ pub fn run_damaged(input: &[u8]) {
         let length = if path.parent().is_some_and(|p| p.ends_with("commitlog")) { SEGMENT } else { 0 };
         write(&disk, path, bytes, length);
     }
-    let _ = check::check(&disk, Path::new(FOLDER));
+    let _ = check::check(&disk, Path::new(STORE_DIR));
     let Ok(store) = Store::open(config(), Arc::new(disk.clone())) else { return };
     read_everything(&store);
     let appended = append(&store, "A", 0);
@@ -97,8 +97,8 @@ pub fn run_index(input: &[u8]) {
     let crc = crc32fast::hash(&bytes[..60]);
     bytes[60..64].copy_from_slice(&crc.to_be_bytes());
     let disk = MemoryDisk::new(1 << 30);
-    write(&disk, &store::index::sealed::path(Path::new(FOLDER), base), &bytes, 0);
-    let Ok(Some((file, rows))) = IndexFile::open(&disk, Path::new(FOLDER), base) else { return };
+    write(&disk, &store::index::sealed::path(Path::new(STORE_DIR), base), &bytes, 0);
+    let Ok(Some((file, rows))) = IndexFile::open(&disk, Path::new(STORE_DIR), base) else { return };
     let mut entries = Vec::new();
     for row in &rows {
         let _ = file.entries(row.row.at, row.row.first, row.row.count as usize, true, &mut entries);
@@ -111,12 +111,12 @@ fn config() -> StoreConfig {
         segment_bytes: SEGMENT,
         max_record_bytes: 8 * 1024,
         cache_bytes: 4096,
-        ..StoreConfig::new(FOLDER)
+        ..StoreConfig::new(STORE_DIR)
     }
 }
 
 fn write(disk: &MemoryDisk, path: &Path, bytes: &[u8], length: u64) {
-    disk.create_dir_all(path.parent().expect("a file in a folder")).expect("a good disk");
+    disk.create_dir_all(path.parent().expect("a file in a directory")).expect("a good disk");
     let file = disk.open(path, Create::Fresh).expect("a good disk");
     file.write_at(bytes, 0).expect("a good disk");
     file.set_len(length.max(bytes.len() as u64)).expect("a good disk");

@@ -30,7 +30,7 @@ pub fn targets() -> Vec<Target> {
     };
     vec![
         Target { name: "frame", seeds: frames.clone(), run: run_frame },
-        Target { name: "frame-mended", seeds: frames.clone(), run: run_mended_frame },
+        Target { name: "frame-fixed-lengths", seeds: frames.clone(), run: run_frame_with_fixed_lengths },
         Target { name: "header-json", seeds: headers(0), run: |b| run_header(Serialization::Json, b) },
         Target { name: "header-binary", seeds: headers(1), run: |b| run_header(Serialization::Binary, b) },
         Target { name: "requests", seeds: [headers(0), headers(1)].concat(), run: run_requests },
@@ -62,7 +62,7 @@ fn replicated() -> Vec<u8> {
     let mut offset = 4096;
     let mut stream = Vec::new();
     for body in bodies {
-        stream.extend_from_slice(&wire::encode_head(wire::FrameHead { offset, size: body.len() }));
+        stream.extend_from_slice(&wire::encode_header(wire::FrameHeader { offset, size: body.len() }));
         stream.extend_from_slice(&body);
         offset += body.len() as u64;
     }
@@ -72,21 +72,21 @@ fn replicated() -> Vec<u8> {
 /// Decodes the input as replication frames from a master and as offset reports from a slave.
 fn run_replication(bytes: &[u8]) {
     let mut rest = bytes;
-    while let wire::Decoded::Value(head) = wire::decode_head(rest) {
+    while let wire::Decoded::Value(head) = wire::decode_header(rest) {
         assert!(head.size <= wire::MAX_BODY);
-        assert_eq!(wire::encode_head(head), rest[..wire::HEAD]);
-        let body = &rest[wire::HEAD..rest.len().min(wire::HEAD + head.size)];
+        assert_eq!(wire::encode_header(head), rest[..wire::HEADER_LEN]);
+        let body = &rest[wire::HEADER_LEN..rest.len().min(wire::HEADER_LEN + head.size)];
         if let Ok(whole) = ::store::whole_records(body, 64 << 10) {
             assert!(whole.len <= body.len());
             assert!(whole.next.is_none_or(|next| next > body.len() - whole.len));
         }
-        rest = &rest[wire::HEAD + body.len()..];
+        rest = &rest[wire::HEADER_LEN + body.len()..];
     }
     match wire::decode_last_report(bytes) {
         wire::Decoded::Value((offset, used)) => {
-            assert_eq!(wire::encode_report(offset), bytes[used - wire::REPORT..used]);
+            assert_eq!(wire::encode_report(offset), bytes[used - wire::REPORT_LEN..used]);
         }
-        wire::Decoded::NeedMore => assert!(bytes.len() < wire::REPORT),
+        wire::Decoded::NeedMore => assert!(bytes.len() < wire::REPORT_LEN),
         wire::Decoded::Malformed(why) => assert!(!why.to_string().is_empty()),
     }
 }
@@ -115,12 +115,12 @@ fn run_frame(bytes: &[u8]) {
 }
 
 /// Decodes a frame after correcting its length fields, so that the content is reached.
-fn run_mended_frame(bytes: &[u8]) {
+fn run_frame_with_fixed_lengths(bytes: &[u8]) {
     let header = bytes.get(4..8).map_or(0, |w| u32::from_be_bytes([0, w[1], w[2], w[3]]) as usize);
-    let mut mended = bytes.to_vec();
-    samples::mend_lengths(&mut mended, header);
-    assert!(!matches!(frame::decode(&mended), frame::Decoded::NeedMore(_)));
-    run_frame(&mended);
+    let mut fixed = bytes.to_vec();
+    samples::fix_lengths(&mut fixed, header);
+    assert!(!matches!(frame::decode(&fixed), frame::Decoded::NeedMore(_)));
+    run_frame(&fixed);
 }
 
 fn run_header(serialization: Serialization, bytes: &[u8]) {
@@ -245,7 +245,7 @@ fn run_bodies(bytes: &[u8]) {
     }
     each! {
         assignment::QueryAssignment assignment::MessageQueueAssignments assignment::SetMessageRequestMode
-        assignment::MessageRequestModes broker_member_group::BrokerMemberGroupAnswer
+        assignment::MessageRequestModes broker_member_group::BrokerMemberGroupResponse
         broker_stats::BrokerStatsData check_client::CheckClientConfig cluster_info::ClusterInfo
         connection::ConsumerConnection connection::ProducerConnection connection::ProducerTableInfo
         consumer_list::ConsumerIdList data_version::DataVersion group_list::GroupList
@@ -275,7 +275,7 @@ fn run_compressed(bytes: &[u8]) {
 
 /// Returns the expressions from the saved cases of the comparison with Java.
 fn filters() -> Vec<Vec<u8>> {
-    let judged = include_str!("../../broker/src/reads/filter/judged.tsv");
+    let judged = include_str!("../../broker/src/filter/judged.tsv");
     judged.lines().filter_map(|line| Some(line.split('\t').nth(1)?.replace('␊', "\n").into_bytes())).collect()
 }
 
@@ -284,10 +284,10 @@ fn run_filter(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
     match Program::compile(&text) {
         Ok(program) => _ = program.matches([("a", &*text), ("b", "1")].into_iter()),
-        Err(refused) => {
-            assert!(refused.character <= text.chars().count() + 1, "{refused}");
-            assert!(refused.to_string().len() < 600, "{refused}");
-            assert!(text.len() <= parse::MAX_LENGTH || refused.expected.contains("the end"), "{refused}");
+        Err(error) => {
+            assert!(error.character <= text.chars().count() + 1, "{error}");
+            assert!(error.to_string().len() < 600, "{error}");
+            assert!(text.len() <= parse::MAX_LENGTH || error.expected.contains("the end"), "{error}");
         }
     }
 }

@@ -14,10 +14,10 @@ use tests::ledger::{bound, pull};
 use tests::talk::Talk;
 
 /// Returns the data of every master, and the requests and metrics of a broker and a name server.
-pub fn of(cluster: &Cluster) -> BTreeSet<String> {
+pub fn snapshot(cluster: &Cluster) -> BTreeSet<String> {
     let mut lines = BTreeSet::new();
-    for group in 0..cluster.shape().0 {
-        let mut master = Talk::connect(&cluster.broker(group)).unwrap();
+    for group in 0..cluster.topology().0 {
+        let mut master = Connection::connect(&cluster.broker(group)).unwrap();
         queues(&mut master, group, &mut lines).unwrap();
         offsets(&mut master, group, &mut lines).unwrap();
         users(&mut master.signing(Some(cluster.inner_user())), group, &mut lines).unwrap();
@@ -27,7 +27,7 @@ pub fn of(cluster: &Cluster) -> BTreeSet<String> {
         ("name server", cluster.name_server(0), cluster.name_server_member(0)),
     ];
     for (who, address, member) in members {
-        lines.extend(answered(&address).map(|code| format!("request {who} {}", code.name())));
+        lines.extend(supported_requests(&address).map(|code| format!("request {who} {}", code.name())));
         let metrics = http::get(cluster.health_port(&member), "/metrics").unwrap();
         let names = metrics.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next());
         lines.extend(names.map(|name| format!("metric {who} {name}")));
@@ -35,7 +35,7 @@ pub fn of(cluster: &Cluster) -> BTreeSet<String> {
     lines
 }
 
-fn queues(master: &mut Talk, group: u32, lines: &mut BTreeSet<String>) -> Result<()> {
+fn queues(master: &mut Connection, group: u32, lines: &mut BTreeSet<String>) -> Result<()> {
     let topics = table(master, RequestCode::GET_ALL_TOPIC_CONFIG)?;
     for (topic, config) in topics["topicConfigTable"].as_object().unwrap() {
         // Members write to their own topics at every start.
@@ -56,18 +56,18 @@ fn queues(master: &mut Talk, group: u32, lines: &mut BTreeSet<String>) -> Result
 }
 
 /// Returns the CRC of all records of a queue. Pulls return records exactly as stored in the log.
-fn sum(master: &mut Talk, topic: &str, queue: i32, offsets: std::ops::Range<i64>) -> Result<u32> {
+fn sum(master: &mut Connection, topic: &str, queue: i32, offsets: std::ops::Range<i64>) -> Result<u32> {
     let (mut sum, mut next) = (crc32fast::Hasher::new(), offsets.start);
     while next < offsets.end {
-        let answer = pull(master, "released", topic, queue, next, 0)?;
-        assert_eq!(answer.code, ResponseCode::SUCCESS, "{topic} {queue} at {next}: {}", answer.remark);
-        sum.update(&answer.body);
-        next = answer.number("nextBeginOffset");
+        let response = pull(master, "released", topic, queue, next, 0)?;
+        assert_eq!(response.code, ResponseCode::SUCCESS, "{topic} {queue} at {next}: {}", response.remark);
+        sum.update(&response.body);
+        next = response.number("nextBeginOffset");
     }
     Ok(sum.finalize())
 }
 
-fn offsets(master: &mut Talk, group: u32, lines: &mut BTreeSet<String>) -> Result<()> {
+fn offsets(master: &mut Connection, group: u32, lines: &mut BTreeSet<String>) -> Result<()> {
     let table = table(master, RequestCode::GET_ALL_CONSUMER_OFFSET)?;
     for (consumers, queues) in table["offsetTable"].as_object().unwrap() {
         let queues = queues.as_object().unwrap().iter();
@@ -77,7 +77,7 @@ fn offsets(master: &mut Talk, group: u32, lines: &mut BTreeSet<String>) -> Resul
 }
 
 /// Lists users and ACLs. The lines include passwords, which appear only if they can still be decrypted.
-fn users(master: &mut Talk, group: u32, lines: &mut BTreeSet<String>) -> Result<()> {
+fn users(master: &mut Connection, group: u32, lines: &mut BTreeSet<String>) -> Result<()> {
     for (word, code) in [("user", RequestCode::LIST_USER), ("rights", RequestCode::LIST_ACL)] {
         // An empty list has no body.
         let all = json::parse(&master.call(code, &Fields(&[]), b"")?.body).unwrap_or_default();
@@ -86,18 +86,18 @@ fn users(master: &mut Talk, group: u32, lines: &mut BTreeSet<String>) -> Result<
     Ok(())
 }
 
-fn table(master: &mut Talk, code: RequestCode) -> Result<Value> {
-    let answer = master.call(code, &Fields(&[]), b"")?;
-    assert_eq!(answer.code, ResponseCode::SUCCESS, "{code}: {}", answer.remark);
-    json::parse(&answer.body).map_err(Error::other)
+fn table(master: &mut Connection, code: RequestCode) -> Result<Value> {
+    let response = master.call(code, &Fields(&[]), b"")?;
+    assert_eq!(response.code, ResponseCode::SUCCESS, "{code}: {}", response.remark);
+    json::parse(&response.body).map_err(Error::other)
 }
 
 /// Returns the request codes that a server supports, by sending each without fields and filtering out
 /// `REQUEST_CODE_NOT_SUPPORTED`.
-fn answered(address: &str) -> impl Iterator<Item = RequestCode> {
+fn supported_requests(address: &str) -> impl Iterator<Item = RequestCode> {
     let known = |code: &RequestCode| {
-        let answer = Talk::connect(address).unwrap().call(*code, &Fields(&[]), b"");
-        answer.unwrap_or_else(|error| panic!("{code} to {address}: {error}")).code
+        let response = Connection::connect(address).unwrap().call(*code, &Fields(&[]), b"");
+        response.unwrap_or_else(|error| panic!("{code} to {address}: {error}")).code
             != ResponseCode::REQUEST_CODE_NOT_SUPPORTED
     };
     RequestCode::ALL.iter().copied().filter(known).collect::<Vec<_>>().into_iter()

@@ -10,16 +10,16 @@ use tests::cluster::Cluster;
 use tests::command::gantry;
 
 /// Makes member 0 of each group master, waits until its whole log is confirmed, and returns the state as lines of text.
-pub fn of(cluster: &Cluster) -> BTreeSet<String> {
-    let shown = ask(cluster, &["controllers"]);
+pub fn snapshot(cluster: &Cluster) -> BTreeSet<String> {
+    let shown = run_until_success(cluster, &["controllers"]);
     // Controllers that had forgotten the group would elect a master too.
     assert_ne!(shown["lastFailover"]["cause"], "Rebuilt");
-    let (groups, replicas) = cluster.shape();
+    let (groups, replicas) = cluster.topology();
     for group in 0..groups {
-        ask(cluster, &["switchover", &group.to_string(), "--to", "0"]);
+        run_until_success(cluster, &["switchover", &group.to_string(), "--to", "0"]);
     }
     // A write acknowledged in this epoch confirms all earlier records.
-    ask(cluster, &["topic", "create", "Today"]);
+    run_until_success(cluster, &["topic", "create", "Today"]);
     let mut lines = BTreeSet::from([format!("controllers {}", shown["controllers"]["identity"])]);
     let controllers = shown["controllers"]["members"].as_array().unwrap().iter();
     lines.extend(controllers.map(|member| format!("controller {} {}", member["pod"], member["nodeId"])));
@@ -28,8 +28,8 @@ pub fn of(cluster: &Cluster) -> BTreeSet<String> {
     {
         // The broker rewrites this file in each epoch, so it shows what was read from the archive.
         let file = fs::read(cluster.data().join(&member).join("store/epochs.json")).unwrap();
-        let kept: Value = serde_json::from_slice(&file).unwrap();
-        let epochs = kept["epochs"].as_array().unwrap().windows(2);
+        let persisted: Value = serde_json::from_slice(&file).unwrap();
+        let epochs = persisted["epochs"].as_array().unwrap().windows(2);
         lines.extend(epochs.map(|pair| {
             format!("epoch {member} {}: {} to {}", pair[0]["epoch"], pair[0]["begin"], pair[1]["begin"])
         }));
@@ -38,14 +38,14 @@ pub fn of(cluster: &Cluster) -> BTreeSet<String> {
 }
 
 /// Repeats a command until it succeeds.
-fn ask(cluster: &Cluster, words: &[&str]) -> Value {
-    until(&words.join(" "), || {
+fn run_until_success(cluster: &Cluster, args: &[&str]) -> Value {
+    until(&args.join(" "), || {
         let mut command = Command::new(gantry());
-        let said =
-            command.args(words).args(["--output", "json", "-n", &cluster.name_server(0)]).output().unwrap();
-        match said.status.success() {
-            true => Ok(serde_json::from_slice(&said.stdout).unwrap()),
-            false => Err(String::from_utf8_lossy(&said.stderr).into_owned()),
+        let output =
+            command.args(args).args(["--output", "json", "-n", &cluster.name_server(0)]).output().unwrap();
+        match output.status.success() {
+            true => Ok(serde_json::from_slice(&output.stdout).unwrap()),
+            false => Err(String::from_utf8_lossy(&output.stderr).into_owned()),
         }
     })
 }

@@ -11,31 +11,31 @@ use serde_json::Value;
 use tests::command::program;
 
 /// Returns the interface of the current build.
-pub fn of_today() -> BTreeSet<String> {
-    let mut words = BTreeSet::new();
+pub fn current() -> BTreeSet<String> {
+    let mut names = BTreeSet::new();
     for suffix in ["", "-broker", "-namesrv", "-controller", "-proxy", "-gateway", "-operator"] {
         let name = format!("gantry{suffix}");
-        commands(&program(&name), &[&name], &mut words);
+        commands(&program(&name), &[&name], &mut names);
     }
     let kind = &manifest::crd::definition()["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
-    fields("field ", kind, kind, &mut words);
+    fields("field ", kind, kind, &mut names);
     for chart in ["gantry-crds", "gantry-operator", "gantry-cluster"] {
         let file =
             Path::new(env!("CARGO_MANIFEST_DIR")).join("../charts").join(chart).join("values.schema.json");
         let schema: Value = serde_json::from_str(&fs::read_to_string(file).unwrap()).unwrap();
-        fields(&format!("value {chart} "), &schema, &schema, &mut words);
+        fields(&format!("value {chart} "), &schema, &schema, &mut names);
     }
     // These are the fields of the manifest once more.
     words.retain(|word| !word.starts_with("value gantry-cluster spec."));
     for (who, keys) in [("broker", BROKER_KEYS), ("name server", NAME_SERVER_KEYS)] {
         let settable = keys.iter().filter(|key| key.class.form().is_some());
-        words.extend(settable.map(|key| format!("setting {who} {}", key.name)));
+        names.extend(settable.map(|key| format!("setting {who} {}", key.name)));
     }
-    words
+    names
 }
 
 /// Reads the help of a command and of those below it. `path` begins with the program's name.
-fn commands(program: &Path, path: &[&str], words: &mut BTreeSet<String>) {
+fn commands(program: &Path, path: &[&str], names: &mut BTreeSet<String>) {
     let help = Command::new(program).args(&path[1..]).arg("--help").output().unwrap();
     let (help, name) = (String::from_utf8(help.stdout).unwrap(), path.join(" "));
     let options = help.lines().map(str::trim_start).filter(|line| line.starts_with('-'));
@@ -43,34 +43,34 @@ fn commands(program: &Path, path: &[&str], words: &mut BTreeSet<String>) {
         line.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '-')
             .find(|word| word.starts_with("--") && !["--help", "--version"].contains(word))
     });
-    words.extend(long.map(|option| format!("option {name} {option}")));
+    names.extend(long.map(|option| format!("option {name} {option}")));
     let below = help.split("\nCommands:\n").nth(1).unwrap_or_default().lines();
     for line in below.take_while(|line| line.is_empty() || line.starts_with(' ')) {
         let Some(below) = line.strip_prefix("  ").and_then(|line| line.split(' ').next()) else { continue };
         if !below.is_empty() && below != "help" {
-            words.insert(format!("command {name} {below}"));
-            commands(program, &[path, &[below]].concat(), words);
+            names.insert(format!("command {name} {below}"));
+            commands(program, &[path, &[below]].concat(), names);
         }
     }
 }
 
 /// Walks a JSON schema; the entries of a list are found under the list's name.
-fn fields(so_far: &str, schema: &Value, whole: &Value, words: &mut BTreeSet<String>) {
+fn fields(prefix: &str, schema: &Value, root: &Value, names: &mut BTreeSet<String>) {
     if let Some(elsewhere) = schema["$ref"].as_str() {
-        return fields(so_far, whole.pointer(&elsewhere[1..]).unwrap(), whole, words);
+        return fields(prefix, root.pointer(&elsewhere[1..]).unwrap(), root, names);
     }
     for choice in schema["enum"].as_array().into_iter().flatten() {
-        words.insert(format!("{so_far}={}", choice.as_str().unwrap_or_default()));
+        names.insert(format!("{prefix}={}", choice.as_str().unwrap_or_default()));
     }
     // Both keywords may also be a boolean instead of a schema.
     let entries = ["items", "additionalProperties"].map(|entries| &schema[entries]);
     for entries in entries.into_iter().filter(|schema| schema.is_object()) {
-        fields(so_far, entries, whole, words);
+        fields(prefix, entries, root, names);
     }
     for (name, schema) in schema["properties"].as_object().into_iter().flatten() {
-        let dot = if so_far.ends_with(' ') { "" } else { "." };
-        let path = format!("{so_far}{dot}{name}");
-        words.insert(path.clone());
-        fields(&path, schema, whole, words);
+        let dot = if prefix.ends_with(' ') { "" } else { "." };
+        let path = format!("{prefix}{dot}{name}");
+        names.insert(path.clone());
+        fields(&path, schema, root, names);
     }
 }

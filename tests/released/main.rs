@@ -31,43 +31,43 @@ const STATES: [&str; 2] = ["clean", "killed"];
 /// Returns the directories of released versions.
 fn released() -> Vec<PathBuf> {
     let here = Path::new(env!("CARGO_MANIFEST_DIR")).join("released");
-    let folders = fs::read_dir(here).unwrap().map(|entry| entry.unwrap().path());
-    let folders: Vec<PathBuf> = folders.filter(|path| path.is_dir()).collect();
-    assert!(!folders.is_empty());
-    folders
+    let dirs = fs::read_dir(here).unwrap().map(|entry| entry.unwrap().path());
+    let dirs: Vec<PathBuf> = dirs.filter(|path| path.is_dir()).collect();
+    assert!(!dirs.is_empty());
+    dirs
 }
 
 /// Returns the lines of `file` that are not in the current set. If the file does not exist, writes it and panics.
-fn gone(file: &Path, today: &BTreeSet<String>) -> Vec<String> {
+fn missing_lines(file: &Path, current: &BTreeSet<String>) -> Vec<String> {
     if !file.exists() {
-        let lines: String = today.iter().map(|line| format!("{line}\n")).collect();
+        let lines: String = current.iter().map(|line| format!("{line}\n")).collect();
         fs::write(file, lines).unwrap();
         panic!("{} is new: read it, and commit it if it is right", file.display());
     }
-    let then = fs::read_to_string(file).unwrap();
-    let gone = then.lines().filter(|line| !today.contains(*line));
-    gone.map(|line| format!("{}: {line}", file.display())).collect()
+    let expected = fs::read_to_string(file).unwrap();
+    let missing_lines = expected.lines().filter(|line| !current.contains(*line));
+    missing_lines.map(|line| format!("{}: {line}", file.display())).collect()
 }
 
 #[test]
-fn what_could_be_said_to_a_released_version_is_still_understood() {
-    let today = words::of_today();
+fn released_commands_fields_and_settings_are_still_accepted() {
+    let current = interface::current();
     let gone: Vec<String> =
-        released().iter().flat_map(|folder| gone(&folder.join("words.txt"), &today)).collect();
+        released().iter().flat_map(|dir| missing_lines(&dir.join("words.txt"), &current)).collect();
     assert_eq!(gone, Vec::<String>::new());
 }
 
 #[test]
-fn what_a_released_version_stored_is_read_byte_for_byte() {
+fn data_of_released_versions_is_read_byte_for_byte() {
     let mut lost = Vec::new();
-    for folder in released() {
+    for dir in released() {
         for state in STATES {
-            let clock_s = fs::read_to_string(folder.join("clock")).unwrap().trim().parse().unwrap();
-            let (mut cluster, mut today) = start(&folder, state, clock_s);
-            let expected = folder.join(state).with_extension("txt");
-            today.extend(scheduled::of(&cluster, &fs::read_to_string(&expected).unwrap_or_default()));
-            today.extend(data::of(&cluster));
-            lost.extend(gone(&expected, &today));
+            let clock_s = fs::read_to_string(dir.join("clock")).unwrap().trim().parse().unwrap();
+            let (mut cluster, mut current) = start(&dir, state, clock_s);
+            let expected = dir.join(state).with_extension("txt");
+            current.extend(scheduled::snapshot(&cluster, &fs::read_to_string(&expected).unwrap_or_default()));
+            current.extend(data::snapshot(&cluster));
+            lost.extend(missing_lines(&expected, &current));
             assert!(
                 cluster.stop(),
                 "{}",
@@ -82,10 +82,10 @@ fn what_a_released_version_stored_is_read_byte_for_byte() {
 }
 
 /// Starts a cluster on one of the archives. Returns it with the state of its controllers, if it has any.
-fn start(folder: &Path, state: &str, clock_s: i64) -> (Cluster, BTreeSet<String>) {
-    let manifest = fs::read_to_string(folder.join("cluster.yaml")).unwrap();
-    let cluster = Cluster::on(&manifest, &folder.join(state).with_extension("tgz"), Some(clock_s));
+fn start(dir: &Path, state: &str, clock_s: i64) -> (Cluster, BTreeSet<String>) {
+    let manifest = fs::read_to_string(dir.join("cluster.yaml")).unwrap();
+    let cluster = Cluster::from_archive(&manifest, &dir.join(state).with_extension("tgz"), Some(clock_s));
     let is_elected = manifest.contains("mode: Controller");
-    let elections = if is_elected { elections::of(&cluster) } else { BTreeSet::new() };
+    let elections = if is_elected { elections::snapshot(&cluster) } else { BTreeSet::new() };
     (cluster, elections)
 }

@@ -17,11 +17,11 @@ const AFTER_THE_TIMERS_S: i64 = 1_830_297_600;
 
 /// Returns how many timers and transactions each master holds. A new master loads them in the background, so this waits until
 /// those of `expected` are there.
-pub fn of(cluster: &Cluster, expected: &str) -> BTreeSet<String> {
+pub fn snapshot(cluster: &Cluster, expected: &str) -> BTreeSet<String> {
     let expected: Vec<&str> = expected.lines().filter(|line| line.starts_with("pending ")).collect();
     until("the stored timers and transactions", || {
         let mut lines = BTreeSet::new();
-        for group in 0..cluster.shape().0 {
+        for group in 0..cluster.topology().0 {
             for name in ["timer_messages", "open_transactions"] {
                 lines.insert(format!("pending {group} {name} {}", gauge(cluster, group, name)));
             }
@@ -39,11 +39,11 @@ fn gauge(cluster: &Cluster, group: u32, name: &str) -> f64 {
 
 #[test]
 fn timers_that_a_released_version_stored_are_delivered_once_when_they_are_due() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("released/0.1.0-timers");
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("released/0.1.0-timers");
     for state in STATES {
-        let (mut cluster, _) = start(&folder, state, AFTER_THE_TIMERS_S);
+        let (mut cluster, _) = start(&dir, state, AFTER_THE_TIMERS_S);
         for group in 0..2 {
-            let mut master = Talk::connect(&cluster.broker(group)).unwrap();
+            let mut master = Connection::connect(&cluster.broker(group)).unwrap();
             let mut messages = || -> i64 {
                 (0..4)
                     .map(|queue| bound(&mut master, RequestCode::GET_MAX_OFFSET, "reminders", queue).unwrap())

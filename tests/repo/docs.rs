@@ -31,7 +31,7 @@ fn anchors(page: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn every_link_leads_somewhere() {
+fn every_relative_link_resolves() {
     let mut dead = Vec::new();
     for path in pages() {
         let page = fs::read_to_string(&path).unwrap();
@@ -53,7 +53,7 @@ fn every_link_leads_somewhere() {
 }
 
 #[test]
-fn every_command_of_the_makefile_that_is_mentioned_is_one() {
+fn every_mentioned_make_target_exists() {
     let makefile = fs::read_to_string(root().join("Makefile")).unwrap();
     let commands: BTreeSet<&str> =
         makefile.lines().filter_map(|line| line.split_once(": ##")).map(|(name, _)| name).collect();
@@ -70,25 +70,25 @@ fn every_command_of_the_makefile_that_is_mentioned_is_one() {
 fn named_files<'a>(page: &'a str, top: &BTreeSet<String>) -> Vec<&'a str> {
     let words = page.split(['`', ' ', '\n', '=', '(', ')', ';', '"', '#']);
     let words = words.map(|word| word.trim_end_matches([',', ':', '.']));
-    let in_a_folder = |word: &str| word.split_once('/').is_some_and(|(folder, _)| top.contains(folder));
+    let in_top_level_dir = |word: &str| word.split_once('/').is_some_and(|(dir, _)| top.contains(dir));
     let is_source =
         |word: &str| word.contains("/src/") || word.ends_with(".rs") && word.matches('.').count() == 1;
-    words.filter(|word| is_source(word) || in_a_folder(word)).collect()
+    words.filter(|word| is_source(word) || in_top_level_dir(word)).collect()
 }
 
 /// Every file and folder of the repository, from its root; what git ignores is left out.
 fn files() -> BTreeSet<String> {
     let mut files = BTreeSet::new();
-    let mut folders = vec![root()];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(&folder).unwrap() {
+    let mut dirs = vec![root()];
+    while let Some(dir) = dirs.pop() {
+        for entry in fs::read_dir(&dir).unwrap() {
             let path = entry.unwrap().path();
             let name = path.strip_prefix(root()).unwrap().to_str().unwrap().to_owned();
             if ["target", ".git"].contains(&name.as_str()) {
                 continue;
             }
             if path.is_dir() {
-                folders.push(path);
+                dirs.push(path);
             }
             files.insert(name);
         }
@@ -118,7 +118,7 @@ fn every_file_that_is_named_exists() {
 /// In the style guide, an arrow points to an example of the rule.
 #[test]
 fn every_arrow_of_the_style_guide_points_at_a_file_or_a_command() {
-    let (files, style) = (files(), fs::read_to_string(root().join("STYLE.md")).unwrap());
+    let (files, style) = (files(), fs::read_to_string(root().join("docs/style.md")).unwrap());
     let arrows: Vec<&str> =
         style.lines().filter_map(|line| line.split_once("→ ")).map(|(_, to)| to).collect();
     assert!(arrows.len() >= 15, "{arrows:?}");
@@ -158,14 +158,14 @@ fn every_section_of_the_protocol_that_is_cited_exists() {
 /// The rows of the page on architecture: folders, and the crates of ours that each uses.
 fn folders_of_the_page() -> BTreeMap<String, BTreeSet<String>> {
     let page = fs::read_to_string(root().join("docs/architecture.md")).unwrap();
-    let table = page.split("| Folder | Is | Uses |").nth(1).unwrap().split("\n\n").next().unwrap().to_owned();
+    let table = page.split("| Contents | Uses |").nth(1).unwrap().split("\n\n").next().unwrap().to_owned();
     let code = |cell: &str| -> BTreeSet<String> {
         cell.split('`').skip(1).step_by(2).map(|name| name.trim_end_matches('/').to_owned()).collect()
     };
     let mut rows = BTreeMap::new();
     for row in table.lines().skip(2) {
         let cells: Vec<&str> = row.split('|').collect();
-        rows.extend(code(cells[1]).into_iter().map(|folder| (folder, code(cells[3]))));
+        rows.extend(code(cells[1]).into_iter().map(|dir| (dir, code(cells[3]))));
     }
     rows
 }
@@ -186,14 +186,14 @@ fn the_page_on_architecture_has_every_crate_with_those_it_uses() {
         // Tests may use everything.
         assert!(*name == "tests" || listed == used, "{name} uses {used:?}, the page says {listed:?}");
     }
-    for folder in rows.keys() {
-        assert!(root().join(folder).is_dir(), "{folder}");
+    for dir in rows.keys() {
+        assert!(root().join(dir).is_dir(), "{dir}");
     }
 }
 
 /// A dashboard or alert that queries a nonexistent metric stays empty and looks healthy.
 #[test]
-fn every_metric_of_the_dashboard_and_of_alerts_is_one_that_a_server_has() {
+fn dashboard_and_alerts_use_only_existing_metrics() {
     let read = |file: &&str| fs::read_to_string(root().join(file)).unwrap();
     let servers = [
         "broker/src/metrics.rs",
@@ -203,13 +203,13 @@ fn every_metric_of_the_dashboard_and_of_alerts_is_one_that_a_server_has() {
         "operator/src/run.rs",
     ];
     let sources: String = servers.iter().map(read).collect();
-    let asking = [
+    let queries = [
         "deploy/dashboards/gantry.json",
-        "planner/tests/golden/production.yaml",
+        "crates/planner/tests/golden/production.yaml",
         "charts/gantry-operator/templates/prometheusrule.yaml",
     ];
-    let asking: String = asking.iter().map(read).collect();
-    let metrics: BTreeSet<String> = asking
+    let queries: String = queries.iter().map(read).collect();
+    let metrics: BTreeSet<String> = queries
         .split("gantry_")
         .skip(1)
         .map(|rest| rest.chars().take_while(|letter| letter.is_ascii_lowercase() || *letter == '_').collect())
@@ -225,12 +225,12 @@ fn every_metric_of_the_dashboard_and_of_alerts_is_one_that_a_server_has() {
 
 /// docs/monitoring.md omits the prefixes of metric names.
 #[test]
-fn every_metric_of_the_page_on_monitoring_is_one_that_a_server_has() {
+fn monitoring_page_lists_only_existing_metrics() {
     let read = |file: &str| fs::read_to_string(root().join(file)).unwrap();
     let broker = ("gantry_broker_", read("broker/src/metrics.rs") + &read("broker/src/lite/metrics.rs"));
     let operator = (
         "gantry_operator_",
-        ["metrics", "run", "documents/shelves"].map(|file| read(&format!("operator/src/{file}.rs"))).concat(),
+        ["metrics", "run", "documents/caches"].map(|file| read(&format!("operator/src/{file}.rs"))).concat(),
     );
     let controller = ("gantry_controller_", read("controller/src/metrics.rs"));
     let name_server = ("gantry_namesrv_", read("namesrv/src/metrics.rs"));
@@ -238,7 +238,7 @@ fn every_metric_of_the_page_on_monitoring_is_one_that_a_server_has() {
     let metrics = page.split("## Metrics").nth(1).unwrap().split("\n## ").next().unwrap();
     let mut named = 0;
     for table in metrics.split("\n| Of ").skip(1) {
-        let (beginning, source) = match table.split(' ').nth(1).unwrap() {
+        let (prefix, source) = match table.split(' ').nth(1).unwrap() {
             "broker" | "master" | "slave" => &broker,
             "controller" => &controller,
             "name" => &name_server,
@@ -250,7 +250,7 @@ fn every_metric_of_the_page_on_monitoring_is_one_that_a_server_has() {
             // Request metrics are defined in `daemon`.
             let of_requests =
                 ["requests", "request_", "response_"].iter().any(|start| name.starts_with(start));
-            assert!(of_requests || source.contains(&format!("\"{beginning}{name}\"")), "{beginning}{name}");
+            assert!(of_requests || source.contains(&format!("\"{prefix}{name}\"")), "{prefix}{name}");
             named += 1;
         }
     }

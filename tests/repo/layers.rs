@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Every workspace crate and the workspace crates it may depend on. `*` allows all.
-const ARROWS: &[(&str, &[&str])] = &[
+const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("protocol", &[]),
     ("tls", &[]),
     ("daemon", &["protocol", "access", "tls"]),
@@ -44,7 +44,7 @@ const ARROWS: &[(&str, &[&str])] = &[
 ];
 
 /// Third-party crates that only the listed crates may use. A trailing `*` is a wildcard.
-const HOMES: &[(&str, &[&str])] = &[
+const RESTRICTED_CRATES: &[(&str, &[&str])] = &[
     ("kube", &["operator", "cli", "manifest"]),
     ("kube-cel", &["manifest", "operator"]),
     ("kube-*", &["operator", "cli"]),
@@ -54,7 +54,7 @@ const HOMES: &[(&str, &[&str])] = &[
     ("tonic*", &["proxy"]),
     ("prost*", &["proxy"]),
     ("mqtt-proto", &["gateway", "tests"]),
-    ("axum", &["daemon", "operator"]),
+    ("axum", &["daemon", "testkit"]),
     ("maud", &["console"]),
     ("serde-saphyr", &["manifest"]),
     ("socket2", &["remoting", "bench"]),
@@ -100,11 +100,11 @@ const IMPURE_WORDS: &[&str] = &[
 const TESTKIT: &str = "testkit";
 
 /// The one crate that may hold `unsafe`.
-const UNSAFE_HOME: &str = "store";
+const UNSAFE_CRATE: &str = "store";
 
 #[test]
-fn every_crate_has_its_line_in_the_table_and_its_folder_at_the_root() {
-    let known: BTreeSet<&str> = ARROWS.iter().map(|(name, _)| *name).collect();
+fn programs_are_at_the_root_and_libraries_in_crates() {
+    let known: BTreeSet<&str> = ALLOWED_DEPENDENCIES.iter().map(|(name, _)| *name).collect();
     for member in workspace() {
         assert!(known.contains(member.name.as_str()), "{} has no line in ARROWS", member.name);
         let parent = if member.name == TESTKIT { root().join("crates") } else { root() };
@@ -132,25 +132,32 @@ fn the_program_of_every_crate_is_built() {
 }
 
 #[test]
-fn arrows_between_crates_point_down() {
-    assert_eq!(wrong_arrows(&workspace()), Vec::<String>::new(), "arrows that the design does not have");
+fn crates_use_only_allowed_dependencies() {
+    assert_eq!(
+        forbidden_dependencies(&workspace()),
+        Vec::<String>::new(),
+        "dependencies that the design does not allow"
+    );
 }
 
 #[test]
-fn an_arrow_from_server_to_server_or_up_is_found() {
+fn detects_sideways_and_upward_dependencies() {
     let members = [
-        invented("broker", &["protocol", "access", "namesrv"]),
-        invented("protocol", &["store", "serde"]),
-        invented("namesrv", &["protocol"]),
-        invented("store", &["testkit"]),
-        invented("testkit", &[]),
+        fake_member("broker", &["protocol", "access", "namesrv"]),
+        fake_member("protocol", &["store", "serde"]),
+        fake_member("namesrv", &["protocol"]),
+        fake_member("store", &["testkit"]),
+        fake_member("testkit", &[]),
     ];
-    assert_eq!(wrong_arrows(&members), ["broker -> namesrv", "protocol -> store", "store -> testkit"]);
+    assert_eq!(
+        forbidden_dependencies(&members),
+        ["broker -> namesrv", "protocol -> store", "store -> testkit"]
+    );
 }
 
 #[test]
 fn the_table_itself_has_no_cycle() {
-    let allowed: BTreeMap<&str, &[&str]> = ARROWS.iter().copied().collect();
+    let allowed: BTreeMap<&str, &[&str]> = ALLOWED_DEPENDENCIES.iter().copied().collect();
     let mut placed = BTreeSet::from(["*"]);
     while placed.len() <= allowed.len() {
         let next: Vec<&str> = allowed
@@ -164,18 +171,23 @@ fn the_table_itself_has_no_cycle() {
 }
 
 #[test]
-fn outside_crates_stay_in_their_homes() {
-    assert_eq!(away_from_home(&workspace()), Vec::<String>::new(), "outside crates away from home");
+fn restricted_crates_are_used_only_where_allowed() {
+    assert_eq!(
+        misplaced_restricted_crates(&workspace()),
+        Vec::<String>::new(),
+        "restricted crates used where they are not allowed"
+    );
 }
 
 #[test]
-fn an_outside_crate_away_from_home_is_found() {
-    let members = [invented("broker", &["kube-runtime", "bytes"]), invented("manifest", &["kube", "anyhow"])];
-    assert_eq!(away_from_home(&members), ["broker -> kube-runtime", "manifest -> anyhow"]);
+fn detects_misplaced_restricted_crate() {
+    let members =
+        [fake_member("broker", &["kube-runtime", "bytes"]), fake_member("manifest", &["kube", "anyhow"])];
+    assert_eq!(misplaced_restricted_crates(&members), ["broker -> kube-runtime", "manifest -> anyhow"]);
 }
 
 #[test]
-fn pure_crates_know_neither_files_nor_sockets_nor_the_time() {
+fn pure_crates_use_no_files_sockets_or_clocks() {
     let mut wrong = Vec::new();
     for member in workspace().iter().filter(|member| PURE.contains(&member.name.as_str())) {
         for dependency in &member.shipped_dependencies {
@@ -183,7 +195,7 @@ fn pure_crates_know_neither_files_nor_sockets_nor_the_time() {
                 wrong.push(format!("{} -> {dependency}", member.name));
             }
         }
-        for (path, line, text) in product_code(&member.folder) {
+        for (path, line, text) in product_code(&member.dir) {
             for word in IMPURE_WORDS.iter().filter(|word| text.contains(**word)) {
                 wrong.push(format!("{}:{line}: {word}", path.display()));
             }
@@ -193,17 +205,17 @@ fn pure_crates_know_neither_files_nor_sockets_nor_the_time() {
 }
 
 #[test]
-fn unsafe_stands_only_in_the_store() {
+fn only_the_store_may_use_unsafe() {
     let mut wrong = Vec::new();
     for member in workspace() {
-        let manifest = fs::read_to_string(member.folder.join("Cargo.toml")).unwrap();
+        let manifest = fs::read_to_string(member.dir.join("Cargo.toml")).unwrap();
         if !manifest.contains("[lints]\nworkspace = true") {
             wrong.push(format!("{}: Cargo.toml does not take the workspace's lints", member.name));
         }
-        if member.name == UNSAFE_HOME {
+        if member.name == UNSAFE_CRATE {
             continue;
         }
-        for path in rust_files(&member.folder) {
+        for path in rust_files(&member.dir) {
             // Split so that this file does not match itself.
             let lifted = concat!("(unsafe", "_code)");
             if fs::read_to_string(&path).unwrap().contains(lifted) {
@@ -221,8 +233,8 @@ fn no_file_or_module_is_called_common_or_util() {
     let vague = ["common", "util", "utils", "misc", "manager", "impl", "helpers"];
     let mut wrong = Vec::new();
     for member in workspace() {
-        for path in rust_files(&member.folder) {
-            let inside = path.strip_prefix(&member.folder).unwrap().with_extension("");
+        for path in rust_files(&member.dir) {
+            let inside = path.strip_prefix(&member.dir).unwrap().with_extension("");
             if inside.iter().any(|part| vague.contains(&part.to_str().unwrap())) {
                 wrong.push(path.display().to_string());
             }
@@ -231,8 +243,8 @@ fn no_file_or_module_is_called_common_or_util() {
     assert_eq!(wrong, Vec::<String>::new(), "names that say nothing");
 }
 
-fn wrong_arrows(members: &[Member]) -> Vec<String> {
-    let allowed: BTreeMap<&str, &[&str]> = ARROWS.iter().copied().collect();
+fn forbidden_dependencies(members: &[Member]) -> Vec<String> {
+    let allowed: BTreeMap<&str, &[&str]> = ALLOWED_DEPENDENCIES.iter().copied().collect();
     let ours: BTreeSet<&str> = members.iter().map(|member| member.name.as_str()).collect();
     let mut wrong = Vec::new();
     for member in members {
@@ -247,11 +259,11 @@ fn wrong_arrows(members: &[Member]) -> Vec<String> {
     wrong
 }
 
-fn away_from_home(members: &[Member]) -> Vec<String> {
+fn misplaced_restricted_crates(members: &[Member]) -> Vec<String> {
     let mut wrong = Vec::new();
     for member in members {
         for dependency in &member.dependencies {
-            let home = HOMES.iter().find(|(pattern, _)| matches(pattern, dependency));
+            let home = RESTRICTED_CRATES.iter().find(|(pattern, _)| matches(pattern, dependency));
             if home.is_some_and(|(_, homes)| !homes.contains(&member.name.as_str())) {
                 wrong.push(format!("{} -> {dependency}", member.name));
             }
@@ -300,11 +312,11 @@ fn member(package: &serde_json::Value) -> Member {
     };
     let target =
         |kind: &str| package["targets"].as_array().unwrap().iter().find(|target| target["kind"][0] == kind);
-    let folder = Path::new(package["manifest_path"].as_str().unwrap()).parent().unwrap();
+    let dir = Path::new(package["manifest_path"].as_str().unwrap()).parent().unwrap();
     Member {
-        name: folder.file_name().unwrap().to_str().unwrap().to_string(),
+        name: dir.file_name().unwrap().to_str().unwrap().to_string(),
         package: package["name"].as_str().unwrap().to_string(),
-        folder: folder.to_path_buf(),
+        dir: dir.to_path_buf(),
         dependencies: names(false),
         shipped_dependencies: names(true),
         has_unit_tests: target("lib").or(target("bin")).unwrap()["test"] == true,
@@ -313,13 +325,13 @@ fn member(package: &serde_json::Value) -> Member {
     }
 }
 
-fn invented(name: &str, dependencies: &[&str]) -> Member {
+fn fake_member(name: &str, dependencies: &[&str]) -> Member {
     let dependencies: BTreeSet<String> = dependencies.iter().map(|name| name.to_string()).collect();
     let shipped_dependencies = dependencies.clone();
     Member {
         name: name.into(),
         package: name.into(),
-        folder: PathBuf::new(),
+        dir: PathBuf::new(),
         dependencies,
         shipped_dependencies,
         has_unit_tests: true,
@@ -339,14 +351,14 @@ fn matches(pattern: &str, name: &str) -> bool {
     }
 }
 
-fn rust_files(folder: &Path) -> Vec<PathBuf> {
+fn rust_files(dir: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
-    let mut folders = vec![folder.to_path_buf()];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(&folder).unwrap() {
+    let mut dirs = vec![dir.to_path_buf()];
+    while let Some(dir) = dirs.pop() {
+        for entry in fs::read_dir(&dir).unwrap() {
             let path = entry.unwrap().path();
             if path.is_dir() {
-                folders.push(path);
+                dirs.push(path);
             } else if path.extension().is_some_and(|extension| extension == "rs") {
                 files.push(path);
             }
@@ -357,9 +369,9 @@ fn rust_files(folder: &Path) -> Vec<PathBuf> {
 }
 
 /// Lines of code under `src`, without comments and without what follows the first `#[cfg(test)]` of a file.
-fn product_code(folder: &Path) -> Vec<(PathBuf, usize, String)> {
+fn product_code(dir: &Path) -> Vec<(PathBuf, usize, String)> {
     let mut lines = Vec::new();
-    for path in rust_files(&folder.join("src")) {
+    for path in rust_files(&dir.join("src")) {
         let text = fs::read_to_string(&path).unwrap();
         for (index, line) in text.lines().enumerate() {
             if line.trim_start().starts_with("#[cfg(test)]") {

@@ -52,7 +52,7 @@ impl Machine {
 }
 
 #[test]
-fn all_missing_packages_go_into_one_installation_and_are_named_when_it_fails() {
+fn missing_packages_are_installed_together_and_named_on_failure() {
     let machine = Machine::without(&["shellcheck", "chromium", "javac"]);
     let errors = machine.fails("setup", &["test"]);
     let install = "install -y --no-install-recommends shellcheck default-jdk-headless chromium";

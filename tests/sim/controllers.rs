@@ -22,7 +22,7 @@ pub struct Controllers {
     proposals: VecDeque<Proposal>,
     /// The stale state of a deposed leader, and the time until which it still responds.
     deposed: Option<(State, u64)>,
-    away_until: u64,
+    unavailable_until: u64,
     /// The machine boot in which each member registered its current incarnation.
     pub boots: BTreeMap<MemberId, u64>,
 }
@@ -30,7 +30,7 @@ pub struct Controllers {
 struct Proposal {
     due: u64,
     command: Command,
-    asked_by: Option<(Call, Sender)>,
+    requester: Option<(Call, Sender)>,
 }
 
 impl Controllers {
@@ -39,25 +39,25 @@ impl Controllers {
     }
 
     pub fn on_message(&mut self, message: Message, env: &mut Env) {
-        if env.now < self.away_until {
+        if env.now < self.unavailable_until {
             return;
         }
         match message {
             Message::Request(call, request) => self.on_request(call, request, env),
             Message::Disconnected { process } => self.liveness.on_close(process),
-            _ => self.look(env),
+            _ => self.check_election(env),
         }
     }
 
-    fn look(&mut self, env: &mut Env) {
+    fn check_election(&mut self, env: &mut Env) {
         if self.proposals.iter().any(|open| matches!(open.command, Command::Elect(_))) {
             return;
         }
         match self.decide(env, election::decide) {
             Some(Decision::Elect(elect)) => self.propose(Command::Elect(elect), None, env),
             Some(Decision::Poll) => notify(env),
-            Some(Decision::Blocked(_)) if env.setup.unclean && env.is_stormy() => {
-                let member = env.anybody();
+            Some(Decision::Blocked(_)) if env.setup.unclean && env.is_fault_phase() => {
+                let member = env.random_member();
                 if let Some(Ok(elect)) =
                     self.decide(env, |liveness, view| election::unclean(liveness, view, member))
                 {
@@ -71,9 +71,9 @@ impl Controllers {
     fn on_request(&mut self, call: Call, request: Request, env: &mut Env) {
         let (from, command) = match request {
             Request::Register(mut request) => {
-                request.doubtful |=
+                request.unclean |=
                     self.group().is_some_and(|group| self.liveness.has_lost_messages(group, &request));
-                let from = Sender { group: GROUP.into(), member: request.member, life: 0 };
+                let from = Sender { group: GROUP.into(), member: request.member, incarnation: 0 };
                 (from, Some(Command::Register { request, at_ms: env.now }))
             }
             Request::Heartbeat(mut beat) => {
@@ -91,16 +91,17 @@ impl Controllers {
                     let stale = state
                         .group_of(&from)
                         .map(|group| Liveness::default().assign(view(group, env), &from, u64::MAX));
-                    return env.send(CONTROLLERS, from.member, Message::Answer(call, stale));
+                    return env.send(CONTROLLERS, from.member, Message::Response(call, stale));
                 }
                 if self.state.group_of(&from).is_some() {
                     self.decide(env, |liveness, view| liveness.on_heartbeat(beat, call.process, view.now));
                 }
                 (from, None)
             }
-            Request::AlterSet(request) => {
-                (request.from.clone(), Some(Command::AlterSet { request, floor: policy(env).floor }))
-            }
+            Request::AlterSet(request) => (
+                request.from.clone(),
+                Some(Command::AlterSet { request, min_in_sync: policy(env).min_in_sync }),
+            ),
             Request::HandOver(request) => {
                 let elect =
                     self.decide(env, |liveness, view| election::hand_over(liveness, view, &request).ok());
@@ -109,32 +110,32 @@ impl Controllers {
         };
         match command {
             Some(command) => self.propose(command, Some((call, from)), env),
-            None => self.answer(call, &from, env),
+            None => self.respond(call, &from, env),
         }
     }
 
-    fn answer(&mut self, call: Call, to: &Sender, env: &mut Env) {
-        let answer = self.state.group_of(to).map(|group| self.liveness.assign(view(group, env), to, 0));
-        env.send(CONTROLLERS, to.member, Message::Answer(call, answer));
+    fn respond(&mut self, call: Call, to: &Sender, env: &mut Env) {
+        let response = self.state.group_of(to).map(|group| self.liveness.assign(view(group, env), to, 0));
+        env.send(CONTROLLERS, to.member, Message::Response(call, response));
     }
 
-    fn propose(&mut self, command: Command, asked_by: Option<(Call, Sender)>, env: &mut Env) {
-        let due = env.commits_stall_until.max(env.now + env.draw(60));
-        self.proposals.push_back(Proposal { due, command, asked_by });
+    fn propose(&mut self, command: Command, requester: Option<(Call, Sender)>, env: &mut Env) {
+        let due = env.commits_stall_until.max(env.now + env.random_below(60));
+        self.proposals.push_back(Proposal { due, command, requester });
     }
 
     /// Commits the next proposal if it is due. Returns it if it is an election that started an epoch.
     pub fn commit(&mut self, env: &mut Env) -> Option<Elect> {
-        let Proposal { command, asked_by, .. } = self.proposals.pop_front_if(|open| open.due <= env.now)?;
+        let Proposal { command, requester, .. } = self.proposals.pop_front_if(|open| open.due <= env.now)?;
         let applied = self.state.apply(&command);
-        if let Some((call, mut from)) = asked_by {
-            if let Ok(Applied::Registered(life)) = applied {
-                from.life = life;
+        if let Some((call, mut from)) = requester {
+            if let Ok(Applied::Registered(incarnation)) = applied {
+                from.incarnation = incarnation;
                 self.boots.insert(from.member, call.boot);
             }
-            self.answer(call, &from, env);
+            self.respond(call, &from, env);
         }
-        env.tell(format_args!("{applied:?} of {command:?}"));
+        env.trace(format_args!("{applied:?} of {command:?}"));
         applied.ok()?;
         notify(env);
         if let Command::Elect(elect) = command { Some(elect) } else { None }
@@ -143,15 +144,20 @@ impl Controllers {
     /// Changes the Raft leader after a pause. The new leader has some of the open proposals and none of the heartbeats.
     pub fn change_leader(&mut self, pause: u64, env: &mut Env) {
         self.proposals.truncate(env.random.below(self.proposals.len() + 1));
-        self.away_until = self.proposals.iter().map(|open| open.due + 200).fold(env.now + pause, u64::max);
-        self.deposed = Some((self.state.clone(), self.away_until + 1_000));
-        self.liveness = Liveness::new(self.away_until);
+        self.unavailable_until =
+            self.proposals.iter().map(|open| open.due + 200).fold(env.now + pause, u64::max);
+        self.deposed = Some((self.state.clone(), self.unavailable_until + 1_000));
+        self.liveness = Liveness::new(self.unavailable_until);
     }
 
     /// Replaces all controllers with empty ones after a pause.
     pub fn rebuild(&mut self, pause: u64, env: &Env) {
-        let away_until = env.now + pause;
-        *self = Controllers { away_until, liveness: Liveness::new(away_until), ..Controllers::default() };
+        let unavailable_until = env.now + pause;
+        *self = Controllers {
+            unavailable_until,
+            liveness: Liveness::new(unavailable_until),
+            ..Controllers::default()
+        };
     }
 
     pub fn request_switchover(&mut self, env: &Env) {
@@ -164,7 +170,7 @@ impl Controllers {
     pub fn elect_needlessly(&mut self, to: MemberId, env: &mut Env) {
         let elect = self.decide(env, |liveness, view| {
             let master = view.group.state.master.as_ref()?;
-            let from = Sender { group: GROUP.into(), member: master.member, life: master.life };
+            let from = Sender { group: GROUP.into(), member: master.member, incarnation: master.incarnation };
             election::hand_over(liveness, view, &HandOver { from, epoch: view.group.state.epoch, to }).ok()
         });
         if let Some(elect) = elect.flatten() {
@@ -176,7 +182,7 @@ impl Controllers {
         let mut group = Cow::Borrowed(self.state.groups.get(GROUP)?);
         match env.mutant {
             Some(Mutant::ElectsOutsideTheSet) => group.to_mut().state.set.extend(env.members()),
-            Some(Mutant::ElectsTheDoubtful) => group.to_mut().state.doubtful.clear(),
+            Some(Mutant::ElectsTheDoubtful) => group.to_mut().state.unclean.clear(),
             _ => {}
         }
         Some(decide(&mut self.liveness, view(&group, env)))
@@ -185,7 +191,7 @@ impl Controllers {
 
 fn policy(env: &Env) -> Policy {
     let policy = env.setup.policy;
-    if env.breaks(Mutant::NoFloor) { Policy { floor: 1, ..policy } } else { policy }
+    if env.breaks(Mutant::NoFloor) { Policy { min_in_sync: 1, ..policy } } else { policy }
 }
 
 fn view<'a>(group: &'a Group, env: &Env) -> View<'a> {

@@ -1,6 +1,6 @@
 //! Fault injection. Each seed enables only some kinds of fault, so that those occur often and overlap.
 
-use protocol::bodies::failover::{AlterSet, MemberId};
+use protocol::bodies::failover::{AlterSyncStateSet, MemberId};
 
 use crate::ledger::Checked;
 use crate::network::CONTROLLERS;
@@ -61,16 +61,16 @@ pub const FAULTS: [(Fault, usize); 20] = [
     (Fault::ClockJump, 4),
 ];
 
-pub fn strike(world: &mut World) -> Checked {
+pub fn inject(world: &mut World) -> Checked {
     let World { env, controllers, members, .. } = world;
     let fault = *env.random.pick(&env.setup.faults);
     let master = controllers.group().and_then(|group| group.master());
     let (victim, other) =
-        (master.filter(|_| env.random.one_in(3)).unwrap_or_else(|| env.anybody()), env.anybody());
+        (master.filter(|_| env.random.one_in(3)).unwrap_or_else(|| env.random_member()), env.random_member());
     let longest = *env.random.pick(&[300, 2_000, 7_000]);
-    let span = longest / 2 + env.draw(longest / 2);
+    let span = longest / 2 + env.random_below(longest / 2);
     let (member, until) = (&mut members[victim as usize], env.now + span);
-    env.tell(format_args!("FAULT {fault:?} at member {victim} (other: {other}) for {span} ms"));
+    env.trace(format_args!("FAULT {fault:?} at member {victim} (other: {other}) for {span} ms"));
     env.counts.faults += 1;
     match fault {
         // With a disk already damaged, these would be a second storage fault. Rebuilt controllers also lose the sync
@@ -86,7 +86,7 @@ pub fn strike(world: &mut World) -> Checked {
         Fault::AllDisksFull => {
             for member in members {
                 member.kill(env);
-                member.idle_until = env.now + env.draw(span);
+                member.idle_until = env.now + env.random_below(span);
             }
             env.full_after_epoch = controllers.group().map(|group| group.state.epoch);
         }
@@ -100,7 +100,7 @@ pub fn strike(world: &mut World) -> Checked {
         Fault::PowerLoss => lose_power(world, victim, until)?,
         Fault::Blackout => {
             for member in env.members() {
-                let until = world.env.now + world.env.draw(span);
+                let until = world.env.now + world.env.random_below(span);
                 lose_power(world, member, until)?;
             }
         }
@@ -120,19 +120,20 @@ pub fn strike(world: &mut World) -> Checked {
             // A rebuild needs an administrator, so it takes longer than any earlier request stays in flight.
             controllers.rebuild(2_100, env);
             world.overwhelmed |= members.iter().any(|member| member.damaged);
-            world.below_floor = true;
+            world.below_min_in_sync = true;
         }
     }
     Ok(())
 }
 
-/// The worst moment for a fault is too short to be hit by chance: now and then a member is cut off just when the master
-/// asks to add it, and the controllers are slow to agree.
-pub fn on_alter_set(request: &AlterSet, env: &mut Env) {
-    if let Some((member, _)) = request.level.first().filter(|_| env.is_stormy() && env.random.one_in(5)) {
-        env.tell(format_args!("FAULT member {member} is cut off while it is being added"));
+/// Targets a window too short to hit by chance: occasionally partitions a member just as the master requests adding it,
+/// and delays the controllers' commit.
+pub fn on_alter_set(request: &AlterSyncStateSet, env: &mut Env) {
+    if let Some((member, _)) = request.level.first().filter(|_| env.is_fault_phase() && env.random.one_in(5))
+    {
+        env.trace(format_args!("FAULT member {member} is cut off while it is being added"));
         env.counts.faults += 1;
-        env.commits_stall_until = env.now + env.draw(2_000);
+        env.commits_stall_until = env.now + env.random_below(2_000);
         env.network.cut(request.from.member, *member, env.commits_stall_until);
     }
 }
@@ -141,7 +142,7 @@ fn lose_power(world: &mut World, victim: MemberId, until: u64) -> Checked {
     let World { env, members, .. } = world;
     let others = members.iter().filter(|member| member.damaged && member.id != victim).count();
     world.overwhelmed |=
-        !env.setup.sync_flush && (env.setup.policy.floor == 1 || others > 0 || world.below_floor);
+        !env.setup.sync_flush && (env.setup.policy.min_in_sync == 1 || others > 0 || world.below_min_in_sync);
     let member = &mut members[victim as usize];
     member.lose_power(env);
     member.idle_until = until;

@@ -109,11 +109,11 @@ impl Ledger {
 
     pub fn check_topics(&self, master: MemberId, table: &BTreeSet<u64>) -> Checked {
         let has_all = self.topics.iter().all(|(_, topic)| table.contains(topic));
-        ensure(has_all, || format!("member {master} leads without a topic that was answered"))
+        ensure(has_all, || format!("member {master} is master but lacks an acknowledged topic"))
     }
 
     /// Accepts the permitted loss and continues from the log of an election's winner.
-    pub fn excuse(&mut self, loss: Loss, epoch: u64, log: &[u8]) -> Checked {
+    pub fn accept_loss(&mut self, loss: Loss, epoch: u64, log: &[u8]) -> Checked {
         let kept = self.common(log);
         ensure(loss == Loss::Anything || kept >= self.acknowledged, || {
             format!("the master of epoch {epoch} has {kept} of {} acknowledged bytes", self.acknowledged)

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use protocol::message::{self, Decoded, NewRecord};
 use store::disk::memory::MemoryDisk;
 use store::disk::{Create, Disk, File};
-use store::{Batch, ReadError, Store, StoreConfig, Term, whole_records};
+use store::{Batch, ReadError, RoleGeneration, Store, StoreConfig, whole_records};
 
 use crate::ledger::{Checked, Failure, ensure};
 use crate::mutants::Mutant;
@@ -27,7 +27,7 @@ pub struct Log {
     pub bytes: Vec<u8>,
     pub topics: BTreeSet<u64>,
     /// Offset up to which topic changes have been applied.
-    mark: usize,
+    applied_offset: usize,
 }
 
 /// Returns the whole records at the front.
@@ -41,9 +41,10 @@ impl Log {
         let config =
             StoreConfig { segment_bytes: SEGMENT, max_record_bytes: MAX_RECORD, ..StoreConfig::new("/s") };
         let store = Store::open(config, Arc::new(disk.clone()))?;
-        let mut log = Log { store, disk: disk.clone(), bytes: Vec::new(), topics: BTreeSet::new(), mark: 0 };
+        let mut log =
+            Log { store, disk: disk.clone(), bytes: Vec::new(), topics: BTreeSet::new(), applied_offset: 0 };
         log.confirm(0);
-        log.read_on(before)?;
+        log.read_to_end(before)?;
         Ok(log)
     }
 
@@ -61,10 +62,10 @@ impl Log {
     }
 
     /// Appends a message or a new topic and returns whether the store accepted it.
-    pub fn append(&mut self, id: u64, is_topic: bool, term: Term) -> Result<bool, Failure> {
+    pub fn append(&mut self, id: u64, is_topic: bool, generation: RoleGeneration) -> Result<bool, Failure> {
         let (topic, body) = (if is_topic { TOPICS } else { MESSAGES }, id.to_be_bytes());
         let mut batch = Batch::default();
-        batch.prepare_in(term);
+        batch.set_role_generation(generation);
         batch.push(
             self.store.queue_or_create(topic, 0).unwrap(),
             &NewRecord::of(topic, 0, &body),
@@ -72,40 +73,40 @@ impl Log {
             std::iter::empty(),
         );
         match self.store.append(&mut batch, id as i64) {
-            Ok(_) => self.read_on(&[]).map(|()| true),
-            Err(_) if term != self.store.term() => Ok(false),
+            Ok(_) => self.read_to_end(&[]).map(|()| true),
+            Err(_) if generation != self.store.role_generation() => Ok(false),
             Err(e) => Err(e.into()),
         }
     }
 
     pub fn append_copy(&mut self, bytes: &[u8]) -> Checked {
         self.store.append_log(self.end(), bytes, &mut |_, _| ())?;
-        self.read_on(&[])
+        self.read_to_end(&[])
     }
 
-    pub fn cut(&mut self, to: u64, env: &mut Env) -> Checked {
-        self.store.cut(to)?;
-        let gone = self.bytes.split_off(to as usize);
-        if gone.is_empty() {
+    pub fn truncate(&mut self, to: u64, env: &mut Env) -> Checked {
+        self.store.truncate(to)?;
+        let removed = self.bytes.split_off(to as usize);
+        if removed.is_empty() {
             return Ok(());
         }
         env.counts.cuts += 1;
         if !env.breaks(Mutant::MetadataMarkStaysAfterACut) {
-            self.mark = to as usize;
+            self.applied_offset = to as usize;
         }
         if env.breaks(Mutant::NoZerosBehindACut) {
             let at = to % SEGMENT;
-            self.segment(to)?.write_at(&gone[..gone.len().min((SEGMENT - at) as usize)], at)?;
+            self.segment(to)?.write_at(&removed[..removed.len().min((SEGMENT - at) as usize)], at)?;
         }
         let before = std::mem::take(&mut self.bytes);
-        self.read_on(&before)
+        self.read_to_end(&before)
     }
 
     fn segment(&self, at: u64) -> std::io::Result<Arc<dyn File>> {
         self.disk.open(Path::new(&format!("/s/commitlog/{:020}", at - at % SEGMENT)), Create::No)
     }
 
-    fn read_on(&mut self, before: &[u8]) -> Checked {
+    fn read_to_end(&mut self, before: &[u8]) -> Checked {
         loop {
             let at = self.bytes.len();
             match self.store.read_log(at as u64, usize::MAX, true, &mut self.bytes) {
@@ -126,8 +127,8 @@ impl Log {
         ensure(self.bytes[..both] == before[..both], || {
             "a store returns other bytes than it was given".to_owned()
         })?;
-        while self.mark < self.bytes.len() {
-            self.mark += match message::decode(&self.bytes[self.mark..], MAX_RECORD) {
+        while self.applied_offset < self.bytes.len() {
+            self.applied_offset += match message::decode(&self.bytes[self.applied_offset..], MAX_RECORD) {
                 Decoded::Record(record) => {
                     if record.topic == TOPICS {
                         self.topics.insert(u64::from_be_bytes(record.body.try_into()?));
@@ -135,7 +136,7 @@ impl Log {
                     record.total_size
                 }
                 Decoded::Blank(size) => size,
-                _ => return Err(Failure::Stuck(format!("no record begins at {}", self.mark))),
+                _ => return Err(Failure::Stuck(format!("no record begins at {}", self.applied_offset))),
             };
         }
         Ok(())

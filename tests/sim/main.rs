@@ -35,7 +35,7 @@ use world::World;
 
 const SEEDS: u64 = 200;
 /// Number of seeds to search when a mutant's pinned seed fails to detect it.
-const SEARCH: u64 = 10_000;
+const SEARCH_SEEDS: u64 = 10_000;
 
 fn number(name: &str) -> Option<u64> {
     std::env::var(name).ok().map(|text| text.parse().unwrap_or_else(|_| panic!("{name}={text} is no number")))
@@ -62,7 +62,7 @@ fn nothing_acknowledged_is_lost_and_every_group_heals() {
         cuts += counts.cuts;
     }
     println!(
-        "seeds {seeds:?}: {acknowledged} acknowledged, {faults} faults, {disk_faults} disks damaged, {elections} elections, {cuts} logs cut back"
+        "seeds {seeds:?}: {acknowledged} acknowledged, {faults} faults, {disk_faults} disks damaged, {elections} elections, {cuts} logs truncated"
     );
 }
 
@@ -75,7 +75,7 @@ fn every_mutant_is_found() {
             Err(Failure::Stuck(what)) if mutant.stops_the_group() => Some((seed, what)),
             _ => None,
         };
-        let Some((seed, what)) = std::iter::once(pinned).chain(0..SEARCH).find_map(breaks) else {
+        let Some((seed, what)) = std::iter::once(pinned).chain(0..SEARCH_SEEDS).find_map(breaks) else {
             survivors.push(mutant);
             continue;
         };
@@ -88,6 +88,6 @@ fn every_mutant_is_found() {
 }
 
 #[test]
-fn a_seed_always_takes_the_same_course() {
+fn same_seed_gives_the_same_run() {
     assert_eq!(World::new(1, None, false).run(), World::new(1, None, false).run());
 }

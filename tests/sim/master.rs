@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Instant;
 
-use broker::role::elected::history;
+use broker::role::controller_mode::history;
 use protocol::bodies::failover::{Assignment, MemberId};
-use replication::sync_set::{OwnEnd, SetChange, SyncSet};
+use replication::sync_set::{LocalOffsets, SetChange, SyncSet};
 use replication::wire::Hello;
 use store::Epoch;
 
@@ -17,8 +17,8 @@ use crate::network::{Message, ToFollower, ToMaster};
 use crate::world::Env;
 
 /// Maximum frame size in bytes. Small, so that catching up takes a while.
-const FRAME: usize = 400;
-const BEAT_MS: u64 = 500;
+const MAX_FRAME_BYTES: usize = 400;
+const HEARTBEAT_MS: u64 = 500;
 
 pub struct Master {
     id: MemberId,
@@ -26,7 +26,7 @@ pub struct Master {
     assignment: Assignment,
     streams: BTreeMap<u64, Stream>,
     /// Records awaiting acknowledgement: end offset, and the topic created, if any.
-    unanswered: VecDeque<(u64, Option<u64>)>,
+    pending_acks: VecDeque<(u64, Option<u64>)>,
     /// Number of sync state set versions forged by a mutant.
     forged: u64,
 }
@@ -42,13 +42,13 @@ struct Stream {
 impl Master {
     pub fn begin(id: MemberId, epoch: u64, log: &mut Log, env: &mut Env) -> Result<Master, Failure> {
         if env.breaks(Mutant::NewMasterCutsToFlushed) {
-            log.cut(log.store.flushed_offset(), env)?;
+            log.truncate(log.store.flushed_offset(), env)?;
         }
         let mut epoch = Epoch { epoch, begin: log.end() };
-        let noted = log.store.note_epoch(epoch);
+        let recorded = log.store.record_epoch(epoch);
         // The store rejects starting an epoch twice, which would hide this mutant.
         if !env.breaks(Mutant::ElectsAnIdNotALife) {
-            noted?;
+            recorded?;
         }
         if env.breaks(Mutant::LevelWithoutEpochBegin) {
             epoch.begin = 0;
@@ -59,7 +59,7 @@ impl Master {
             set,
             assignment: Assignment::default(),
             streams: BTreeMap::new(),
-            unanswered: VecDeque::new(),
+            pending_acks: VecDeque::new(),
             forged: 0,
         })
     }
@@ -76,15 +76,15 @@ impl Master {
         self.assignment = assignment;
     }
 
-    pub fn ask(&mut self, env: &Env) -> Option<SetChange> {
+    pub fn request_set_change(&mut self, env: &Env) -> Option<SetChange> {
         let now = env.clock(self.id);
         let mut change = match env.mutant {
             Some(Mutant::AdditionCountsWhenGranted) => self.set.decide_change(now),
-            Some(Mutant::AddsWhoIsBehind) => self.set.ask(now).or_else(|| self.add_anybody()),
-            _ => self.set.ask(now),
+            Some(Mutant::AddsWhoIsBehind) => self.set.propose_change(now).or_else(|| self.add_any_member()),
+            _ => self.set.propose_change(now),
         }?;
         change.version -= self.forged;
-        if env.breaks(Mutant::RemovalCountsBeforeItIsGranted) && change.level.is_empty() {
+        if env.breaks(Mutant::RemovalCountsBeforeItIsGranted) && change.caught_up.is_empty() {
             self.forged += 1;
             self.assignment.group.version += 1;
             (self.assignment.group.set, self.assignment.lease) = (change.set.clone(), false);
@@ -93,14 +93,14 @@ impl Master {
         Some(change)
     }
 
-    fn add_anybody(&self) -> Option<SetChange> {
+    fn add_any_member(&self) -> Option<SetChange> {
         let mut group = self.assignment.group.clone();
         let hello = self.streams.values().find(|stream| group.set.insert(stream.hello.member))?.hello;
         Some(SetChange {
             epoch: group.epoch,
             version: group.version,
             set: group.set,
-            level: vec![(hello.member, hello.life)],
+            caught_up: vec![(hello.member, hello.incarnation)],
         })
     }
 
@@ -108,7 +108,7 @@ impl Master {
         if topic.is_some() && env.breaks(Mutant::TopicAnsweredWithoutCopies) {
             env.ledger.on_acknowledged(self.id, self.set.epoch(), &log.bytes, topic)?;
         }
-        self.unanswered.push_back((log.end(), topic));
+        self.pending_acks.push_back((log.end(), topic));
         Ok(())
     }
 
@@ -124,10 +124,10 @@ impl Master {
         match (message, self.streams.get_mut(&connection)) {
             (ToMaster::Join { end }, _) => {
                 if env.breaks(Mutant::AcksOfAnyEpoch) {
-                    self.set.on_connect(connection, Hello { member: from, life: 0, epoch }, end, now);
+                    self.set.on_connect(connection, Hello { member: from, incarnation: 0, epoch }, end, now);
                 }
-                let joined = ToFollower::Joined { epoch, history: history(&log.store) };
-                env.send(self.id, from, Message::ToFollower(connection, joined));
+                let joined = ToSlave::Joined { epoch, history: history(&log.store) };
+                env.send(self.id, from, Message::ToSlave(connection, joined));
             }
             (ToMaster::Hello(hello, end), _) if hello.epoch == epoch && end <= log.end() => {
                 self.set.on_connect(connection, hello, end, now);
@@ -143,13 +143,14 @@ impl Master {
             _ => {
                 self.streams.remove(&connection);
                 self.set.on_close(connection);
-                env.send(self.id, from, Message::ToFollower(connection, ToFollower::Close));
+                env.send(self.id, from, Message::ToSlave(connection, ToSlave::Close));
             }
         }
     }
 
     pub fn on_tick(&mut self, env: &Env) {
-        for (connection, _) in self.streams.extract_if(.., |_, stream| env.now > stream.heard_at + SILENCE_MS)
+        for (connection, _) in
+            self.streams.extract_if(.., |_, stream| env.now > stream.heard_at + IDLE_TIMEOUT_MS)
         {
             self.set.on_close(connection);
         }
@@ -158,16 +159,16 @@ impl Master {
 
     /// Runs after every event: advances the confirm offset, acknowledges sends and replicates the log.
     pub fn advance(&mut self, log: &Log, env: &mut Env) -> Checked {
-        let own = OwnEnd { written: log.end(), stored: log.stored(env) };
+        let own = LocalOffsets { written: log.end(), stored: log.stored(env) };
         let mut confirmed = self.set.confirm(own, env.clock(self.id));
         if env.breaks(Mutant::FloorIsEnoughToAcknowledge) {
             let mut ends: Vec<_> =
                 self.streams.values().map(|stream| stream.reported).chain([own.stored]).collect();
             ends.sort_unstable();
-            confirmed = ends.into_iter().nth_back(env.setup.policy.floor - 1).unwrap_or(0);
+            confirmed = ends.into_iter().nth_back(env.setup.policy.min_in_sync - 1).unwrap_or(0);
         }
         log.confirm(confirmed);
-        while let Some((end, topic)) = self.unanswered.pop_front_if(|(end, _)| *end <= confirmed) {
+        while let Some((end, topic)) = self.pending_acks.pop_front_if(|(end, _)| *end <= confirmed) {
             if self.assignment.group.set.len() == 1 {
                 env.ledger.check_not_replaced(self.id, self.set.epoch())?;
             }
@@ -176,22 +177,22 @@ impl Master {
         }
         for (connection, stream) in &mut self.streams {
             let rest = &log.bytes[stream.sent as usize..];
-            let has_room = stream.sent < stream.reported + FRAME as u64;
-            if has_room && !rest.is_empty() || env.now >= stream.sent_at + BEAT_MS {
-                let (at, mut bytes) = (stream.sent, whole(&rest[..rest.len().min(FRAME)]).to_vec());
+            let has_room = stream.sent < stream.reported + MAX_FRAME_BYTES as u64;
+            if has_room && !rest.is_empty() || env.now >= stream.sent_at + HEARTBEAT_MS {
+                let (at, mut bytes) = (stream.sent, whole(&rest[..rest.len().min(MAX_FRAME_BYTES)]).to_vec());
                 // What is damaged cannot be sent before it is repaired.
                 let end = at + bytes.len() as u64;
                 if log.store.damaged().iter().any(|range| range.start < end && at < range.end) {
                     bytes.clear();
                 }
-                if bytes.is_empty() && env.now < stream.sent_at + BEAT_MS {
+                if bytes.is_empty() && env.now < stream.sent_at + HEARTBEAT_MS {
                     continue;
                 }
                 (stream.sent, stream.sent_at) = (at + bytes.len() as u64, env.now);
                 env.send(
                     self.id,
                     stream.hello.member,
-                    Message::ToFollower(*connection, ToFollower::Frame { at, bytes, confirmed }),
+                    Message::ToSlave(*connection, ToSlave::Frame { at, bytes, confirmed }),
                 );
             }
         }
@@ -200,7 +201,7 @@ impl Master {
 
     pub fn close(&self, env: &mut Env) {
         for (connection, stream) in &self.streams {
-            env.send(self.id, stream.hello.member, Message::ToFollower(*connection, ToFollower::Close));
+            env.send(self.id, stream.hello.member, Message::ToSlave(*connection, ToSlave::Close));
         }
     }
 }

@@ -4,13 +4,15 @@
 use std::ops::Range;
 use std::time::Instant;
 
-use broker::role::Duty;
-use broker::role::elected::decide::{Mandate, decide_duty, is_stale};
-use broker::role::elected::history;
-use protocol::bodies::failover::{AlterSet, Assignment, HandOver, Heartbeat, MemberId, Register, Sender};
+use broker::role::TargetRole;
+use broker::role::controller_mode::decide::{RoleGrant, decide_target_role, is_stale};
+use broker::role::controller_mode::history;
+use protocol::bodies::failover::{
+    AlterSyncStateSet, Assignment, HandOver, Heartbeat, MemberId, Register, Sender,
+};
 use replication::sync_set::SetChange;
 use store::disk::memory::MemoryDisk;
-use store::{Scrub, Term};
+use store::{RoleGeneration, Scrub};
 
 use crate::controllers::GROUP;
 use crate::faults::{self, Fault};
@@ -46,14 +48,14 @@ pub struct Process {
     call: Call,
     pub log: Log,
     pub role: Role,
-    duty: Option<(Duty, Mandate)>,
+    target_role: Option<(TargetRole, RoleGrant)>,
     assignment: Option<(Assignment, Instant)>,
     /// When the open request was sent, and whether it is a heartbeat.
-    asking: Option<(Instant, bool)>,
+    open_request: Option<(Instant, bool)>,
     next_request: u64,
-    has_news: bool,
+    needs_report: bool,
     /// `writable` and `master_lost` as last reported.
-    told: (Option<u64>, Option<u64>),
+    last_reported: (Option<u64>, Option<u64>),
     pub unfit_until: u64,
     /// When its disk hangs: it neither appends nor flushes.
     pub hangs: Option<Range<u64>>,
@@ -65,8 +67,8 @@ pub struct Process {
 
 pub enum Role {
     Waiting,
-    Following(Follower),
-    Leading(Box<Master>),
+    Slave(Slave),
+    Master(Box<Master>),
 }
 
 impl Member {
@@ -91,7 +93,7 @@ impl Member {
     /// Ends the process; its peers see their connections close.
     pub fn kill(&mut self, env: &mut Env) {
         if let Some(mut process) = self.process.take() {
-            process.end_term(env);
+            process.end_role(env);
             env.send(self.id, CONTROLLERS, Message::Disconnected { process: process.call.process });
             self.last_log = process.log.bytes;
         }
@@ -112,7 +114,7 @@ impl Member {
             match message {
                 Message::Tick if env.now >= self.idle_until => self.start(env)?,
                 Message::ToMaster(connection, _) => {
-                    env.send(self.id, from, Message::ToFollower(connection, ToFollower::Close))
+                    env.send(self.id, from, Message::ToSlave(connection, ToSlave::Close))
                 }
                 _ => {}
             }
@@ -127,11 +129,11 @@ impl Member {
         }
         process.on_message(from, message, env)?;
         self.damaged &=
-            process.assignment.as_ref().is_none_or(|(known, _)| known.group.doubtful.contains(&self.id));
+            process.assignment.as_ref().is_none_or(|(known, _)| known.group.unclean.contains(&self.id));
         let log = &process.log;
         let epoch = match &mut process.role {
-            Role::Leading(master) => master.advance(log, env).map(|()| Some(master.set.epoch()))?,
-            Role::Following(follower) => follower.epoch(),
+            Role::Master(master) => master.advance(log, env).map(|()| Some(master.set.epoch()))?,
+            Role::Slave(follower) => follower.epoch(),
             Role::Waiting => None,
         };
         let readable = if env.breaks(Mutant::ReadsPastConfirmed) { log.end() } else { log.store.confirmed() };
@@ -141,13 +143,13 @@ impl Member {
     pub fn start(&mut self, env: &mut Env) -> Checked {
         let (id, log) = (self.id, Log::open(&self.disk, &self.last_log)?);
         ensure(self.last_log.starts_with(&log.bytes), || {
-            format!("member {id} starts with records that it had cut off")
+            format!("member {id} starts with records that it had truncated")
         })?;
         if env.breaks(Mutant::ForgetsItsDoubt) {
-            log.store.clear_doubt()?;
+            log.store.clear_unclean()?;
         }
-        log.store.note_use(&self.power_losses.to_string(), env.setup.sync_flush)?;
-        env.tell(format_args!("member {id} starts with {} of {} bytes", log.end(), self.last_log.len()));
+        log.store.record_run(&self.power_losses.to_string(), env.setup.sync_flush)?;
+        env.trace(format_args!("member {id} starts with {} of {} bytes", log.end(), self.last_log.len()));
         self.process = Some(Process {
             id,
             call: Call { id: 0, process: env.unique(), boot: self.boot },
@@ -155,14 +157,14 @@ impl Member {
             // Documented limit: a disk that lost its promised epoch is safe only if the controllers are reachable.
             role: match env.faulty_disk {
                 Some((victim, Fault::Rollback)) if victim == id => Role::Waiting,
-                _ => Role::Following(Follower::new(id, None, Mandate::default())),
+                _ => Role::Slave(Slave::new(id, None, RoleGrant::default())),
             },
-            duty: None,
+            target_role: None,
             assignment: None,
-            asking: None,
-            next_request: env.now + env.draw(400),
-            has_news: false,
-            told: (None, None),
+            open_request: None,
+            next_request: env.now + env.random_below(400),
+            needs_report: false,
+            last_reported: (None, None),
             unfit_until: 0,
             hangs: None,
             caught_up: false,
@@ -177,24 +179,24 @@ impl Process {
     fn on_message(&mut self, from: MemberId, message: Message, env: &mut Env) -> Checked {
         match (message, &mut self.role) {
             (Message::Tick, _) => self.on_tick(env)?,
-            (Message::Append { .. } | Message::ToFollower(_, ToFollower::Frame { .. }), _)
+            (Message::Append { .. } | Message::ToSlave(_, ToSlave::Frame { .. }), _)
                 if self.hangs.is_some() => {}
-            (Message::RangeRequest(range, theirs), _) => {
-                env.send(self.id, from, storage::on_range_request(&self.log, range, &theirs)?)
+            (Message::RangeRequest(range, peer_history), _) => {
+                env.send(self.id, from, storage::on_range_request(&self.log, range, &peer_history)?)
             }
             (Message::RangeCopy(range, copy), _) => self.log.store.repair(range, &copy)?,
-            (Message::Notification, _) => self.has_news = true,
-            (Message::Answer(call, answer), _) if call == self.call => self.on_answer(answer, env)?,
-            (Message::Append { process, term }, _) if process == self.call.process => {
-                self.append(term, env)?
+            (Message::Notification, _) => self.needs_report = true,
+            (Message::Response(call, response), _) if call == self.call => self.on_response(response, env)?,
+            (Message::Append { process, generation }, _) if process == self.call.process => {
+                self.append(generation, env)?
             }
-            (Message::ToMaster(connection, message), Role::Leading(master)) => {
+            (Message::ToMaster(connection, message), Role::Master(master)) => {
                 master.on_message(from, connection, message, &self.log, env);
             }
             (Message::ToMaster(connection, _), _) => {
-                env.send(self.id, from, Message::ToFollower(connection, ToFollower::Close))
+                env.send(self.id, from, Message::ToSlave(connection, ToSlave::Close))
             }
-            (Message::ToFollower(connection, message), Role::Following(follower)) => {
+            (Message::ToSlave(connection, message), Role::Slave(follower)) => {
                 follower.on_message(connection, message, &mut self.log, &mut self.caught_up, env)?;
             }
             _ => {}
@@ -203,8 +205,8 @@ impl Process {
     }
 
     fn on_tick(&mut self, env: &mut Env) -> Checked {
-        self.take_up_duty(env)?;
-        self.look_after_disk(env)?;
+        self.apply_target_role(env)?;
+        self.maintain_disk(env)?;
         let store = &self.log.store;
         let flushes = self.hangs.is_none()
             && store.flushed_offset() < store.written()
@@ -213,35 +215,37 @@ impl Process {
             store.flush_now();
         }
         match &mut self.role {
-            Role::Leading(master) => {
+            Role::Master(master) => {
                 master.on_tick(env);
-                self.has_news |= master.set.decide_change(env.clock(self.id)).is_some();
+                self.needs_report |= master.set.decide_change(env.clock(self.id)).is_some();
             }
-            Role::Following(follower) if flushes => follower.report(&self.log, env),
-            Role::Following(follower) => follower.on_tick(&self.log, env),
+            Role::Slave(follower) if flushes => follower.report(&self.log, env),
+            Role::Slave(follower) => follower.on_tick(&self.log, env),
             Role::Waiting => {}
         }
-        let standing = self.standing(env);
-        env.full_after_epoch.take_if(|epoch| standing.0 > Some(*epoch));
-        if standing.0.is_some() && env.producing {
+        let role_status = self.role_status(env);
+        env.full_after_epoch.take_if(|epoch| role_status.0 > Some(*epoch));
+        if role_status.0.is_some() && env.producing {
             let longest = if env.random.one_in(8) { 1_500 } else { 50 };
-            let delay = env.draw(longest);
+            let delay = env.random_below(longest);
             env.after(
                 delay,
                 self.id,
-                Message::Append { process: self.call.process, term: self.log.store.term() },
+                Message::Append { process: self.call.process, generation: self.log.store.role_generation() },
             );
         }
-        if env.now >= self.next_request || self.asking.is_none() && (self.has_news || standing != self.told) {
+        if env.now >= self.next_request
+            || self.open_request.is_none() && (self.needs_report || role_status != self.last_reported)
+        {
             self.report(env);
         }
         Ok(())
     }
 
-    fn look_after_disk(&mut self, env: &mut Env) -> Checked {
+    fn maintain_disk(&mut self, env: &mut Env) -> Checked {
         let is_replaceable = self.assignment.as_ref().is_some_and(|(known, _)| {
-            let mut others = known.group.set.difference(&known.group.doubtful);
-            matches!(self.role, Role::Leading(_)) && others.any(|other| *other != self.id)
+            let mut others = known.group.set.difference(&known.group.unclean);
+            matches!(self.role, Role::Master(_)) && others.any(|other| *other != self.id)
         });
 
         self.hangs.take_if(|hangs| env.now >= hangs.end && !is_replaceable);
@@ -261,28 +265,32 @@ impl Process {
         }
     }
 
-    fn append(&mut self, term: Term, env: &mut Env) -> Checked {
-        let term = if env.breaks(Mutant::AppendsAfterItsTerm) { self.log.store.term() } else { term };
+    fn append(&mut self, generation: RoleGeneration, env: &mut Env) -> Checked {
+        let generation = if env.breaks(Mutant::AppendsAfterItsTerm) {
+            self.log.store.role_generation()
+        } else {
+            generation
+        };
         let (id, is_topic) = (env.unique(), env.random.one_in(4));
-        match (self.log.append(id, is_topic, term)?, &mut self.role) {
-            (true, Role::Leading(master)) => master.on_appended(is_topic.then_some(id), &self.log, env),
+        match (self.log.append(id, is_topic, generation)?, &mut self.role) {
+            (true, Role::Master(master)) => master.on_appended(is_topic.then_some(id), &self.log, env),
             _ => Ok(()),
         }
     }
 
     /// Returns the heartbeat's `writable` and `master_lost` epochs.
-    fn standing(&self, env: &Env) -> (Option<u64>, Option<u64>) {
-        let epoch = self.duty.map(|(_, mandate)| mandate.epoch);
+    fn role_status(&self, env: &Env) -> (Option<u64>, Option<u64>) {
+        let epoch = self.target_role.map(|(_, grant)| grant.epoch);
         match &self.role {
-            Role::Leading(master) if master.set.check_writable(env.clock(self.id)).is_ok() => (epoch, None),
-            Role::Following(follower) if follower.lost => (None, epoch),
+            Role::Master(master) if master.set.check_writable(env.clock(self.id)).is_ok() => (epoch, None),
+            Role::Slave(follower) if follower.lost => (None, epoch),
             _ => (None, None),
         }
     }
 
     /// Registers, or sends a heartbeat.
     pub fn report(&mut self, env: &mut Env) {
-        (self.told, self.has_news) = (self.standing(env), false);
+        (self.last_reported, self.needs_report) = (self.role_status(env), false);
         let (member, store) = (self.id, &self.log.store);
         let log = history(store).log_end();
         let failing = self
@@ -296,17 +304,17 @@ impl Process {
                 member,
                 store_id: member.to_string(),
                 address: member.to_string(),
-                doubtful: store.is_doubtful(),
+                unclean: store.is_unclean(),
                 log,
                 promised: store.epochs().promised,
                 ..Register::default()
             }),
             Some((known, _)) => Request::Heartbeat(Heartbeat {
-                from: Sender { group: GROUP.into(), member, life: known.life },
+                from: Sender { group: GROUP.into(), member, incarnation: known.incarnation },
                 log,
                 confirmed: store.confirmed(),
-                writable: self.told.0,
-                master_lost: self.told.1,
+                writable: self.last_reported.0,
+                master_lost: self.last_reported.1,
                 unfit: full || failing,
                 full,
                 failing,
@@ -319,87 +327,88 @@ impl Process {
                 ..Heartbeat::default()
             }),
         };
-        self.ask(request, env);
+        self.send_request(request, env);
     }
 
-    fn ask(&mut self, request: Request, env: &mut Env) {
+    fn send_request(&mut self, request: Request, env: &mut Env) {
         self.call.id += 1;
-        self.asking = Some((env.clock(self.id), matches!(request, Request::Heartbeat(_))));
+        self.open_request = Some((env.clock(self.id), matches!(request, Request::Heartbeat(_))));
         self.next_request = env.now + env.setup.policy.lease_ms / 2;
         env.send(self.id, CONTROLLERS, Message::Request(self.call, request));
     }
 
-    fn on_answer(&mut self, answer: Option<Assignment>, env: &mut Env) -> Checked {
-        let Some((sent, was_heartbeat)) = self.asking.take() else { return Ok(()) };
+    fn on_response(&mut self, response: Option<Assignment>, env: &mut Env) -> Checked {
+        let Some((sent, was_heartbeat)) = self.open_request.take() else { return Ok(()) };
         self.next_request = env.now + env.setup.policy.heartbeat_interval_ms;
-        let Some(mut answer) = answer else {
-            self.end_term(env);
-            (self.assignment, self.duty, self.has_news) = (None, None, true);
+        let Some(mut response) = response else {
+            self.end_role(env);
+            (self.assignment, self.target_role, self.needs_report) = (None, None, true);
             return Ok(());
         };
-        if self.assignment.as_ref().is_some_and(|(known, _)| is_stale(known, &answer)) {
+        if self.assignment.as_ref().is_some_and(|(known, _)| is_stale(known, &response)) {
             return Ok(());
         }
-        ensure(answer.group_time_ms.is_none_or(|time| time < YEAR_MS), || {
+        ensure(response.group_time_ms.is_none_or(|time| time < YEAR_MS), || {
             "one wrong clock sets the group's time".to_owned()
         })?;
-        if let Some(master) = answer.group.master.as_mut().filter(|_| env.breaks(Mutant::ElectsAnIdNotALife))
+        if let Some(master) =
+            response.group.master.as_mut().filter(|_| env.breaks(Mutant::ElectsAnIdNotALife))
         {
-            master.life = answer.life;
+            master.incarnation = response.incarnation;
         }
-        if self.log.store.is_doubtful() && !answer.group.doubtful.contains(&self.id) {
-            self.log.store.clear_doubt()?;
+        if self.log.store.is_unclean() && !response.group.unclean.contains(&self.id) {
+            self.log.store.clear_unclean()?;
         }
-        let from = Sender { group: GROUP.into(), member: self.id, life: answer.life };
-        if let Role::Leading(master) = &mut self.role
-            && master.set.epoch() == answer.group.epoch
+        let from = Sender { group: GROUP.into(), member: self.id, incarnation: response.incarnation };
+        if let Role::Master(master) = &mut self.role
+            && master.set.epoch() == response.group.epoch
         {
             master.on_assignment(answer.clone(), sent, env);
             if was_heartbeat && let Some(SetChange { epoch, version, set, level }) = master.ask(env) {
                 let request = AlterSet { from, epoch, version, set, level };
                 faults::on_alter_set(&request, env);
-                self.ask(Request::AlterSet(request), env);
-            } else if was_heartbeat && let Some(to) = answer.switchover {
+                self.send_request(Request::AlterSet(request), env);
+            } else if was_heartbeat && let Some(to) = response.switchover {
                 // Hands over without pausing writes first: safety must not depend on the pause.
-                self.ask(Request::HandOver(HandOver { from, epoch: answer.group.epoch, to }), env);
+                self.send_request(Request::HandOver(HandOver { from, epoch: response.group.epoch, to }), env);
             }
         }
-        self.assignment = Some((answer, sent));
+        self.assignment = Some((response, sent));
         Ok(())
     }
 
-    fn take_up_duty(&mut self, env: &mut Env) -> Checked {
-        let is_new = |(known, _): &&(Assignment, Instant)| self.duty != Some(decide_duty(self.id, known));
+    fn apply_target_role(&mut self, env: &mut Env) -> Checked {
+        let is_new = |(known, _): &&(Assignment, Instant)| {
+            self.target_role != Some(decide_target_role(self.id, known))
+        };
         let Some((assignment, sent)) = self.assignment.as_ref().filter(is_new).cloned() else {
             return Ok(());
         };
-        let (duty, mandate) = decide_duty(self.id, &assignment);
-        env.tell(format_args!("member {} takes up {duty:?} in epoch {}", self.id, mandate.epoch));
-        self.end_term(env);
-        self.duty = Some((duty, mandate));
-        self.role = match duty {
-            Duty::Lead if self.log.store.epochs().promised <= mandate.epoch => {
-                let mut master = Master::begin(self.id, mandate.epoch, &mut self.log, env)?;
+        let (target_role, grant) = decide_target_role(self.id, &assignment);
+        env.trace(format_args!("member {} transitions to {target_role:?} in epoch {}", self.id, grant.epoch));
+        self.end_role(env);
+        self.target_role = Some((target_role, grant));
+        self.role = match target_role {
+            TargetRole::Master if self.log.store.epochs().promised <= grant.epoch => {
+                let mut master = Master::begin(self.id, grant.epoch, &mut self.log, env)?;
                 master.on_assignment(assignment, sent, env);
                 self.caught_up = true;
-                Role::Leading(Box::new(master))
+                Role::Master(Box::new(master))
             }
-            Duty::Follow { .. } => Role::Following(Follower::new(
-                self.id,
-                assignment.group.master.map(|master| master.member),
-                mandate,
-            )),
+            TargetRole::Slave { .. } => {
+                Role::Slave(Slave::new(self.id, assignment.group.master.map(|master| master.member), grant))
+            }
             _ => Role::Waiting,
         };
         Ok(())
     }
 
-    fn end_term(&mut self, env: &mut Env) {
+    fn end_role(&mut self, env: &mut Env) {
         match std::mem::replace(&mut self.role, Role::Waiting) {
-            Role::Leading(master) => master.close(env),
-            Role::Following(mut follower) => follower.close(env),
+            Role::Master(master) => master.close(env),
+            Role::Slave(mut follower) => follower.close(env),
             Role::Waiting => {}
         }
-        self.log.store.end_term();
+        self.log.store.end_role_generation();
     }
 }

@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use protocol::bodies::failover::{AlterSet, Assignment, HandOver, Heartbeat, MemberId, Register};
+use protocol::bodies::failover::{AlterSyncStateSet, Assignment, HandOver, Heartbeat, MemberId, Register};
 use replication::epochs::History;
 use replication::wire::Hello;
-use store::Term;
+use store::RoleGeneration;
 use testkit::random::Random;
 
 /// The address of the controllers; members have their numbers.
@@ -20,18 +20,18 @@ pub enum Message {
     /// A send that was validated in a role generation reaches the log.
     Append {
         process: u64,
-        term: Term,
+        generation: RoleGeneration,
     },
     Request(Call, Request),
     /// The controllers' response. `None` means that the member must register.
-    Answer(Call, Option<Assignment>),
+    Response(Call, Option<Assignment>),
     Notification,
     /// A process has ended, and with it its connection to the controllers.
     Disconnected {
         process: u64,
     },
     ToMaster(u64, ToMaster),
-    ToFollower(u64, ToFollower),
+    ToSlave(u64, ToSlave),
     /// For a repair, with the history of the requester's log.
     RangeRequest(Range<u64>, History),
     RangeCopy(Range<u64>, Vec<u8>),
@@ -49,7 +49,7 @@ pub struct Call {
 pub enum Request {
     Register(Register),
     Heartbeat(Heartbeat),
-    AlterSet(AlterSet),
+    AlterSet(AlterSyncStateSet),
     HandOver(HandOver),
 }
 
@@ -62,7 +62,7 @@ pub enum ToMaster {
 }
 
 #[derive(Clone)]
-pub enum ToFollower {
+pub enum ToSlave {
     Joined { epoch: u64, history: History },
     Frame { at: u64, bytes: Vec<u8>, confirmed: u64 },
     Close,
@@ -78,13 +78,13 @@ pub struct Packet {
 #[derive(Default)]
 pub struct Network {
     /// By time of arrival, then of sending.
-    on_the_way: BTreeMap<(u64, u64), Box<Packet>>,
+    in_flight: BTreeMap<(u64, u64), Box<Packet>>,
     sent: u64,
     /// Until when nothing passes in one direction.
     cut_until: BTreeMap<(MemberId, MemberId), u64>,
     last_arrival: BTreeMap<(MemberId, MemberId), u64>,
     /// One in this many messages is lost, delayed or duplicated. `None` for a reliable network.
-    pub mishap_every: Option<usize>,
+    pub fault_interval: Option<usize>,
 }
 
 impl Network {
@@ -93,9 +93,9 @@ impl Network {
         if self.cut_until.get(&link).is_some_and(|until| now < *until) {
             return;
         }
-        let is_stream = matches!(packet.message, Message::ToMaster(..) | Message::ToFollower(..));
+        let is_stream = matches!(packet.message, Message::ToMaster(..) | Message::ToSlave(..));
         let mut arrival = now + 1 + random.below(30) as u64;
-        if self.mishap_every.is_some_and(|every| random.one_in(every)) {
+        if self.fault_interval.is_some_and(|every| random.one_in(every)) {
             let late = arrival + random.below(2_000) as u64;
             match random.below(3) {
                 0 => return,
@@ -113,7 +113,7 @@ impl Network {
 
     pub fn deliver_at(&mut self, time: u64, packet: Packet) {
         self.sent += 1;
-        self.on_the_way.insert((time, self.sent), Box::new(packet));
+        self.in_flight.insert((time, self.sent), Box::new(packet));
     }
 
     pub fn cut(&mut self, from: MemberId, to: MemberId, until: u64) {
@@ -121,7 +121,7 @@ impl Network {
     }
 
     pub fn next_arrival(&mut self) -> (u64, Packet) {
-        let ((time, _), packet) = self.on_the_way.pop_first().expect("timers never end");
+        let ((time, _), packet) = self.in_flight.pop_first().expect("timers never end");
         (time, *packet)
     }
 }

@@ -1,8 +1,8 @@
 //! Simulated slave: promises the master's epoch, truncates its log as the production code decides, replicates and
 //! reports its offset.
 
-use broker::role::elected::decide::Mandate;
-use broker::role::elected::history;
+use broker::role::controller_mode::decide::RoleGrant;
+use broker::role::controller_mode::history;
 use protocol::bodies::failover::MemberId;
 use replication::epochs::{History, Rejoin, decide_rejoin};
 use replication::wire::Hello;
@@ -11,18 +11,18 @@ use crate::faults::Fault;
 use crate::ledger::{Checked, Failure};
 use crate::log::Log;
 use crate::mutants::Mutant;
-use crate::network::{Message, ToFollower, ToMaster};
+use crate::network::{Message, ToMaster, ToSlave};
 use crate::world::Env;
 
 /// Either side closes a stream that has been idle this long.
-pub const SILENCE_MS: u64 = 2_500;
+pub const IDLE_TIMEOUT_MS: u64 = 2_500;
 
-pub struct Follower {
+pub struct Slave {
     id: MemberId,
     /// `None` without an assignment. The slave then follows the master that name servers report, modelled as a random
     /// member.
     master: Option<MemberId>,
-    mandate: Mandate,
+    grant: RoleGrant,
     stream: Option<Stream>,
     pub lost: bool,
 }
@@ -35,9 +35,9 @@ struct Stream {
     joined: Option<(u64, History)>,
 }
 
-impl Follower {
-    pub fn new(id: MemberId, master: Option<MemberId>, mandate: Mandate) -> Follower {
-        Follower { id, master, mandate, stream: None, lost: false }
+impl Slave {
+    pub fn new(id: MemberId, master: Option<MemberId>, grant: RoleGrant) -> Slave {
+        Slave { id, master, grant, stream: None, lost: false }
     }
 
     /// Returns the epoch of the master that it has joined.
@@ -47,10 +47,10 @@ impl Follower {
 
     pub fn on_tick(&mut self, log: &Log, env: &mut Env) {
         match &self.stream {
-            Some(stream) if env.now > stream.heard_at + SILENCE_MS => self.close(env),
+            Some(stream) if env.now > stream.heard_at + IDLE_TIMEOUT_MS => self.close(env),
             Some(_) => {}
             None => {
-                let to = self.master.unwrap_or_else(|| env.anybody());
+                let to = self.master.unwrap_or_else(|| env.random_member());
                 self.stream = Some(Stream { connection: env.unique(), to, heard_at: env.now, joined: None });
                 self.send(ToMaster::Join { end: log.end() }, env);
             }
@@ -60,7 +60,7 @@ impl Follower {
     pub fn on_message(
         &mut self,
         connection: u64,
-        message: ToFollower,
+        message: ToSlave,
         log: &mut Log,
         caught_up: &mut bool,
         env: &mut Env,
@@ -70,8 +70,8 @@ impl Follower {
         };
         stream.heard_at = env.now;
         match (message, &stream.joined) {
-            (ToFollower::Joined { epoch, history }, None)
-                if epoch >= self.mandate.epoch && log.store.promise_epoch(epoch).is_ok()
+            (ToSlave::Joined { epoch, history }, None)
+                if epoch >= self.grant.epoch && log.store.promise_epoch(epoch).is_ok()
                     || env.breaks(Mutant::FollowsAnOlderEpoch) =>
             {
                 if rejoin(self.id, &history, log, env)? {
@@ -81,12 +81,15 @@ impl Follower {
                 }
                 (stream.joined, self.lost) = (Some((epoch, history)), false);
                 self.send(
-                    ToMaster::Hello(Hello { member: self.id, life: self.mandate.life, epoch }, log.end()),
+                    ToMaster::Hello(
+                        Hello { member: self.id, incarnation: self.grant.incarnation, epoch },
+                        log.end(),
+                    ),
                     env,
                 );
             }
             // A frame at another offset means that one was lost, so the connection is closed.
-            (ToFollower::Frame { at, bytes, confirmed }, Some((_, history))) if at == log.end() => {
+            (ToSlave::Frame { at, bytes, confirmed }, Some((_, history))) if at == log.end() => {
                 copy(history, &bytes, log)?;
                 log.confirm(confirmed);
                 self.report(log, env);
@@ -94,7 +97,7 @@ impl Follower {
             _ => self.close(env),
         }
         if let Some((_, history)) = self.stream.as_ref().and_then(|stream| stream.joined.as_ref()) {
-            *caught_up |= self.mandate.life > 0
+            *caught_up |= self.grant.incarnation > 0
                 && (log.stored(env) >= history.end || env.breaks(Mutant::CaughtUpWhenItJoins));
         }
         Ok(())
@@ -123,19 +126,19 @@ impl Follower {
 fn rejoin(id: MemberId, master: &History, log: &mut Log, env: &mut Env) -> Result<bool, Failure> {
     let common = match decide_rejoin(&history(&log.store), master) {
         _ if env.breaks(Mutant::RejoinsByLength) => log.end().min(master.end),
-        Rejoin::CutBack(to) => to,
-        Rejoin::StartOver => {
-            return Err(Failure::Stuck(format!("member {id} starts over, though no log was trimmed")));
+        Rejoin::Truncate(to) => to,
+        Rejoin::Reset => {
+            return Err(Failure::Stuck(format!("member {id} resets its log, although no log was trimmed")));
         }
     };
     let hole = log.store.first_hole().filter(|_| !env.breaks(Mutant::KeepsItsHoles));
     let to = log.store.intact_end(hole.unwrap_or(common).min(common))?;
-    env.tell(format_args!(
+    env.trace(format_args!(
         "member {id} keeps {to} of {} bytes and joins {:?}",
         log.end(),
         master.epochs.last()
     ));
-    log.cut(to, env)?;
+    log.truncate(to, env)?;
     // The first report determines where the stream starts, so it waits for the flush.
     if env.setup.sync_flush {
         log.store.flush_now();
@@ -146,7 +149,7 @@ fn rejoin(id: MemberId, master: &History, log: &mut Log, env: &mut Env) -> Resul
 fn copy(history: &History, mut bytes: &[u8], log: &mut Log) -> Checked {
     while !bytes.is_empty() {
         let (epoch, next) = history.epoch_at(log.end());
-        epoch.map(|epoch| log.store.note_epoch(epoch)).transpose()?;
+        epoch.map(|epoch| log.store.record_epoch(epoch)).transpose()?;
         let (of_epoch, later) =
             bytes.split_at(next.map_or(bytes.len(), |next| bytes.len().min((next - log.end()) as usize)));
         log.append_copy(of_epoch)?;

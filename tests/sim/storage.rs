@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use broker::role::elected::history;
+use broker::role::controller_mode::history;
 use protocol::bodies::failover::MemberId;
 use replication::epochs::History;
 use store::Scrub;
@@ -22,7 +22,7 @@ const DIRECTORIES: [&str; 4] = ["/s", "/s/commitlog", "/s/index", "/s/checksums"
 
 /// Damages the victim's disk, unless it may hold the only copy of a message, which is outside the fault model.
 pub fn damage(world: &mut World, fault: Fault, victim: MemberId, until: u64) -> Checked {
-    if !can_bear(world, victim) {
+    if !can_tolerate_damage(world, victim) {
         return Ok(());
     }
     let World { env, members, controllers, .. } = world;
@@ -31,7 +31,7 @@ pub fn damage(world: &mut World, fault: Fault, victim: MemberId, until: u64) -> 
     // Checksums are written after the flush. Data without checksums is compared with the master's, which the system
     // tests cover.
     process.log.store.flush_now();
-    process.log.store.look_after_space(0);
+    process.log.store.enforce_retention(0);
     process.has_scrubbed = false;
     process.scrub = Scrub::default();
     env.faulty_disk = Some((victim, fault));
@@ -39,7 +39,7 @@ pub fn damage(world: &mut World, fault: Fault, victim: MemberId, until: u64) -> 
 
     let shown = env.ledger.shown().min(process.log.bytes.len()) as u64;
     if fault == Fault::FlippedBit && shown > 0 && env.random.one_in(3) {
-        let at = env.draw(shown);
+        let at = env.random_below(shown);
         return flip(
             &member.disk,
             &PathBuf::from(format!("/s/commitlog/{:020}", at - at % SEGMENT)),
@@ -52,11 +52,11 @@ pub fn damage(world: &mut World, fault: Fault, victim: MemberId, until: u64) -> 
     member.boot += 1;
     damage_files(member, fault, env)?;
     if env.random.one_in(2) {
-        env.tell(format_args!("everything restarts"));
+        env.trace(format_args!("everything restarts"));
         controllers.change_leader(500, env);
         for member in members {
             member.kill(env);
-            member.idle_until = env.now + env.draw(6_000);
+            member.idle_until = env.now + env.random_below(6_000);
         }
     }
     Ok(())
@@ -67,15 +67,11 @@ pub fn is_repaired(world: &World, victim: MemberId) -> bool {
     let is_complete = world.controllers.group().is_some_and(|group| group.is_complete(victim));
     world.members[victim as usize].process.as_ref().is_some_and(|process| {
         let store = &process.log.store;
-        is_complete
-            && process.caught_up
-            && process.has_scrubbed
-            && !store.is_damaged()
-            && !store.is_doubtful()
+        is_complete && process.caught_up && process.has_scrubbed && !store.is_damaged() && !store.is_unclean()
     })
 }
 
-fn can_bear(world: &World, victim: MemberId) -> bool {
+fn can_tolerate_damage(world: &World, victim: MemberId) -> bool {
     let Some(group) = world.controllers.group() else { return false };
     let own = world.members[victim as usize].log();
     let sealed = &own[..own.len() - own.len() % SEGMENT as usize];
@@ -84,13 +80,13 @@ fn can_bear(world: &World, victim: MemberId) -> bool {
         other.id != victim
             && is_proven
             && group.is_complete(other.id)
-            && (world.env.setup.policy.floor > 1 || other.log().starts_with(sealed))
+            && (world.env.setup.policy.min_in_sync > 1 || other.log().starts_with(sealed))
     };
     let is_sound = world.env.faulty_disk.is_none() && world.members.iter().all(|member| !member.damaged);
     is_sound
         && !world.overwhelmed
-        && !world.below_floor
-        && group.state.doubtful.is_empty()
+        && !world.below_min_in_sync
+        && group.state.unclean.is_empty()
         && world.members.iter().any(has_copy)
 }
 
@@ -108,8 +104,8 @@ fn damage_files(member: &mut Member, fault: Fault, env: &mut Env) -> Checked {
     }
     let path = Path::new(directory).join(env.random.pick(&names));
     let file = member.disk.open(&path, Create::No)?;
-    let at = env.draw(file.len()?.max(1));
-    env.tell(format_args!("{fault:?} in {} at {at}", path.display()));
+    let at = env.random_below(file.len()?.max(1));
+    env.trace(format_args!("{fault:?} in {} at {at}", path.display()));
     match fault {
         Fault::FlippedBit => flip(&member.disk, &path, at, env)?,
         Fault::TruncatedFile => file.set_len(at)?,
@@ -126,7 +122,7 @@ fn damage_files(member: &mut Member, fault: Fault, env: &mut Env) -> Checked {
 fn flip(disk: &MemoryDisk, path: &Path, at: u64, env: &mut Env) -> Checked {
     let (file, mut byte) = (disk.open(path, Create::No)?, [0]);
     file.read_at(&mut byte, at)?;
-    file.write_at(&[byte[0] ^ 1 << env.draw(8)], at)?;
+    file.write_at(&[byte[0] ^ 1 << env.random_below(8)], at)?;
     Ok(file.sync()?)
 }
 
@@ -148,13 +144,18 @@ pub fn snapshot(disk: &MemoryDisk) -> MemoryDisk {
 pub fn request_repair(id: MemberId, log: &Log, env: &mut Env) -> Checked {
     for range in log.store.damaged() {
         log.store.repair(range.clone(), &[])?;
-        let (peer, theirs) = (env.anybody(), History { end: range.end, ..history(&log.store) });
-        env.send(id, peer, Message::RangeRequest(range, theirs));
+        let (peer, requester_history) =
+            (env.random_member(), History { end: range.end, ..history(&log.store) });
+        env.send(id, peer, Message::RangeRequest(range, requester_history));
     }
     Ok(())
 }
 
-pub fn on_range_request(log: &Log, range: Range<u64>, theirs: &History) -> std::io::Result<Message> {
-    let end = history(&log.store).common_end(theirs).max(range.start);
+pub fn on_range_request(
+    log: &Log,
+    range: Range<u64>,
+    requester_history: &History,
+) -> std::io::Result<Message> {
+    let end = history(&log.store).common_end(requester_history).max(range.start);
     Ok(Message::RangeCopy(range.clone(), log.store.read_verified(range.start..end)?))
 }

@@ -17,9 +17,9 @@ use crate::mutants::Mutant;
 use crate::network::{CONTROLLERS, Message, Network, Packet};
 use crate::storage;
 
-const STORM: Range<u64> = 1_500..25_000;
+const FAULT_PHASE: Range<u64> = 1_500..25_000;
 /// Allows for the longest probation of a slow slave.
-const HEALED_BY: u64 = STORM.end + 90_000;
+const RECOVERY_DEADLINE: u64 = FAULT_PHASE.end + 90_000;
 /// How far a wrong wall clock is ahead.
 pub const YEAR_MS: u64 = 365 * 86_400_000;
 
@@ -30,7 +30,7 @@ pub struct World {
     /// More has failed at once than the settings tolerate, so an election may lose messages if it reports that.
     pub overwhelmed: bool,
     /// The sync state set has not reached `minInSyncReplicas` since an election that may leave it smaller.
-    pub below_floor: bool,
+    pub below_min_in_sync: bool,
     /// The length of the log that won the last unclean election, until clients have seen more.
     unclean_end: Option<usize>,
 }
@@ -64,7 +64,7 @@ pub struct Setup {
     /// Whether an administrator requests an unclean election whenever no member is eligible.
     pub unclean: bool,
     pub faults: Vec<Fault>,
-    longest_respite: u64,
+    max_fault_interval: u64,
     /// Rate of each member's clock, in µs per ms.
     clock_rates: Vec<u64>,
 }
@@ -79,19 +79,24 @@ pub struct Counts {
 }
 
 impl Setup {
-    fn draw(random: &mut Random) -> Setup {
-        let (replicas, floor) =
+    fn generate(random: &mut Random) -> Setup {
+        let (replicas, min_in_sync) =
             *random.pick(&[(2, 1), (2, 1), (2, 2), (3, 1), (3, 2), (3, 2), (3, 2), (5, 3)]);
         Setup {
-            policy: Policy { replicas, floor, stop_without_lease: random.one_in(8), ..Policy::default() },
+            policy: Policy {
+                replicas,
+                min_in_sync,
+                stop_without_lease: random.one_in(8),
+                ..Policy::default()
+            },
             sync_flush: random.one_in(3),
-            unclean: floor == 1 && random.one_in(2),
+            unclean: min_in_sync == 1 && random.one_in(2),
             faults: FAULTS
                 .iter()
                 .filter(|(_, share)| random.one_in(*share))
                 .map(|(fault, _)| *fault)
                 .collect(),
-            longest_respite: *random.pick(&[1_000, 2_000, 4_000]),
+            max_fault_interval: *random.pick(&[1_000, 2_000, 4_000]),
             clock_rates: (0..replicas).map(|_| 900 + random.below(201) as u64).collect(),
         }
     }
@@ -102,7 +107,7 @@ impl World {
         let mut random = Random::nth(0, seed);
         let mut env = Env {
             now: 0,
-            setup: Setup::draw(&mut random),
+            setup: Setup::generate(&mut random),
             random,
             mutant,
             network: Network::default(),
@@ -117,8 +122,8 @@ impl World {
             last_unique: 0,
             verbose,
         };
-        env.tell(format_args!("{:?}", env.setup));
-        env.network.mishap_every = Some(*env.random.pick(&[40, 200, 1_000]));
+        env.trace(format_args!("{:?}", env.setup));
+        env.network.fault_interval = Some(*env.random.pick(&[40, 200, 1_000]));
         env.members().chain([CONTROLLERS]).for_each(|node| env.after(1, node, Message::Tick));
         let members = env.members().map(Member::new).collect();
         World {
@@ -126,19 +131,19 @@ impl World {
             controllers: Controllers::default(),
             members,
             overwhelmed: false,
-            below_floor: true,
+            below_min_in_sync: true,
             unclean_end: None,
         }
     }
 
     pub fn run(mut self) -> Result<Counts, Failure> {
-        let mut next_fault = STORM.start;
-        while next_fault < STORM.end {
+        let mut next_fault = FAULT_PHASE.start;
+        while next_fault < FAULT_PHASE.end {
             self.run_until("the next fault", |world| world.env.now >= next_fault)?;
-            faults::strike(&mut self)?;
-            next_fault += self.env.draw(self.env.setup.longest_respite);
+            faults::inject(&mut self)?;
+            next_fault += self.env.random_below(self.env.setup.max_fault_interval);
         }
-        self.env.network.mishap_every = None;
+        self.env.network.fault_interval = None;
         self.run_until("all members run", |world| {
             world.members.iter().all(|it| it.idle_until < world.env.now)
         })?;
@@ -160,9 +165,9 @@ impl World {
 
     fn run_until(&mut self, what: &str, holds: impl Fn(&World) -> bool) -> Checked {
         while !holds(self) {
-            if self.env.now > HEALED_BY {
+            if self.env.now > RECOVERY_DEADLINE {
                 let state = self.controllers.group().map(|group| &group.state);
-                return Err(Failure::Stuck(format!("waited in vain until {what}: {state:?}")));
+                return Err(Failure::Stuck(format!("timed out waiting until {what}: {state:?}")));
             }
             self.step()?;
         }
@@ -179,7 +184,7 @@ impl World {
             return Ok(());
         }
         if matches!(packet.message, Message::Tick) {
-            let pause = 50 + env.draw(100);
+            let pause = 50 + env.random_below(100);
             env.after(pause, packet.to, Message::Tick);
         }
         match member {
@@ -201,10 +206,10 @@ impl World {
         let can_lead = self.is_as_registered(winner);
         let ledger = &mut self.env.ledger;
         if failover.cause == "Unclean" {
-            (self.below_floor, self.unclean_end) = (true, Some(winner.log().len()));
-            ledger.excuse(Loss::Anything, elect.epoch, winner.log())?;
+            (self.below_min_in_sync, self.unclean_end) = (true, Some(winner.log().len()));
+            ledger.accept_loss(Loss::Anything, elect.epoch, winner.log())?;
         } else if is_first {
-            ledger.excuse(
+            ledger.accept_loss(
                 if self.overwhelmed { Loss::Anything } else { Loss::Unacknowledged },
                 elect.epoch,
                 winner.log(),
@@ -213,15 +218,15 @@ impl World {
             // An epoch without records leaves no trace in a log, so the loser of an unclean election can still win a
             // later one.
             self.unclean_end = self.unclean_end.map(|_| winner.log().len());
-            ledger.excuse(Loss::Anything, elect.epoch, winner.log())?;
+            ledger.accept_loss(Loss::Anything, elect.epoch, winner.log())?;
         } else if let Some((victim, fault)) = self.env.faulty_disk {
             if only_copy == Some(victim)
                 && !winner.process.as_ref().is_some_and(|it| it.caught_up && victim == winner.id)
             {
                 // The set shrank to the victim while its disk was being damaged.
-                ledger.excuse(Loss::Anything, elect.epoch, winner.log())?;
+                ledger.accept_loss(Loss::Anything, elect.epoch, winner.log())?;
             } else if fault == Fault::Rollback && victim == winner.id && can_lead {
-                ledger.excuse(Loss::Unacknowledged, elect.epoch, winner.log())?;
+                ledger.accept_loss(Loss::Unacknowledged, elect.epoch, winner.log())?;
             }
         }
         match &winner.process {
@@ -260,26 +265,26 @@ impl World {
                 // A master keeps its holes, until it has joined a successor.
                 let has_hole = caught_up.is_some_and(|process| {
                     let has_joined =
-                        matches!(&process.role, Role::Following(follower) if follower.epoch().is_some());
+                        matches!(&process.role, Role::Slave(follower) if follower.epoch().is_some());
                     has_joined && process.log.store.first_hole().is_some()
                 });
                 ensure(!has_hole, || {
                     format!("member {} may be elected with a hole in its index", member.id)
                 })?;
             }
-            if let Some(Role::Leading(master)) = member.process.as_ref().map(|process| &process.role)
+            if let Some(Role::Master(master)) = member.process.as_ref().map(|process| &process.role)
                 && master.set.epoch() == group.state.epoch
             {
-                self.env.ledger.check_complete(member.id, "leads", member.log())?;
+                self.env.ledger.check_complete(member.id, "is master", member.log())?;
             }
         }
         if self.env.faulty_disk.is_some_and(|(victim, _)| storage::is_repaired(self, victim)) {
             self.env.faulty_disk = None;
         }
         self.unclean_end.take_if(|end| self.env.ledger.shown() > *end);
-        self.below_floor &= group.state.set.len() < self.env.setup.policy.floor;
+        self.below_min_in_sync &= group.state.set.len() < self.env.setup.policy.min_in_sync;
         self.overwhelmed &=
-            self.members.iter().any(|member| member.damaged) || !group.state.doubtful.is_empty();
+            self.members.iter().any(|member| member.damaged) || !group.state.unclean.is_empty();
         Ok(())
     }
 }
@@ -289,19 +294,19 @@ impl Env {
         self.mutant == Some(rule)
     }
 
-    pub fn is_stormy(&self) -> bool {
-        STORM.contains(&self.now)
+    pub fn is_fault_phase(&self) -> bool {
+        FAULT_PHASE.contains(&self.now)
     }
 
     pub fn members(&self) -> Range<MemberId> {
         0..self.setup.policy.replicas as MemberId
     }
 
-    pub fn anybody(&mut self) -> MemberId {
+    pub fn random_member(&mut self) -> MemberId {
         self.random.below(self.setup.policy.replicas) as MemberId
     }
 
-    pub fn draw(&mut self, below: u64) -> u64 {
+    pub fn random_below(&mut self, below: u64) -> u64 {
         self.random.below(below as usize) as u64
     }
 
@@ -327,7 +332,7 @@ impl Env {
         self.network.deliver_at(self.now + delay, Packet { from: node, to: node, message });
     }
 
-    pub fn tell(&self, what: fmt::Arguments<'_>) {
+    pub fn trace(&self, what: fmt::Arguments<'_>) {
         if self.verbose {
             println!("{:>6} {what}", self.now);
         }

@@ -25,17 +25,17 @@ pub fn passes(name: &str, settings: &[(&str, &str)], check: impl FnOnce(&str) ->
 
 /// As [`passes`], for checks that need more of the cluster than an address.
 pub fn passes_on(name: &str, settings: &[(&str, &str)], check: impl FnOnce(&Cluster) -> bool) -> bool {
-    let mut cluster = Cluster::of(&manifest(name, settings));
+    let mut cluster = Cluster::from_manifest(&manifest(name, settings));
     let check = || check(&cluster);
     let every = Duration::from_secs(setting("KILL_MASTER_EVERY", 0));
-    let passed = if every.is_zero() { check() } else { while_masters_die(&cluster, every, check) };
-    if cluster.shape().1 > 1 {
+    let passed = if every.is_zero() { check() } else { while_killing_masters(&cluster, every, check) };
+    if cluster.topology().1 > 1 {
         println!("{} bytes of masters and slaves identical", cluster.assert_logs_identical());
     }
-    let mut complaints = cluster.complaints();
+    let mut complaints = cluster.logged_warnings();
     complaints.retain(|line| every.is_zero() || line.contains("ERROR"));
     if !passed || !complaints.is_empty() {
-        eprintln!("the servers complained:\n{}", complaints.join("\n"));
+        eprintln!("server warnings and errors:\n{}", complaints.join("\n"));
     }
     let stopped = cluster.stop();
     if !stopped {
@@ -44,7 +44,7 @@ pub fn passes_on(name: &str, settings: &[(&str, &str)], check: impl FnOnce(&Clus
     passed && stopped && complaints.is_empty()
 }
 
-fn while_masters_die(cluster: &Cluster, every: Duration, check: impl FnOnce() -> bool) -> bool {
+fn while_killing_masters(cluster: &Cluster, every: Duration, check: impl FnOnce() -> bool) -> bool {
     std::thread::scope(|scope| {
         let (_checking, over) = mpsc::channel::<()>();
         scope.spawn(move || {

@@ -34,7 +34,7 @@ pub struct Cluster {
     name: String,
     gantry: Child,
     arguments: Vec<String>,
-    folder: TempDir,
+    dir: TempDir,
     slot: Slot,
     small_disk: bool,
     /// Members of each broker group.
@@ -56,7 +56,7 @@ impl Cluster {
     ///
     /// # Panics
     /// When it does not; with what it printed.
-    pub fn of(manifest: &str) -> Cluster {
+    pub fn from_manifest(manifest: &str) -> Cluster {
         Cluster::launch(manifest, None, None, &[])
     }
 
@@ -70,7 +70,7 @@ impl Cluster {
     ///
     /// # Panics
     /// When it does not start; with what it printed.
-    pub fn on(manifest: &str, archive: &Path, clock_s: Option<i64>) -> Cluster {
+    pub fn from_archive(manifest: &str, archive: &Path, clock_s: Option<i64>) -> Cluster {
         Cluster::launch(manifest, None, Some((archive, clock_s)), &[])
     }
 
@@ -82,14 +82,14 @@ impl Cluster {
     ) -> Cluster {
         let effective = manifest::resolve(&manifest::load(text).expect("a valid manifest"));
         let members = planner::names::members(&effective);
-        let folder = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary folder");
-        let manifest = folder.path().join("cluster.yaml");
-        fs::write(&manifest, text).expect("a file in our own folder");
-        let data = folder.path().join("data");
-        fs::create_dir(&data).expect("a folder in our own folder");
-        let clock = folder.path().join("clock");
-        let mut surroundings =
-            small_disk.map_or(Surroundings::Ours, |size| Surroundings::SmallDisk(&data, size));
+        let dir = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary directory");
+        let manifest = dir.path().join("cluster.yaml");
+        fs::write(&manifest, text).expect("the test directory is writable");
+        let data = dir.path().join("data");
+        fs::create_dir(&data).expect("the test directory is writable");
+        let clock = dir.path().join("clock");
+        let mut environment =
+            small_disk.map_or(Environment::Inherited, |size| Environment::SmallDisk(&data, size));
         if let Some((archive, _)) = archive {
             let mut tar = Command::new("tar");
             let unpacked =
@@ -97,16 +97,17 @@ impl Cluster {
             assert!(unpacked.is_ok_and(|status| status.success()), "tar unpacks {}", archive.display());
         }
         if let Some((_, Some(clock_s))) = archive {
-            fs::write(&clock, format!("{:+}", clock_s - now_ms() / 1_000)).expect("a file in our own folder");
-            surroundings = Surroundings::OwnClock(&clock);
+            fs::write(&clock, format!("{:+}", clock_s - now_ms() / 1_000))
+                .expect("the test directory is writable");
+            environment = Environment::FakeClock(&clock);
         }
         let slot = Slot::take();
-        let gantry = command::up(&manifest, &data, slot.offset, surroundings, arguments);
+        let gantry = command::up(&manifest, &data, slot.offset, environment, arguments);
         let (small_disk, replicas) = (small_disk.is_some(), effective.brokers.replicas_per_group);
         let (name, arguments, printed) = (effective.name, arguments.to_vec(), Arc::default());
         let mut cluster =
-            Cluster { name, gantry, arguments, folder, slot, small_disk, replicas, members, printed };
-        cluster.listen();
+            Cluster { name, gantry, arguments, dir, slot, small_disk, replicas, members, printed };
+        cluster.capture_output();
         cluster.wait_all_ready();
         cluster
     }
@@ -115,10 +116,11 @@ impl Cluster {
     ///
     /// # Panics
     /// When it does not become ready.
-    pub fn start_again(&mut self) {
-        let (manifest, data) = (self.folder.path().join("cluster.yaml"), self.folder.path().join("data"));
-        self.gantry = command::up(&manifest, &data, self.slot.offset, Surroundings::Ours, &self.arguments);
-        self.listen();
+    pub fn restart(&mut self) {
+        let (manifest, data) = (self.dir.path().join("cluster.yaml"), self.dir.path().join("data"));
+        self.gantry =
+            command::up(&manifest, &data, self.slot.offset, Environment::Inherited, &self.arguments);
+        self.capture_output();
         self.wait_all_ready();
     }
 
@@ -143,9 +145,9 @@ impl Cluster {
 
     /// Returns the process of the member that the first name server has as a group's master now.
     pub fn routed_master(&self, group: u32) -> Option<Process> {
-        let mut talk = Talk::connect(&self.name_server(0)).ok()?;
-        let answer = talk.call(RequestCode::GET_BROKER_CLUSTER_INFO, &Fields(&[]), b"").ok()?;
-        let groups = ClusterInfo::decode(&answer.body).ok()?.broker_addr_table;
+        let mut connection = Connection::connect(&self.name_server(0)).ok()?;
+        let response = connection.call(RequestCode::GET_BROKER_CLUSTER_INFO, &Fields(&[]), b"").ok()?;
+        let groups = ClusterInfo::decode(&response.body).ok()?.broker_addr_table;
         let masters: Vec<&String> =
             groups.values().filter_map(|group| group.broker_addrs.get(&MASTER_ID)).collect();
         let ordinal =
@@ -154,7 +156,7 @@ impl Cluster {
     }
 
     /// Returns how many broker groups there are, and how many members each has.
-    pub fn shape(&self) -> (u32, u32) {
+    pub fn topology(&self) -> (u32, u32) {
         let brokers = self.members.iter().filter(|member| member.contains("-broker-")).count() as u32;
         (brokers / self.replicas, self.replicas)
     }
@@ -181,7 +183,7 @@ impl Cluster {
 
     /// Returns the parent of the members' data directories. A private tmpfs is accessed through `/proc/<pid>/root`.
     pub fn data(&self) -> PathBuf {
-        let inside = self.folder.path().join("data");
+        let inside = self.dir.path().join("data");
         if !self.small_disk {
             return inside;
         }
@@ -203,9 +205,9 @@ impl Cluster {
 
     /// Returns a member's process, if it runs.
     pub fn process(&self, member: &str) -> Option<Process> {
-        let folder = format!("/{member}/");
+        let dir = format!("/{member}/");
         let children = self.gantry().children();
-        children.into_iter().find(|(_, command)| command.contains(&folder)).map(|(process, _)| process)
+        children.into_iter().find(|(_, command)| command.contains(&dir)).map(|(process, _)| process)
     }
 
     /// Kills a member as a crash would; `gantry up` starts it again by itself.
@@ -215,14 +217,14 @@ impl Cluster {
     pub fn kill(&self, member: &str) {
         let process = self.process(member).unwrap_or_else(|| panic!("{member} does not run"));
         process.signal(Signal::KILL);
-        until("a killed process to end", || (!process.runs()).then_some(()));
+        until("a killed process to end", || (!process.is_running()).then_some(()));
     }
 
     /// Returns the members of a group.
     pub fn replicas(&self, group: u32) -> Vec<Replica> {
         let replica = |ordinal| {
             let (name, addr) = (self.member(group, ordinal), self.member_addr(group, ordinal));
-            Replica { folder: self.data().join(&name).join("store/commitlog"), name, addr }
+            Replica { dir: self.data().join(&name).join("store/commitlog"), name, addr }
         };
         (0..self.replicas).map(replica).collect()
     }
@@ -233,15 +235,16 @@ impl Cluster {
     /// # Panics
     /// When they differ.
     pub fn assert_logs_identical(&self) -> u64 {
-        (0..self.shape().0).map(|group| assert_identical(&self.replicas(group))).sum()
+        (0..self.topology().0).map(|group| assert_identical(&self.replicas(group))).sum()
     }
 
     /// Waits until a member passes its readiness probe and accepts connections.
     pub fn wait_ready(&self, member: &str) {
         let (remoting, health) = self.ports(member);
         until(&format!("{member} to be ready"), || {
-            assert!(self.gantry().runs(), "gantry up ended:\n{}", self.printed().join("\n"));
-            (http::is_ready(health) && Talk::connect(&format!("127.0.0.1:{remoting}")).is_ok()).then_some(())
+            assert!(self.gantry().is_running(), "gantry up ended:\n{}", self.printed().join("\n"));
+            (http::is_ready(health) && Connection::connect(&format!("127.0.0.1:{remoting}")).is_ok())
+                .then_some(())
         });
     }
 
@@ -266,14 +269,14 @@ impl Cluster {
     }
 
     /// Returns every warning and error in the logs of all members; a healthy cluster has none.
-    pub fn complaints(&self) -> Vec<String> {
+    pub fn logged_warnings(&self) -> Vec<String> {
         let members = fs::read_dir(self.data()).into_iter().flatten().flatten();
         let names = members.filter_map(|entry| entry.file_name().into_string().ok());
         let lines = names.flat_map(|name| {
             let log = self.log(&name);
             log.lines().map(|line| format!("{name}: {line}")).collect::<Vec<_>>()
         });
-        lines.filter(|line| crate::server::is_complaint(line)).collect()
+        lines.filter(|line| crate::server::is_warning_or_error(line)).collect()
     }
 
     /// Stops the cluster as a user does, and returns whether it ended by itself with success.
@@ -301,7 +304,7 @@ impl Cluster {
         (10911 + place + self.slot.offset, 10914 + place + self.slot.offset)
     }
 
-    fn listen(&mut self) {
+    fn capture_output(&mut self) {
         let pipes: [Option<Box<dyn std::io::Read + Send>>; 2] = [
             self.gantry.stdout.take().map(|p| Box::new(p) as _),
             self.gantry.stderr.take().map(|p| Box::new(p) as _),
@@ -329,16 +332,16 @@ impl Drop for Cluster {
         let _ = self.gantry.wait();
         members
             .iter()
-            .filter(|(process, _)| process.runs())
+            .filter(|(process, _)| process.is_running())
             .for_each(|(process, _)| process.signal(Signal::KILL));
         if std::thread::panicking() {
-            self.print_last_words();
+            self.print_log_tails();
         }
     }
 }
 
 impl Cluster {
-    fn print_last_words(&self) {
+    fn print_log_tails(&self) {
         eprintln!("--- gantry up printed:\n{}", self.printed().join("\n"));
         for entry in fs::read_dir(self.data()).into_iter().flatten().flatten() {
             let Ok(member) = entry.file_name().into_string() else { continue };

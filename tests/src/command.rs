@@ -44,10 +44,10 @@ pub fn up(
     manifest: &Path,
     data: &Path,
     offset: u16,
-    surroundings: Surroundings<'_>,
+    environment: Environment<'_>,
     arguments: &[String],
 ) -> Child {
-    surroundings
+    environment
         .command()
         .args(["up".as_ref(), manifest.as_os_str(), "--data".as_ref(), data.as_os_str()])
         .args(["--port-offset", &offset.to_string()])
@@ -61,27 +61,27 @@ pub fn up(
 
 /// Environment in which a server process starts.
 #[derive(Clone, Copy, Debug)]
-pub enum Surroundings<'a> {
+pub enum Environment<'a> {
     /// The environment of the test process.
-    Ours,
+    Inherited,
     /// Mounts a private tmpfs of this many MiB on the directory.
     SmallDisk(&'a Path, u32),
     /// Sets a soft limit on open files.
-    FewFiles(u32),
+    FileLimit(u32),
     /// A wall clock that is off by the seconds in this file, such as `+60`; needs libfaketime.
-    OwnClock(&'a Path),
+    FakeClock(&'a Path),
     /// The `gantry` of another release.
     Release(&'a Path),
 }
 
-impl Surroundings<'_> {
+impl Environment<'_> {
     fn command(self) -> Command {
         match self {
-            Surroundings::Ours => Command::new(gantry()),
-            Surroundings::Release(program) => Command::new(program),
-            Surroundings::SmallDisk(folder, size) => on_small_disk(folder, size),
-            Surroundings::OwnClock(file) => with_clock(file),
-            Surroundings::FewFiles(files) => {
+            Environment::Inherited => Command::new(gantry()),
+            Environment::Release(program) => Command::new(program),
+            Environment::SmallDisk(dir, size) => on_small_disk(dir, size),
+            Environment::FakeClock(file) => with_clock(file),
+            Environment::FileLimit(files) => {
                 let mut command = Command::new("sh");
                 command.args(["-c", &format!("ulimit -S -n {files} && exec \"$@\""), "sh"]).arg(gantry());
                 command
@@ -92,8 +92,8 @@ impl Surroundings<'_> {
 
 /// Starts one member (`namesrv`, `broker` or `controller`) with a configuration file. It exits when its standard input
 /// closes. Its output is appended to `log`.
-pub fn member(role: &str, config: &Path, surroundings: Surroundings<'_>, log: &Path) -> Child {
-    let mut command = surroundings.command();
+pub fn member(role: &str, config: &Path, environment: Environment<'_>, log: &Path) -> Child {
+    let mut command = environment.command();
     command.args(["member", role, "--config"]).arg(config);
     spawn_with_log(&mut command, log)
 }
@@ -102,13 +102,13 @@ pub fn member(role: &str, config: &Path, surroundings: Surroundings<'_>, log: &P
 pub fn gateway(config: &Path, log: &Path) -> Child {
     match std::env::var_os("GANTRY_GATEWAY") {
         Some(binary) => spawn_with_log(Command::new(binary).arg("--config").arg(config), log),
-        None => member("gateway", config, Surroundings::Ours, log),
+        None => member("gateway", config, Environment::Inherited, log),
     }
 }
 
 /// Starts a command with piped standard input and appends its output to `log`.
 pub fn spawn_with_log(command: &mut Command, log: &Path) -> Child {
-    let log = OpenOptions::new().create(true).append(true).open(log).expect("a log in our own folder");
+    let log = OpenOptions::new().create(true).append(true).open(log).expect("the test directory is writable");
     let copy = log.try_clone().expect("a second handle of an open file");
     command.stdin(Stdio::piped()).stdout(copy).stderr(log).spawn().expect("the program starts")
 }
@@ -125,8 +125,8 @@ fn with_tmpfs(directory: &Path, size_mib: u32) -> Command {
 }
 
 /// Returns a command that runs `gantry` with a private tmpfs, which is unmounted when it exits.
-fn on_small_disk(folder: &Path, size: u32) -> Command {
-    let mut command = with_tmpfs(folder, size);
+fn on_small_disk(dir: &Path, size: u32) -> Command {
+    let mut command = with_tmpfs(dir, size);
     command.arg(gantry());
     command
 }

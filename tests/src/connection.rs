@@ -24,7 +24,7 @@ pub fn tester() -> Credentials {
 }
 
 /// A connection to a server.
-pub struct Talk {
+pub struct Connection {
     stream: TcpStream,
     buffer: Vec<u8>,
     opaque: i32,
@@ -35,7 +35,7 @@ pub struct Talk {
 
 /// A server's response.
 #[derive(Debug)]
-pub struct Answer {
+pub struct Response {
     /// Response code.
     pub code: ResponseCode,
     /// Human-readable detail.
@@ -46,7 +46,7 @@ pub struct Answer {
     pub body: Vec<u8>,
 }
 
-impl Answer {
+impl Response {
     /// Returns a custom field, empty when there is none.
     pub fn field(&self, name: &str) -> &str {
         self.fields.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value)
@@ -61,36 +61,42 @@ impl Answer {
     }
 }
 
-impl Talk {
+impl Connection {
     /// Connects to `host:port`.
-    pub fn connect(addr: &str) -> io::Result<Talk> {
+    pub fn connect(addr: &str) -> io::Result<Connection> {
         let addr = addr.parse().map_err(|_| io::Error::new(ErrorKind::InvalidInput, addr.to_string()))?;
-        Talk::over(TcpStream::connect_timeout(&addr, timeout())?)
+        Connection::from_stream(TcpStream::connect_timeout(&addr, timeout())?)
     }
 
     /// Connects from another loopback address than 127.0.0.1.
-    pub fn connect_from(source: [u8; 4], addr: &str) -> io::Result<Talk> {
+    pub fn connect_from(source: [u8; 4], addr: &str) -> io::Result<Connection> {
         let socket = net::socket_with(AddressFamily::INET, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
         net::bind(&socket, &SocketAddr::from((source, 0)))?;
         net::connect(&socket, &addr.parse::<SocketAddr>().map_err(io::Error::other)?)?;
-        Talk::over(socket.into())
+        Connection::from_stream(socket.into())
     }
 
     /// Signs its requests as this user.
-    pub fn signing(self, user: Option<Credentials>) -> Talk {
-        Talk { user, ..self }
+    pub fn signing(self, user: Option<Credentials>) -> Connection {
+        Connection { user, ..self }
     }
 
     /// Sets the timeout for each response.
-    pub fn waiting(self, patience: Duration) -> io::Result<Talk> {
-        self.stream.set_read_timeout(Some(patience)).map(|()| self)
+    pub fn with_timeout(self, timeout: Duration) -> io::Result<Connection> {
+        self.stream.set_read_timeout(Some(timeout)).map(|()| self)
     }
 
-    fn over(stream: TcpStream) -> io::Result<Talk> {
+    fn from_stream(stream: TcpStream) -> io::Result<Connection> {
         stream.set_nodelay(true)?;
         stream.set_read_timeout(Some(timeout()))?;
         stream.set_write_timeout(Some(timeout()))?;
-        Ok(Talk { stream, buffer: Vec::new(), opaque: 0, user: None, serialization: Serialization::Json })
+        Ok(Connection {
+            stream,
+            buffer: Vec::new(),
+            opaque: 0,
+            user: None,
+            serialization: Serialization::Json,
+        })
     }
 
     /// Returns this end's address.
@@ -99,11 +105,11 @@ impl Talk {
     }
 
     /// Sends a request and waits for its response, skipping other responses.
-    pub fn call(&mut self, code: RequestCode, ext: &impl EncodeExt, body: &[u8]) -> io::Result<Answer> {
+    pub fn call(&mut self, code: RequestCode, ext: &impl EncodeExt, body: &[u8]) -> io::Result<Response> {
         let opaque = self.send(code, ext, body)?;
         loop {
             match self.receive()? {
-                (got, answer) if got == opaque => return Ok(answer),
+                (got, response) if got == opaque => return Ok(response),
                 _ => {}
             }
         }
@@ -119,7 +125,7 @@ impl Talk {
     }
 
     /// Sends a one-way request.
-    pub fn tell(&mut self, code: RequestCode, ext: &impl EncodeExt, body: &[u8]) -> io::Result<()> {
+    pub fn send_oneway(&mut self, code: RequestCode, ext: &impl EncodeExt, body: &[u8]) -> io::Result<()> {
         self.opaque += 1;
         let mut out = Vec::new();
         let head = CommandHead::request(self.serialization, code.0, self.opaque).oneway();
@@ -133,17 +139,17 @@ impl Talk {
     }
 
     /// Waits for the next response and returns it with its opaque id. Skips requests from the server.
-    pub fn receive(&mut self) -> io::Result<(i32, Answer)> {
+    pub fn receive(&mut self) -> io::Result<(i32, Response)> {
         self.next(true)
     }
 
     /// Waits for the next request from the server and returns its code and custom fields. Skips responses.
-    pub fn asked(&mut self) -> io::Result<(RequestCode, Vec<(String, String)>)> {
+    pub fn receive_request(&mut self) -> io::Result<(RequestCode, Vec<(String, String)>)> {
         self.next(false).map(|(_, request)| (RequestCode(request.code.0), request.fields))
     }
 
     /// Waits for the next request from the server, responds with `code`, and returns the request as an [`Response`].
-    pub fn serve(&mut self, code: ResponseCode) -> io::Result<Answer> {
+    pub fn serve(&mut self, code: ResponseCode) -> io::Result<Response> {
         let (opaque, request) = self.next(false)?;
         let head =
             CommandHead { flag: FLAG_RESPONSE, ..CommandHead::request(self.serialization, code.0, opaque) };
@@ -159,9 +165,9 @@ impl Talk {
         }
     }
 
-    fn next(&mut self, answers: bool) -> io::Result<(i32, Answer)> {
+    fn next(&mut self, responses: bool) -> io::Result<(i32, Response)> {
         loop {
-            if let Some(found) = self.take(answers)? {
+            if let Some(found) = self.take(responses)? {
                 return Ok(found);
             }
             let mut chunk = [0; 64 * 1024];
@@ -190,20 +196,20 @@ impl Talk {
     }
 
     /// Takes the next buffered response or, if the flag is false, the next request. Discards frames of the other kind.
-    fn take(&mut self, answers: bool) -> io::Result<Option<(i32, Answer)>> {
+    fn take(&mut self, responses: bool) -> io::Result<Option<(i32, Response)>> {
         loop {
             let (found, used) = match frame::decode(&self.buffer) {
                 Decoded::NeedMore(_) => return Ok(None),
                 Decoded::Malformed(reason) => return Err(io::Error::new(ErrorKind::InvalidData, reason)),
                 Decoded::Frame(view, used) => {
                     let header = &view.header;
-                    let answer = (header.is_response() == answers).then(|| Answer {
+                    let response = (header.is_response() == responses).then(|| Response {
                         code: ResponseCode(header.code),
                         remark: header.remark.as_deref().unwrap_or_default().to_string(),
                         fields: fields(&header.ext),
                         body: view.body.to_vec(),
                     });
-                    (answer.map(|answer| (header.opaque, answer)), used)
+                    (response.map(|response| (header.opaque, response)), used)
                 }
             };
             self.buffer.drain(..used);

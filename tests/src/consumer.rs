@@ -39,47 +39,52 @@ impl Consumer {
     /// Reads `queues` queues round-robin until `stop` is set, reconnecting after crashes.
     pub fn keep_reading(&self, addr: &str, queues: i32, stop: &AtomicBool) {
         while !stop.load(Ordering::Relaxed) {
-            let Ok(mut talk) = Talk::connect(addr) else {
+            let Ok(mut connection) = Connection::connect(addr) else {
                 std::thread::sleep(Duration::from_millis(5));
                 continue;
             };
             // Connection errors are expected: the test kills the broker.
-            let _ = self.read(&mut talk, queues, stop);
+            let _ = self.read(&mut connection, queues, stop);
         }
     }
 
-    fn read(&self, talk: &mut Talk, queues: i32, stop: &AtomicBool) -> std::io::Result<()> {
+    fn read(&self, connection: &mut Connection, queues: i32, stop: &AtomicBool) -> std::io::Result<()> {
         let mut next = Vec::new();
         for queue in 0..queues {
-            let committed = committed(talk, self.group, self.topic, queue)?;
+            let committed = committed(connection, self.group, self.topic, queue)?;
             self.resumed.fetch_add(u64::from(committed.is_some_and(|offset| offset > 0)), Ordering::Relaxed);
             next.push(committed.unwrap_or(0));
         }
         while !stop.load(Ordering::Relaxed) {
             for (queue, next) in next.iter_mut().enumerate() {
                 let queue = queue as i32;
-                let answer = pull(talk, self.group, self.topic, queue, *next, 20)?;
-                if answer.code != ResponseCode::SUCCESS {
+                let response = pull(connection, self.group, self.topic, queue, *next, 20)?;
+                if response.code != ResponseCode::SUCCESS {
                     continue;
                 }
-                for (offset, id) in messages(&answer.body) {
+                for (offset, id) in messages(&response.body) {
                     assert_eq!(offset, *next, "queue {queue} skips a message");
                     self.seen.lock().unwrap_or_else(|e| e.into_inner()).insert(id);
                     *next += 1;
                 }
-                commit(talk, self.group, self.topic, queue, *next)?;
+                commit(connection, self.group, self.topic, queue, *next)?;
             }
         }
         Ok(())
     }
 }
 
-/// Asks for a group's offset in a queue; `None` when it has none.
-pub fn committed(talk: &mut Talk, group: &str, topic: &str, queue: i32) -> std::io::Result<Option<i64>> {
+/// Queries a group's committed offset in a queue. Returns `None` if there is none.
+pub fn committed(
+    connection: &mut Connection,
+    group: &str,
+    topic: &str,
+    queue: i32,
+) -> std::io::Result<Option<i64>> {
     let queue = queue.to_string();
     let fields = Fields(&[("consumerGroup", group), ("topic", topic), ("queueId", &queue)]);
-    let answer = talk.call(RequestCode::QUERY_CONSUMER_OFFSET, &fields, b"")?;
-    Ok((answer.code == ResponseCode::SUCCESS).then(|| answer.number("offset")))
+    let response = connection.call(RequestCode::QUERY_CONSUMER_OFFSET, &fields, b"")?;
+    Ok((response.code == ResponseCode::SUCCESS).then(|| response.number("offset")))
 }
 
 /// Sets a group's offset in a queue and waits until the broker has it.

@@ -14,13 +14,13 @@ pub struct Gateway {
     pub amqp: u16,
     pub amqp_tls: u16,
     server: Server,
-    _place: (Slot, TempDir),
+    _resources: (Slot, TempDir),
 }
 
 impl Gateway {
     /// Starts one and waits until it is ready.
     pub fn start(name_server: &str, settings: &[(&str, &str)]) -> Gateway {
-        let (slot, folder) = (Slot::take(), tempfile::tempdir().expect("a temporary folder"));
+        let (slot, dir) = (Slot::take(), tempfile::tempdir().expect("a temporary directory"));
         let ports = [9910, 9911, 9912, 9913, 9776].map(|port| port + slot.offset);
         let [mqtt, mqtt_tls, amqp, amqp_tls, health] = ports;
         let keys = ["mqttPort", "mqttTlsPort", "amqpPort", "amqpTlsPort", "healthPort"];
@@ -28,9 +28,9 @@ impl Gateway {
             keys.into_iter().zip(ports).map(|(key, port)| (key.to_owned(), port.to_string())).collect();
         let own = [("namesrvAddr", name_server), ("bindAddress", "127.0.0.1")];
         pairs.extend(own.iter().chain(settings).map(|&(key, value)| (key.to_owned(), value.to_owned())));
-        let server = Server::new(folder.path(), "gateway", Program::Gateway, [mqtt, health], None, &pairs);
+        let server = Server::new(dir.path(), "gateway", Program::Gateway, [mqtt, health], None, &pairs);
         server.start_and_wait();
-        Gateway { mqtt, mqtt_tls, amqp, amqp_tls, server, _place: (slot, folder) }
+        Gateway { mqtt, mqtt_tls, amqp, amqp_tls, server, _resources: (slot, dir) }
     }
 }
 

@@ -7,7 +7,7 @@ use tempfile::TempDir;
 use testkit::ports::Slot;
 use testkit::wait::until;
 
-use crate::relay::{Relay, Way};
+use crate::relay::{Direction, Relay};
 use crate::replica::{Replica, assert_identical, wait_until_equal};
 use crate::server::{Program, Server};
 
@@ -19,7 +19,7 @@ const RELAYED: &str = "127.0.1.1";
 
 /// Broker implementation that a member runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Maker {
+pub enum Implementation {
     /// This project's broker.
     Gantry,
     /// Apache RocketMQ 5.3.3.
@@ -30,9 +30,9 @@ pub enum Maker {
 #[derive(Clone, Debug)]
 pub struct Setup<'a> {
     /// Implementation of the master.
-    pub master: Maker,
+    pub master: Implementation,
     /// Implementation of the slaves.
-    pub slave: Maker,
+    pub slave: Implementation,
     /// How many slaves.
     pub slaves: u16,
     /// Sync double write instead of asynchronous replication.
@@ -52,8 +52,8 @@ pub struct Setup<'a> {
 impl Default for Setup<'_> {
     fn default() -> Self {
         Setup {
-            master: Maker::Gantry,
-            slave: Maker::Gantry,
+            master: Implementation::Gantry,
+            slave: Implementation::Gantry,
             slaves: 1,
             sync: false,
             config: &[],
@@ -84,9 +84,9 @@ pub struct Group {
     /// Relays to the master's two client ports, used by slaves and by clients that follow the route.
     requests: [Relay; 2],
     /// The name server.
-    pub names: Server,
+    pub name_server: Server,
     // Declared last so that they are dropped after the processes.
-    _folder: TempDir,
+    _dir: TempDir,
     _slot: Slot,
 }
 
@@ -103,17 +103,19 @@ impl Group {
     /// Starts the name server and the master. The slaves are configured but not started.
     pub fn without_slaves(setup: &Setup<'_>) -> Group {
         let slot = Slot::take();
-        let folder = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary folder");
+        let dir = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary directory");
         let ports = |ordinal| [10911, 10914].map(|port| port + 20 * ordinal + slot.offset);
-        let names = name_server(folder.path(), slot.offset);
+        let names = name_server(dir.path(), slot.offset);
         let broker = |ordinal: u16, link: Option<&Relay>| {
             let name = format!("{NAME}-{ordinal}");
-            let maker = if ordinal == 0 { setup.master } else { setup.slave };
-            let store = folder.path().join(&name).join("store").display().to_string();
-            let settings = settings_of(setup, maker, ordinal, ports(ordinal), &names.addr(), &store, link);
-            let program = if maker == Maker::Java { Program::JavaBroker } else { Program::Broker };
+            let implementation = if ordinal == 0 { setup.master } else { setup.slave };
+            let store = dir.path().join(&name).join("store").display().to_string();
+            let settings =
+                settings_of(setup, implementation, ordinal, ports(ordinal), &names.addr(), &store, link);
+            let program =
+                if implementation == Implementation::Java { Program::JavaBroker } else { Program::Broker };
             let small_disk = if ordinal == 0 { setup.master_disk } else { setup.slave_disk };
-            Server::new(folder.path(), &name, program, ports(ordinal), small_disk, &settings)
+            Server::new(dir.path(), &name, program, ports(ordinal), small_disk, &settings)
         };
         let master = broker(0, None);
         let [port, _] = ports(0);
@@ -123,7 +125,9 @@ impl Group {
         let slave = |ordinal: u16| {
             // A Java slave gets the address from the name server. A Java master binds that port on all interfaces.
             let listens = match (setup.slave, ordinal) {
-                (Maker::Java, 1) if setup.master == Maker::Gantry => format!("{RELAYED}:{}", port + 1),
+                (Implementation::Java, 1) if setup.master == Implementation::Gantry => {
+                    format!("{RELAYED}:{}", port + 1)
+                }
                 // Two apart: until it knows its master, a slave sends its requests to the port below.
                 _ => format!("127.0.0.1:{}", 9909 + 2 * ordinal + slot.offset),
             };
@@ -150,9 +154,9 @@ impl Group {
     pub fn wait_until_linked(&self) {
         for slave in &self.slaves {
             let what = format!("{} to be linked to its master", slave.server.name);
-            let before = slave.link.forwarded(Way::There);
+            let before = slave.link.forwarded(Direction::ToServer);
             // A new offset report proves that the connection is alive.
-            until(&what, || (slave.link.forwarded(Way::There) > before).then_some(()));
+            until(&what, || (slave.link.forwarded(Direction::ToServer) > before).then_some(()));
         }
         wait_until_equal(&self.replicas());
     }
@@ -164,9 +168,9 @@ impl Group {
     }
 
     /// Blocks traffic in one direction between the first slave and its master. Connections stay open.
-    pub fn stall(&self, way: Way) {
-        self.link().stall(way);
-        self.requests.iter().for_each(|relay| relay.stall(way));
+    pub fn stall(&self, direction: Direction) {
+        self.link().stall(direction);
+        self.requests.iter().for_each(|relay| relay.stall(direction));
     }
 
     /// Blocks all traffic between the first slave and its master. Connections stay open.
@@ -197,22 +201,23 @@ impl Group {
     }
 
     /// Returns the warnings and errors of all members but those that contain one of `explained`.
-    pub fn complaints(&self, explained: &[&str]) -> Vec<String> {
+    pub fn logged_warnings(&self, explained: &[&str]) -> Vec<String> {
         let slaves = self.slaves.iter().map(|slave| &slave.server);
-        let all = [&self.names, &self.master].into_iter().chain(slaves).flat_map(Server::complaints);
+        let all =
+            [&self.name_server, &self.master].into_iter().chain(slaves).flat_map(Server::logged_warnings);
         all.filter(|line| !explained.iter().any(|part| line.contains(part))).collect()
     }
 }
 
 /// Configures a name server in a subdirectory of `dir`, with `offset` added to its ports.
-pub fn name_server(folder: &Path, offset: u16) -> Server {
-    name_server_with(folder, offset, &[])
+pub fn name_server(dir: &Path, offset: u16) -> Server {
+    name_server_with(dir, offset, &[])
 }
 
 /// As [`name_server`], with further settings.
-pub fn name_server_with(folder: &Path, offset: u16, config: &[(&str, &str)]) -> Server {
+pub fn name_server_with(dir: &Path, offset: u16, config: &[(&str, &str)]) -> Server {
     let names = [9876, 9776].map(|port| port + offset);
-    let kv = folder.join("names/kvConfig.json").display().to_string();
+    let kv = dir.join("names/kvConfig.json").display().to_string();
     let settings = owned(&[
         ("bindAddress", "127.0.0.1"),
         ("listenPort", &names[0].to_string()),
@@ -220,12 +225,12 @@ pub fn name_server_with(folder: &Path, offset: u16, config: &[(&str, &str)]) -> 
         ("kvConfigPath", &kv),
         ("logFormat", "json"),
     ]);
-    Server::new(folder, "names", Program::NameServer, names, None, &[settings, owned(config)].concat())
+    Server::new(dir, "names", Program::NameServer, names, None, &[settings, owned(config)].concat())
 }
 
 fn settings_of(
     setup: &Setup<'_>,
-    maker: Maker,
+    implementation: Implementation,
     ordinal: u16,
     [port, health]: [u16; 2],
     names: &str,
@@ -255,14 +260,14 @@ fn settings_of(
         // Test machines often have fuller disks than the defaults allow.
         ("diskMaxUsedSpaceRatio", "95"),
     ]);
-    match maker {
-        Maker::Gantry => settings.extend(owned(&[
+    match implementation {
+        Implementation::Gantry => settings.extend(owned(&[
             ("healthPort", &health.to_string()),
             ("logFormat", "json"),
             ("diskSpaceCleanForciblyRatio", "97"),
             ("diskSpaceWarningLevelRatio", "98"),
         ])),
-        Maker::Java => settings.extend(owned(&[
+        Implementation::Java => settings.extend(owned(&[
             ("brokerIP2", if ordinal == 0 { RELAYED } else { "127.0.0.1" }),
             ("storePathCommitLog", &format!("{store}/commitlog")),
             ("storePathEpochFile", &format!("{store}/epochFileCheckpoint")),
@@ -277,7 +282,7 @@ fn settings_of(
     }
     settings.extend(owned(setup.config));
     if let Some(link) = link {
-        if maker == Maker::Gantry {
+        if implementation == Implementation::Gantry {
             settings.extend(owned(&[("haMasterAddress", &link.addr())]));
         }
         settings.extend(owned(setup.slave_config));

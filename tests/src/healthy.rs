@@ -54,17 +54,18 @@ impl Healthy {
 
 fn run(name_server: &str, broker: &str, stop: &AtomicBool, rounds: &AtomicU64) -> Duration {
     const TOPIC: &str = "Healthy";
-    let mut names = Talk::connect(name_server).expect("the name server takes connections");
-    let mut talk = Talk::connect(broker).expect("the broker takes connections");
+    let mut names = Connection::connect(name_server).expect("the name server takes connections");
+    let mut connection = Connection::connect(broker).expect("the broker takes connections");
     let mut longest = Duration::ZERO;
     let mut id = 0;
     while !stop.load(Ordering::Relaxed) {
         let start = Instant::now();
-        let sent = send(&mut talk, TOPIC, 0, id, 200).expect("a healthy send is answered");
-        assert_eq!(sent.code, ResponseCode::SUCCESS, "a healthy send is refused: {}", sent.remark);
+        let sent = send(&mut connection, TOPIC, 0, id, 200).expect("a healthy send is answered");
+        assert_eq!(sent.code, ResponseCode::SUCCESS, "a healthy send was rejected: {}", sent.remark);
         let offset = sent.number("queueOffset");
-        let pulled = pull(&mut talk, "healthy", TOPIC, 0, offset, 0).expect("a healthy pull is answered");
-        assert_eq!(pulled.code, ResponseCode::SUCCESS, "a healthy pull is refused: {}", pulled.remark);
+        let pulled =
+            pull(&mut connection, "healthy", TOPIC, 0, offset, 0).expect("a healthy pull is answered");
+        assert_eq!(pulled.code, ResponseCode::SUCCESS, "a healthy pull was rejected: {}", pulled.remark);
         assert_eq!(messages(&pulled.body).first(), Some(&(offset, id)));
         let topics = names.call(RequestCode::GET_BROKER_CLUSTER_INFO, &Fields(&[]), b"");
         assert_eq!(topics.expect("a healthy query is answered").code, ResponseCode::SUCCESS);

@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 use crate::command::{output, script, spawn_with_log};
 
 /// Text that the broker prints once it is ready.
-pub const SERVES: &str = "boot success";
+pub const READY_MARKER: &str = "boot success";
 
 /// Starts a Java broker with a configuration file. Like a Gantry member, it exits when its standard input closes. Logs
 /// go to `home`.

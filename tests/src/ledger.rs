@@ -16,7 +16,7 @@ use crate::sizes::Sizes;
 use crate::talk::{Answer, Talk};
 
 /// Position in a topic: queue id and queue offset.
-pub type Place = (i32, i64);
+pub type Position = (i32, i64);
 
 /// A message that the broker reported as stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,15 +30,15 @@ struct Stored {
 #[derive(Debug, Default)]
 pub struct Ledger {
     next: AtomicU64,
-    acknowledged: Mutex<BTreeMap<Place, Stored>>,
+    acknowledged: Mutex<BTreeMap<Position, Stored>>,
     /// Stored, but the response reported a flush or replication failure.
-    late: Mutex<BTreeMap<Place, (ResponseCode, Stored)>>,
+    late: Mutex<BTreeMap<Position, (ResponseCode, Stored)>>,
     /// Rejected with an error code.
-    refused: Mutex<BTreeMap<u64, Answer>>,
-    unanswered: AtomicU64,
+    rejected: Mutex<BTreeMap<u64, Response>>,
+    timed_out: AtomicU64,
     slowest: AtomicU64,
     /// Messages delivered to consumers by any member.
-    delivered: Mutex<BTreeSet<(Place, u64)>>,
+    delivered: Mutex<BTreeSet<(Position, u64)>>,
     /// Whether the master can change, in which case unacknowledged records may be truncated.
     fails_over: bool,
 }
@@ -53,7 +53,7 @@ pub struct Report {
     /// Messages found.
     pub stored: usize,
     /// Descriptions of violated guarantees; empty on success.
-    pub broken: Vec<String>,
+    pub violations: Vec<String>,
 }
 
 impl Ledger {
@@ -64,8 +64,8 @@ impl Ledger {
     }
 
     /// Records that a consumer received a message, which must then stay at that position.
-    pub fn note_delivery(&self, place: Place, id: u64) {
-        self.delivered.lock().unwrap_or_else(|e| e.into_inner()).insert((place, id));
+    pub fn record_delivery(&self, position: Position, id: u64) {
+        self.delivered.lock().unwrap_or_else(|e| e.into_inner()).insert((position, id));
     }
 
     /// Returns how many different messages consumers were given.
@@ -90,8 +90,8 @@ impl Ledger {
     }
 
     /// Returns how many sends got no response within [`crate::talk::timeout`] although their connection was open.
-    pub fn unanswered(&self) -> u64 {
-        self.unanswered.load(Ordering::Relaxed)
+    pub fn timed_out(&self) -> u64 {
+        self.timed_out.load(Ordering::Relaxed)
     }
 
     /// Returns the highest send latency since the previous call.
@@ -100,8 +100,8 @@ impl Ledger {
     }
 
     /// Removes and returns the responses of rejected sends.
-    pub fn take_refused(&self) -> Vec<Answer> {
-        std::mem::take(&mut *self.refused.lock().unwrap_or_else(|e| e.into_inner())).into_values().collect()
+    pub fn take_rejected(&self) -> Vec<Response> {
+        std::mem::take(&mut *self.rejected.lock().unwrap_or_else(|e| e.into_inner())).into_values().collect()
     }
 
     /// Sends one message, records the outcome, and returns whether it was acknowledged.
@@ -113,12 +113,12 @@ impl Ledger {
     /// When two messages are stored at one place.
     pub fn send(
         &self,
-        talk: &mut Talk,
+        connection: &mut Connection,
         topic: &str,
         queue: i32,
         sizes: impl Into<Sizes>,
     ) -> std::io::Result<bool> {
-        Ok(self.send_for_code(talk, topic, queue, sizes)? == ResponseCode::SUCCESS)
+        Ok(self.send_for_code(connection, topic, queue, sizes)? == ResponseCode::SUCCESS)
     }
 
     /// Like [`Ledger::send`], but returns the response code.
@@ -127,7 +127,7 @@ impl Ledger {
     /// Also when the message is placed before one of its queue that was acknowledged before it was sent.
     pub fn send_for_code(
         &self,
-        talk: &mut Talk,
+        connection: &mut Connection,
         topic: &str,
         queue: i32,
         sizes: impl Into<Sizes>,
@@ -135,20 +135,20 @@ impl Ledger {
         let earlier = self.last_acknowledged(queue);
         let id = self.next.fetch_add(1, Ordering::Relaxed);
         let start = Instant::now();
-        let answer = send(talk, topic, queue, id, sizes.into().of(id)).inspect_err(|e| {
+        let response = send(connection, topic, queue, id, sizes.into().of(id)).inspect_err(|e| {
             let silent = matches!(e.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut);
-            self.unanswered.fetch_add(u64::from(silent), Ordering::Relaxed);
+            self.timed_out.fetch_add(u64::from(silent), Ordering::Relaxed);
         })?;
         self.slowest.fetch_max(start.elapsed().as_micros() as u64, Ordering::Relaxed);
-        let code = answer.code;
-        if code == ResponseCode::SUCCESS && answer.number("queueId") == i64::from(queue) {
-            let offset = answer.number("queueOffset");
+        let code = response.code;
+        if code == ResponseCode::SUCCESS && response.number("queueId") == i64::from(queue) {
+            let offset = response.number("queueOffset");
             assert!(
                 Some(offset) > earlier,
                 "queue {queue}: message {id} is at {offset}, an earlier one at {earlier:?}"
             );
         }
-        self.note(id, answer).map(|_| code)
+        self.record(id, response).map(|_| code)
     }
 
     fn last_acknowledged(&self, queue: i32) -> Option<i64> {
@@ -156,25 +156,25 @@ impl Ledger {
         acknowledged.range((queue, 0)..=(queue, i64::MAX)).next_back().map(|((_, offset), _)| *offset)
     }
 
-    fn note(&self, id: u64, answer: Answer) -> std::io::Result<bool> {
-        let is_late = STORED_BUT.contains(&answer.code);
-        if self.fails_over && (is_late || answer.code == ResponseCode::SERVICE_NOT_AVAILABLE) {
+    fn record(&self, id: u64, response: Response) -> std::io::Result<bool> {
+        let is_late = STORED_NOT_DURABLE.contains(&response.code);
+        if self.fails_over && (is_late || response.code == ResponseCode::SERVICE_NOT_AVAILABLE) {
             return Ok(false);
         }
-        if answer.code != ResponseCode::SUCCESS && !is_late {
-            self.refused.lock().unwrap_or_else(|e| e.into_inner()).insert(id, answer);
+        if response.code != ResponseCode::SUCCESS && !is_late {
+            self.rejected.lock().unwrap_or_else(|e| e.into_inner()).insert(id, response);
             return Ok(false);
         }
-        let place = (answer.number("queueId") as i32, answer.number("queueOffset"));
-        let stored = Stored { id, physical: physical(answer.field("msgId")) };
+        let position = (response.number("queueId") as i32, response.number("queueOffset"));
+        let stored = Stored { id, physical: physical(response.field("msgId")) };
         let mut acknowledged = self.acknowledged.lock().unwrap_or_else(|e| e.into_inner());
         let mut late = self.late.lock().unwrap_or_else(|e| e.into_inner());
-        let other = acknowledged.get(&place).or_else(|| late.get(&place).map(|(_, stored)| stored));
-        assert_eq!(other, None, "two messages were stored at {place:?}, the later is {id}");
+        let other = acknowledged.get(&position).or_else(|| late.get(&position).map(|(_, stored)| stored));
+        assert_eq!(other, None, "two messages were stored at {position:?}, the later is {id}");
         if is_late {
-            late.insert(place, (answer.code, stored));
+            late.insert(position, (response.code, stored));
         } else {
-            acknowledged.insert(place, stored);
+            acknowledged.insert(position, stored);
         }
         Ok(!is_late)
     }
@@ -190,11 +190,11 @@ impl Ledger {
     ) {
         let sizes = sizes.into();
         while !stop.load(Ordering::Relaxed) {
-            let Ok(mut talk) = Talk::connect(addr) else {
+            let Ok(mut connection) = Connection::connect(addr) else {
                 std::thread::sleep(Duration::from_millis(5));
                 continue;
             };
-            while !stop.load(Ordering::Relaxed) && self.send(&mut talk, topic, queue, sizes).is_ok() {}
+            while !stop.load(Ordering::Relaxed) && self.send(&mut connection, topic, queue, sizes).is_ok() {}
         }
     }
 
@@ -203,61 +203,62 @@ impl Ledger {
     /// # Panics
     /// When the broker does not serve.
     pub fn judge(&self, addr: &str, topic: &str, queues: i32) -> Report {
-        self.judge_before(addr, topic, queues, u64::MAX)
+        self.verify_before(addr, topic, queues, u64::MAX)
     }
 
     /// Verifies a member whose log reaches physical offset `end`. Later messages may be missing.
     ///
     /// # Panics
     /// When the broker does not serve.
-    pub fn judge_before(&self, addr: &str, topic: &str, queues: i32, end: u64) -> Report {
-        let mut talk = Talk::connect(addr).expect("a broker that serves");
+    pub fn verify_before(&self, addr: &str, topic: &str, queues: i32, end: u64) -> Report {
+        let mut connection = Connection::connect(addr).expect("a broker that serves");
         let mut stored = BTreeMap::new();
         let mut report = Report::default();
         for queue in 0..queues {
-            read_queue(&mut talk, topic, queue, &mut stored, &mut report.broken);
+            read_queue(&mut connection, topic, queue, &mut stored, &mut report.violations);
         }
         self.compare(&stored, end, &mut report);
         report
     }
 
-    fn compare(&self, found: &BTreeMap<Place, u64>, end: u64, report: &mut Report) {
+    fn compare(&self, found: &BTreeMap<Position, u64>, end: u64, report: &mut Report) {
         let acknowledged = self.acknowledged.lock().unwrap_or_else(|e| e.into_inner());
         let late = self.late.lock().unwrap_or_else(|e| e.into_inner());
-        let refused = self.refused.lock().unwrap_or_else(|e| e.into_inner());
+        let rejected = self.rejected.lock().unwrap_or_else(|e| e.into_inner());
         let sent = self.next.load(Ordering::Relaxed);
         (report.acknowledged, report.late, report.stored) = (acknowledged.len(), late.len(), found.len());
-        for (place, Stored { id, physical }) in acknowledged.iter().filter(|(_, s)| s.physical < end) {
-            match found.get(place) {
+        for (position, Stored { id, physical }) in acknowledged.iter().filter(|(_, s)| s.physical < end) {
+            match found.get(position) {
                 Some(found) if found == id => {}
-                found => report.broken.push(format!(
-                    "message {id} acknowledged at {place:?}, {physical} in the log, is lost: {found:?} there"
+                found => report.violations.push(format!(
+                    "message {id} acknowledged at {position:?}, {physical} in the log, is lost: {found:?} there"
                 )),
             }
         }
         let delivered = self.delivered.lock().unwrap_or_else(|e| e.into_inner());
-        for (place, id) in delivered.iter().filter(|(place, id)| found.get(place) != Some(id)) {
-            report
-                .broken
-                .push(format!("message {id} delivered from {place:?} is gone: {:?} there", found.get(place)));
+        for (position, id) in delivered.iter().filter(|(position, id)| found.get(position) != Some(id)) {
+            report.violations.push(format!(
+                "message {id} delivered from {position:?} is gone: {:?} there",
+                found.get(position)
+            ));
         }
         let mut seen = BTreeSet::new();
-        for (place, id) in found {
+        for (position, id) in found {
             if !seen.insert(id) {
-                report.broken.push(format!("message {id} is stored twice, again at {place:?}"));
+                report.violations.push(format!("message {id} is stored twice, again at {position:?}"));
             }
             if *id >= sent {
-                report.broken.push(format!("message {id} at {place:?} was never sent"));
+                report.violations.push(format!("message {id} at {position:?} was never sent"));
             }
-            if refused.contains_key(id) {
-                report.broken.push(format!("message {id} at {place:?} was refused"));
+            if rejected.contains_key(id) {
+                report.violations.push(format!("message {id} at {position:?} was rejected"));
             }
         }
     }
 }
 
 /// Response codes for a message that is stored but not flushed or replicated as required.
-const STORED_BUT: [ResponseCode; 3] =
+const STORED_NOT_DURABLE: [ResponseCode; 3] =
     [ResponseCode::FLUSH_DISK_TIMEOUT, ResponseCode::SLAVE_NOT_AVAILABLE, ResponseCode::FLUSH_SLAVE_TIMEOUT];
 
 /// Extracts the physical offset, the last 16 hex digits, from a broker-assigned message id.
@@ -266,11 +267,17 @@ fn physical(id: &str) -> u64 {
     u64::from_str_radix(digits, 16).unwrap_or_else(|_| panic!("{id:?} is not the id of a stored message"))
 }
 
-/// Sends the message with an id, one body of [`body`], and waits for the answer.
-pub fn send(talk: &mut Talk, topic: &str, queue: i32, id: u64, size: usize) -> std::io::Result<Answer> {
+/// Sends message `id` with a payload generated by [`body`] and waits for the response.
+pub fn send(
+    connection: &mut Connection,
+    topic: &str,
+    queue: i32,
+    id: u64,
+    size: usize,
+) -> std::io::Result<Response> {
     let body = body(id, size);
     // If the body is too short for the id, the message key carries it.
-    let properties = if body.len() < ID { format!("KEYS\u{1}{id}\u{2}") } else { String::new() };
+    let properties = if body.len() < ID_LENGTH { format!("KEYS\u{1}{id}\u{2}") } else { String::new() };
     let header = SendMessage {
         producer_group: FieldValue::of("ledger"),
         topic: topic.into(),
@@ -286,18 +293,18 @@ pub fn send(talk: &mut Talk, topic: &str, queue: i32, id: u64, size: usize) -> s
         max_reconsume_times: None,
         batch: false,
     };
-    talk.call(RequestCode::SEND_MESSAGE_V2, &header, &body)
+    connection.call(RequestCode::SEND_MESSAGE_V2, &header, &body)
 }
 
 /// Pulls up to 32 messages from a queue; waits `suspend` milliseconds for the first when there is none.
 pub fn pull(
-    talk: &mut Talk,
+    connection: &mut Connection,
     group: &str,
     topic: &str,
     queue: i32,
     offset: i64,
     suspend: u32,
-) -> std::io::Result<Answer> {
+) -> std::io::Result<Response> {
     let [queue, offset, suspend] = [queue.to_string(), offset.to_string(), suspend.to_string()];
     // Bit 1: may be suspended; bit 2: carries a subscription.
     let sys_flag = if suspend == "0" { "4" } else { "6" };
@@ -314,15 +321,20 @@ pub fn pull(
         ("subVersion", "1"),
         ("expressionType", "TAG"),
     ];
-    talk.call(RequestCode::PULL_MESSAGE, &Fields(&fields), b"")
+    connection.call(RequestCode::PULL_MESSAGE, &Fields(&fields), b"")
 }
 
-/// Asks for the first or the next offset of a queue: MIN or MAX.
-pub fn bound(talk: &mut Talk, code: RequestCode, topic: &str, queue: i32) -> std::io::Result<i64> {
+/// Queries the minimum or maximum offset of a queue, depending on `code`.
+pub fn bound(
+    connection: &mut Connection,
+    code: RequestCode,
+    topic: &str,
+    queue: i32,
+) -> std::io::Result<i64> {
     let queue = queue.to_string();
-    let answer = talk.call(code, &Fields(&[("topic", topic), ("queueId", &queue)]), b"")?;
-    assert_eq!(answer.code, ResponseCode::SUCCESS, "{code:?} of {topic}: {}", answer.remark);
-    Ok(answer.number("offset"))
+    let response = connection.call(code, &Fields(&[("topic", topic), ("queueId", &queue)]), b"")?;
+    assert_eq!(response.code, ResponseCode::SUCCESS, "{code:?} of {topic}: {}", response.remark);
+    Ok(response.number("offset"))
 }
 
 /// Returns the messages in the body of a pull: offset in their queue, and id.
@@ -334,7 +346,7 @@ pub fn messages(body: &[u8]) -> Vec<(i64, u64)> {
     let mut rest = body;
     while !rest.is_empty() {
         let Decoded::Record(record) = message::decode(rest, rest.len()) else {
-            panic!("{} bytes behind {} messages are no record", rest.len(), all.len());
+            panic!("{} bytes after {} messages are not a record", rest.len(), all.len());
         };
         assert!(record.intact(), "the body at queue offset {} is damaged", record.queue_offset);
         all.push((record.queue_offset, id(record.body, record.properties)));
@@ -344,7 +356,7 @@ pub fn messages(body: &[u8]) -> Vec<(i64, u64)> {
 }
 
 /// Bytes of an id at the beginning of a body.
-const ID: usize = 8;
+const ID_LENGTH: usize = 8;
 
 /// Generates a message body: the id, if it fits, followed by bytes derived from it.
 pub fn body(id: u64, size: usize) -> Vec<u8> {
@@ -354,8 +366,8 @@ pub fn body(id: u64, size: usize) -> Vec<u8> {
         body.extend_from_slice(&cycle);
     }
     body.truncate(size);
-    if size >= ID {
-        body[..ID].copy_from_slice(&id.to_be_bytes());
+    if size >= ID_LENGTH {
+        body[..ID_LENGTH].copy_from_slice(&id.to_be_bytes());
     }
     body
 }
@@ -373,25 +385,26 @@ fn id(bytes: &[u8], properties: &str) -> u64 {
 }
 
 fn read_queue(
-    talk: &mut Talk,
+    connection: &mut Connection,
     topic: &str,
     queue: i32,
-    found_all: &mut BTreeMap<Place, u64>,
-    broken: &mut Vec<String>,
+    found_all: &mut BTreeMap<Position, u64>,
+    violations: &mut Vec<String>,
 ) {
-    let min = bound(talk, RequestCode::GET_MIN_OFFSET, topic, queue).expect("the broker serves");
-    let max = bound(talk, RequestCode::GET_MAX_OFFSET, topic, queue).expect("the broker serves");
+    let min = bound(connection, RequestCode::GET_MIN_OFFSET, topic, queue).expect("the broker serves");
+    let max = bound(connection, RequestCode::GET_MAX_OFFSET, topic, queue).expect("the broker serves");
     let mut next = min;
     while next < max {
-        let answer = pull(talk, "judge", topic, queue, next, 0).expect("the broker serves");
-        let found = if answer.code == ResponseCode::SUCCESS { messages(&answer.body) } else { Vec::new() };
+        let response = pull(connection, "judge", topic, queue, next, 0).expect("the broker serves");
+        let found =
+            if response.code == ResponseCode::SUCCESS { messages(&response.body) } else { Vec::new() };
         if found.first().map(|(offset, _)| *offset) != Some(next) {
-            broken.push(format!("queue {queue} has a hole at {next} of {min} to {max}: {answer:?}"));
+            violations.push(format!("queue {queue} has a hole at {next} of {min} to {max}: {response:?}"));
             return;
         }
         for (offset, id) in found {
             if offset != next {
-                broken.push(format!("queue {queue}: {offset} follows {}", next - 1));
+                violations.push(format!("queue {queue}: {offset} follows {}", next - 1));
             }
             found_all.insert((queue, offset), id);
             next = offset + 1;
@@ -403,11 +416,11 @@ fn read_queue(
 mod tests {
     use super::*;
 
-    fn answer(code: ResponseCode, offset: i64) -> Answer {
+    fn response(code: ResponseCode, offset: i64) -> Response {
         let msg_id = format!("7F00000100002A9F{:016X}", 100 * offset);
         let fields = [("queueId", "0".into()), ("queueOffset", offset.to_string()), ("msgId", msg_id)];
         let fields = fields.map(|(key, value)| (key.to_owned(), value)).to_vec();
-        Answer { code, remark: String::new(), fields, body: Vec::new() }
+        Response { code, remark: String::new(), fields, body: Vec::new() }
     }
 
     /// Messages 0 and 1 are acknowledged, 2 is rejected, 3 times out on replication, 4 gets no response.
@@ -415,29 +428,29 @@ mod tests {
         let ledger = Ledger::default();
         ledger.next.store(5, Ordering::Relaxed);
         for id in 0..2 {
-            ledger.note(id, answer(ResponseCode::SUCCESS, id as i64)).unwrap();
+            ledger.record(id, response(ResponseCode::SUCCESS, id as i64)).unwrap();
         }
-        ledger.note(2, answer(ResponseCode::SYSTEM_BUSY, 0)).unwrap();
-        ledger.note(3, answer(ResponseCode::FLUSH_SLAVE_TIMEOUT, 2)).unwrap();
+        ledger.record(2, response(ResponseCode::SYSTEM_BUSY, 0)).unwrap();
+        ledger.record(3, response(ResponseCode::FLUSH_SLAVE_TIMEOUT, 2)).unwrap();
         ledger
     }
 
-    fn judge(found: &[(i64, u64)], end: u64) -> Vec<String> {
+    fn verify(found: &[(i64, u64)], end: u64) -> Vec<String> {
         let mut report = Report::default();
         let found = found.iter().map(|(offset, id)| ((0, *offset), *id)).collect();
         ledger().compare(&found, end, &mut report);
-        report.broken
+        report.violations
     }
 
     #[test]
-    fn a_good_history_is_accepted_also_with_messages_nobody_acknowledged() {
-        assert_eq!(judge(&[(0, 0), (1, 1)], u64::MAX), Vec::<String>::new());
-        assert_eq!(judge(&[(0, 0), (1, 1), (2, 3), (3, 4)], u64::MAX), Vec::<String>::new());
+    fn valid_history_may_contain_unacknowledged_messages() {
+        assert_eq!(verify(&[(0, 0), (1, 1)], u64::MAX), Vec::<String>::new());
+        assert_eq!(verify(&[(0, 0), (1, 1), (2, 3), (3, 4)], u64::MAX), Vec::<String>::new());
         assert_eq!(ledger().late(ResponseCode::FLUSH_SLAVE_TIMEOUT), 1);
     }
 
     #[test]
-    fn a_lost_a_moved_a_doubled_a_refused_and_an_invented_message_are_found() {
+    fn detects_lost_moved_duplicated_rejected_and_unsent_messages() {
         let histories: [&[(i64, u64)]; 5] = [
             &[(0, 0)],
             &[(0, 1), (1, 0)],
@@ -446,40 +459,40 @@ mod tests {
             &[(0, 0), (1, 1), (2, 9)],
         ];
         for history in histories {
-            assert!(!judge(history, u64::MAX).is_empty(), "{history:?}");
+            assert!(!verify(history, u64::MAX).is_empty(), "{history:?}");
         }
     }
 
     #[test]
-    fn of_a_member_that_has_less_of_the_log_only_that_is_asked() {
-        assert_eq!(judge(&[(0, 0)], 100), Vec::<String>::new());
-        assert!(!judge(&[(0, 0)], 101).is_empty());
-        assert!(!judge(&[(0, 1)], 100).is_empty());
+    fn lagging_member_is_verified_only_up_to_its_log_end() {
+        assert_eq!(verify(&[(0, 0)], 100), Vec::<String>::new());
+        assert!(!verify(&[(0, 0)], 101).is_empty());
+        assert!(!verify(&[(0, 1)], 100).is_empty());
     }
 
     #[test]
-    fn two_messages_at_one_place_are_found_also_when_one_is_late() {
+    fn detects_two_messages_at_one_position_even_if_one_is_late() {
         for code in [ResponseCode::SUCCESS, ResponseCode::FLUSH_DISK_TIMEOUT] {
-            let doubled = std::panic::catch_unwind(|| ledger().note(4, answer(code, 2)));
+            let doubled = std::panic::catch_unwind(|| ledger().record(4, response(code, 2)));
             assert!(doubled.is_err());
         }
     }
 
     #[test]
-    fn with_failover_a_late_message_may_be_cut_off_unless_a_consumer_has_seen_it() {
+    fn failover_may_truncate_a_late_message_unless_it_was_delivered() {
         let ledger = Ledger::with_failover();
         ledger.next.store(3, Ordering::Relaxed);
-        ledger.note(0, answer(ResponseCode::FLUSH_SLAVE_TIMEOUT, 0)).unwrap();
-        ledger.note(1, answer(ResponseCode::SUCCESS, 0)).unwrap();
-        ledger.note(2, answer(ResponseCode::SERVICE_NOT_AVAILABLE, 0)).unwrap();
-        let broken = || {
+        ledger.record(0, response(ResponseCode::FLUSH_SLAVE_TIMEOUT, 0)).unwrap();
+        ledger.record(1, response(ResponseCode::SUCCESS, 0)).unwrap();
+        ledger.record(2, response(ResponseCode::SERVICE_NOT_AVAILABLE, 0)).unwrap();
+        let violations = || {
             let mut report = Report::default();
             ledger.compare(&[((0, 0), 1), ((0, 1), 2)].into(), u64::MAX, &mut report);
-            report.broken
+            report.violations
         };
-        assert_eq!(broken(), Vec::<String>::new());
-        ledger.note_delivery((0, 0), 0);
-        assert_eq!(broken(), ["message 0 delivered from (0, 0) is gone: Some(1) there"]);
+        assert_eq!(violations(), Vec::<String>::new());
+        ledger.record_delivery((0, 0), 0);
+        assert_eq!(violations(), ["message 0 delivered from (0, 0) is gone: Some(1) there"]);
     }
 
     #[test]

@@ -10,7 +10,7 @@ use crate::sizes::Sizes;
 use crate::talk::Talk;
 
 /// Delay after a send that was not acknowledged.
-const AFTER_A_REFUSAL: Duration = Duration::from_millis(50);
+const FAILURE_BACKOFF: Duration = Duration::from_millis(50);
 
 /// Target and parameters of a load.
 #[derive(Clone, Debug)]
@@ -50,7 +50,7 @@ impl Load {
     }
 
     /// Returns whether all planned messages have been sent.
-    pub fn is_over(&self) -> bool {
+    pub fn is_finished(&self) -> bool {
         self.senders.iter().all(JoinHandle::is_finished)
     }
 
@@ -78,13 +78,13 @@ fn keep_sending(ledger: &Ledger, plan: &Plan, number: u32, stop: &AtomicBool) {
     let queue = (number % plan.queues) as i32;
     let is_done = || stop.load(Ordering::Relaxed) || plan.count.is_some_and(|count| ledger.sent() >= count);
     while !is_done() {
-        let Ok(mut talk) = Talk::connect(&plan.addr) else {
+        let Ok(mut connection) = Connection::connect(&plan.addr) else {
             std::thread::sleep(Duration::from_millis(5));
             continue;
         };
         while !is_done() {
-            let Ok(acknowledged) = ledger.send(&mut talk, plan.topic, queue, plan.sizes) else { break };
-            std::thread::sleep(if acknowledged { plan.pause } else { AFTER_A_REFUSAL });
+            let Ok(acknowledged) = ledger.send(&mut connection, plan.topic, queue, plan.sizes) else { break };
+            std::thread::sleep(if acknowledged { plan.pause } else { FAILURE_BACKOFF });
         }
     }
 }

@@ -14,7 +14,7 @@ pub struct Log {
     /// Member name, for error messages.
     pub name: String,
     /// Directory of the segments.
-    pub folder: PathBuf,
+    pub dir: PathBuf,
     /// First offset.
     pub begin: u64,
     /// Offset after the last record. File contents beyond it are ignored.
@@ -30,7 +30,7 @@ pub fn compare(a: &Log, b: &Log) -> Result<u64, String> {
         return Err(format!("{} ends at {}, {} at {}", a.name, a.end, b.name, b.end));
     }
     let begin = a.begin.max(b.begin);
-    let [mut from_a, mut from_b] = [a, b].map(|log| Segments::open(&log.folder));
+    let [mut from_a, mut from_b] = [a, b].map(|log| Segments::open(&log.dir));
     let (mut left, mut right) = (Vec::new(), Vec::new());
     let mut at = begin;
     while at < a.end {
@@ -62,8 +62,8 @@ struct Segments {
 }
 
 impl Segments {
-    fn open(folder: &Path) -> Segments {
-        let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    fn open(dir: &Path) -> Segments {
+        let entries = fs::read_dir(dir).into_iter().flatten().flatten();
         let based = entries.filter_map(|entry| {
             let name = entry.file_name().into_string().ok().filter(|name| name.len() == 20)?;
             Some((name.parse().ok()?, entry.path()))
@@ -100,23 +100,23 @@ mod tests {
     use super::*;
 
     fn log(name: &str, segments: &[(u64, &[u8])], begin: u64, end: u64) -> (tempfile::TempDir, Log) {
-        let folder = tempfile::tempdir().unwrap();
+        let dir = tempfile::tempdir().unwrap();
         for (base, bytes) in segments {
-            fs::write(folder.path().join(format!("{base:020}")), bytes).unwrap();
+            fs::write(dir.path().join(format!("{base:020}")), bytes).unwrap();
         }
-        let log = Log { name: name.into(), folder: folder.path().to_owned(), begin, end };
-        (folder, log)
+        let log = Log { name: name.into(), dir: dir.path().to_owned(), begin, end };
+        (dir, log)
     }
 
     #[test]
-    fn logs_cut_into_other_segments_are_the_same_up_to_their_end() {
+    fn logs_with_different_segment_sizes_compare_equal() {
         let (_a, a) = log("a", &[(0, b"abcd"), (4, b"efgh"), (8, b"ij\0\0")], 0, 10);
         let (_b, b) = log("b", &[(2, b"cdefghijXX")], 2, 10);
         assert_eq!(compare(&a, &b), Ok(8));
     }
 
     #[test]
-    fn one_other_byte_another_end_and_a_missing_segment_are_found() {
+    fn detects_different_byte_different_end_and_missing_segment() {
         let (_a, a) = log("a", &[(0, b"abcdefgh")], 0, 8);
         let (_b, b) = log("b", &[(0, b"abcdefXh")], 0, 8);
         let (_c, c) = log("c", &[(0, b"abcdefgh")], 0, 7);

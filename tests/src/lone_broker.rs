@@ -8,7 +8,7 @@ use crate::server::{Program, Server};
 /// A standalone broker. Dropping it releases its directory and ports.
 pub struct LoneBroker {
     pub server: Server,
-    _folder: TempDir,
+    _dir: TempDir,
     _slot: Slot,
 }
 
@@ -16,9 +16,9 @@ impl LoneBroker {
     /// Starts a broker and waits until it is ready. `soft_limit` is its initial soft limit on open files.
     pub fn start(more: &[(&str, &str)], soft_limit: u32) -> LoneBroker {
         let slot = Slot::take();
-        let folder = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary folder");
+        let dir = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary directory");
         let [port, health] = [10911, 10914].map(|port| port + slot.offset);
-        let store = folder.path().join("lone/store").display().to_string();
+        let store = dir.path().join("lone/store").display().to_string();
         let (listen, ha, probes) = (port.to_string(), (port + 1).to_string(), health.to_string());
         let own = [
             ("brokerName", "lone"),
@@ -34,9 +34,9 @@ impl LoneBroker {
         ];
         let settings: Vec<_> =
             own.iter().chain(more).map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-        let server = Server::new(folder.path(), "lone", Program::Broker, [port, health], None, &settings);
-        let server = server.with_few_files(soft_limit);
+        let server = Server::new(dir.path(), "lone", Program::Broker, [port, health], None, &settings);
+        let server = server.with_file_limit(soft_limit);
         server.start_and_wait();
-        LoneBroker { server, _folder: folder, _slot: slot }
+        LoneBroker { server, _dir: dir, _slot: slot }
     }
 }

@@ -38,55 +38,55 @@ impl<'a> Migration<'a> {
         let applications =
             [4, 5].map(|client| Application::start(old, client, rate / 2, route_seconds)).into();
         let mut migration = Migration { old, gantry, applications, route_seconds, start: Instant::now() };
-        migration.grows("old");
+        migration.wait_for_growth("old");
         migration
     }
 
     /// Migrates until the old brokers are read-only, then rolls back. Every stage is killed once.
-    pub fn there_and_back(&mut self) {
-        self.refused("drain", "run gantry migrate join first");
-        self.killed("check", "");
-        self.killed("copy", "set topic");
-        self.killed("join", "ReadOnly");
-        self.killed("join", "ReadWrite");
+    pub fn migrate_and_roll_back(&mut self) {
+        self.assert_rejected("drain", "run gantry migrate join first");
+        self.run_and_kill("check", "");
+        self.run_and_kill("copy", "set topic");
+        self.run_and_kill("join", "ReadOnly");
+        self.run_and_kill("join", "ReadWrite");
         self.join();
-        self.refused("drain", "drain --ordered ordered-4");
+        self.assert_rejected("drain", "drain --ordered ordered-4");
         self.move_ordered("drain", true);
-        self.killed("drain", "brokerPermission");
-        self.refused("join --undo", "drain --undo first");
-        self.killed("drain --undo", "brokerPermission");
-        self.done("drain --undo");
-        self.grows("old");
+        self.run_and_kill("drain", "brokerPermission");
+        self.assert_rejected("join --undo", "drain --undo first");
+        self.run_and_kill("drain --undo", "brokerPermission");
+        self.run_ok("drain --undo");
+        self.wait_for_growth("old");
         self.move_ordered("drain --undo", true);
-        self.killed("join --undo", "ReadOnly");
-        self.done("join --undo");
+        self.run_and_kill("join --undo", "ReadOnly");
+        self.run_ok("join --undo");
         assert_eq!(self.old.brokers().len(), 4, "only the old brokers are registered");
         // Messages left on the new brokers would be unreadable after the rollback.
-        self.all_is_consumed();
+        self.wait_all_consumed();
     }
 
     /// Replaces the old brokers, shuts them down, and returns a summary. One consumer group is offline meanwhile and
     /// one is stalled.
     pub fn replace(&mut self) -> String {
-        self.all_is_consumed();
-        self.tell("stop nightly");
-        self.tell("stall broadcast");
-        assert!(self.done("check").contains("topic ordered-5 counts as ordered"));
-        assert!(self.done("copy").contains("ordered-4, ordered-5"));
+        self.wait_all_consumed();
+        self.send_command("stop nightly");
+        self.send_command("stall broadcast");
+        assert!(self.run_ok("check").contains("topic ordered-5 counts as ordered"));
+        assert!(self.run_ok("copy").contains("ordered-4, ordered-5"));
         self.join();
         self.move_ordered("drain", false);
-        self.killed("drain", "no members");
-        self.refused("finish", "keep the old brokers running");
-        self.tell("start nightly");
-        self.killed("drain", "has not read topic");
-        self.tell("resume broadcast");
-        self.done("drain");
-        self.killed("finish", "waiting");
-        assert!(self.done("status").contains("Stage: drained"));
-        self.done("finish");
+        self.run_and_kill("drain", "no members");
+        self.assert_rejected("finish", "keep the old brokers running");
+        self.send_command("start nightly");
+        self.run_and_kill("drain", "has not read topic");
+        self.send_command("resume broadcast");
+        self.run_ok("drain");
+        self.run_and_kill("finish", "waiting");
+        assert!(self.run_ok("status").contains("Stage: drained"));
+        self.run_ok("finish");
         self.old.kill_brokers();
-        self.grows("new");
-        self.all_is_consumed();
+        self.wait_for_growth("new");
+        self.wait_all_consumed();
         let [old, new, repeats] = ["old", "new", "repeats"].map(|key| self.counts(key).iter().sum::<u64>());
         let seconds = self.start.elapsed().as_secs();
         format!(
@@ -95,27 +95,27 @@ impl<'a> Migration<'a> {
     }
 
     fn join(&mut self) {
-        self.done("join");
-        self.grows("new");
+        self.run_ok("join");
+        self.wait_for_growth("new");
     }
 
     fn move_ordered(&mut self, stage: &str, kill: bool) {
         let line = format!("{stage} {ORDERED}");
-        self.tell("pause ordered");
+        self.send_command("pause ordered");
         if kill {
-            self.killed(&line, "no message arrives");
+            self.run_and_kill(&line, "no message arrives");
         }
-        self.done(&line);
-        self.tell("resume ordered");
-        self.grows("ordered");
+        self.run_ok(&line);
+        self.send_command("resume ordered");
+        self.wait_for_growth("ordered");
     }
 
     /// Waits until every group has received all messages acknowledged so far.
-    fn all_is_consumed(&mut self) {
-        self.tell("mark");
+    fn wait_all_consumed(&mut self) {
+        self.send_command("mark");
         for application in &mut self.applications {
             until_within("every group to get every message", TIMEOUT, || {
-                match &application.tell("report")["missing"] {
+                match &application.send_command("report")["missing"] {
                     missing if missing == "" => Ok(()),
                     missing => Err(format!("missing: {missing}")),
                 }
@@ -123,7 +123,7 @@ impl<'a> Migration<'a> {
         }
     }
 
-    fn grows(&mut self, key: &str) {
+    fn wait_for_growth(&mut self, key: &str) {
         let before = self.counts(key);
         until_within(&format!("more messages of `{key}`"), TIMEOUT, || {
             let now = self.counts(key);
@@ -136,11 +136,14 @@ impl<'a> Migration<'a> {
     }
 
     fn counts(&mut self, key: &str) -> Vec<u64> {
-        self.applications.iter_mut().map(|one| one.tell("report")[key].as_u64().expect("a count")).collect()
+        self.applications
+            .iter_mut()
+            .map(|one| one.send_command("report")[key].as_u64().expect("a count"))
+            .collect()
     }
 
-    fn tell(&mut self, command: &str) {
-        self.applications.iter_mut().for_each(|one| _ = one.tell(command));
+    fn send_command(&mut self, command: &str) {
+        self.applications.iter_mut().for_each(|one| _ = one.send_command(command));
     }
 
     fn command(&self, line: &str) -> Command {
@@ -150,24 +153,24 @@ impl<'a> Migration<'a> {
         (self.gantry)(&line.split(' ').collect::<Vec<_>>())
     }
 
-    fn ends_with(&self, line: &str, status: i32) -> String {
+    fn run_expecting_status(&self, line: &str, status: i32) -> String {
         let output = self.command(line).output().expect("gantry starts");
-        let said = String::from_utf8_lossy(&[output.stderr, output.stdout].concat()).into_owned();
-        print!("{said}");
-        assert_eq!(output.status.code(), Some(status), "{line}: {said}");
-        said
+        let printed = String::from_utf8_lossy(&[output.stderr, output.stdout].concat()).into_owned();
+        print!("{printed}");
+        assert_eq!(output.status.code(), Some(status), "{line}: {printed}");
+        printed
     }
 
-    fn done(&self, line: &str) -> String {
-        self.ends_with(line, 0)
+    fn run_ok(&self, line: &str) -> String {
+        self.run_expecting_status(line, 0)
     }
 
-    fn refused(&self, line: &str, why: &str) {
-        assert!(self.ends_with(line, 1).contains(why), "{line} says: {why}");
+    fn assert_rejected(&self, line: &str, why: &str) {
+        assert!(self.run_expecting_status(line, 1).contains(why), "{line} says: {why}");
     }
 
     /// Kills a stage as soon as it reports these words; without words, a moment after its start.
-    fn killed(&self, line: &str, words: &str) {
+    fn run_and_kill(&self, line: &str, words: &str) {
         let mut child =
             self.command(line).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("gantry starts");
         let lines = BufReader::new(child.stderr.take().expect("a pipe")).lines().map_while(Result::ok);

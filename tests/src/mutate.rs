@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_too_short_or_too_long_to_mutate() {
+    fn empty_and_maximum_length_inputs_can_be_mutated() {
         for good in [vec![], vec![0], vec![7; MAX_LENGTH]] {
             for i in 0..500 {
                 assert!(

@@ -29,11 +29,11 @@ pub const HEARTBEAT: &[u8] =
     br#"{"clientID":"p","producerDataSet":[{"groupName":"Paying"}],"consumerDataSet":[]}"#;
 
 /// Each kind of message and the topic it is finally delivered to.
-const WAYS: [(Way, &str); 4] = [
-    (Way::Delay, "Delayed"),
-    (Way::Retry, "%RETRY%Failing"),
-    (Way::Transaction, "Transactions"),
-    (Way::Timer, "Timers"),
+const KINDS: [(Kind, &str); 4] = [
+    (Kind::Delay, "Delayed"),
+    (Kind::Retry, "%RETRY%Failing"),
+    (Kind::Transaction, "Transactions"),
+    (Kind::Timer, "Timers"),
 ];
 /// Minimum delay of delayed, timer and retry messages.
 const DELAY_MS: i64 = 1_000;
@@ -41,7 +41,7 @@ const QUEUES: i32 = 2;
 
 /// Reason why a message is not delivered immediately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Way {
+enum Kind {
     Delay,
     Retry,
     Transaction,
@@ -59,14 +59,14 @@ struct Sent {
 
 /// All messages of one test by id. Ids are unique across kinds.
 #[derive(Debug, Default)]
-pub struct Waiting {
+pub struct PendingMessages {
     next: AtomicU64,
-    sent: [Mutex<BTreeMap<u64, Sent>>; WAYS.len()],
+    sent: [Mutex<BTreeMap<u64, Sent>>; KINDS.len()],
     /// Timers whose recall succeeded.
     recalled: Mutex<BTreeSet<u64>>,
 }
 
-impl Waiting {
+impl PendingMessages {
     /// Returns the lowest number of acknowledged messages among the kinds.
     pub fn acknowledged(&self) -> usize {
         let count =
@@ -77,8 +77,10 @@ impl Waiting {
     /// Sends every kind of message until `stop` is set, reconnecting after crashes.
     pub fn keep_sending(&self, addr: &str, stop: &AtomicBool) {
         std::thread::scope(|scope| {
-            for way in 0..WAYS.len() {
-                scope.spawn(move || through_crashes(addr, stop, |talk| self.send(talk, way)));
+            for kind in 0..KINDS.len() {
+                scope.spawn(move || {
+                    repeat_with_reconnect(addr, stop, |connection| self.send(connection, kind))
+                });
             }
         });
     }
@@ -87,54 +89,55 @@ impl Waiting {
     ///
     /// # Errors
     /// The broker is unavailable, or an acknowledged message has not been delivered yet.
-    pub fn judge(&self, addr: &str) -> Result<Vec<String>> {
-        let mut talk = Talk::connect(addr)?;
-        let mut broken = Vec::new();
-        for (way, topic) in WAYS {
-            let came = read(&mut talk, topic)?;
-            let sent = lock(&self.sent[way as usize]);
+    pub fn verify(&self, addr: &str) -> Result<Vec<String>> {
+        let mut connection = Connection::connect(addr)?;
+        let mut violations = Vec::new();
+        for (kind, topic) in KINDS {
+            let delivered = read(&mut connection, topic)?;
+            let sent = lock(&self.sent[kind as usize]);
             let is_wanted = |id: &u64| {
-                (way != Way::Transaction || is_committed(*id)) && !lock(&self.recalled).contains(id)
+                (kind != Kind::Transaction || is_committed(*id)) && !lock(&self.recalled).contains(id)
             };
             let missing =
-                sent.iter().filter(|(id, s)| s.acknowledged && is_wanted(id) && !came.contains_key(*id));
+                sent.iter().filter(|(id, s)| s.acknowledged && is_wanted(id) && !delivered.contains_key(*id));
             if let Some((id, _)) = missing.clone().next() {
-                let why = format!("{} of {way:?} have not come yet, the first is {id}", missing.count());
+                let why = format!("{} of {kind:?} have not come yet, the first is {id}", missing.count());
                 return Err(std::io::Error::other(why));
             }
-            for (id, times) in &came {
+            for (id, times) in &delivered {
                 let Some(sent) = sent.get(id).filter(|_| is_wanted(id)) else {
-                    broken.push(format!("{id} of {way:?} must not be there"));
+                    violations.push(format!("{id} of {kind:?} must not be there"));
                     continue;
                 };
                 if times.len() > 1 {
-                    broken.push(format!("{id} of {way:?} came {} times", times.len()));
+                    violations.push(format!("{id} of {kind:?} came {} times", times.len()));
                 }
-                if way != Way::Transaction && times[0] < sent.at + DELAY_MS {
-                    broken.push(format!("{id} of {way:?} came after {} ms", times[0] - sent.at));
+                if kind != Kind::Transaction && times[0] < sent.at + DELAY_MS {
+                    violations.push(format!("{id} of {kind:?} came after {} ms", times[0] - sent.at));
                 }
             }
         }
-        Ok(broken)
+        Ok(violations)
     }
 
-    fn send(&self, talk: &mut Talk, way: usize) -> Result<()> {
+    fn send(&self, connection: &mut Connection, kind: usize) -> Result<()> {
         let id = self.next.fetch_add(1, Ordering::Relaxed);
-        let note = |acknowledged| lock(&self.sent[way]).insert(id, Sent { at: now_ms(), acknowledged });
+        let record = |acknowledged| lock(&self.sent[kind]).insert(id, Sent { at: now_ms(), acknowledged });
         let key = format!("UNIQ_KEY\u{1}{id:032X}\u{2}");
-        let is_done = match WAYS[way].0 {
-            Way::Delay => {
-                note(false);
-                put(talk, "Delayed", id, &format!("DELAY\u{1}{}\u{2}{key}", 1 + id % 2))?.code
+        let is_done = match KINDS[kind].0 {
+            Kind::Delay => {
+                record(false);
+                put(connection, "Delayed", id, &format!("DELAY\u{1}{}\u{2}{key}", 1 + id % 2))?.code
                     == ResponseCode::SUCCESS
             }
-            Way::Timer => {
-                note(false);
+            Kind::Timer => {
+                record(false);
                 let delay_ms = DELAY_MS as u64 + id * 7_919 % 1_000;
-                let answer = put(talk, "Timers", id, &format!("TIMER_DELAY_MS\u{1}{delay_ms}\u{2}{key}"))?;
-                if answer.code == ResponseCode::SUCCESS && id.is_multiple_of(5) {
-                    let fields = [("topic", "Timers"), ("recallHandle", answer.field("recallHandle"))];
-                    if talk.call(RequestCode::RECALL_MESSAGE, &Fields(&fields), b"")?.code
+                let response =
+                    put(connection, "Timers", id, &format!("TIMER_DELAY_MS\u{1}{delay_ms}\u{2}{key}"))?;
+                if response.code == ResponseCode::SUCCESS && id.is_multiple_of(5) {
+                    let fields = [("topic", "Timers"), ("recallHandle", response.field("recallHandle"))];
+                    if connection.call(RequestCode::RECALL_MESSAGE, &Fields(&fields), b"")?.code
                         == ResponseCode::SUCCESS
                     {
                         lock(&self.recalled).insert(id);
@@ -142,33 +145,33 @@ impl Waiting {
                     // After a failed recall the message may or may not be delivered.
                     return Ok(());
                 }
-                answer.code == ResponseCode::SUCCESS
+                response.code == ResponseCode::SUCCESS
             }
-            Way::Retry => {
+            Kind::Retry => {
                 // Acts as a consumer that fails and sends the message back.
-                let answer = put(talk, "Hard", id, &key)?;
-                if answer.code != ResponseCode::SUCCESS {
+                let response = put(connection, "Hard", id, &key)?;
+                if response.code != ResponseCode::SUCCESS {
                     return Ok(());
                 }
-                note(false);
-                let offset = physical(&answer);
+                record(false);
+                let offset = physical(&response);
                 let fields = [("offset", &*offset), ("group", "Failing"), ("delayLevel", "0")];
-                let answer = talk.call(RequestCode::CONSUMER_SEND_MSG_BACK, &Fields(&fields), b"")?;
-                answer.code == ResponseCode::SUCCESS
+                let response = connection.call(RequestCode::CONSUMER_SEND_MSG_BACK, &Fields(&fields), b"")?;
+                response.code == ResponseCode::SUCCESS
             }
-            Way::Transaction => {
-                note(false);
+            Kind::Transaction => {
+                record(false);
                 let half = format!("TRAN_MSG\u{1}true\u{2}PGROUP\u{1}Paying\u{2}{key}");
-                let answer = put(talk, "Transactions", id, &half)?;
+                let response = put(connection, "Transactions", id, &half)?;
                 // Half of the transactions are left to the broker's transaction check.
-                if answer.code == ResponseCode::SUCCESS && id % 4 < 2 {
-                    end(talk, answer.field("queueOffset"), &physical(&answer), id)?;
+                if response.code == ResponseCode::SUCCESS && id % 4 < 2 {
+                    end_transaction(connection, response.field("queueOffset"), &physical(&response), id)?;
                 }
-                answer.code == ResponseCode::SUCCESS
+                response.code == ResponseCode::SUCCESS
             }
         };
         if is_done {
-            lock(&self.sent[way]).entry(id).and_modify(|sent| sent.acknowledged = true);
+            lock(&self.sent[kind]).entry(id).and_modify(|sent| sent.acknowledged = true);
         }
         // A few hundred messages per second are enough to coincide with faults.
         std::thread::sleep(Duration::from_millis(1));
@@ -181,27 +184,27 @@ pub fn is_committed(id: u64) -> bool {
     id.is_multiple_of(2)
 }
 
-fn through_crashes(addr: &str, stop: &AtomicBool, mut next: impl FnMut(&mut Talk) -> Result<()>) {
+fn repeat_with_reconnect(addr: &str, stop: &AtomicBool, mut next: impl FnMut(&mut Connection) -> Result<()>) {
     while !stop.load(Ordering::Relaxed) {
-        let Ok(mut talk) = Talk::connect(addr) else {
+        let Ok(mut connection) = Connection::connect(addr) else {
             std::thread::sleep(Duration::from_millis(5));
             continue;
         };
         // Connection errors are expected: the test kills the broker.
-        while !stop.load(Ordering::Relaxed) && next(&mut talk).is_ok() {}
+        while !stop.load(Ordering::Relaxed) && next(&mut connection).is_ok() {}
     }
 }
 
 /// Responds to transaction checks until `stop` is set, reconnecting after crashes.
-pub fn keep_answering(addr: &str, stop: &AtomicBool) {
+pub fn serve_transaction_checks(addr: &str, stop: &AtomicBool) {
     while !stop.load(Ordering::Relaxed) {
         let serve = || -> Result<()> {
-            let mut talk = Talk::connect(addr)?;
-            talk.call(RequestCode::HEART_BEAT, &Fields(&[]), HEARTBEAT)?;
+            let mut connection = Connection::connect(addr)?;
+            connection.call(RequestCode::HEART_BEAT, &Fields(&[]), HEARTBEAT)?;
             // Short, so that `stop` is seen soon.
-            let mut talk = talk.waiting(Duration::from_millis(200))?;
+            let mut connection = connection.with_timeout(Duration::from_millis(200))?;
             while !stop.load(Ordering::Relaxed) {
-                let (code, fields) = match talk.asked() {
+                let (code, fields) = match connection.receive_request() {
                     Err(error) if error.kind() == std::io::ErrorKind::WouldBlock => continue,
                     request => request?,
                 };
@@ -210,7 +213,12 @@ pub fn keep_answering(addr: &str, stop: &AtomicBool) {
                 };
                 if code == RequestCode::CHECK_TRANSACTION_STATE {
                     let id = u64::from_str_radix(field("msgId"), 16).expect("the id of a message of ours");
-                    end(&mut talk, field("tranStateTableOffset"), field("commitLogOffset"), id)?;
+                    end_transaction(
+                        &mut connection,
+                        field("tranStateTableOffset"),
+                        field("commitLogOffset"),
+                        id,
+                    )?;
                 }
             }
             Ok(())
@@ -222,25 +230,25 @@ pub fn keep_answering(addr: &str, stop: &AtomicBool) {
 }
 
 /// Sends a half message with an even id, commits it on the transaction check, and waits until `master` has the message.
-pub fn commit_when_asked(producer: &mut Talk, master: &str, id: u64) {
+pub fn commit_on_check(producer: &mut Connection, master: &str, id: u64) {
     let half = format!("TRAN_MSG\u{1}true\u{2}PGROUP\u{1}Paying\u{2}UNIQ_KEY\u{1}{id:032X}\u{2}");
     let sent = until("a half message to be stored", || {
         put(producer, "Transactions", id, &half).ok().filter(|sent| sent.code == ResponseCode::SUCCESS)
     });
     let wanted = ("commitLogOffset".to_owned(), physical(&sent));
-    until("the producer to be asked", || {
-        producer.asked().ok().filter(|(code, fields)| {
+    until("a transaction check", || {
+        producer.receive_request().ok().filter(|(code, fields)| {
             *code == RequestCode::CHECK_TRANSACTION_STATE && fields.contains(&wanted)
         })
     });
-    end(producer, sent.field("queueOffset"), &wanted.1, id).expect("a connection");
+    end_transaction(producer, sent.field("queueOffset"), &wanted.1, id).expect("a connection");
     until("the transaction to be committed", || {
-        read(&mut Talk::connect(master).ok()?.signing(Some(tester())), "Transactions").ok()?.remove(&id)
+        read(&mut Connection::connect(master).ok()?.signing(Some(tester())), "Transactions").ok()?.remove(&id)
     });
 }
 
 /// Commits or rolls back a half message with a one-way request, as official clients do.
-pub fn end(talk: &mut Talk, offset: &str, physical: &str, id: u64) -> Result<()> {
+pub fn end_transaction(connection: &mut Connection, offset: &str, physical: &str, id: u64) -> Result<()> {
     let id_text = format!("{id:032X}");
     let fields = [
         ("producerGroup", "Paying"),
@@ -250,13 +258,13 @@ pub fn end(talk: &mut Talk, offset: &str, physical: &str, id: u64) -> Result<()>
         ("msgId", &id_text),
         ("transactionId", &id_text),
     ];
-    talk.tell(RequestCode::END_TRANSACTION, &Fields(&fields), b"")
+    connection.send_oneway(RequestCode::END_TRANSACTION, &Fields(&fields), b"")
 }
 
 /// Sends a message whose body is its id.
-pub fn put(talk: &mut Talk, topic: &str, id: u64, properties: &str) -> Result<Answer> {
+pub fn put(connection: &mut Connection, topic: &str, id: u64, properties: &str) -> Result<Response> {
     let queue = (id / 4 % QUEUES as u64).to_string();
-    talk.call(
+    connection.call(
         RequestCode::SEND_MESSAGE_V2,
         &Fields(&message(topic, &queue, &now_ms().to_string(), properties)),
         &id.to_be_bytes(),
@@ -287,30 +295,30 @@ pub fn message<'a>(
 }
 
 /// Returns the physical offset encoded in the message id of a send response.
-pub fn physical(answer: &Answer) -> String {
-    let id = answer.field("msgId");
+pub fn physical(response: &Response) -> String {
+    let id = response.field("msgId");
     let digits = &id[id.len().saturating_sub(16)..];
     u64::from_str_radix(digits, 16).unwrap_or_else(|_| panic!("{id:?} is no offset id")).to_string()
 }
 
 /// Reads a topic and returns, for each message id, the store timestamp of every copy.
-pub fn read(talk: &mut Talk, topic: &str) -> Result<BTreeMap<u64, Vec<i64>>> {
-    let mut came: BTreeMap<u64, Vec<i64>> = BTreeMap::new();
+pub fn read(connection: &mut Connection, topic: &str) -> Result<BTreeMap<u64, Vec<i64>>> {
+    let mut delivered: BTreeMap<u64, Vec<i64>> = BTreeMap::new();
     for queue in 0..QUEUES {
-        let (mut next, end) = (0, bound(talk, RequestCode::GET_MAX_OFFSET, topic, queue)?);
+        let (mut next, end) = (0, bound(connection, RequestCode::GET_MAX_OFFSET, topic, queue)?);
         while next < end {
-            let answer = pull(talk, "judge", topic, queue, next, 0)?;
-            let mut rest = &answer.body[..];
+            let response = pull(connection, "judge", topic, queue, next, 0)?;
+            let mut rest = &response.body[..];
             while let Decoded::Record(record) = decode(rest, rest.len()) {
                 let id = u64::from_be_bytes(record.body.try_into().expect("a body of ours"));
-                came.entry(id).or_default().push(record.store_timestamp);
+                delivered.entry(id).or_default().push(record.store_timestamp);
                 next = record.queue_offset + 1;
                 rest = &rest[record.total_size..];
             }
-            assert!(!answer.body.is_empty(), "{topic} has nothing at {next} of {end}: {answer:?}");
+            assert!(!response.body.is_empty(), "{topic} has nothing at {next} of {end}: {response:?}");
         }
     }
-    Ok(came)
+    Ok(delivered)
 }
 
 /// The wall clock, ms since 1970.
@@ -340,9 +348,9 @@ pub fn pop<'a>(
 }
 
 /// Sets a stop flag when dropped, so that threads also stop when a test panics.
-pub struct StopAtEnd<'a>(pub &'a AtomicBool);
+pub struct StopOnDrop<'a>(pub &'a AtomicBool);
 
-impl Drop for StopAtEnd<'_> {
+impl Drop for StopOnDrop<'_> {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
     }

@@ -58,7 +58,7 @@ impl Process {
     }
 
     /// Returns whether the process is running and is not a zombie.
-    pub fn runs(self) -> bool {
+    pub fn is_running(self) -> bool {
         matches!(self.stat(), Some((state, _)) if state != "Z")
     }
 
@@ -107,7 +107,7 @@ mod tests {
     use testkit::wait::until;
 
     #[test]
-    fn a_child_is_found_killed_and_gone() {
+    fn child_is_found_and_killed() {
         let mut child = Command::new("sleep").arg("60").spawn().unwrap();
         let process = Process(child.id());
         // A new process briefly has no command line.
@@ -115,9 +115,9 @@ mod tests {
             let children = Process(std::process::id()).children();
             children.iter().any(|(p, command)| *p == process && command.contains("sleep")).then_some(())
         });
-        assert!(process.runs() && process.resident() > 0 && process.peak() > 0);
+        assert!(process.is_running() && process.resident() > 0 && process.peak() > 0);
         process.signal(Signal::KILL);
         child.wait().unwrap();
-        assert!(!process.runs());
+        assert!(!process.is_running());
     }
 }

@@ -24,7 +24,7 @@ pub struct Reader {
     queues: i32,
     name_server: String,
     /// How often each message was delivered.
-    delivered: Mutex<BTreeMap<Place, usize>>,
+    delivered: Mutex<BTreeMap<Position, usize>>,
     /// Next expected offset of each queue. A client loses this state when it restarts.
     next: Mutex<BTreeMap<i32, i64>>,
     /// Number of deliveries per broker id.
@@ -54,7 +54,7 @@ impl Reader {
     }
 
     /// Simulates a client restart: reading resumes from the committed offsets.
-    pub fn forget(&self) {
+    pub fn restart(&self) {
         lock(&self.next).clear();
     }
 
@@ -78,10 +78,10 @@ impl Reader {
     /// # Errors
     /// No member accepts the commit.
     pub fn commit(&self) -> Result<()> {
-        let mut talk = Members::find(&self.name_server, self.topic)?.talk(MASTER_ID)?.1;
+        let mut talk = Members::find(&self.name_server, self.topic)?.connect(MASTER_ID)?.1;
         let next = lock(&self.next).clone();
         for (queue, offset) in next {
-            tell_offset(&mut talk, self.group, self.topic, queue, offset)?;
+            commit_oneway(&mut talk, self.group, self.topic, queue, offset)?;
             while committed(&mut talk, self.group, self.topic, queue)? != Some(offset) {}
         }
         Ok(())
@@ -90,38 +90,38 @@ impl Reader {
     fn read(&self, batches: usize, done: &impl Fn() -> bool) -> Result<()> {
         let members = Members::find(&self.name_server, self.topic)?;
         // Offsets go to the master whenever the route has one.
-        let (_, mut offsets) = members.talk(MASTER_ID)?;
-        let (mut id, mut talk) = members.talk(MASTER_ID)?;
+        let (_, mut offsets) = members.connect(MASTER_ID)?;
+        let (mut id, mut talk) = members.connect(MASTER_ID)?;
         let mut since_commit = 0;
         while !done() {
             for queue in 0..self.queues {
                 let next = self.next_of(queue, &mut offsets)?;
-                let answer = pull(&mut talk, self.group, self.topic, queue, next, 20)?;
-                let suggested = answer.field("suggestWhichBrokerId").parse().unwrap_or(MASTER_ID);
-                if answer.code == ResponseCode::SUCCESS {
-                    self.note(queue, next, &answer.body, id);
+                let response = pull(&mut talk, self.group, self.topic, queue, next, 20)?;
+                let suggested = response.field("suggestWhichBrokerId").parse().unwrap_or(MASTER_ID);
+                if response.code == ResponseCode::SUCCESS {
+                    self.record(queue, next, &response.body, id);
                     since_commit += 1;
-                } else if answer.code != ResponseCode::PULL_NOT_FOUND
-                    && answer.code != ResponseCode::PULL_RETRY_IMMEDIATELY
+                } else if response.code != ResponseCode::PULL_NOT_FOUND
+                    && response.code != ResponseCode::PULL_RETRY_IMMEDIATELY
                 {
-                    return Err(Error::other(format!("{:?} at {next}: {}", answer.code, answer.remark)));
+                    return Err(Error::other(format!("{:?} at {next}: {}", response.code, response.remark)));
                 }
                 if suggested != id && members.0.contains_key(&suggested) {
-                    (id, talk) = members.talk(suggested)?;
+                    (id, talk) = members.connect(suggested)?;
                 }
             }
             if since_commit >= batches {
                 since_commit = 0;
                 let next = lock(&self.next).clone();
                 for (queue, offset) in next {
-                    tell_offset(&mut offsets, self.group, self.topic, queue, offset)?;
+                    commit_oneway(&mut offsets, self.group, self.topic, queue, offset)?;
                 }
             }
         }
         Ok(())
     }
 
-    fn next_of(&self, queue: i32, offsets: &mut Talk) -> Result<i64> {
+    fn next_of(&self, queue: i32, offsets: &mut Connection) -> Result<i64> {
         if let Some(next) = lock(&self.next).get(&queue) {
             return Ok(*next);
         }
@@ -130,7 +130,7 @@ impl Reader {
         Ok(next)
     }
 
-    fn note(&self, queue: i32, mut next: i64, body: &[u8], from: i64) {
+    fn record(&self, queue: i32, mut next: i64, body: &[u8], from: i64) {
         for (offset, _) in messages(body) {
             assert_eq!(offset, next, "queue {queue} skips a message");
             *lock(&self.delivered).entry((queue, offset)).or_default() += 1;
@@ -146,21 +146,21 @@ struct Members(BTreeMap<i64, String>);
 
 impl Members {
     fn find(name_server: &str, topic: &str) -> Result<Members> {
-        let mut talk = Talk::connect(name_server)?;
-        let answer = talk.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", topic)]), b"")?;
-        if answer.code != ResponseCode::SUCCESS {
-            return Err(Error::other(answer.remark));
+        let mut talk = Connection::connect(name_server)?;
+        let response = talk.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", topic)]), b"")?;
+        if response.code != ResponseCode::SUCCESS {
+            return Err(Error::other(response.remark));
         }
-        let route = TopicRouteData::decode(&answer.body).map_err(Error::other)?;
+        let route = TopicRouteData::decode(&response.body).map_err(Error::other)?;
         let group = route.broker_datas.into_iter().next();
         group.map(|group| Members(group.broker_addrs)).ok_or_else(|| Error::other("an empty route"))
     }
 
     /// Connects to a member, to another one when it is not in the route.
-    fn talk(&self, wanted: i64) -> Result<(i64, Talk)> {
+    fn connect(&self, wanted: i64) -> Result<(i64, Connection)> {
         let found = self.0.get_key_value(&wanted).or_else(|| self.0.iter().next());
         let (id, addr) = found.ok_or_else(|| Error::other("no member in the route"))?;
-        Ok((*id, Talk::connect(addr)?))
+        Ok((*id, Connection::connect(addr)?))
     }
 }
 

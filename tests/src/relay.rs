@@ -15,11 +15,11 @@ const CHUNK: usize = 64 * 1024;
 
 /// Direction of traffic through the relay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Way {
+pub enum Direction {
     /// From the client to the server.
-    There,
+    ToServer,
     /// From the server to the client.
-    Back,
+    ToClient,
 }
 
 /// A proxied link to a server. Dropping it closes all connections.
@@ -45,7 +45,7 @@ struct State {
     /// Per direction, whether forwarding is paused. Connections stay open.
     stalled: [bool; 2],
     listening: bool,
-    over: bool,
+    shut_down: bool,
     open: Vec<Pair>,
     next: u64,
 }
@@ -103,8 +103,8 @@ impl Relay {
     }
 
     /// Silently stops forwarding in one direction. Connections stay open.
-    pub fn stall(&self, way: Way) {
-        self.link.lock().stalled[way as usize] = true;
+    pub fn stall(&self, direction: Direction) {
+        self.link.lock().stalled[direction as usize] = true;
     }
 
     /// Stops forwarding both ways and leaves every connection open.
@@ -123,8 +123,8 @@ impl Relay {
     }
 
     /// Returns how many bytes went one way so far.
-    pub fn forwarded(&self, way: Way) -> u64 {
-        self.link.forwarded[way as usize].load(Ordering::Relaxed)
+    pub fn forwarded(&self, direction: Direction) -> u64 {
+        self.link.forwarded[direction as usize].load(Ordering::Relaxed)
     }
 
     /// Returns how many connections are open.
@@ -142,7 +142,7 @@ impl Drop for Relay {
     fn drop(&mut self) {
         let open = {
             let mut state = self.link.lock();
-            state.over = true;
+            state.shut_down = true;
             std::mem::take(&mut state.open)
         };
         open.iter().for_each(Pair::close);
@@ -181,7 +181,7 @@ impl Link {
                     std::thread::spawn(move || link.open(from));
                 }
             }
-            if self.lock().over {
+            if self.lock().shut_down {
                 return;
             }
         }
@@ -189,12 +189,12 @@ impl Link {
 
     fn is_down(&self) -> bool {
         let state = self.lock();
-        state.down || state.over
+        state.down || state.shut_down
     }
 
     fn wait_while_down(&self) {
         let state = self.lock();
-        drop(self.changed.wait_while(state, |state| state.down && !state.over));
+        drop(self.changed.wait_while(state, |state| state.down && !state.shut_down));
     }
 
     /// Connects to the server and forwards until either side closes.
@@ -203,7 +203,7 @@ impl Link {
         let (Ok(pair), Ok(pumps)) = (ends(&from, &to), ends(&from, &to)) else { return };
         let id = {
             let mut state = self.lock();
-            if state.down || state.over {
+            if state.down || state.shut_down {
                 return;
             }
             let id = state.next;
@@ -213,28 +213,29 @@ impl Link {
         };
         let [from_copy, to_copy] = pumps;
         let link = self.clone();
-        std::thread::spawn(move || link.pump(id, Way::Back, to_copy, from_copy));
-        self.pump(id, Way::There, from, to);
+        std::thread::spawn(move || link.pump(id, Direction::ToClient, to_copy, from_copy));
+        self.pump(id, Direction::ToServer, from, to);
     }
 
-    fn pump(&self, id: u64, way: Way, mut source: TcpStream, mut sink: TcpStream) {
+    fn pump(&self, id: u64, direction: Direction, mut source: TcpStream, mut sink: TcpStream) {
         let mut chunk = vec![0; CHUNK];
         while let Ok(length @ 1..) = source.read(&mut chunk) {
-            if !self.may_pass(id, way) || sink.write_all(&chunk[..length]).is_err() {
+            if !self.may_pass(id, direction) || sink.write_all(&chunk[..length]).is_err() {
                 break;
             }
-            self.forwarded[way as usize].fetch_add(length as u64, Ordering::Relaxed);
+            self.forwarded[direction as usize].fetch_add(length as u64, Ordering::Relaxed);
         }
         // A stall also delays the close of the connection.
-        self.may_pass(id, way);
+        self.may_pass(id, direction);
         self.close(id);
     }
 
     /// Blocks while the direction is stalled. Returns false if the connection was closed meanwhile.
-    fn may_pass(&self, id: u64, way: Way) -> bool {
+    fn may_pass(&self, id: u64, direction: Direction) -> bool {
         let is_open = |state: &State| state.open.iter().any(|pair| pair.id == id);
         let state = self.lock();
-        let state = self.changed.wait_while(state, |state| state.stalled[way as usize] && is_open(state));
+        let state =
+            self.changed.wait_while(state, |state| state.stalled[direction as usize] && is_open(state));
         is_open(&state.unwrap_or_else(|e| e.into_inner()))
     }
 
@@ -287,51 +288,51 @@ mod tests {
     }
 
     /// Sends a byte and returns what comes back.
-    fn ask(stream: &mut TcpStream, byte: u8) -> Option<u8> {
+    fn round_trip(stream: &mut TcpStream, byte: u8) -> Option<u8> {
         stream.write_all(&[byte]).ok()?;
-        let mut answer = [0];
-        stream.read_exact(&mut answer).ok()?;
-        Some(answer[0])
+        let mut response = [0];
+        stream.read_exact(&mut response).ok()?;
+        Some(response[0])
     }
 
     #[test]
-    fn a_cut_link_closes_what_is_open_and_refuses_until_it_is_healed() {
+    fn cut_link_closes_and_refuses_connections_until_healed() {
         let relay = Relay::start(&reserve().to_string(), &echo());
         let mut stream = connect(&relay);
-        assert_eq!(ask(&mut stream, 1), Some(1));
+        assert_eq!(round_trip(&mut stream, 1), Some(1));
         for _ in 0..3 {
             relay.cut();
-            assert_eq!(ask(&mut stream, 2), None);
+            assert_eq!(round_trip(&mut stream, 2), None);
             assert!(TcpStream::connect(relay.addr()).is_err());
             relay.heal();
             stream = connect(&relay);
-            assert_eq!(ask(&mut stream, 3), Some(3));
+            assert_eq!(round_trip(&mut stream, 3), Some(3));
         }
     }
 
     #[test]
-    fn a_link_stalled_one_way_keeps_the_other_and_gives_what_it_held_back_when_healed() {
-        for way in [Way::There, Way::Back] {
+    fn stall_blocks_one_direction_and_heal_delivers_the_buffered_data() {
+        for direction in [Direction::ToServer, Direction::ToClient] {
             let relay = Relay::start(&reserve().to_string(), &echo());
             let mut stream = connect(&relay);
-            assert_eq!(ask(&mut stream, 1), Some(1));
-            relay.stall(way);
+            assert_eq!(round_trip(&mut stream, 1), Some(1));
+            relay.stall(direction);
             stream.set_read_timeout(Some(Duration::from_millis(200))).unwrap();
-            assert_eq!(ask(&mut stream, 2), None);
+            assert_eq!(round_trip(&mut stream, 2), None);
             assert_eq!(relay.connections(), 1);
-            let expected = if way == Way::There { 1 } else { 2 };
-            until("the bytes that may pass", || relay.forwarded(Way::There) == expected);
+            let expected = if direction == Direction::ToServer { 1 } else { 2 };
+            until("the bytes that may pass", || relay.forwarded(Direction::ToServer) == expected);
             relay.heal();
-            let mut answer = [0];
-            until("what was held back", || stream.read_exact(&mut answer).ok());
-            assert_eq!(answer, [2]);
+            let mut response = [0];
+            until("what was held back", || stream.read_exact(&mut response).ok());
+            assert_eq!(response, [2]);
         }
     }
 
     #[test]
-    fn a_closed_server_is_a_closed_connection() {
+    fn unreachable_server_closes_the_client_connection() {
         let gone = reserve().to_string();
         let relay = Relay::start(&reserve().to_string(), &gone);
-        assert_eq!(ask(&mut connect(&relay), 1), None);
+        assert_eq!(round_trip(&mut connect(&relay), 1), None);
     }
 }

@@ -21,7 +21,7 @@ pub struct Replica {
     /// Its address, `ip:port`.
     pub addr: String,
     /// Directory of its commit log segments.
-    pub folder: PathBuf,
+    pub dir: PathBuf,
 }
 
 impl Replica {
@@ -31,7 +31,7 @@ impl Replica {
     /// The member is unavailable or its response is malformed.
     pub fn log(&self) -> Result<Log> {
         let (begin, end) = bounds(&self.addr)?;
-        Ok(Log { name: self.name.clone(), folder: self.folder.clone(), begin, end })
+        Ok(Log { name: self.name.clone(), dir: self.dir.clone(), begin, end })
     }
 }
 
@@ -52,9 +52,9 @@ pub fn bounds(addr: &str) -> Result<(u64, u64)> {
 /// # Errors
 /// The broker does not serve.
 pub fn runtime_info(addr: &str) -> Result<BTreeMap<String, String>> {
-    let mut talk = Talk::connect(addr)?.signing(Some(crate::talk::tester()));
-    let answer = talk.call(RequestCode::GET_BROKER_RUNTIME_INFO, &Fields(&[]), b"")?;
-    Ok(KvTable::decode(&answer.body).map_err(|e| Error::other(format!("{e}: {answer:?}")))?.table)
+    let mut connection = Connection::connect(addr)?.signing(Some(crate::connection::tester()));
+    let response = connection.call(RequestCode::GET_BROKER_RUNTIME_INFO, &Fields(&[]), b"")?;
+    Ok(KvTable::decode(&response.body).map_err(|e| Error::other(format!("{e}: {response:?}")))?.table)
 }
 
 /// Waits until all members have the same end, twice in a row, and returns their logs.

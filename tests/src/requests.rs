@@ -144,7 +144,7 @@ const ASSIGNMENT: &str = r#"{"clientId":"broken@1","consumerGroup":"BrokenGroup"
 
 /// Returns the JSON request bodies of the samples and some response bodies.
 pub fn json_bodies() -> Vec<Vec<u8>> {
-    let answers = [
+    let responses = [
         r#"{"offsetTable":{{"brokerName":"a","queueId":0,"topic":"T1"}:{"brokerOffset":10,"consumerOffset":8,"lastTimestamp":1,"pullOffset":9}},"consumeTps":0.5}"#,
         r#"{"dataVersion":{"counter":1},"offsetTable":{"T1@G1":{0:8,1:4}}}"#,
         r#"{"brokerAddrTable":{"a":{"brokerAddrs":{0:"10.0.0.1:10911"},"brokerName":"a","cluster":"C1"}},"clusterAddrTable":{"C1":["a"]}}"#,
@@ -153,7 +153,7 @@ pub fn json_bodies() -> Vec<Vec<u8>> {
     ];
     [HEARTBEAT, LOCK, GROUP, REGISTER, ROUTE, VERSION, CHECK, ASSIGNMENT]
         .iter()
-        .chain(&answers)
+        .chain(&responses)
         .map(|text| text.as_bytes().to_vec())
         .collect()
 }
@@ -225,7 +225,7 @@ pub fn frames(samples: &[Sample]) -> Vec<Vec<u8>> {
 }
 
 /// Corrects the frame length and clamps the header length to it, so that decoding reaches the mutated content.
-pub fn mend_lengths(frame: &mut Vec<u8>, header_length: usize) {
+pub fn fix_lengths(frame: &mut Vec<u8>, header_length: usize) {
     if frame.len() < 8 {
         frame.resize(8, 0);
     }
@@ -249,10 +249,10 @@ mod tests {
     }
 
     #[test]
-    fn a_mended_frame_is_whole_whatever_happened_to_it() {
+    fn frame_with_fixed_lengths_is_always_complete() {
         for cut in [0, 3, 9, 40] {
             let mut bytes = frames(&to_a_broker())[0][..cut].to_vec();
-            mend_lengths(&mut bytes, 300);
+            fix_lengths(&mut bytes, 300);
             assert!(!matches!(decode(&bytes), Decoded::NeedMore(_)), "{cut}");
         }
     }

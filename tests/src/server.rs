@@ -19,7 +19,7 @@ use crate::talk::Talk;
 use crate::{command, java};
 
 /// Generous, because a debug build starts slowly on a busy machine.
-const START: Duration = Duration::from_secs(180);
+const START_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Kind of server to run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,7 +42,7 @@ pub struct Server {
     /// Name of the server and of its directory.
     pub name: String,
     program: Program,
-    folder: PathBuf,
+    dir: PathBuf,
     port: u16,
     health: u16,
     /// Size in MiB of a private tmpfs for the store. It is empty at every start.
@@ -68,25 +68,25 @@ impl Server {
         small_disk: Option<u32>,
         settings: &[(String, String)],
     ) -> Server {
-        let folder = parent.join(name);
-        fs::create_dir_all(folder.join("store")).expect("a folder in our own folder");
+        let dir = parent.join(name);
+        fs::create_dir_all(dir.join("store")).expect("the test directory is writable");
         let lines: Vec<String> = settings.iter().map(|(key, value)| format!("{key}={value}\n")).collect();
-        fs::write(folder.join("settings.properties"), lines.concat()).expect("a file in our own folder");
+        fs::write(dir.join("settings.properties"), lines.concat()).expect("the test directory is writable");
         let running = Mutex::default();
-        Server { name: name.to_owned(), program, folder, port, health, small_disk, soft_limit: None, running }
+        Server { name: name.to_owned(), program, dir, port, health, small_disk, soft_limit: None, running }
     }
 
     /// Sets the soft limit on open files for the process.
-    pub fn with_few_files(mut self, files: u32) -> Server {
+    pub fn with_file_limit(mut self, files: u32) -> Server {
         self.soft_limit = Some(files);
         self
     }
 
     /// Adds a setting that it does not have yet, for its next start.
     pub fn set(&self, key: &str, value: &str) {
-        let path = self.folder.join("settings.properties");
-        let settings = fs::read_to_string(&path).expect("a file in our own folder");
-        fs::write(path, format!("{settings}{key}={value}\n")).expect("a file in our own folder");
+        let path = self.dir.join("settings.properties");
+        let settings = fs::read_to_string(&path).expect("the settings file is readable");
+        fs::write(path, format!("{settings}{key}={value}\n")).expect("the test directory is writable");
     }
 
     /// Selects the `gantry` binary of another release for later starts. `None` selects this build.
@@ -99,24 +99,24 @@ impl Server {
     /// # Panics
     /// When it runs already.
     pub fn start(&self) {
-        let (config, log) = (self.folder.join("settings.properties"), self.folder.join("log"));
-        let (store, clock) = (self.folder.join("store"), self.folder.join("clock"));
+        let (config, log) = (self.dir.join("settings.properties"), self.dir.join("log"));
+        let (store, clock) = (self.dir.join("store"), self.dir.join("clock"));
         let release = self.lock().release.clone();
-        let surroundings = match (self.small_disk, self.soft_limit) {
-            (Some(size), _) => Surroundings::SmallDisk(&store, size),
-            (None, Some(files)) => Surroundings::FewFiles(files),
-            (None, None) if clock.exists() => Surroundings::OwnClock(&clock),
-            (None, None) => release.as_deref().map_or(Surroundings::Ours, Surroundings::Release),
+        let environment = match (self.small_disk, self.soft_limit) {
+            (Some(size), _) => Environment::SmallDisk(&store, size),
+            (None, Some(files)) => Environment::FileLimit(files),
+            (None, None) if clock.exists() => Environment::FakeClock(&clock),
+            (None, None) => release.as_deref().map_or(Environment::Inherited, Environment::Release),
         };
         let mut running = self.lock();
         assert!(running.child.is_none(), "{} runs already", self.name);
         running.starts += 1;
         running.child = Some(match self.program {
-            Program::NameServer => command::member("namesrv", &config, surroundings, &log),
-            Program::Broker => command::member("broker", &config, surroundings, &log),
-            Program::Controller => command::member("controller", &config, surroundings, &log),
+            Program::NameServer => command::member("namesrv", &config, environment, &log),
+            Program::Broker => command::member("broker", &config, environment, &log),
+            Program::Controller => command::member("controller", &config, environment, &log),
             Program::Gateway => command::gateway(&config, &log),
-            Program::JavaBroker => java::broker(&self.folder, &config, &log),
+            Program::JavaBroker => java::broker(&self.dir, &config, &log),
         });
     }
 
@@ -131,13 +131,18 @@ impl Server {
     /// # Panics
     /// When it ends, or takes too long.
     pub fn wait_ready(&self) {
-        until_within(&format!("{} to be ready", self.name), START, || {
-            assert!(self.process().is_some_and(Process::runs), "{} ended:\n{}", self.name, self.last_words());
+        until_within(&format!("{} to be ready", self.name), START_TIMEOUT, || {
+            assert!(
+                self.process().is_some_and(Process::is_running),
+                "{} ended:\n{}",
+                self.name,
+                self.log_tails()
+            );
             let ready = match self.program {
-                Program::JavaBroker => self.log().matches(java::SERVES).count() == self.lock().starts,
+                Program::JavaBroker => self.log().matches(java::READY_MARKER).count() == self.lock().starts,
                 _ => http::is_ready(self.health),
             };
-            (ready && Talk::connect(&self.addr()).is_ok()).then_some(())
+            (ready && Connection::connect(&self.addr()).is_ok()).then_some(())
         });
     }
 
@@ -178,9 +183,9 @@ impl Server {
 
     /// Sets its wall clock ahead of ours, or behind. The first call must come before its start.
     pub fn set_clock(&self, ahead_s: i64) {
-        let next = self.folder.join("clock.next");
-        fs::write(&next, format!("{ahead_s:+}\n")).expect("a file in our own folder");
-        fs::rename(next, self.folder.join("clock")).expect("a file in our own folder");
+        let next = self.dir.join("clock.next");
+        fs::write(&next, format!("{ahead_s:+}\n")).expect("the test directory is writable");
+        fs::rename(next, self.dir.join("clock")).expect("the test directory is writable");
     }
 
     /// Returns its process, if it was started and neither killed nor stopped.
@@ -200,7 +205,7 @@ impl Server {
 
     /// Returns the store directory. A private tmpfs is accessed through `/proc/<pid>/root`.
     pub fn store(&self) -> PathBuf {
-        let store = self.folder.join("store");
+        let store = self.dir.join("store");
         match (self.small_disk, self.process()) {
             (Some(_), Some(Process(id))) => {
                 let root = PathBuf::from(format!("/proc/{id}/root"));
@@ -212,7 +217,7 @@ impl Server {
 
     /// Returns it as a member of a group.
     pub fn replica(&self) -> Replica {
-        Replica { name: self.name.clone(), addr: self.addr(), folder: self.store().join("commitlog") }
+        Replica { name: self.name.clone(), addr: self.addr(), dir: self.store().join("commitlog") }
     }
 
     /// Returns the commit log end offset that it reports.
@@ -230,24 +235,24 @@ impl Server {
 
     /// Returns its output so far.
     pub fn log(&self) -> String {
-        fs::read_to_string(self.folder.join("log")).unwrap_or_default()
+        fs::read_to_string(self.dir.join("log")).unwrap_or_default()
     }
 
     /// Returns the warnings and errors it logged. Always empty for a Java broker.
-    pub fn complaints(&self) -> Vec<String> {
+    pub fn logged_warnings(&self) -> Vec<String> {
         if self.program == Program::JavaBroker {
             return Vec::new();
         }
         let log = self.log();
-        let lines = log.lines().filter(|line| is_complaint(line));
+        let lines = log.lines().filter(|line| is_warning_or_error(line));
         lines.map(|line| format!("{}: {line}", self.name)).collect()
     }
 
-    fn last_words(&self) -> String {
+    fn log_tails(&self) -> String {
         let java =
             ["broker.log", "store.log", "storeerror.log"].map(|name| format!("logs/rocketmqlogs/{name}"));
         let texts = std::iter::once("log".to_owned()).chain(java).filter_map(|name| {
-            let text = fs::read_to_string(self.folder.join(&name)).ok()?;
+            let text = fs::read_to_string(self.dir.join(&name)).ok()?;
             let lines: Vec<&str> = text.lines().collect();
             Some(format!(
                 "--- {}/{name}\n{}\n",
@@ -266,12 +271,12 @@ impl Server {
 impl Drop for Server {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            eprintln!("{}", self.last_words());
+            eprintln!("{}", self.log_tails());
         } else if let (Some(process), false) = (self.process(), self.program == Program::JavaBroker) {
             self.resume();
             process.signal(Signal::TERM);
             let end = Instant::now() + DEADLINE;
-            while process.runs() && Instant::now() < end {
+            while process.is_running() && Instant::now() < end {
                 std::thread::sleep(Duration::from_millis(10));
             }
         }
@@ -280,6 +285,6 @@ impl Drop for Server {
 }
 
 /// Returns whether a log line is a warning or an error. Codes such as `SYSTEM_ERROR` in audit lines are not log levels.
-pub(crate) fn is_complaint(line: &str) -> bool {
+pub(crate) fn is_warning_or_error(line: &str) -> bool {
     line.contains("WARN") || line.replace("_ERROR", "").contains("ERROR")
 }

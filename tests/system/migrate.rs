@@ -19,7 +19,7 @@ const TIMEOUT: Duration = Duration::from_secs(180);
 const SMALL: (&str, &str) = ("mappedFileSizeCommitLog", "64MiB");
 
 #[test]
-fn a_java_cluster_is_replaced_under_load_after_every_way_back_and_every_kill() {
+fn a_java_cluster_is_replaced_under_load_despite_rollbacks_and_kills() {
     for version in std::env::var("MIGRATE_FROM").as_deref().unwrap_or("5.3").split(',') {
         let config = [&SETTINGS[..], &[SMALL]].concat();
         let new =
@@ -27,7 +27,7 @@ fn a_java_cluster_is_replaced_under_load_after_every_way_back_and_every_kill() {
         let old = OldCluster::start(version, "127.0.0.1");
         let command = |words: &[&str]| command(&new, words);
         let mut migration = Migration::start(&old, &command);
-        migration.there_and_back();
+        migration.migrate_and_roll_back();
         println!("from {version}: {}", migration.replace());
         drop(migration);
         a_killed_broker_leaves_the_old_name_server_and_returns(&old, &new);
@@ -53,16 +53,16 @@ fn definitions_are_copied_from_an_export() {
         "topicConfigTable":{"orders":{"order":false,"perm":6,"readQueueNums":3,"topicName":"orders","writeQueueNums":3}},
         "subscriptionGroupTable":{"billing":{"groupName":"billing","retryMaxTimes":3}}}"#;
     std::fs::write(&file, export).unwrap();
-    let said = |words: &[&str]| {
+    let run = |words: &[&str]| {
         let output = command(&new, words).output().unwrap();
         assert!(output.status.success(), "{output:?}");
         String::from_utf8(output.stdout).unwrap()
     };
-    said(&["migrate", "copy", "--definitions", file.to_str().unwrap()]);
+    run(&["migrate", "copy", "--definitions", file.to_str().unwrap()]);
     until_within("the topic to be listed", TIMEOUT, || {
-        said(&["topic", "list"]).contains("orders").then_some(())
+        run(&["topic", "list"]).contains("orders").then_some(())
     });
-    assert!(said(&["group", "list"]).contains("billing"));
+    assert!(run(&["group", "list"]).contains("billing"));
 }
 
 fn command(new: &Cluster, words: &[&str]) -> Command {

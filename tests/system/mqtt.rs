@@ -15,8 +15,13 @@ use tests::command::script;
 
 #[test]
 fn mosquitto_paho_and_rocketmq_clients_exchange_text_and_bytes() {
-    let rig = rig::Rig::start(&[]);
+    let fixture = fixture::Fixture::start(&[]);
     let mut run = script("system/mqtt/run");
-    assert!(run.args([rig.gateway.mqtt.to_string(), rig.cluster.name_server(0)]).status().unwrap().success());
-    assert_eq!(rig.metric("refusals_total", ""), 0.0);
+    assert!(
+        run.args([fixture.gateway.mqtt.to_string(), fixture.cluster.name_server(0)])
+            .status()
+            .unwrap()
+            .success()
+    );
+    assert_eq!(fixture.metric("refusals_total", ""), 0.0);
 }

@@ -26,28 +26,29 @@ fn a_broker_with_the_usual_limit_holds_thousands_of_files_and_clients() {
         .expect("up to the hard limit is allowed");
     let broker = LoneBroker::start(&SMALL_FILES, USUAL_LIMIT);
     let (addr, ledger) = (broker.server.addr(), Ledger::default());
-    let mut talk = Talk::connect(&addr).expect("the broker takes connections");
+    let mut talk = Connection::connect(&addr).expect("the broker takes connections");
     while ledger.acknowledged() < 4_000 {
         assert!(
             ledger.send(&mut talk, "Files", 0, BODY).expect("a send is answered"),
             "{:?}",
-            ledger.take_refused()
+            ledger.take_rejected()
         );
     }
-    let mut clients: Vec<Talk> = (0..5_000).map(|_| Talk::connect(&addr).expect("each is taken")).collect();
+    let mut clients: Vec<Connection> =
+        (0..5_000).map(|_| Connection::connect(&addr).expect("each is taken")).collect();
     for client in &mut clients {
-        let answer =
+        let response =
             client.call(RequestCode::GET_BROKER_RUNTIME_INFO, &NoFields, b"").expect("each is served");
-        assert_eq!(answer.code, ResponseCode::SUCCESS);
+        assert_eq!(response.code, ResponseCode::SUCCESS);
     }
     let open = broker.server.process().expect("it runs").open_files();
     assert!(open > 7_000, "only {open} files are open");
     let report = ledger.judge(&addr, "Files", 4);
-    assert_eq!((report.acknowledged, report.broken), (4_000, Vec::new()));
+    assert_eq!((report.acknowledged, report.violations), (4_000, Vec::new()));
 }
 
 #[test]
-fn where_files_are_few_clients_are_refused_in_words_and_sends_go_on() {
+fn low_file_limit_rejects_clients_with_a_log_line_and_sends_continue() {
     let broker = LoneBroker::start(&SMALL_FILES, USUAL_LIMIT);
     let process = broker.server.process().expect("it runs");
     let pid = i32::try_from(process.0).ok().and_then(Pid::from_raw);
@@ -55,11 +56,11 @@ fn where_files_are_few_clients_are_refused_in_words_and_sends_go_on() {
         .expect("a lower limit is allowed");
 
     let (addr, ledger) = (broker.server.addr(), Ledger::default());
-    let mut sender = Talk::connect(&addr).expect("the broker takes connections");
+    let mut sender = Connection::connect(&addr).expect("the broker takes connections");
     assert!(ledger.send(&mut sender, "Files", 0, BODY).expect("a send is answered"));
     let mut crowd = Vec::new();
-    until("clients are refused in words", || {
-        crowd.extend(Talk::connect(&addr));
+    until("rejected clients to be logged", || {
+        crowd.extend(Connection::connect(&addr));
         broker.server.log().contains("clients refused: ").then_some(())
     });
     assert!(broker.server.log().contains("openFilesReserve"), "{}", broker.server.log());
@@ -69,15 +70,15 @@ fn where_files_are_few_clients_are_refused_in_words_and_sends_go_on() {
         assert!(
             ledger.send(&mut sender, "Files", 0, BODY).expect("a send is answered"),
             "{:?}",
-            ledger.take_refused()
+            ledger.take_rejected()
         );
     }
     drop(crowd);
     // The broker notices the closed connections one by one.
-    until("clients are taken again", || {
-        let mut client = Talk::connect(&addr).ok()?;
+    until("clients to be accepted again", || {
+        let mut client = Connection::connect(&addr).ok()?;
         client.call(RequestCode::GET_BROKER_RUNTIME_INFO, &NoFields, b"").ok()
     });
     let report = ledger.judge(&addr, "Files", 4);
-    assert_eq!((report.acknowledged, report.broken), (31, Vec::new()));
+    assert_eq!((report.acknowledged, report.violations), (31, Vec::new()));
 }

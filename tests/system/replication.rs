@@ -43,10 +43,11 @@ const SHORT_HOUSEKEEPING: (&str, &str) = ("haHousekeepingInterval", "2000");
 /// The value of [`SHORT_SLAVE_TIMEOUT`].
 const SLAVE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Extra response time allowed for a debug build on a busy machine.
-const SLOWNESS: Duration = Duration::from_secs(2);
+const LATENCY_MARGIN: Duration = Duration::from_secs(2);
 
-/// What a master says of a slave that hangs or is no longer heard.
-const SLAVE_IS_SILENT: &[&str] = &["follower closed: it reported nothing for 2s (haHousekeepingInterval)"];
+/// The master's log line for a slave that hangs or is unreachable.
+const SLAVE_IS_SILENT: &[&str] =
+    &["closing slave connection: it reported nothing for 2s (haHousekeepingInterval)"];
 
 /// Returns a load of eight senders that send 1,000-byte messages to the master, with no pause or limit.
 fn plan(group: &Group) -> Plan {
@@ -64,7 +65,7 @@ fn plan(group: &Group) -> Plan {
 /// Sends a number of messages to a group's master.
 fn send(group: &Group, ledger: &Arc<Ledger>, count: u64) {
     let load = Load::start(ledger, &Plan { count: Some(ledger.sent() + count), ..plan(group) });
-    until("everything to be sent", || load.is_over().then_some(()));
+    until("everything to be sent", || load.is_finished().then_some(()));
     load.stop();
 }
 
@@ -74,6 +75,6 @@ fn assert_has_everything(ledger: &Arc<Ledger>, addr: &str) {
 }
 
 fn assert_is_complete(report: &Report, addr: &str) {
-    assert!(report.broken.is_empty(), "{addr}: {report:#?}");
+    assert!(report.violations.is_empty(), "{addr}: {report:#?}");
     assert!(report.stored >= report.acknowledged + report.late, "{addr} has fewer: {report:#?}");
 }

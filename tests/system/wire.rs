@@ -18,7 +18,7 @@ use tests::process::Process;
 
 /// Settings for a broker that checks open transactions immediately, and does not discard them while a slow test
 /// responds.
-const ASKS_SOON: [(&str, &str); 3] =
+const FAST_TRANSACTION_CHECKS: [(&str, &str); 3] =
     [("transactionTimeOut", "1"), ("transactionCheckInterval", "50"), ("transactionCheckMax", "1000")];
 
 /// Starts a cluster whose bounds on memory are small, so that a test can exceed each of them.
@@ -55,7 +55,7 @@ impl Memory {
 
     /// Checks that the process is still the same one and never grew by more than `bytes`.
     fn assert_grew_less_than(&self, bytes: u64) {
-        assert!(self.process.runs(), "the server did not survive");
+        assert!(self.process.is_running(), "the server did not survive");
         let grown = self.process.peak().saturating_sub(self.start);
         assert!(grown < bytes, "memory grew by {} MiB, allowed are {}", grown >> 20, bytes >> 20);
     }

@@ -25,7 +25,7 @@ const NUMBERS: &[&str] = &[
     "1e2",
     "3E+9",
 ];
-const REFUSED_NUMBERS: &[&str] = &["0.0", "1e999", "9223372036854775808"];
+const REJECTED_NUMBERS: &[&str] = &["0.0", "1e999", "9223372036854775808"];
 const TEXTS: &[&str] = &["''", "'x'", "'xy'", "'1'", "'it''s'", "'true'", "'ä'", "'-- x'", "'a'"];
 const VALUES: &[&str] = &[
     "",
@@ -131,19 +131,19 @@ pub fn case(random: &mut Random) -> Case {
     let mut expression = Expression { random, parts: Vec::new() };
     expression.condition(3);
     if expression.random.one_in(6) {
-        expression.spoil();
+        expression.corrupt();
     }
     let Expression { parts, .. } = expression;
     let mut text = String::new();
     for part in parts {
-        let behind = match random.below(60) {
+        let separator = match random.below(60) {
             0 => "",
             1 => "\n",
             2 => " /* ' */ ",
             3 => " -- a = 1\n",
             _ => " ",
         };
-        text = text + &part + behind;
+        text = text + &part + separator;
     }
     let count = random.below(6);
     let properties = (0..count).map(|_| format!("{}={}", name(random), value(random))).collect();
@@ -161,7 +161,7 @@ struct Expression<'r> {
 }
 
 impl Expression<'_> {
-    fn say(&mut self, words: &str) {
+    fn push_words(&mut self, words: &str) {
         self.parts.extend(words.split(' ').map(|word| match self.random.below(20) {
             0 => word.to_lowercase(),
             _ => word.into(),
@@ -189,7 +189,7 @@ impl Expression<'_> {
 
     fn maybe(&mut self, word: &str) {
         if self.random.one_in(3) {
-            self.say(word);
+            self.push_words(word);
         }
     }
 
@@ -211,9 +211,9 @@ impl Expression<'_> {
             }
             _ => {
                 self.maybe("NOT");
-                self.say("(");
+                self.push_words("(");
                 self.condition(depth - 1);
-                self.say(")");
+                self.push_words(")");
             }
         }
     }
@@ -234,7 +234,7 @@ impl Expression<'_> {
                 self.one_of(&["=", "<>", "<", ">="]);
                 self.side(depth);
             }
-            1 => self.say("IS NULL"),
+            1 => self.push_words("IS NULL"),
             _ => {}
         }
     }
@@ -243,28 +243,28 @@ impl Expression<'_> {
         match self.random.below(4) {
             0 => {
                 self.side(depth);
-                self.say("IS");
+                self.push_words("IS");
                 self.maybe("NOT");
-                self.say("NULL");
+                self.push_words("NULL");
             }
             1 => {
                 self.number();
                 self.maybe("NOT");
-                self.say("BETWEEN");
+                self.push_words("BETWEEN");
                 self.number();
-                self.say("AND");
+                self.push_words("AND");
                 self.number();
             }
             2 => {
                 self.name();
                 self.maybe("NOT");
-                self.say("IN (");
+                self.push_words("IN (");
                 self.text();
                 for _ in 0..self.random.below(6) {
-                    self.say(",");
+                    self.push_words(",");
                     self.text();
                 }
-                self.say(")");
+                self.push_words(")");
             }
             _ => {
                 self.side(depth);
@@ -283,9 +283,9 @@ impl Expression<'_> {
             7 => self.one_of(&["TRUE", "FALSE"]),
             8 if depth > 0 => {
                 self.maybe("-");
-                self.say("(");
+                self.push_words("(");
                 self.condition(depth - 1);
-                self.say(")");
+                self.push_words(")");
             }
             _ => self.number(),
         }
@@ -294,7 +294,7 @@ impl Expression<'_> {
     /// Generates an operand of `<`, usually numeric.
     fn number(&mut self) {
         match self.random.below(60) {
-            0 => self.one_of(REFUSED_NUMBERS),
+            0 => self.one_of(REJECTED_NUMBERS),
             1 => self.text(),
             2..30 => self.name(),
             30..34 => {
@@ -310,7 +310,7 @@ impl Expression<'_> {
     }
 
     /// Drops, doubles or replaces a few parts.
-    fn spoil(&mut self) {
+    fn corrupt(&mut self) {
         for _ in 0..=self.random.below(2) {
             let at = self.random.below(self.parts.len());
             let list = *self.random.pick(&[NAMES, NUMBERS, TEXTS, SYMBOLS, WORDS]);

@@ -21,7 +21,7 @@ const TWO: &[u8] = b"\x52\x02";
 const MANY: &[u8] = b"\x52\xff";
 
 #[test]
-fn malformed_frames_end_their_connection_and_nothing_else() {
+fn malformed_frames_close_only_their_connection() {
     let cluster = cluster(1, 1, "Async");
     create_topic(&cluster, "T");
     let gateway = Gateway::start(&cluster.name_server(0), &[]);
@@ -33,7 +33,7 @@ fn malformed_frames_end_their_connection_and_nothing_else() {
     };
     let mut bystander = attached();
     let deep = (0..4000).fold(NULL.to_vec(), |inner, _| list(0x13, &[&inner]));
-    for (bytes, answer) in [
+    for (bytes, response) in [
         (b"\xff\xff\xff\xff\x02\0\0\0".to_vec(), "framing-error"),
         (frame(0, &deep), "decode-error"),
         (frame(0, &list(0x16, &[MANY])), "not attached"),
@@ -41,7 +41,7 @@ fn malformed_frames_end_their_connection_and_nothing_else() {
     ] {
         let mut socket = attached();
         socket.write_all(&bytes).unwrap();
-        expect(&mut socket, &[answer]);
+        expect(&mut socket, &[response]);
         socket.read_to_end(&mut Vec::new()).unwrap();
     }
     expect(&mut connect(&gateway, b"AMQP\0\0\x09\x01"), &["AMQP\x03\x01\0\0"]);
@@ -74,8 +74,8 @@ fn malformed_frames_end_their_connection_and_nothing_else() {
     drop(bystander);
     await_empty(&gateway);
 
-    let impatient = Gateway::start(&cluster.name_server(0), &[("amqpIdleTimeoutMillis", "1000")]);
-    expect(&mut connect(&impatient, &opening.concat()), &["amqpIdleTimeoutMillis"]);
+    let short_timeout = Gateway::start(&cluster.name_server(0), &[("amqpIdleTimeoutMillis", "1000")]);
+    expect(&mut connect(&short_timeout, &opening.concat()), &["amqpIdleTimeoutMillis"]);
 }
 
 fn opening() -> Vec<Vec<u8>> {

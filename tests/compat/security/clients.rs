@@ -25,9 +25,9 @@ const QUICK: [[&str; 3]; 3] = [
 ];
 
 #[test]
-fn apaches_clients_are_let_in_and_kept_out() {
-    let folder = tempfile::Builder::new().prefix("gantry-test-").tempdir().unwrap();
-    write_secrets(folder.path());
+fn apache_clients_are_authenticated_and_authorized() {
+    let dir = tempfile::Builder::new().prefix("gantry-test-").tempdir().unwrap();
+    write_secrets(dir.path());
     let client = var("SECURITY_VERSION").unwrap_or_else(|_| "both".to_owned());
     let (chosen, only) = (var("SECURITY_GROUPS"), var("SECURITY_ONLY").unwrap_or_default());
     let mut runs: Vec<[&str; 3]> = match chosen.as_deref() {
@@ -35,20 +35,20 @@ fn apaches_clients_are_let_in_and_kept_out() {
         Ok("all") => GROUPS.map(|group| [group, &client, &only]).into(),
         Ok(groups) => groups.split(',').map(|group| [group, &client, &only]).collect(),
     };
-    runs.retain(|run| !passes(folder.path(), *run));
+    runs.retain(|run| !passes(dir.path(), *run));
     assert!(runs.is_empty(), "failed: {runs:?}");
 }
 
-fn passes(folder: &Path, [group, client, only]: [&str; 3]) -> bool {
-    let secrets = ["mine", "admin"].map(|name| format!("--secret={name}={}", folder.join(name).display()));
+fn passes(dir: &Path, [group, client, only]: [&str; 3]) -> bool {
+    let secrets = ["mine", "admin"].map(|name| format!("--secret={name}={}", dir.join(name).display()));
     let mut cluster = Cluster::with_arguments(&manifest(group), &secrets);
-    let results = folder.join("results.json");
+    let results = dir.join("results.json");
     let mut run = script("compat/security/run");
     run.args(["--namesrv", &cluster.name_server(0), "--client", client])
         .args(["--group", if group == OPEN { "acl" } else { group }])
         .args(["--user", &format!("{USER}:{PASSWORD}"), "--inner", "gantry-inner"])
-        .args([Path::new("--certs"), folder, Path::new("--json"), &results])
-        .env("ACCEPTANCE_TMP", folder.join("work"));
+        .args([Path::new("--certs"), dir, Path::new("--json"), &results])
+        .env("ACCEPTANCE_TMP", dir.join("work"));
     if !only.is_empty() {
         run.args(["--only", only]);
     }
@@ -63,10 +63,10 @@ fn passes(folder: &Path, [group, client, only]: [&str; 3]) -> bool {
         }
     });
     // Rejected requests are logged as warnings, which these checks provoke on purpose.
-    let complaints = cluster.complaints().join("\n");
-    let passed = passed && !complaints.contains(r#""level":"ERROR""#);
+    let warnings = cluster.logged_warnings().join("\n");
+    let passed = passed && !warnings.contains(r#""level":"ERROR""#);
     if !passed {
-        eprintln!("the servers complained:\n{complaints}");
+        eprintln!("server warnings and errors:\n{warnings}");
     }
     cluster.stop() && passed
 }
@@ -98,13 +98,13 @@ fn manifest(group: &str) -> String {
 }
 
 /// The Secret `mine` links to the files that the checks replace.
-fn write_secrets(folder: &Path) {
-    assert!(script("compat/security/certs").arg(folder).status().unwrap().success(), "is openssl installed?");
-    ["mine", "admin"].iter().for_each(|name| fs::create_dir(folder.join(name)).unwrap());
+fn write_secrets(dir: &Path) {
+    assert!(script("compat/security/certs").arg(dir).status().unwrap().success(), "is openssl installed?");
+    ["mine", "admin"].iter().for_each(|name| fs::create_dir(dir.join(name)).unwrap());
     for (key, file) in [("tls.crt", "server.pem"), ("tls.key", "server.key"), ("ca.crt", "trust-client.pem")]
     {
-        symlink(folder.join(file), folder.join("mine").join(key)).unwrap();
+        symlink(dir.join(file), dir.join("mine").join(key)).unwrap();
     }
-    fs::write(folder.join("admin/username"), USER).unwrap();
-    fs::write(folder.join("admin/password"), PASSWORD).unwrap();
+    fs::write(dir.join("admin/username"), USER).unwrap();
+    fs::write(dir.join("admin/password"), PASSWORD).unwrap();
 }

@@ -4,7 +4,7 @@
 use std::fs;
 use std::time::Duration;
 
-use protocol::bodies::controller_status::Order;
+use protocol::bodies::controller_status::ControllerCommand;
 use tempfile::TempDir;
 use testkit::http;
 use testkit::ports::Slot;
@@ -22,7 +22,7 @@ pub const TOKEN: &str = "the-token-of-a-test-cluster";
 const PATHS: &str = "tls.server.certPath=server.crt\ntls.server.keyPath=server.key\ntls.internal.certPath=member.crt\n\
     tls.internal.keyPath=member.key\ntls.internal.trustCertPath=member-ca.crt";
 
-pub struct Rig {
+pub struct Fixture {
     pub names: Server,
     pub controllers: Vec<Server>,
     /// The master first.
@@ -32,17 +32,16 @@ pub struct Rig {
     /// CA of the certificates that members present to each other.
     pub cluster: Authority,
     runtime: Runtime,
-    folder: TempDir,
+    dir: TempDir,
     _slot: Slot,
 }
 
-impl Rig {
-    /// Starts them with certificates and all modes disabled. Sends wait for both brokers, and no timeout is so short
-    /// that a busy machine could cause a failover.
-    pub fn start(controllers: u16) -> Rig {
-        let (slot, folder) =
-            (Slot::take(), tempfile::Builder::new().prefix("gantry-test-").tempdir().unwrap());
-        let path = |name: &str| folder.path().join(name).display().to_string();
+impl Fixture {
+    /// Starts the servers with certificates but TLS disabled. Sends wait for both brokers, and timeouts are long enough
+    /// that a busy machine causes no failover.
+    pub fn start(controllers: u16) -> Fixture {
+        let (slot, dir) = (Slot::take(), tempfile::Builder::new().prefix("gantry-test-").tempdir().unwrap());
+        let path = |name: &str| dir.path().join(name).display().to_string();
         let port = |port: u16| (port + slot.offset).to_string();
         let server = |name: &str, program, ports: [u16; 2], own: &[(&str, &str)]| {
             let file = path(&format!("{name}.properties"));
@@ -55,7 +54,7 @@ impl Rig {
                 ("tls.config.file", &file),
             ];
             Server::new(
-                folder.path(),
+                dir.path(),
                 name,
                 program,
                 ports.map(|port| port + slot.offset),
@@ -110,14 +109,14 @@ impl Rig {
             ];
             server(&format!("broker-{i}"), Program::Broker, [10911 + 20 * i, 10914 + 20 * i], &own)
         };
-        let mut rig = Rig {
+        let mut rig = Fixture {
             controllers: (0..controllers).map(controller).collect(),
             brokers: (0..2).map(broker).collect(),
             names,
             company: Authority::new("company"),
             cluster: Authority::new("cluster"),
             runtime: Runtime::new().unwrap(),
-            folder,
+            dir,
             _slot: slot,
         };
         rig.launch();
@@ -129,15 +128,17 @@ impl Rig {
         self.issue(2200);
         self.servers().for_each(Server::start);
         if let Some(first) = self.controllers.first() {
-            let order = serde_json::to_string(&Order::Initialize { identity: "first".to_owned() }).unwrap();
+            let order =
+                serde_json::to_string(&ControllerCommand::Initialize { identity: "first".to_owned() })
+                    .unwrap();
             until("a controller to be initialized", || {
                 http::admin(first.health() + 1, TOKEN, "POST /admin/v1/orders", &order)
             });
         }
         self.servers().for_each(Server::wait_ready);
         // Only a master has a connection on its HA port.
-        let leads = |broker: &Server| broker.metric("gantry_connections", "members") == Some(1.0);
-        let master = until("a slave to follow", || self.brokers.iter().position(leads));
+        let is_master = |broker: &Server| broker.metric("gantry_connections", "members") == Some(1.0);
+        let master = until("a slave to follow", || self.brokers.iter().position(is_master));
         self.brokers.swap(0, master);
     }
 
@@ -175,9 +176,9 @@ impl Rig {
     }
 
     fn write(&self, name: &str, text: &str) {
-        let next = self.folder.path().join("next");
+        let next = self.dir.path().join("next");
         fs::write(&next, text).unwrap();
-        fs::rename(next, self.folder.path().join(name)).unwrap();
+        fs::rename(next, self.dir.path().join(name)).unwrap();
     }
 
     pub fn client(&self) -> Connector {
@@ -197,9 +198,9 @@ impl Rig {
     }
 
     /// Returns a local plaintext address that forwards through `tls` to the server's main port plus an offset.
-    pub fn tunnel(&self, server: &Server, beside: i16, tls: &Connector) -> std::net::SocketAddr {
+    pub fn tunnel(&self, server: &Server, port_offset: i16, tls: &Connector) -> std::net::SocketAddr {
         let mut target: std::net::SocketAddr = server.addr().parse().unwrap();
-        target.set_port(target.port().wrapping_add_signed(beside));
+        target.set_port(target.port().wrapping_add_signed(port_offset));
         let listener = self.runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
         let (entrance, tls) = (listener.local_addr().unwrap(), tls.clone());
         self.runtime.spawn(async move {
@@ -215,7 +216,7 @@ impl Rig {
     }
 }
 
-impl Drop for Rig {
+impl Drop for Fixture {
     fn drop(&mut self) {
         self.servers().for_each(Server::kill);
     }

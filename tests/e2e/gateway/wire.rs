@@ -7,21 +7,21 @@ use std::time::Duration;
 /// Sends `by-mqtt` and `by-amqp` to the topic `things`, and waits for each at an MQTT subscriber.
 pub fn exchange(mqtt: (&str, u16), amqp: (&str, u16)) -> io::Result<()> {
     let (mut subscriber, mut publisher, mut sender) = (Peer::at(mqtt)?, Peer::at(mqtt)?, Peer::at(amqp)?);
-    subscriber.ask("CONNECT", b"\x10\x0d\0\x04MQTT\x04\x02\0\0\0\x01s", b"\x20\x02\0\0")?;
-    subscriber.ask("SUBSCRIBE", b"\x82\x0b\0\x01\0\x06things\0", b"\x90\x03\0\x01\0")?;
-    publisher.ask("CONNECT", b"\x10\x0d\0\x04MQTT\x04\x02\0\0\0\x01p", b"\x20\x02\0\0")?;
-    publisher.ask("PUBLISH", b"\x32\x11\0\x06things\0\x01by-mqtt", b"\x40\x02\0\x01")?;
+    subscriber.request("CONNECT", b"\x10\x0d\0\x04MQTT\x04\x02\0\0\0\x01s", b"\x20\x02\0\0")?;
+    subscriber.request("SUBSCRIBE", b"\x82\x0b\0\x01\0\x06things\0", b"\x90\x03\0\x01\0")?;
+    publisher.request("CONNECT", b"\x10\x0d\0\x04MQTT\x04\x02\0\0\0\x01p", b"\x20\x02\0\0")?;
+    publisher.request("PUBLISH", b"\x32\x11\0\x06things\0\x01by-mqtt", b"\x40\x02\0\x01")?;
     subscriber.wait_for("the MQTT message", b"by-mqtt")?;
 
-    sender.ask("header", b"AMQP\0\x01\0\0", b"AMQP\0\x01\0\0")?;
-    sender.ask("open", &frame(0x10, &[b"\xa1\x01c"], b""), b"\0\x53\x10")?;
-    sender.ask("begin", &frame(0x11, &[NULL, ZERO, b"\x52\x64", b"\x52\x64"], b""), b"\0\x53\x11")?;
+    sender.request("header", b"AMQP\0\x01\0\0", b"AMQP\0\x01\0\0")?;
+    sender.request("open", &frame(0x10, &[b"\xa1\x01c"], b""), b"\0\x53\x10")?;
+    sender.request("begin", &frame(0x11, &[NULL, ZERO, b"\x52\x64", b"\x52\x64"], b""), b"\0\x53\x11")?;
     let (source, target) = (list(0x28, &[NULL]), list(0x29, &[b"\xa1\x06things"]));
     let attach =
         frame(0x12, &[b"\xa1\x01l", ZERO, FALSE, NULL, NULL, &source, &target, NULL, FALSE, ZERO], b"");
-    sender.ask("attach, for credit", &attach, b"\0\x53\x13")?;
+    sender.request("attach, for credit", &attach, b"\0\x53\x13")?;
     let transfer = frame(0x14, &[ZERO, ZERO, b"\xa0\x01t", ZERO, FALSE], b"\0\x53\x75\xa0\x07by-amqp");
-    sender.ask("transfer, to be accepted", &transfer, b"\0\x53\x24")?;
+    sender.request("transfer, to be accepted", &transfer, b"\0\x53\x24")?;
     subscriber.wait_for("the AMQP message", b"by-amqp")
 }
 
@@ -48,9 +48,9 @@ impl Peer {
         Ok(Peer(stream))
     }
 
-    fn ask(&mut self, what: &str, request: &[u8], answer: &[u8]) -> io::Result<()> {
+    fn request(&mut self, what: &str, request: &[u8], response: &[u8]) -> io::Result<()> {
         self.0.write_all(request)?;
-        self.wait_for(what, answer)
+        self.wait_for(what, response)
     }
 
     fn wait_for(&mut self, what: &str, bytes: &[u8]) -> io::Result<()> {

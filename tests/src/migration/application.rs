@@ -25,9 +25,9 @@ impl Application {
         let pops = client == 5 && old.has_pop();
         if pops {
             old.create_group("pop-5", "plain-5");
-            old.let_pop("plain-5", "pop-5");
+            old.enable_pop("plain-5", "pop-5");
         }
-        let home = old.folder().join(format!("client-{client}"));
+        let home = old.dir().join(format!("client-{client}"));
         let flags = [
             format!("-Duser.home={}", home.display()),
             "-Drocketmq.client.logLevel=WARN".to_owned(),
@@ -60,7 +60,7 @@ impl Application {
     ///
     /// # Panics
     /// When a send has failed, or a message has come out of order, or twice without a reason.
-    pub fn tell(&mut self, command: &str) -> Value {
+    pub fn send_command(&mut self, command: &str) -> Value {
         writeln!(self.process.stdin.as_ref().expect("a pipe"), "{command}").expect("the application runs");
         let ledger = self.ledgers.recv_timeout(TIMEOUT).expect("the application answers");
         assert_eq!(ledger["faults"], "", "{ledger}");

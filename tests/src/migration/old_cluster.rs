@@ -14,7 +14,7 @@ use testkit::ports::Slot;
 use testkit::wait::until_within;
 
 use super::TIMEOUT;
-use crate::talk::Talk;
+use crate::connection::Connection;
 
 /// Settings for the brokers of both clusters: retries and checks of transactions come within seconds.
 pub const SETTINGS: [(&str, &str); 5] = [
@@ -33,7 +33,7 @@ const JAVA_SETTINGS: &str = "mappedFileSizeCommitLog=67108864 enableConsumeQueue
 pub struct OldCluster {
     version: String,
     host: String,
-    folder: TempDir,
+    dir: TempDir,
     slot: Slot,
 }
 
@@ -54,9 +54,8 @@ impl OldCluster {
     }
 
     fn launch((profile, brokers): (&str, usize), version: &str, host: &str, more: &str) -> OldCluster {
-        let folder = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary folder");
-        let old =
-            OldCluster { version: version.to_owned(), host: host.to_owned(), folder, slot: Slot::take() };
+        let dir = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary directory");
+        let old = OldCluster { version: version.to_owned(), host: host.to_owned(), dir, slot: Slot::take() };
         let shared = SETTINGS.map(|(key, value)| format!("{key}={value}")).join(" ");
         let mut up = old.script(&["up", profile]);
         up.env("EXTRA", format!("{JAVA_SETTINGS} {shared} {more}"))
@@ -84,8 +83,8 @@ impl OldCluster {
         groups.into_values().flat_map(|group| group.broker_addrs.into_values()).collect()
     }
 
-    pub(super) fn folder(&self) -> &Path {
-        self.folder.path()
+    pub(super) fn dir(&self) -> &Path {
+        self.dir.path()
     }
 
     pub(super) fn has_pop(&self) -> bool {
@@ -109,7 +108,7 @@ impl OldCluster {
         });
     }
 
-    pub(super) fn let_pop(&self, topic: &str, group: &str) {
+    pub(super) fn enable_pop(&self, topic: &str, group: &str) {
         let mode = json!({ "topic": topic, "consumerGroup": group, "mode": "POP" });
         self.call_masters(RequestCode::SET_MESSAGE_REQUEST_MODE, &[], &mode.to_string());
     }
@@ -145,7 +144,7 @@ impl OldCluster {
 
     fn script(&self, words: &[&str]) -> Command {
         let mut command = crate::command::script("compat/reference/cluster");
-        command.args(words).env("WORK", self.folder()).stdout(Stdio::null());
+        command.args(words).env("WORK", self.dir()).stdout(Stdio::null());
         command
     }
 }
@@ -158,11 +157,11 @@ impl Drop for OldCluster {
 
 fn call(address: &str, code: RequestCode, fields: &[(&str, &str)], body: &str) -> Vec<u8> {
     until_within(&format!("{address} to serve {}", code.name()), TIMEOUT, || {
-        let answer =
-            Talk::connect(address).and_then(|mut talk| talk.call(code, &Fields(fields), body.as_bytes()));
-        match answer.map_err(|error| error.to_string())? {
-            answer if answer.code == ResponseCode::SUCCESS => Ok(answer.body),
-            answer => Err(format!("{answer:?}")),
+        let response = Connection::connect(address)
+            .and_then(|mut connection| connection.call(code, &Fields(fields), body.as_bytes()));
+        match response.map_err(|error| error.to_string())? {
+            response if response.code == ResponseCode::SUCCESS => Ok(response.body),
+            response => Err(format!("{response:?}")),
         }
     })
 }

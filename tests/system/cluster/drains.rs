@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use ::members::{Copying, Draining, Master, Members, Real};
-use planner::facts::{Answer, DrainFacts, OnlyHere};
+use ::members::{DrainTarget, Master, Members, MetadataCopy, RemoteMembers};
+use planner::observed::{ExclusiveMetadata, Observation, ObservedDrain};
 use protocol::bodies::heartbeat::{ConsumerData, HeartbeatData, SubscriptionData};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
@@ -21,40 +21,44 @@ const TOPIC: &str = "Held";
 const READERS: &str = "readers";
 
 #[test]
-fn a_group_is_held_by_who_has_not_read_and_by_name_servers_that_lead_to_it() {
+fn drain_is_blocked_by_consumer_lag_and_writable_routes() {
     let cluster = Cluster::start("drains", &Options { name_servers: 2, groups: 2, ..Options::default() });
-    let mut broker = Talk::connect(&cluster.broker(0)).expect("the broker serves");
+    let mut broker = Connection::connect(&cluster.broker(0)).expect("the broker serves");
     let ledger = Ledger::default();
     for (queue, messages) in [(0, 3), (1, 2)] {
         for _ in 0..messages {
             assert!(ledger.send(&mut broker, TOPIC, queue, 100).expect("the broker answers"));
         }
     }
-    let asker = Asker::new();
+    let client = BlockingMembers::new();
     let draining = draining(&cluster);
-    let held = || match asker.drain(&draining) {
-        Answer::Known(facts) => facts,
-        Answer::Unknown => panic!("the brokers answer"),
+    let drain_status = || match client.drain(&draining) {
+        Observation::Known(facts) => facts,
+        Observation::Unknown => panic!("the brokers answer"),
     };
-    assert_eq!(held(), DrainFacts::default(), "nobody reads it, and producers are led to it");
+    assert_eq!(drain_status(), ObservedDrain::default(), "no consumers, and routes are still writable");
 
     // This consumer is connected only to the other broker group and has never consumed from this one.
     let reader = connect(&cluster.broker(1));
     let lags = |text: &str| vec![text.to_owned()];
-    let expected = DrainFacts { remaining: 5, top_lags: lags("readers on Held: 5"), ..DrainFacts::default() };
-    assert_eq!(held(), expected);
+    let expected =
+        ObservedDrain { remaining: 5, top_lags: lags("readers on Held: 5"), ..ObservedDrain::default() };
+    assert_eq!(drain_status(), expected);
     commit(&mut broker, 0, 3);
     commit(&mut broker, 1, 1);
-    let expected = DrainFacts { remaining: 1, top_lags: lags("readers on Held: 1"), ..DrainFacts::default() };
-    assert_eq!(held(), expected);
+    let expected =
+        ObservedDrain { remaining: 1, top_lags: lags("readers on Held: 1"), ..ObservedDrain::default() };
+    assert_eq!(drain_status(), expected);
 
     drop(reader);
-    let alone = until("the broker to miss its client", || Some(held()).filter(|held| held.remaining == 0));
+    let alone = until("the broker to notice the disconnect", || {
+        Some(drain_status()).filter(|drain_status| drain_status.remaining == 0)
+    });
     let idle: Vec<(&str, u64)> = alone.idle.iter().map(|idle| (idle.name.as_str(), idle.remaining)).collect();
     assert_eq!(idle, [(READERS, 1)]);
 
     commit(&mut broker, 1, 2);
-    assert_eq!(held(), DrainFacts::default());
+    assert_eq!(drain_status(), ObservedDrain::default());
     // `gantry up` delivers the store's id after the start, and each delivery resets settings changed by request.
     until("the broker to receive its store id", || {
         let config = succeed(&mut broker, RequestCode::GET_BROKER_CONFIG, &NoFields, b"").body;
@@ -62,29 +66,29 @@ fn a_group_is_held_by_who_has_not_read_and_by_name_servers_that_lead_to_it() {
         String::from_utf8_lossy(&config).lines().any(is_set).then_some(())
     });
     succeed(&mut broker, RequestCode::UPDATE_BROKER_CONFIG, &NoFields, b"brokerPermission=4");
-    until("name servers to lead nobody there", || held().routes_are_read_only.then_some(()));
+    until("routes to become read-only", || drain_status().routes_are_read_only.then_some(()));
 
-    let mut with_silent = draining.clone();
-    with_silent.name_servers.push(reserve().to_string());
-    let facts = asker.drain(&with_silent);
+    let mut with_unreachable = draining.clone();
+    with_unreachable.name_servers.push(reserve().to_string());
+    let facts = client.drain(&with_unreachable);
     assert_eq!(
         facts,
-        Answer::Known(DrainFacts::default()),
-        "a name server that does not answer may lead there"
+        Observation::Known(ObservedDrain::default()),
+        "an unreachable name server may still have a writable route"
     );
-    let other_is_gone = Master { address: reserve().to_string(), ..draining.other_masters[0].clone() };
-    let facts = asker.drain(&Draining { other_masters: vec![other_is_gone], ..draining.clone() });
-    assert_eq!(facts, Answer::Unknown, "readers may be connected there");
+    let unreachable_master = Master { address: reserve().to_string(), ..draining.other_masters[0].clone() };
+    let facts = client.drain(&DrainTarget { other_masters: vec![unreachable_master], ..draining.clone() });
+    assert_eq!(facts, Observation::Unknown, "readers may be connected there");
     let elsewhere = Master { address: cluster.broker(1), ..draining.master.clone() };
-    let facts = asker.drain(&Draining { master: elsewhere, ..draining });
-    assert_eq!(facts, Answer::Unknown, "another broker has the address");
+    let facts = client.drain(&DrainTarget { master: elsewhere, ..draining });
+    assert_eq!(facts, Observation::Unknown, "another broker has the address");
 }
 
 #[test]
-fn a_group_that_joins_gets_the_topics_and_groups_of_another_and_only_what_it_lacks() {
+fn new_group_copies_only_missing_topics_and_consumer_groups() {
     let cluster = Cluster::start("copies", &Options { groups: 2, ..Options::default() });
     let [mut from, mut to] =
-        [0, 1].map(|group| Talk::connect(&cluster.broker(group)).expect("the broker serves"));
+        [0, 1].map(|group| Connection::connect(&cluster.broker(group)).expect("the broker serves"));
     let topic = [
         ("topic", TOPIC),
         ("defaultTopic", "TBW102"),
@@ -103,20 +107,20 @@ fn a_group_that_joins_gets_the_topics_and_groups_of_another_and_only_what_it_lac
         ..SubscriptionGroupConfig::default()
     };
     succeed(&mut from, RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &NoFields, &group.encode());
-    let asker = Asker::new();
-    let copying = Copying {
+    let client = BlockingMembers::new();
+    let copying = MetadataCopy {
         from: vec![master(&cluster, 0)],
         to: master(&cluster, 1),
         only_users: false,
         caller: Default::default(),
     };
-    let lacks = || asker.runtime.block_on(asker.members.copies(&copying));
-    let copy = || asker.runtime.block_on(asker.members.copy_metadata(&copying));
-    assert_eq!((lacks(), copy(), lacks()), (Answer::Known(2), Ok(2), Answer::Known(0)));
-    assert_eq!((copy(), lacks()), (Ok(0), Answer::Known(0)));
+    let missing = || client.runtime.block_on(client.members.count_missing_metadata(&copying));
+    let copy = || client.runtime.block_on(client.members.copy_metadata(&copying));
+    assert_eq!((missing(), copy(), missing()), (Observation::Known(2), Ok(2), Observation::Known(0)));
+    assert_eq!((copy(), missing()), (Ok(0), Observation::Known(0)));
 
     let mut get = |code, fields: &[(&str, &str)]| succeed(&mut to, code, &Fields(fields), b"").body;
-    let made =
+    let created =
         TopicConfig::decode(&get(RequestCode::GET_TOPIC_CONFIG, &[("topic", TOPIC)])).expect("a topic");
     let expected = TopicConfig {
         topic_name: TOPIC.to_owned(),
@@ -127,21 +131,21 @@ fn a_group_that_joins_gets_the_topics_and_groups_of_another_and_only_what_it_lac
         attributes: BTreeMap::from([("message.type".to_owned(), "FIFO".to_owned())]),
         ..TopicConfig::default()
     };
-    assert_eq!(made, expected);
-    let made = get(RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, &[("group", READERS)]);
-    assert_eq!(SubscriptionGroupConfig::decode(&made).expect("a group"), group);
+    assert_eq!(created, expected);
+    let created = get(RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, &[("group", READERS)]);
+    assert_eq!(SubscriptionGroupConfig::decode(&created).expect("a group"), group);
 
     let other = SubscriptionGroupConfig { retry_max_times: 3, ..group };
     succeed(&mut to, RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &NoFields, &other.encode());
-    assert_eq!((lacks(), copy()), (Answer::Known(1), Ok(1)), "what is otherwise is made as it should be");
+    assert_eq!((missing(), copy()), (Observation::Known(1), Ok(1)), "a differing config is overwritten");
 }
 
 #[test]
-fn what_only_a_group_has_that_goes_is_made_on_those_that_stay_and_nothing_else() {
+fn drain_copies_only_metadata_that_remaining_groups_lack() {
     let cluster = Cluster::start("heirs", &Options { groups: 2, ..Options::default() });
-    let [mut goes, mut stays] =
-        [0, 1].map(|group| Talk::connect(&cluster.broker(group)).expect("the broker serves"));
-    let make = |talk: &mut Talk, name: &str, queues: &str| {
+    let [mut drained, mut remaining_broker] =
+        [0, 1].map(|group| Connection::connect(&cluster.broker(group)).expect("the broker serves"));
+    let make = |talk: &mut Connection, name: &str, queues: &str| {
         let topic = [
             ("topic", name),
             ("defaultTopic", "TBW102"),
@@ -154,44 +158,54 @@ fn what_only_a_group_has_that_goes_is_made_on_those_that_stay_and_nothing_else()
         ];
         succeed(talk, RequestCode::UPDATE_AND_CREATE_TOPIC, &Fields(&topic), b"");
     };
-    make(&mut goes, "Alone", "3");
-    make(&mut goes, "Both", "3");
-    make(&mut stays, "Both", "7");
+    make(&mut drained, "Alone", "3");
+    make(&mut drained, "Both", "3");
+    make(&mut remaining_broker, "Both", "7");
     let group =
         SubscriptionGroupConfig { group_name: READERS.to_owned(), ..SubscriptionGroupConfig::default() };
-    succeed(&mut goes, RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &NoFields, &group.encode());
-    let asker = Asker::new();
-    let draining = Draining {
+    succeed(&mut drained, RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &NoFields, &group.encode());
+    let client = BlockingMembers::new();
+    let draining = DrainTarget {
         caller: Default::default(),
         name_servers: vec![cluster.name_server(0)],
-        heirs: vec![master(&cluster, 1)],
+        successors: vec![master(&cluster, 1)],
         ..draining(&cluster)
     };
-    let only_here = || asker.drain(&draining).known().expect("all answer").only_here.clone();
-    let alone = OnlyHere { topics: vec!["Alone".to_owned()], groups: vec![READERS.to_owned()] };
+    let only_here = || client.drain(&draining).known().expect("all answer").exclusive.clone();
+    let alone = ExclusiveMetadata { topics: vec!["Alone".to_owned()], groups: vec![READERS.to_owned()] };
     assert_eq!(only_here(), alone);
-    let hand_over = |what: &OnlyHere| asker.runtime.block_on(asker.members.hand_over(&draining, what));
-    let topics = OnlyHere { groups: Vec::new(), ..alone.clone() };
-    assert_eq!((hand_over(&topics), only_here()), (Ok(1), OnlyHere { topics: Vec::new(), ..alone.clone() }));
-    assert_eq!((hand_over(&alone), only_here(), hand_over(&alone)), (Ok(1), OnlyHere::default(), Ok(0)));
+    let hand_over = |what: &ExclusiveMetadata| {
+        client.runtime.block_on(client.members.copy_exclusive_metadata(&draining, what))
+    };
+    let topics = ExclusiveMetadata { groups: Vec::new(), ..alone.clone() };
+    assert_eq!(
+        (hand_over(&topics), only_here()),
+        (Ok(1), ExclusiveMetadata { topics: Vec::new(), ..alone.clone() })
+    );
+    assert_eq!(
+        (hand_over(&alone), only_here(), hand_over(&alone)),
+        (Ok(1), ExclusiveMetadata::default(), Ok(0))
+    );
     for (name, queues) in [("Alone", 3), ("Both", 7)] {
-        let there = succeed(&mut stays, RequestCode::GET_TOPIC_CONFIG, &Fields(&[("topic", name)]), b"").body;
+        let there =
+            succeed(&mut remaining_broker, RequestCode::GET_TOPIC_CONFIG, &Fields(&[("topic", name)]), b"")
+                .body;
         assert_eq!(TopicConfig::decode(&there).expect("a topic").write_queue_nums, queues, "{name}");
     }
 }
 
-struct Asker {
+struct BlockingMembers {
     runtime: tokio::runtime::Runtime,
-    members: Real,
+    members: RemoteMembers,
 }
 
-impl Asker {
-    fn new() -> Asker {
+impl BlockingMembers {
+    fn new() -> BlockingMembers {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        Asker { runtime: runtime.expect("a runtime"), members: Real::new() }
+        BlockingMembers { runtime: runtime.expect("a runtime"), members: RemoteMembers::new() }
     }
 
-    fn drain(&self, draining: &Draining) -> Answer<DrainFacts> {
+    fn drain(&self, draining: &DrainTarget) -> Observation<ObservedDrain> {
         self.runtime.block_on(self.members.drain(draining))
     }
 }
@@ -202,19 +216,19 @@ fn master(cluster: &Cluster, group: u32) -> Master {
     Master { name: name.to_owned(), address: cluster.broker(group) }
 }
 
-fn draining(cluster: &Cluster) -> Draining {
-    Draining {
+fn draining(cluster: &Cluster) -> DrainTarget {
+    DrainTarget {
         caller: Default::default(),
         cluster: "default/drains".to_owned(),
         master: master(cluster, 0),
         other_masters: vec![master(cluster, 1)],
-        heirs: Vec::new(),
+        successors: Vec::new(),
         name_servers: (0..2).map(|index| cluster.name_server(index)).collect(),
     }
 }
 
 /// Registers a consumer, which stays online until the connection is dropped.
-fn connect(broker: &str) -> Talk {
+fn connect(broker: &str) -> Connection {
     let subscription = SubscriptionData {
         topic: TOPIC.to_owned(),
         sub_string: "*".to_owned(),
@@ -230,20 +244,20 @@ fn connect(broker: &str) -> Talk {
         consumer_data_set: vec![consumer],
         ..HeartbeatData::default()
     };
-    let mut talk = Talk::connect(broker).expect("the broker serves");
+    let mut talk = Connection::connect(broker).expect("the broker serves");
     succeed(&mut talk, RequestCode::HEART_BEAT, &NoFields, &heartbeat.encode());
     talk
 }
 
-fn commit(broker: &mut Talk, queue: i32, offset: i64) {
+fn commit(broker: &mut Connection, queue: i32, offset: i64) {
     let (queue, offset) = (queue.to_string(), offset.to_string());
     let fields =
         [("consumerGroup", READERS), ("topic", TOPIC), ("queueId", &queue), ("commitOffset", &offset)];
     succeed(broker, RequestCode::UPDATE_CONSUMER_OFFSET, &Fields(&fields), b"");
 }
 
-fn succeed(talk: &mut Talk, code: RequestCode, ext: &impl EncodeExt, body: &[u8]) -> Said {
-    let answer = talk.call(code, ext, body).expect("the broker answers");
-    assert_eq!(answer.code, ResponseCode::SUCCESS, "{code:?}: {}", answer.remark);
-    answer
+fn succeed(talk: &mut Connection, code: RequestCode, ext: &impl EncodeExt, body: &[u8]) -> BrokerResponse {
+    let response = talk.call(code, ext, body).expect("the broker answers");
+    assert_eq!(response.code, ResponseCode::SUCCESS, "{code:?}: {}", response.remark);
+    response
 }

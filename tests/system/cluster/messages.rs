@@ -23,14 +23,14 @@ use tests::talk::Talk;
 const GROUP: &str = "billing";
 
 /// Runs CLI commands against a cluster.
-struct Desk(Cluster);
+struct ClusterCli(Cluster);
 
-impl Desk {
-    fn start(name: &str) -> Desk {
+impl ClusterCli {
+    fn start(name: &str) -> ClusterCli {
         let options = Options { name_servers: 2, groups: 2, replicas: 2, ..Options::default() };
-        let desk = Desk(Cluster::start(name, &options));
-        desk.wait_until_well();
-        desk
+        let cli = ClusterCli(Cluster::start(name, &options));
+        cli.wait_until_healthy();
+        cli
     }
 
     fn command(&self, line: &str) -> Command {
@@ -47,30 +47,30 @@ impl Desk {
         (output.status.code().unwrap_or(-1), text(&output.stdout), text(&output.stderr))
     }
 
-    fn good(&self, line: &str) -> String {
-        let (status, said, notes) = self.run(line);
-        assert_eq!(status, 0, "gantry {line}: {said}{notes}");
-        said
+    fn run_ok(&self, line: &str) -> String {
+        let (status, stdout, stderr) = self.run(line);
+        assert_eq!(status, 0, "gantry {line}: {stdout}{stderr}");
+        stdout
     }
 
     fn json(&self, line: &str) -> Vec<Value> {
-        let said = self.good(&format!("{line} --output json"));
-        said.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect()
+        let stdout = self.run_ok(&format!("{line} --output json"));
+        stdout.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect()
     }
 
     /// Runs a command that must fail and returns its standard error.
-    fn refused(&self, line: &str) -> String {
-        let (status, _, notes) = self.run(line);
-        assert_eq!(status, 1, "gantry {line}: {notes}");
-        notes
+    fn run_failing(&self, line: &str) -> String {
+        let (status, _, stderr) = self.run(line);
+        assert_eq!(status, 1, "gantry {line}: {stderr}");
+        stderr
     }
 
-    fn wait_until_well(&self) {
+    fn wait_until_healthy(&self) {
         until("all brokers to be there and in sync", || (self.run("status").0 == 0).then_some(()));
     }
 
     /// Kills a member and keeps `gantry up` from restarting it while `then` runs.
-    fn without(&self, member: &str, then: impl FnOnce()) {
+    fn with_member_down(&self, member: &str, then: impl FnOnce()) {
         self.0.assert_logs_identical();
         self.0.gantry().signal(Signal::STOP);
         self.0.kill(member);
@@ -80,7 +80,7 @@ impl Desk {
         then();
         self.0.gantry().signal(Signal::CONT);
         self.0.wait_ready(member);
-        self.wait_until_well();
+        self.wait_until_healthy();
     }
 
     /// Returns the index of the broker group that stores the message.
@@ -90,12 +90,12 @@ impl Desk {
         number.expect("a name that ends with a number")
     }
 
-    fn master_of(&self, message: &Value) -> Talk {
-        Talk::connect(&self.0.broker(self.group_of(message))).expect("the broker serves")
+    fn master_of(&self, message: &Value) -> Connection {
+        Connection::connect(&self.0.broker(self.group_of(message))).expect("the broker serves")
     }
 
     /// Connects a consumer of the group to a member.
-    fn consumer(&self, addr: &str, topic: &str, tag: &str) -> Talk {
+    fn consumer(&self, addr: &str, topic: &str, tag: &str) -> Connection {
         let subscription = SubscriptionData {
             topic: topic.to_owned(),
             sub_string: tag.to_owned(),
@@ -112,9 +112,9 @@ impl Desk {
             consumer_data_set: vec![consumer],
             ..HeartbeatData::default()
         };
-        let mut talk = Talk::connect(addr).expect("the broker serves");
-        let answer = talk.call(RequestCode::HEART_BEAT, &NoFields, &heartbeat.encode());
-        assert_eq!(answer.expect("the broker answers").code, ResponseCode::SUCCESS);
+        let mut talk = Connection::connect(addr).expect("the broker serves");
+        let response = talk.call(RequestCode::HEART_BEAT, &NoFields, &heartbeat.encode());
+        assert_eq!(response.expect("the broker answers").code, ResponseCode::SUCCESS);
         talk
     }
 }
@@ -124,23 +124,23 @@ fn text(value: &Value) -> &str {
 }
 
 /// Sends a message back like a consumer that failed to process it. A negative level makes it a dead letter.
-fn give_back(broker: &mut Talk, log_offset: i64, delay_level: &str) {
+fn send_back(broker: &mut Connection, log_offset: i64, delay_level: &str) {
     let fields = [("offset", &*log_offset.to_string()), ("group", GROUP), ("delayLevel", delay_level)];
-    let answer = broker.call(RequestCode::CONSUMER_SEND_MSG_BACK, &Fields(&fields), b"");
-    let answer = answer.expect("the broker answers");
-    assert_eq!(answer.code, ResponseCode::SUCCESS, "{}", answer.remark);
+    let response = broker.call(RequestCode::CONSUMER_SEND_MSG_BACK, &Fields(&fields), b"");
+    let response = response.expect("the broker answers");
+    assert_eq!(response.code, ResponseCode::SUCCESS, "{}", response.remark);
 }
 
 #[test]
-fn a_message_is_found_and_followed_and_sent_again_whoever_is_away() {
-    let desk = Desk::start("messages");
-    desk.good("topic create orders --queues 1");
+fn message_can_be_found_traced_and_resent_with_any_member_down() {
+    let cli = ClusterCli::start("messages");
+    cli.run_ok("topic create orders --queues 1");
     let sent =
-        &desk.json("produce orders --key order-17 --key eu --tag new --property colour=red --body hello")[0];
+        &cli.json("produce orders --key order-17 --key eu --tag new --property colour=red --body hello")[0];
     let id = text(&sent["id"]);
     let found = || {
         let (broker, queue, offset) = (text(&sent["broker"]), &sent["queue"], &sent["offset"]);
-        let shown = desk.json(&format!("message show {id}"));
+        let shown = cli.json(&format!("message show {id}"));
         let offset_id = text(&shown[0]["offset_id"]);
         let others = [
             format!("message find {id} --topic orders --since 1h"),
@@ -150,7 +150,7 @@ fn a_message_is_found_and_followed_and_sent_again_whoever_is_away() {
         ];
         // Results are sorted oldest first. Retries and resent copies have the same id or key.
         for line in others {
-            assert_eq!(desk.json(&line)[0], shown[0], "{line}");
+            assert_eq!(cli.json(&line)[0], shown[0], "{line}");
         }
         shown[0].clone()
     };
@@ -162,59 +162,59 @@ fn a_message_is_found_and_followed_and_sent_again_whoever_is_away() {
         [&shown["properties"]["TAGS"], &shown["properties"]["KEYS"], &shown["properties"]["colour"]],
         ["new", "order-17 eu", "red"]
     );
-    assert!(desk.good(&format!("message show {id}")).ends_with("\n\nhello\n"));
-    refusals(&desk, id);
-    consumers(&desk, id, &shown);
-    let master = desk.0.broker_member(desk.group_of(sent));
-    desk.without(&master, || {
+    assert!(cli.run_ok(&format!("message show {id}")).ends_with("\n\nhello\n"));
+    check_errors(&cli, id);
+    check_consumer_states(&cli, id, &shown);
+    let master = cli.0.broker_member(cli.group_of(sent));
+    cli.with_member_down(&master, || {
         assert_eq!(found(), shown, "a slave has it");
-        until("a slave to say what became of it", || {
-            let groups = desk.json(&format!("message consumers {id}"));
+        until("a slave to report the dead letter", || {
+            let groups = cli.json(&format!("message consumers {id}"));
             (groups.first()?["state"] == "dead_letter").then_some(())
         });
-        resent(&desk, id);
+        check_resend(&cli, id);
     });
-    desk.without(&desk.0.member(desk.group_of(sent), 1), || {
+    cli.with_member_down(&cli.0.member(cli.group_of(sent), 1), || {
         assert_eq!(found(), shown);
-        resent(&desk, id);
+        check_resend(&cli, id);
     });
-    desk.without(&desk.0.name_server_member(0), || {
+    cli.with_member_down(&cli.0.name_server_member(0), || {
         assert_eq!(found(), shown);
-        resent(&desk, id);
+        check_resend(&cli, id);
     });
-    timers(&desk);
+    check_timers(&cli);
 }
 
-fn timers(desk: &Desk) {
-    let sent = desk.json("produce orders --delay 30d");
-    let shown = desk.good(&format!("message show {}", sent[0]["id"].as_str().expect("an id")));
+fn check_timers(cli: &ClusterCli) {
+    let sent = cli.json("produce orders --delay 30d");
+    let shown = cli.run_ok(&format!("message show {}", sent[0]["id"].as_str().expect("an id")));
     assert!(shown.contains("parked until ") && shown.contains("then delivered in topic orders"), "{shown}");
-    assert!(desk.refused("produce orders --deliver-at 2999-01-01").contains("timerMaxDelaySec"));
+    assert!(cli.run_failing("produce orders --deliver-at 2999-01-01").contains("timerMaxDelaySec"));
 }
 
-fn refusals(desk: &Desk, id: &str) {
-    let nothing = desk.refused("message show NOBODY --topic orders");
-    let expected = "gantry: no message with id NOBODY is found in topic orders; without --topic all topics are looked through\n";
+fn check_errors(cli: &ClusterCli, id: &str) {
+    let nothing = cli.run_failing("message show NOBODY --topic orders");
+    let expected = "gantry: no message with id NOBODY is found in topic orders; without --topic all topics are searched\n";
     assert_eq!(nothing, expected);
     // A listener that is not a broker of the cluster.
     let outside = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
     outside.set_nonblocking(true).expect("a socket that does not wait");
     let address = outside.local_addr().expect("its address");
-    let refused = desk.refused(&format!("message show {}", message::offset_msg_id(address, 0)));
+    let refused = cli.run_failing(&format!("message show {}", message::offset_msg_id(address, 0)));
     assert!(refused.contains(&format!("the broker at {address}, position 0")), "{refused}");
-    assert!(outside.accept().is_err(), "an id made the command connect to somebody");
-    let refused = desk.refused("message show --topic orders --broker nobody --queue 0 --offset 0");
+    assert!(outside.accept().is_err(), "an id made the command connect to an address outside the cluster");
+    let refused = cli.run_failing("message show --topic orders --broker nobody --queue 0 --offset 0");
     assert!(refused.contains("topic orders is not on a broker nobody; it is on: "), "{refused}");
-    let refused = desk.refused(&format!("message resend {id} --to SCHEDULE_TOPIC_XXXX"));
-    assert!(refused.contains("topic SCHEDULE_TOPIC_XXXX is the brokers' own"), "{refused}");
-    let refused = desk.refused(&format!("message resend {id} --to gone"));
+    let refused = cli.run_failing(&format!("message resend {id} --to SCHEDULE_TOPIC_XXXX"));
+    assert!(refused.contains("topic SCHEDULE_TOPIC_XXXX is a system topic"), "{refused}");
+    let refused = cli.run_failing(&format!("message resend {id} --to gone"));
     assert!(refused.ends_with("create it with: gantry topic create gone\n"), "{refused}");
 }
 
 /// Checks the reported state of a message in a consumer group: pending, consumed, retried, dead letter.
-fn consumers(desk: &Desk, id: &str, message: &Value) {
+fn check_consumer_states(cli: &ClusterCli, id: &str, message: &Value) {
     let states = || -> Vec<Value> {
-        let groups = desk.json(&format!("message consumers {id}"));
+        let groups = cli.json(&format!("message consumers {id}"));
         groups.iter().map(|group| json!([group["group"], group["state"], group["failed"]])).collect()
     };
     let becomes = |state: &str, failed: i32| {
@@ -222,13 +222,13 @@ fn consumers(desk: &Desk, id: &str, message: &Value) {
         until(&format!("the message to be {state}"), || (states() == expected).then_some(()));
     };
     assert_eq!(states(), Vec::<Value>::new());
-    let mut broker = desk.master_of(message);
-    let addr = desk.0.broker(desk.group_of(message));
-    let other_tag = desk.consumer(&addr, "orders", "old");
+    let mut broker = cli.master_of(message);
+    let addr = cli.0.broker(cli.group_of(message));
+    let other_tag = cli.consumer(&addr, "orders", "old");
     becomes("filtered", 0);
     drop(other_tag);
-    until("the broker to miss its client", || states().is_empty().then_some(()));
-    let online = desk.consumer(&addr, "orders", "new");
+    until("the broker to notice the disconnect", || states().is_empty().then_some(()));
+    let online = cli.consumer(&addr, "orders", "new");
     becomes("not_yet", 0);
     commit(&mut broker, GROUP, "orders", 0, 0).expect("the broker answers");
     drop(online);
@@ -237,11 +237,11 @@ fn consumers(desk: &Desk, id: &str, message: &Value) {
     becomes("consumed", 0);
     let log_offset = message["log_offset"].as_i64().expect("a position");
     // The delay of level 18 is longer than this test takes.
-    give_back(&mut broker, log_offset, "18");
+    send_back(&mut broker, log_offset, "18");
     becomes("tried_again", 1);
-    give_back(&mut broker, log_offset, "-1");
+    send_back(&mut broker, log_offset, "-1");
     becomes("dead_letter", 1);
-    let ways: Vec<String> = desk.json(&format!("message show {id}"))[1..]
+    let ways: Vec<String> = cli.json(&format!("message show {id}"))[1..]
         .iter()
         .map(|message| text(&message["way"]).to_owned())
         .collect();
@@ -255,12 +255,12 @@ fn consumers(desk: &Desk, id: &str, message: &Value) {
     );
 }
 
-fn resent(desk: &Desk, id: &str) {
-    let before = desk.json("consume orders").len();
-    assert_eq!(desk.json(&format!("message resend {id} --dry-run"))[0]["sent"], false);
-    assert_eq!(desk.json("consume orders").len(), before);
-    let new = desk.json(&format!("message resend {id}"))[0]["new_id"].clone();
-    let found = &desk.json(&format!("message show {} --topic orders", text(&new)))[0];
+fn check_resend(cli: &ClusterCli, id: &str) {
+    let before = cli.json("consume orders").len();
+    assert_eq!(cli.json(&format!("message resend {id} --dry-run"))[0]["sent"], false);
+    assert_eq!(cli.json("consume orders").len(), before);
+    let new = cli.json(&format!("message resend {id}"))[0]["new_id"].clone();
+    let found = &cli.json(&format!("message show {} --topic orders", text(&new)))[0];
     assert_eq!(
         [&found["body"], &found["properties"]["colour"], &found["properties"]["KEYS"]],
         ["hello", "red", "order-17 eu"]
@@ -269,24 +269,24 @@ fn resent(desk: &Desk, id: &str) {
 }
 
 #[test]
-fn dead_letters_are_listed_and_sent_again_once_whoever_is_away() {
-    let desk = Desk::start("letters");
-    desk.good("topic create orders --queues 1");
-    desk.good("topic create bills --queues 1");
+fn dead_letters_are_listed_and_resent_once_with_any_member_down() {
+    let cli = ClusterCli::start("letters");
+    cli.run_ok("topic create orders --queues 1");
+    cli.run_ok("topic create bills --queues 1");
     let mut ids = Vec::new();
     for topic in ["orders", "bills", "orders", "bills", "orders"] {
         // On either broker group.
-        for message in desk.json(&format!("produce {topic} --count 2 --key k --body {topic}")) {
+        for message in cli.json(&format!("produce {topic} --count 2 --key k --body {topic}")) {
             ids.push(text(&message["id"]).to_owned());
         }
     }
     for id in &ids {
-        let message = &desk.json(&format!("message show {id}"))[0];
+        let message = &cli.json(&format!("message show {id}"))[0];
         let log_offset = message["log_offset"].as_i64().expect("a position");
-        give_back(&mut desk.master_of(message), log_offset, "-1");
+        send_back(&mut cli.master_of(message), log_offset, "-1");
     }
     let listed = || {
-        let rows = desk.json("dead-letters list");
+        let rows = cli.json("dead-letters list");
         assert_eq!(rows.len(), 1);
         assert_eq!([&rows[0]["group"], &rows[0]["topics"]], [&json!(GROUP), &json!(["bills", "orders"])]);
         (rows[0]["letters"].as_u64(), rows[0]["sent_again"].as_u64())
@@ -294,17 +294,17 @@ fn dead_letters_are_listed_and_sent_again_once_whoever_is_away() {
     // Counts the dead letters per result.
     let resend = |rest: &str| -> BTreeMap<String, usize> {
         let mut results = BTreeMap::new();
-        for letter in desk.json(&format!("dead-letters resend {GROUP}{rest}")) {
+        for letter in cli.json(&format!("dead-letters resend {GROUP}{rest}")) {
             *results.entry(text(&letter["result"]).to_owned()).or_default() += 1;
         }
         results
     };
     let sent = |results: &BTreeMap<String, usize>| results["sent"];
     until("name servers to know the letters' topic on both brokers", || {
-        (desk.json("dead-letters list").first()?["letters"] == 10).then_some(())
+        (cli.json("dead-letters list").first()?["letters"] == 10).then_some(())
     });
     assert_eq!(listed(), (Some(10), Some(0)));
-    let shown = desk.json(&format!("dead-letters show {GROUP} --max 3"));
+    let shown = cli.json(&format!("dead-letters show {GROUP} --max 3"));
     let of_letters = |letters: &[Value]| -> Vec<String> {
         letters.iter().map(|letter| text(&letter["id"]).to_owned()).collect()
     };
@@ -315,53 +315,53 @@ fn dead_letters_are_listed_and_sent_again_once_whoever_is_away() {
     assert_eq!(resend(&format!(" {}", ids[4])), [("sent".to_owned(), 1)].into());
     assert_eq!(sent(&resend(" --limit 2")), 2);
     assert_eq!(listed(), (Some(10), Some(3)));
-    let refused = desk.refused("dead-letters resend billing NOBODY");
+    let refused = cli.run_failing("dead-letters resend billing NOBODY");
     assert!(refused.starts_with("gantry: group billing has no dead letter with id NOBODY"), "{refused}");
-    let refused = desk.refused("dead-letters show nobody");
+    let refused = cli.run_failing("dead-letters show nobody");
     assert!(refused.starts_with("gantry: group nobody has no dead letters"), "{refused}");
-    desk.without(&desk.0.broker_member(0), || {
+    cli.with_member_down(&cli.0.broker_member(0), || {
         assert_eq!(listed(), (Some(10), Some(3)));
         assert_eq!(sent(&resend(" --limit 3")), 3);
     });
-    desk.without(&desk.0.member(1, 1), || {
+    cli.with_member_down(&cli.0.member(1, 1), || {
         assert_eq!(listed(), (Some(10), Some(6)));
         assert_eq!(sent(&resend(" --limit 1")), 1);
     });
-    desk.without(&desk.0.name_server_member(0), || {
-        let said = desk.good("dead-letters resend billing");
-        assert!(said.contains("\n3 dead letters of group billing sent again "), "{said}");
-        assert!(said.ends_with("; 7 had been before\n"), "{said}");
+    cli.with_member_down(&cli.0.name_server_member(0), || {
+        let stdout = cli.run_ok("dead-letters resend billing");
+        assert!(stdout.contains("\n3 dead letters of group billing sent again "), "{stdout}");
+        assert!(stdout.ends_with("; 7 had been before\n"), "{stdout}");
     });
     assert_eq!(resend(""), [("sent_before".to_owned(), 10)].into());
-    assert_eq!([desk.json("consume orders").len(), desk.json("consume bills").len()], [12, 8]);
+    assert_eq!([cli.json("consume orders").len(), cli.json("consume bills").len()], [12, 8]);
     // A dead letter whose topic was deleted is not resent: an administrator must decide.
-    desk.good("topic delete bills");
-    let (status, said, notes) = desk.run("dead-letters resend billing");
-    assert_eq!((status, notes.starts_with("gantry: some letters cannot be sent")), (1, true), "{notes}");
-    assert!(said.ends_with("; 6 had been before\n4 cannot be: topic bills does not exist\n"), "{said}");
+    cli.run_ok("topic delete bills");
+    let (status, stdout, stderr) = cli.run("dead-letters resend billing");
+    assert_eq!((status, stderr.starts_with("gantry: some letters cannot be sent")), (1, true), "{stderr}");
+    assert!(stdout.ends_with("; 6 had been before\n4 cannot be: topic bills does not exist\n"), "{stdout}");
 }
 
 #[test]
-fn an_interrupted_run_loses_no_letter_and_the_next_one_sends_the_rest() {
+fn interrupted_resend_loses_no_dead_letter_and_can_be_resumed() {
     const LETTERS: usize = 500;
     let cluster = Cluster::start("interrupted", &Options { name_servers: 2, ..Options::default() });
-    let desk = Desk(cluster);
-    desk.good("topic create orders --queues 1");
-    desk.good(&format!("produce orders --count {LETTERS}"));
-    let mut broker = Talk::connect(&desk.0.broker(0)).expect("the broker serves");
+    let cli = ClusterCli(cluster);
+    cli.run_ok("topic create orders --queues 1");
+    cli.run_ok(&format!("produce orders --count {LETTERS}"));
+    let mut broker = Connection::connect(&cli.0.broker(0)).expect("the broker serves");
     let mut next = 0;
     while next < LETTERS as i64 {
         let records = pull(&mut broker, GROUP, "orders", 0, next, 32).expect("the broker answers").body;
         let mut rest = &records[..];
         while let Decoded::Record(record) = message::decode(rest, rest.len()) {
-            give_back(&mut broker, record.physical_offset, "-1");
+            send_back(&mut broker, record.physical_offset, "-1");
             next = record.queue_offset + 1;
             rest = &rest[record.total_size..];
         }
     }
     for signal in [Signal::KILL, Signal::INT] {
         let line = format!("dead-letters resend {GROUP} --output json");
-        let mut run = desk.command(&line).stdout(Stdio::piped()).spawn().expect("gantry runs");
+        let mut run = cli.command(&line).stdout(Stdio::piped()).spawn().expect("gantry runs");
         let mut lines = BufReader::new(run.stdout.take().expect("a pipe")).lines();
         let is_sent =
             |line: &std::io::Result<String>| line.as_ref().is_ok_and(|line| line.contains("\"sent\""));
@@ -374,14 +374,14 @@ fn an_interrupted_run_loses_no_letter_and_the_next_one_sends_the_rest() {
             "{signal:?}: {rest}, {status}"
         );
     }
-    desk.good(&format!("dead-letters resend {GROUP}"));
-    let copies: BTreeSet<String> = desk
+    cli.run_ok(&format!("dead-letters resend {GROUP}"));
+    let copies: BTreeSet<String> = cli
         .json("consume orders")
         .split_off(LETTERS)
         .iter()
         .map(|message| text(&message["body"]).to_owned())
         .collect();
     assert_eq!(copies.len(), LETTERS, "each message comes again");
-    let last = desk.good(&format!("dead-letters resend {GROUP}"));
+    let last = cli.run_ok(&format!("dead-letters resend {GROUP}"));
     assert_eq!(last, format!("0 dead letters of group {GROUP} sent again; {LETTERS} had been before\n"));
 }

@@ -21,7 +21,7 @@ fn a_topic_on_two_masters_is_routed_by_both_name_servers_also_after_one_master_w
     }
     let ledgers = [Ledger::default(), Ledger::default()];
     for (group, ledger) in (0..).zip(&ledgers) {
-        let mut talk = Talk::connect(&cluster.broker(group)).expect("the broker serves");
+        let mut talk = Connection::connect(&cluster.broker(group)).expect("the broker serves");
         assert!(ledger.send(&mut talk, TOPIC, 1, 100).expect("the broker answers"));
     }
 
@@ -31,7 +31,7 @@ fn a_topic_on_two_masters_is_routed_by_both_name_servers_also_after_one_master_w
         until("the master to come back", || (routed(&cluster, index) == [true, true]).then_some(()));
     }
     for (group, ledger) in (0..).zip(&ledgers) {
-        assert_eq!(ledger.judge(&cluster.broker(group), TOPIC, 4).broken, Vec::<String>::new());
+        assert_eq!(ledger.judge(&cluster.broker(group), TOPIC, 4).violations, Vec::<String>::new());
     }
 }
 
@@ -46,17 +46,17 @@ fn create_topic(broker: &str) {
         ("topicSysFlag", "0"),
         ("order", "false"),
     ];
-    let mut talk = Talk::connect(broker).expect("the broker serves");
-    let answer =
+    let mut talk = Connection::connect(broker).expect("the broker serves");
+    let response =
         talk.call(RequestCode::UPDATE_AND_CREATE_TOPIC, &Fields(&fields), b"").expect("the broker answers");
-    assert_eq!(answer.code, ResponseCode::SUCCESS, "{}", answer.remark);
+    assert_eq!(response.code, ResponseCode::SUCCESS, "{}", response.remark);
 }
 
 /// Returns, for each master, whether a name server routes the topic to it.
 fn routed(cluster: &Cluster, index: u32) -> [bool; 2] {
-    let mut talk = Talk::connect(&cluster.name_server(index)).expect("the name server serves");
-    let answer = talk.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", TOPIC)]), b"");
-    let body = answer.expect("the name server answers").body;
+    let mut talk = Connection::connect(&cluster.name_server(index)).expect("the name server serves");
+    let response = talk.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", TOPIC)]), b"");
+    let body = response.expect("the name server answers").body;
     let route = String::from_utf8_lossy(&body).into_owned();
     [0, 1].map(|group| route.contains(&cluster.broker(group)))
 }

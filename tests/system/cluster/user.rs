@@ -39,7 +39,7 @@ fn run(arguments: &[&str]) -> String {
 fn an_idle_cluster_is_small_and_serves_soon_after_its_start() {
     let start = Instant::now();
     let cluster = Cluster::start("idle", &Options::default());
-    let mut talk = Talk::connect(&cluster.broker(0)).expect("the broker serves");
+    let mut talk = Connection::connect(&cluster.broker(0)).expect("the broker serves");
     assert!(Ledger::default().send(&mut talk, "Soon", 0, 100).expect("the broker answers"));
     let served = start.elapsed();
     // The resident memory of a debug build is mostly code, so only its writable memory is measured.
@@ -50,10 +50,10 @@ fn an_idle_cluster_is_small_and_serves_soon_after_its_start() {
     };
     let (name_server, broker) = (memory(cluster.name_server_member(0)), memory(cluster.broker_member(0)));
     println!("served after {served:?}; name server {name_server} MiB, broker {broker} MiB");
-    let most = if cfg!(debug_assertions) { (2, 10) } else { (10, 40) };
+    let limits = if cfg!(debug_assertions) { (2, 10) } else { (10, 40) };
     assert!(
-        name_server < most.0 && broker < most.1,
-        "name server {name_server} MiB, broker {broker} MiB of {most:?}"
+        name_server < limits.0 && broker < limits.1,
+        "name server {name_server} MiB, broker {broker} MiB of {limits:?}"
     );
     // A release build on an idle machine needs less than one second. This bound only catches gross regressions.
     assert!(served < bound(Duration::from_secs(5)), "served after {served:?}");

@@ -17,13 +17,13 @@ const MESSAGES: u64 = 60;
 fn without_a_copy_consumers_read_up_to_the_damage_and_can_skip_it() {
     let broker = LoneBroker::start(&[], 1024);
     let server = &broker.server;
-    let mut talk = Talk::connect(&server.addr()).expect("a broker");
+    let mut talk = Connection::connect(&server.addr()).expect("a broker");
     let padding = format!("padding\u{1}{}\u{2}", "x".repeat(500));
     (0..MESSAGES).for_each(|id| _ = send(&mut talk, TOPIC, id, &padding));
     assert!(server.stop());
     corrupt(&server.store(), 10_000);
     server.start_and_wait();
-    let mut talk = Talk::connect(&server.addr()).expect("a broker");
+    let mut talk = Connection::connect(&server.addr()).expect("a broker");
 
     let front = pull(&mut talk, "reader", TOPIC, 0, 0, 0).expect("a response");
     assert_eq!(front.code, ResponseCode::SUCCESS, "{}", front.remark);
@@ -40,7 +40,7 @@ fn without_a_copy_consumers_read_up_to_the_damage_and_can_skip_it() {
 
     // `gantry group reset` needs the statistics, which have the store time of the message before the group's offset.
     let group = [("consumerGroup", "reader"), ("group", "reader"), ("topic", TOPIC), ("queueId", "0")];
-    let mut call = |code, field: (&str, &str)| -> Answer {
+    let mut call = |code, field: (&str, &str)| -> Response {
         let response = talk.call(code, &Fields(&[&group[..], &[field]].concat()), b"").expect("a response");
         assert_eq!(response.code, ResponseCode::SUCCESS, "{code}: {}", response.remark);
         response

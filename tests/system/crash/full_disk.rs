@@ -15,20 +15,23 @@ use tests::talk::Talk;
 const TOPIC: &str = "Ledger";
 
 #[test]
-fn over_the_watermark_sends_are_refused_and_reads_go_on_until_there_is_space_again() {
+fn above_the_watermark_sends_are_rejected_and_reads_continue() {
     // One segment holds everything, so that early cleaning finds nothing it may delete.
     let disk = SmallDisk::start("watermark", 256, "67108864");
     let mut talk = disk.talk();
     assert_eq!(disk.send_many(&mut talk, 200), 200);
     let filler = disk.fill(u64::MAX);
-    disk.until_refused(&mut talk);
-    let refused = disk.ledger.take_refused();
-    assert!(refused.iter().all(|answer| answer.code == ResponseCode::SERVICE_NOT_AVAILABLE), "{refused:?}");
-    disk.assert_all_is_there();
+    disk.until_rejected(&mut talk);
+    let refused = disk.ledger.take_rejected();
+    assert!(
+        refused.iter().all(|response| response.code == ResponseCode::SERVICE_NOT_AVAILABLE),
+        "{refused:?}"
+    );
+    disk.assert_nothing_lost();
     drop(filler);
     disk.until_accepted(&mut talk);
     assert_eq!(disk.send_many(&mut talk, 50), 50);
-    disk.assert_all_is_there();
+    disk.assert_nothing_lost();
 }
 
 #[test]
@@ -38,15 +41,15 @@ fn a_disk_too_full_for_the_next_segment_loses_nothing_and_serves_again_when_ther
     let mut talk = disk.talk();
     assert_eq!(disk.send_many(&mut talk, 20), 20);
     let filler = disk.fill(38 << 20);
-    disk.until_refused(&mut talk);
-    let refused = disk.ledger.take_refused();
+    disk.until_rejected(&mut talk);
+    let refused = disk.ledger.take_rejected();
     let definite = [ResponseCode::SERVICE_NOT_AVAILABLE, ResponseCode::SYSTEM_ERROR];
-    assert!(refused.iter().all(|answer| definite.contains(&answer.code)), "{refused:?}");
-    disk.assert_all_is_there();
+    assert!(refused.iter().all(|response| definite.contains(&response.code)), "{refused:?}");
+    disk.assert_nothing_lost();
     drop(filler);
     disk.until_accepted(&mut talk);
     assert_eq!(disk.send_many(&mut talk, 50), 50);
-    disk.assert_all_is_there();
+    disk.assert_nothing_lost();
 }
 
 #[test]
@@ -55,11 +58,11 @@ fn a_broker_killed_on_a_full_disk_starts_there_and_has_everything() {
     let mut talk = disk.talk();
     assert_eq!(disk.send_many(&mut talk, 100), 100);
     let _filler = disk.fill(u64::MAX);
-    disk.until_refused(&mut talk);
+    disk.until_rejected(&mut talk);
     let broker = disk.cluster.broker_member(0);
     disk.cluster.kill(&broker);
     disk.cluster.wait_ready(&broker);
-    disk.assert_all_is_there();
+    disk.assert_nothing_lost();
 }
 
 struct SmallDisk {
@@ -84,23 +87,23 @@ impl SmallDisk {
         SmallDisk { cluster: Cluster::start(name, &options), ledger: Ledger::default() }
     }
 
-    fn talk(&self) -> Talk {
-        Talk::connect(&self.cluster.broker(0)).expect("the broker serves")
+    fn talk(&self) -> Connection {
+        Connection::connect(&self.cluster.broker(0)).expect("the broker serves")
     }
 
     /// Sends and returns how many were accepted.
-    fn send_many(&self, talk: &mut Talk, count: usize) -> usize {
-        let send = |_: &usize| self.ledger.send(talk, TOPIC, 0, 10_000).expect("an answer, whatever it is");
+    fn send_many(&self, talk: &mut Connection, count: usize) -> usize {
+        let send = |_: &usize| self.ledger.send(talk, TOPIC, 0, 10_000).expect("a response");
         (0..count).filter(send).count()
     }
 
-    fn until_refused(&self, talk: &mut Talk) {
-        until("a send to be refused", || (self.send_many(talk, 100) < 100).then_some(()));
+    fn until_rejected(&self, talk: &mut Connection) {
+        until("a send to be rejected", || (self.send_many(talk, 100) < 100).then_some(()));
     }
 
-    fn until_accepted(&self, talk: &mut Talk) {
+    fn until_accepted(&self, talk: &mut Connection) {
         until("a send to be accepted again", || (self.send_many(talk, 1) == 1).then_some(()));
-        self.ledger.take_refused();
+        self.ledger.take_rejected();
     }
 
     /// Writes a file of `bytes` bytes, or until the disk is full.
@@ -115,8 +118,8 @@ impl SmallDisk {
         Filler(path)
     }
 
-    fn assert_all_is_there(&self) {
+    fn assert_nothing_lost(&self) {
         let report = self.ledger.judge(&self.cluster.broker(0), TOPIC, 1);
-        assert!(report.broken.is_empty(), "{report:#?}");
+        assert!(report.violations.is_empty(), "{report:#?}");
     }
 }

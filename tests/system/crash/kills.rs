@@ -62,7 +62,7 @@ fn kill_under_load(flush: &str, kills: u64) {
     });
 
     let report = ledger.judge(&addr, TOPIC, QUEUES);
-    assert!(report.broken.is_empty(), "seed {seed}: {report:#?}");
+    assert!(report.violations.is_empty(), "seed {seed}: {report:#?}");
     let scanned = scanned_at_starts(&cluster.log(&broker));
     assert_eq!(scanned.len() as u64, kills + 1, "one start for each kill");
     // The last segment, and at most two before it whose indexes were still being written. A larger backlog blocks
@@ -108,24 +108,24 @@ fn committed_offsets_and_queue_ends_survive_a_kill() {
     let cluster = Cluster::start("offsets", &Options { config: CONFIG, ..Options::default() });
     let (broker, addr) = (cluster.broker_member(0), cluster.broker(0));
     let ledger = Ledger::default();
-    let mut talk = Talk::connect(&addr).expect("the broker serves");
+    let mut talk = Connection::connect(&addr).expect("the broker serves");
     for _ in 0..50 {
         assert!(ledger.send(&mut talk, TOPIC, 0, 100).expect("the broker serves"));
     }
     commit(&mut talk, "G", TOPIC, 0, 37).expect("the broker serves");
-    until("the offset to be on disk", || holds(&cluster, &broker, "G", 37).then_some(()));
+    until("the offset to be on disk", || is_offset_persisted(&cluster, &broker, "G", 37).then_some(()));
     cluster.kill(&broker);
     cluster.wait_ready(&broker);
-    let mut talk = Talk::connect(&addr).expect("the broker serves again");
+    let mut talk = Connection::connect(&addr).expect("the broker serves again");
     assert_eq!(committed(&mut talk, "G", TOPIC, 0).expect("the broker serves again"), Some(37));
     assert_eq!(bound(&mut talk, RequestCode::GET_MAX_OFFSET, TOPIC, 0).expect("the broker serves again"), 50);
-    assert_eq!(ledger.judge(&addr, TOPIC, 1).broken, Vec::<String>::new());
+    assert_eq!(ledger.judge(&addr, TOPIC, 1).violations, Vec::<String>::new());
 }
 
 /// Returns whether a file in the broker's config directory contains the group and the offset.
-fn holds(cluster: &Cluster, broker: &str, group: &str, offset: i64) -> bool {
-    let folder = cluster.data().join(broker).join("store/config");
-    let files = std::fs::read_dir(folder).into_iter().flatten().flatten();
+fn is_offset_persisted(cluster: &Cluster, broker: &str, group: &str, offset: i64) -> bool {
+    let dir = cluster.data().join(broker).join("store/config");
+    let files = std::fs::read_dir(dir).into_iter().flatten().flatten();
     let mut texts = files.filter_map(|file| std::fs::read_to_string(file.path()).ok());
     texts.any(|text| text.contains(&format!("{TOPIC}@{group}")) && text.contains(&offset.to_string()))
 }
@@ -133,13 +133,13 @@ fn holds(cluster: &Cluster, broker: &str, group: &str, offset: i64) -> bool {
 #[test]
 fn a_name_server_restarted_empty_learns_its_routes_again() {
     let cluster = Cluster::start("names", &Options::default());
-    let mut broker = Talk::connect(&cluster.broker(0)).expect("the broker serves");
+    let mut broker = Connection::connect(&cluster.broker(0)).expect("the broker serves");
     assert!(Ledger::default().send(&mut broker, TOPIC, 0, 10).expect("the broker serves"));
     let routed = || {
-        let mut talk = Talk::connect(&cluster.name_server(0)).ok()?;
-        let answer =
+        let mut talk = Connection::connect(&cluster.name_server(0)).ok()?;
+        let response =
             talk.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", TOPIC)]), b"").ok()?;
-        (answer.code == ResponseCode::SUCCESS).then_some(())
+        (response.code == ResponseCode::SUCCESS).then_some(())
     };
     until("the first route", routed);
     cluster.kill(&cluster.name_server_member(0));

@@ -21,8 +21,8 @@ use tests::{ledger, replies, requests, waiting};
 use crate::failover::group::{Group, Setup};
 
 /// Part of every password, so that leaks can be found by searching.
-const MARK: &str = "s3cr3t";
-const REFUSED: ResponseCode = ResponseCode::NO_PERMISSION;
+const PASSWORD_MARKER: &str = "s3cr3t";
+const DENIED: ResponseCode = ResponseCode::NO_PERMISSION;
 /// Request codes that name servers serve without authentication.
 const PUBLIC: [i32; 11] = [101, 105, 106, 206, 219, 224, 304, 311, 312, 313, 901];
 /// File name prefixes for the name server, the controllers and the brokers.
@@ -30,34 +30,36 @@ const ROLES: [&str; 3] = ["names", "controllers", "brokers"];
 
 #[test]
 fn a_signed_heartbeat_reaches_the_master_through_another_member_for_its_producers_only() {
-    let rig = Rig::start("enforce", Setup { members: 2, ..Setup::default() });
-    let master = rig.group.wait_whole();
-    let [master, slave] = [master, rig.group.next(master)].map(|member| rig.group.broker(member).addr());
+    let fixture = AclFixture::start("enforce", Setup { members: 2, ..Setup::default() });
+    let master = fixture.group.wait_healthy();
+    let [master, slave] =
+        [master, fixture.group.next(master)].map(|member| fixture.group.broker(member).addr());
     let heartbeat = json!({
         "clientID": "p",
         "producerDataSet": [{ "groupName": "Paying" }],
         "consumerDataSet": [{ "groupName": "Reading" }],
     });
     let mut producer = connect(&slave, Some(&tester()));
-    let answer = producer.call(Code::HEART_BEAT, &Fields(&[]), heartbeat.to_string().as_bytes());
-    assert_eq!(answer.expect("a response").code, ResponseCode::SUCCESS);
-    waiting::commit_when_asked(&mut producer, &master, 2);
+    let response = producer.call(Code::HEART_BEAT, &Fields(&[]), heartbeat.to_string().as_bytes());
+    assert_eq!(response.expect("a response").code, ResponseCode::SUCCESS);
+    pending_messages::commit_on_check(&mut producer, &master, 2);
     let group = [("consumerGroup", "Reading")];
     assert_ne!(
-        ask(&master, &tester(), Code::GET_CONSUMER_LIST_BY_GROUP, &group, "").code,
+        call_as(&master, &tester(), Code::GET_CONSUMER_LIST_BY_GROUP, &group, "").code,
         ResponseCode::SUCCESS
     );
 }
 
 #[test]
-fn every_request_at_every_port_is_refused_without_permission_and_changes_nothing() {
-    let rig = Rig::start("enforce", Setup { members: 2, ..Setup::default() });
-    rig.add_user("nobody", &[("Topic:Other", "All"), ("Group:Other", "All")]);
-    let stored = rig.send(&tester(), "BrokenTopic");
-    let (id, offset) = (stored.field("msgId"), place(&stored));
-    let before = rig.state();
-    let broker_ports = rig.group.brokers().flat_map(|broker| [0, -2].map(|by| (beside(broker, by), &[][..])));
-    let others = [(rig.group.names.addr(), &PUBLIC[..]), (rig.group.quorum.servers[0].addr(), &[])];
+fn unauthorized_requests_are_rejected_at_every_port_and_change_nothing() {
+    let fixture = AclFixture::start("enforce", Setup { members: 2, ..Setup::default() });
+    fixture.add_user("nobody", &[("Topic:Other", "All"), ("Group:Other", "All")]);
+    let stored = fixture.send(&tester(), "BrokenTopic");
+    let (id, offset) = (stored.field("msgId"), physical_offset_of(&stored));
+    let before = fixture.state();
+    let broker_ports =
+        fixture.group.brokers().flat_map(|broker| [0, -2].map(|by| (adjacent_addr(broker, by), &[][..])));
+    let others = [(fixture.group.names.addr(), &PUBLIC[..]), (fixture.group.quorum.servers[0].addr(), &[])];
     let callers = [
         (None, "username cannot be null."),
         (Some(Credentials::new(tester().user, "wrong")), "check signature failed."),
@@ -73,20 +75,20 @@ fn every_request_at_every_port_is_refused_without_permission_and_changes_nothing
             talk.serialization = *form;
             for (code, (fields, body)) in &samples {
                 if caller.is_none() {
-                    talk.tell(Code(*code), &Fields(fields), body).expect("a connection");
+                    talk.send_oneway(Code(*code), &Fields(fields), body).expect("a connection");
                 }
-                let answer = talk.call(Code(*code), &Fields(fields), body).expect("an answer");
-                let what = format!("{code} to {addr} as {caller:?}: {answer:?}");
+                let response = talk.call(Code(*code), &Fields(fields), body).expect("an answer");
+                let what = format!("{code} to {addr} as {caller:?}: {response:?}");
                 if public.contains(code) {
-                    assert_ne!(answer.code, REFUSED, "{what}");
-                } else if (*code, answer.code) != (105, ResponseCode::REQUEST_CODE_NOT_SUPPORTED) {
-                    assert!(answer.code == REFUSED && answer.remark.starts_with(remark), "{what}");
+                    assert_ne!(response.code, DENIED, "{what}");
+                } else if (*code, response.code) != (105, ResponseCode::REQUEST_CODE_NOT_SUPPORTED) {
+                    assert!(response.code == DENIED && response.remark.starts_with(remark), "{what}");
                 }
             }
         }
     }
-    assert_eq!(rig.state(), before);
-    for server in rig.servers() {
+    assert_eq!(fixture.state(), before);
+    for server in fixture.servers() {
         let counted = server.metric("gantry_refused_requests_total", "signature");
         assert!(counted >= Some((samples.len() - PUBLIC.len()) as f64), "{}: {counted:?}", server.name);
         let lines = until("an audit line", || {
@@ -99,100 +101,110 @@ fn every_request_at_every_port_is_refused_without_permission_and_changes_nothing
             )
             .filter(|n| *n > 0)
         });
-        assert!(lines < 20, "{} logs {lines} refusals of one caller", server.name);
+        assert!(lines < 20, "{} logs {lines} rejections of one caller", server.name);
     }
-    assert_eq!(ask(&rig.group.names.addr(), &tester(), Code::UNREGISTER_BROKER, &[], "").code, REFUSED);
+    assert_eq!(
+        call_as(&fixture.group.names.addr(), &tester(), Code::UNREGISTER_BROKER, &[], "").code,
+        DENIED
+    );
     assert!(
-        http::admin(rig.group.quorum.servers[0].health() + 1, "wrong", "GET /admin/v1/status", "").is_err()
+        http::admin(fixture.group.quorum.servers[0].health() + 1, "wrong", "GET /admin/v1/status", "")
+            .is_err()
     );
 
     // The inner user has never authenticated from this address.
-    until("the log's port to refuse a stranger", || {
-        let master = rig.group.broker(rig.group.wait_whole());
-        let mut stranger = Talk::connect_from([127, 0, 0, 9], &beside(master, 1)).ok()?;
-        stranger.write(&[0; 8]).ok()?;
-        let ended = stranger.receive().expect_err("no frames at this port");
-        assert_ne!(ended.kind(), std::io::ErrorKind::InvalidData, "the stranger gets the log");
+    until("the replication port to reject an unknown peer", || {
+        let master = fixture.group.broker(fixture.group.wait_healthy());
+        let mut unknown_client = Connection::connect_from([127, 0, 0, 9], &adjacent_addr(master, 1)).ok()?;
+        unknown_client.write(&[0; 8]).ok()?;
+        let ended = unknown_client.receive().expect_err("no frames at this port");
+        assert_ne!(ended.kind(), std::io::ErrorKind::InvalidData, "an unknown peer gets the log");
         master.log().contains("FOLLOW_LOG").then_some(())
     });
 }
 
 #[test]
-fn rights_go_by_the_record_and_the_real_address_also_through_a_slave_and_no_password_shows() {
-    let rig = Rig::start("enforce", Setup { members: 2, ..Setup::default() });
-    let ann = rig.add_user("ann", &[("Topic:Mine", "All"), ("Group:Mine", "Sub")]);
-    let (mine, theirs) = (place(&rig.send(&ann, "Mine")), place(&rig.send(&tester(), "Theirs")));
+fn acl_uses_stored_topic_and_real_address_and_leaks_no_password() {
+    let fixture = AclFixture::start("enforce", Setup { members: 2, ..Setup::default() });
+    let ann = fixture.add_user("ann", &[("Topic:Mine", "All"), ("Group:Mine", "Sub")]);
+    let (own_offset, others_offset) = (
+        physical_offset_of(&fixture.send(&ann, "Mine")),
+        physical_offset_of(&fixture.send(&tester(), "Theirs")),
+    );
     let entry = json!({"resource": "Topic:Near", "actions": ["Pub"], "sourceIps": ["127.0.0.9"], "decision": "Allow"});
-    rig.change(Code::UPDATE_ACL, "ann", &json!({"policies": [{"entries": [entry]}]}));
-    for addr in rig.group.brokers().map(Server::addr) {
+    fixture.change(Code::UPDATE_ACL, "ann", &json!({"policies": [{"entries": [entry]}]}));
+    for addr in fixture.group.brokers().map(Server::addr) {
         for code in [Code::VIEW_MESSAGE_BY_ID, Code::CONSUMER_SEND_MSG_BACK] {
             let fields = |at| [("offset", at), ("group", "Mine"), ("topic", "Mine"), ("originTopic", "Mine")];
-            expect(ResponseCode::SUCCESS, || ask(&addr, &ann, code, &fields(&mine), ""));
+            expect(ResponseCode::SUCCESS, || call_as(&addr, &ann, code, &fields(&own_offset), ""));
             assert!(
-                expect(REFUSED, || ask(&addr, &ann, code, &fields(&theirs), ""))
+                expect(DENIED, || call_as(&addr, &ann, code, &fields(&others_offset), ""))
                     .remark
                     .contains("Topic:Theirs")
             );
         }
-        let mut near = Talk::connect_from([127, 0, 0, 9], &addr)
-            .and_then(|talk| talk.waiting(DEADLINE))
+        let mut near = Connection::connect_from([127, 0, 0, 9], &addr)
+            .and_then(|talk| talk.with_timeout(DEADLINE))
             .expect("a connection")
             .signing(Some(ann.clone()));
         expect(ResponseCode::SUCCESS, || ledger::send(&mut near, "Near", 0, 1, 100).expect("an answer"));
         let mut far = connect(&addr, Some(&ann));
         far.write(b"PROXY TCP4 127.0.0.9 127.0.0.1 1 2\r\n").expect("a connection");
-        far.tell(
+        far.send_oneway(
             Code::FORWARDED_FOR,
             &Fields(&[("client", "127.0.0.9:1"), ("source", "127.0.0.9"), ("epoch", "1")]),
             b"",
         )
         .expect("a connection");
-        assert_eq!(ledger::send(&mut far, "Near", 0, 2, 100).expect("an answer").code, REFUSED);
+        assert_eq!(ledger::send(&mut far, "Near", 0, 2, 100).expect("an answer").code, DENIED);
     }
 
     // Masters notify name servers when a user gains or loses cluster admin permission.
-    let (names, key) = (rig.group.names.addr(), [("namespace", "n"), ("key", "k"), ("value", "v")]);
-    let bob = rig.add_user("bob", &[("Cluster:Tests", "All")]);
-    expect(ResponseCode::SUCCESS, || ask(&names, &bob, Code::PUT_KV_CONFIG, &key, ""));
+    let (names, key) = (fixture.group.names.addr(), [("namespace", "n"), ("key", "k"), ("value", "v")]);
+    let bob = fixture.add_user("bob", &[("Cluster:Tests", "All")]);
+    expect(ResponseCode::SUCCESS, || call_as(&names, &bob, Code::PUT_KV_CONFIG, &key, ""));
     let text = |addr: &str, who: &Credentials, code| {
-        String::from_utf8(expect(ResponseCode::SUCCESS, || ask(addr, who, code, &[], "")).body).expect("text")
+        String::from_utf8(expect(ResponseCode::SUCCESS, || call_as(addr, who, code, &[], "")).body)
+            .expect("text")
     };
     assert_eq!(
-        text(&rig.master(), &tester(), Code::LIST_USER).matches(MARK).count(),
+        text(&fixture.master(), &tester(), Code::LIST_USER).matches(PASSWORD_MARKER).count(),
         2,
         "ann's and bob's alone"
     );
     let mut shown = vec![
-        text(&rig.master(), &bob, Code::LIST_USER),
-        text(&rig.master(), &bob, Code::GET_BROKER_CONFIG),
-        text(&rig.master(), &bob, Code::GET_BROKER_RUNTIME_INFO),
-        text(&rig.master(), &user("inner"), Code::GET_SEALED_USERS),
+        text(&fixture.master(), &bob, Code::LIST_USER),
+        text(&fixture.master(), &bob, Code::GET_BROKER_CONFIG),
+        text(&fixture.master(), &bob, Code::GET_BROKER_RUNTIME_INFO),
+        text(&fixture.master(), &user("inner"), Code::GET_SEALED_USERS),
         text(&names, &user("java"), Code::GET_NAMESRV_CONFIG),
-        text(&rig.group.quorum.servers[0].addr(), &tester(), Code::GET_CONTROLLER_CONFIG),
-        format!("{:?}", rig.group.quorum.leader()),
+        text(&fixture.group.quorum.servers[0].addr(), &tester(), Code::GET_CONTROLLER_CONFIG),
+        format!("{:?}", fixture.group.quorum.leader()),
     ];
     assert_eq!(shown.concat().matches("aclMode=enforce").count(), 3);
-    rig.change(Code::DELETE_USER, "bob", &Value::Null);
-    expect(REFUSED, || ask(&names, &bob, Code::PUT_KV_CONFIG, &key, ""));
+    fixture.change(Code::DELETE_USER, "bob", &Value::Null);
+    expect(DENIED, || call_as(&names, &bob, Code::PUT_KV_CONFIG, &key, ""));
 
     let line = r#"user="tester" from=127.0.0.1 request="DELETE_USER" resource="User:bob" result="success""#;
-    until("the audit line", || rig.group.brokers().find(|broker| broker.log().contains(line)));
-    for server in rig.servers() {
+    until("the audit line", || fixture.group.brokers().find(|broker| broker.log().contains(line)));
+    for server in fixture.servers() {
         shown.extend([server.log(), until("metrics", || http::get(server.health(), "/metrics"))]);
         read_all(&server.store(), &mut shown);
     }
     assert!(shown.iter().any(|text| text.contains("putUser")), "the log itself was not searched");
-    assert_eq!(shown.iter().position(|text| text.contains(MARK)), None);
+    assert_eq!(shown.iter().position(|text| text.contains(PASSWORD_MARKER)), None);
 }
 
 #[test]
-fn a_stranger_in_a_producer_group_neither_sees_nor_ends_its_transactions() {
-    let rig = Rig::start("enforce", Setup { members: 2, ..Setup::default() });
-    let users = [rig.add_user("ann", &[("Topic:Ann", "Pub")]), rig.add_user("bob", &[("Topic:Bob", "Pub")])];
-    let (master, beat) = (rig.master(), br#"{"clientID":"c","producerDataSet":[{"groupName":"Paying"}]}"#);
+fn other_user_in_a_producer_group_cannot_see_or_end_its_transactions() {
+    let fixture = AclFixture::start("enforce", Setup { members: 2, ..Setup::default() });
+    let users =
+        [fixture.add_user("ann", &[("Topic:Ann", "Pub")]), fixture.add_user("bob", &[("Topic:Bob", "Pub")])];
+    let (master, beat) =
+        (fixture.master(), br#"{"clientID":"c","producerDataSet":[{"groupName":"Paying"}]}"#);
     let half = |user, topic| {
         let put = || {
-            waiting::put(
+            pending_messages::put(
                 &mut connect(&master, Some(user)),
                 topic,
                 0,
@@ -203,100 +215,110 @@ fn a_stranger_in_a_producer_group_neither_sees_nor_ends_its_transactions() {
     };
     let (anns, _) = (half(&users[0], "Ann"), half(&users[1], "Bob"));
     // Ann's half message is checked first in every round. An election in between requires a new connection.
-    until("questions to bob", || {
-        let mut bob = Talk::connect(&rig.master()).ok()?.signing(Some(users[1].clone()));
-        bob.tell(Code::HEART_BEAT, &Fields(&[]), beat).ok()?;
+    until("transaction checks sent to bob", || {
+        let mut bob = Connection::connect(&fixture.master()).ok()?.signing(Some(users[1].clone()));
+        bob.send_oneway(Code::HEART_BEAT, &Fields(&[]), beat).ok()?;
         for _ in 0..3 {
-            let (_, fields) = bob.asked().ok()?;
-            assert!(!fields.contains(&("commitLogOffset".to_owned(), place(&anns))), "{fields:?}");
+            let (_, fields) = bob.receive_request().ok()?;
+            assert!(
+                !fields.contains(&("commitLogOffset".to_owned(), physical_offset_of(&anns))),
+                "{fields:?}"
+            );
         }
         Some(())
     });
-    let verdict = [
+    let end_request = [
         ("topic", "Bob"),
         ("producerGroup", "Paying"),
         ("tranStateTableOffset", anns.field("queueOffset")),
-        ("commitLogOffset", &place(&anns)),
+        ("commitLogOffset", &physical_offset_of(&anns)),
         ("commitOrRollback", "8"),
     ];
-    let refused = expect(REFUSED, || ask(&master, &users[1], Code::END_TRANSACTION, &verdict, ""));
+    let refused = expect(DENIED, || call_as(&master, &users[1], Code::END_TRANSACTION, &end_request, ""));
     assert!(refused.remark.contains("Topic:Ann"), "{refused:?}");
 }
 
 #[test]
 fn a_user_who_claims_the_client_id_of_another_gets_none_of_its_replies() {
-    let rig = Rig::start("enforce", Setup { members: 2, ..Setup::default() });
-    let (ann, bob) = (rig.add_user("ann", &[("Topic:Ask", "Pub")]), rig.add_user("bob", &[]));
-    rig.send(&ann, "Ask");
-    let mut thief = None;
+    let fixture = AclFixture::start("enforce", Setup { members: 2, ..Setup::default() });
+    let (ann, bob) = (fixture.add_user("ann", &[("Topic:Ask", "Pub")]), fixture.add_user("bob", &[]));
+    fixture.send(&ann, "Ask");
+    let mut impostor = None;
     let start_reply = |master: &str| {
-        let [mut asks, mut answers] = [(); 2].map(|()| connect(master, Some(&ann)));
+        let [mut asks, mut responses] = [(); 2].map(|()| connect(master, Some(&ann)));
         replies::request(&mut asks, "Ask", "anns").ok()?;
-        replies::reply(&mut answers, "Ask", "anns", b"private").ok().map(|()| (asks, answers))
+        replies::reply(&mut responses, "Ask", "anns", b"private").ok().map(|()| (asks, responses))
     };
     // An election in between requires new connections.
     until("the reply to be refused", || {
-        let master = rig.master();
-        let thief = thief.insert(connect(&master, Some(&bob)));
-        thief.call(Code::HEART_BEAT, &Fields(&[]), br#"{"clientID":"anns"}"#).ok()?;
-        let (_asks, mut answers) = start_reply(&master)?;
-        answers.receive().ok()?.1.remark.find(r#"{"ann", "bob"} all claim"#)
+        let master = fixture.master();
+        let impostor = impostor.insert(connect(&master, Some(&bob)));
+        impostor.call(Code::HEART_BEAT, &Fields(&[]), br#"{"clientID":"anns"}"#).ok()?;
+        let (_asks, mut responses) = start_reply(&master)?;
+        responses.receive().ok()?.1.remark.find(r#"{"ann", "bob"} all claim"#)
     });
     // Bob's connection stays open.
-    rig.change(Code::DELETE_USER, "bob", &Value::Null);
+    fixture.change(Code::DELETE_USER, "bob", &Value::Null);
     let pushed = until("ann to get her reply", || {
-        let (asks, _answers) = start_reply(&rig.master())?;
-        replies::take(&mut asks.waiting(DEADLINE / 10).ok()?, ResponseCode::SUCCESS).ok()
+        let (asks, _answers) = start_reply(&fixture.master())?;
+        replies::take(&mut asks.with_timeout(DEADLINE / 10).ok()?, ResponseCode::SUCCESS).ok()
     });
     assert_eq!(pushed.body, b"private");
 }
 
 #[test]
-fn a_user_that_was_deleted_is_gone_when_its_master_is_killed_at_once() {
-    let rig = Rig::start("enforce", Setup::default());
-    let stays = rig.add_user("stays", &[]);
+fn user_deletion_survives_an_immediate_master_kill() {
+    let fixture = AclFixture::start("enforce", Setup::default());
+    let stays = fixture.add_user("stays", &[]);
     for round in 0..setting("FAILOVER_USERS", 2) {
-        let (gone, master) = (rig.add_user(&format!("gone{round}"), &[]), rig.group.wait_whole());
+        let (gone, master) = (fixture.add_user(&format!("gone{round}"), &[]), fixture.group.wait_healthy());
         // Every other time through a member that forwards.
-        let addr = rig.group.broker(if round % 2 == 0 { master } else { rig.group.next(master) }).addr();
+        let addr =
+            fixture.group.broker(if round % 2 == 0 { master } else { fixture.group.next(master) }).addr();
         let fields = [("username", &*gone.user), ("gantryMasterOnly", "true")];
-        expect(ResponseCode::SUCCESS, || ask(&addr, &tester(), Code::DELETE_USER, &fields, ""));
-        rig.group.broker(master).kill();
-        let successor = rig.group.broker(rig.group.wait_for_successor(master)).addr();
+        expect(ResponseCode::SUCCESS, || call_as(&addr, &tester(), Code::DELETE_USER, &fields, ""));
+        fixture.group.broker(master).kill();
+        let successor = fixture.group.broker(fixture.group.wait_for_successor(master)).addr();
         assert_eq!(login(&successor, &gone).remark, format!("User:gone{round} is not found."));
         assert_eq!(login(&successor, &stays).code, ResponseCode::SUCCESS);
-        rig.group.broker(master).start();
+        fixture.group.broker(master).start();
     }
     // A member with an empty disk gets users from the table, because it skips the old user records in the log.
-    let member = rig.group.next(rig.group.wait_whole());
-    crate::failover::fault::replace_disk(&rig.group, member);
-    let slave = rig.group.broker(member);
+    let member = fixture.group.next(fixture.group.wait_healthy());
+    crate::failover::fault::replace_disk(&fixture.group, member);
+    let slave = fixture.group.broker(member);
     slave.wait_ready();
     assert_eq!(login(&slave.addr(), &stays).code, ResponseCode::SUCCESS);
 }
 
 #[test]
-fn modes_and_secrets_change_role_by_role_and_no_member_is_ever_refused() {
-    let rig = Rig::start("off", Setup { controllers: 3, members: 2, ..Setup::default() });
-    let ann = rig.add_user("ann", &[("Topic:*", "Pub")]);
+fn acl_modes_and_secrets_change_role_by_role_without_rejecting_members() {
+    let fixture = AclFixture::start("off", Setup { controllers: 3, members: 2, ..Setup::default() });
+    let ann = fixture.add_user("ann", &[("Topic:*", "Pub")]);
     let set_mode = |role: usize, mode: &str, number| {
-        rig.write(ROLES[role], "acl", &format!("aclMode={mode}"));
+        fixture.write(ROLES[role], "acl", &format!("aclMode={mode}"));
         until(mode, || {
-            rig.of(role).iter().all(|s| s.metric("gantry_acl_mode", "") == Some(number)).then_some(())
+            fixture
+                .servers_of_role(role)
+                .iter()
+                .all(|s| s.metric("gantry_acl_mode", "") == Some(number))
+                .then_some(())
         });
         // Sending to a new topic exercises both registration with the name server and replication.
-        rig.send(&ann, &format!("T{role}{mode}"));
+        fixture.send(&ann, &format!("T{role}{mode}"));
     };
-    let (stranger, broker) = (user("stranger"), rig.group.broker(0));
+    let (unknown_client, broker) = (user("stranger"), fixture.group.broker(0));
     let plant = || {
         let body = r#"{"password":"x","userType":"Super"}"#;
         assert_eq!(
-            ask(&rig.master(), &stranger, Code::CREATE_USER, &[("username", "x")], body).code,
-            REFUSED
+            call_as(&fixture.master(), &unknown_client, Code::CREATE_USER, &[("username", "x")], body).code,
+            DENIED
         );
         assert!(
-            !String::from_utf8_lossy(&ask(&broker.addr(), &stranger, Code::LIST_USER, &[], "").body)
-                .contains(MARK)
+            !String::from_utf8_lossy(
+                &call_as(&broker.addr(), &unknown_client, Code::LIST_USER, &[], "").body
+            )
+            .contains(PASSWORD_MARKER)
         );
     };
     plant();
@@ -307,37 +329,41 @@ fn modes_and_secrets_change_role_by_role_and_no_member_is_ever_refused() {
     until("the report", || broker.log().find("would be refused: User:forgotten is not found."));
     plant();
     set_mode(2, "enforce", 2.0);
-    assert_eq!(login(&broker.addr(), &stranger).code, REFUSED);
+    assert_eq!(login(&broker.addr(), &unknown_client).code, DENIED);
     set_mode(0, "off", 0.0);
 
-    let (old, new) = (format!("inner:inner-{MARK}\n"), "inner:next\n");
+    let (old, new) = (format!("inner:inner-{PASSWORD_MARKER}\n"), "inner:next\n");
     for lines in [format!("{old}{new}"), format!("{new}{old}"), new.to_owned()] {
         let taken = || {
-            rig.servers().map(|server| server.log().matches("access control set").count()).collect::<Vec<_>>()
+            fixture
+                .servers()
+                .map(|server| server.log().matches("access control set").count())
+                .collect::<Vec<_>>()
         };
         let before = taken();
-        ROLES.iter().for_each(|role| rig.write(role, "inner", &lines));
+        ROLES.iter().for_each(|role| fixture.write(role, "inner", &lines));
         until("new secrets", || taken().iter().zip(&before).all(|(now, then)| now > then).then_some(()));
-        rig.send(&ann, "Rotating");
+        fixture.send(&ann, "Rotating");
     }
-    for (server, reason) in rig.servers().flat_map(|server| [(server, "unsigned"), (server, "signature")]) {
+    for (server, reason) in fixture.servers().flat_map(|server| [(server, "unsigned"), (server, "signature")])
+    {
         let refused = until("metrics", || server.metric("gantry_refused_requests_total", reason));
         assert_eq!(refused, 0.0, "{}", server.log());
     }
-    assert_eq!(login(&broker.addr(), &user("inner")).code, REFUSED);
+    assert_eq!(login(&broker.addr(), &user("inner")).code, DENIED);
     // The old secret has been removed everywhere, so this works only if passwords were encrypted with the new one.
-    rig.group.brokers().for_each(Server::kill);
-    rig.group.brokers().for_each(Server::start);
-    rig.send(&ann, "Rotated");
+    fixture.group.brokers().for_each(Server::kill);
+    fixture.group.brokers().for_each(Server::start);
+    fixture.send(&ann, "Rotated");
 }
 
 #[test]
-fn a_stranger_that_followed_the_log_before_enforce_is_closed_and_a_member_is_not() {
-    let files = tempfile::tempdir().expect("a temporary folder");
+fn enforce_mode_disconnects_unknown_replication_peers_but_not_members() {
+    let files = tempfile::tempdir().expect("a temporary directory");
     let [acl, inner] = ["acl", "inner"].map(|name| files.path().join(name).display().to_string());
-    let write = |path: &str, text: &str| fs::write(path, text).expect("a file in our own folder");
+    let write = |path: &str, text: &str| fs::write(path, text).expect("a writable test directory");
     write(&acl, "aclMode=report");
-    write(&inner, &format!("inner:inner-{MARK}"));
+    write(&inner, &format!("inner:inner-{PASSWORD_MARKER}"));
     let config = &[
         ("aclFile", &*acl),
         ("innerUserFile", &*inner),
@@ -351,41 +377,41 @@ fn a_stranger_that_followed_the_log_before_enforce_is_closed_and_a_member_is_not
         until(mode, || master.metric("gantry_acl_mode", "").filter(|now| *now == number));
     };
     let is_expelled =
-        |ip: &str| master.log().lines().any(|line| line.contains("rights are enforced") && line.contains(ip));
+        |ip: &str| master.log().lines().any(|line| line.contains("ACL is enforced") && line.contains(ip));
     // On a busy machine, the connections may be closed for inactivity first.
-    until("the stranger to be closed", || {
+    until("the unknown peer to be disconnected", || {
         set_mode("report", 1.0);
-        let follow = |ip| Talk::connect_from(ip, &beside(master, 1)).ok();
-        let (mut member, mut stranger) = (follow([127, 0, 0, 1])?, follow([127, 0, 0, 9])?);
-        ask(&master.addr(), &user("inner"), Code::GET_BROKER_RUNTIME_INFO, &[], "");
+        let follow = |ip| Connection::connect_from(ip, &adjacent_addr(master, 1)).ok();
+        let (mut member, mut unknown_client) = (follow([127, 0, 0, 1])?, follow([127, 0, 0, 9])?);
+        call_as(&master.addr(), &user("inner"), Code::GET_BROKER_RUNTIME_INFO, &[], "");
         set_mode("enforce", 2.0);
         until("its connection to end", || {
             let _ = member.write(&[0; 8]);
-            stranger.write(&[0; 8]).err()
+            unknown_client.write(&[0; 8]).err()
         });
         is_expelled("127.0.0.9").then_some(())
     });
     assert!(!is_expelled("127.0.0.1"));
 }
 
-struct Rig {
+struct AclFixture {
     group: Group,
     files: TempDir,
 }
 
-impl Rig {
-    fn start(mode: &str, setup: Setup<'_>) -> Rig {
-        let files = tempfile::tempdir().expect("a temporary folder");
+impl AclFixture {
+    fn start(mode: &str, setup: Setup<'_>) -> AclFixture {
+        let files = tempfile::tempdir().expect("a temporary directory");
         let texts = [
             ("aclFile", "acl", format!("aclMode={mode}")),
-            ("innerUserFile", "inner", format!("inner:inner-{MARK}")),
+            ("innerUserFile", "inner", format!("inner:inner-{PASSWORD_MARKER}")),
             ("superUserFile", "super", format!("{}:{}", tester().user, tester().secret.expose())),
         ];
         let settings = ROLES.map(|role| {
             let mut settings = vec![
                 (
                     "initAuthenticationUser",
-                    json!({"username": "java", "password": format!("java-{MARK}")}).to_string(),
+                    json!({"username": "java", "password": format!("java-{PASSWORD_MARKER}")}).to_string(),
                 ),
                 ("logLevel", "debug".to_owned()),
             ];
@@ -396,7 +422,7 @@ impl Rig {
             }
             for (key, name, text) in &texts {
                 let path = files.path().join(format!("{role}.{name}"));
-                fs::write(&path, text).expect("a file in our own folder");
+                fs::write(&path, text).expect("a writable test directory");
                 settings.push((key, path.display().to_string()));
             }
             settings
@@ -404,15 +430,15 @@ impl Rig {
         let [names_config, controller_config, config] = &settings
             .each_ref()
             .map(|all| all.iter().map(|(key, value)| (*key, &**value)).collect::<Vec<_>>());
-        Rig { group: Group::start(&Setup { names_config, controller_config, config, ..setup }), files }
+        AclFixture { group: Group::start(&Setup { names_config, controller_config, config, ..setup }), files }
     }
 
     fn write(&self, role: &str, name: &str, text: &str) {
         let (next, path) = (self.files.path().join("next"), self.files.path().join(format!("{role}.{name}")));
-        fs::write(&next, text).and_then(|()| fs::rename(next, path)).expect("a file in our own folder");
+        fs::write(&next, text).and_then(|()| fs::rename(next, path)).expect("a writable test directory");
     }
 
-    fn of(&self, role: usize) -> Vec<&Server> {
+    fn servers_of_role(&self, role: usize) -> Vec<&Server> {
         match role {
             0 => vec![&self.group.names],
             1 => self.group.quorum.servers.iter().collect(),
@@ -421,28 +447,30 @@ impl Rig {
     }
 
     fn servers(&self) -> impl Iterator<Item = &Server> {
-        (0..ROLES.len()).flat_map(|role| self.of(role))
+        (0..ROLES.len()).flat_map(|role| self.servers_of_role(role))
     }
 
     fn master(&self) -> String {
-        self.group.broker(self.group.wait_whole()).addr()
+        self.group.broker(self.group.wait_healthy()).addr()
     }
 
     fn change(&self, code: Code, name: &str, body: &Value) {
         let fields = [("username", name), ("subject", &format!("User:{name}")), ("gantryMasterOnly", "true")];
-        until("a change", || match ask(&self.master(), &tester(), code, &fields, &body.to_string()) {
-            answer if answer.code == ResponseCode::SUCCESS || answer.remark == "The user is existed" => {
+        until("a change", || match call_as(&self.master(), &tester(), code, &fields, &body.to_string()) {
+            response
+                if response.code == ResponseCode::SUCCESS || response.remark == "The user is existed" =>
+            {
                 Ok(())
             }
-            answer => Err(answer.remark),
+            response => Err(response.remark),
         });
     }
 
     /// Returns once every broker knows the user.
-    fn add_user(&self, name: &str, rights: &[(&str, &str)]) -> Credentials {
+    fn add_user(&self, name: &str, permissions: &[(&str, &str)]) -> Credentials {
         let user = user(name);
         self.change(Code::CREATE_USER, name, &json!({"password": user.secret}));
-        for (resource, action) in rights {
+        for (resource, action) in permissions {
             let entry = json!({"resource": resource, "actions": [action], "decision": "Allow"});
             self.change(Code::CREATE_ACL, name, &json!({"policies": [{"entries": [entry]}]}));
         }
@@ -452,7 +480,7 @@ impl Rig {
         user
     }
 
-    fn send(&self, user: &Credentials, topic: &str) -> Answer {
+    fn send(&self, user: &Credentials, topic: &str) -> Response {
         let send =
             || ledger::send(&mut connect(&self.master(), Some(user)), topic, 0, 1, 100).expect("an answer");
         expect(ResponseCode::SUCCESS, send)
@@ -478,9 +506,9 @@ impl Rig {
             (&names, Code::GET_KVLIST_BY_NAMESPACE, ""),
         ];
         let part = |(addr, code, path): (&String, Code, &str)| {
-            let answer = ask(addr, &tester(), code, &fields, "");
-            assert_ne!(answer.code, REFUSED);
-            json!(protocol::json::parse(&answer.body).unwrap_or_default().pointer(path))
+            let response = call_as(addr, &tester(), code, &fields, "");
+            assert_ne!(response.code, DENIED);
+            json!(protocol::json::parse(&response.body).unwrap_or_default().pointer(path))
         };
         parts.map(part).to_vec()
     }
@@ -511,36 +539,36 @@ fn sample<'a>(code: i32, id: &'a str, offset: &'a str) -> (Vec<(&'a str, &'a str
 }
 
 fn user(name: &str) -> Credentials {
-    Credentials::new(name, format!("{name}-{MARK}"))
+    Credentials::new(name, format!("{name}-{PASSWORD_MARKER}"))
 }
 
-fn connect(addr: &str, user: Option<&Credentials>) -> Talk {
-    until("a connection", || Talk::connect(addr).and_then(|talk| talk.waiting(DEADLINE)).ok())
+fn connect(addr: &str, user: Option<&Credentials>) -> Connection {
+    until("a connection", || Connection::connect(addr).and_then(|talk| talk.with_timeout(DEADLINE)).ok())
         .signing(user.cloned())
 }
 
-fn ask(addr: &str, user: &Credentials, code: Code, fields: &[(&str, &str)], body: &str) -> Answer {
+fn call_as(addr: &str, user: &Credentials, code: Code, fields: &[(&str, &str)], body: &str) -> Response {
     connect(addr, Some(user)).call(code, &Fields(fields), body.as_bytes()).expect("an answer")
 }
 
 /// Checks authentication with an empty heartbeat, which requires no permission.
-fn login(addr: &str, user: &Credentials) -> Answer {
-    ask(addr, user, Code::HEART_BEAT, &[], r#"{"clientID":"c"}"#)
+fn login(addr: &str, user: &Credentials) -> Response {
+    call_as(addr, user, Code::HEART_BEAT, &[], r#"{"clientID":"c"}"#)
 }
 
-fn expect(code: ResponseCode, mut request: impl FnMut() -> Answer) -> Answer {
+fn expect(code: ResponseCode, mut request: impl FnMut() -> Response) -> Response {
     until(code.name(), || match request() {
-        answer if answer.code == code => Ok(answer),
-        answer => Err(format!("{answer:?}")),
+        response if response.code == code => Ok(response),
+        response => Err(format!("{response:?}")),
     })
 }
 
-fn place(stored: &Answer) -> String {
+fn physical_offset_of(stored: &Response) -> String {
     physical_offset(stored.field("msgId")).expect("an offset id").to_string()
 }
 
 /// Returns the address of a port next to a broker's main one.
-fn beside(broker: &Server, by: i16) -> String {
+fn adjacent_addr(broker: &Server, by: i16) -> String {
     let main: std::net::SocketAddr = broker.addr().parse().expect("an address");
     format!("{}:{}", main.ip(), main.port().saturating_add_signed(by))
 }

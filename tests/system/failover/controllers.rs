@@ -11,7 +11,7 @@ use crate::failover::group::Setup;
 use crate::failover::run::{Run, survives};
 
 #[test]
-fn writes_go_on_without_a_majority_and_a_new_leader_elects() {
+fn writes_continue_without_a_majority_and_a_new_leader_elects_a_master() {
     survives(&Setup { controllers: 3, ..Setup::default() }, &[QuorumLost, LeaderAndMasterKilled]);
 }
 
@@ -37,7 +37,7 @@ fn with_stop_writes_nothing_is_acknowledged_without_controllers() {
         "acknowledged without a lease"
     );
     quorum.servers[0].start();
-    run.judge();
+    run.verify();
 }
 
 /// Simulates a node drain: the controller leader stops together with the master, or just before it.
@@ -46,7 +46,7 @@ fn a_master_that_stops_with_the_leader_of_the_controllers_hands_over() {
     let run = Run::start(&Setup { controllers: 3, ..Setup::with_long_timeouts() });
     let group = &run.group;
     for round in 0..2 * setting("FAILOVER_ROUNDS", 1) {
-        let (leader, master) = (&group.quorum.servers[group.quorum.wait_whole()], run.settle());
+        let (leader, master) = (&group.quorum.servers[group.quorum.wait_healthy()], run.settle());
         // The next leader hears from the master before the slaves, so it must reject the master's first request.
         let others = || (0..3).filter(|member| *member != master).map(|member| &group.members[member]);
         if round % 2 == 0 {
@@ -59,7 +59,7 @@ fn a_master_that_stops_with_the_leader_of_the_controllers_hands_over() {
         std::thread::scope(|scope| {
             let stop = scope.spawn(|| assert!(broker.stop(), "an unclean exit"));
             if round % 2 == 0 {
-                until("a refusal", || {
+                until("a rejected switchover", || {
                     (aborted() > before || stop.is_finished()).then_some(()).ok_or("none".to_owned())
                 });
                 others().for_each(|member| member.heal());
@@ -73,5 +73,5 @@ fn a_master_that_stops_with_the_leader_of_the_controllers_hands_over() {
         leader.start();
         broker.start();
     }
-    run.judge();
+    run.verify();
 }

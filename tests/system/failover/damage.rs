@@ -8,7 +8,7 @@ use serde_json::Value;
 use testkit::wait::until;
 use tests::server::Server;
 
-const OURS: &str = "files in our own folder";
+const STORE_ACCESS: &str = "the test's store files are accessible";
 
 /// Kills brokers as a power cut would: they restart with a new boot id and without their unflushed data.
 ///
@@ -26,9 +26,9 @@ pub fn cut_power(brokers: &[&Server], sync_flush: bool) {
             lose_end(&broker.store(), flushed);
         }
         let path = broker.store().join("doubt.json");
-        let mut noted: Value = serde_json::from_slice(&fs::read(&path).expect(OURS)).expect("JSON");
-        noted["bootId"] = "an-earlier-boot".into();
-        fs::write(path, noted.to_string()).expect(OURS);
+        let mut marker: Value = serde_json::from_slice(&fs::read(&path).expect(STORE_ACCESS)).expect("JSON");
+        marker["bootId"] = "an-earlier-boot".into();
+        fs::write(path, marker.to_string()).expect(STORE_ACCESS);
     }
 }
 
@@ -39,41 +39,41 @@ pub fn lose_end(store: &Path, physical: u64) {
     // These files are written only after the flush.
     let (first, _) = segment(store, physical);
     let checksums = files(&store.join("checksums")).filter(|(base, _)| *base >= first).map(|(_, path)| path);
-    checksums.chain([store.join("confirmed")]).for_each(|path| fs::remove_file(path).expect(OURS));
+    checksums.chain([store.join("confirmed")]).for_each(|path| fs::remove_file(path).expect(STORE_ACCESS));
     let later = files(&store.join("commitlog")).filter(|(base, _)| *base > physical);
-    later.for_each(|(_, path)| fs::remove_file(path).expect(OURS));
+    later.for_each(|(_, path)| fs::remove_file(path).expect(STORE_ACCESS));
 }
 
 /// Truncates the segment that holds an offset, and touches nothing else.
 pub fn truncate(store: &Path, physical: u64) {
     let (base, file) = segment(store, physical);
-    file.set_len(physical - base).expect(OURS);
+    file.set_len(physical - base).expect(STORE_ACCESS);
 }
 
 /// Inverts one sector of bytes from an offset, up to the end of its segment.
 pub fn corrupt(store: &Path, physical: u64) {
     let (base, file) = segment(store, physical);
     let mut bytes = [0; 512];
-    let length = file.read_at(&mut bytes, physical - base).expect(OURS);
-    file.write_all_at(&bytes.map(|byte| !byte)[..length], physical - base).expect(OURS);
+    let length = file.read_at(&mut bytes, physical - base).expect(STORE_ACCESS);
+    file.write_all_at(&bytes.map(|byte| !byte)[..length], physical - base).expect(STORE_ACCESS);
 }
 
 /// Removes the index files from an offset's segment on, so that the next start reads that part of the log.
 pub fn unseal(store: &Path, physical: u64) {
     let (first, _) = segment(store, physical);
     let indexes = files(&store.join("index")).filter(|(base, _)| *base >= first);
-    indexes.for_each(|(_, path)| fs::remove_file(path).expect(OURS));
+    indexes.for_each(|(_, path)| fs::remove_file(path).expect(STORE_ACCESS));
 }
 
 /// Returns the base and the file of the segment that holds an offset.
 pub fn segment(store: &Path, physical: u64) -> (u64, File) {
     let before = files(&store.join("commitlog")).filter(|(base, _)| *base <= physical);
     let (base, path) = before.max().expect("a segment that holds the offset");
-    (base, File::options().read(true).write(true).open(path).expect(OURS))
+    (base, File::options().read(true).write(true).open(path).expect(STORE_ACCESS))
 }
 
 /// Returns the files that are named after an offset.
-fn files(folder: &Path) -> impl Iterator<Item = (u64, PathBuf)> + use<> {
-    let paths = fs::read_dir(folder).expect(OURS).map(|entry| entry.expect(OURS).path());
+fn files(dir: &Path) -> impl Iterator<Item = (u64, PathBuf)> + use<> {
+    let paths = fs::read_dir(dir).expect(STORE_ACCESS).map(|entry| entry.expect(STORE_ACCESS).path());
     paths.filter_map(|path| Some((path.file_stem()?.to_str()?.parse().ok()?, path)))
 }

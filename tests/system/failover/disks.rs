@@ -44,12 +44,12 @@ fn a_member_whose_log_was_truncated_after_a_clean_stop_gets_it_back() {
     broker.start();
     run.settle();
     switch_over(&run.group, slave);
-    run.judge();
+    run.verify();
 }
 
 /// If it became the master, the other members would truncate their logs to match its log.
 #[test]
-fn a_member_that_lost_its_end_does_not_lead_for_being_back_first() {
+fn member_with_truncated_log_is_not_elected_for_restarting_first() {
     let power_cut = |broker: &Server| damage::cut_power(&[broker], false);
     let truncation = |broker: &Server| {
         let half = broker.end() / 2;
@@ -74,7 +74,7 @@ fn a_member_that_lost_its_end_does_not_lead_for_being_back_first() {
         assert!(!status.writable, "{status:?}");
         group.broker(group.next(master)).start();
     }
-    run.judge();
+    run.verify();
 }
 
 /// Startup does not read the part of the log that index files cover.
@@ -94,7 +94,7 @@ fn damage_in_an_indexed_part_of_the_log_is_found_by_a_check_and_repaired_by_the_
     until("the repair", || {
         broker.metric("gantry_broker_repaired_bytes_total", "").filter(|bytes| *bytes > 0.0)
     });
-    run.judge();
+    run.verify();
 }
 
 #[test]
@@ -109,12 +109,12 @@ fn a_master_repairs_damage_in_the_middle_of_its_log_before_a_new_member_copies_i
     assert!(group.broker(damaged).stop());
     damage::corrupt(&group.broker(damaged).store(), half);
     group.broker(damaged).start();
-    group.wait_whole();
+    group.wait_healthy();
     switch_over(group, damaged);
     replace_disk(group, new);
-    group.wait_whole();
+    group.wait_healthy();
     assert!(group.broker(damaged).metric("gantry_broker_repaired_bytes_total", "") > Some(0.0));
-    run.judge();
+    run.verify();
 }
 
 #[test]
@@ -132,5 +132,5 @@ fn a_master_whose_disk_is_full_hands_over() {
     drop(file);
     run.traffic.wait_served_by([run.group.wait_for_successor(master)]);
     fs::remove_file(filler).expect("a file on the small disk");
-    run.judge();
+    run.verify();
 }

@@ -4,7 +4,7 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
-use protocol::bodies::controller_status::Order;
+use protocol::bodies::controller_status::ControllerCommand;
 use testkit::wait::until;
 use tests::relay::Relay;
 use tests::server::Server;
@@ -75,8 +75,8 @@ impl Fault {
     }
 
     /// Injects the fault into a healthy group, then removes its cause.
-    pub fn inflict(self, group: &Group, traffic: &Traffic, master: usize) {
-        let (scene, slave) = (Scene { group, traffic }, group.next(master));
+    pub fn inject(self, group: &Group, traffic: &Traffic, master: usize) {
+        let (injector, slave) = (Injector { group, traffic }, group.next(master));
         let links = &group.members[master];
         let power_cut = |broker: &Server| damage::cut_power(&[broker], group.sync_flush);
         match self {
@@ -91,38 +91,38 @@ impl Fault {
                 scene.depose(master, || links.to_controllers.iter().for_each(Relay::stall_both))
             }
             MasterCutFromSlaves => {
-                scene.partition(master, || links.from_members.iter().for_each(Relay::stall_both))
+                injector.partition(master, || links.from_members.iter().for_each(Relay::stall_both))
             }
             MasterConnectionsReset => links.links().for_each(Relay::reset),
-            MasterPowerCut => scene.take_down(master, power_cut),
-            MasterLogTruncated => scene.restart_damaged(master, damage::lose_end),
-            MasterLogCorrupted => scene.restart_damaged(master, |store, physical| {
+            MasterPowerCut => injector.take_down(master, power_cut),
+            MasterLogTruncated => injector.restart_damaged(master, damage::lose_end),
+            MasterLogCorrupted => injector.restart_damaged(master, |store, physical| {
                 damage::unseal(store, physical);
                 damage::corrupt(store, physical);
             }),
             Switchover => switch_over(group, slave),
-            SlaveKilled => scene.take_down(slave, Server::kill),
-            SlaveSuspended => scene.suspend(slave),
-            SlavePowerCut => scene.take_down(slave, power_cut),
-            SlaveLogTruncated => scene.restart_damaged(slave, damage::lose_end),
+            SlaveKilled => injector.take_down(slave, Server::kill),
+            SlaveSuspended => injector.suspend(slave),
+            SlavePowerCut => injector.take_down(slave, power_cut),
+            SlaveLogTruncated => injector.restart_damaged(slave, damage::lose_end),
             SlaveDiskReplaced => replace_disk(group, slave),
             LeaderAndMasterKilled => {
-                let leader = &group.quorum.servers[group.quorum.wait_whole()];
+                let leader = &group.quorum.servers[group.quorum.wait_healthy()];
                 leader.kill();
-                scene.take_down(master, Server::kill);
+                injector.take_down(master, Server::kill);
                 leader.start();
             }
-            QuorumLost => scene.lose_quorum(),
-            ControllersRebuilt => scene.rebuild_controllers(master),
-            AllKilled => scene.kill_all(),
+            QuorumLost => injector.lose_quorum(),
+            ControllersRebuilt => injector.rebuild_controllers(master),
+            AllKilled => injector.kill_all(),
         }
-        group.quorum.wait_whole();
+        group.quorum.wait_healthy();
     }
 }
 
 /// Makes a member the master. Retries, because a switchover is aborted if the target is slow, as on a busy machine.
 pub fn switch_over(group: &Group, to: usize) {
-    let order = Order::Switchover { group: NAME.to_owned(), from: None, to: Some(to as u32) };
+    let order = ControllerCommand::Switchover { group: NAME.to_owned(), from: None, to: Some(to as u32) };
     until("a switchover", || group.quorum.order(&order));
 }
 
@@ -132,33 +132,33 @@ pub fn replace_disk(group: &Group, member: usize) {
     let known = group.status().members.into_iter().find(|known| known.member as usize == member);
     let store_id = known.expect("a registered member").store_id;
     broker.kill();
-    fs::remove_dir_all(broker.store()).expect("a folder of our own");
-    let order = Order::Forget { group: NAME.to_owned(), member: member as u32, store_id };
+    fs::remove_dir_all(broker.store()).expect("the store directory is removable");
+    let order = ControllerCommand::Forget { group: NAME.to_owned(), member: member as u32, store_id };
     until("a lost store to be forgotten", || group.quorum.order(&order));
     broker.start();
 }
 
-struct Scene<'a> {
+struct Injector<'a> {
     group: &'a Group,
     traffic: &'a Traffic,
 }
 
-impl Scene<'_> {
+impl Injector<'_> {
     /// Waits until the group accepts messages without this member.
-    fn go_on_without(&self, member: usize) {
+    fn wait_for_writes_without(&self, member: usize) {
         self.traffic.wait_served_by([self.group.wait_for_successor(member)]);
         self.traffic.wait_for_more(30);
     }
 
     fn take_down(&self, member: usize, end: impl FnOnce(&Server)) {
         end(self.group.broker(member));
-        self.go_on_without(member);
+        self.wait_for_writes_without(member);
         self.group.broker(member).start();
     }
 
     fn suspend(&self, member: usize) {
         self.group.broker(member).suspend();
-        self.go_on_without(member);
+        self.wait_for_writes_without(member);
         self.group.broker(member).resume();
     }
 
@@ -174,9 +174,9 @@ impl Scene<'_> {
 
     /// Creates a partition that must cause an election. Producers keep sending to the old master, and the ledger
     /// verifies everything it acknowledges.
-    fn depose(&self, master: usize, cut: impl FnOnce()) {
+    fn partition_until_election(&self, master: usize, cut: impl FnOnce()) {
         cut();
-        self.go_on_without(master);
+        self.wait_for_writes_without(master);
         self.group.members[master].heal();
     }
 
@@ -194,9 +194,9 @@ impl Scene<'_> {
     fn lose_quorum(&self) {
         let quorum = &self.group.quorum;
         let lease = Duration::from_millis(until("a leader", || quorum.leader()).1.policy.lease_ms);
-        let master = self.group.wait_whole();
+        let master = self.group.wait_healthy();
         quorum.servers[1..].iter().for_each(Server::kill);
-        until("the last controller to lead no more", || quorum.leader().err());
+        until("the last controller to lose leadership", || quorum.leader().err());
         let expired = Instant::now() + lease;
         until("writes without a lease", || self.traffic.acknowledged_since(master, expired).then_some(()));
         // Without a quorum the slave cannot be removed from the sync state set, so it must find its master on its own.

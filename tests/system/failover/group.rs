@@ -9,7 +9,7 @@ use tempfile::TempDir;
 use testkit::ports::Slot;
 use testkit::wait::until;
 use tests::group::{name_server_with, owned};
-use tests::relay::{Relay, Way};
+use tests::relay::{Direction, Relay};
 use tests::replica::{Replica, runtime_info};
 use tests::server::{Program, Server};
 
@@ -80,7 +80,7 @@ pub struct Group {
     pub names: Server,
     pub sync_flush: bool,
     // Declared last, so that they are dropped after the processes.
-    _folder: TempDir,
+    _dir: TempDir,
     _slot: Slot,
 }
 
@@ -88,11 +88,11 @@ impl Group {
     /// Starts all processes and waits until the group is healthy.
     pub fn start(setup: &Setup<'_>) -> Group {
         let slot = Slot::take();
-        let folder = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary folder");
-        let token_file = folder.path().join("token").display().to_string();
-        fs::write(&token_file, TOKEN).expect("a file in our own folder");
-        let names = name_server_with(folder.path(), slot.offset, setup.names_config);
-        let quorum = Quorum::new(folder.path(), slot.offset, &token_file, setup);
+        let dir = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary directory");
+        let token_file = dir.path().join("token").display().to_string();
+        fs::write(&token_file, TOKEN).expect("a writable test directory");
+        let names = name_server_with(dir.path(), slot.offset, setup.names_config);
+        let quorum = Quorum::new(dir.path(), slot.offset, &token_file, setup);
         let mut settings = owned(&[
             ("brokerClusterName", CLUSTER),
             ("brokerName", NAME),
@@ -115,10 +115,9 @@ impl Group {
         ]);
         settings.extend(owned(setup.config));
         let member =
-            |ordinal| Member::new(folder.path(), ordinal, slot.offset, &quorum, setup.small_disks, &settings);
+            |ordinal| Member::new(dir.path(), ordinal, slot.offset, &quorum, setup.small_disks, &settings);
         let members = (0..setup.members).map(member).collect();
-        let group =
-            Group { members, quorum, names, sync_flush: setup.sync_flush, _folder: folder, _slot: slot };
+        let group = Group { members, quorum, names, sync_flush: setup.sync_flush, _dir: dir, _slot: slot };
         if setup.own_clocks {
             group.brokers().chain(&group.quorum.servers).for_each(|server| server.set_clock(0));
         }
@@ -126,7 +125,7 @@ impl Group {
         group.names.start_and_wait();
         group.quorum.initialize("first");
         group.brokers().for_each(Server::start);
-        group.wait_whole();
+        group.wait_healthy();
         group
     }
 
@@ -152,7 +151,7 @@ impl Group {
         until(what, || {
             for server in self.brokers().chain(&self.quorum.servers) {
                 assert!(
-                    server.process().is_none_or(|process| process.runs()),
+                    server.process().is_none_or(|process| process.is_running()),
                     "{} ended by itself",
                     server.name
                 );
@@ -168,7 +167,7 @@ impl Group {
 
     /// Waits until every member is in the sync state set, ready, in the master's epoch and not flagged for an unclean
     /// shutdown. Returns the master.
-    pub fn wait_whole(&self) -> usize {
+    pub fn wait_healthy(&self) -> usize {
         let status = self.wait_for("all members to be in the set", |status| {
             let epoch = status.state.epoch.to_string();
             let knows = |broker: &Server| {
@@ -176,7 +175,7 @@ impl Group {
             };
             status.writable
                 && status.state.set.len() == self.members.len()
-                && status.state.doubtful.is_empty()
+                && status.state.unclean.is_empty()
                 && status.members.iter().all(|member| member.alive)
                 && self.brokers().all(|broker| broker.is_ready() && knows(broker))
         });
@@ -199,7 +198,7 @@ impl Drop for Group {
 
 impl Member {
     fn new(
-        folder: &Path,
+        dir: &Path,
         ordinal: u16,
         offset: u16,
         quorum: &Quorum,
@@ -219,16 +218,10 @@ impl Member {
             ("memberAddress", &from_members[0].addr()),
             ("haAddress", &from_members[1].addr()),
             ("controllerAddr", &controllers.join(";")),
-            ("storePathRootDir", &folder.join(&name).join("store").display().to_string()),
+            ("storePathRootDir", &dir.join(&name).join("store").display().to_string()),
         ]);
-        let server = Server::new(
-            folder,
-            &name,
-            Program::Broker,
-            [port, port + 3],
-            small_disk,
-            &[shared, &own].concat(),
-        );
+        let server =
+            Server::new(dir, &name, Program::Broker, [port, port + 3], small_disk, &[shared, &own].concat());
         Member { server, from_members, to_controllers }
     }
 
@@ -238,14 +231,14 @@ impl Member {
 
     /// Stalls all outgoing traffic to controllers and other members.
     pub fn mute(&self) {
-        self.from_members.iter().for_each(|link| link.stall(Way::Back));
-        self.to_controllers.iter().for_each(|link| link.stall(Way::There));
+        self.from_members.iter().for_each(|link| link.stall(Direction::ToClient));
+        self.to_controllers.iter().for_each(|link| link.stall(Direction::ToServer));
     }
 
     /// Stalls all incoming traffic from controllers and other members.
     pub fn deafen(&self) {
-        self.from_members.iter().for_each(|link| link.stall(Way::There));
-        self.to_controllers.iter().for_each(|link| link.stall(Way::Back));
+        self.from_members.iter().for_each(|link| link.stall(Direction::ToServer));
+        self.to_controllers.iter().for_each(|link| link.stall(Direction::ToClient));
     }
 
     pub fn heal(&self) {

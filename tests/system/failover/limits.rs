@@ -31,7 +31,7 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 fn tables_larger_than_a_frame_survive_a_failover() {
     let (topics, groups) = (setting("FAILOVER_TOPICS", 40), setting("FAILOVER_GROUPS", 0));
     let group = Group::start(&Setup { config: &[("slaveTimeout", "60000")], ..Setup::default() });
-    let master = group.wait_whole();
+    let master = group.wait_healthy();
     let epoch = group.status().state.epoch;
 
     let sample = SAMPLE.min(topics / 2);
@@ -51,14 +51,14 @@ fn tables_larger_than_a_frame_survive_a_failover() {
     create(group.broker(master), code, "groupConfigList", 0..groups, batch, config);
     assert!(!is_timed() || group.status().state.epoch == epoch, "the master has missed heartbeats");
 
-    let master = group.wait_whole();
+    let master = group.wait_healthy();
     let traffic = Traffic::start(&group.brokers().map(Server::addr).collect::<Vec<_>>());
     traffic.wait_served_by(0..3);
-    traffic.take_seen();
+    traffic.take_stats();
     group.broker(master).kill();
     let successor = group.wait_for_successor(master);
     traffic.wait_served_by([successor]);
-    let pause = traffic.take_seen().pause;
+    let pause = traffic.take_stats().pause;
     drop(traffic);
     println!("failover with {topics} topics and {groups} groups: pause {pause:?}");
 
@@ -73,7 +73,7 @@ fn tables_larger_than_a_frame_survive_a_failover() {
     assert_eq!(count_groups_in_pages(successor), groups);
     // A member without any table copies them all.
     crate::failover::fault::replace_disk(&group, master);
-    group.wait_whole();
+    group.wait_healthy();
     let (name, route) = (format!("G{}", groups - 1), format!("T{}", topics - 1));
     for (server, code, field) in [
         (group.broker(master), RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, ("group", &*name)),
@@ -85,13 +85,14 @@ fn tables_larger_than_a_frame_survive_a_failover() {
 }
 
 #[test]
-fn connected_clients_go_on_after_a_failover_at_the_connection_limit() {
+fn connected_clients_continue_after_a_failover_at_the_connection_limit() {
     const LIMIT: (&str, &str) = ("maxConnections", "8");
     let group = Group::start(&Setup { config: &[LIMIT], names_config: &[LIMIT], ..Setup::default() });
-    let master = group.wait_whole();
-    let mut clients: Vec<Vec<Talk>> = group.brokers().chain([&group.names]).map(fill).collect();
-    let silent =
-        |server: &Server| Vec::from_iter((0..10).map(|_| Talk::connect(&server.addr()).expect("it listens")));
+    let master = group.wait_healthy();
+    let mut clients: Vec<Vec<Connection>> = group.brokers().chain([&group.names]).map(fill).collect();
+    let silent = |server: &Server| {
+        Vec::from_iter((0..10).map(|_| Connection::connect(&server.addr()).expect("it listens")))
+    };
     let _silent: Vec<_> = group.brokers().map(silent).collect();
 
     group.broker(master).kill();
@@ -106,23 +107,23 @@ fn connected_clients_go_on_after_a_failover_at_the_connection_limit() {
     }
     // The restarted broker needs new connections to the name server and to its master.
     group.broker(master).start();
-    group.wait_whole();
+    group.wait_healthy();
     until("the limit to be reported", || {
         // Rejected connections are reported for only one minute.
-        clients[successor].extend(served(group.broker(successor)));
+        clients[successor].extend(try_connect_client(group.broker(successor)));
         let info = runtime_info(&group.broker(successor).addr()).ok()?;
         info["attention"].contains("ConnectionLimit: ").then_some(())
     });
 }
 
 /// Connects clients until the server rejects one.
-fn fill(server: &Server) -> Vec<Talk> {
-    let clients: Vec<Talk> = std::iter::from_fn(|| served(server)).take(9).collect();
+fn fill(server: &Server) -> Vec<Connection> {
+    let clients: Vec<Connection> = std::iter::from_fn(|| try_connect_client(server)).take(9).collect();
     assert!((1..=8).contains(&clients.len()), "{} has {} clients", server.name, clients.len());
     clients
 }
 
-fn served(server: &Server) -> Option<Talk> {
+fn try_connect_client(server: &Server) -> Option<Connection> {
     let mut talk = connect(server);
     talk.call(RequestCode::GET_SYSTEM_TOPIC_LIST_FROM_BROKER, &Fields(&[]), b"").ok().map(|_| talk)
 }
@@ -185,10 +186,10 @@ fn count_groups_in_pages(broker: &Server) -> u64 {
     }
 }
 
-fn call(server: &Server, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) -> Answer {
+fn call(server: &Server, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) -> Response {
     connect(server).call(code, &Fields(fields), body).expect("a response")
 }
 
-fn connect(server: &Server) -> Talk {
-    Talk::connect(&server.addr()).and_then(|talk| talk.waiting(TIMEOUT)).expect("it listens")
+fn connect(server: &Server) -> Connection {
+    Connection::connect(&server.addr()).and_then(|talk| talk.with_timeout(TIMEOUT)).expect("it listens")
 }

@@ -22,18 +22,18 @@ use crate::failover::run::{Run, survives};
 fn a_killed_master_is_replaced_and_routes_name_its_successor() {
     let mut run = Run::start(&Setup { controllers: 3, ..Setup::default() });
     for _ in 0..setting("FAILOVER_KILLS", 3) {
-        run.inflict(MasterKilled);
+        run.inject(MasterKilled);
         wait_for_route(&run.group);
     }
-    run.judge();
+    run.verify();
 }
 
 /// After an ordinary close, a Java 4.x consumer would wait 30 s for its suspended pulls.
 #[test]
 fn the_connections_of_a_killed_master_are_reset() {
     let group = Group::start(&Setup::default());
-    let master = group.broker(group.wait_whole());
-    let mut client = Talk::connect(&master.addr()).expect("a connection");
+    let master = group.broker(group.wait_healthy());
+    let mut client = Connection::connect(&master.addr()).expect("a connection");
     client.call(RequestCode::GET_BROKER_CONFIG, &NoFields, &[]).expect("an answer");
     master.kill();
     assert_eq!(client.receive().expect_err("the end").kind(), ErrorKind::ConnectionReset);
@@ -45,7 +45,7 @@ fn a_master_that_is_terminated_restarted_or_disconnected_loses_nothing() {
 }
 
 #[test]
-fn a_suspended_master_is_replaced_and_follows_when_it_wakes() {
+fn suspended_master_is_replaced_and_becomes_a_slave_on_resume() {
     survives(&Setup::default(), &[MasterSuspended]);
 }
 
@@ -65,12 +65,12 @@ fn one_way_partitions_lose_nothing() {
 }
 
 #[test]
-fn a_group_of_two_goes_on_with_either_member() {
+fn group_of_two_continues_with_either_member() {
     survives(&Setup { members: 2, ..Setup::default() }, &[MasterKilled, MasterIsolated, MasterCutFromSlaves]);
 }
 
 #[test]
-fn a_master_alone_in_its_set_stops_when_its_lease_ends() {
+fn sole_in_sync_master_stops_writes_when_its_lease_expires() {
     let run = Run::start(&Setup { members: 2, ..Setup::default() });
     let (group, traffic) = (&run.group, &run.traffic);
     let lease = Duration::from_millis(until("a leader", || group.quorum.leader()).1.policy.lease_ms);
@@ -89,7 +89,7 @@ fn a_master_alone_in_its_set_stops_when_its_lease_ends() {
     assert!(!traffic.acknowledged_since(master, expired), "acknowledged without a lease");
     group.members[master].heal();
     group.broker(1 - master).start();
-    run.judge();
+    run.verify();
 }
 
 #[test]
@@ -97,26 +97,26 @@ fn no_send_fails_in_a_switchover() {
     let mut run = Run::start(&Setup::with_long_timeouts());
     for _ in 0..setting("FAILOVER_SWITCHOVERS", 4) {
         let epoch = run.group.status().state.epoch;
-        let seen = run.inflict(Switchover);
+        let seen = run.inject(Switchover);
         assert_eq!(seen.failed, BTreeMap::new(), "in a pause of {:?}", seen.pause);
         assert!(run.group.status().state.epoch > epoch, "the master has not changed");
     }
-    run.judge();
+    run.verify();
 }
 
 /// Waits until the route lists the master with broker id 0 and every other member with its ordinal + 1.
 fn wait_for_route(group: &Group) {
     until("the route to name the master", || {
-        let master = group.wait_whole();
+        let master = group.wait_healthy();
         let id = |member: usize| if member == master { 0 } else { member as i64 + 1 };
         let expected: BTreeMap<i64, String> =
             group.brokers().enumerate().map(|(member, broker)| (id(member), broker.addr())).collect();
-        let ask = |mut talk: Talk| {
+        let ask = |mut talk: Connection| {
             talk.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", TOPIC)]), b"")
         };
-        let answer = Talk::connect(&group.names.addr()).and_then(ask).map_err(|e| e.to_string())?;
-        let route = TopicRouteData::decode(&answer.body).map_err(|_| answer.remark.clone())?;
+        let response = Connection::connect(&group.names.addr()).and_then(ask).map_err(|e| e.to_string())?;
+        let route = TopicRouteData::decode(&response.body).map_err(|_| response.remark.clone())?;
         let found: Vec<_> = route.broker_datas.into_iter().map(|group| group.broker_addrs).collect();
-        if found == [expected] { Ok(()) } else { Err(format!("{found:?}, member {master} leads")) }
+        if found == [expected] { Ok(()) } else { Err(format!("{found:?}, member {master} is the master")) }
     });
 }

@@ -28,7 +28,7 @@ fn mix(sync_flush: bool) {
         if deck.is_empty() {
             deck = Fault::ALL.to_vec();
         }
-        run.inflict(deck.swap_remove(random.below(deck.len())));
+        run.inject(deck.swap_remove(random.below(deck.len())));
     }
-    run.judge();
+    run.verify();
 }

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use protocol::bodies::controller_status::{ControllerStatus, Order};
+use protocol::bodies::controller_status::{ControllerCommand, ControllerStatus};
 use testkit::http;
 use testkit::wait::until;
 use tests::group::owned;
@@ -18,7 +18,7 @@ pub struct Quorum {
 
 impl Quorum {
     /// Configures the controllers under a directory, without starting them.
-    pub fn new(folder: &Path, offset: u16, token_file: &str, setup: &Setup<'_>) -> Quorum {
+    pub fn new(dir: &Path, offset: u16, token_file: &str, setup: &Setup<'_>) -> Quorum {
         let port = |ordinal: u16| 9678 + 10 * ordinal + offset;
         let address = |ordinal| format!("127.0.0.1:{}", port(ordinal));
         let peers: Vec<String> = (0..setup.controllers).map(address).collect();
@@ -31,14 +31,14 @@ impl Quorum {
                 ("healthPort", &(port - 2).to_string()),
                 ("adminPort", &(port - 1).to_string()),
                 ("adminTokenFile", token_file),
-                ("controllerStorePath", &folder.join(&name).join("store").display().to_string()),
+                ("controllerStorePath", &dir.join(&name).join("store").display().to_string()),
                 ("controllerAddress", &address(ordinal)),
                 ("controllerPeers", &peers.join(";")),
                 ("replicasPerGroup", &setup.members.to_string()),
                 ("minInSyncReplicas", &(setup.members - 1).to_string()),
             ]);
             settings.extend(owned(setup.controller_config));
-            Server::new(folder, &name, Program::Controller, [port, port - 2], None, &settings)
+            Server::new(dir, &name, Program::Controller, [port, port - 2], None, &settings)
         };
         Quorum { servers: (0..setup.controllers).map(server).collect() }
     }
@@ -46,21 +46,21 @@ impl Quorum {
     /// Starts empty controllers and makes a Raft group of them.
     pub fn initialize(&self, identity: &str) {
         self.servers.iter().for_each(Server::start);
-        let order = Order::Initialize { identity: identity.to_owned() };
+        let order = ControllerCommand::Initialize { identity: identity.to_owned() };
         until("a controller to be initialized", || post(&self.servers[0], &order));
-        self.wait_whole();
+        self.wait_healthy();
     }
 
     /// Kills all controllers and empties their disks.
     pub fn destroy(&self) {
         for server in &self.servers {
             server.kill();
-            fs::remove_dir_all(server.store()).expect("a folder of our own");
+            fs::remove_dir_all(server.store()).expect("the store directory is removable");
         }
     }
 
     /// Waits until all controllers vote and have the leader's entries, and returns the leader.
-    pub fn wait_whole(&self) -> usize {
+    pub fn wait_healthy(&self) -> usize {
         until("all controllers to vote", || {
             let (leader, status) = self.leader()?;
             let voters = status.peers.iter().filter(|peer| peer.voter && peer.caught_up).count();
@@ -71,22 +71,22 @@ impl Quorum {
 
     /// Returns the current leader's index and status.
     pub fn leader(&self) -> Result<(usize, ControllerStatus), String> {
-        let answers = self.servers.iter().map(|server| call(server, "GET /admin/v1/status", ""));
-        let mut known = answers.enumerate().filter_map(|(index, status)| Some((index, status.ok()?)));
+        let responses = self.servers.iter().map(|server| call(server, "GET /admin/v1/status", ""));
+        let mut known = responses.enumerate().filter_map(|(index, status)| Some((index, status.ok()?)));
         known.find(|(_, status)| status.leads).ok_or_else(|| "no controller leads".to_owned())
     }
 
     /// Sends a command to the leader, without retrying.
-    pub fn order(&self, order: &Order) -> Result<ControllerStatus, String> {
+    pub fn order(&self, order: &ControllerCommand) -> Result<ControllerStatus, String> {
         post(&self.servers[self.leader()?.0], order)
     }
 }
 
-fn post(server: &Server, order: &Order) -> Result<ControllerStatus, String> {
+fn post(server: &Server, order: &ControllerCommand) -> Result<ControllerStatus, String> {
     call(server, "POST /admin/v1/orders", &serde_json::to_string(order).expect("an order is plain data"))
 }
 
 fn call(server: &Server, request: &str, body: &str) -> Result<ControllerStatus, String> {
-    let answer = http::admin(server.health() + 1, TOKEN, request, body)?;
-    Ok(serde_json::from_str(&answer).unwrap_or_else(|e| panic!("{e}: {answer}")))
+    let response = http::admin(server.health() + 1, TOKEN, request, body)?;
+    Ok(serde_json::from_str(&response).unwrap_or_else(|e| panic!("{e}: {response}")))
 }

@@ -15,13 +15,13 @@ use crate::failover::group::{Group, Setup};
 #[test]
 fn a_reply_finds_its_requester_through_members_that_forward() {
     let group = Group::start(&Setup::default());
-    for (asks_at, replies_at) in (0..3).flat_map(|one| (0..3).map(move |other| (one, other))) {
-        until(&format!("a reply from member {replies_at} to reach member {asks_at}"), || {
-            exchange(&group, [asks_at, replies_at], "asks", || ()).map_err(|e| e.to_string())
+    for (requests_at, replies_at) in (0..3).flat_map(|one| (0..3).map(move |other| (one, other))) {
+        until(&format!("a reply from member {replies_at} to reach member {requests_at}"), || {
+            exchange(&group, [requests_at, replies_at], "asks", || ()).map_err(|e| e.to_string())
         });
     }
     until("a reply to reach a client that only the former master knows", || {
-        let master = group.wait_whole();
+        let master = group.wait_healthy();
         let change = || {
             switch_over(&group, group.next(master));
             group.wait_for_successor(master);
@@ -33,7 +33,7 @@ fn a_reply_finds_its_requester_through_members_that_forward() {
 /// Sends a request through one member and two replies through another. The requester accepts the first reply and
 /// rejects the second.
 fn exchange(group: &Group, members: [usize; 2], client: &str, between: impl FnOnce()) -> Result<()> {
-    let [requester, replier] = members.map(|member| Talk::connect(&group.broker(member).addr()));
+    let [requester, replier] = members.map(|member| Connection::connect(&group.broker(member).addr()));
     let (mut requester, mut replier) = (requester?, replier?);
     request(&mut requester, TOPIC, client)?;
     between();

@@ -12,13 +12,13 @@ use tests::server::Server;
 
 use crate::failover::fault::Fault;
 use crate::failover::group::{Group, Setup};
-use crate::failover::traffic::{Seen, Traffic};
+use crate::failover::traffic::{SendStats, Traffic};
 use crate::failover::{QUEUES, TOPIC};
 
 pub struct Run {
     pub traffic: Traffic,
     pub group: Group,
-    seen: BTreeMap<Fault, Vec<Seen>>,
+    seen: BTreeMap<Fault, Vec<SendStats>>,
     started: Instant,
 }
 
@@ -27,10 +27,10 @@ pub fn survives(setup: &Setup<'_>, faults: &[Fault]) {
     let mut run = Run::start(setup);
     for _ in 0..setting("FAILOVER_ROUNDS", 1) {
         for fault in faults {
-            run.inflict(*fault);
+            run.inject(*fault);
         }
     }
-    run.judge();
+    run.verify();
 }
 
 impl Run {
@@ -44,26 +44,26 @@ impl Run {
 
     /// Waits until the group is healthy and sends succeed at every member. Returns the master.
     pub fn settle(&self) -> usize {
-        self.group.wait_whole();
+        self.group.wait_healthy();
         self.traffic.wait_served_by(0..self.group.members.len());
         self.traffic.wait_for_more(setting("FAILOVER_MESSAGES", 30) as usize);
-        self.group.wait_whole()
+        self.group.wait_healthy()
     }
 
     /// Injects a fault, repairs it, and returns what producers observed until the group was healthy again.
-    pub fn inflict(&mut self, fault: Fault) -> &Seen {
-        let master = self.group.wait_whole();
-        println!("{:6.1} s: {fault:?}, member {master} leads", self.started.elapsed().as_secs_f64());
-        self.traffic.take_seen();
-        fault.inflict(&self.group, &self.traffic, master);
+    pub fn inject(&mut self, fault: Fault) -> &SendStats {
+        let master = self.group.wait_healthy();
+        println!("{:6.1} s: {fault:?}, member {master} is the master", self.started.elapsed().as_secs_f64());
+        self.traffic.take_stats();
+        fault.inject(&self.group, &self.traffic, master);
         self.settle();
         let all = self.seen.entry(fault).or_default();
-        all.push(self.traffic.take_seen());
+        all.push(self.traffic.take_stats());
         &all[all.len() - 1]
     }
 
     /// Stops the load, reads everything back from every member and compares their logs.
-    pub fn judge(mut self) {
+    pub fn verify(mut self) {
         self.settle();
         self.traffic.stop();
         let (ledger, took) = (self.traffic.ledger(), self.started.elapsed());
@@ -71,12 +71,12 @@ impl Run {
         for broker in self.group.brokers() {
             // A slave serves the last messages only once it has received the confirm offset.
             until(&format!("{} to have everything", broker.name), || {
-                let broken = ledger.judge(&broker.addr(), TOPIC, QUEUES).broken;
+                let broken = ledger.judge(&broker.addr(), TOPIC, QUEUES).violations;
                 let first = &broken[..broken.len().min(10)];
                 if broken.is_empty() {
                     Ok(())
                 } else {
-                    Err(format!("{} broken promises: {first:#?}", broken.len()))
+                    Err(format!("{} violations: {first:#?}", broken.len()))
                 }
             });
         }
@@ -95,7 +95,7 @@ impl Run {
 }
 
 /// Prints the pauses of a fault and returns whether they meet its target.
-fn report(fault: Fault, seen: &[Seen]) -> bool {
+fn report(fault: Fault, seen: &[SendStats]) -> bool {
     let mut pauses: Vec<Duration> = seen.iter().map(|seen| seen.pause).collect();
     pauses.sort();
     let percentile = |percent: usize| pauses[(pauses.len() * percent).div_ceil(100) - 1];

@@ -5,7 +5,7 @@ use std::os::unix::fs::FileExt;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use protocol::bodies::controller_status::Order;
+use protocol::bodies::controller_status::ControllerCommand;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
 use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
@@ -28,16 +28,16 @@ const BODY: usize = 1000;
 const CONFIG: &[(&str, &str)] = &[("mappedFileSizeCommitLog", "262144"), ("scrubBytesPerSecond", "0")];
 
 /// A group without load, and what was sent to queue 0 of [`TOPIC`].
-struct Idle {
+struct IdleGroup {
     group: Group,
     ledger: Ledger,
 }
 
-impl Idle {
-    fn start(setup: &Setup<'_>, messages: usize) -> Idle {
-        let idle = Idle { group: Group::start(setup), ledger: Ledger::with_failover() };
+impl IdleGroup {
+    fn start(setup: &Setup<'_>, messages: usize) -> IdleGroup {
+        let idle = IdleGroup { group: Group::start(setup), ledger: Ledger::with_failover() };
         idle.send(messages);
-        idle.group.wait_whole();
+        idle.group.wait_healthy();
         assert_identical(&idle.group.replicas());
         idle
     }
@@ -47,8 +47,10 @@ impl Idle {
     }
 
     fn send(&self, messages: usize) {
-        let (enough, mut talk) =
-            (self.ledger.acknowledged() + messages, Talk::connect(&self.master().addr()).expect("a master"));
+        let (enough, mut talk) = (
+            self.ledger.acknowledged() + messages,
+            Connection::connect(&self.master().addr()).expect("a master"),
+        );
         while self.ledger.acknowledged() < enough {
             until("a send", || {
                 self.ledger
@@ -70,21 +72,25 @@ impl Idle {
         self.group.broker(first).start();
         let status = self.group.wait_for("the controllers to decide", |status| {
             let decided = status.waiting_for.is_some()
-                || status.state.master.as_ref().is_some_and(|it| it.life == status.members[first].life);
+                || status
+                    .state
+                    .master
+                    .as_ref()
+                    .is_some_and(|it| it.incarnation == status.members[first].incarnation);
             status.members[first].alive && decided
         });
         assert!(status.waiting_for.is_some(), "{status:?}");
         self.group.brokers().filter(|broker| broker.process().is_none()).for_each(Server::start);
-        self.group.wait_whole();
+        self.group.wait_healthy();
     }
 
     /// Makes a member the master, and reads everything from it.
     fn assert_has_everything(&self, member: usize) {
-        self.group.wait_whole();
+        self.group.wait_healthy();
         switch_over(&self.group, member);
         self.send(1);
         assert_eq!(
-            self.ledger.judge(&self.group.broker(member).addr(), TOPIC, 1).broken,
+            self.ledger.judge(&self.group.broker(member).addr(), TOPIC, 1).violations,
             Vec::<String>::new()
         );
         assert_identical(&self.group.replicas());
@@ -94,7 +100,8 @@ impl Idle {
 /// Returns the physical offset of the record with a queue offset.
 fn physical(broker: &Server, offset: i64) -> u64 {
     until("a record", || {
-        let body = pull(&mut Talk::connect(&broker.addr()).ok()?, "probe", TOPIC, 0, offset, 0).ok()?.body;
+        let body =
+            pull(&mut Connection::connect(&broker.addr()).ok()?, "probe", TOPIC, 0, offset, 0).ok()?.body;
         Some(u64::from_be_bytes(*body.get(28..)?.first_chunk()?))
     })
 }
@@ -124,7 +131,7 @@ fn committed(broker: &Server) -> i64 {
 
 /// Checks that a warning appears both in the metric (for alerts) and in the runtime info (for `gantry status` and the
 /// console).
-fn has_reason(broker: &Server, reason: &str) -> Option<()> {
+fn has_warning(broker: &Server, reason: &str) -> Option<()> {
     broker.metric("gantry_broker_attention", reason).filter(|value| *value > 0.0)?;
     runtime_info(&broker.addr()).ok()?["attention"].contains(&format!("{reason}: ")).then_some(())
 }
@@ -135,7 +142,7 @@ fn copy(from: &std::path::Path, to: &std::path::Path) {
 
 #[test]
 fn a_member_with_a_bad_byte_that_starts_first_erases_nothing() {
-    let idle = Idle::start(&Setup { sync_flush: true, config: CONFIG, ..Setup::default() }, 100);
+    let idle = IdleGroup::start(&Setup { sync_flush: true, config: CONFIG, ..Setup::default() }, 100);
     let body = physical(idle.master(), 50) + 200;
     idle.crash();
     flip(idle.group.broker(2), body);
@@ -147,14 +154,15 @@ fn a_member_with_a_bad_byte_that_starts_first_erases_nothing() {
 #[test]
 fn a_member_restored_from_a_snapshot_that_starts_first_erases_nothing() {
     for members in [3, 2] {
-        let idle = Idle::start(&Setup { members, sync_flush: true, config: CONFIG, ..Setup::default() }, 20);
+        let idle =
+            IdleGroup::start(&Setup { members, sync_flush: true, config: CONFIG, ..Setup::default() }, 20);
         let (store, snapshot) =
             (idle.group.broker(1).store(), idle.group.broker(1).store().with_file_name("snapshot"));
         idle.group.broker(1).suspend();
         copy(&store, &snapshot);
         idle.group.broker(1).resume();
         idle.send(40);
-        idle.group.wait_whole();
+        idle.group.wait_healthy();
         idle.crash();
         fs::remove_dir_all(&store).and_then(|()| fs::rename(&snapshot, &store)).expect("our own store");
         idle.start_first(1);
@@ -171,7 +179,7 @@ fn confirmed_messages_that_the_master_lacks_are_set_aside_and_reported() {
         ("electionTimeoutMillis", "1100"),
         ("heartbeatIntervalMillis", "100"),
     ];
-    let idle = Idle::start(
+    let idle = IdleGroup::start(
         &Setup { members: 2, sync_flush: true, config: CONFIG, controller_config, ..Setup::default() },
         40,
     );
@@ -185,7 +193,7 @@ fn confirmed_messages_that_the_master_lacks_are_set_aside_and_reported() {
             .map(u64::from_be_bytes)
     };
     until("the confirmed offset to be written", || confirmed().filter(|confirmed| *confirmed >= end));
-    group.wait_whole();
+    group.wait_healthy();
     idle.crash();
     damage::lose_end(&group.broker(0).store(), half);
     // A file of its full length, as in a snapshot, leaves no trace of the loss.
@@ -193,7 +201,7 @@ fn confirmed_messages_that_the_master_lacks_are_set_aside_and_reported() {
     group.broker(0).start();
     group.wait_for("a master without a second log", |status| status.writable);
     group.broker(1).start();
-    until("the loss to be reported", || has_reason(group.broker(1), "PossibleLoss"));
+    until("the loss to be reported", || has_warning(group.broker(1), "PossibleLoss"));
     until("the lost bytes to be counted", || {
         group.broker(1).metric("gantry_broker_set_aside_bytes_total", "") >= Some((end - half) as f64)
     });
@@ -201,7 +209,7 @@ fn confirmed_messages_that_the_master_lacks_are_set_aside_and_reported() {
 
 #[test]
 fn a_table_that_is_missing_on_one_member_deletes_nothing() {
-    let idle = Idle::start(&Setup { sync_flush: true, config: CONFIG, ..Setup::default() }, 20);
+    let idle = IdleGroup::start(&Setup { sync_flush: true, config: CONFIG, ..Setup::default() }, 20);
     commit(idle.master(), 15);
     for table in ["topics", "groups", "offsets"] {
         let path = idle.group.broker(0).store().join("config").join(table).with_extension("jsonl");
@@ -222,7 +230,7 @@ fn a_table_that_is_missing_on_one_member_deletes_nothing() {
         assert_eq!(committed(idle.group.broker(member)), 15);
     }
     until("the tables to be whole", || {
-        has_reason(idle.group.broker(0), "TableDamaged").is_none().then_some(())
+        has_warning(idle.group.broker(0), "TableDamaged").is_none().then_some(())
     });
 }
 
@@ -236,8 +244,8 @@ fn a_slave_whose_disk_was_full_is_not_preferred_and_copies_back_what_it_deleted(
     // On a busy machine, a failover before the disk is full could elect the slave under test.
     let controller_config = &[("electionTimeoutMillis", "300000")];
     let setup = Setup { config, controller_config, small_disks: Some(16), ..Setup::default() };
-    let idle = Idle::start(&setup, 300);
-    let (group, master) = (&idle.group, idle.group.wait_whole());
+    let idle = IdleGroup::start(&setup, 300);
+    let (group, master) = (&idle.group, idle.group.wait_healthy());
     // Of two equal logs the lower number would win.
     let (slave, sound) = if master == 0 { (1, 2) } else { (0, 3 - master) };
     let (filler, begin) = (group.broker(slave).store().join("filler"), || {
@@ -250,31 +258,31 @@ fn a_slave_whose_disk_was_full_is_not_preferred_and_copies_back_what_it_deleted(
     });
     until("old segments to be deleted", || begin().filter(|begin| *begin > 0.0));
     // The flag also keeps it from being elected after a full restart, however long its log is.
-    let is_doubtful = |expected: bool| {
-        let noted = fs::read_to_string(group.broker(slave).store().join("doubt.json")).ok()?;
-        noted.contains(&format!("\"doubtful\":{expected}")).then_some(())
+    let has_unclean_flag = |expected: bool| {
+        let marker = fs::read_to_string(group.broker(slave).store().join("doubt.json")).ok()?;
+        marker.contains(&format!("\"doubtful\":{expected}")).then_some(())
     };
-    until("the slave to be doubtful", || is_doubtful(true));
+    until("the slave to be flagged as unclean", || has_unclean_flag(true));
     // The heartbeat that reports this message also reports the deletion.
     idle.send(1);
     let end = group.broker(master).end();
     group.wait_for("a heartbeat of the slave", |status| status.members[slave].log.physical >= end);
-    group.wait_whole();
+    group.wait_healthy();
     // The small disk of a killed master would be empty; a failover ranks the members in the same way.
-    let order = Order::Switchover { group: NAME.to_owned(), from: Some(master as u32), to: None };
+    let order = ControllerCommand::Switchover { group: NAME.to_owned(), from: Some(master as u32), to: None };
     until("a switchover", || group.quorum.order(&order));
     assert_eq!(group.wait_for_successor(master), sound);
 
     drop(file);
     fs::remove_file(filler).expect("a file on the small disk");
     until("the segments to be copied back", || begin().filter(|begin| *begin == 0.0));
-    until("the doubt to end", || is_doubtful(false));
+    until("the unclean flag to be cleared", || has_unclean_flag(false));
     idle.assert_has_everything(slave);
 }
 
 #[test]
 fn after_a_power_cut_a_group_does_not_skip_what_is_sent_later() {
-    let idle = Idle::start(&Setup { config: CONFIG, ..Setup::default() }, 40);
+    let idle = IdleGroup::start(&Setup { config: CONFIG, ..Setup::default() }, 40);
     let (group, lost_from) = (&idle.group, physical(idle.master(), 30));
     commit(idle.master(), 40);
     for broker in group.brokers() {
@@ -287,7 +295,7 @@ fn after_a_power_cut_a_group_does_not_skip_what_is_sent_later() {
     damage::cut_power(&group.brokers().collect::<Vec<_>>(), true);
     group.brokers().for_each(|broker| damage::lose_end(&broker.store(), lost_from));
     group.quorum.servers.iter().chain(group.brokers()).for_each(Server::start);
-    let master = group.wait_whole();
+    let master = group.wait_healthy();
     assert!(group.status().last_failover.is_some_and(|failover| failover.possible_loss));
     assert_eq!(committed(group.broker(master)), 30);
     switch_over(group, group.next(master));
@@ -296,27 +304,27 @@ fn after_a_power_cut_a_group_does_not_skip_what_is_sent_later() {
 
 #[test]
 fn a_consumer_gets_another_members_copy_of_a_damaged_message() {
-    let idle = Idle::start(&Setup { config: CONFIG, ..Setup::default() }, 300);
-    let (group, slave) = (&idle.group, idle.group.next(idle.group.wait_whole()));
+    let idle = IdleGroup::start(&Setup { config: CONFIG, ..Setup::default() }, 300);
+    let (group, slave) = (&idle.group, idle.group.next(idle.group.wait_healthy()));
     let [body, header] = [5, 100].map(|offset| physical(idle.master(), offset));
     // A slave keeps nothing in its cache.
     flip(group.broker(slave), body + 200);
     flip(group.broker(slave), header + 58);
     idle.assert_has_everything(slave);
-    until("the repair to be reported", || has_reason(group.broker(slave), "LogRepaired"));
+    until("the repair to be reported", || has_warning(group.broker(slave), "LogRepaired"));
 }
 
 #[test]
 fn without_a_copy_a_consumer_gets_an_error_and_the_messages_are_named() {
-    let idle = Idle::start(&Setup { members: 2, config: CONFIG, ..Setup::default() }, 300);
-    let (group, slave) = (&idle.group, idle.group.next(idle.group.wait_whole()));
+    let idle = IdleGroup::start(&Setup { members: 2, config: CONFIG, ..Setup::default() }, 300);
+    let (group, slave) = (&idle.group, idle.group.next(idle.group.wait_healthy()));
     let body = physical(idle.master(), 5) + 200;
     group.brokers().for_each(|broker| flip(broker, body));
     let broker = group.broker(slave);
-    let answer = pull(&mut Talk::connect(&broker.addr()).expect("a slave"), "reader", TOPIC, 0, 5, 0)
+    let response = pull(&mut Connection::connect(&broker.addr()).expect("a slave"), "reader", TOPIC, 0, 5, 0)
         .expect("a response");
-    assert_eq!(answer.code, ResponseCode::SYSTEM_ERROR, "{answer:?}");
-    until("the damage to be reported", || has_reason(broker, "LogDamaged"));
+    assert_eq!(response.code, ResponseCode::SYSTEM_ERROR, "{response:?}");
+    until("the damage to be reported", || has_warning(broker, "LogDamaged"));
     assert!(broker.log().contains("messages that cannot be read: T queue 0 offsets "), "{}", broker.log());
 }
 
@@ -325,8 +333,8 @@ fn without_a_copy_a_consumer_gets_an_error_and_the_messages_are_named() {
 fn a_flipped_bit_in_a_slaves_record_header_hides_nothing() {
     for flush_interval in ["500", "60000"] {
         let config = &[CONFIG, &[("flushIntervalCommitLog", flush_interval)]].concat();
-        let idle = Idle::start(&Setup { config, ..Setup::default() }, 60);
-        let (group, slave) = (&idle.group, idle.group.next(idle.group.wait_whole()));
+        let idle = IdleGroup::start(&Setup { config, ..Setup::default() }, 60);
+        let (group, slave) = (&idle.group, idle.group.next(idle.group.wait_healthy()));
         flip(group.broker(slave), physical(idle.master(), 30) + 25);
         group.broker(slave).kill();
         idle.send(10);
@@ -346,18 +354,18 @@ fn a_master_whose_disk_hangs_or_fails_is_replaced() {
         assert!(!is_timed() || began.elapsed() <= Duration::from_secs(5));
         // Clients that still have its address are served too.
         run.traffic.wait_served_by([master]);
-        until("the disk to be reported", || has_reason(run.group.broker(master), "DiskFailing"));
+        until("the disk to be reported", || has_warning(run.group.broker(master), "DiskFailing"));
         // First: a traced process cannot be reaped.
         drop(injector);
         run.group.broker(master).kill();
         run.group.broker(master).start();
     }
-    run.judge();
+    run.verify();
 }
 
 #[test]
 fn a_group_whose_disks_are_all_full_elects_a_master() {
-    let idle = Idle::start(&Setup { config: CONFIG, ..Setup::default() }, 10);
+    let idle = IdleGroup::start(&Setup { config: CONFIG, ..Setup::default() }, 10);
     let group = &idle.group;
     idle.crash();
     for broker in group.brokers() {
@@ -372,7 +380,7 @@ fn a_group_whose_disks_are_all_full_elects_a_master() {
             .all(|broker| until("a metric", || broker.metric("gantry_broker_writes_refused", "")) == 1.0)
     );
     until("consumers to be served", || {
-        idle.ledger.judge(&idle.master().addr(), TOPIC, 1).broken.is_empty().then_some(())
+        idle.ledger.judge(&idle.master().addr(), TOPIC, 1).violations.is_empty().then_some(())
     });
 }
 

@@ -2,19 +2,19 @@
 
 use std::time::Instant;
 
-use protocol::bodies::controller_status::Order;
+use protocol::bodies::controller_status::ControllerCommand;
 
 use crate::failover::fault::Fault::*;
 use crate::failover::group::{NAME, Setup, master_of};
 use crate::failover::run::{Run, survives};
 
 #[test]
-fn writes_go_on_without_a_slave_that_dies_or_hangs() {
+fn writes_continue_without_a_slave_that_crashes_or_hangs() {
     survives(&Setup::default(), &[SlaveKilled, SlaveSuspended]);
 }
 
 #[test]
-fn nothing_is_acknowledged_with_fewer_members_than_the_floor() {
+fn nothing_is_acknowledged_below_min_in_sync_replicas() {
     let run = Run::start(&Setup::default());
     let (group, master) = (&run.group, run.settle());
     let slaves = [group.next(master), group.next(group.next(master))].map(|slave| group.broker(slave));
@@ -25,11 +25,11 @@ fn nothing_is_acknowledged_with_fewer_members_than_the_floor() {
     assert!(status.state.set.len() >= 2, "{status:?}");
     assert!(!run.traffic.acknowledged_since(master, alone), "acknowledged with one copy");
     slaves.iter().for_each(|slave| slave.start());
-    run.judge();
+    run.verify();
 }
 
 #[test]
-fn a_member_outside_the_set_is_not_elected_even_when_it_is_the_only_one() {
+fn member_outside_the_sync_state_set_is_never_elected() {
     let run = Run::start(&Setup { members: 2, ..Setup::default() });
     let group = &run.group;
     group.broker(1).kill();
@@ -42,8 +42,8 @@ fn a_member_outside_the_set_is_not_elected_even_when_it_is_the_only_one() {
             && status.members.iter().all(|member| member.alive == (member.member == 1))
     });
     assert_eq!((master_of(&status), status.writable), (0, false));
-    let unclean = group.quorum.order(&Order::ElectUnclean { group: NAME.to_owned(), member: 1 });
+    let unclean = group.quorum.order(&ControllerCommand::ElectUnclean { group: NAME.to_owned(), member: 1 });
     assert!(unclean.is_err(), "uncleanElection is Never: {unclean:?}");
     group.broker(0).start();
-    run.judge();
+    run.verify();
 }

@@ -21,11 +21,11 @@ use crate::failover::fault::switch_over;
 use crate::failover::group::{Group, NAME, Setup};
 
 #[test]
-fn a_topic_a_group_and_an_offset_that_were_answered_outlive_their_master() {
+fn acknowledged_topic_group_and_offset_changes_survive_failover() {
     let group = Group::start(&Setup::default());
     let rounds = setting("FAILOVER_TABLES", 3) as usize;
     for round in 0..rounds {
-        let master = group.wait_whole();
+        let master = group.wait_healthy();
         // Every other round goes through a member that forwards the requests.
         let addr = group.broker(if round % 2 == 0 { master } else { group.next(master) }).addr();
         let (name, offset) = (format!("Made{round}"), (round + 1).to_string());
@@ -54,8 +54,8 @@ fn a_topic_a_group_and_an_offset_that_were_answered_outlive_their_master() {
         }
         group.broker(master).kill();
         let successor = group.broker(group.wait_for_successor(master)).addr();
-        let ask = |code, fields| succeed(&successor, |talk| talk.call(code, &Fields(fields), b""));
-        let table = |code| serde_json::from_slice::<Value>(&ask(code, &[]).body).expect("JSON");
+        let request = |code, fields| succeed(&successor, |talk| talk.call(code, &Fields(fields), b""));
+        let table = |code| serde_json::from_slice::<Value>(&request(code, &[]).body).expect("JSON");
         let topics = table(RequestCode::GET_ALL_TOPIC_CONFIG);
         let groups = table(RequestCode::GET_ALL_SUBSCRIPTIONGROUP_CONFIG);
         for name in (0..=round).map(|made| format!("Made{made}")) {
@@ -68,20 +68,22 @@ fn a_topic_a_group_and_an_offset_that_were_answered_outlive_their_master() {
                 "group {name} in round {round}"
             );
         }
-        assert_eq!(ask(RequestCode::QUERY_CONSUMER_OFFSET, &commit[..3]).field("offset"), offset);
+        assert_eq!(request(RequestCode::QUERY_CONSUMER_OFFSET, &commit[..3]).field("offset"), offset);
         group.broker(master).start();
     }
-    group.wait_whole();
+    group.wait_healthy();
     println!("{rounds} kills; {} bytes identical", assert_identical(&group.replicas()));
 }
 
 #[test]
 fn a_forwarded_send_names_its_client_and_a_queue_lock_outlives_its_master() {
     let group = Group::start(&Setup::default());
-    let slave = group.broker(group.next(group.wait_whole())).addr();
-    let mut client = Talk::connect(&slave).expect("the slave serves");
+    let slave = group.broker(group.next(group.wait_healthy())).addr();
+    let mut client = Connection::connect(&slave).expect("the slave serves");
     let sent = until("a send to be acknowledged", || {
-        ledger::send(&mut client, TOPIC, 0, 0, 100).ok().filter(|answer| answer.code == ResponseCode::SUCCESS)
+        ledger::send(&mut client, TOPIC, 0, 0, 100)
+            .ok()
+            .filter(|response| response.code == ResponseCode::SUCCESS)
     });
     let pulled =
         succeed(&slave, |talk| ledger::pull(talk, "Orderly", TOPIC, 0, sent.number("queueOffset"), 0)).body;
@@ -91,11 +93,11 @@ fn a_forwarded_send_names_its_client_and_a_queue_lock_outlives_its_master() {
     let gets_lock = |addr: &str, client: &str| {
         let queue = json!({ "brokerName": NAME, "topic": TOPIC, "queueId": 0 });
         let body = json!({ "clientId": client, "consumerGroup": "Orderly", "mqSet": [queue] }).to_string();
-        let answer =
+        let response =
             succeed(addr, |talk| talk.call(RequestCode::LOCK_BATCH_MQ, &Fields(&[]), body.as_bytes()));
-        serde_json::from_slice::<Value>(&answer.body).expect("JSON")["lockOKMQSet"] == json!([queue])
+        serde_json::from_slice::<Value>(&response.body).expect("JSON")["lockOKMQSet"] == json!([queue])
     };
-    let master = group.wait_whole();
+    let master = group.wait_healthy();
     assert!(gets_lock(&slave, "first"));
     group.broker(master).kill();
     let successor = group.broker(group.wait_for_successor(master)).addr();
@@ -105,26 +107,29 @@ fn a_forwarded_send_names_its_client_and_a_queue_lock_outlives_its_master() {
 #[test]
 fn a_topic_that_only_an_isolated_master_deleted_is_back_when_it_rejoins() {
     let (group, ledger) = (Group::start(&Setup::default()), Ledger::with_failover());
-    let mut talk = Talk::connect(&group.broker(0).addr()).expect("a member serves");
+    let mut talk = Connection::connect(&group.broker(0).addr()).expect("a member serves");
     let mut send_until = |count: usize| {
         until("sends to be acknowledged", || {
             ledger.send(&mut talk, TOPIC, 0, 100).ok().filter(|_| ledger.acknowledged() >= count)
         })
     };
     send_until(10);
-    let master = group.wait_whole();
-    let mut admin = Talk::connect(&group.broker(master).addr()).expect("the master serves");
+    let master = group.wait_healthy();
+    let mut admin = Connection::connect(&group.broker(master).addr()).expect("the master serves");
     group.members[master].links().for_each(Relay::stall_both);
-    let answer = admin.call(RequestCode::DELETE_TOPIC_IN_BROKER, &Fields(&[("topic", TOPIC)]), b"");
-    assert!(!answer.is_ok_and(|answer| answer.code == ResponseCode::SUCCESS), "answered without a copy");
+    let response = admin.call(RequestCode::DELETE_TOPIC_IN_BROKER, &Fields(&[("topic", TOPIC)]), b"");
+    assert!(
+        !response.is_ok_and(|response| response.code == ResponseCode::SUCCESS),
+        "answered without a copy"
+    );
     group.wait_for_successor(master);
     group.members[master].heal();
-    group.wait_whole();
+    group.wait_healthy();
     switch_over(&group, master);
     send_until(20);
     for broker in group.brokers() {
         until(&format!("{} to have everything", broker.name), || {
-            let broken = ledger.judge(&broker.addr(), TOPIC, 1).broken;
+            let broken = ledger.judge(&broker.addr(), TOPIC, 1).violations;
             if broken.is_empty() { Ok(()) } else { Err(format!("{broken:#?}")) }
         });
     }
@@ -132,10 +137,10 @@ fn a_topic_that_only_an_isolated_master_deleted_is_back_when_it_rejoins() {
 }
 
 #[test]
-fn delayed_messages_retries_and_transactions_come_once_through_failovers() {
-    let group = Group::start(&Setup { config: waiting::CONFIG, ..Setup::default() });
+fn delayed_messages_retries_and_transactions_are_delivered_once_across_failovers() {
+    let group = Group::start(&Setup { config: pending_messages::CONFIG, ..Setup::default() });
     // The senders use one address, which is in turn a master, down, and a slave.
-    let (waiting, addr) = (Waiting::default(), group.broker(0).addr());
+    let (waiting, addr) = (PendingMessages::default(), group.broker(0).addr());
     let stops = [AtomicBool::new(false), AtomicBool::new(false)];
     let [stop_sending, stop_answering] = &stops;
     let rounds = 2 * setting("FAILOVER_ROUNDS", 1);
@@ -143,7 +148,7 @@ fn delayed_messages_retries_and_transactions_come_once_through_failovers() {
         let _stop = StopAtEnd(&stops);
         let sending = scope.spawn(|| waiting.keep_sending(&addr, stop_sending));
         for addr in group.brokers().map(|broker| broker.addr()) {
-            scope.spawn(move || waiting::keep_answering(&addr, stop_answering));
+            scope.spawn(move || pending_messages::serve_transaction_checks(&addr, stop_answering));
         }
         for round in 0..rounds {
             // Longer than the shortest delay, so that messages fall due at any moment.
@@ -151,7 +156,7 @@ fn delayed_messages_retries_and_transactions_come_once_through_failovers() {
             until("messages between two failovers", || {
                 (waiting.acknowledged() >= enough && Instant::now() >= due).then_some(())
             });
-            let master = group.wait_whole();
+            let master = group.wait_healthy();
             if round % 2 == 0 {
                 group.broker(master).kill();
                 group.wait_for_successor(master);
@@ -162,10 +167,10 @@ fn delayed_messages_retries_and_transactions_come_once_through_failovers() {
         }
         stop_sending.store(true, Ordering::Relaxed);
         sending.join().expect("senders live through failovers");
-        group.wait_whole();
+        group.wait_healthy();
         for broker in group.brokers() {
-            let judge = || waiting.judge(&broker.addr()).map_err(|e| e.to_string());
-            assert_eq!(until("all that waits to come", judge), [""; 0], "{}", broker.name);
+            let judge = || waiting.verify(&broker.addr()).map_err(|e| e.to_string());
+            assert_eq!(until("all scheduled messages to be delivered", judge), [""; 0], "{}", broker.name);
         }
         // Producers wait for transaction checks until their connections close.
         println!("{} bytes identical", assert_identical(&group.replicas()));
@@ -175,18 +180,18 @@ fn delayed_messages_retries_and_transactions_come_once_through_failovers() {
 }
 
 #[test]
-fn a_producer_that_reaches_the_master_through_another_member_is_asked_about_its_halves() {
-    let group = Group::start(&Setup { members: 2, config: waiting::CONFIG, ..Setup::default() });
-    let old = group.wait_whole();
-    let mut producer = Talk::connect(&group.broker(old).addr()).expect("the master serves");
-    producer.call(RequestCode::HEART_BEAT, &Fields(&[]), waiting::HEARTBEAT).expect("a response");
+fn producer_connected_through_a_slave_receives_transaction_checks() {
+    let group = Group::start(&Setup { members: 2, config: pending_messages::CONFIG, ..Setup::default() });
+    let old = group.wait_healthy();
+    let mut producer = Connection::connect(&group.broker(old).addr()).expect("the master serves");
+    producer.call(RequestCode::HEART_BEAT, &Fields(&[]), pending_messages::HEARTBEAT).expect("a response");
     switch_over(&group, group.next(old));
-    let master = group.broker(group.wait_whole()).addr();
-    waiting::commit_when_asked(&mut producer, &master, 2);
+    let master = group.broker(group.wait_healthy()).addr();
+    pending_messages::commit_on_check(&mut producer, &master, 2);
 
     let fields = [("clientID", "p"), ("producerGroup", "Paying")];
     producer.call(RequestCode::UNREGISTER_CLIENT, &Fields(&fields), b"").expect("a response");
-    let mut admin = Talk::connect(&master).expect("the master serves");
+    let mut admin = Connection::connect(&master).expect("the master serves");
     until("the master to forget the producer", || {
         let listed = admin.call(RequestCode::GET_PRODUCER_CONNECTION_LIST, &Fields(&fields), b"").ok()?;
         (listed.code != ResponseCode::SUCCESS).then_some(())
@@ -194,10 +199,12 @@ fn a_producer_that_reaches_the_master_through_another_member_is_asked_about_its_
 }
 
 /// Repeats a request until it succeeds, as clients do.
-pub fn succeed(addr: &str, request: impl Fn(&mut Talk) -> std::io::Result<Answer>) -> Answer {
-    until("a request to succeed", || match Talk::connect(addr).and_then(|mut talk| request(&mut talk)) {
-        Ok(answer) if answer.code == ResponseCode::SUCCESS => Ok(answer),
-        other => Err(format!("{other:?}")),
+pub fn succeed(addr: &str, request: impl Fn(&mut Connection) -> std::io::Result<Response>) -> Response {
+    until("a request to succeed", || {
+        match Connection::connect(addr).and_then(|mut talk| request(&mut talk)) {
+            Ok(response) if response.code == ResponseCode::SUCCESS => Ok(response),
+            other => Err(format!("{other:?}")),
+        }
     })
 }
 

@@ -99,7 +99,7 @@ fn campaign(setup: &Setup<'_>, stream: u64) {
         run.settle();
         wait_until_repaired(group, victim);
     }
-    run.judge();
+    run.verify();
 }
 
 /// Kills the victim, or everything. Returns the brokers that are down.
@@ -170,7 +170,7 @@ fn wait_until_repaired(group: &Group, victim: &Server) {
     let end = group.brokers().map(Server::end).min().expect("members");
     let log = |broker: &Server| Log {
         name: broker.name.clone(),
-        folder: broker.store().join("commitlog"),
+        dir: broker.store().join("commitlog"),
         begin: 0,
         end,
     };

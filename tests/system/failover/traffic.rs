@@ -17,9 +17,9 @@ use crate::failover::{QUEUES, TOPIC};
 
 const BODY_BYTES: usize = 500;
 /// Messages per second that one producer offers at most; each has one send in flight.
-const RATE_OF_ONE: u64 = 200;
+const RATE_PER_PRODUCER: u64 = 200;
 /// Pause after a failure, and after a consumer has read everything.
-const REST: Duration = Duration::from_millis(20);
+const BACKOFF: Duration = Duration::from_millis(20);
 
 /// Running clients; dropping it stops them.
 pub struct Traffic {
@@ -29,7 +29,7 @@ pub struct Traffic {
 
 /// The write pause and the failures that producers observed in an interval.
 #[derive(Debug, Default)]
-pub struct Seen {
+pub struct SendStats {
     /// The longest time in which no send was acknowledged.
     pub pause: Duration,
     /// Number of unacknowledged sends, by member and error.
@@ -43,7 +43,7 @@ struct Shared {
 }
 
 struct Progress {
-    seen: Seen,
+    seen: SendStats,
     last_acknowledged: Instant,
     /// For each member, the start time of the latest send that it acknowledged.
     began: Vec<Option<Instant>>,
@@ -53,7 +53,7 @@ impl Traffic {
     /// Starts clients at the members with these addresses.
     pub fn start(members: &[String]) -> Traffic {
         let progress = Progress {
-            seen: Seen::default(),
+            seen: SendStats::default(),
             last_acknowledged: Instant::now(),
             began: vec![None; members.len()],
         };
@@ -63,7 +63,7 @@ impl Traffic {
             progress: Mutex::new(progress),
         });
         let rate = setting("FAILOVER_RATE", 300).max(1);
-        let producers = (rate.div_ceil(RATE_OF_ONE) as usize).max(2 * members.len());
+        let producers = (rate.div_ceil(RATE_PER_PRODUCER) as usize).max(2 * members.len());
         let interval = Duration::from_secs(producers as u64) / rate as u32;
         let mut clients = Vec::new();
         for number in 0..producers {
@@ -114,7 +114,7 @@ impl Traffic {
     }
 
     /// Returns and resets the statistics collected since the last call.
-    pub fn take_seen(&self) -> Seen {
+    pub fn take_stats(&self) -> SendStats {
         std::mem::take(&mut self.shared.progress().seen)
     }
 
@@ -128,7 +128,7 @@ impl Traffic {
 
     fn wait(&self, what: &str, condition: impl Fn() -> bool) {
         until(what, || {
-            assert!(!self.clients.iter().any(JoinHandle::is_finished), "a client saw a broken promise");
+            assert!(!self.clients.iter().any(JoinHandle::is_finished), "a client thread failed an assertion");
             if condition() { Ok(()) } else { Err(format!("{:?}", self.shared.progress().seen)) }
         });
     }
@@ -149,25 +149,25 @@ impl Shared {
             let began = Instant::now();
             let code = self.ledger.send_for_code(talk, TOPIC, queue, BODY_BYTES);
             match &code {
-                Ok(ResponseCode::SUCCESS) => self.note_acknowledged(member, began),
-                Ok(code) => self.note_failed(member, format!("code {}", code.0)),
-                Err(error) => self.note_failed(member, error.kind().to_string()),
+                Ok(ResponseCode::SUCCESS) => self.record_acknowledged(member, began),
+                Ok(code) => self.record_failed(member, format!("code {}", code.0)),
+                Err(error) => self.record_failed(member, error.kind().to_string()),
             }
             // Catches up after jitter, but not after an outage.
-            due = (due + interval).max(began - REST);
+            due = (due + interval).max(began - BACKOFF);
             sleep(due.saturating_duration_since(Instant::now()));
             code.map(drop)
         });
     }
 
-    fn note_acknowledged(&self, member: usize, began: Instant) {
+    fn record_acknowledged(&self, member: usize, began: Instant) {
         let mut progress = self.progress();
         let pause = std::mem::replace(&mut progress.last_acknowledged, Instant::now()).elapsed();
         progress.seen.pause = progress.seen.pause.max(pause);
         progress.began[member] = progress.began[member].max(Some(began));
     }
 
-    fn note_failed(&self, member: usize, how: String) {
+    fn record_failed(&self, member: usize, how: String) {
         *self.progress().seen.failed.entry((member, how)).or_default() += 1;
     }
 
@@ -177,38 +177,38 @@ impl Shared {
         self.repeat(addr, |talk| {
             let mut is_behind = false;
             for (queue, next) in (0..).zip(&mut next) {
-                let answer = pull(talk, "Tail", TOPIC, queue, *next, 0)?;
-                if answer.code == ResponseCode::PULL_OFFSET_MOVED {
+                let response = pull(talk, "Tail", TOPIC, queue, *next, 0)?;
+                if response.code == ResponseCode::PULL_OFFSET_MOVED {
                     assert_eq!(
-                        answer.number("nextBeginOffset"),
+                        response.number("nextBeginOffset"),
                         *next,
-                        "{addr} moves a consumer: {answer:?}"
+                        "{addr} moves a consumer: {response:?}"
                     );
                 }
-                if answer.code != ResponseCode::SUCCESS {
+                if response.code != ResponseCode::SUCCESS {
                     continue;
                 }
-                for (offset, id) in messages(&answer.body) {
+                for (offset, id) in messages(&response.body) {
                     assert_eq!(offset, *next, "queue {queue} of {addr} skips a message");
-                    self.ledger.note_delivery((queue, offset), id);
+                    self.ledger.record_delivery((queue, offset), id);
                     *next += 1;
                 }
-                is_behind |= *next < answer.number("maxOffset");
+                is_behind |= *next < response.number("maxOffset");
             }
             if !is_behind {
-                sleep(REST);
+                sleep(BACKOFF);
             }
             Ok(())
         });
     }
 
-    fn repeat(&self, addr: &str, mut step: impl FnMut(&mut Talk) -> std::io::Result<()>) {
-        let goes_on = || !self.stop.load(Ordering::Relaxed);
-        while goes_on() {
-            if let Ok(mut talk) = Talk::connect(addr) {
-                while goes_on() && step(&mut talk).is_ok() {}
+    fn repeat(&self, addr: &str, mut step: impl FnMut(&mut Connection) -> std::io::Result<()>) {
+        let is_running = || !self.stop.load(Ordering::Relaxed);
+        while is_running() {
+            if let Ok(mut talk) = Connection::connect(addr) {
+                while is_running() && step(&mut talk).is_ok() {}
             }
-            sleep(REST);
+            sleep(BACKOFF);
         }
     }
 

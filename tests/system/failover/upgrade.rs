@@ -30,7 +30,7 @@ fn a_group_of_an_older_release_is_upgraded_replica_by_replica() {
                 checksums.metadata().ok().filter(|file| file.len() == 2048)
             });
         }
-        run.judge();
+        run.verify();
     }
 }
 
@@ -40,7 +40,7 @@ fn upgrade(run: &Run, server: &Server) {
     assert!(server.stop(), "{}", server.name);
     server.set_release(None);
     server.start();
-    run.group.quorum.wait_whole();
+    run.group.quorum.wait_healthy();
     for _ in run.group.brokers() {
         switch_over(&run.group, run.group.next(run.settle()));
     }

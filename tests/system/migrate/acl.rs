@@ -22,10 +22,11 @@ const GANTRY: &str = "  acl: { enabled: true, superUserSecretRef: { name: admin 
 
 #[test]
 #[ignore = "one more Java cluster; make chaos runs it"]
-fn users_keep_their_passwords_and_rights() {
+fn users_keep_their_passwords_and_permissions() {
     let config = [&SETTINGS[..], &[SMALL]].concat();
-    let mut new =
-        Cluster::of(&(Options { config: &config, ..Options::default() }.manifest("secured") + GANTRY));
+    let mut new = Cluster::from_manifest(
+        &(Options { config: &config, ..Options::default() }.manifest("secured") + GANTRY),
+    );
     let old = OldCluster::single(JAVA);
     let from = old.name_server();
     let run = |user: &str, mut command: Command| {

@@ -7,27 +7,27 @@ use testkit::setting::setting;
 use tests::process::Process;
 
 use crate::mqtt::client::{Client, bytes, changed, numbered};
-use crate::mqtt::rig::Rig;
+use crate::mqtt::fixture::Fixture;
 
 #[test]
 #[ignore = "needs an optimised gateway in GANTRY_GATEWAY; make timed runs it"]
 fn connections_and_throughput_meet_their_targets() {
     let files = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files }).unwrap();
-    let rig = Rig::start(&[("workerThreads", "1"), ("metadataRefreshMillis", "5000")]);
-    rig.create("load", 8);
-    let gateway = rig.gateway.process().unwrap();
+    let fixture = Fixture::start(&[("workerThreads", "1"), ("metadataRefreshMillis", "5000")]);
+    fixture.create("load", 8);
+    let gateway = fixture.gateway.process().unwrap();
 
     let count = setting("MQTT_CONNECTIONS", 10_000) as usize;
-    let mut devices = connect(&rig, count, 1, true);
+    let mut devices = connect(&fixture, count, 1, true);
     exchange(&mut devices, 2);
     let mib = gateway.peak() >> 20;
     println!("{count} connections that have subscribed, published and received: {mib} MiB at the peak");
     drop(devices);
 
     let rates = [(200, 1, false), (200, 1, true), (16, 32, false), (16, 32, true)].map(|(count, window, subscribes)| {
-        rig.await_empty();
-        let mut devices = connect(&rig, count, window, subscribes);
+        fixture.await_empty();
+        let mut devices = connect(&fixture, count, window, subscribes);
         let (begun, before, mut messages) = (Instant::now(), cpu_seconds(gateway), 0);
         while begun.elapsed() < Duration::from_secs(setting("MQTT_SECONDS", 5)) {
             exchange(&mut devices, if subscribes { 2 * window } else { window });
@@ -42,11 +42,11 @@ fn connections_and_throughput_meet_their_targets() {
 }
 
 /// Returns clients, each with the packets that it publishes in one turn.
-fn connect(rig: &Rig, count: usize, window: usize, subscribes: bool) -> Vec<(Client, Vec<u8>)> {
+fn connect(fixture: &Fixture, count: usize, window: usize, subscribes: bool) -> Vec<(Client, Vec<u8>)> {
     let device = |name: String| {
         let packet = |n| bytes(changed(numbered(&name, n), |m| m.payload = vec![7; 256].into()));
         (
-            if subscribes { rig.subscriber(&name) } else { rig.client() },
+            if subscribes { fixture.subscriber(&name) } else { fixture.client() },
             (0..window).flat_map(packet).collect(),
         )
     };
@@ -54,11 +54,11 @@ fn connect(rig: &Rig, count: usize, window: usize, subscribes: bool) -> Vec<(Cli
 }
 
 /// Publishes and acknowledges one round. Works on raw bytes, to be fast in debug builds.
-fn exchange(devices: &mut [(Client, Vec<u8>)], answers: usize) {
+fn exchange(devices: &mut [(Client, Vec<u8>)], responses: usize) {
     devices.iter_mut().for_each(|(client, packets)| client.write(packets));
     for (client, _) in devices {
         let mut acks = Vec::new();
-        for _ in 0..answers {
+        for _ in 0..responses {
             match &client.frame().unwrap()[..] {
                 [0x40, 2, ..] => {}
                 [0x32, _, _, 0, name, rest @ ..] => {

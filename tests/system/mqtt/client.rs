@@ -12,7 +12,7 @@ pub const CONNECT_V3: &[u8] = b"\x10\x0c\0\x04MQTT\x04\x02\0\0\0\0";
 
 pub struct Client(BufReader<TcpStream>);
 
-pub fn hello(change: impl FnOnce(&mut Connect)) -> Connect {
+pub fn connect_packet(change: impl FnOnce(&mut Connect)) -> Connect {
     changed(Connect::new("".into(), 0), change)
 }
 
@@ -60,7 +60,7 @@ impl Client {
 
     pub fn connect(port: u16, change: impl FnOnce(&mut Connect)) -> Client {
         let mut client = Client::open(port);
-        assert_eq!(client.ask(hello(change)), ("CONNACK", 0));
+        assert_eq!(client.request(connect_packet(change)), ("CONNACK", 0));
         client
     }
 
@@ -98,7 +98,7 @@ impl Client {
     }
 
     /// Returns the type and reason code of the next packet.
-    pub fn answer(&mut self) -> (&'static str, u8) {
+    pub fn response(&mut self) -> (&'static str, u8) {
         match self.packet() {
             Some(Packet::Connack(ack)) => ("CONNACK", ack.reason_code as u8),
             Some(Packet::Puback(ack)) => ("PUBACK", ack.reason_code as u8),
@@ -112,17 +112,17 @@ impl Client {
         }
     }
 
-    pub fn ask(&mut self, packet: impl Into<Packet>) -> (&'static str, u8) {
+    pub fn request(&mut self, packet: impl Into<Packet>) -> (&'static str, u8) {
         self.send(packet);
-        self.answer()
+        self.response()
     }
 
     pub fn publish(&mut self, message: Publish) {
-        assert_eq!(self.ask(message), ("PUBACK", 0));
+        assert_eq!(self.request(message), ("PUBACK", 0));
     }
 
     pub fn subscribe(&mut self, filter: &str, qos: u8) -> u8 {
-        let (kind, code) = self.ask(subscription(filter, qos));
+        let (kind, code) = self.request(subscription(filter, qos));
         assert_eq!(kind, "SUBACK");
         code
     }

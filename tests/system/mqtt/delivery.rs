@@ -5,42 +5,42 @@ use std::collections::BTreeSet;
 use mqtt_proto::v5::{Packet, Puback, PublishProperties, Unsubscribe, UserProperty};
 use mqtt_proto::{Pid, QoS, QosPid};
 use testkit::wait::until;
-use tests::talk::Talk;
+use tests::connection::Connection;
 
 use crate::mqtt::client::{Client, bytes, changed, id_of, message, numbered, subscription};
-use crate::mqtt::rig::Rig;
+use crate::mqtt::fixture::Fixture;
 
 #[test]
 fn pipelined_messages_are_acknowledged_in_order_and_delivered_in_order_per_name() {
-    let rig = Rig::start(&[]);
-    let mut publisher = rig.client();
+    let fixture = Fixture::start(&[]);
+    let mut publisher = fixture.client();
     publisher.publish(message("t/0", "too early"));
-    let mut subscribers: Vec<_> = (0..3).map(|name| rig.subscriber(&format!("t/{name}/#"))).collect();
+    let mut subscribers: Vec<_> = (0..3).map(|name| fixture.subscriber(&format!("t/{name}/#"))).collect();
     publisher.write(&(0..1500).flat_map(|n| bytes(numbered(&format!("t/{}", n % 3), n))).collect::<Vec<_>>());
     for n in 0..1500 {
         assert_eq!(publisher.packet(), Some(Puback::new_success(id_of(n)).into()));
         assert_eq!(subscribers[n % 3].line(), format!("t/{} {n}", n % 3));
     }
     assert_eq!(
-        [rig.metric("messages_total", "\"in\""), rig.metric("messages_total", "\"out\"")],
+        [fixture.metric("messages_total", "\"in\""), fixture.metric("messages_total", "\"out\"")],
         [1501.0, 1500.0]
     );
     drop((publisher, subscribers));
-    rig.await_empty();
+    fixture.await_empty();
 }
 
 #[test]
 fn properties_and_subscription_options_are_honoured() {
-    let rig = Rig::start(&[]);
-    let (mut publisher, mut subscriber) = (rig.client(), rig.client());
+    let fixture = Fixture::start(&[]);
+    let (mut publisher, mut subscriber) = (fixture.client(), fixture.client());
     let id = Some(300.try_into().unwrap());
     assert_eq!(
-        subscriber.ask(changed(subscription("t/+", 2), |s| s.properties.subscription_id = id)),
+        subscriber.request(changed(subscription("t/+", 2), |s| s.properties.subscription_id = id)),
         ("SUBACK", 1)
     );
     assert_eq!(subscriber.subscribe("t/#", 0), 0);
     assert_eq!(
-        publisher.ask(changed(subscription("t/a", 1), |s| s.topics[0].1.no_local = true)),
+        publisher.request(changed(subscription("t/a", 1), |s| s.topics[0].1.no_local = true)),
         ("SUBACK", 1)
     );
 
@@ -68,48 +68,48 @@ fn properties_and_subscription_options_are_honoured() {
     // Overlapping filters delivered one copy, so the next packet is the UNSUBACK.
     for code in [0, 0x11] {
         assert_eq!(
-            subscriber.ask(Unsubscribe::new(Pid::default(), vec!["t/+".try_into().unwrap()])),
+            subscriber.request(Unsubscribe::new(Pid::default(), vec!["t/+".try_into().unwrap()])),
             ("UNSUBACK", code)
         );
     }
-    rig.client().publish(message("t/a", ""));
+    fixture.client().publish(message("t/a", ""));
     assert_eq!(subscriber.receive(), changed(message("t/a", ""), |m| m.qos_pid = QosPid::Level0));
     assert_eq!(publisher.line(), "t/a ");
 
-    rig.gantry("produce t --body forged --property originMqttTopic=other/x --property bell=\u{7}");
+    fixture.gantry("produce t --body forged --property originMqttTopic=other/x --property bell=\u{7}");
     assert_eq!(subscriber.receive(), changed(message("t", "forged"), |m| m.qos_pid = QosPid::Level0));
 }
 
 #[test]
-fn a_subscribers_own_limits_are_kept() {
-    let rig = Rig::start(&[]);
-    let mut small = Client::connect(rig.gateway.mqtt, |c| {
+fn subscriber_receive_maximum_and_packet_size_are_respected() {
+    let fixture = Fixture::start(&[]);
+    let mut small = Client::connect(fixture.gateway.mqtt, |c| {
         (c.properties.receive_max, c.properties.max_packet_size) = (Some(1), Some(100))
     });
     assert_eq!(small.subscribe("t", 1), 1);
-    let (mut publisher, mut witness) = (rig.client(), rig.subscriber("t"));
+    let (mut publisher, mut witness) = (fixture.client(), fixture.subscriber("t"));
     for payload in ["x".repeat(4 << 20), "1".into(), "2".into()] {
         publisher.publish(message("t", &*payload));
         assert!(witness.receive().payload == payload);
     }
     let Some(Packet::Publish(first)) = small.packet() else { panic!("expected PUBLISH") };
-    assert_eq!(small.ask(Packet::Pingreq), ("PINGRESP", 0));
+    assert_eq!(small.request(Packet::Pingreq), ("PINGRESP", 0));
     small.send(Puback::new_success(first.qos_pid.pid().unwrap()));
     assert_eq!(small.line(), "t 2");
 }
 
 #[test]
 fn nothing_is_missed_in_new_queues_or_in_a_topic_that_is_created_again() {
-    let rig = Rig::start(&[]);
-    let mut subscriber = rig.subscriber("t");
-    let mut talk = Talk::connect(&rig.cluster.broker(0)).unwrap();
+    let fixture = Fixture::start(&[]);
+    let mut subscriber = fixture.subscriber("t");
+    let mut talk = Connection::connect(&fixture.cluster.broker(0)).unwrap();
     for deletes in [false, true] {
         // Suspends the gateway, so that the messages are stored before it learns of their queues.
-        rig.gateway.suspend();
+        fixture.gateway.suspend();
         if deletes {
-            rig.gantry("topic delete t");
+            fixture.gantry("topic delete t");
         }
-        rig.create("t", 4);
+        fixture.create("t", 4);
         // Fewer the second time, so that the old offsets point past the end.
         let count = if deletes { 4 } else { 8 };
         for n in 0..count {
@@ -118,7 +118,7 @@ fn nothing_is_missed_in_new_queues_or_in_a_topic_that_is_created_again() {
                 0
             );
         }
-        rig.gateway.resume();
+        fixture.gateway.resume();
         let sizes: BTreeSet<_> = (0..count).map(|_| subscriber.receive().payload.len()).collect();
         assert_eq!(sizes, (100 * count..101 * count).collect());
     }
@@ -127,22 +127,22 @@ fn nothing_is_missed_in_new_queues_or_in_a_topic_that_is_created_again() {
 #[test]
 fn slow_subscribers_are_disconnected_and_the_others_get_everything() {
     for bound in [("mqttMaxQueuedBytes", "256KiB"), ("maxBufferedBytes", "2MiB")] {
-        let rig = Rig::start(&[bound, ("mqttMaxInflight", "2")]);
-        let (mut publisher, mut quick) = (rig.client(), rig.subscriber("t"));
-        let (mut never_acknowledges, mut never_reads) = (rig.subscriber("t"), rig.client());
+        let fixture = Fixture::start(&[bound, ("mqttMaxInflight", "2")]);
+        let (mut publisher, mut quick) = (fixture.client(), fixture.subscriber("t"));
+        let (mut never_acknowledges, mut never_reads) = (fixture.subscriber("t"), fixture.client());
         assert_eq!(never_reads.subscribe("t", 0), 0);
         let mut turn = 0u8;
         until("both to be disconnected", || {
             turn = turn.wrapping_add(1);
             publisher.publish(message("t", vec![turn; 60 << 10]));
             assert!(quick.receive().payload == vec![turn; 60 << 10]);
-            (rig.metric("refusals_total", "slow_subscriber") == 2.0).then_some(())
+            (fixture.metric("refusals_total", "slow_subscriber") == 2.0).then_some(())
         });
         assert_eq!(
-            [(); 3].map(|()| never_acknowledges.answer()),
+            [(); 3].map(|()| never_acknowledges.response()),
             [("PUBLISH", 0), ("PUBLISH", 0), ("DISCONNECT", 0x97)]
         );
         drop((publisher, quick, never_acknowledges, never_reads));
-        rig.await_empty();
+        fixture.await_empty();
     }
 }

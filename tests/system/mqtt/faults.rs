@@ -13,9 +13,9 @@ use tests::gateway::Gateway;
 use tests::mutate::mutate;
 
 use crate::mqtt::client::{
-    CONNECT_V3, Client, bytes, changed, hello, id_of, message, numbered, subscription, will,
+    CONNECT_V3, Client, bytes, changed, connect_packet, id_of, message, numbered, subscription, will,
 };
-use crate::mqtt::rig::Rig;
+use crate::mqtt::fixture::Fixture;
 
 const NAMES: usize = 4;
 /// Messages that are written at once before each kill: several rounds' worth.
@@ -23,14 +23,14 @@ const BURST: usize = 1000;
 
 #[test]
 fn broken_packets_end_their_own_connection_and_nothing_else() {
-    let (rig, seed) = (Rig::start(&[]), setting("MQTT_SEED", 1));
-    let (mut publisher, mut subscriber) = (rig.client(), rig.subscriber("t/healthy"));
+    let (fixture, seed) = (Fixture::start(&[]), setting("MQTT_SEED", 1));
+    let (mut publisher, mut subscriber) = (fixture.client(), fixture.subscriber("t/healthy"));
     let rich = changed(message("t/a", "text"), |m| {
         m.properties.user_properties.push(UserProperty { name: "a".into(), value: "b".into() });
         (m.properties.correlation_data, m.properties.message_expiry_interval) = (Some("c".into()), Some(9));
     });
     let v5 = vec![
-        bytes(hello(|c| {
+        bytes(connect_packet(|c| {
             (c.last_will, c.username, c.properties.receive_max) =
                 (Some(will("t/a")), Some("u".into()), Some(3))
         })),
@@ -59,30 +59,31 @@ fn broken_packets_end_their_own_connection_and_nothing_else() {
             broken[1] = broken.len() as u8 - 2;
         }
         packets[at] = broken;
-        let mut client = Client::open(rig.gateway.mqtt);
+        let mut client = Client::open(fixture.gateway.mqtt);
         client.write(&packets.concat());
         client.stop_writing();
         client.rest();
     }
-    assert!(!rig.gateway.log().contains("panicked"), "MQTT_SEED={seed}");
-    assert!(rig.metric("refusals_total", "malformed") > count as f64 / 10.0);
+    assert!(!fixture.gateway.log().contains("panicked"), "MQTT_SEED={seed}");
+    assert!(fixture.metric("refusals_total", "malformed") > count as f64 / 10.0);
     publisher.publish(message("t/healthy", "still"));
     assert_eq!(subscriber.line(), "t/healthy still");
     drop((publisher, subscriber));
-    rig.await_empty();
+    fixture.await_empty();
 }
 
 /// The subscriber has a gateway of its own, and stays connected throughout.
 #[test]
 fn no_acknowledged_message_is_lost_or_overtaken_when_gateway_or_master_is_killed() {
-    let rig = Rig::beside(Cluster::of(include_str!("../../compat/grpc/failover.yaml")), &[]);
-    let victim = Gateway::start(&rig.cluster.name_server(0), &[("sendTimeoutMillis", "100000")]);
-    let (mut subscriber, mut random) = (rig.subscriber("t/#"), Random::new(setting("MQTT_SEED", 1)));
+    let fixture =
+        Fixture::with_cluster(Cluster::from_manifest(include_str!("../../compat/grpc/failover.yaml")), &[]);
+    let victim = Gateway::start(&fixture.cluster.name_server(0), &[("sendTimeoutMillis", "100000")]);
+    let (mut subscriber, mut random) = (fixture.subscriber("t/#"), Random::new(setting("MQTT_SEED", 1)));
     let (mut acknowledged, mut seen, mut newest) = (Vec::new(), BTreeSet::new(), [None; NAMES]);
     let kills = setting("MQTT_KILLS", 2) as usize;
     for round in 0..2 * kills {
         let (kills_master, numbers) = (round % 2 == 0, round * BURST..(round + 1) * BURST);
-        let (master, before) = (whole_group(&rig.cluster), acknowledged.len());
+        let (master, before) = (wait_for_healthy_group(&fixture.cluster), acknowledged.len());
         let (mut publisher, moment) =
             (Client::connect(victim.mqtt, |_| {}), numbers.start + random.below(BURST / 2));
         publisher.write(
@@ -113,12 +114,12 @@ fn no_acknowledged_message_is_lost_or_overtaken_when_gateway_or_master_is_killed
             }
         }
         match kills_master {
-            true => until("the master to end", || (!master.runs()).then_some(())),
+            true => until("the master to end", || (!master.is_running()).then_some(())),
             false => victim.start_and_wait(),
         }
     }
-    whole_group(&rig.cluster);
-    let stored = rig.gantry("consume t --output json");
+    wait_for_healthy_group(&fixture.cluster);
+    let stored = fixture.gantry("consume t --output json");
     let body =
         |line| serde_json::from_str::<serde_json::Value>(line).unwrap()["body"].as_str().unwrap().parse();
     let distinct: BTreeSet<usize> = stored.lines().map(|line| body(line).unwrap()).collect();
@@ -131,7 +132,7 @@ fn no_acknowledged_message_is_lost_or_overtaken_when_gateway_or_master_is_killed
 }
 
 /// Waits until all members are in sync, and returns the master.
-fn whole_group(cluster: &Cluster) -> tests::process::Process {
+fn wait_for_healthy_group(cluster: &Cluster) -> tests::process::Process {
     until("three members in sync", || {
         let master = cluster.routed_master(0)?;
         let member =

@@ -12,28 +12,28 @@ use tests::talk::Talk;
 
 use crate::mqtt::client::Client;
 
-pub struct Rig {
+pub struct Fixture {
     pub gateway: Gateway,
     pub cluster: Cluster,
 }
 
-impl Rig {
-    pub fn start(settings: &[(&str, &str)]) -> Rig {
-        Rig::beside(Cluster::start("mqtt", &Options::default()), settings)
+impl Fixture {
+    pub fn start(settings: &[(&str, &str)]) -> Fixture {
+        Fixture::with_cluster(Cluster::start("mqtt", &Options::default()), settings)
     }
 
-    pub fn beside(cluster: Cluster, settings: &[(&str, &str)]) -> Rig {
+    pub fn with_cluster(cluster: Cluster, settings: &[(&str, &str)]) -> Fixture {
         let settings = [&[("metadataRefreshMillis", "200"), ("workerThreads", "2")], settings].concat();
-        let rig = Rig { gateway: Gateway::start(&cluster.name_server(0), &settings), cluster };
-        rig.create("t", 2);
-        rig
+        let fixture = Fixture { gateway: Gateway::start(&cluster.name_server(0), &settings), cluster };
+        fixture.create("t", 2);
+        fixture
     }
 
     /// Creates a topic and waits for its route.
     pub fn create(&self, topic: &str, queues: u32) {
         until("a master", || self.cluster.routed_master(0));
         self.gantry(&format!("topic create {topic} --queues {queues}"));
-        let mut talk = Talk::connect(&self.cluster.name_server(0)).unwrap();
+        let mut talk = Connection::connect(&self.cluster.name_server(0)).unwrap();
         until("a route", || {
             let route = talk.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", topic)]), b"");
             (route.unwrap().code == ResponseCode::SUCCESS).then_some(())

@@ -4,18 +4,19 @@ use mqtt_proto::v5::{ConnackProperties, Packet, UserProperty};
 use mqtt_proto::{Pid, QoS, QosPid};
 use testkit::wait::until;
 
-use crate::mqtt::client::{CONNECT_V3, Client, bytes, changed, hello, message, subscription, will};
-use crate::mqtt::rig::Rig;
+use crate::mqtt::client::{CONNECT_V3, Client, bytes, changed, connect_packet, message, subscription, will};
+use crate::mqtt::fixture::Fixture;
 
 #[test]
 fn mqtt_5_clients_get_a_reason_code() {
-    let rig = Rig::start(&[
+    let fixture = Fixture::start(&[
         ("maxMessageSize", "1KiB"),
         ("mqttMaxSubscriptions", "1"),
         ("mqttMaxFilterBytes", "1KiB"),
     ]);
-    let mut client = Client::open(rig.gateway.mqtt);
-    client.send(hello(|c| (c.clean_start, c.properties.session_expiry_interval) = (false, Some(60))));
+    let mut client = Client::open(fixture.gateway.mqtt);
+    client
+        .send(connect_packet(|c| (c.clean_start, c.properties.session_expiry_interval) = (false, Some(60))));
     let Some(Packet::Connack(mut ack)) = client.packet() else { panic!("expected CONNACK") };
     assert!(!ack.session_present && ack.properties.assigned_client_id.take().is_some());
     let announced = ConnackProperties {
@@ -30,14 +31,14 @@ fn mqtt_5_clients_get_a_reason_code() {
     assert_eq!(ack.properties, announced);
 
     for (connect, code) in [
-        (hello(|c| c.client_id = "x".repeat(257).into()), 0x85),
-        (hello(|c| c.properties.auth_method = Some("SCRAM-SHA-1".into())), 0x8C),
-        (hello(|c| c.properties.receive_max = Some(0)), 0x82),
-        (hello(|c| c.last_will = Some(will("missing"))), 0x90),
-        (hello(|c| c.last_will = Some(changed(will("t"), |w| w.retain = true))), 0x9A),
-        (hello(|c| c.last_will = Some(changed(will("t"), |w| w.qos = QoS::Level2))), 0x9B),
+        (connect_packet(|c| c.client_id = "x".repeat(257).into()), 0x85),
+        (connect_packet(|c| c.properties.auth_method = Some("SCRAM-SHA-1".into())), 0x8C),
+        (connect_packet(|c| c.properties.receive_max = Some(0)), 0x82),
+        (connect_packet(|c| c.last_will = Some(will("missing"))), 0x90),
+        (connect_packet(|c| c.last_will = Some(changed(will("t"), |w| w.retain = true))), 0x9A),
+        (connect_packet(|c| c.last_will = Some(changed(will("t"), |w| w.qos = QoS::Level2))), 0x9B),
     ] {
-        assert_eq!(Client::open(rig.gateway.mqtt).ask(connect), ("CONNACK", code));
+        assert_eq!(Client::open(fixture.gateway.mqtt).request(connect), ("CONNACK", code));
     }
 
     let plain = || message("t", "");
@@ -46,7 +47,7 @@ fn mqtt_5_clients_get_a_reason_code() {
             m.properties.user_properties.push(UserProperty { name: name.into(), value: value.into() })
         }))
     };
-    for (packet, answer) in [
+    for (packet, response) in [
         (bytes(changed(plain(), |m| m.retain = true)), ("DISCONNECT", 0x9A)),
         (bytes(changed(plain(), |m| m.qos_pid = QosPid::Level2(Pid::default()))), ("DISCONNECT", 0x9B)),
         (bytes(changed(plain(), |m| m.properties.topic_alias = Some(1))), ("DISCONNECT", 0x94)),
@@ -59,7 +60,7 @@ fn mqtt_5_clients_get_a_reason_code() {
         (b"\x30\xff\xff\xff\x7f".into(), ("DISCONNECT", 0x95)),
         (b"\x30\xff\xff\xff\xff".into(), ("DISCONNECT", 0x81)),
         (b"\xc0\x01\0".into(), ("DISCONNECT", 0x81)),
-        (bytes(hello(|_| {})), ("DISCONNECT", 0x82)),
+        (bytes(connect_packet(|_| {})), ("DISCONNECT", 0x82)),
         (bytes(message("missing/a", "")), ("PUBACK", 0x90)),
         (bytes(message("/t", "")), ("PUBACK", 0x90)),
         (bytes(message("t/\u{2}DELAY\u{1}3", "")), ("PUBACK", 0x90)),
@@ -75,24 +76,24 @@ fn mqtt_5_clients_get_a_reason_code() {
         (bytes(subscription(&"t/".repeat(32), 0)), ("SUBACK", 0x8F)),
         (bytes(subscription("$share/g/t", 0)), ("SUBACK", 0x9E)),
     ] {
-        let mut client = rig.client();
+        let mut client = fixture.client();
         client.write(&packet);
-        assert_eq!(client.answer(), answer, "{:.100}", packet.escape_ascii().to_string());
+        assert_eq!(client.response(), response, "{:.100}", packet.escape_ascii().to_string());
         assert_eq!(
-            client.ask(Packet::Pingreq).0,
-            if answer.0 == "DISCONNECT" { "closed" } else { "PINGRESP" }
+            client.request(Packet::Pingreq).0,
+            if response.0 == "DISCONNECT" { "closed" } else { "PINGRESP" }
         );
     }
-    assert_eq!(rig.metric("messages_total", ""), 0.0);
+    assert_eq!(fixture.metric("messages_total", ""), 0.0);
 
     assert_eq!(["t", "t/b", "t"].map(|filter| client.subscribe(filter, 0)), [0, 0x97, 0]);
-    let _fills_the_budget = rig.subscriber("t/a/b/c");
-    assert_eq!(rig.client().subscribe("t", 0), 0x97);
+    let _fills_the_budget = fixture.subscriber("t/a/b/c");
+    assert_eq!(fixture.client().subscribe("t", 0), 0x97);
 }
 
 #[test]
 fn mqtt_3_clients_get_a_return_code_or_a_line_in_the_log() {
-    let rig = Rig::start(&[]);
+    let fixture = Fixture::start(&[]);
     let connected = |packet: &[u8]| [CONNECT_V3, packet].concat();
     let accepted = b"\x20\x02\0\0";
     let cases: [(Vec<u8>, &[u8], &str); 8] = [
@@ -105,13 +106,14 @@ fn mqtt_3_clients_get_a_return_code_or_a_line_in_the_log() {
         (connected(b"\x32\x05\0\x01t\0\x01\x32\x05\0\x01u\0\x02"), b"\x20\x02\0\0\x40\x02\0\x01", "topic"),
         (connected(b"\x82\x06\0\x01\0\x01#\0\xe0\0"), b"\x20\x02\0\0\x90\x03\0\x01\x80", "filter"),
     ];
-    for (sent, answer, reason) in cases {
-        let mut client = Client::open(rig.gateway.mqtt);
+    for (sent, response, reason) in cases {
+        let mut client = Client::open(fixture.gateway.mqtt);
         client.write(&sent);
-        assert_eq!((&*client.rest(), rig.metric("refusals_total", reason)), (answer, 1.0), "{reason}");
+        assert_eq!((&*client.rest(), fixture.metric("refusals_total", reason)), (response, 1.0), "{reason}");
     }
     until("the client's name in the log", || {
-        rig.gateway
+        fixture
+            .gateway
             .log()
             .lines()
             .any(|line| line.contains("\"k\"") && line.contains("clean session"))
@@ -121,17 +123,17 @@ fn mqtt_3_clients_get_a_return_code_or_a_line_in_the_log() {
 
 #[test]
 fn connections_are_limited_and_must_begin_in_time() {
-    let rig = Rig::start(&[("maxConnections", "3")]);
+    let fixture = Fixture::start(&[("maxConnections", "3")]);
     let mut clients = Vec::new();
     until("three connections", || {
-        let mut client = Client::open(rig.gateway.mqtt);
-        clients.extend((client.ask(hello(|_| {})) == ("CONNACK", 0)).then_some(client));
+        let mut client = Client::open(fixture.gateway.mqtt);
+        clients.extend((client.request(connect_packet(|_| {})) == ("CONNACK", 0)).then_some(client));
         (clients.len() == 3).then_some(())
     });
-    assert_eq!(Client::open(rig.gateway.mqtt).ask(hello(|_| {})), ("closed", 0));
+    assert_eq!(Client::open(fixture.gateway.mqtt).request(connect_packet(|_| {})), ("closed", 0));
 
     let impatient =
-        tests::gateway::Gateway::start(&rig.cluster.name_server(0), &[("handshakeTimeoutMillis", "100")]);
+        tests::gateway::Gateway::start(&fixture.cluster.name_server(0), &[("handshakeTimeoutMillis", "100")]);
     for sent in [0, 5] {
         let mut client = Client::open(impatient.mqtt);
         client.write(&CONNECT_V3[..sent]);

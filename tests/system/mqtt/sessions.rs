@@ -6,14 +6,14 @@ use rustix::process::Signal;
 use testkit::wait::until;
 
 use crate::mqtt::client::{Client, bytes, changed, message, numbered, will};
-use crate::mqtt::rig::Rig;
+use crate::mqtt::fixture::Fixture;
 
 #[test]
-fn the_will_follows_the_last_message_unless_the_client_says_goodbye() {
-    let rig = Rig::start(&[]);
-    let mut watcher = rig.subscriber("t/status");
+fn will_follows_the_last_message_unless_the_client_disconnects_normally() {
+    let fixture = Fixture::start(&[]);
+    let mut watcher = fixture.subscriber("t/status");
     let device = |keep_alive| {
-        Client::connect(rig.gateway.mqtt, |c| {
+        Client::connect(fixture.gateway.mqtt, |c| {
             (c.client_id, c.last_will, c.keep_alive) = ("device".into(), Some(will("t/status")), keep_alive)
         })
     };
@@ -27,23 +27,23 @@ fn the_will_follows_the_last_message_unless_the_client_says_goodbye() {
     expect(&["last", "gone"]);
     device(0).send(Disconnect::new(DisconnectReasonCode::DisconnectWithWillMessage));
     expect(&["gone"]);
-    assert_eq!(device(1).answer(), ("DISCONNECT", 0x8D));
+    assert_eq!(device(1).response(), ("DISCONNECT", 0x8D));
     expect(&["gone"]);
 
     let (mut old, mut new) = (device(0), device(0));
     new.publish(message("t/status", "back"));
-    assert_eq!(old.answer(), ("DISCONNECT", 0x8E));
+    assert_eq!(old.response(), ("DISCONNECT", 0x8E));
     expect(&["gone", "back"]);
 }
 
 #[test]
 fn puback_waits_for_the_broker_even_while_the_gateway_stops() {
-    let rig = Rig::start(&[]);
-    let (mut publisher, mut idle) = (rig.client(), rig.client());
+    let fixture = Fixture::start(&[]);
+    let (mut publisher, mut idle) = (fixture.client(), fixture.client());
     publisher.publish(numbered("t", 0));
-    let master = rig.cluster.routed_master(0).unwrap();
+    let master = fixture.cluster.routed_master(0).unwrap();
     master.signal(Signal::STOP);
-    until("the broker to stand still", || {
+    until("the broker to be suspended", || {
         let mut threads = std::fs::read_dir(format!("/proc/{}/task", master.0)).unwrap().flatten();
         threads
             .all(|thread| {
@@ -52,21 +52,21 @@ fn puback_waits_for_the_broker_even_while_the_gateway_stops() {
             .then_some(())
     });
     publisher.send(numbered("t", 1));
-    (0..20).for_each(|_| assert_eq!(publisher.ask(Packet::Pingreq), ("PINGRESP", 0)));
+    (0..20).for_each(|_| assert_eq!(publisher.request(Packet::Pingreq), ("PINGRESP", 0)));
     std::thread::scope(|scope| {
-        scope.spawn(|| assert!(rig.gateway.stop()));
-        assert_eq!(idle.answer(), ("DISCONNECT", 0x8B));
+        scope.spawn(|| assert!(fixture.gateway.stop()));
+        assert_eq!(idle.response(), ("DISCONNECT", 0x8B));
         master.signal(Signal::CONT);
-        assert_eq!([publisher.answer(), publisher.answer()], [("PUBACK", 0), ("DISCONNECT", 0x8B)]);
+        assert_eq!([publisher.response(), publisher.response()], [("PUBACK", 0), ("DISCONNECT", 0x8B)]);
         drop((publisher, idle));
     });
 }
 
 #[test]
 fn without_a_broker_the_publisher_is_disconnected_unacknowledged() {
-    let mut rig = Rig::start(&[("sendTimeoutMillis", "200")]);
-    assert!(rig.cluster.stop());
-    assert_eq!(rig.client().ask(numbered("t", 0)), ("DISCONNECT", 0x89));
-    assert_eq!(rig.client().subscribe("t", 1), 0x80);
-    assert_eq!(rig.metric("send_failures_total", "mqtt"), 1.0);
+    let mut fixture = Fixture::start(&[("sendTimeoutMillis", "200")]);
+    assert!(fixture.cluster.stop());
+    assert_eq!(fixture.client().request(numbered("t", 0)), ("DISCONNECT", 0x89));
+    assert_eq!(fixture.client().subscribe("t", 1), 0x80);
+    assert_eq!(fixture.metric("send_failures_total", "mqtt"), 1.0);
 }

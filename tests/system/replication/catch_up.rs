@@ -14,7 +14,7 @@ use tests::sizes::Sizes;
 use crate::replication::{assert_has_everything, plan};
 
 /// Timeout for the longest catch-up.
-const LONG: Duration = Duration::from_secs(3_600);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3_600);
 
 #[test]
 fn a_cold_slave_catches_up_within_its_throttle_and_sends_lose_no_more_than_that() {
@@ -30,7 +30,7 @@ fn a_cold_slave_catches_up_within_its_throttle_and_sends_lose_no_more_than_that(
     let group = Group::without_slaves(&Setup { config: &config, ..Setup::default() });
     let fill = Arc::new(Ledger::default());
     let load = Load::start(&fill, &Plan { sizes: Sizes::Each(60_000), ..plan(&group) });
-    until_within("the master to have a log", LONG, || (group.master.end() >= size).then_some(()));
+    until_within("the master to have a log", CATCH_UP_TIMEOUT, || (group.master.end() >= size).then_some(()));
     load.stop();
 
     // The measured load pauses between sends, for a rate that the machine can sustain.
@@ -43,7 +43,7 @@ fn a_cold_slave_catches_up_within_its_throttle_and_sends_lose_no_more_than_that(
     let (beside, memory) = (Rate::start(&fill), group.master.process().expect("a master that runs"));
     let resident = memory.resident();
     group.slave().start();
-    until_within("the slave to have what there was", LONG, || {
+    until_within("the slave to have what there was", CATCH_UP_TIMEOUT, || {
         group.slave().replica().log().is_ok_and(|log| log.end >= begin).then_some(())
     });
     let (took, beside) = (start.elapsed(), beside.finish(&fill));
@@ -71,7 +71,7 @@ fn a_cold_slave_catches_up_within_its_throttle_and_sends_lose_no_more_than_that(
         let (lost, allowed) = (alone.0 - beside.0, throttle as f64 / 1_100.0);
         assert!(lost < allowed && beside.0 > alone.0 * 0.5, "{alone} alone, {beside} beside it");
     }
-    assert_eq!(group.complaints(&[]), Vec::<String>::new());
+    assert_eq!(group.logged_warnings(&[]), Vec::<String>::new());
 }
 
 /// Acknowledged messages over a time.

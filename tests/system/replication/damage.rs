@@ -19,7 +19,7 @@ const MESSAGES: u64 = 200;
 fn killed(sync: bool, ledger: &Arc<Ledger>) -> (Group, u64) {
     let group = Group::start(&Setup { sync, config: CONFIG, ..Setup::default() });
     send(&group, ledger, MESSAGES);
-    let mut talk = Talk::connect(&group.master.addr()).expect("a master");
+    let mut talk = Connection::connect(&group.master.addr()).expect("a master");
     pull(&mut talk, "reader", TOPIC, 0, 0, 0).expect("a response");
     until("the slave to have the consumer group", || has_reader(group.slave()).then_some(()));
     group.assert_logs_identical();
@@ -38,7 +38,7 @@ fn has_reader(broker: &Server) -> bool {
         .is_ok_and(|text| text.contains("\"reader\""))
 }
 
-fn assert_is_whole(group: &Group, ledger: &Arc<Ledger>) {
+fn assert_recovered(group: &Group, ledger: &Arc<Ledger>) {
     group.master.wait_ready();
     group.wait_until_linked();
     send(group, ledger, MESSAGES);
@@ -67,7 +67,7 @@ fn a_master_with_a_damaged_log_and_no_tables_waits_for_its_slave() {
             http::get(group.master.health(), "/readyz").filter(|why| why.contains("waiting for a slave"))
         });
         group.slave().start();
-        assert_is_whole(&group, &ledger);
+        assert_recovered(&group, &ledger);
     }
 }
 
@@ -78,5 +78,5 @@ fn a_slave_with_a_damaged_end_copies_it_again_and_reports_no_loss() {
     corrupt(&group.slave().store(), end - 600);
     group.slave().start();
     group.master.start();
-    assert_is_whole(&group, &ledger);
+    assert_recovered(&group, &ledger);
 }

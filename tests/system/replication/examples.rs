@@ -16,26 +16,26 @@ const TOPIC: &str = "BenchmarkTest";
 
 #[test]
 fn masters_and_slaves_of_the_asynchronous_example_have_the_same_bytes() {
-    runs_for_real("2m-2s-async.yaml");
+    run_example("2m-2s-async.yaml");
 }
 
 #[test]
 fn masters_and_slaves_of_the_synchronous_example_have_the_same_bytes() {
-    runs_for_real("2m-2s-sync.yaml");
+    run_example("2m-2s-sync.yaml");
 }
 
-fn runs_for_real(example: &str) {
+fn run_example(example: &str) {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy").join(example);
-    let mut cluster = Cluster::of(&std::fs::read_to_string(file).expect("an example"));
-    assert_eq!(cluster.shape(), (2, 2));
+    let mut cluster = Cluster::from_manifest(&std::fs::read_to_string(file).expect("an example"));
+    assert_eq!(cluster.topology(), (2, 2));
     let ledgers = [Arc::new(Ledger::default()), Arc::new(Ledger::default())];
     for (group, ledger) in (0..).zip(&ledgers) {
-        let mut talk = Talk::connect(&cluster.broker(group)).expect("the master serves");
+        let mut talk = Connection::connect(&cluster.broker(group)).expect("the master serves");
         for number in 0..500 {
             assert!(
                 ledger.send(&mut talk, TOPIC, number % 4, 1_000).expect("the master answers"),
                 "{:?}",
-                ledger.take_refused()
+                ledger.take_rejected()
             );
         }
     }
@@ -43,12 +43,12 @@ fn runs_for_real(example: &str) {
     for (group, ledger) in (0..).zip(&ledgers) {
         for ordinal in 0..2 {
             let report = ledger.judge(&cluster.member_addr(group, ordinal), TOPIC, 4);
-            assert!(report.broken.is_empty() && report.stored == 500, "{report:#?}");
+            assert!(report.violations.is_empty() && report.stored == 500, "{report:#?}");
         }
     }
     shows_no_lag(&cluster);
     assert!(cluster.stop(), "{example} does not stop cleanly:\n{}", cluster.printed().join("\n"));
-    assert_eq!(cluster.complaints(), Vec::<String>::new(), "{example}");
+    assert_eq!(cluster.logged_warnings(), Vec::<String>::new(), "{example}");
 }
 
 /// Waits until `gantry status` shows every member, and no lag on the slaves.

@@ -15,7 +15,7 @@ use testkit::wait::until;
 use tests::group::{Group, Setup};
 use tests::ledger::Ledger;
 use tests::load::{Load, Plan};
-use tests::relay::Way;
+use tests::relay::Direction;
 
 use crate::replication::{
     CONFIG, SHORT_HOUSEKEEPING, SHORT_SLAVE_TIMEOUT, SLAVE_IS_SILENT, SLAVE_TIMEOUT, SLOWNESS,
@@ -23,15 +23,15 @@ use crate::replication::{
 };
 
 /// Allowed memory growth of the master during a slave fault. Caches fill up, but nothing is buffered for slaves.
-const ALLOWANCE: u64 = 32 << 20;
+const MAX_MEMORY_GROWTH: u64 = 32 << 20;
 /// Bytes that a slave's disk has left when it is full: less than a segment, and more than the percent from which old
 /// segments would be deleted to make room.
 const LEFT_ON_A_FULL_DISK: u64 = 3 << 20;
 
 #[test]
 fn a_killed_slave_catches_up_when_it_is_back() {
-    through(&Fault {
-        strike: |group| {
+    run_with_fault(&Fault {
+        inject: |group| {
             group.slave().kill();
             None
         },
@@ -41,22 +41,22 @@ fn a_killed_slave_catches_up_when_it_is_back() {
 }
 
 #[test]
-fn a_suspended_slave_catches_up_when_its_time_goes_on() {
-    through(&Fault {
-        strike: |group| {
+fn suspended_slave_catches_up_after_resume() {
+    run_with_fault(&Fault {
+        inject: |group| {
             group.slave().suspend();
             None
         },
-        mend: |group| group.slave().resume(),
-        explained: SLAVE_IS_SILENT,
+        repair: |group| group.slave().resume(),
+        expected_warnings: SLAVE_IS_SILENT,
         ..Fault::default()
     });
 }
 
 #[test]
 fn a_slave_cut_off_both_ways_catches_up_when_the_link_is_back() {
-    through(&Fault {
-        strike: |group| {
+    run_with_fault(&Fault {
+        inject: |group| {
             group.cut();
             None
         },
@@ -66,51 +66,51 @@ fn a_slave_cut_off_both_ways_catches_up_when_the_link_is_back() {
 
 #[test]
 fn a_slave_whose_packets_are_lost_both_ways_catches_up_when_the_link_is_back() {
-    through(&Fault {
-        strike: |group| {
+    run_with_fault(&Fault {
+        inject: |group| {
             group.stall_both();
             None
         },
-        explained: SLAVE_IS_SILENT,
+        expected_warnings: SLAVE_IS_SILENT,
         ..Fault::default()
     });
 }
 
 #[test]
-fn a_slave_that_gets_nothing_and_is_heard_catches_up_when_the_link_is_back() {
-    through(&Fault {
-        strike: |group| {
-            group.stall(Way::Back);
+fn slave_catches_up_after_its_incoming_traffic_was_stalled() {
+    run_with_fault(&Fault {
+        inject: |group| {
+            group.stall(Direction::ToClient);
             None
         },
-        explained: SLAVE_IS_SILENT,
+        expected_warnings: SLAVE_IS_SILENT,
         ..Fault::default()
     });
 }
 
 #[test]
-fn a_slave_that_gets_everything_and_is_not_heard_catches_up_when_the_link_is_back() {
-    through(&Fault {
-        strike: |group| {
-            group.stall(Way::There);
+fn slave_catches_up_after_its_outgoing_traffic_was_stalled() {
+    run_with_fault(&Fault {
+        inject: |group| {
+            group.stall(Direction::ToServer);
             None
         },
-        explained: SLAVE_IS_SILENT,
+        expected_warnings: SLAVE_IS_SILENT,
         ..Fault::default()
     });
 }
 
 #[test]
 fn a_slave_with_a_full_disk_catches_up_when_there_is_space_again() {
-    through(&Fault {
-        strike: |group| Some(fill_disk(group)),
+    run_with_fault(&Fault {
+        inject: |group| Some(fill_disk(group)),
         slave_disk: Some(256),
         slave_config: &[
             ("diskMaxUsedSpaceRatio", "99"),
             ("diskSpaceCleanForciblyRatio", "99"),
             ("diskSpaceWarningLevelRatio", "100"),
         ],
-        explained: &["No space left on device"],
+        expected_warnings: &["No space left on device"],
         ..Fault::default()
     });
 }
@@ -120,7 +120,7 @@ fn a_second_slave_keeps_sync_double_write_going_while_the_first_is_cut_off() {
     let group = Group::start(&Setup { slaves: 2, sync: true, config: CONFIG, ..Setup::default() });
     let ledger = Arc::new(Ledger::default());
     let load = Load::start(&ledger, &plan(&group));
-    for way in [Way::There, Way::Back] {
+    for way in [Direction::ToServer, Direction::ToClient] {
         group.link().stall(way);
         let before = ledger.acknowledged();
         let start = Instant::now();
@@ -135,11 +135,11 @@ fn a_second_slave_keeps_sync_double_write_going_while_the_first_is_cut_off() {
     for slave in &group.slaves {
         assert_has_everything(&ledger, &slave.server.addr());
     }
-    assert_eq!(group.complaints(SLAVE_IS_SILENT), Vec::<String>::new());
+    assert_eq!(group.logged_warnings(SLAVE_IS_SILENT), Vec::<String>::new());
 }
 
 #[test]
-fn a_master_keeps_nothing_in_memory_for_a_slave_that_takes_nothing() {
+fn master_buffers_nothing_for_a_stalled_slave() {
     // Long enough that the connection stays open all the time.
     let config = [CONFIG, &[("haHousekeepingInterval", "60000")]].concat();
     let group = Group::start(&Setup { config: &config, ..Setup::default() });
@@ -147,38 +147,44 @@ fn a_master_keeps_nothing_in_memory_for_a_slave_that_takes_nothing() {
     let load = Load::start(&ledger, &Plan { sizes: 60_000.into(), ..plan(&group) });
     until_acknowledged(&ledger, 500);
     let memory = group.master.process().expect("a master that runs");
-    let (before, taken) = (memory.peak(), group.link().forwarded(Way::Back));
-    group.stall(Way::Back);
-    let target = group.master.end() + 8 * ALLOWANCE;
+    let (before, taken) = (memory.peak(), group.link().forwarded(Direction::ToClient));
+    group.stall(Direction::ToClient);
+    let target = group.master.end() + 8 * MAX_MEMORY_GROWTH;
     until("a backlog", || (group.master.end() > target).then_some(()));
     load.stop();
-    let passed = group.link().forwarded(Way::Back) - taken;
-    assert!(passed < ALLOWANCE, "{passed} bytes went through a stalled link");
+    let passed = group.link().forwarded(Direction::ToClient) - taken;
+    assert!(passed < MAX_MEMORY_GROWTH, "{passed} bytes went through a stalled link");
     let grown = memory.peak().saturating_sub(before);
-    println!("a backlog of {} MiB, the master grew by {} MiB", (8 * ALLOWANCE) >> 20, grown >> 20);
-    assert!(grown < ALLOWANCE, "the master grew by {} MiB", grown >> 20);
+    println!("a backlog of {} MiB, the master grew by {} MiB", (8 * MAX_MEMORY_GROWTH) >> 20, grown >> 20);
+    assert!(grown < MAX_MEMORY_GROWTH, "the master grew by {} MiB", grown >> 20);
     group.heal();
     group.assert_logs_identical();
-    assert_eq!(group.complaints(&[]), Vec::<String>::new());
+    assert_eq!(group.logged_warnings(&[]), Vec::<String>::new());
 }
 
 /// A slave fault and its repair.
 struct Fault {
-    strike: fn(&Group) -> Option<Filler>,
-    mend: fn(&Group),
+    inject: fn(&Group) -> Option<Filler>,
+    repair: fn(&Group),
     slave_disk: Option<u32>,
     slave_config: &'static [(&'static str, &'static str)],
     /// Warnings and errors that this fault is expected to cause.
-    explained: &'static [&'static str],
+    expected_warnings: &'static [&'static str],
 }
 
 impl Default for Fault {
     fn default() -> Self {
-        Fault { strike: |_| None, mend: Group::heal, slave_disk: None, slave_config: &[], explained: &[] }
+        Fault {
+            inject: |_| None,
+            repair: Group::heal,
+            slave_disk: None,
+            slave_config: &[],
+            expected_warnings: &[],
+        }
     }
 }
 
-fn through(fault: &Fault) {
+fn run_with_fault(fault: &Fault) {
     for sync in [false, true] {
         let (times, seed) = (setting("SLAVE_FAULTS", 1), setting("REPLICATION_SEED", 1));
         // A small disk holds the messages of one round.
@@ -192,7 +198,7 @@ fn through(fault: &Fault) {
 
 fn rounds_on_a_group(fault: &Fault, sync: bool, rounds: impl Iterator<Item = Random>) {
     let mut config = [CONFIG, &[SHORT_SLAVE_TIMEOUT]].concat();
-    if fault.explained == SLAVE_IS_SILENT {
+    if fault.expected_warnings == SLAVE_IS_SILENT {
         config.push(SHORT_HOUSEKEEPING);
     }
     let group = Group::start(&Setup {
@@ -210,15 +216,15 @@ fn rounds_on_a_group(fault: &Fault, sync: bool, rounds: impl Iterator<Item = Ran
     let mut round = 0;
     for mut random in rounds {
         ledger.take_slowest();
-        let filler = (fault.strike)(&group);
+        let filler = (fault.inject)(&group);
         if sync {
-            sends_are_late(&ledger);
+            assert_sends_time_out(&ledger);
         } else {
-            sends_go_on(&group, &ledger, filler.is_some());
+            assert_sends_continue(&group, &ledger, filler.is_some());
         }
-        hold_on(&mut random);
+        sleep_randomly(&mut random);
         drop(filler);
-        (fault.mend)(&group);
+        (fault.repair)(&group);
         let target = group.master.end();
         until("the slave to catch up", || {
             let end = group.slave().replica().log().map_err(|e| e.to_string())?.end;
@@ -241,42 +247,45 @@ fn rounds_on_a_group(fault: &Fault, sync: bool, rounds: impl Iterator<Item = Ran
         ledger.late(ResponseCode::FLUSH_SLAVE_TIMEOUT),
         grown >> 20
     );
-    assert_eq!((ledger.unanswered(), ledger.take_refused().len()), (0, 0));
-    assert!(grown < ALLOWANCE, "the master grew by {} MiB", grown >> 20);
-    assert_eq!(group.complaints(fault.explained), Vec::<String>::new());
+    assert_eq!((ledger.timed_out(), ledger.take_rejected().len()), (0, 0));
+    assert!(grown < MAX_MEMORY_GROWTH, "the master grew by {} MiB", grown >> 20);
+    assert_eq!(group.logged_warnings(fault.expected_warnings), Vec::<String>::new());
 }
 
 /// Asserts that under asynchronous replication sends do not wait for the lagging slave.
-fn sends_go_on(group: &Group, ledger: &Ledger, slowly: bool) {
+fn assert_sends_continue(group: &Group, ledger: &Ledger, slowly: bool) {
     // A disk is full when the next segment is due.
     let behind = if slowly { 64 << 10 } else { 0 };
     let (start, slave) = (Instant::now(), || group.slave().replica().log().map(|log| log.end).ok());
-    until("the master to go on alone", || {
+    until("the master to get ahead of the slave", || {
         let is_behind = behind == 0 || slave().is_some_and(|end| group.master.end() > end + behind);
         is_behind.then_some(())
     });
     until_acknowledged(ledger, 500);
     let (slowest, passed) = (ledger.take_slowest(), start.elapsed());
-    assert!(slowest < bound(SLOWNESS), "a send took {slowest:?} of {passed:?} with nobody to wait for");
+    assert!(
+        slowest < bound(LATENCY_MARGIN),
+        "a send took {slowest:?} of {passed:?} under asynchronous replication"
+    );
     assert_eq!(ledger.late(ResponseCode::FLUSH_SLAVE_TIMEOUT), 0);
 }
 
 /// Asserts that under sync double write every send is stored and gets `FLUSH_SLAVE_TIMEOUT` in time.
-fn sends_are_late(ledger: &Ledger) {
+fn assert_sends_time_out(ledger: &Ledger) {
     let late = || ledger.late(ResponseCode::FLUSH_SLAVE_TIMEOUT);
     let before = late();
     // By then every sender has had a timeout, so all sends in flight at the fault have completed.
-    until("answers that the slave is late", || (late() >= before + 16).then_some(()));
+    until("slave timeout responses", || (late() >= before + 16).then_some(()));
     let acknowledged = ledger.acknowledged();
     let before = late();
-    until("more answers that the slave is late", || (late() >= before + 16).then_some(()));
+    until("more slave timeout responses", || (late() >= before + 16).then_some(()));
     assert_eq!(ledger.acknowledged(), acknowledged, "acknowledged without the slave");
     let slowest = ledger.take_slowest();
-    assert!(slowest < bound(SLAVE_TIMEOUT + SLOWNESS), "a send took {slowest:?}");
+    assert!(slowest < bound(SLAVE_TIMEOUT + LATENCY_MARGIN), "a send took {slowest:?}");
 }
 
 /// Keeps the fault for a random while: sometimes shorter, sometimes longer than it takes to notice a dead connection.
-fn hold_on(random: &mut Random) {
+fn sleep_randomly(random: &mut Random) {
     std::thread::sleep(Duration::from_millis(random.below(3_000) as u64));
 }
 
@@ -296,11 +305,11 @@ impl Drop for Filler {
 }
 
 fn fill_disk(group: &Group) -> Filler {
-    let folder = group.slave().store();
-    let path = folder.join("filler");
+    let dir = group.slave().store();
+    let path = dir.join("filler");
     let mut file = File::create(&path).expect("a file on the small disk");
     let free = || {
-        let space = rustix::fs::statvfs(&folder).expect("the small disk");
+        let space = rustix::fs::statvfs(&dir).expect("the small disk");
         space.f_bavail * space.f_frsize
     };
     let chunk = [7; 64 * 1024];

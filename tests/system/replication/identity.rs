@@ -20,20 +20,20 @@ fn a_slave_with_another_clusters_data_does_not_start_and_names_both() {
     copy(&other.slave().store(), &ours.slave().store());
     ours.slave().start();
     until("the slave to end", || {
-        let runs = ours.slave().process().is_some_and(|process| process.runs());
+        let runs = ours.slave().process().is_some_and(|process| process.is_running());
         if runs { Err(ours.slave().log()) } else { Ok(()) }
     });
-    let said = ours.slave().log();
-    assert!(said.contains("cluster Other") && said.contains("cluster Tests"), "{said}");
+    let reported = ours.slave().log();
+    assert!(reported.contains("cluster Other") && reported.contains("cluster Tests"), "{reported}");
 }
 
 #[test]
-fn a_slave_whose_log_is_not_its_masters_does_not_follow_and_says_so() {
+fn slave_with_a_diverged_log_does_not_replicate_and_reports_it() {
     let groups = [0, 1].map(|_| {
         let group = Group::start(&Setup { config: CONFIG, ..Setup::default() });
         let ledger = Arc::new(Ledger::default());
         let load = Load::start(&ledger, &Plan { count: Some(500), ..plan(&group) });
-        until("messages", || if load.is_over() { Ok(()) } else { Err(String::new()) });
+        until("messages", || if load.is_finished() { Ok(()) } else { Err(String::new()) });
         group.assert_logs_identical();
         group
     });
@@ -42,23 +42,23 @@ fn a_slave_whose_log_is_not_its_masters_does_not_follow_and_says_so() {
     for group in &groups {
         assert!(group.slave().stop());
     }
-    let theirs = ours.slave().store();
-    std::fs::remove_dir_all(&theirs).expect("our own folder");
-    copy(&other.slave().store(), &theirs);
+    let slave_store = ours.slave().store();
+    std::fs::remove_dir_all(&slave_store).expect("a writable test directory");
+    copy(&other.slave().store(), &slave_store);
     ours.slave().start();
     // The reason appears in the readiness response, and once in the log.
-    until("the slave to say why it does not follow", || {
-        let answer = http::get(ours.slave().health(), "/readyz").unwrap_or_default();
-        let warned = ours.slave().complaints();
-        let said = answer.contains(" 503 ") && answer.contains("master") && !warned.is_empty();
-        if said { Ok(()) } else { Err(format!("{answer}; {warned:?}")) }
+    until("the slave to report why it does not replicate", || {
+        let response = http::get(ours.slave().health(), "/readyz").unwrap_or_default();
+        let warned = ours.slave().logged_warnings();
+        let reported = response.contains(" 503 ") && response.contains("master") && !warned.is_empty();
+        if reported { Ok(()) } else { Err(format!("{response}; {warned:?}")) }
     });
     assert_eq!(ours.slave().end(), before, "a log that is not the master's was written to");
-    println!("{:?}", ours.slave().complaints());
+    println!("{:?}", ours.slave().logged_warnings());
 }
 
 fn copy(from: &Path, to: &Path) {
-    std::fs::create_dir_all(to).expect("our own folder");
+    std::fs::create_dir_all(to).expect("a writable test directory");
     for entry in std::fs::read_dir(from).expect("a store").flatten() {
         let target = to.join(entry.file_name());
         if entry.path().is_dir() {

@@ -18,33 +18,33 @@ use tests::talk::Talk;
 use crate::replication::{QUEUES, TOPIC, assert_has_everything, assert_is_complete, plan};
 
 /// Timeout that is long enough for a million messages.
-const LONG: Duration = Duration::from_secs(3_600);
+const LOAD_TIMEOUT: Duration = Duration::from_secs(3_600);
 
 /// A Java broker that has just started may fail on an internal list that is still empty. The request is retried.
-const JAVA_IS_YOUNG: &[&str] =
+const JAVA_STARTUP_ERRORS: &[&str] =
     &["refused GET_BROKER_RUNTIME_INFO: 1 SYSTEM_ERROR, java.util.NoSuchElementException"];
 
 #[test]
 fn a_java_slave_follows_our_master_asynchronously() {
-    follow_through_cuts(Maker::Gantry, Maker::Java, false);
+    follow_through_cuts(Implementation::Gantry, Implementation::Java, false);
 }
 
 #[test]
 fn a_java_slave_follows_our_master_with_sync_double_write() {
-    follow_through_cuts(Maker::Gantry, Maker::Java, true);
+    follow_through_cuts(Implementation::Gantry, Implementation::Java, true);
 }
 
 #[test]
 fn our_slave_follows_a_java_master_asynchronously() {
-    follow_through_cuts(Maker::Java, Maker::Gantry, false);
+    follow_through_cuts(Implementation::Java, Implementation::Gantry, false);
 }
 
 #[test]
 fn our_slave_follows_a_java_master_with_sync_double_write() {
-    follow_through_cuts(Maker::Java, Maker::Gantry, true);
+    follow_through_cuts(Implementation::Java, Implementation::Gantry, true);
 }
 
-fn follow_through_cuts(master: Maker, slave: Maker, sync: bool) {
+fn follow_through_cuts(master: Implementation, slave: Implementation, sync: bool) {
     let (messages, cuts) = (setting("MESSAGES", 20_000), setting("CUTS", 2));
     // Uses the production segment size if there is enough data to fill several, and small segments otherwise.
     let segment = if messages >= 1_000_000 { "1073741824" } else { "16777216" };
@@ -53,12 +53,12 @@ fn follow_through_cuts(master: Maker, slave: Maker, sync: bool) {
     let ledger = Arc::new(Ledger::default());
     let load = Load::start(&ledger, &Plan { senders: 16, sizes: Sizes::Mixed, ..plan(&group) });
     for cut in 1..=cuts {
-        until_within(&format!("{cut} of {} parts to be sent", cuts + 1), LONG, || {
+        until_within(&format!("{cut} of {} parts to be sent", cuts + 1), LOAD_TIMEOUT, || {
             ledger.sent() >= messages * cut / (cuts + 1)
         });
         cut_and_heal(&group, &ledger, sync);
     }
-    until_within("everything to be sent", LONG, || ledger.sent() >= messages);
+    until_within("everything to be sent", LOAD_TIMEOUT, || ledger.sent() >= messages);
     load.stop();
 
     let compared = group.assert_logs_identical();
@@ -67,7 +67,8 @@ fn follow_through_cuts(master: Maker, slave: Maker, sync: bool) {
     wait_until_readable(group.slave(), &group.master);
     // Each time a Java slave copies its master's topics, it deletes its own for a moment.
     let missed_its_topic = |report: &Report| {
-        slave == Maker::Java && report.broken.iter().any(|broken| broken.contains("TOPIC_NOT_EXIST"))
+        slave == Implementation::Java
+            && report.violations.iter().any(|broken| broken.contains("TOPIC_NOT_EXIST"))
     };
     let addr = group.slave().addr();
     let report = until("the slave to be read with its topic in place", || {
@@ -80,11 +81,11 @@ fn follow_through_cuts(master: Maker, slave: Maker, sync: bool) {
          {compared} bytes identical",
         if sync { "sync" } else { "async" }
     );
-    assert_eq!(ledger.unanswered(), 0);
+    assert_eq!(ledger.timed_out(), 0);
     // The cuts cause slave timeouts, but only under sync double write.
-    assert!(late == 0 || sync, "{late} of a master that waits for nobody");
-    assert_eq!(ledger.take_refused().len(), 0);
-    assert_eq!(group.complaints(JAVA_IS_YOUNG), Vec::<String>::new());
+    assert!(late == 0 || sync, "{late} slave timeouts on an asynchronous master");
+    assert_eq!(ledger.take_rejected().len(), 0);
+    assert_eq!(group.logged_warnings(JAVA_STARTUP_ERRORS), Vec::<String>::new());
 }
 
 /// Cuts the link until the outage has affected the master, then restores it.
@@ -105,19 +106,19 @@ fn cut_and_heal(group: &Group, ledger: &Ledger, sync: bool) {
 /// syncs topics only every ten seconds.
 fn wait_until_readable(member: &Server, master: &Server) {
     let ends = |addr: &str| -> std::io::Result<Vec<i64>> {
-        let mut talk = Talk::connect(addr)?;
+        let mut talk = Connection::connect(addr)?;
         (0..QUEUES).map(|queue| bound(&mut talk, RequestCode::GET_MAX_OFFSET, TOPIC, queue as i32)).collect()
     };
     until("all queues to be readable", || {
         let [found, wanted] = [member, master].map(|server| ends(&server.addr()).map_err(|e| e.to_string()));
         let (found, wanted) = (found?, wanted?);
-        let mut talk = Talk::connect(&member.addr()).map_err(|e| e.to_string())?;
-        let answer = pull(&mut talk, "judge", TOPIC, 0, found[0], 0).map_err(|e| e.to_string())?;
-        let known = answer.code != ResponseCode::TOPIC_NOT_EXIST;
+        let mut talk = Connection::connect(&member.addr()).map_err(|e| e.to_string())?;
+        let response = pull(&mut talk, "judge", TOPIC, 0, found[0], 0).map_err(|e| e.to_string())?;
+        let known = response.code != ResponseCode::TOPIC_NOT_EXIST;
         if known && found == wanted {
             Ok(())
         } else {
-            Err(format!("{found:?} of {wanted:?}, {:?}", answer.code))
+            Err(format!("{found:?} of {wanted:?}, {:?}", response.code))
         }
     });
 }

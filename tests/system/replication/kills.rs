@@ -9,7 +9,7 @@ use testkit::wait::until;
 use tests::group::{Group, Setup};
 use tests::ledger::Ledger;
 use tests::load::{Load, Plan};
-use tests::relay::Way;
+use tests::relay::Direction;
 use tests::sizes::Sizes;
 
 use crate::replication::{CONFIG, QUEUES, TOPIC, assert_has_everything, plan};
@@ -18,7 +18,7 @@ use crate::replication::{CONFIG, QUEUES, TOPIC, assert_has_everything, plan};
 const LAG: &str = "gantry_broker_follower_lag_bytes";
 
 #[test]
-fn whatever_sync_double_write_acknowledged_is_on_the_slave_when_its_master_is_killed() {
+fn sync_double_write_keeps_acknowledged_messages_on_the_slave_after_a_master_kill() {
     let group = Group::start(&Setup { sync: true, config: CONFIG, ..Setup::default() });
     let (kills, seed) = (setting("REPLICATION_KILLS", 3), setting("REPLICATION_SEED", 1));
     let ledger = Arc::new(Ledger::default());
@@ -27,7 +27,7 @@ fn whatever_sync_double_write_acknowledged_is_on_the_slave_when_its_master_is_ki
         load_for_a_while(&ledger, &mut Random::nth(seed, kill));
         group.master.kill();
         let report = ledger.judge(&group.slave().addr(), TOPIC, QUEUES as i32);
-        assert!(report.broken.is_empty(), "seed {seed}, kill {kill}: {report:#?}");
+        assert!(report.violations.is_empty(), "seed {seed}, kill {kill}: {report:#?}");
         println!("kill {kill}: {} acknowledged, {} on the slave", report.acknowledged, report.stored);
         // The next acknowledgement shows that the slave has reconnected.
         group.master.start_and_wait();
@@ -36,7 +36,7 @@ fn whatever_sync_double_write_acknowledged_is_on_the_slave_when_its_master_is_ki
 }
 
 #[test]
-fn what_async_replication_loses_with_its_master_is_a_suffix_no_longer_than_the_lag_metric_said() {
+fn async_replication_loses_at_most_the_reported_lag() {
     let group = Group::start(&Setup { config: CONFIG, ..Setup::default() });
     let (kills, seed) = (setting("REPLICATION_KILLS", 3), setting("REPLICATION_SEED", 1));
     let ledger = Arc::new(Ledger::default());
@@ -46,7 +46,7 @@ fn what_async_replication_loses_with_its_master_is_a_suffix_no_longer_than_the_l
         // Every second time the slave is left behind on purpose, so that there is something to lose.
         let behind = kill % 2 == 1;
         if behind {
-            group.stall(Way::Back);
+            group.stall(Direction::ToClient);
             load_for_a_while(&ledger, &mut Random::nth(seed, kill));
         }
         // The order matters: the lag must be read after the log end, so that it covers everything up to that end.
@@ -62,8 +62,8 @@ fn what_async_replication_loses_with_its_master_is_a_suffix_no_longer_than_the_l
         let end = settled_end(&group);
         println!("kill {kill}: {written} written, a lag of {lag} shown, the slave ends at {end}");
         assert!(!behind || lag > 0, "seed {seed}, kill {kill}: a slave that gets nothing has no lag");
-        let report = ledger.judge_before(&group.slave().addr(), TOPIC, QUEUES as i32, end);
-        assert!(report.broken.is_empty(), "seed {seed}, kill {kill}: {report:#?}");
+        let report = ledger.verify_before(&group.slave().addr(), TOPIC, QUEUES as i32, end);
+        assert!(report.violations.is_empty(), "seed {seed}, kill {kill}: {report:#?}");
         group.master.start_and_wait();
         group.wait_until_linked();
         load = Load::start(&ledger, &plan(&group));
@@ -86,7 +86,7 @@ fn a_slave_killed_again_and_again_while_it_catches_up_ends_with_the_same_bytes()
         group.slave().start();
         let moment = Duration::from_millis(Random::nth(seed, kill).below(400) as u64);
         let mut joined = None;
-        until("the slave to get on", || {
+        until("the slave to make progress", || {
             let end = group.slave().replica().log().ok()?.end;
             let joined = joined.get_or_insert_with(|| (Instant::now(), end));
             (end > joined.1 && joined.0.elapsed() > moment).then(|| reached.push(end))
@@ -113,7 +113,7 @@ fn load_for_a_while(ledger: &Ledger, random: &mut Random) {
 /// Waits until a slave without a master has received the data in flight, and returns its log end.
 fn settled_end(group: &Group) -> u64 {
     let mut before = None;
-    until("the slave's log to stand still", || {
+    until("the slave's log to stop growing", || {
         let end = group.slave().end();
         let still = before.replace(end) == Some(end);
         std::thread::sleep(Duration::from_millis(50));

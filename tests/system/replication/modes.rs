@@ -11,10 +11,10 @@ use tests::talk::Talk;
 use crate::replication::{CONFIG, TOPIC, assert_has_everything};
 
 #[test]
-fn the_mode_changes_while_the_master_runs_and_holds_from_the_next_send_on() {
+fn mode_change_at_runtime_applies_from_the_next_send() {
     let group = Group::start(&Setup { config: CONFIG, ..Setup::default() });
     let ledger = Arc::new(Ledger::default());
-    let mut talk = Talk::connect(&group.master.addr()).expect("the master serves");
+    let mut talk = Connection::connect(&group.master.addr()).expect("the master serves");
     let mut send = || ledger.send(&mut talk, TOPIC, 0, 100).expect("the master answers");
     group.cut();
     assert!(send(), "asynchronous: nobody waits for a slave");
@@ -28,16 +28,16 @@ fn the_mode_changes_while_the_master_runs_and_holds_from_the_next_send_on() {
     set(&group, "brokerRole=SYNC_MASTER\nslaveTimeout=60000\n");
     assert!(send(), "synchronous, with the slave");
     assert_has_everything(&ledger, &group.slave().addr());
-    assert_eq!(group.complaints(&[]), Vec::<String>::new());
+    assert_eq!(group.logged_warnings(&[]), Vec::<String>::new());
 }
 
 #[test]
-fn a_slave_refuses_sends_and_changes_in_the_words_of_the_reference() {
+fn slave_rejects_sends_and_changes_with_java_remarks() {
     let group = Group::start(&Setup { config: CONFIG, ..Setup::default() });
-    let mut talk = Talk::connect(&group.slave().addr()).expect("the slave serves");
-    let answer = send(&mut talk, TOPIC, 0, 1, 100).expect("the slave answers");
-    assert_eq!(answer.code, ResponseCode::SYSTEM_BUSY);
-    assert_eq!(answer.remark, "[REJECTREQUEST]system busy, start flow control for a while");
+    let mut talk = Connection::connect(&group.slave().addr()).expect("the slave serves");
+    let response = send(&mut talk, TOPIC, 0, 1, 100).expect("the slave answers");
+    assert_eq!(response.code, ResponseCode::SYSTEM_BUSY);
+    assert_eq!(response.remark, "[REJECTREQUEST]system busy, start flow control for a while");
     let topic = [
         ("topic", "New"),
         ("defaultTopic", "TBW102"),
@@ -48,18 +48,18 @@ fn a_slave_refuses_sends_and_changes_in_the_words_of_the_reference() {
         ("topicSysFlag", "0"),
         ("order", "false"),
     ];
-    let answer = talk.call(RequestCode::UPDATE_AND_CREATE_TOPIC, &Fields(&topic), b"").expect("an answer");
-    assert_eq!(answer.code, ResponseCode::SYSTEM_ERROR);
+    let response = talk.call(RequestCode::UPDATE_AND_CREATE_TOPIC, &Fields(&topic), b"").expect("an answer");
+    assert_eq!(response.code, ResponseCode::SYSTEM_ERROR);
     assert_eq!(
-        answer.remark,
+        response.remark,
         "Can't modify topic or subscription group from slave broker, please execute it from master broker."
     );
 }
 
 fn set(group: &Group, properties: &str) {
-    let mut talk = Talk::connect(&group.master.addr()).expect("the master serves");
-    let answer = talk
+    let mut talk = Connection::connect(&group.master.addr()).expect("the master serves");
+    let response = talk
         .call(RequestCode::UPDATE_BROKER_CONFIG, &Fields(&[]), properties.as_bytes())
         .expect("the master answers");
-    assert_eq!(answer.code, ResponseCode::SUCCESS, "{properties}: {}", answer.remark);
+    assert_eq!(response.code, ResponseCode::SUCCESS, "{properties}: {}", response.remark);
 }

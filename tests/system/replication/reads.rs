@@ -18,18 +18,18 @@ const GROUP: &str = "readers";
 const SLAVE: i64 = 1;
 
 #[test]
-fn a_restarted_consumer_goes_on_at_its_committed_offsets_on_the_slave_and_back_on_the_master() {
+fn restarted_consumer_resumes_at_committed_offsets_on_slave_and_master() {
     let group = Group::start(&Setup { sync: true, config: CONFIG, ..Setup::default() });
     let ledger = Arc::new(Ledger::default());
     send(&group, &ledger, 2_000);
-    let reader = Reader::new(GROUP, TOPIC, QUEUES as i32, group.names.addr());
+    let reader = Reader::new(GROUP, TOPIC, QUEUES as i32, group.name_server.addr());
     read(&reader, 1_000);
     reader.commit().expect("the master takes offsets");
     assert_eq!(reader.from_broker(SLAVE), 0, "read from the slave beside an idle master");
     wait_for_offsets(&group.master.addr(), &group.slave().addr());
 
     group.master.kill();
-    reader.forget();
+    reader.restart();
     read(&reader, ledger.acknowledged());
     reader.commit().expect("the slave takes offsets");
     assert!(reader.from_broker(SLAVE) > 0);
@@ -39,12 +39,12 @@ fn a_restarted_consumer_goes_on_at_its_committed_offsets_on_the_slave_and_back_o
     group.wait_until_linked();
     wait_for_offsets(&group.slave().addr(), &group.master.addr());
     let before = reader.from_broker(SLAVE);
-    reader.forget();
+    reader.restart();
     send(&group, &ledger, 1_000);
     read(&reader, ledger.acknowledged());
     assert_eq!(reader.from_broker(SLAVE), before, "read from the slave with the master back");
     assert_eq!((reader.seen(), reader.repeated()), (ledger.acknowledged(), 0));
-    assert_eq!(group.complaints(&[]), Vec::<String>::new());
+    assert_eq!(group.logged_warnings(&[]), Vec::<String>::new());
 }
 
 #[test]
@@ -52,7 +52,7 @@ fn a_running_consumer_reads_on_from_the_slave_and_goes_back_without_skipping_or_
     let group = Group::start(&Setup { sync: true, config: CONFIG, ..Setup::default() });
     let ledger = Arc::new(Ledger::default());
     let load = Load::start(&ledger, &plan(&group));
-    let reader = Reader::new(GROUP, TOPIC, QUEUES as i32, group.names.addr());
+    let reader = Reader::new(GROUP, TOPIC, QUEUES as i32, group.name_server.addr());
     until("messages to read", || (ledger.acknowledged() > 200).then_some(()));
     read(&reader, 200);
     // Enough that the consumer is still reading at the kill.
@@ -76,15 +76,15 @@ fn a_running_consumer_reads_on_from_the_slave_and_goes_back_without_skipping_or_
     read(&reader, ledger.acknowledged());
     assert!(reader.from_broker(SLAVE) > 0);
     assert_eq!(reader.repeated(), 0);
-    assert_eq!(group.complaints(&[]), Vec::<String>::new());
+    assert_eq!(group.logged_warnings(&[]), Vec::<String>::new());
 }
 
 #[test]
-fn a_slave_started_anew_without_its_master_serves_what_it_has_and_follows_when_the_master_is_back() {
+fn slave_restarted_without_its_master_serves_reads_and_resumes_replication() {
     let group = Group::start(&Setup { sync: true, config: CONFIG, ..Setup::default() });
     let ledger = Arc::new(Ledger::default());
     send(&group, &ledger, 1_000);
-    let reader = Reader::new(GROUP, TOPIC, QUEUES as i32, group.names.addr());
+    let reader = Reader::new(GROUP, TOPIC, QUEUES as i32, group.name_server.addr());
     read(&reader, 500);
     reader.commit().expect("the master takes offsets");
     wait_for_offsets(&group.master.addr(), &group.slave().addr());
@@ -94,7 +94,7 @@ fn a_slave_started_anew_without_its_master_serves_what_it_has_and_follows_when_t
     group.slave().start();
     // Connects directly: after both were down, no name server knows the topic until the master is back, as in Java
     // RocketMQ.
-    until("the slave to serve", || Talk::connect(&group.slave().addr()).ok());
+    until("the slave to serve", || Connection::connect(&group.slave().addr()).ok());
     assert_has_everything(&ledger, &group.slave().addr());
     assert_eq!(self::offsets(&group.slave().addr()).expect("the slave serves"), offsets);
     group.master.start_and_wait();
@@ -102,7 +102,7 @@ fn a_slave_started_anew_without_its_master_serves_what_it_has_and_follows_when_t
     send(&group, &ledger, 1_000);
     group.assert_logs_identical();
     assert_has_everything(&ledger, &group.slave().addr());
-    assert_eq!(group.complaints(&[]), Vec::<String>::new());
+    assert_eq!(group.logged_warnings(&[]), Vec::<String>::new());
 }
 
 /// Reads until `enough` distinct messages were seen.
@@ -134,6 +134,6 @@ fn wait_for_offsets(from: &str, to: &str) {
 
 /// Returns the consumer group's committed offsets on a member.
 fn offsets(addr: &str) -> std::io::Result<Vec<Option<i64>>> {
-    let mut talk = Talk::connect(addr)?;
+    let mut talk = Connection::connect(addr)?;
     (0..QUEUES).map(|queue| committed(&mut talk, GROUP, TOPIC, queue as i32)).collect()
 }

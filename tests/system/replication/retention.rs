@@ -11,7 +11,7 @@ use tests::replica::bounds;
 use crate::replication::{CONFIG, plan};
 
 #[test]
-fn a_slave_that_fell_behind_its_masters_retention_starts_over_and_says_so() {
+fn slave_behind_the_masters_retention_resets_its_log_and_warns() {
     // A disk that is soon full, on which the master drops its oldest segments.
     let group = Group::start(&Setup {
         master_disk: Some(64),
@@ -41,7 +41,7 @@ fn a_slave_that_fell_behind_its_masters_retention_starts_over_and_says_so() {
     let compared = group.assert_logs_identical();
     let (begin, _) = bounds(&group.slave().addr()).expect("the slave serves");
     assert!(compared > 0 && begin > end, "the slave begins at {begin}, and had had the log up to {end}");
-    let said = group.complaints(&[]);
-    println!("{}", said.join("\n"));
-    assert!(said.iter().any(|line| line.contains("WARN") && line.starts_with("pair-1")), "{said:?}");
+    let warnings = group.logged_warnings(&[]);
+    println!("{}", warnings.join("\n"));
+    assert!(warnings.iter().any(|line| line.contains("WARN") && line.starts_with("pair-1")), "{warnings:?}");
 }

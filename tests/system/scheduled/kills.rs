@@ -7,30 +7,30 @@ use testkit::random::Random;
 use testkit::setting::setting;
 use testkit::wait::until;
 use tests::group::{Group, Setup};
-use tests::waiting::{self, StopAtEnd, Waiting};
+use tests::pending_messages::{self, PendingMessages, StopOnDrop};
 
 #[test]
-fn what_waits_at_a_broker_that_is_killed_comes_once_and_no_verdict_flips() {
-    kill_while_all_waits(&Setup { slaves: 0, ..Setup::default() });
+fn pending_messages_are_delivered_once_across_broker_kills() {
+    kill_with_pending_messages(&Setup { slaves: 0, ..Setup::default() });
 }
 
 #[test]
-fn what_waits_at_a_master_with_a_slave_comes_once_on_both() {
-    kill_while_all_waits(&Setup { sync: true, ..Setup::default() });
+fn pending_messages_are_delivered_once_on_master_and_slave() {
+    kill_with_pending_messages(&Setup { sync: true, ..Setup::default() });
 }
 
-fn kill_while_all_waits(setup: &Setup<'_>) {
+fn kill_with_pending_messages(setup: &Setup<'_>) {
     let small = [("mappedFileSizeCommitLog", "4194304"), ("maxMessageSize", "1048576")];
-    let config = [waiting::CONFIG, &small].concat();
+    let config = [pending_messages::CONFIG, &small].concat();
     let group = Group::start(&Setup { config: &config, ..setup.clone() });
     let (kills, seed) = (setting("WAITING_KILLS", 3), setting("WAITING_SEED", 1));
-    let (waiting, addr) = (Waiting::default(), group.master.addr());
+    let (waiting, addr) = (PendingMessages::default(), group.master.addr());
     let (stop_sending, stop_answering) = (AtomicBool::new(false), AtomicBool::new(false));
     std::thread::scope(|scope| {
         let sending = scope.spawn(|| waiting.keep_sending(&addr, &stop_sending));
-        scope.spawn(|| waiting::keep_answering(&addr, &stop_answering));
+        scope.spawn(|| pending_messages::serve_transaction_checks(&addr, &stop_answering));
         // Stops the other threads even if this one panics.
-        let _stop = (StopAtEnd(&stop_sending), StopAtEnd(&stop_answering));
+        let _stop = (StopOnDrop(&stop_sending), StopOnDrop(&stop_answering));
         for kill in 0..kills {
             let (ready, before) = (Instant::now(), waiting.acknowledged());
             // Longer than most delays, so that deliveries are in progress at any time.
@@ -45,8 +45,9 @@ fn kill_while_all_waits(setup: &Setup<'_>) {
         sending.join().expect("senders live through crashes");
         let slaves = group.slaves.iter().map(|slave| &slave.server);
         for member in std::iter::once(&group.master).chain(slaves) {
-            let broken =
-                until("all that waits to come", || waiting.judge(&member.addr()).map_err(|e| e.to_string()));
+            let broken = until("all scheduled messages to be delivered", || {
+                waiting.verify(&member.addr()).map_err(|e| e.to_string())
+            });
             assert!(broken.is_empty(), "seed {seed}, {}: {broken:#?}", member.name);
         }
     });

@@ -21,15 +21,15 @@ use tests::waiting::{end, is_committed, message, now_ms};
 /// Maximum number of pipelined requests on a connection.
 const WINDOW: u64 = 256;
 /// Timeout for large volumes.
-pub const LONG: Duration = Duration::from_secs(600);
+pub const BULK_TIMEOUT: Duration = Duration::from_secs(600);
 
 fn start(config: &[(&str, &str)]) -> Group {
     Group::start(&Setup { slaves: 0, config, ..Setup::default() })
 }
 
 /// Sends pipelined messages to queue 0 and asserts that all succeed. Returns the physical offset of the last one.
-pub fn pour(addr: &str, topic: &str, count: u64, properties: impl Fn(u64) -> String) -> u64 {
-    let mut talk = Talk::connect(addr).expect("the broker serves");
+pub fn send_pipelined(addr: &str, topic: &str, count: u64, properties: impl Fn(u64) -> String) -> u64 {
+    let mut talk = Connection::connect(addr).expect("the broker serves");
     let (mut answered, mut last) = (0, String::new());
     for id in 0..count {
         let (properties, born) = (properties(id), now_ms().to_string());
@@ -38,30 +38,30 @@ pub fn pour(addr: &str, topic: &str, count: u64, properties: impl Fn(u64) -> Str
             .expect("the broker serves");
         let in_flight = if id + 1 == count { 0 } else { WINDOW };
         while answered + in_flight <= id {
-            let (_, answer) = talk.receive().expect("the broker answers");
-            assert_eq!(answer.code, ResponseCode::SUCCESS, "{id}: {}", answer.remark);
-            (answered, last) = (answered + 1, answer.field("msgId").to_owned());
+            let (_, response) = talk.receive().expect("the broker answers");
+            assert_eq!(response.code, ResponseCode::SUCCESS, "{id}: {}", response.remark);
+            (answered, last) = (answered + 1, response.field("msgId").to_owned());
         }
     }
     u64::from_str_radix(&last[last.len() - 16..], 16).expect("an offset id")
 }
 
 #[test]
-fn plain_sends_go_on_while_all_consumer_groups_fail_and_get_their_retries() {
+fn plain_sends_continue_while_all_consumer_groups_fail_and_get_retries() {
     let (groups, time) = (setting("FAILING_GROUPS", 50), Duration::from_secs(setting("FAILING_SECONDS", 2)));
     let group = start(&[("messageDelayLevel", "1s 1s 1s 1s")]);
     let addr = group.master.addr();
-    let offset = pour(&addr, "Hard", 1, |_| String::new()).to_string();
-    let fail = |talk: &mut Talk, number: u64| {
+    let offset = send_pipelined(&addr, "Hard", 1, |_| String::new()).to_string();
+    let fail = |talk: &mut Connection, number: u64| {
         let group = format!("Failing{number}");
         let fields = [("offset", &*offset), ("group", &*group), ("delayLevel", "0")];
         talk.call(RequestCode::CONSUMER_SEND_MSG_BACK, &Fields(&fields), b"")
     };
-    let send = |talk: &mut Talk, _: u64| {
+    let send = |talk: &mut Connection, _: u64| {
         let fields = message("Other", "0", "1", "");
         talk.call(RequestCode::SEND_MESSAGE_V2, &Fields(&fields), &[7; 1000])
     };
-    let mut talk = Talk::connect(&addr).expect("the broker serves");
+    let mut talk = Connection::connect(&addr).expect("the broker serves");
     // Creates the consumer groups and their retry topics.
     (0..groups).for_each(|number| {
         assert_eq!(fail(&mut talk, number).expect("an answer").code, ResponseCode::SUCCESS)
@@ -78,10 +78,10 @@ fn plain_sends_go_on_while_all_consumer_groups_fail_and_get_their_retries() {
          with a message a second, {beside_failures}"
     );
     until("every group to get its message again, each time", || {
-        let mut came = |number| {
+        let mut delivered = |number| {
             bound(&mut talk, RequestCode::GET_MAX_OFFSET, &retry_topic(&format!("Failing{number}")), 0)
         };
-        let counts: Result<Vec<i64>> = (0..groups).map(&mut came).collect();
+        let counts: Result<Vec<i64>> = (0..groups).map(&mut delivered).collect();
         let counts = counts.map_err(|e| e.to_string())?;
         assert!(counts.iter().all(|count| *count <= rounds), "{counts:?} of {rounds}");
         if counts.iter().all(|count| *count == rounds) {
@@ -98,15 +98,15 @@ fn once_a_second(
     addr: &str,
     count: u64,
     stop: &AtomicBool,
-    mut each: impl FnMut(&mut Talk, u64) -> Result<Answer>,
+    mut each: impl FnMut(&mut Connection, u64) -> Result<Response>,
 ) -> u64 {
-    let (mut talk, begun) = (Talk::connect(addr).expect("the broker serves"), Instant::now());
+    let (mut talk, begun) = (Connection::connect(addr).expect("the broker serves"), Instant::now());
     for round in 0.. {
         for number in 0..count {
             let due = Duration::from_secs(round) + Duration::from_secs(1) / count as u32 * number as u32;
             std::thread::sleep(due.saturating_sub(begun.elapsed()));
-            let answer = each(&mut talk, number).expect("the broker answers");
-            assert_eq!(answer.code, ResponseCode::SUCCESS, "{}", answer.remark);
+            let response = each(&mut talk, number).expect("the broker answers");
+            assert_eq!(response.code, ResponseCode::SUCCESS, "{}", response.remark);
         }
         if stop.load(Ordering::Relaxed) {
             return round + 1;
@@ -130,12 +130,12 @@ fn latency(addr: &str, time: Duration, beside: impl FnOnce(&AtomicBool) + Send) 
     let stop = AtomicBool::new(false);
     std::thread::scope(|scope| {
         scope.spawn(|| beside(&stop));
-        let (mut talk, mut times) = (Talk::connect(addr).expect("the broker serves"), Vec::new());
+        let (mut talk, mut times) = (Connection::connect(addr).expect("the broker serves"), Vec::new());
         let begun = Instant::now();
         while begun.elapsed() < time {
             let (sent, fields) = (Instant::now(), message("Plain", "0", "1", ""));
-            let answer = talk.call(RequestCode::SEND_MESSAGE_V2, &Fields(&fields), &[7; 1000]);
-            assert_eq!(answer.expect("the broker answers").code, ResponseCode::SUCCESS);
+            let response = talk.call(RequestCode::SEND_MESSAGE_V2, &Fields(&fields), &[7; 1000]);
+            assert_eq!(response.expect("the broker answers").code, ResponseCode::SUCCESS);
             times.push(sent.elapsed());
             std::thread::sleep(Duration::from_micros(500));
         }
@@ -146,7 +146,7 @@ fn latency(addr: &str, time: Duration, beside: impl FnOnce(&AtomicBool) + Send) 
 }
 
 #[test]
-fn after_a_restart_producers_are_asked_about_every_open_transaction_once_a_round() {
+fn after_a_restart_every_open_transaction_is_checked_once_per_round() {
     let count = setting("OPEN_HALVES", 2_000);
     let group = start(&[
         ("transactionTimeOut", "100"),
@@ -155,24 +155,24 @@ fn after_a_restart_producers_are_asked_about_every_open_transaction_once_a_round
     ]);
     let addr = group.master.addr();
     let half = |id| format!("TRAN_MSG\u{1}true\u{2}PGROUP\u{1}Paying\u{2}UNIQ_KEY\u{1}{id:032X}\u{2}");
-    pour(&addr, "Transactions", count, half);
+    send_pipelined(&addr, "Transactions", count, half);
     let before = group.master.process().expect("it runs").anonymous();
     group.master.kill();
     group.master.start_and_wait();
-    let (begun, asked) = (Instant::now(), Mutex::new(BTreeSet::new()));
-    let asked_about = || asked.lock().unwrap_or_else(|e| e.into_inner());
-    let hear = |number: u32| -> Result<()> {
-        let mut talk = Talk::connect(&addr)?;
+    let (begun, checked) = (Instant::now(), Mutex::new(BTreeSet::new()));
+    let checked_ids = || checked.lock().unwrap_or_else(|e| e.into_inner());
+    let run_producer = |number: u32| -> Result<()> {
+        let mut talk = Connection::connect(&addr)?;
         let beat = format!(
             r#"{{"clientID":"{number}","producerDataSet":[{{"groupName":"Paying"}}],"consumerDataSet":[]}}"#
         );
         talk.call(RequestCode::HEART_BEAT, &Fields(&[]), beat.as_bytes())?;
         let mut own = Vec::new();
-        while asked_about().len() < count as usize {
-            let (code, fields) = match talk.asked() {
-                Ok(question) => question,
+        while checked_ids().len() < count as usize {
+            let (code, fields) = match talk.receive_request() {
+                Ok(check) => check,
                 // The other producer gets the remaining checks.
-                Err(e) if e.kind() == ErrorKind::WouldBlock && begun.elapsed() < LONG => continue,
+                Err(e) if e.kind() == ErrorKind::WouldBlock && begun.elapsed() < BULK_TIMEOUT => continue,
                 Err(e) => return Err(e),
             };
             let field = |name: &str| {
@@ -180,10 +180,10 @@ fn after_a_restart_producers_are_asked_about_every_open_transaction_once_a_round
             };
             if code == RequestCode::CHECK_TRANSACTION_STATE {
                 let id = u64::from_str_radix(field("msgId"), 16).map_err(Error::other)?;
-                let mut asked = asked_about();
-                if !asked.insert(id) {
+                let mut checked = checked_ids();
+                if !checked.insert(id) {
                     // The other producer has received the last check of the round.
-                    assert_eq!(asked.len(), count as usize, "asked about {id} again before all others");
+                    assert_eq!(checked.len(), count as usize, "asked about {id} again before all others");
                     break;
                 }
                 own.push((field("tranStateTableOffset").to_owned(), field("commitLogOffset").to_owned(), id));
@@ -191,7 +191,8 @@ fn after_a_restart_producers_are_asked_about_every_open_transaction_once_a_round
         }
         println!("producer {number} was asked about {} of {count} within {:.1?}", own.len(), begun.elapsed());
         for some in own.chunks(WINDOW as usize) {
-            some.iter().try_for_each(|(offset, physical, id)| end(&mut talk, offset, physical, *id))?;
+            some.iter()
+                .try_for_each(|(offset, physical, id)| end_transaction(&mut talk, offset, physical, *id))?;
             // Drains the next round's checks: a broker stops reading from a client that does not read.
             talk.call(RequestCode::HEART_BEAT, &Fields(&[]), beat.as_bytes())?;
         }
@@ -200,8 +201,8 @@ fn after_a_restart_producers_are_asked_about_every_open_transaction_once_a_round
     std::thread::scope(|scope| {
         let producers = [1, 2].map(|number| {
             scope.spawn({
-                let hear = &hear;
-                move || hear(number)
+                let run_producer = &run_producer;
+                move || run_producer(number)
             })
         });
         for producer in producers {
@@ -211,17 +212,17 @@ fn after_a_restart_producers_are_asked_about_every_open_transaction_once_a_round
     let after = group.master.process().expect("it runs").anonymous();
     println!("memory {} MiB before the restart, {} MiB with all of them asked", before >> 20, after >> 20);
     let committed = (0..count).filter(|id| is_committed(*id)).count() as i64;
-    let mut talk = Talk::connect(&addr).expect("the broker serves");
-    until_within("all that was committed to come", LONG, || {
-        let came =
+    let mut talk = Connection::connect(&addr).expect("the broker serves");
+    until_within("all that was committed to come", BULK_TIMEOUT, || {
+        let delivered =
             bound(&mut talk, RequestCode::GET_MAX_OFFSET, "Transactions", 0).map_err(|e| e.to_string())?;
-        assert!(came <= committed, "{came} of {committed}");
-        if came == committed { Ok(()) } else { Err(format!("{came} of {committed}")) }
+        assert!(delivered <= committed, "{delivered} of {committed}");
+        if delivered == committed { Ok(()) } else { Err(format!("{delivered} of {committed}")) }
     });
 }
 
 #[test]
-fn very_many_delayed_messages_all_come_and_none_early() {
+fn many_delayed_messages_are_all_delivered_and_none_early() {
     let count = setting("DELAYED_MESSAGES", 5_000);
     // Long enough that all messages are pending at the same time.
     let delay = Duration::from_secs(2 + count / 20_000);
@@ -229,12 +230,12 @@ fn very_many_delayed_messages_all_come_and_none_early() {
     let group = start(&[("messageDelayLevel", &level)]);
     let (addr, process) = (group.master.addr(), group.master.process().expect("it runs"));
     let begun = Instant::now();
-    pour(&addr, "Plain", count, |_| String::new());
+    send_pipelined(&addr, "Plain", count, |_| String::new());
     let (plain, plain_memory) = (begun.elapsed(), process.anonymous());
     let begun = Instant::now();
-    pour(&addr, "Delayed", count, |_| "DELAY\u{1}1\u{2}".to_owned());
+    send_pipelined(&addr, "Delayed", count, |_| "DELAY\u{1}1\u{2}".to_owned());
     let (parked, parked_memory) = (begun.elapsed(), process.anonymous());
-    let late = until_within("all of them to come", LONG, || {
+    let late = until_within("all of them to come", BULK_TIMEOUT, || {
         lateness(&addr, count, delay).map_err(|e| e.to_string())
     });
     let at = |percent: usize| late[(late.len() - 1) * percent / 100];
@@ -253,7 +254,7 @@ fn very_many_delayed_messages_all_come_and_none_early() {
 
 /// Returns by how many ms each message came late, sorted.
 fn lateness(addr: &str, count: u64, delay: Duration) -> Result<Vec<i64>> {
-    let mut talk = Talk::connect(addr)?;
+    let mut talk = Connection::connect(addr)?;
     let end = bound(&mut talk, RequestCode::GET_MAX_OFFSET, "Delayed", 0)?;
     if end < count as i64 {
         std::thread::sleep(Duration::from_millis(200));
@@ -262,8 +263,8 @@ fn lateness(addr: &str, count: u64, delay: Duration) -> Result<Vec<i64>> {
     assert_eq!(end as u64, count);
     let (mut late, mut next) = (Vec::new(), 0);
     while next < end {
-        let answer = pull(&mut talk, "judge", "Delayed", 0, next, 0)?;
-        let mut rest = &answer.body[..];
+        let response = pull(&mut talk, "judge", "Delayed", 0, next, 0)?;
+        let mut rest = &response.body[..];
         while let Decoded::Record(record) = decode(rest, rest.len()) {
             late.push(record.store_timestamp - record.born_timestamp - delay.as_millis() as i64);
             next = record.queue_offset + 1;

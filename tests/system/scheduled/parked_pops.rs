@@ -9,12 +9,12 @@ use tests::server::Server;
 use tests::talk::Talk;
 use tests::waiting::pop;
 
-use crate::scheduled::many::pour;
+use crate::scheduled::many::send_pipelined;
 
 const GROUPS: u64 = 10;
 
 #[test]
-fn pops_that_wait_sleep_through_sends_that_are_not_for_them() {
+fn suspended_pops_are_not_woken_by_unrelated_sends() {
     let (pops, sends) = (setting("PARKED_POPS", 200), setting("PARKED_SENDS", 1_000));
     let group = Group::start(&Setup { slaves: 0, ..Setup::default() });
     let (broker, addr) = (&group.master, group.master.addr());
@@ -25,15 +25,15 @@ fn pops_that_wait_sleep_through_sends_that_are_not_for_them() {
     };
     let cost = || {
         let before = cpu_ticks(broker);
-        pour(&addr, "Busy", sends, |_| String::new());
+        send_pipelined(&addr, "Busy", sends, |_| String::new());
         (cpu_ticks(broker) - before) * 10_000_000 / sends
     };
     for topic in ["Busy", "Quiet"] {
-        pour(&addr, topic, 1, |_| String::new());
+        send_pipelined(&addr, topic, 1, |_| String::new());
     }
     for round in 1..=3 {
         parked(0);
-        let (alone, mut talk) = (cost(), Talk::connect(&addr).expect("the broker serves"));
+        let (alone, mut talk) = (cost(), Connection::connect(&addr).expect("the broker serves"));
         for number in 0..pops {
             let group = format!("G{}", number % GROUPS);
             let fields = [&pop("Quiet", &group, "3600000", "600000")[..], &[("exp", "wanted")]].concat();
@@ -45,7 +45,7 @@ fn pops_that_wait_sleep_through_sends_that_are_not_for_them() {
             cost()
         );
         parked(pops);
-        pour(&addr, "Quiet", 1, |_| "TAGS\u{1}wanted".to_owned());
+        send_pipelined(&addr, "Quiet", 1, |_| "TAGS\u{1}wanted".to_owned());
         parked(pops - GROUPS);
         (0..GROUPS)
             .for_each(|_| assert_eq!(talk.receive().expect("an answer").1.code, ResponseCode::SUCCESS));

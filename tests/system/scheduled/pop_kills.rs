@@ -40,7 +40,7 @@ fn kill_while_popping(options: &Options<'_>) {
     let members: Vec<String> = (0..options.replicas).map(|ordinal| cluster.member_addr(0, ordinal)).collect();
     let pinned = until("the first pop", || pin(&members[0]).map_err(|e| e.to_string()));
     std::thread::scope(|scope| {
-        let _stop = (StopAtEnd(&stop_sending), StopAtEnd(&stop_popping));
+        let _stop = (StopOnDrop(&stop_sending), StopOnDrop(&stop_popping));
         let sending = scope.spawn(|| repeat(&members[0], &stop_sending, |talk| ledger.send(talk)));
         for member in members.iter().cycle().take(3) {
             scope.spawn(|| repeat(member, &stop_popping, |talk| ledger.consume(talk)));
@@ -54,15 +54,15 @@ fn kill_while_popping(options: &Options<'_>) {
             ledger.wait_for_traffic();
             let (master, before) = (until("a master", || cluster.routed_master(0)), now_ms());
             master.signal(Signal::KILL);
-            until("the master to end", || (!master.runs()).then_some(()));
+            until("the master to end", || (!master.is_running()).then_some(()));
             kills.push((before, now_ms()));
         }
         ledger.wait_for_traffic();
         stop_sending.store(true, Relaxed);
         sending.join().expect("the sender lives through crashes");
         until("every message to be acknowledged", || {
-            let is_open = |(_, fate): &(&u64, &Fate)| fate.is_sent && fate.acks.is_empty();
-            ledger.fates().iter().find(is_open).map_or(Ok(()), |open| Err(format!("{open:?}")))
+            let is_open = |(_, history): &(&u64, &History)| history.is_sent && history.acks.is_empty();
+            ledger.histories().iter().find(is_open).map_or(Ok(()), |open| Err(format!("{open:?}")))
         });
         // A message whose acknowledgement was lost in a kill is redelivered after its invisible time.
         until("only the pinned message to be in flight", || {
@@ -72,12 +72,12 @@ fn kill_while_popping(options: &Options<'_>) {
             (0..options.replicas).find_map(in_flight).filter(|messages| *messages <= pinned as f64)
         });
     });
-    ledger.judge(&kills);
+    ledger.verify(&kills);
 }
 
 /// The delivery history of a message. All times are Unix milliseconds.
 #[derive(Debug, Default)]
-struct Fate {
+struct History {
     is_sent: bool,
     last_pop: i64,
     /// The pop time, send time and response time of each accepted acknowledgement.
@@ -88,14 +88,14 @@ struct Fate {
 
 #[derive(Default)]
 struct Ledger {
-    fates: Mutex<BTreeMap<u64, Fate>>,
+    histories: Mutex<BTreeMap<u64, History>>,
     last_id: AtomicU64,
     acked: AtomicU64,
 }
 
 impl Ledger {
-    fn fates(&self) -> MutexGuard<'_, BTreeMap<u64, Fate>> {
-        self.fates.lock().expect("no client panics")
+    fn histories(&self) -> MutexGuard<'_, BTreeMap<u64, History>> {
+        self.histories.lock().expect("no client panics")
     }
 
     fn wait_for_traffic(&self) {
@@ -103,21 +103,21 @@ impl Ledger {
         until("acknowledgements", || (self.acked.load(Relaxed) > before + 50).then_some(()));
     }
 
-    fn send(&self, talk: &mut Talk) -> Result<()> {
+    fn send(&self, talk: &mut Connection) -> Result<()> {
         let id = self.last_id.fetch_add(1, Relaxed) + 1;
         send(talk, id)?;
-        self.fates().entry(id).or_default().is_sent = true;
+        self.histories().entry(id).or_default().is_sent = true;
         std::thread::sleep(Duration::from_millis(3));
         Ok(())
     }
 
     /// Pops and acknowledges messages. Every tenth message is acknowledged only when it is redelivered.
-    fn consume(&self, talk: &mut Talk) -> Result<()> {
-        let answer = talk.call(RequestCode::POP_MESSAGE, &Fields(&pop("Work", "G", "2000", "500")), b"")?;
-        if ![ResponseCode::SUCCESS, ResponseCode::POLLING_TIMEOUT].contains(&answer.code) {
-            return Err(Error::other(answer.remark));
+    fn consume(&self, talk: &mut Connection) -> Result<()> {
+        let response = talk.call(RequestCode::POP_MESSAGE, &Fields(&pop("Work", "G", "2000", "500")), b"")?;
+        if ![ResponseCode::SUCCESS, ResponseCode::POLLING_TIMEOUT].contains(&response.code) {
+            return Err(Error::other(response.remark));
         }
-        let (mut rest, popped) = (&answer.body[..], answer.number("popTime"));
+        let (mut rest, popped) = (&response.body[..], response.number("popTime"));
         while let Decoded::Record(record) = decode(rest, rest.len()) {
             rest = &rest[record.total_size..];
             let (id, is_retry) =
@@ -125,15 +125,15 @@ impl Ledger {
             let sent = now_ms();
             let acked =
                 if is_retry || !id.is_multiple_of(10) { ack(talk, &record, popped) } else { Ok(false) };
-            let mut fates = self.fates();
-            let fate = fates.entry(id).or_default();
-            fate.last_pop = fate.last_pop.max(popped);
-            fate.copies.extend(is_retry.then_some(record.store_timestamp));
+            let mut histories = self.histories();
+            let history = histories.entry(id).or_default();
+            history.last_pop = history.last_pop.max(popped);
+            history.copies.extend(is_retry.then_some(record.store_timestamp));
             match acked {
-                Ok(true) => fate.acks.push((popped, sent, now_ms())),
+                Ok(true) => history.acks.push((popped, sent, now_ms())),
                 Ok(false) => continue,
                 // The outcome is unknown: the message may or may not be redelivered.
-                Err(_) => fate.acks.push((i64::MAX, sent, sent)),
+                Err(_) => history.acks.push((i64::MAX, sent, sent)),
             }
             acked?;
             self.acked.fetch_add(1, Relaxed);
@@ -141,17 +141,17 @@ impl Ledger {
         Ok(())
     }
 
-    fn judge(&self, kills: &[(i64, i64)]) {
+    fn verify(&self, kills: &[(i64, i64)]) {
         let to_kill =
             |from: i64, to: i64| kills.iter().find(|(_, dead)| from <= *dead).map(|(alive, _)| alive - to);
-        let (fates, mut ages) = (self.fates(), Vec::new());
-        for (id, fate) in fates.iter() {
-            for (_, sent, answered) in fate.acks.iter().filter(|(popped, ..)| *popped < fate.last_pop) {
-                let copies = fate.copies.iter().filter_map(|at| to_kill(*at, *at));
+        let (histories, mut ages) = (self.histories(), Vec::new());
+        for (id, history) in histories.iter() {
+            for (_, sent, answered) in history.acks.iter().filter(|(popped, ..)| *popped < history.last_pop) {
+                let copies = history.copies.iter().filter_map(|at| to_kill(*at, *at));
                 let age = copies.chain(to_kill(*sent, *answered)).min();
                 assert!(
                     age.is_some_and(|age| age <= MAY_REPEAT_MS),
-                    "{id} came again: {fate:?}, kills {kills:?}"
+                    "{id} came again: {history:?}, kills {kills:?}"
                 );
                 ages.extend(age);
             }
@@ -159,7 +159,7 @@ impl Ledger {
         println!(
             "{} kills, {} messages, none missing; {} came again, acknowledged at most {} ms before a kill",
             kills.len(),
-            fates.len(),
+            histories.len(),
             ages.len(),
             ages.iter().max().unwrap_or(&0)
         );
@@ -169,32 +169,32 @@ impl Ledger {
 /// Keeps the first message in flight permanently, so that recovery from the consumer offset alone would redeliver
 /// everything after it. Returns the number of pinned messages: a failed attempt may have stored one too.
 fn pin(addr: &str) -> Result<i64> {
-    let mut talk = Talk::connect(addr)?;
+    let mut talk = Connection::connect(addr)?;
     let pinned = send(&mut talk, 0)? + 1;
-    let answer = talk.call(RequestCode::POP_MESSAGE, &Fields(&pop("Work", "G", "86400000", "500")), b"")?;
-    if answer.code == ResponseCode::SUCCESS { Ok(pinned) } else { Err(Error::other(answer.remark)) }
+    let response = talk.call(RequestCode::POP_MESSAGE, &Fields(&pop("Work", "G", "86400000", "500")), b"")?;
+    if response.code == ResponseCode::SUCCESS { Ok(pinned) } else { Err(Error::other(response.remark)) }
 }
 
 /// Returns the queue offset.
-fn send(talk: &mut Talk, id: u64) -> Result<i64> {
+fn send(talk: &mut Connection, id: u64) -> Result<i64> {
     let queue = (id % 4).to_string();
-    let answer = talk.call(
+    let response = talk.call(
         RequestCode::SEND_MESSAGE_V2,
         &Fields(&message("Work", &queue, "1", "")),
         &id.to_be_bytes(),
     )?;
-    if answer.code == ResponseCode::SUCCESS {
-        Ok(answer.number("queueOffset"))
+    if response.code == ResponseCode::SUCCESS {
+        Ok(response.number("queueOffset"))
     } else {
-        Err(Error::other(answer.remark))
+        Err(Error::other(response.remark))
     }
 }
 
 /// Acknowledges a message and returns whether the broker accepted it.
-fn ack(talk: &mut Talk, record: &Record<'_>, popped: i64) -> Result<bool> {
+fn ack(talk: &mut Connection, record: &Record<'_>, popped: i64) -> Result<bool> {
     let (queue, offset) = (record.queue_id.to_string(), record.queue_offset.to_string());
-    let made = format!("{offset} {popped} 2000 0 0 b {queue} {offset}");
-    let handle = properties::get(record.properties, "POP_CK").unwrap_or(&made);
+    let built_handle = format!("{offset} {popped} 2000 0 0 b {queue} {offset}");
+    let handle = properties::get(record.properties, "POP_CK").unwrap_or(&built_handle);
     let fields = [
         ("topic", "Work"),
         ("consumerGroup", "G"),
@@ -202,18 +202,18 @@ fn ack(talk: &mut Talk, record: &Record<'_>, popped: i64) -> Result<bool> {
         ("offset", &offset),
         ("extraInfo", handle),
     ];
-    let answer = talk.call(RequestCode::ACK_MESSAGE, &Fields(&fields), b"")?;
-    match answer.code {
+    let response = talk.call(RequestCode::ACK_MESSAGE, &Fields(&fields), b"")?;
+    match response.code {
         ResponseCode::SUCCESS => Ok(true),
         ResponseCode::NO_MESSAGE => Ok(false),
-        _ => Err(Error::other(answer.remark)),
+        _ => Err(Error::other(response.remark)),
     }
 }
 
 /// Repeats `step` until `stop` is set, reconnecting after every failure.
-fn repeat(addr: &str, stop: &AtomicBool, step: impl Fn(&mut Talk) -> Result<()>) {
+fn repeat(addr: &str, stop: &AtomicBool, step: impl Fn(&mut Connection) -> Result<()>) {
     while !stop.load(Relaxed) {
-        if let Ok(mut talk) = Talk::connect(addr) {
+        if let Ok(mut talk) = Connection::connect(addr) {
             while !stop.load(Relaxed) && step(&mut talk).is_ok() {}
         }
         std::thread::sleep(Duration::from_millis(20));

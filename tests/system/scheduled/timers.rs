@@ -20,13 +20,13 @@ use tests::server::Server;
 use tests::talk::Talk;
 use tests::waiting::{message, now_ms};
 
-use crate::scheduled::many::{LONG, pour};
+use crate::scheduled::many::{BULK_TIMEOUT, send_pipelined};
 
 /// Number of sends that are encoded once and written repeatedly.
 const ROUND: u64 = 1_000;
 
 #[test]
-fn very_many_pending_timers_cost_little_and_those_among_them_that_are_due_come() {
+fn many_pending_timers_are_cheap_and_due_ones_are_delivered() {
     let rounds = setting("PENDING_TIMERS", 5_000).div_ceil(ROUND);
     let (count, in_memory) = (rounds * ROUND, (rounds * ROUND / 8).clamp(256, 32_768).to_string());
     let start = || {
@@ -45,7 +45,7 @@ fn very_many_pending_timers_cost_little_and_those_among_them_that_are_due_come()
 
     let group = start();
     let (master, addr) = (&group.master, group.master.addr());
-    pour(&addr, "Near", 1, |_| String::new());
+    send_pipelined(&addr, "Near", 1, |_| String::new());
     // One in a thousand is due after the restarts, so that deliveries come out of every run; the others over 39 days.
     let near_ms = now_ms() + 1_000 + rounds as i64 * 9;
     let near = |round: u64| {
@@ -63,7 +63,7 @@ fn very_many_pending_timers_cost_little_and_those_among_them_that_are_due_come()
     let timers = Costs::measure(master, "TIMER_DELAY_MS\u{1}1\u{2}");
     let is_undisturbed = now_ms() < near_ms;
     let late = lateness(&addr, rounds);
-    until_within("the others to be counted as pending", LONG, || {
+    until_within("the others to be counted as pending", BULK_TIMEOUT, || {
         (master.metric("gantry_broker_timer_messages", "") == Some(count as f64)).then_some(())
     });
     let at = |percent: usize| late[(late.len() - 1) * percent / 100];
@@ -98,11 +98,11 @@ impl Costs {
         let start = |probes| {
             let begun = Instant::now();
             master.start_and_wait();
-            pour(&master.addr(), "Probe", 1, |_| probe.to_owned());
+            send_pipelined(&master.addr(), "Probe", 1, |_| probe.to_owned());
             wait_for(&master.addr(), "Probe", probes);
             begun.elapsed()
         };
-        pour(&master.addr(), "Probe", 1, |_| probe.to_owned());
+        send_pipelined(&master.addr(), "Probe", 1, |_| probe.to_owned());
         wait_for(&master.addr(), "Probe", 1);
         let loaded_mib = memory();
         master.kill();
@@ -130,12 +130,12 @@ fn flood(
     more: impl Fn(u64) -> Vec<u8>,
     stored: (&str, u64),
 ) {
-    pour(&master.addr(), "Far", 1, |_| String::new());
+    send_pipelined(&master.addr(), "Far", 1, |_| String::new());
     let round = frames("Far", (0..ROUND).map(properties));
     let mut stream = TcpStream::connect(master.addr()).expect("the broker serves");
-    let mut answers = stream.try_clone().expect("a second handle");
+    let mut responses = stream.try_clone().expect("a second handle");
     // Ends with the broker.
-    std::thread::spawn(move || std::io::copy(&mut answers, &mut std::io::sink()));
+    std::thread::spawn(move || std::io::copy(&mut responses, &mut std::io::sink()));
     for number in 0..rounds {
         stream.write_all(&round).and_then(|()| stream.write_all(&more(number))).expect("the broker reads");
     }
@@ -143,8 +143,8 @@ fn flood(
 }
 
 fn wait_for(addr: &str, topic: &str, count: u64) {
-    let mut talk = Talk::connect(addr).expect("the broker serves");
-    until_within(&format!("{count} messages in {topic}"), LONG, || {
+    let mut talk = Connection::connect(addr).expect("the broker serves");
+    until_within(&format!("{count} messages in {topic}"), BULK_TIMEOUT, || {
         let end = bound(&mut talk, RequestCode::GET_MAX_OFFSET, topic, 0).expect("an answer") as u64;
         assert!(end <= count, "{end} of {count} in {topic}");
         (end == count).then_some(())
@@ -154,11 +154,11 @@ fn wait_for(addr: &str, topic: &str, count: u64) {
 /// Returns by how many ms each timer of the topic `Near` came late, sorted.
 fn lateness(addr: &str, count: u64) -> Vec<i64> {
     wait_for(addr, "Near", 1 + count);
-    let (mut talk, mut late) = (Talk::connect(addr).expect("the broker serves"), Vec::new());
+    let (mut talk, mut late) = (Connection::connect(addr).expect("the broker serves"), Vec::new());
     while (late.len() as u64) < count {
-        let answer = pull(&mut talk, "judge", "Near", 0, 1 + late.len() as i64, 0).expect("an answer");
-        assert!(!answer.body.is_empty(), "{answer:?}");
-        let mut rest = &answer.body[..];
+        let response = pull(&mut talk, "judge", "Near", 0, 1 + late.len() as i64, 0).expect("an answer");
+        assert!(!response.body.is_empty(), "{response:?}");
+        let mut rest = &response.body[..];
         while let Decoded::Record(record) = decode(rest, rest.len()) {
             let due =
                 properties::get(record.properties, names::TIMER_OUT_MS).and_then(|ms| ms.parse::<i64>().ok());

@@ -16,7 +16,7 @@ use crate::wire::{Memory, cluster};
 /// Connections that send broken frames at once.
 const THREADS: u64 = 8;
 /// Allowed memory growth for caches, tables and the log tail. Far below what the malformed lengths would allocate.
-const ALLOWANCE: u64 = 192 << 20;
+const MAX_MEMORY_GROWTH: u64 = 192 << 20;
 
 #[test]
 fn broken_frames_end_their_own_connection_and_nothing_else() {
@@ -34,15 +34,15 @@ fn broken_frames_end_their_own_connection_and_nothing_else() {
     });
 
     healthy.finish();
-    broker.assert_grew_less_than(ALLOWANCE);
-    name_server.assert_grew_less_than(ALLOWANCE);
+    broker.assert_grew_less_than(MAX_MEMORY_GROWTH);
+    name_server.assert_grew_less_than(MAX_MEMORY_GROWTH);
     for (member, addr) in [
         (cluster.broker_member(0), cluster.broker(0)),
         (cluster.name_server_member(0), cluster.name_server(0)),
     ] {
         let log = cluster.log(&member);
         assert!(!log.contains("panicked"), "{member} panicked:\n{log}");
-        assert!(Talk::connect(&addr).is_ok());
+        assert!(Connection::connect(&addr).is_ok());
     }
 }
 
@@ -54,7 +54,7 @@ fn attack(addr: &str, samples: &[Sample], thread: u64) {
     let mut left = setting("WIRE_FRAMES", 10_000) / THREADS;
     while left > 0 {
         let mut talk =
-            Talk::connect(addr).unwrap_or_else(|e| panic!("seed {seed}, thread {thread}: {addr}: {e}"));
+            Connection::connect(addr).unwrap_or_else(|e| panic!("seed {seed}, thread {thread}: {addr}: {e}"));
         for _ in 0..left.min(1 + random.below(40) as u64) {
             left -= 1;
             let bytes = broken(&mut random, &good);
@@ -77,7 +77,7 @@ fn broken(random: &mut Random, good: &[Vec<u8>]) -> Vec<u8> {
     let header = u32::from_be_bytes([0, frame[5], frame[6], frame[7]]) as usize;
     let mut bytes = mutate(random, frame, good);
     if random.one_in(2) {
-        mend_lengths(&mut bytes, header);
+        fix_lengths(&mut bytes, header);
     }
     bytes
 }

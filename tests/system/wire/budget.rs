@@ -19,9 +19,9 @@ fn unfinished_large_frames_are_held_only_within_the_budget() {
     let healthy = Healthy::start(cluster.name_server(0), cluster.broker(0));
     // 64 times 8 MiB against a budget of 32.
     let half = frame(&(310, &[("b", "BrokenTopic")], vec![0; 12 << 20]), Serialization::Binary, 1);
-    let held: Vec<Talk> = (0..64)
+    let held: Vec<Connection> = (0..64)
         .map(|_| {
-            let mut talk = Talk::connect(&cluster.broker(0)).expect("the broker takes connections");
+            let mut talk = Connection::connect(&cluster.broker(0)).expect("the broker takes connections");
             talk.write(&half[..8 << 20]).ok();
             talk
         })
@@ -32,10 +32,10 @@ fn unfinished_large_frames_are_held_only_within_the_budget() {
 }
 
 #[test]
-fn answers_that_nobody_takes_do_not_pile_up() {
+fn unread_responses_do_not_accumulate() {
     let cluster = cluster("untaken");
     let healthy = Healthy::start(cluster.name_server(0), cluster.broker(0));
-    let mut filler = Talk::connect(&cluster.broker(0)).expect("the broker takes connections");
+    let mut filler = Connection::connect(&cluster.broker(0)).expect("the broker takes connections");
     for id in 0..64 {
         send(&mut filler, "BrokenTopic", 0, id, 60_000).expect("a send is answered");
     }
@@ -53,9 +53,9 @@ fn answers_that_nobody_takes_do_not_pile_up() {
         ("subVersion", "1"),
     ]);
     // Each connection sends 200 pulls of several hundred kilobytes each and reads no response.
-    let asking: Vec<Talk> = (0..50)
+    let asking: Vec<Connection> = (0..50)
         .map(|_| {
-            let mut talk = Talk::connect(&cluster.broker(0)).expect("the broker takes connections");
+            let mut talk = Connection::connect(&cluster.broker(0)).expect("the broker takes connections");
             for _ in 0..200 {
                 if talk.send(RequestCode::PULL_MESSAGE, &pull, b"").is_err() {
                     break;
@@ -77,7 +77,8 @@ fn silent_connections_over_the_limit_are_closed_and_clients_served() {
     let cluster = cluster("many");
     let broker = Memory::of(&cluster, &cluster.broker_member(0));
     let healthy = Healthy::start(cluster.name_server(0), cluster.broker(0));
-    let mut crowd: Vec<Talk> = (0..2_500).filter_map(|_| Talk::connect(&cluster.broker(0)).ok()).collect();
+    let mut crowd: Vec<Connection> =
+        (0..2_500).filter_map(|_| Connection::connect(&cluster.broker(0)).ok()).collect();
     assert!(crowd.len() > 2_000, "the crowd is too small: {}", crowd.len());
     // Sooner than the idle timeout of 120 s would close it.
     assert!(
@@ -85,7 +86,7 @@ fn silent_connections_over_the_limit_are_closed_and_clients_served() {
         "the oldest one is still open"
     );
     until("the surplus to be closed", || (broker.process.open_files() < 2_150).then_some(()));
-    let mut late = Talk::connect(&cluster.broker(0)).expect("the broker takes connections");
+    let mut late = Connection::connect(&cluster.broker(0)).expect("the broker takes connections");
     send(&mut late, "BrokenTopic", 0, 0, 100).expect("a new client is served");
     broker.assert_grew_less_than(96 << 20);
     drop(crowd);

@@ -13,7 +13,7 @@ use crate::wire::framed;
 
 /// A connection of the client.
 struct Cpp {
-    talk: Talk,
+    talk: Connection,
     opaque: i32,
 }
 
@@ -28,12 +28,12 @@ impl Cpp {
         self.talk.write(&framed(&(header + "\n"), body.as_bytes())).expect("the broker reads");
     }
 
-    fn answer(&mut self) -> Answer {
+    fn response(&mut self) -> Response {
         loop {
-            let (opaque, answer) = self.talk.receive().expect("the broker answers");
+            let (opaque, response) = self.talk.receive().expect("the broker answers");
             if opaque == self.opaque {
-                assert_eq!(answer.code, ResponseCode::SUCCESS, "{}", answer.remark);
-                return answer;
+                assert_eq!(response.code, ResponseCode::SUCCESS, "{}", response.remark);
+                return response;
             }
         }
     }
@@ -46,46 +46,46 @@ impl Cpp {
             r#","batch":"0","bornTimestamp":"1700000000000","defaultTopic":"TBW102","defaultTopicQueueNums":4,"flag":0,"producerGroup":"Shop","properties":{properties},"queueId":0,"reconsumeTimes":"0","sysFlag":4,"topic":"Orders","unitMode":"0""#
         );
         self.write(10, 0, &fields, body);
-        let answer = self.answer();
-        let physical = i64::from_str_radix(&answer.field("msgId")[16..], 16).expect("a place in the log");
-        [answer.field("queueOffset").to_owned(), physical.to_string()]
+        let response = self.response();
+        let physical = i64::from_str_radix(&response.field("msgId")[16..], 16).expect("a place in the log");
+        [response.field("queueOffset").to_owned(), physical.to_string()]
     }
 
     /// Commits or rolls back a half message with a oneway request.
-    fn end(&mut self, [offset, physical]: &[String; 2], verdict: &str, was_asked: &str) {
+    fn end(&mut self, [offset, physical]: &[String; 2], resolution: &str, from_check: &str) {
         let fields = format!(
-            r#","commitLogOffset":"{physical}","commitOrRollback":"{verdict}","fromTransactionCheck":"{was_asked}","msgId":"","producerGroup":"Shop","tranStateTableOffset":"{offset}","transactionId":"""#
+            r#","commitLogOffset":"{physical}","commitOrRollback":"{resolution}","fromTransactionCheck":"{from_check}","msgId":"","producerGroup":"Shop","tranStateTableOffset":"{offset}","transactionId":"""#
         );
         self.write(37, 2, &fields, "");
     }
 }
 
 #[test]
-fn a_cpp_producer_ends_its_transactions_at_once_or_when_it_is_asked() {
-    let broker = LoneBroker::start(&crate::wire::ASKS_SOON, 1024);
-    let talk = Talk::connect(&broker.server.addr()).expect("the broker takes connections");
+fn cpp_producer_ends_transactions_directly_or_on_a_check() {
+    let broker = LoneBroker::start(&crate::wire::FAST_TRANSACTION_CHECKS, 1024);
+    let talk = Connection::connect(&broker.server.addr()).expect("the broker takes connections");
     let mut cpp = Cpp { talk, opaque: 0 };
-    for (body, verdict) in [("paid", "8"), ("not paid", "12")] {
+    for (body, resolution) in [("paid", "8"), ("not paid", "12")] {
         let half = cpp.open(body);
-        cpp.end(&half, verdict, "0");
+        cpp.end(&half, resolution, "0");
     }
     // The broker sends checks only to producers that have sent a heartbeat.
     let heartbeat =
         r#"{"clientID":"7-10.0.0.9@DEFAULT","consumerDataSet":[],"producerDataSet":[{"groupName":"Shop"}]}"#;
     cpp.write(34, 0, "", heartbeat);
-    cpp.answer();
+    cpp.response();
     let half = cpp.open("paid later");
-    let asked = loop {
-        let (code, fields) = cpp.talk.asked().expect("the broker asks");
+    let check = loop {
+        let (code, fields) = cpp.talk.receive_request().expect("the broker asks");
         if code == RequestCode::CHECK_TRANSACTION_STATE {
             break fields;
         }
     };
-    let place = ["tranStateTableOffset", "commitLogOffset"].map(|name| {
-        asked.iter().find(|(key, _)| key == name).map(|(_, value)| value.clone()).unwrap_or_default()
+    let offsets = ["tranStateTableOffset", "commitLogOffset"].map(|name| {
+        check.iter().find(|(key, _)| key == name).map(|(_, value)| value.clone()).unwrap_or_default()
     });
-    assert_eq!(place, half);
-    cpp.end(&place, "8", "1");
+    assert_eq!(offsets, half);
+    cpp.end(&offsets, "8", "1");
     let found = |offset| {
         texts(&ledger::pull(&mut cpp.talk, "Billing", "Orders", 0, offset, 600_000).expect("an answer").body)
     };

@@ -13,7 +13,7 @@ const CLIENT: &str = "10.0.0.9@7";
 
 /// A connection of the client.
 struct Net {
-    talk: Talk,
+    talk: Connection,
     opaque: i32,
 }
 
@@ -21,7 +21,10 @@ type Fields<'a> = &'a [(&'a str, &'a str)];
 
 impl Net {
     fn connect(broker: &LoneBroker) -> Net {
-        Net { talk: Talk::connect(&broker.server.addr()).expect("the broker takes connections"), opaque: 0 }
+        Net {
+            talk: Connection::connect(&broker.server.addr()).expect("the broker takes connections"),
+            opaque: 0,
+        }
     }
 
     /// Sends a request with the client's own header. `flag` is 2 for a oneway request.
@@ -39,25 +42,25 @@ impl Net {
     }
 
     /// Sends a request and returns its response, which must be a success.
-    fn ask(&mut self, request: (i32, &str), fields: Fields<'_>, body: &[u8]) -> Answer {
+    fn call(&mut self, request: (i32, &str), fields: Fields<'_>, body: &[u8]) -> Response {
         self.write(request, 0, fields, body);
         loop {
-            let (answered, answer) = self.talk.receive().expect("the broker answers");
+            let (answered, response) = self.talk.receive().expect("the broker answers");
             if answered == self.opaque {
-                assert_eq!(answer.code, ResponseCode::SUCCESS, "{request:?}: {}", answer.remark);
-                return answer;
+                assert_eq!(response.code, ResponseCode::SUCCESS, "{request:?}: {}", response.remark);
+                return response;
             }
         }
     }
 
-    fn ask_with_body(&mut self, request: (i32, &str), body: &Value) -> Answer {
-        self.ask(request, &[], body.to_string().as_bytes())
+    fn call_with_body(&mut self, request: (i32, &str), body: &Value) -> Response {
+        self.call(request, &[], body.to_string().as_bytes())
     }
 
-    fn be_a_producer(&mut self) {
+    fn register_producer(&mut self) {
         let groups = json!([{"GroupName": "Shop"}, {"GroupName": "CLIENT_INNER_PRODUCER"}]);
         let heartbeat = json!({"ClientID": CLIENT, "ConsumerDataSet": [], "ProducerDataSet": groups});
-        self.ask_with_body((34, "HEART_BEAT"), &heartbeat);
+        self.call_with_body((34, "HEART_BEAT"), &heartbeat);
     }
 
     fn pull(&mut self, offset: &str) -> Vec<String> {
@@ -75,12 +78,12 @@ impl Net {
             ("sysFlag", "6"),
             ("topic", "Orders"),
         ];
-        texts(&self.ask((11, "PULL_MESSAGE"), &fields, b"").body)
+        texts(&self.call((11, "PULL_MESSAGE"), &fields, b"").body)
     }
 }
 
 /// The fields of a send to queue 0. The client leaves the broker's name, `n`, empty when it sends asynchronously.
-fn sent<'a>(properties: &'a str, sys_flag: &'a str, batch: &'a str) -> [(&'a str, &'a str); 14] {
+fn send_fields<'a>(properties: &'a str, sys_flag: &'a str, batch: &'a str) -> [(&'a str, &'a str); 14] {
     [
         ("a", "Shop"),
         ("b", "Orders"),
@@ -114,25 +117,33 @@ pub fn texts(mut rest: &[u8]) -> Vec<String> {
 }
 
 #[test]
-fn a_net_producer_sends_in_all_its_ways() {
+fn dotnet_producer_sends_sync_oneway_batch_and_delayed() {
     let broker = LoneBroker::start(&[], 1024);
     let mut net = Net::connect(&broker);
-    net.be_a_producer();
-    let first =
-        net.ask((310, "SEND_MESSAGE_V2"), &sent("TAGS\u{1}new\u{2}KEYS\u{1}7\u{2}", "0", "false"), b"waited");
+    net.register_producer();
+    let first = net.call(
+        (310, "SEND_MESSAGE_V2"),
+        &send_fields("TAGS\u{1}new\u{2}KEYS\u{1}7\u{2}", "0", "false"),
+        b"waited",
+    );
     assert_eq!((first.field("queueId"), first.field("queueOffset")), ("0", "0"));
-    // Tag and keys that were not given are there and empty.
-    net.write((310, "SEND_MESSAGE_V2"), 2, &sent("TAGS\u{1}\u{2}KEYS\u{1}\u{2}", "0", "false"), b"oneway");
+    // An unset tag and unset keys are sent as empty properties.
+    net.write(
+        (310, "SEND_MESSAGE_V2"),
+        2,
+        &send_fields("TAGS\u{1}\u{2}KEYS\u{1}\u{2}", "0", "false"),
+        b"oneway",
+    );
     let mut batch = Vec::new();
     for (body, properties) in [(b"one", "TAGS\u{1}new\u{2}"), (b"two", "")] {
         message::push_batch_item(&mut batch, &BatchItem { flag: 0, body, properties });
     }
-    net.ask((320, "SEND_BATCH_MESSAGE"), &sent("TAGS\u{1}new\u{2}", "0", "true"), &batch);
+    net.call((320, "SEND_BATCH_MESSAGE"), &send_fields("TAGS\u{1}new\u{2}", "0", "true"), &batch);
     assert_eq!(net.pull("0"), ["new waited", " oneway", "new one", "- two"]);
     net.write(
         (310, "SEND_MESSAGE_V2"),
         2,
-        &sent("DELAY\u{1}1\u{2}TAGS\u{1}late\u{2}", "0", "false"),
+        &send_fields("DELAY\u{1}1\u{2}TAGS\u{1}late\u{2}", "0", "false"),
         b"delayed",
     );
     assert_eq!(net.pull("4"), ["late delayed"]);
@@ -140,7 +151,7 @@ fn a_net_producer_sends_in_all_its_ways() {
 
 /// Parses queue ids and consumer offsets as the client does. It splits the text at the braces, because a map with
 /// objects as keys is not valid JSON.
-fn progress(stats: &Answer) -> Vec<(i64, i64)> {
+fn progress(stats: &Response) -> Vec<(i64, i64)> {
     let text = std::str::from_utf8(&stats.body).expect("a text");
     let inner = &text[1..text.len() - 1];
     let (from, to) = (inner.find('{').expect("a table"), inner.rfind('}').expect("its end"));
@@ -158,15 +169,16 @@ fn progress(stats: &Answer) -> Vec<(i64, i64)> {
 fn a_net_consumer_finds_itself_in_its_group_consumes_and_leaves() {
     let broker = LoneBroker::start(&[], 1024);
     let mut producer = Net::connect(&broker);
-    let bread = producer.ask((310, "SEND_MESSAGE_V2"), &sent("TAGS\u{1}new\u{2}", "0", "false"), b"bread");
+    let bread =
+        producer.call((310, "SEND_MESSAGE_V2"), &send_fields("TAGS\u{1}new\u{2}", "0", "false"), b"bread");
 
     let mut net = Net::connect(&broker);
     let subscription = json!({"Topic": "Orders", "ExpressionType": "TAG", "SubString": "*", "ClassFilterMode": false, "SubVersion": 639000000000000000_i64});
     let consumer = json!({"ConsumeFromWhere": "CONSUME_FROM_FIRST_OFFSET", "ConsumeType": "CONSUME_PASSIVELY", "GroupName": "Billing", "MessageModel": "CLUSTERING", "SubscriptionDataSet": [subscription], "UnitMode": false});
     let heartbeat = json!({"ClientID": CLIENT, "ConsumerDataSet": [consumer], "ProducerDataSet": [{"GroupName": "CLIENT_INNER_PRODUCER"}]});
-    net.ask_with_body((34, "HEART_BEAT"), &heartbeat);
+    net.call_with_body((34, "HEART_BEAT"), &heartbeat);
     let group = [("consumerGroup", "Billing")];
-    let members = net.ask((38, "GET_CONSUMER_LIST_BY_GROUP"), &group, b"");
+    let members = net.call((38, "GET_CONSUMER_LIST_BY_GROUP"), &group, b"");
     assert_eq!(members.body, format!(r#"{{"consumerIdList":["{CLIENT}"]}}"#).into_bytes());
 
     // A group that has consumed nothing starts at the first message and commits that offset.
@@ -175,22 +187,25 @@ fn a_net_consumer_finds_itself_in_its_group_consumes_and_leaves() {
     let commit = |offset| {
         [("commitOffset", offset), ("consumerGroup", "Billing"), ("queueId", "0"), ("topic", "Orders")]
     };
-    assert_eq!(progress(&net.ask((208, "GET_CONSUME_STATS"), &stats, b"")), [(0, 0), (1, 0), (2, 0), (3, 0)]);
-    assert_eq!(net.ask((31, "GET_MIN_OFFSET"), &place, b"").field("offset"), "0");
-    assert_eq!(net.ask((30, "GET_MAX_OFFSET"), &place, b"").field("offset"), "1");
-    net.ask((15, "UPDATE_CONSUMER_OFFSET"), &commit("0"), b"");
+    assert_eq!(
+        progress(&net.call((208, "GET_CONSUME_STATS"), &stats, b"")),
+        [(0, 0), (1, 0), (2, 0), (3, 0)]
+    );
+    assert_eq!(net.call((31, "GET_MIN_OFFSET"), &place, b"").field("offset"), "0");
+    assert_eq!(net.call((30, "GET_MAX_OFFSET"), &place, b"").field("offset"), "1");
+    net.call((15, "UPDATE_CONSUMER_OFFSET"), &commit("0"), b"");
     assert_eq!(net.pull("0"), ["new bread"]);
-    net.ask((15, "UPDATE_CONSUMER_OFFSET"), &commit("1"), b"");
-    assert_eq!(net.ask((14, "QUERY_CONSUMER_OFFSET"), &place, b"").field("offset"), "1");
-    assert_eq!(progress(&net.ask((208, "GET_CONSUME_STATS"), &stats, b""))[0], (0, 1));
+    net.call((15, "UPDATE_CONSUMER_OFFSET"), &commit("1"), b"");
+    assert_eq!(net.call((14, "QUERY_CONSUMER_OFFSET"), &place, b"").field("offset"), "1");
+    assert_eq!(progress(&net.call((208, "GET_CONSUME_STATS"), &stats, b""))[0], (0, 1));
 
     // An orderly consumer locks its queues. A consumer that fails sends the message back.
     let queues = json!([{"topic": "Orders", "brokerName": "lone", "queueId": 0}]);
     let locks = json!({"consumerGroup": "Billing", "clientId": CLIENT, "mqSet": queues});
-    let locked = net.ask_with_body((41, "LOCK_BATCH_MQ"), &locks);
+    let locked = net.call_with_body((41, "LOCK_BATCH_MQ"), &locks);
     let locked: Value = serde_json::from_slice(&locked.body).expect("JSON");
     assert_eq!(locked["lockOKMQSet"], queues);
-    net.ask_with_body((42, "UNLOCK_BATCH_MQ"), &locks);
+    net.call_with_body((42, "UNLOCK_BATCH_MQ"), &locks);
     let physical =
         i64::from_str_radix(&bread.field("msgId")[16..], 16).expect("a place in the log").to_string();
     let back = [
@@ -202,9 +217,9 @@ fn a_net_consumer_finds_itself_in_its_group_consumes_and_leaves() {
         ("unitMode", "false"),
         ("maxReconsumeTimes", "16"),
     ];
-    net.ask((36, "CONSUMER_SEND_MSG_BACK"), &back, b"");
+    net.call((36, "CONSUMER_SEND_MSG_BACK"), &back, b"");
 
-    net.ask_with_body(
+    net.call_with_body(
         (35, "UNREGISTER_CLIENT"),
         &json!({"ClientId": CLIENT, "ProducerGroup": "Billing", "ConsumerGroup": "Billing"}),
     );
@@ -218,24 +233,24 @@ fn a_net_consumer_finds_itself_in_its_group_consumes_and_leaves() {
 /// The client reads a half message's offsets from fields that no broker sets, so it can end a transaction only after a
 /// check.
 #[test]
-fn a_net_producer_ends_its_transaction_when_it_is_asked() {
-    let broker = LoneBroker::start(&crate::wire::ASKS_SOON, 1024);
+fn dotnet_producer_ends_its_transaction_on_a_check() {
+    let broker = LoneBroker::start(&crate::wire::FAST_TRANSACTION_CHECKS, 1024);
     let mut net = Net::connect(&broker);
-    net.be_a_producer();
-    net.ask(
+    net.register_producer();
+    net.call(
         (310, "SEND_MESSAGE_V2"),
-        &sent("TRAN_MSG\u{1}true\u{2}PGROUP\u{1}Shop\u{2}TAGS\u{1}new\u{2}", "4", "false"),
+        &send_fields("TRAN_MSG\u{1}true\u{2}PGROUP\u{1}Shop\u{2}TAGS\u{1}new\u{2}", "4", "false"),
         b"paid",
     );
-    let asked = loop {
-        let (code, fields) = net.talk.asked().expect("the broker asks");
+    let check = loop {
+        let (code, fields) = net.talk.receive_request().expect("the broker asks");
         if code == RequestCode::CHECK_TRANSACTION_STATE {
             break fields;
         }
     };
     let field =
-        |name: &str| asked.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value.as_str());
-    let verdict = [
+        |name: &str| check.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value.as_str());
+    let end_request = [
         ("producerGroup", "Shop"),
         ("tranStateTableOffset", field("tranStateTableOffset")),
         ("commitLogOffset", field("commitLogOffset")),
@@ -244,6 +259,6 @@ fn a_net_producer_ends_its_transaction_when_it_is_asked() {
         ("msgId", field("msgId")),
         ("transactionId", field("transactionId")),
     ];
-    net.ask((37, "END_TRANSACTION"), &verdict, b"");
+    net.call((37, "END_TRANSACTION"), &end_request, b"");
     assert_eq!(net.pull("0"), ["new paid"]);
 }

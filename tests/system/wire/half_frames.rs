@@ -20,13 +20,13 @@ const CLOSED_WITHIN: Duration = Duration::from_secs(5);
 const NO_TIMEOUT: &str = "600000";
 
 #[test]
-fn a_length_no_frame_can_have_ends_the_connection_at_once() {
+fn invalid_frame_length_closes_the_connection_immediately() {
     let cluster = cluster_with_frame_timeout("lengths", NO_TIMEOUT);
     let healthy = Healthy::start(cluster.name_server(0), cluster.broker(0));
     let lengths: [i32; 8] = [i32::MAX, i32::MIN, -1, 0, 3, MAX_FRAME as i32 + 1, 0x1603_0100, 0x4745_5420];
     for addr in [cluster.broker(0), cluster.name_server(0)] {
         for length in lengths {
-            let mut talk = Talk::connect(&addr).expect("the server takes connections");
+            let mut talk = Connection::connect(&addr).expect("the server takes connections");
             talk.write(&length.to_be_bytes()).expect("an open connection");
             talk.write(&[0; 64]).ok();
             assert!(
@@ -39,16 +39,16 @@ fn a_length_no_frame_can_have_ends_the_connection_at_once() {
 }
 
 #[test]
-fn a_frame_that_never_ends_is_given_up_and_others_are_served() {
+fn incomplete_frame_times_out_and_other_clients_are_served() {
     let cluster = cluster("endless");
     let broker = Memory::of(&cluster, &cluster.broker_member(0));
     let healthy = Healthy::start(cluster.name_server(0), cluster.broker(0));
     // A header and a first piece of each frame, and never the rest.
     let whole = frame(&(310, &[("b", "BrokenTopic")], vec![0; 200_000]), Serialization::Json, 1);
-    let mut halves: Vec<Talk> = [1, 5, 9, 100, 1_000, 100_000]
+    let mut halves: Vec<Connection> = [1, 5, 9, 100, 1_000, 100_000]
         .iter()
         .map(|length| {
-            let mut talk = Talk::connect(&cluster.broker(0)).expect("the broker takes connections");
+            let mut talk = Connection::connect(&cluster.broker(0)).expect("the broker takes connections");
             talk.write(&whole[..*length]).expect("an open connection");
             talk
         })
@@ -71,8 +71,8 @@ fn slow_senders_neither_stop_others_nor_fill_the_memory() {
     let healthy = Healthy::start(cluster.name_server(0), cluster.broker(0));
     let frames: Vec<Vec<u8>> =
         to_a_broker().iter().map(|sample| frame(sample, Serialization::Json, 1)).collect();
-    let mut senders: Vec<Talk> =
-        (0..SENDERS).filter_map(|_| Talk::connect(&cluster.broker(0)).ok()).collect();
+    let mut senders: Vec<Connection> =
+        (0..SENDERS).filter_map(|_| Connection::connect(&cluster.broker(0)).ok()).collect();
     assert_eq!(senders.len(), SENDERS);
     let served = healthy.rounds();
     let mut at = 0;
@@ -91,18 +91,18 @@ fn slow_senders_neither_stop_others_nor_fill_the_memory() {
 }
 
 #[test]
-fn an_unfinished_request_does_not_hold_up_the_next_connection_but_is_answered_when_it_ends() {
+fn unfinished_request_blocks_no_other_connection_and_is_served_when_complete() {
     let cluster = cluster_with_frame_timeout("later", NO_TIMEOUT);
-    let mut talk = Talk::connect(&cluster.broker(0)).expect("the broker takes connections");
+    let mut talk = Connection::connect(&cluster.broker(0)).expect("the broker takes connections");
     let bytes = frame(&(RequestCode::GET_BROKER_RUNTIME_INFO.0, &[], vec![]), Serialization::Binary, 7);
     let (start, end) = bytes.split_at(bytes.len() - 1);
     for byte in start.chunks(1) {
         talk.write(byte).expect("an open connection");
     }
-    let mut next = Talk::connect(&cluster.broker(0)).expect("the broker takes connections");
+    let mut next = Connection::connect(&cluster.broker(0)).expect("the broker takes connections");
     let served = next.call(RequestCode::GET_BROKER_RUNTIME_INFO, &NoFields, b"");
     assert_eq!(served.expect("the next connection is served").code, ResponseCode::SUCCESS);
     talk.write(end).expect("an open connection");
-    let (opaque, answer) = talk.receive().expect("a slow request is answered");
-    assert_eq!((opaque, answer.code), (7, ResponseCode::SUCCESS));
+    let (opaque, response) = talk.receive().expect("a slow request is answered");
+    assert_eq!((opaque, response.code), (7, ResponseCode::SUCCESS));
 }

@@ -11,21 +11,21 @@ use crate::wire::cluster;
 const TOPICS: usize = 20;
 
 #[test]
-fn a_new_topic_is_known_to_the_name_server_when_its_first_answer_is_there() {
+fn new_topic_has_a_route_when_the_first_response_arrives() {
     let cluster = cluster("known");
     let [mut broker, mut name_server] =
-        [cluster.broker(0), cluster.name_server(0)].map(|addr| Talk::connect(&addr).expect("a server"));
+        [cluster.broker(0), cluster.name_server(0)].map(|addr| Connection::connect(&addr).expect("a server"));
     let mut late = Vec::new();
     for n in 0..TOPICS {
-        let (sent, made) = (format!("Sent{n}"), format!("Made{n}"));
+        let (sent, created) = (format!("Sent{n}"), format!("Made{n}"));
         assert_eq!(send(&mut broker, &sent, 0, 1, 64).expect("an answer").code, ResponseCode::SUCCESS);
-        let fields = [("topic", &*made), ("readQueueNums", "1"), ("writeQueueNums", "1"), ("perm", "6")];
-        let answer = broker.call(RequestCode::UPDATE_AND_CREATE_TOPIC, &Fields(&fields), b"");
-        assert_eq!(answer.expect("an answer").code, ResponseCode::SUCCESS);
-        for topic in [sent, made] {
+        let fields = [("topic", &*created), ("readQueueNums", "1"), ("writeQueueNums", "1"), ("perm", "6")];
+        let response = broker.call(RequestCode::UPDATE_AND_CREATE_TOPIC, &Fields(&fields), b"");
+        assert_eq!(response.expect("an answer").code, ResponseCode::SUCCESS);
+        for topic in [sent, created] {
             let route = RequestCode::GET_ROUTEINFO_BY_TOPIC;
-            let answer = name_server.call(route, &Fields(&[("topic", &topic)]), b"").expect("an answer");
-            if answer.code != ResponseCode::SUCCESS {
+            let response = name_server.call(route, &Fields(&[("topic", &topic)]), b"").expect("an answer");
+            if response.code != ResponseCode::SUCCESS {
                 late.push(topic);
             }
         }

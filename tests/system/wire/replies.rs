@@ -12,22 +12,22 @@ use tests::talk::Talk;
 const REQUESTS: &str = protocol::names::BENCHMARK_TOPIC;
 const REPLIES: &str = "DefaultCluster_REPLY_TOPIC";
 
-fn start<const N: usize>(settings: &[(&str, &str)]) -> (LoneBroker, [Talk; N]) {
+fn start<const N: usize>(settings: &[(&str, &str)]) -> (LoneBroker, [Connection; N]) {
     let broker = LoneBroker::start(settings, 1024);
-    let talks = [(); N].map(|()| Talk::connect(&broker.server.addr()).expect("the broker serves"));
+    let talks = [(); N].map(|()| Connection::connect(&broker.server.addr()).expect("the broker serves"));
     (broker, talks)
 }
 
-fn heartbeat(talk: &mut Talk, client: &str) -> Result<()> {
+fn heartbeat(talk: &mut Connection, client: &str) -> Result<()> {
     let body =
         format!(r#"{{"clientID":"{client}","producerDataSet":[{{"groupName":"P"}}],"consumerDataSet":[]}}"#);
     talk.call(RequestCode::HEART_BEAT, &Fields(&[]), body.as_bytes()).map(drop)
 }
 
-fn failure(replier: &mut Talk) -> Result<String> {
-    let (_, answer) = replier.receive()?;
-    assert_eq!(answer.code, ResponseCode::SYSTEM_ERROR, "{answer:?}");
-    Ok(answer.remark)
+fn failure(replier: &mut Connection) -> Result<String> {
+    let (_, response) = replier.receive()?;
+    assert_eq!(response.code, ResponseCode::SYSTEM_ERROR, "{response:?}");
+    Ok(response.remark)
 }
 
 #[test]
@@ -41,8 +41,8 @@ fn replies_are_stored_and_reach_a_requester_that_has_sent_no_heartbeat_yet() -> 
         assert!(pushed.body == body, "reply {offset} has another body");
         assert_eq!(properties::get(pushed.field("properties"), "CORRELATION_ID"), Some("42"));
         assert_eq!(pushed.field("bornHost"), replier.local_addr()?.to_string());
-        let (_, answer) = replier.receive()?;
-        assert_eq!((answer.code, answer.number("queueOffset")), (ResponseCode::SUCCESS, offset));
+        let (_, response) = replier.receive()?;
+        assert_eq!((response.code, response.number("queueOffset")), (ResponseCode::SUCCESS, offset));
     }
     Ok(())
 }
