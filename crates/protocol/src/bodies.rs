@@ -4,9 +4,6 @@
 //! fields are in alphabetical order, absent values are omitted, and empty collections are written because RocketMQ's
 //! tools iterate over them.
 
-// Fields carry the protocol's own names; the doc of each struct says where it travels, and a field has one of its own
-// where its name is not enough.
-#![allow(missing_docs)]
 // Fields use the protocol's names and are documented only where the name is not enough.
 
 pub mod acl;

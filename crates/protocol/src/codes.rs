@@ -8,7 +8,6 @@ macro_rules! codes {
         #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
         pub struct $ty(pub i32);
 
-        #[allow(missing_docs)]
         impl $ty {
             $(pub const $name: $ty = $ty($value);)*
 

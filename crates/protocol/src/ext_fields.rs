@@ -112,10 +112,8 @@ impl<'a> ExtFields<'a> {
         match *self {
             ExtFields::None => {}
             ExtFields::Json(text) => {
-                let mut de = serde_json::Deserializer::from_str(text);
-                let mut each = |key: &str, value| each(key.as_bytes(), FieldValue::Text(value));
                 // Checked when the header was decoded, so it cannot fail here.
-                let _ = ExtSeed(&mut each).deserialize(&mut de);
+                let _ = visit_json(text, |key, value| each(key.as_bytes(), FieldValue::Text(value)));
             }
             ExtFields::Binary(_) => {
                 self.binary_entries().for_each(|(key, value)| each(key, FieldValue::Bytes(value)));
@@ -203,35 +201,15 @@ pub(crate) fn check_binary_entries(mut bytes: &[u8]) -> Result<(), HeaderDecodeE
 }
 
 /// A string that borrows from the text unless it holds escapes.
-pub(crate) struct CowStr<'a>(pub Cow<'a, str>);
-
-impl<'de: 'a, 'a> Deserialize<'de> for CowStr<'a> {
-    fn deserialize<D: serde::Deserializer<'de>>(d: D) -> Result<Self, D::Error> {
-        struct V;
-        impl<'de> Visitor<'de> for V {
-            type Value = CowStr<'de>;
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a string")
-            }
-            fn visit_borrowed_str<E>(self, v: &'de str) -> Result<CowStr<'de>, E> {
-                Ok(CowStr(Cow::Borrowed(v)))
-            }
-            fn visit_str<E>(self, v: &str) -> Result<CowStr<'de>, E> {
-                Ok(CowStr(Cow::Owned(v.to_owned())))
-            }
-            fn visit_string<E>(self, v: String) -> Result<CowStr<'de>, E> {
-                Ok(CowStr(Cow::Owned(v)))
-            }
-        }
-        d.deserialize_str(V)
-    }
-}
+#[derive(Deserialize)]
+#[serde(transparent)]
+pub(crate) struct CowStr<'a>(#[serde(borrow)] pub Cow<'a, str>);
 
 /// A field's value: text, or a scalar turned into its text, or null.
 struct ExtValue<'a>(Option<Cow<'a, str>>);
 
 impl<'de: 'a, 'a> Deserialize<'de> for ExtValue<'a> {
-    fn deserialize<D: serde::Deserializer<'de>>(d: D) -> Result<Self, D::Error> {
+    fn deserialize<D: Deserializer<'de>>(d: D) -> Result<Self, D::Error> {
         struct V;
         impl<'de> Visitor<'de> for V {
             type Value = ExtValue<'de>;
@@ -272,28 +250,25 @@ impl<'de: 'a, 'a> Deserialize<'de> for ExtValue<'a> {
     }
 }
 
-pub(crate) struct ExtSeed<'f, F>(pub &'f mut F);
+/// Calls `each` for every field of the JSON object `text` that has a scalar value.
+pub(crate) fn visit_json<'a>(text: &'a str, each: impl FnMut(&str, Cow<'a, str>)) -> serde_json::Result<()> {
+    serde_json::Deserializer::from_str(text).deserialize_map(FieldVisitor(each))
+}
 
-impl<'de, F: FnMut(&str, Cow<'de, str>)> DeserializeSeed<'de> for ExtSeed<'_, F> {
+struct FieldVisitor<F>(F);
+
+impl<'de, F: FnMut(&str, Cow<'de, str>)> Visitor<'de> for FieldVisitor<F> {
     type Value = ();
-
-    fn deserialize<D: serde::Deserializer<'de>>(self, d: D) -> Result<(), D::Error> {
-        struct V<'f, F>(&'f mut F);
-        impl<'de, F: FnMut(&str, Cow<'de, str>)> Visitor<'de> for V<'_, F> {
-            type Value = ();
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("an object of strings")
-            }
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
-                while let Some(key) = map.next_key::<CowStr<'de>>()? {
-                    if let ExtValue(Some(value)) = map.next_value::<ExtValue<'de>>()? {
-                        (self.0)(&key.0, value);
-                    }
-                }
-                Ok(())
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object of strings")
+    }
+    fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<(), A::Error> {
+        while let Some(key) = map.next_key::<CowStr<'de>>()? {
+            if let ExtValue(Some(value)) = map.next_value::<ExtValue<'de>>()? {
+                (self.0)(&key.0, value);
             }
         }
-        d.deserialize_map(V(self.0))
+        Ok(())
     }
 }
 

@@ -1,6 +1,7 @@
 //! Decodes frames from a byte stream and encodes them. Limits are checked before any allocation. See "Frame" in
 //! docs/protocol.md.
 
+use crate::codes::RequestCode;
 use crate::header::{
     self, ExtFields, FLAG_ONEWAY, FLAG_RESPONSE, Header, HeaderDecodeError, LANGUAGE_JAVA, Serialization,
     VERSION,
@@ -32,6 +33,13 @@ pub struct FrameView<'a> {
     pub body: &'a [u8],
 }
 
+impl FrameView<'_> {
+    /// Returns the code of a request.
+    pub fn code(&self) -> RequestCode {
+        RequestCode(self.header.code)
+    }
+}
+
 /// A request that outlives the read buffer.
 #[derive(Debug)]
 pub struct OwnedFrame {
@@ -45,14 +53,12 @@ pub struct OwnedFrame {
 impl OwnedFrame {
     /// Copies a request, except for its remark, which is never read.
     pub fn of(frame: &FrameView<'_>) -> OwnedFrame {
-        let Header { serialization, code, language, version, opaque, flag, ext, .. } = frame.header;
-        let (json, binary) = match ext {
+        let (json, binary) = match frame.header.ext {
             ExtFields::None => (None, Vec::new()),
             ExtFields::Json(text) => (Some(text.to_owned()), Vec::new()),
             ExtFields::Binary(entries) => (None, entries.to_vec()),
         };
-        let (remark, ext) = (None, ExtFields::None);
-        let header = Header { serialization, code, language, version, opaque, flag, remark, ext };
+        let header = Header { remark: None, ext: ExtFields::None, ..frame.header };
         OwnedFrame { header, json, binary, body: frame.body.to_vec() }
     }
 
@@ -137,17 +143,10 @@ pub struct CommandHead<'a> {
 }
 
 impl<'a> CommandHead<'a> {
-    /// Returns the head of an answer to `request`, in its encoding and with its opaque id.
-    pub fn answer(request: &Header<'_>, code: i32, remark: Option<&'a str>) -> CommandHead<'a> {
-        CommandHead {
-            serialization: request.serialization,
-            code,
-            language: LANGUAGE_JAVA,
-            version: VERSION,
-            opaque: request.opaque,
-            flag: FLAG_RESPONSE,
-            remark,
-        }
+    /// Returns the head of a response to `request`, with the same encoding and opaque id.
+    pub fn response(request: &Header<'_>, code: i32, remark: Option<&'a str>) -> CommandHead<'a> {
+        let head = CommandHead::request(request.serialization, code, request.opaque);
+        CommandHead { flag: FLAG_RESPONSE, remark, ..head }
     }
 
     /// Returns the head of an outgoing request.

@@ -4,7 +4,6 @@
 use std::borrow::Cow;
 
 use serde::Deserialize;
-use serde::de::DeserializeSeed;
 use serde_json::value::RawValue;
 
 use crate::codes::RequestCode;
@@ -118,8 +117,7 @@ fn decode_json(bytes: &[u8]) -> Result<Header<'_>, HeaderDecodeError> {
     let ext = match h.ext.map(RawValue::get) {
         None | Some("null") => ExtFields::None,
         Some(text) => {
-            let mut de = serde_json::Deserializer::from_str(text);
-            ExtSeed(&mut |_: &str, _: Cow<'_, str>| {}).deserialize(&mut de).map_err(fail)?;
+            visit_json(text, |_, _| {}).map_err(fail)?;
             ExtFields::Json(text)
         }
     };

@@ -148,5 +148,7 @@ pub trait JsonBody: Serialize + DeserializeOwned {
     }
 }
 
+impl<T: Serialize + DeserializeOwned> JsonBody for T {}
+
 #[cfg(test)]
 mod tests;

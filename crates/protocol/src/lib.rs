@@ -9,7 +9,6 @@
 //! - [`pop`]: receipt handles and retry topics for POP
 //! - [`proxy_header`]: the PROXY protocol header of load balancers
 #![cfg_attr(test, allow(clippy::unwrap_used))]
-#![warn(missing_docs)]
 
 pub mod bodies;
 pub mod codes;

@@ -10,7 +10,6 @@ pub const ENTRY_END: u8 = 2;
 /// Maximum size of a record's properties in bytes, because the length is a signed 16-bit field.
 pub const MAX_PROPERTIES: usize = i16::MAX as usize;
 
-#[allow(missing_docs)]
 pub mod names {
     //! Reserved names.
     pub const KEYS: &str = "KEYS";

@@ -2,6 +2,8 @@
 
 use std::sync::LazyLock;
 
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE;
 use memchr::memmem::Finder;
 
 use crate::properties::{self, names};
@@ -43,7 +45,7 @@ impl RecallHandle {
     /// Returns the text that producers get.
     pub fn encode(&self) -> String {
         let RecallHandle { topic, broker_name, due_ms, id } = self;
-        to_base64(format!("v1 {topic} {broker_name} {} {id}", due_ms + 1).as_bytes())
+        URL_SAFE.encode(format!("v1 {topic} {broker_name} {} {id}", due_ms + 1))
     }
 
     /// Parses the result of [`RecallHandle::encode`]; `None` if it is not a handle.
@@ -61,17 +63,6 @@ impl RecallHandle {
             id: id.into(),
         })
     }
-}
-
-fn to_base64(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(bytes.len().div_ceil(3) * 4);
-    for group in bytes.chunks(3) {
-        let bits =
-            group.iter().fold(0, |bits, byte| bits << 8 | usize::from(*byte)) << (8 * (3 - group.len()));
-        let digit = |at: usize| if at <= group.len() { ALPHABET[bits >> (18 - 6 * at) & 63] } else { b'=' };
-        text.extend((0..4).map(digit).map(char::from));
-    }
-    text
 }
 
 /// Decodes URL-safe Base64. Unlike the `base64` crate, it accepts any padding and ignores an incomplete last byte.
@@ -101,7 +92,7 @@ mod tests {
             assert_eq!(RecallHandle::decode(text), Some(handle));
         }
         for wrong in ["", "v1 T b 1001", "v2 T b 1001 A", "v1 T b soon A", "v1 T b 1001 A\u{2}B"] {
-            assert_eq!(RecallHandle::decode(&to_base64(wrong.as_bytes())), None, "{wrong}");
+            assert_eq!(RecallHandle::decode(&URL_SAFE.encode(wrong.as_bytes())), None, "{wrong}");
         }
         assert_eq!(RecallHandle::decode("not base64"), None);
     }

@@ -3,7 +3,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::json::JsonBody;
 use crate::signature::Secret;
 
 pub const SUPER: &str = "Super";
@@ -46,9 +45,6 @@ pub struct UserInfo {
     pub username: String,
 }
 
-impl JsonBody for UserInfo {}
-impl JsonBody for Vec<UserInfo> {}
-
 /// The ACL of one user.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -57,9 +53,6 @@ pub struct AclInfo {
     /// See [`subject`].
     pub subject: String,
 }
-
-impl JsonBody for AclInfo {}
-impl JsonBody for Vec<AclInfo> {}
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]

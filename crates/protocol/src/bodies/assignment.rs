@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 
 use super::heartbeat::MessageModel;
 use super::message_queue::MessageQueue;
-use crate::json::JsonBody;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -19,16 +18,12 @@ pub struct QueryAssignment {
     pub topic: String,
 }
 
-impl JsonBody for QueryAssignment {}
-
 /// The response to QUERY_ASSIGNMENT.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct MessageQueueAssignments {
     pub message_queue_assignments: Vec<MessageQueueAssignment>,
 }
-
-impl JsonBody for MessageQueueAssignments {}
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -56,13 +51,9 @@ pub struct SetMessageRequestMode {
     pub topic: String,
 }
 
-impl JsonBody for SetMessageRequestMode {}
-
 /// The response to GET_ALL_MESSAGE_REQUEST_MODE: topic -> group -> mode.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct MessageRequestModes {
     pub message_request_mode_map: BTreeMap<String, BTreeMap<String, SetMessageRequestMode>>,
 }
-
-impl JsonBody for MessageRequestModes {}

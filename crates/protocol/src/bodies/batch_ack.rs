@@ -2,16 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::json::JsonBody;
-
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct BatchAcks {
     pub acks: Vec<BatchAck>,
     pub broker_name: String,
 }
-
-impl JsonBody for BatchAcks {}
 
 /// Messages that one pop got from one queue.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,6 +57,7 @@ impl BatchAck {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::json::JsonBody;
 
     #[test]
     fn bits_count_from_the_start_offset() {

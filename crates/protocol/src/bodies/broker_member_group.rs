@@ -4,8 +4,6 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::json::JsonBody;
-
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct BrokerMemberGroup {
@@ -21,5 +19,3 @@ pub struct BrokerMemberGroup {
 pub struct BrokerMemberGroupResponse {
     pub broker_member_group: BrokerMemberGroup,
 }
-
-impl JsonBody for BrokerMemberGroupAnswer {}

@@ -2,8 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::json::JsonBody;
-
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct BrokerStatsData {
@@ -11,8 +9,6 @@ pub struct BrokerStatsData {
     pub stats_hour: BrokerStatsItem,
     pub stats_minute: BrokerStatsItem,
 }
-
-impl JsonBody for BrokerStatsData {}
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]

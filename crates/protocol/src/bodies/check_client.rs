@@ -3,7 +3,6 @@
 use serde::{Deserialize, Serialize};
 
 use super::heartbeat::SubscriptionData;
-use crate::json::JsonBody;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -13,5 +12,3 @@ pub struct CheckClientConfig {
     pub namespace: Option<String>,
     pub subscription_data: SubscriptionData,
 }
-
-impl JsonBody for CheckClientConfig {}

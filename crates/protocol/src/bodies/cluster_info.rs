@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::route::BrokerData;
-use crate::json::JsonBody;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -15,5 +14,3 @@ pub struct ClusterInfo {
     /// Cluster -> broker names.
     pub cluster_addr_table: BTreeMap<String, BTreeSet<String>>,
 }
-
-impl JsonBody for ClusterInfo {}

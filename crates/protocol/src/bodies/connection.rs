@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::heartbeat::{ConsumeFromWhere, ConsumeType, MessageModel, SubscriptionData};
-use crate::json::JsonBody;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -31,8 +30,6 @@ pub struct ConsumerConnection {
     pub subscription_table: BTreeMap<String, SubscriptionData>,
 }
 
-impl JsonBody for ConsumerConnection {}
-
 /// The response to QUERY_SUBSCRIPTION_BY_CONSUMER.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -42,16 +39,12 @@ pub struct GroupSubscription {
     pub topic: String,
 }
 
-impl JsonBody for GroupSubscription {}
-
 /// The response to GET_PRODUCER_CONNECTION_LIST.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ProducerConnection {
     pub connection_set: Vec<Connection>,
 }
-
-impl JsonBody for ProducerConnection {}
 
 /// The response to GET_ALL_PRODUCER_INFO.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,8 +53,6 @@ pub struct ProducerTableInfo {
     /// Producer group -> its members.
     pub data: BTreeMap<String, Vec<ProducerInfo>>,
 }
-
-impl JsonBody for ProducerTableInfo {}
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]

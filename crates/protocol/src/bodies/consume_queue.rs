@@ -3,7 +3,6 @@
 use serde::{Deserialize, Serialize};
 
 use super::heartbeat::SubscriptionData;
-use crate::json::JsonBody;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -15,8 +14,6 @@ pub struct QueueEntries {
     pub queue_data: Vec<QueueEntry>,
     pub subscription_data: Option<SubscriptionData>,
 }
-
-impl JsonBody for QueueEntries {}
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]

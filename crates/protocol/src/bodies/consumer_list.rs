@@ -2,12 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::json::JsonBody;
-
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ConsumerIdList {
     pub consumer_id_list: Vec<String>,
 }
-
-impl JsonBody for ConsumerIdList {}

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::message_queue::MessageQueue;
-use crate::json::{JsonBody, object_keys};
+use crate::json::object_keys;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -16,8 +16,6 @@ pub struct ConsumerStatus {
     /// In the response to GET_CONSUMER_STATUS_FROM_CLIENT.
     pub message_queue_table: ClientOffsets,
 }
-
-impl JsonBody for ConsumerStatus {}
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]

@@ -60,7 +60,9 @@ pub struct GroupStatus {
 #[serde(rename_all = "camelCase", default)]
 pub struct MemberStatus {
     pub member: MemberId,
-    pub life: u64,
+    /// The incarnation: a number that increases each time the member registers.
+    #[serde(rename = "life")]
+    pub incarnation: u64,
     /// The random id of the member's data directory.
     pub store_id: String,
     pub address: String,

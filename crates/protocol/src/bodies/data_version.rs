@@ -4,8 +4,6 @@ use std::cmp::Ordering;
 
 use serde::{Deserialize, Serialize};
 
-use crate::json::JsonBody;
-
 /// Compared by `state_version`, then `counter`, then `timestamp`. Peers before 5.0 omit `state_version`: 0.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -17,8 +15,6 @@ pub struct DataVersion {
     /// Milliseconds since 1970 of the last change.
     pub timestamp: i64,
 }
-
-impl JsonBody for DataVersion {}
 
 impl DataVersion {
     /// Returns the version after one more change at `now_ms` under `state_version`.

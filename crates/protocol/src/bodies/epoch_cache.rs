@@ -2,8 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::json::JsonBody;
-
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct EpochCache {
@@ -13,8 +11,6 @@ pub struct EpochCache {
     pub epoch_list: Vec<EpochEntry>,
     pub max_offset: i64,
 }
-
-impl JsonBody for EpochCache {}
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]

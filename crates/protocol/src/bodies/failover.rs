@@ -16,8 +16,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::json::JsonBody;
-
 /// A member's number in its group: the ordinal of its pod, its `brokerId`.
 pub type MemberId = u32;
 
@@ -36,8 +34,9 @@ pub struct LogEnd {
 pub struct Sender {
     pub group: String,
     pub member: MemberId,
-    /// Given at its registration; each is larger than the one before.
-    pub life: u64,
+    /// The incarnation: a number that is assigned at registration, and is larger for each new registration.
+    #[serde(rename = "life")]
+    pub incarnation: u64,
 }
 
 /// Registers a broker after it has opened its store. Each registration gets a new incarnation.
@@ -52,8 +51,9 @@ pub struct Register {
     /// The client port address for other members. It must reach this process directly, not through a Service that may
     /// be redirected.
     pub address: String,
-    /// Whether its log may have lost its end.
-    pub doubtful: bool,
+    /// Whether the end of its log may have been lost in an unclean shutdown.
+    #[serde(rename = "doubtful")]
+    pub unclean: bool,
     pub log: LogEnd,
     /// The latest epoch in which it was master or slave. Every later master must have a larger epoch.
     pub promised: u64,
@@ -123,8 +123,9 @@ pub struct HandOver {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Assignment {
-    /// The life of the one that asked.
-    pub life: u64,
+    /// The incarnation of the requesting broker.
+    #[serde(rename = "life")]
+    pub incarnation: u64,
     pub group: GroupState,
     pub policy: Policy,
     /// Whether a master has a lease, for `lease_ms` from when it sent its request.
@@ -155,8 +156,9 @@ pub struct GroupState {
     pub set: BTreeSet<MemberId>,
     /// Grows with every change of this state.
     pub version: u64,
-    /// Members whose logs may have lost their ends, and were not level since.
-    pub doubtful: BTreeSet<MemberId>,
+    /// Members that may have lost the end of their log in an unclean shutdown and have not caught up since.
+    #[serde(rename = "doubtful")]
+    pub unclean: BTreeSet<MemberId>,
 }
 
 /// The process that was elected.
@@ -164,7 +166,9 @@ pub struct GroupState {
 #[serde(rename_all = "camelCase", default)]
 pub struct Master {
     pub member: MemberId,
-    pub life: u64,
+    /// The incarnation, as in [`Sender::incarnation`].
+    #[serde(rename = "life")]
+    pub incarnation: u64,
     /// As in [`Register::address`].
     pub address: String,
 }
@@ -173,8 +177,10 @@ pub struct Master {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Policy {
-    /// `minInSyncReplicas`: no set is made smaller, and with a smaller one nothing is acknowledged.
-    pub floor: usize,
+    /// `minInSyncReplicas`: the sync state set is never shrunk below this size, and a smaller set acknowledges no
+    /// writes.
+    #[serde(rename = "floor")]
+    pub min_in_sync: usize,
     pub heartbeat_interval_ms: u64,
     pub lease_ms: u64,
     pub election_timeout_ms: u64,
@@ -196,9 +202,3 @@ impl Default for Policy {
         }
     }
 }
-
-impl JsonBody for Register {}
-impl JsonBody for Heartbeat {}
-impl JsonBody for AlterSet {}
-impl JsonBody for HandOver {}
-impl JsonBody for Assignment {}

@@ -4,8 +4,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::json::JsonBody;
-
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct HaRuntimeInfo {
@@ -18,8 +16,6 @@ pub struct HaRuntimeInfo {
     pub master: bool,
     pub master_commit_log_max_offset: i64,
 }
-
-impl JsonBody for HaRuntimeInfo {}
 
 /// A slave's connection, as seen by the master.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

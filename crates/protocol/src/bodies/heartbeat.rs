@@ -4,8 +4,6 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::json::JsonBody;
-
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct HeartbeatData {
@@ -19,8 +17,6 @@ pub struct HeartbeatData {
     /// Heartbeat V2: the subscriptions are those of an earlier heartbeat with the same fingerprint.
     pub without_sub: bool,
 }
-
-impl JsonBody for HeartbeatData {}
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -69,8 +65,6 @@ impl Default for SubscriptionData {
         }
     }
 }
-
-impl JsonBody for SubscriptionData {}
 
 // The variants below are in Java's order, because some clients send the ordinal.
 

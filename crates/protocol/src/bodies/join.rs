@@ -5,8 +5,6 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::json::JsonBody;
-
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct JoinReply {
@@ -46,12 +44,10 @@ pub struct ElectedLog {
     pub starts: Vec<(String, u32, u64)>,
 }
 
-impl JsonBody for JoinReply {}
-impl JsonBody for LogRange {}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::json::JsonBody;
 
     #[test]
     fn deletions_are_a_plain_table_and_java_masters_send_none() {

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 use super::stats::{OffsetWrapper, TopicOffset};
 use super::subscription_group::SubscriptionGroupConfig;
 use super::topic_config::TopicConfig;
-use crate::json::JsonBody;
 
 impl TopicConfig {
     /// Returns whether it is a parent of lite topics.
@@ -34,8 +33,6 @@ impl SubscriptionGroupConfig {
 pub struct LiteSubscriptionCtl {
     pub subscription_set: Vec<LiteSubscription>,
 }
-
-impl JsonBody for LiteSubscriptionCtl {}
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -97,8 +94,6 @@ pub struct BrokerLiteInfo {
     pub topic_meta: BTreeMap<String, i32>,
 }
 
-impl JsonBody for BrokerLiteInfo {}
-
 /// The response to GET_PARENT_TOPIC_INFO.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -111,8 +106,6 @@ pub struct ParentTopicInfo {
     pub ttl: i32,
 }
 
-impl JsonBody for ParentTopicInfo {}
-
 /// The response to GET_LITE_TOPIC_INFO.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -123,8 +116,6 @@ pub struct LiteTopicInfo {
     pub subscriber: Vec<ClientGroup>,
     pub topic_offset: TopicOffset,
 }
-
-impl JsonBody for LiteTopicInfo {}
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -147,8 +138,6 @@ pub struct LiteClientInfo {
     pub parent_topic: String,
 }
 
-impl JsonBody for LiteClientInfo {}
-
 /// The response to GET_LITE_GROUP_INFO.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -165,8 +154,6 @@ pub struct LiteGroupInfo {
     /// Gantry extension: the lag in all lite topics of the parent.
     pub unread_count: i64,
 }
-
-impl JsonBody for LiteGroupInfo {}
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::message_queue::MessageQueue;
-use crate::json::JsonBody;
 
 /// The body of both LOCK_BATCH_MQ (lock) and UNLOCK_BATCH_MQ (unlock).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,8 +17,6 @@ pub struct LockBatch {
     pub only_this_broker: bool,
 }
 
-impl JsonBody for LockBatch {}
-
 /// The response to LOCK_BATCH_MQ.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -27,5 +24,3 @@ pub struct LockedQueues {
     #[serde(rename = "lockOKMQSet")]
     pub lock_ok_mq_set: BTreeSet<MessageQueue>,
 }
-
-impl JsonBody for LockedQueues {}

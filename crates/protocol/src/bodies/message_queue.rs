@@ -2,8 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::json::JsonBody;
-
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct MessageQueue {
@@ -11,5 +9,3 @@ pub struct MessageQueue {
     pub queue_id: i32,
     pub topic: String,
 }
-
-impl JsonBody for MessageQueue {}

@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::data_version::DataVersion;
-use crate::json::JsonBody;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -16,8 +15,6 @@ pub struct ConsumerOffsetSerializeWrapper {
     pub offset_table: BTreeMap<String, BTreeMap<i32, i64>>,
 }
 
-impl JsonBody for ConsumerOffsetSerializeWrapper {}
-
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct DelayOffsetSerializeWrapper {
@@ -26,13 +23,9 @@ pub struct DelayOffsetSerializeWrapper {
     pub offset_table: BTreeMap<i32, i64>,
 }
 
-impl JsonBody for DelayOffsetSerializeWrapper {}
-
 /// The response to QUERY_CORRECTION_OFFSET: an offset per queue.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct CorrectionOffsets {
     pub correction_offsets: BTreeMap<i32, i64>,
 }
-
-impl JsonBody for CorrectionOffsets {}

@@ -4,8 +4,6 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::json::JsonBody;
-
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct OpenTransactions {
@@ -16,8 +14,6 @@ pub struct OpenTransactions {
     /// The oldest matching transactions, in store order.
     pub halves: Vec<OpenTransaction>,
 }
-
-impl JsonBody for OpenTransactions {}
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]

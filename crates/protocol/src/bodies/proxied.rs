@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 
 use super::connection::Connection;
 use super::heartbeat::ConsumerData;
-use crate::json::JsonBody;
 
 /// Changes since the last request on this connection. An empty body confirms that all clients are still connected.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -16,8 +15,6 @@ pub struct ProxiedClients {
     /// Client ids.
     pub left: Vec<String>,
 }
-
-impl JsonBody for ProxiedClients {}
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]

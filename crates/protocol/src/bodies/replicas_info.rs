@@ -4,8 +4,6 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::json::JsonBody;
-
 /// The response to CONTROLLER_GET_REPLICA_INFO.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -43,6 +41,3 @@ pub struct Replica {
     pub broker_id: i64,
     pub broker_name: String,
 }
-
-impl JsonBody for SyncStateSet {}
-impl JsonBody for BrokerReplicasInfo {}

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::message_queue::MessageQueue;
-use crate::json::{JsonBody, object_keys};
+use crate::json::object_keys;
 
 /// The response to INVOKE_BROKER_TO_RESET_OFFSET and the body of RESET_CONSUMER_CLIENT_OFFSET.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,5 +14,3 @@ pub struct ResetOffset {
     #[serde(deserialize_with = "object_keys")]
     pub offset_table: BTreeMap<MessageQueue, i64>,
 }
-
-impl JsonBody for ResetOffset {}

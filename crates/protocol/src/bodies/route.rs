@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::topic_queue_mapping::TopicQueueMappingInfo;
-use crate::json::{Dialect, JsonBody, to_vec};
 
 /// The broker id that means "master" to every client.
 pub const MASTER_ID: i64 = 0;
@@ -22,17 +21,6 @@ pub struct TopicRouteData {
     pub queue_datas: Vec<QueueData>,
     /// Broker name -> static queues it hosts.
     pub topic_queue_mapping_by_broker: Option<BTreeMap<String, TopicQueueMappingInfo>>,
-}
-
-impl JsonBody for TopicRouteData {}
-
-impl TopicRouteData {
-    /// Returns the text for clients since 4.9.4 and for those that ask for strict JSON; [`JsonBody::encode`] is the
-    /// text for all others.
-    #[must_use]
-    pub fn encode_standard(&self) -> Vec<u8> {
-        to_vec(self, Dialect::Standard)
-    }
 }
 
 /// The members of one broker group.

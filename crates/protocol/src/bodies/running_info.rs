@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::heartbeat::SubscriptionData;
 use super::message_queue::MessageQueue;
-use crate::json::{JsonBody, object_keys};
+use crate::json::object_keys;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -30,8 +30,6 @@ impl ConsumerRunningInfo {
         self.properties.get("PROP_CONSUMEORDERLY").is_some_and(|value| value == "true" || value == true)
     }
 }
-
-impl JsonBody for ConsumerRunningInfo {}
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]

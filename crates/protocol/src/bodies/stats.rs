@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::message_queue::MessageQueue;
-use crate::json::{JsonBody, object_keys};
+use crate::json::object_keys;
 
 /// The response to GET_CONSUME_STATS.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -16,8 +16,6 @@ pub struct ConsumeStats {
     #[serde(deserialize_with = "object_keys")]
     pub offset_table: BTreeMap<MessageQueue, OffsetWrapper>,
 }
-
-impl JsonBody for ConsumeStats {}
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -38,8 +36,6 @@ pub struct TopicStatsTable {
     pub topic_put_tps: f64,
 }
 
-impl JsonBody for TopicStatsTable {}
-
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct TopicOffset {
@@ -58,5 +54,3 @@ pub struct ConsumeStatsList {
     pub total_diff: i64,
     pub total_inflight_diff: i64,
 }
-
-impl JsonBody for ConsumeStatsList {}

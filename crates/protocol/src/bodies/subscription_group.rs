@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 
 use super::data_version::DataVersion;
 use super::topic_config::perm;
-use crate::json::JsonBody;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -55,8 +54,6 @@ impl Default for SubscriptionGroupConfig {
         }
     }
 }
-
-impl JsonBody for SubscriptionGroupConfig {}
 
 /// How long a message waits before it is delivered again.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -127,8 +124,6 @@ pub struct SubscriptionGroupWrapper {
     pub subscription_group_table: BTreeMap<String, SubscriptionGroupConfig>,
 }
 
-impl JsonBody for SubscriptionGroupWrapper {}
-
 impl SubscriptionGroupWrapper {
     /// Lists groups, with their forbidden topics also where Java looks for them.
     pub fn new(groups: BTreeMap<String, SubscriptionGroupConfig>, data_version: DataVersion) -> Self {
@@ -159,13 +154,9 @@ pub struct GroupForbidden {
     pub topic: String,
 }
 
-impl JsonBody for GroupForbidden {}
-
 /// Several groups to create at once (UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct SubscriptionGroupList {
     pub group_config_list: Vec<SubscriptionGroupConfig>,
 }
-
-impl JsonBody for SubscriptionGroupList {}

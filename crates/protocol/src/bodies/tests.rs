@@ -122,7 +122,7 @@ fn route_for_clients_since_4_9_4_is_strict_json_in_ascii() {
     let mut route = route();
     route.broker_datas[0].zone_name = Some("zürich".to_owned());
     route.order_topic_conf = Some("a:8".to_owned());
-    let text = route.encode_standard();
+    let text = crate::json::to_vec(&route, crate::json::Dialect::Standard);
     assert_eq!(
         String::from_utf8(text.clone()).unwrap(),
         r#"{"brokerDatas":[{"brokerAddrs":{"0":"10.0.0.1:10911"},"brokerName":"a","cluster":"C1","enableActingMaster":false,"zoneName":"z\u00FCrich"}],"filterServerTable":{},"orderTopicConf":"a:8","queueDatas":[{"brokerName":"a","perm":6,"readQueueNums":8,"topicSysFlag":0,"writeQueueNums":8}]}"#
@@ -447,7 +447,6 @@ fn retry_policy_defaults_match_java() {
 #[derive(Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 #[serde(transparent)]
 struct Wrapped(ExponentialRetryPolicy);
-impl JsonBody for Wrapped {}
 
 #[test]
 fn offsets() {

@@ -3,15 +3,12 @@
 use serde::{Deserialize, Serialize};
 
 use super::message_queue::MessageQueue;
-use crate::json::JsonBody;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ConsumeTimeSpans {
     pub consume_time_span_set: Vec<QueueTimeSpan>,
 }
-
-impl JsonBody for ConsumeTimeSpans {}
 
 /// All times are milliseconds; `delay_time` is a duration.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

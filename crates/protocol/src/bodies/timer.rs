@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::data_version::DataVersion;
-use crate::json::JsonBody;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -16,8 +15,6 @@ pub struct TimerMetrics {
     /// Topic -> number of pending timer messages.
     pub timing_count: BTreeMap<String, Value>,
 }
-
-impl JsonBody for TimerMetrics {}
 
 impl TimerMetrics {
     /// Sets the number of pending timer messages of a topic.
@@ -82,6 +79,7 @@ impl TimerCheckpoint {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::json::JsonBody;
 
     #[test]
     fn empty_timer_metrics_include_a_data_version() {

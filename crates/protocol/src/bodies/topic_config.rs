@@ -8,7 +8,6 @@ use serde_json::Value;
 
 use super::data_version::DataVersion;
 use super::topic_queue_mapping::TopicQueueMappingInfo;
-use crate::json::JsonBody;
 
 /// Bits of [`TopicConfig::perm`] and of a route's queue data.
 pub mod perm {
@@ -98,8 +97,6 @@ impl Default for TopicConfig {
     }
 }
 
-impl JsonBody for TopicConfig {}
-
 /// Every topic of a broker (GET_ALL_TOPIC_CONFIG).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -107,8 +104,6 @@ pub struct TopicConfigSerializeWrapper {
     pub data_version: DataVersion,
     pub topic_config_table: BTreeMap<String, TopicConfig>,
 }
-
-impl JsonBody for TopicConfigSerializeWrapper {}
 
 /// Every topic of a broker with the static-topic mappings it hosts (GET_ALL_TOPIC_CONFIG and REGISTER_BROKER since
 /// 5.0).
@@ -122,8 +117,6 @@ pub struct TopicConfigAndMappingSerializeWrapper {
     pub topic_queue_mapping_detail_map: BTreeMap<String, Value>,
     pub topic_queue_mapping_info_map: BTreeMap<String, TopicQueueMappingInfo>,
 }
-
-impl JsonBody for TopicConfigAndMappingSerializeWrapper {}
 
 impl From<TopicConfigSerializeWrapper> for TopicConfigAndMappingSerializeWrapper {
     fn from(topics: TopicConfigSerializeWrapper) -> Self {
@@ -141,5 +134,3 @@ impl From<TopicConfigSerializeWrapper> for TopicConfigAndMappingSerializeWrapper
 pub struct CreateTopicList {
     pub topic_config_list: Vec<TopicConfig>,
 }
-
-impl JsonBody for CreateTopicList {}

@@ -4,8 +4,6 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::json::JsonBody;
-
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct TopicList {
@@ -13,5 +11,3 @@ pub struct TopicList {
     pub broker_addr: Option<String>,
     pub topic_list: BTreeSet<String>,
 }
-
-impl JsonBody for TopicList {}

@@ -4,8 +4,6 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::json::JsonBody;
-
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct TopicQueueMappingInfo {
@@ -34,5 +32,3 @@ impl Default for TopicQueueMappingInfo {
         }
     }
 }
-
-impl JsonBody for TopicQueueMappingInfo {}

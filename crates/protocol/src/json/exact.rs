@@ -2,13 +2,16 @@
 //! that `loose.rs` decodes the body instead. Known keys cost nothing extra, and an unknown key costs one scan of the
 //! field names.
 
+use std::borrow::Cow;
 use std::fmt;
 
+use serde::de::value::CowStrDeserializer;
 use serde::de::{
     self, DeserializeOwned, DeserializeSeed, Deserializer, EnumAccess, MapAccess, SeqAccess, Visitor,
 };
 
-use super::names::spelt_otherwise;
+use super::names::match_field;
+use crate::ext_fields::CowStr;
 
 /// Reads a body.
 pub(super) fn from_slice<T: DeserializeOwned>(text: &[u8]) -> Result<T, serde_json::Error> {
@@ -147,10 +150,6 @@ impl<'de, A: SeqAccess<'de>> SeqAccess<'de> for Items<A> {
     fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, A::Error> {
         self.0.next_element_seed(Value { seed, entry: Entry::default() })
     }
-
-    fn size_hint(&self) -> Option<usize> {
-        self.0.size_hint()
-    }
 }
 
 struct Entries<'de, A> {
@@ -165,16 +164,13 @@ impl<'de, A: MapAccess<'de>> MapAccess<'de> for Entries<'de, A> {
         if self.entry.fields.is_empty() {
             return self.entries.next_key_seed(seed);
         }
-        self.entry.name = None;
-        self.entries.next_key_seed(Name { inner: seed, name: &mut self.entry.name })
+        let Some(CowStr(name)) = self.entries.next_key()? else { return Ok(None) };
+        self.entry.name = if let Cow::Borrowed(name) = name { Some(name) } else { None };
+        seed.deserialize(CowStrDeserializer::new(name)).map(Some)
     }
 
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, A::Error> {
         self.entries.next_value_seed(Value { seed, entry: self.entry })
-    }
-
-    fn size_hint(&self) -> Option<usize> {
-        self.entries.size_hint()
     }
 }
 
@@ -188,49 +184,5 @@ impl<'de, S: DeserializeSeed<'de>> DeserializeSeed<'de> for Value<'de, S> {
 
     fn deserialize<D: Deserializer<'de>>(self, inner: D) -> Result<S::Value, D::Error> {
         self.seed.deserialize(Exact { inner, entry: self.entry })
-    }
-}
-
-/// Remembers the name of an entry on its way to whoever looks for the field: as seed, deserializer and visitor.
-struct Name<'n, 'de, T> {
-    inner: T,
-    name: &'n mut Option<&'de str>,
-}
-
-impl<'de, S: DeserializeSeed<'de>> DeserializeSeed<'de> for Name<'_, 'de, S> {
-    type Value = S::Value;
-
-    fn deserialize<D: Deserializer<'de>>(self, inner: D) -> Result<S::Value, D::Error> {
-        self.inner.deserialize(Name { inner, name: self.name })
-    }
-}
-
-impl<'de, D: Deserializer<'de>> Deserializer<'de> for Name<'_, 'de, D> {
-    type Error = D::Error;
-
-    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        self.inner.deserialize_identifier(Name { inner: visitor, name: self.name })
-    }
-
-    serde::forward_to_deserialize_any! {
-        bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf option unit unit_struct
-        newtype_struct seq tuple tuple_struct map struct enum identifier ignored_any
-    }
-}
-
-impl<'de, V: Visitor<'de>> Visitor<'de> for Name<'_, 'de, V> {
-    type Value = V::Value;
-
-    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.inner.expecting(formatter)
-    }
-
-    fn visit_str<E: de::Error>(self, name: &str) -> Result<V::Value, E> {
-        self.inner.visit_str(name)
-    }
-
-    fn visit_borrowed_str<E: de::Error>(self, name: &'de str) -> Result<V::Value, E> {
-        *self.name = Some(name);
-        self.inner.visit_borrowed_str(name)
     }
 }

@@ -8,7 +8,7 @@ const REFERENCE: &str = "$ref";
 
 /// Returns whether `text` may contain a reference. This cheap check saves most bodies a second traversal.
 pub(super) fn mentions_reference(text: &[u8]) -> bool {
-    text.windows(REFERENCE.len()).any(|window| window == REFERENCE.as_bytes())
+    memchr::memmem::find(text, REFERENCE.as_bytes()).is_some()
 }
 
 /// Returns `root` with every reference replaced by a copy of its target. References to an enclosing object (`$`, `@`,

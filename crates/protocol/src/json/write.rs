@@ -79,42 +79,6 @@ impl Writer {
         self.out.extend_from_slice(value.to_string().as_bytes());
     }
 
-    /// Writes `"name":value`, or nothing when the value turns out to be null.
-    fn field<T: Serialize + ?Sized>(
-        &mut self,
-        first: &mut bool,
-        name: &str,
-        value: &T,
-    ) -> Result<(), JsonError> {
-        let before = self.out.len();
-        self.comma(*first);
-        self.string(name);
-        self.entry(first, before, value)
-    }
-
-    fn comma(&mut self, first: bool) {
-        if !first {
-            self.out.push(b',');
-        }
-    }
-
-    fn entry<T: Serialize + ?Sized>(
-        &mut self,
-        first: &mut bool,
-        before: usize,
-        value: &T,
-    ) -> Result<(), JsonError> {
-        self.out.push(b':');
-        let value_from = self.out.len();
-        value.serialize(&mut *self)?;
-        if &self.out[value_from..] == b"null" {
-            self.out.truncate(before);
-        } else {
-            *first = false;
-        }
-        Ok(())
-    }
-
     fn open(&mut self, opening: u8, closing: &'static [u8]) -> Container<'_> {
         self.out.push(opening);
         Container { writer: self, first: true, closing, entry_from: 0 }
@@ -171,8 +135,7 @@ impl<'a> ser::Serializer for &'a mut Writer {
     }
 
     fn serialize_char(self, value: char) -> Result<(), JsonError> {
-        self.string(value.encode_utf8(&mut [0; 4]));
-        Ok(())
+        self.serialize_str(value.encode_utf8(&mut [0; 4]))
     }
 
     fn serialize_str(self, value: &str) -> Result<(), JsonError> {
@@ -279,10 +242,10 @@ struct Container<'a> {
 }
 
 impl Container<'_> {
-    fn item<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), JsonError> {
-        self.writer.comma(self.first);
-        self.first = false;
-        value.serialize(&mut *self.writer)
+    fn comma(&mut self) {
+        if !self.first {
+            self.writer.out.push(b',');
+        }
     }
 
     fn close(self) -> Result<(), JsonError> {
@@ -298,7 +261,9 @@ macro_rules! write_items {
             type Error = JsonError;
 
             fn $method<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), JsonError> {
-                self.item(value)
+                self.comma();
+                self.first = false;
+                value.serialize(&mut *self.writer)
             }
 
             fn end(self) -> Result<(), JsonError> {
@@ -324,7 +289,7 @@ macro_rules! write_fields {
                 name: &'static str,
                 value: &T,
             ) -> Result<(), JsonError> {
-                self.writer.field(&mut self.first, name, value)
+                ser::SerializeMap::serialize_entry(self, name, value)
             }
 
             fn end(self) -> Result<(), JsonError> {
@@ -342,7 +307,7 @@ impl ser::SerializeMap for Container<'_> {
 
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), JsonError> {
         self.entry_from = self.writer.out.len();
-        self.writer.comma(self.first);
+        self.comma();
         let key_from = self.writer.out.len();
         key.serialize(&mut *self.writer)?;
         let bare = !matches!(self.writer.out.get(key_from), Some(b'"' | b'{' | b'['));
@@ -354,7 +319,15 @@ impl ser::SerializeMap for Container<'_> {
     }
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), JsonError> {
-        self.writer.entry(&mut self.first, self.entry_from, value)
+        self.writer.out.push(b':');
+        let value_from = self.writer.out.len();
+        value.serialize(&mut *self.writer)?;
+        if &self.writer.out[value_from..] == b"null" {
+            self.writer.out.truncate(self.entry_from);
+        } else {
+            self.first = false;
+        }
+        Ok(())
     }
 
     fn end(self) -> Result<(), JsonError> {

@@ -10,10 +10,6 @@ pub const PULL_COMMIT_OFFSET: i32 = 1;
 pub const PULL_SUSPEND: i32 = 2;
 /// Bit of `sys_flag`: the header carries the subscription.
 pub const PULL_SUBSCRIPTION: i32 = 4;
-/// Bit of `sys_flag`: class filter, long removed.
-pub const PULL_CLASS_FILTER: i32 = 8;
-/// Bit of `sys_flag`: a lite pull consumer asks.
-pub const PULL_LITE: i32 = 16;
 
 headers! {
     /// A pull from one queue.
@@ -56,5 +52,26 @@ headers! {
         min_offset: i64 = "minOffset",
         /// One past the last offset of the queue.
         max_offset: i64 = "maxOffset",
+    }
+}
+
+impl<'a> PullMessage<'a> {
+    /// Returns a pull of up to `count` messages of any tag, which neither commits an offset nor waits.
+    pub fn new(group: &'a str, topic: &'a str, queue_id: i32, queue_offset: i64, count: i32) -> Self {
+        PullMessage {
+            consumer_group: group.into(),
+            topic: topic.into(),
+            queue_id,
+            queue_offset,
+            max_msg_nums: count,
+            sys_flag: PULL_SUBSCRIPTION,
+            commit_offset: 0,
+            suspend_timeout_millis: 0,
+            subscription: Some("*".into()),
+            sub_version: 0,
+            expression_type: None,
+            max_msg_bytes: None,
+            lite_topic: None,
+        }
     }
 }
