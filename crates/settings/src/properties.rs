@@ -90,7 +90,7 @@ fn end_of_key(line: &str) -> Option<usize> {
 fn trim_end(value: &str) -> &str {
     let trimmed = value.trim_end();
     if trimmed.len() < value.len() && ends_with_continuation(trimmed) {
-        &value[..trimmed.len() + 1]
+        &value[..value.ceil_char_boundary(trimmed.len() + 1)]
     } else {
         trimmed
     }
@@ -218,5 +218,10 @@ mod tests {
             pair("empty", ""),
         ];
         assert_eq!(parse(&write(&pairs)).unwrap(), pairs);
+    }
+
+    #[test]
+    fn escaped_multibyte_space_at_the_end_of_a_value_is_kept() {
+        assert_eq!(parse("a=b\\\u{3000} "), Ok(vec![("a".to_owned(), "b\u{3000}".to_owned())]));
     }
 }

@@ -120,17 +120,6 @@ impl<'a> Reader<'a> {
         self.given(key).map(|(_, value)| value.to_owned())
     }
 
-    /// Reads a text that must be there; `allowed` says what it is.
-    pub fn required(&mut self, key: &'static str, allowed: &str) -> String {
-        match self.optional(key) {
-            Some(value) => value,
-            None => {
-                self.refuse(key, allowed);
-                String::new()
-            }
-        }
-    }
-
     /// Reads `true` or `false`.
     pub fn boolean(&mut self, key: &'static str, default: bool) -> bool {
         self.parsed(key, default, "true or false", |text| text.to_ascii_lowercase().parse().ok())
@@ -193,13 +182,10 @@ impl<'a> Reader<'a> {
         let Some((_, text)) = self.given(key) else {
             return default;
         };
-        match parse(text) {
-            Some(value) => value,
-            None => {
-                self.refuse(key, allowed);
-                default
-            }
-        }
+        parse(text).unwrap_or_else(|| {
+            self.reject(key, allowed);
+            default
+        })
     }
 
     /// Records that the value of `key` is invalid. If it conflicts with another setting, `allowed` should name that
@@ -233,14 +219,10 @@ impl<'a> Reader<'a> {
             .map(|(key, _)| key.as_str())
             .filter(|key| !key.starts_with(ENV_PREFIX) && !self.known.contains(key))
             .collect();
-        let describe = |key: &str| UnknownKey {
-            key: key.to_owned(),
-            similar: self
-                .known
-                .iter()
-                .find(|known| nearly_equal(known, key))
-                .map(|known| (*known).to_owned()),
-        };
+        // A known key within two edits is probably the one that was meant.
+        let similar = |key: &str| self.known.iter().copied().find(|known| edit_distance(known, key) <= 2);
+        let describe =
+            |key: &str| UnknownKey { key: key.to_owned(), similar: similar(key).map(str::to_owned) };
         Ok(unknown.into_iter().map(describe).collect())
     }
 
@@ -253,7 +235,8 @@ impl<'a> Reader<'a> {
 
 const SUFFIXES: [(&str, u32); 3] = [("GiB", 30), ("MiB", 20), ("KiB", 10)];
 
-fn parse_bytes(text: &str) -> Option<u64> {
+/// Parses a byte size as the servers do: a number of bytes, KiB, MiB or GiB.
+pub fn parse_bytes(text: &str) -> Option<u64> {
     for (suffix, shift) in SUFFIXES {
         if let Some(amount) = text.strip_suffix(suffix) {
             return amount.trim().parse::<u64>().ok()?.checked_mul(1 << shift);
@@ -262,7 +245,7 @@ fn parse_bytes(text: &str) -> Option<u64> {
     text.parse().ok()
 }
 
-fn bytes_in_words(bytes: u64) -> String {
+pub(crate) fn format_bytes(bytes: u64) -> String {
     let whole = SUFFIXES.iter().find(|(_, shift)| bytes != 0 && bytes.is_multiple_of(1 << shift));
     match whole {
         Some((suffix, shift)) => format!("{}{suffix}", bytes >> shift),
@@ -270,20 +253,9 @@ fn bytes_in_words(bytes: u64) -> String {
     }
 }
 
-// Whether two keys differ by at most two letters, so that one may be a slip of the other.
-fn nearly_equal(a: &str, b: &str) -> bool {
-    let (a, b) = (a.to_ascii_lowercase(), b.to_ascii_lowercase());
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, x) in a.bytes().enumerate() {
-        let mut diagonal = row[0];
-        row[0] = i + 1;
-        for (j, y) in b.bytes().enumerate() {
-            let replaced = diagonal + usize::from(x != y);
-            diagonal = row[j + 1];
-            row[j + 1] = replaced.min(row[j] + 1).min(diagonal + 1);
-        }
-    }
-    row[b.len()] <= 2
+/// Returns the Levenshtein distance between two names, ignoring letter case.
+pub fn edit_distance(a: &str, b: &str) -> usize {
+    strsim::levenshtein(&a.to_lowercase(), &b.to_lowercase())
 }
 
 #[cfg(test)]

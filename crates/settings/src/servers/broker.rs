@@ -1,0 +1,183 @@
+//! Settings of a broker. Names match Apache RocketMQ's where it has the same setting.
+
+pub mod live;
+
+use crate::servers::{connections, process, remoting};
+use crate::table::table;
+
+/// The highest `timerMaxDelaySec`.
+pub const MAX_TIMER_DELAY_SECS: u64 = 366 * 86_400;
+
+/// Settings of Apache RocketMQ that this broker does not read, and the revision number of a live file.
+const RESERVED: &[ConfigKey] = &[
+    key("allAckInSyncStateSet", KeyClass::Field("spec.brokers.replication.allAckInSyncStateSet")),
+    key("brokerIP2", KeyClass::Forbidden),
+    key("configRevision", KeyClass::Forbidden),
+    key("litePullMessageEnable", KeyClass::Unsupported("lite pull has no switch")),
+    key("minInSyncReplicas", KeyClass::Field("spec.brokers.replication.minInSyncReplicas")),
+    key("storePathCommitLog", KeyClass::Forbidden),
+];
+
+table! {
+    include connections, live, process, remoting;
+    reserve RESERVED;
+
+    /// The name of the cluster.
+    brokerClusterName: Text = "DefaultCluster", Field("spec.clusterName");
+    /// The name of the broker group. Defaults to the host name.
+    brokerName: Text = "", Field("spec.brokers.groupNameTemplate");
+    /// 0 for a master, 1 or more for a slave; unique within the group. With `enableControllerMode`, the member's
+    /// number, starting at 0.
+    brokerId: Number(0..=i64::MAX as u64) = 0, Forbidden;
+    /// Whether controllers elect the master. If so, `brokerRole`, `inSyncReplicas` and `haMasterAddress` are ignored.
+    enableControllerMode: Flag = false, Field("spec.brokers.replication.mode");
+    /// The region that is reported to producers.
+    regionId: Text = "DefaultRegion", Restart;
+    /// Milliseconds between registrations with the name servers.
+    registerNameServerPeriod: Millis(10_000..=60_000) = 30_000, Restart;
+    /// How long a stopping master waits for connected slaves to replicate the rest of its log.
+    drainTimeoutMillis: Millis(0..=600_000) = 10_000, Restart;
+    /// How long a running master still accepts messages after it loses write permission. Clients refresh their routes
+    /// only every 30 s or less often.
+    writeGraceMillis: Millis(0..=600_000) = 60_000, Restart;
+
+    /// The port for clients. The VIP channel uses this port minus 2.
+    listenPort: Number(1026..=65_535) = 10911, Field("spec.listeners");
+    /// An additional client port that always requires TLS, or 0 for none.
+    secureListenPort: Number(0..=65_535) = 0, Forbidden;
+    /// The address of the broker's pod. It is the default of `brokerIP1` and replaces `{podIP}` in a live file.
+    /// Defaults to the environment variable `POD_IP`.
+    podIP: Text = "", Forbidden;
+    /// The HTTP port for live settings and status, or 0 for none.
+    adminPort: Number(0..=65_535) = 0, Forbidden;
+    /// The file with the token that requests on `adminPort` must carry. Required with `adminPort`. Its content may
+    /// change while the broker runs.
+    adminTokenFile: Text = "", Forbidden;
+    /// File descriptors reserved for the store, capped at half of the process's limit.
+    openFilesReserve: Number(16..=1_000_000) = 256, Restart;
+    /// Memory for incomplete frames and unsent responses, over all connections.
+    maxBufferedBytes: Bytes(16 << 20..=1 << 40) = 256 << 20, Restart;
+    /// Milliseconds without a heartbeat after which a client is unregistered.
+    channelExpiredTimeout: Millis(1_000..=3_600_000) = 120_000, Restart;
+    /// Maximum number of replies and admin requests that were forwarded to clients and await a response.
+    maxRelayed: Number(1..=1_000_000) = 10_000, Restart;
+
+    /// The directory of all data. Defaults to `$HOME/store`.
+    storePathRootDir: Text = "", Forbidden;
+    /// The store's capacity, for a directory whose limit the file system does not report, such as an `emptyDir`. 0
+    /// means the file system's capacity.
+    storeSpaceBytes: Bytes(0..=1 << 60) = 0, Field("spec.brokers.storage.size");
+    /// The size of new commit log segments. A segment must hold the largest message.
+    mappedFileSizeCommitLog: Bytes(64 << 10..=1 << 30) = 1 << 30, Immutable(ValueForm::Bytes(128 << 10, 1 << 30));
+    /// With synchronous flush, unflushed bytes above which sends get SYSTEM_BUSY.
+    maxUnflushedBytes: Bytes(1 << 20..=64 << 30) = 256 << 20, Restart;
+    /// Zeros written ahead of the end of the log at a time, which speeds up small synchronous flushes. 0 disables this
+    /// and the padding of writes.
+    flushPrewriteBytes: Bytes(0..=16 << 20) = 1 << 20, Restart;
+    /// The rate at which the store is read in the background to detect corruption. 0 disables the scrub.
+    scrubBytesPerSecond: Bytes(0..=1 << 30) = 8 << 20, Restart;
+    /// Whether a fixed master with a corrupt newest segment starts even though no slave has responded.
+    startWithoutRepair: Flag = false, Restart;
+    /// Bytes at the end of the log that stay in the page cache. Older pages are evicted when page allocation slows down
+    /// appends. 0 disables eviction.
+    pageCacheKeepBytes: Bytes(0..=64 << 30) = 128 << 20, Restart;
+    /// Bytes at the end of the log that a master caches in memory. Reading a backlog uses up to 25% more.
+    tailCacheBytes: Bytes(1 << 20..=64 << 30) = 64 << 20, Restart;
+    /// Hours of the day (UTC) at which expired segments are deleted.
+    deleteWhen: Text = "04", Restart(ValueForm::HoursOfDay);
+
+    /// Maximum number of topics, including system, retry and dead-letter topics.
+    maxTopics: Number(100..=1_000_000) = 400_000, Restart;
+    /// Maximum number of consumer groups.
+    maxConsumerGroups: Number(100..=500_000) = 200_000, Restart;
+    /// Maximum number of consumer offsets. There is one per group and queue.
+    maxConsumerOffsets: Number(100..=10_000_000) = 4_000_000, Restart;
+    /// Milliseconds between writes of the consumer offsets to disk.
+    flushConsumerOffsetInterval: Millis(100..=600_000) = 5_000, Restart;
+    /// The queue count of TBW102, which limits that of automatically created topics.
+    defaultTopicQueueNums: Number(1..=1024) = 8, Restart;
+    /// Whether the message trace topic `RMQ_SYS_TRACE_TOPIC` is created at start-up.
+    traceTopicEnable: Flag = true, Restart;
+    /// Maximum size of a message body. The body and its header must fit into one frame.
+    maxMessageSize: Bytes(1 << 10..=15 << 20) = 4 << 20, Restart;
+    /// Sends awaiting flush or replication at which the broker stops reading from a connection.
+    maxUnansweredSends: Number(1..=1_000_000) = 8192, Restart;
+
+    /// Whether a pull that finds no message may be suspended.
+    longPollingEnable: Flag = true, Restart;
+    /// Maximum number of suspended pulls. Further pulls get an immediate response.
+    maxParkedPulls: Number(1..=10_000_000) = 100_000, Restart;
+    /// Maximum number of messages per pull.
+    maxTransferCountOnMessageInMemory: Number(1..=1024) = 32, Restart;
+    /// Maximum bytes per pull. A single message may exceed it.
+    maxTransferBytesOnMessageInMemory: Bytes(4 << 10..=16 << 20) = 256 << 10, Restart;
+    /// Backlog, in percent of the machine's memory, above which a consumer counts as far behind. Slaves use 10 less, so
+    /// that consumers do not alternate between members.
+    accessMessageInMemoryMaxRatio: Number(10..=90) = 40, Restart;
+    /// Whether consumers may filter messages with SQL92 expressions. It has no cost for other consumers.
+    enablePropertyFilter: Flag = true, Restart;
+
+    /// In-flight messages per group and queue at which POP requests skip the queue.
+    popInflightMessageThreshold: Number(1..=1_000_000) = 10_000, Restart;
+    /// Maximum number of in-flight POP messages on the broker.
+    maxPopInflightMessages: Number(1..=10_000_000) = 1_000_000, Restart;
+    /// Maximum number of suspended POP requests per group and topic. Further requests get POLLING_FULL.
+    popPollingSize: Number(1..=1_000_000) = 1024, Restart;
+    /// Maximum number of suspended POP requests on the broker.
+    maxPopPollingSize: Number(1..=10_000_000) = 100_000, Restart;
+    /// Whether POP retries go to `%RETRY%group+topic` instead of `%RETRY%group_topic`. Both are read.
+    enableRetryTopicV2: Flag = false, Restart;
+    /// The mode of consumers that query the broker for their queues and have no mode configured.
+    defaultMessageRequestMode: Choice(&["PULL", "POP"]) = "PULL", Restart;
+
+    /// Maximum number of lite topics. A send that would create another is rejected.
+    maxLmqConsumeQueueNum: Number(1..=65_536) = 20_000, Restart;
+    /// Maximum number of lite topic subscriptions, and of subscribers.
+    maxLiteSubscriptionCount: Number(1..=10_000_000) = 100_000, Restart;
+    /// Time after which lite topic subscriptions expire unless they are renewed.
+    liteSubscriptionCheckTimeoutMills: Millis(1_000..=3_600_000) = 180_000, Restart;
+
+    /// The delays of level 1, 2 and so on. A change also applies to messages that are already scheduled. Consumer
+    /// retries start at level 3.
+    messageDelayLevel: Text = "1s 5s 10s 30s 1m 2m 3m 4m 5m 6m 7m 8m 9m 10m 20m 30m 1h 2h",
+        Restart(ValueForm::Delays);
+    /// Whether new timer messages are accepted. Pending ones are delivered either way.
+    timerWheelEnable: Flag = true, Restart;
+    /// Whether producers may recall timer messages.
+    recallMessageEnable: Flag = true, Restart;
+    /// How far in the future a delivery time may be.
+    timerMaxDelaySec: Seconds(1..=MAX_TIMER_DELAY_SECS) = 40 * 86_400, Restart;
+    /// Percent of the disk that pending timer messages may use before new ones are rejected.
+    timerMaxPendingRatio: Number(1..=50) = 25, Restart;
+    /// Timer entries that are sorted in memory before they are written to a file.
+    timerEntriesInMemory: Number(256..=1_048_576) = 32_768, Restart;
+
+    /// Milliseconds before the first check of a half message, unless the message sets its own time.
+    transactionTimeOut: Millis(1..=3_600_000) = 6_000, Restart;
+    /// Milliseconds between checks of a half message.
+    transactionCheckInterval: Millis(10..=3_600_000) = 30_000, Restart;
+    /// The number of checks after which a half message is discarded.
+    transactionCheckMax: Number(1..=1_000) = 15, Restart;
+    /// Maximum number of checks per second.
+    transactionCheckRate: Number(1..=1_000_000) = 1_000, Restart;
+
+    /// The port on which a master accepts slaves. 0 means `listenPort` plus 1.
+    haListenPort: Number(0..=65_535) = 0, Forbidden;
+    /// The `host:port` from which a slave replicates. Defaults to the address that the name servers report.
+    haMasterAddress: Text = "", Forbidden;
+    /// The replication `host:port` that a master advertises. Defaults to its own address.
+    haAddress: Text = "", Forbidden;
+    /// With `enableControllerMode`, the `host:port` at which other members reach this process's `listenPort`. The host
+    /// defaults to `podIP`, then the bind address, then `brokerIP1`.
+    memberAddress: Text = "", Forbidden;
+    /// Milliseconds between heartbeats on an idle replication connection.
+    haSendHeartbeatInterval: Millis(10..=600_000) = 5_000, Restart;
+    /// Milliseconds without data after which a replication connection is closed. Must exceed `haSendHeartbeatInterval`.
+    haHousekeepingInterval: Millis(20..=3_600_000) = 20_000, Restart;
+    /// Maximum bytes sent to a slave in one batch.
+    haTransferBatchSize: Bytes(4 << 10..=1 << 20) = 256 << 10, Restart;
+    /// Maximum number of connected slaves.
+    maxHaConnections: Number(1..=1024) = 16, Restart;
+    /// Milliseconds between a master's writes of changed consumer offsets and POP checkpoints to its log.
+    offsetReplicationInterval: Millis(10..=600_000) = 1_000, Restart;
+}

@@ -1,0 +1,45 @@
+//! Settings of an MQTT and AMQP gateway.
+
+use crate::servers::frontend;
+use crate::table::table;
+
+table! {
+    include frontend;
+
+    /// Timeout of the TLS handshake, and separately of the login.
+    handshakeTimeoutMillis: Millis(100..=600_000) = 10_000, Restart;
+    /// How long a send waits for a master.
+    sendTimeoutMillis: Millis(100..=600_000) = 30_000, Restart;
+    /// Whether users may log in without TLS.
+    allowPlainPasswords: Flag = false, Restart;
+
+    /// The port for MQTT, or 0 for none.
+    mqttPort: Number(0..=65_535) = 1883, Forbidden;
+    /// The port for MQTT that requires TLS, or 0 for none.
+    mqttTlsPort: Number(0..=65_535) = 8883, Forbidden;
+    /// Maximum number of unacknowledged messages per client and direction.
+    mqttMaxInflight: Number(1..=1024) = 64, Restart;
+    /// How far a subscriber may fall behind.
+    mqttMaxQueuedBytes: Bytes(1 << 10..=1 << 40) = 16 << 20, Restart;
+    /// Maximum number of topic filters per client.
+    mqttMaxSubscriptions: Number(1..=100_000) = 100, Restart;
+    /// Memory for the topic filters of all clients.
+    mqttMaxFilterBytes: Bytes(1 << 10..=1 << 40) = 128 << 20, Restart;
+
+    /// The port for AMQP 1.0, or 0 for none.
+    amqpPort: Number(0..=65_535) = 5672, Forbidden;
+    /// The port for AMQP 1.0 that requires TLS, or 0 for none.
+    amqpTlsPort: Number(0..=65_535) = 5671, Forbidden;
+    /// Maximum number of links per connection. The same limit applies to sessions and to transactions.
+    amqpMaxLinks: Number(1..=65_536) = 1024, Restart;
+    /// Maximum number of unacknowledged messages per consumer.
+    amqpMaxUnsettled: Number(1..=1_000_000) = 10_000, Restart;
+    /// Maximum size of the unacknowledged messages of an ordinary topic subscriber.
+    amqpMaxUnsettledBytes: Bytes(2 << 20..=1 << 30) = 16 << 20, Restart;
+    /// Idle time after which a connection is closed.
+    amqpIdleTimeoutMillis: Millis(1_000..=3_600_000) = 60_000, Restart;
+    /// How long the in-flight messages of a crashed gateway stay invisible.
+    amqpInvisibleTimeMillis: Millis(1_000..=60_000) = 30_000, Restart;
+    /// Delay before a failed message is redelivered.
+    amqpRedeliveryDelayMillis: Millis(0..=7_200_000) = 1_000, Restart;
+}

@@ -1,0 +1,73 @@
+//! Settings of a name server. Names match Apache RocketMQ's where it has the same setting.
+
+use crate::servers::{connections, process, remoting};
+use crate::table::table;
+
+/// Access control, which `daemon::access` reads.
+const RESERVED: &[ConfigKey] = &[
+    key("aclDefaultPolicy", KeyClass::Field("spec.acl")),
+    key("aclFile", KeyClass::Field("spec.acl")),
+    key("aclMode", KeyClass::Field("spec.acl")),
+    key("innerUserFile", KeyClass::Field("spec.acl")),
+    key("superUserFile", KeyClass::Field("spec.acl")),
+];
+
+table! {
+    include connections, live, process, remoting;
+    reserve RESERVED;
+
+    /// The port for brokers and clients.
+    listenPort: Number(0..=65_535) = 9876, Forbidden;
+    /// Up to 7 additional ports, as `name=port` separated by `,`. Each serves the addresses that brokers registered for
+    /// the listener of that name, and omits brokers without one.
+    listenerPorts: Text = "", Forbidden;
+    /// Longest wait for brokers before the server reports ready. The wait ends early once new brokers stop registering.
+    /// Requests are served meanwhile.
+    warmUpMillis: Millis(0..=600_000) = 0, Field("spec.nameServers.warmUp");
+    /// The file of the KV configuration. Defaults to `$HOME/namesrv/kvConfig.json`.
+    kvConfigPath: Text = "", Forbidden;
+    /// The name servers of the cluster, as `host:port` separated by `;`; may include this one. Their KV configuration
+    /// is fetched at start-up, and the newest version of each entry wins.
+    namesrvAddr: Text = "", Forbidden;
+    /// Longest wait for the KV configuration of the other name servers before the server reports ready.
+    kvConfigWaitMillis: Millis(0..=60_000) = 5_000, Restart;
+    /// The file to which all settings are written after a live change. Defaults to the file given with `--config`.
+    /// Without a file, live changes are lost at exit.
+    configStorePath: Text = "", Forbidden;
+    /// Settings that cannot be changed at run time, separated by `;`.
+    configBlackList: Text = "configBlackList;configStorePath;kvConfigPath", Restart;
+    /// `error`, `warn`, `info`, `debug` or `trace`, optionally per crate: `info,store=debug`.
+    logLevel: Text = "info", Field("spec.logging.level");
+    /// File descriptors that client connections may not use, capped at half of the process's limit.
+    openFilesReserve: Number(16..=1_000_000) = 32, Restart;
+    /// Memory for incomplete large frames, over all connections.
+    maxBufferedBytes: Bytes(16 << 20..=1 << 40) = 64 << 20, Restart;
+}
+
+/// Settings that can be changed while the name server runs.
+pub mod live {
+    use crate::table::table;
+
+    table! {
+        /// Whether routes present the lowest broker id of a group without a master as its master.
+        supportActingMaster: Flag = false, Live;
+        /// Whether a registration removes the broker from topics that it does not list.
+        deleteTopicWithBrokerRegistration: Flag = false, Live;
+        /// Whether the members of a group are notified when its lowest broker id changes.
+        notifyMinBrokerIdChanged: Flag = false, Live;
+        /// Whether routes include the topic's order configuration.
+        orderMessageEnable: Flag = false, Live;
+        /// Whether responses to registrations include all order configurations.
+        returnOrderTopicConfigToBroker: Flag = true, Live;
+        /// Whether the list of all topics is served (GET_ALL_TOPIC_LIST_FROM_NAMESERVER).
+        enableAllTopicList: Flag = true, Live;
+        /// Whether topic lists that are filtered by cluster or by unit flag are served.
+        enableTopicList: Flag = true, Live;
+        /// Whether route queries are rejected for `waitSecondsForService` after start-up.
+        needWaitForService: Flag = false, Live;
+        /// Time after start-up that brokers get to register, with `needWaitForService`.
+        waitSecondsForService: Seconds(0..=3_600) = 45, Live;
+        /// Milliseconds between scans for inactive brokers. A change applies after the next scan.
+        scanNotActiveBrokerInterval: Millis(10..=3_600_000) = 5_000, Restart;
+    }
+}

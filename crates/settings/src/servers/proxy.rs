@@ -1,0 +1,41 @@
+//! Settings of a proxy. Names match Apache RocketMQ's where it has the same setting.
+
+use crate::servers::frontend;
+use crate::table::table;
+
+table! {
+    include frontend;
+
+    /// The port for clients.
+    listenPort: Number(0..=65_535) = 8081, Forbidden;
+    /// Overrides `listenPort`.
+    grpcServerPort: Number(0..=65_535) = listenPort.default, Forbidden;
+    /// Whether a message must match the `message.type` of its topic.
+    enableTopicMessageTypeCheck: Flag = true, Restart;
+    /// Maximum number of open calls per connection.
+    grpcMaxConcurrentCallsPerConnection: Number(1..=1_000_000) = 10_000, Restart;
+    /// Maximum number of clients, and of telemetry streams.
+    maxClients: Number(1..=100_000) = 20_000, Restart;
+    /// Maximum number of receive calls in progress.
+    maxWaitingReceives: Number(1..=10_000_000) = 100_000, Restart;
+    /// Maximum number of messages whose invisible time is renewed for push consumers.
+    maxRenewingMessages: Number(1..=100_000_000) = 500_000, Restart;
+    /// How far in the future a delivery time may be. With 0, only the brokers' limit applies.
+    maxDelayTimeMills: Millis(0..=315_360_000_000) = 86_400_000, Restart;
+    /// The shortest invisible time that a receive call may request.
+    minInvisibleTimeMillsForRecv: Millis(1..=3_600_000) = 10_000, Restart;
+    /// The invisible time for push consumers, and of each renewal.
+    defaultInvisibleTimeMills: Millis(1_000..=3_600_000) = 60_000, Restart;
+    /// Total time for which a message's invisible time is renewed.
+    renewMaxTimeMillis: Millis(0..=86_400_000) = 10_800_000, Restart;
+    // In a manifest the ranges of the two long polling times meet, so that any pair is valid.
+    /// The shortest wait of a receive call that finds no message.
+    grpcClientConsumerMinLongPollingTimeoutMillis: Millis(0..=60_000) = 5_000, Restart(ValueForm::Number(0, 5_000));
+    /// The longest wait of a receive call that finds no message.
+    grpcClientConsumerMaxLongPollingTimeoutMillis: Millis(1_000..=60_000) = 20_000,
+        Restart(ValueForm::Number(5_000, 60_000));
+    /// Idle time before a client is pinged. Also the timeout of the ping and of the handshake.
+    keepAliveMillis: Millis(100..=3_600_000) = 30_000, Restart;
+    /// Java clients are asked to reconnect after this time plus up to 20%. 0 disables this.
+    maxConnectionAgeMillis: Millis(0..=2_592_000_000) = 1_800_000, Restart;
+}
