@@ -8,9 +8,11 @@ use protocol::signature::{Key, Secret};
 use crate::error::InvalidEdit;
 use crate::permissions::{Permissions, parse_flag};
 
-/// What a user may do without any entry.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+/// A user's privilege level, which applies regardless of ACL entries.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum Rank {
+    /// Has only the permissions that ACL entries or the default decision grant.
+    #[default]
     Normal,
     /// May send any request except those reserved for cluster members.
     Super,
@@ -19,7 +21,7 @@ pub enum Rank {
 }
 
 /// A user who can be authenticated.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Account {
     pub name: String,
     pub rank: Rank,
@@ -58,7 +60,7 @@ impl Account {
     }
 
     pub(crate) fn new(name: &str, rank: Rank) -> Account {
-        Account { name: name.to_owned(), rank, disabled: false, rights: Rights::default(), keys: Vec::new() }
+        Account { name: name.to_owned(), rank, ..Account::default() }
     }
 
     pub(crate) fn add_key(&mut self, secret: Option<&Secret>, until_ms: Option<i64>) {

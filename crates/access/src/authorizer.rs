@@ -13,10 +13,10 @@ use protocol::names::{CHECK_MAX_TIME_TOPIC, HALF_TOPIC, SCHEDULE_TOPIC, TIMER_TO
 use protocol::signature::{ACCESS_KEY, Credentials, ON_BEHALF_OF, SortedFields};
 
 use crate::account::{Account, Rank};
-use crate::needs::{Need, Server};
-use crate::refused::{Reason, Refused};
+use crate::error::{AccessDenied, Reason};
+use crate::permissions::Decision;
+use crate::requirements::{Requirement, Server};
 use crate::resource::{Actions, Kind};
-use crate::rights::Decision;
 
 /// System topics that hold messages of all topics. Access also requires `Get` on the cluster, because a permission on
 /// `Topic:*` alone would bypass every `Deny`.
@@ -186,17 +186,18 @@ impl Authorizer {
             Err(AccessDenied::forbidden(reason, &account.name, &resource, from, detail))
         };
         let cluster = self.server.cluster();
-        let (kind, name, actions) = match *need {
-            Need::Rank(Rank::Inner) if account.rank < Rank::Inner => {
-                return refuse(Reason::NoRight, Kind::Cluster, cluster, "only the inner user may ask this");
+        let (kind, name, actions) = match *requirement {
+            Requirement::Rank(required) if account.rank < required => {
+                let detail = match required {
+                    Rank::Inner => "only the inner user may send this request",
+                    _ => "only super users may send this request",
+                };
+                return deny(Reason::NoPermission, Kind::Cluster, cluster, detail);
             }
+            Requirement::Rank(_) => return Ok(()),
             _ if account.rank >= Rank::Super => return Ok(()),
-            Need::Rank(Rank::Normal) => return Ok(()),
-            Need::Rank(_) => {
-                return refuse(Reason::NoRight, Kind::Cluster, cluster, "only super users may ask this");
-            }
-            Need::Cluster(actions) => (Kind::Cluster, cluster, actions),
-            Need::On(kind, name, actions) => (kind, Some(name), actions),
+            Requirement::Cluster(actions) => (Kind::Cluster, cluster, actions),
+            Requirement::On(kind, name, actions) => (kind, Some(name), actions),
         };
         // The default never applies to the cluster: a user who may update the cluster can remove any `Deny`.
         let by_default = || kind != Kind::Cluster && self.directory.load().default == Decision::Allow;

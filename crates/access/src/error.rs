@@ -36,11 +36,6 @@ impl Reason {
     pub fn label(self) -> &'static str {
         Self::LABELS[self as usize]
     }
-
-    /// Says whether the caller has failed to prove who it is.
-    pub fn is_authentication(self) -> bool {
-        matches!(self, Reason::Unsigned | Reason::UnknownUser | Reason::Disabled | Reason::Signature)
-    }
 }
 
 /// A rejection by the authorizer. Its response code is always NO_PERMISSION (16).

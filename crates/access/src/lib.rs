@@ -11,24 +11,23 @@
 //! | `sealed.rs` | encryption of passwords in the commit log and in files |
 //! | `error.rs` | the errors, with Java RocketMQ's remarks |
 #![cfg_attr(test, allow(clippy::unwrap_used))]
-#![warn(missing_docs)]
 
 mod account;
-mod gate;
-mod needs;
-mod refused;
+mod authorizer;
+mod error;
+mod permissions;
+mod requirements;
 mod resource;
-mod rights;
 mod sealed;
 #[cfg(test)]
 mod tests;
 mod user;
 
 pub use account::{Account, Rank};
-pub use gate::{Gate, Mode, Policy, Visitor, Who};
-pub use needs::{Need, Server, changes_users};
-pub use refused::{Invalid, Reason, Refused};
+pub use authorizer::{AuthCache, Authorizer, Mode, Policy, Principal};
+pub use error::{AccessDenied, InvalidEdit, Reason};
+pub use permissions::{Decision, Permissions};
+pub use requirements::{Requirement, Server, changes_users};
 pub use resource::{Actions, Kind};
-pub use rights::{Decision, Rights};
 pub use sealed::{Keyring, Sealed};
 pub use user::{Edit, StoredUser, StoredUsers};

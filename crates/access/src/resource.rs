@@ -6,6 +6,8 @@ use std::fmt;
 use std::net::IpAddr;
 use std::ops::BitOr;
 
+use ipnet::IpNet;
+
 /// A kind of resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
@@ -75,7 +77,6 @@ impl fmt::Display for Pattern {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Actions(u8);
 
-#[allow(missing_docs)]
 impl Actions {
     pub const PUB: Actions = Actions(1);
     pub const SUB: Actions = Actions(2);
@@ -116,27 +117,51 @@ impl BitOr for Actions {
 
 /// An address, or a network in CIDR notation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Network {
-    address: IpAddr,
-    host_bits: u32,
-}
+pub(crate) struct Network(IpNet);
 
 impl Network {
     pub fn parse(text: &str) -> Option<Network> {
-        let (address, bits) =
-            text.split_once('/').map_or((text, None), |(address, bits)| (address, Some(bits)));
-        let address: IpAddr = address.trim().parse().ok()?;
-        let width: u32 = if address.is_ipv4() { 32 } else { 128 };
-        let host_bits = width.checked_sub(bits.map_or(Ok(width), |bits| bits.trim().parse()).ok()?)?;
-        Some(Network { address: address.to_canonical(), host_bits })
+        let written = match text.split_once('/') {
+            Some((address, bits)) => {
+                IpNet::new(address.trim().parse().ok()?, bits.trim().parse().ok()?).ok()?
+            }
+            None => text.trim().parse::<IpAddr>().ok()?.into(),
+        };
+        // An IPv4-mapped network becomes the IPv4 network with the same number of host bits.
+        let host = IpNet::from(written.addr().to_canonical());
+        let bits = host.prefix_len().saturating_sub(written.max_prefix_len() - written.prefix_len());
+        IpNet::new(host.addr(), bits).ok().map(Network)
     }
 
     pub fn contains(&self, address: IpAddr) -> bool {
-        let difference = match (self.address, address.to_canonical()) {
-            (IpAddr::V4(own), IpAddr::V4(other)) => u128::from(own.to_bits() ^ other.to_bits()),
-            (IpAddr::V6(own), IpAddr::V6(other)) => own.to_bits() ^ other.to_bits(),
-            _ => return false,
-        };
-        difference.checked_shr(self.host_bits).unwrap_or(0) == 0
+        self.0.contains(&address.to_canonical())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn networks_match_ipv4_and_ipv4_mapped_addresses_alike() {
+        let cases = [
+            (" 10.1.2.3 / 8 ", "10.255.0.1", true),
+            ("10.0.0.0/8", "11.0.0.1", false),
+            ("10.0.0.0/8", "::ffff:10.0.0.1", true),
+            ("::ffff:10.0.0.0/104", "10.255.0.1", true),
+            ("::ffff:10.0.0.0/104", "11.0.0.1", false),
+            ("::ffff:10.0.0.0/64", "11.0.0.1", true),
+            ("::ffff:10.0.0.1", "10.0.0.1", true),
+            ("::ffff:10.0.0.1", "10.0.0.2", false),
+            ("::/0", "fd00::1", true),
+            ("::/0", "10.0.0.1", false),
+        ];
+        for (network, address, expected) in cases {
+            let found = Network::parse(network).unwrap().contains(address.parse().unwrap());
+            assert_eq!(found, expected, "{address} in {network}");
+        }
+        for text in ["", "10.0.0.0/33", "::/129", "10.0.0.0/", "010.0.0.0/8"] {
+            assert_eq!(Network::parse(text), None, "{text}");
+        }
     }
 }

@@ -8,9 +8,9 @@ use protocol::signature::Secret;
 use serde::{Deserialize, Serialize};
 
 use crate::account::{Account, Rank, is_disabled, is_super};
-use crate::refused::{Invalid, printable};
+use crate::error::{InvalidEdit, printable};
+use crate::permissions::{self, Permissions};
 use crate::resource::Pattern;
-use crate::rights::{self, Rights};
 use crate::sealed::{Keyring, Sealed};
 
 /// Maximum length of a user name or password, in bytes.
@@ -30,7 +30,8 @@ pub struct StoredUser {
     #[serde(rename = "super")]
     is_super: bool,
     disabled: bool,
-    rights: Rights,
+    #[serde(rename = "rights")]
+    permissions: Permissions,
 }
 
 impl StoredUser {
@@ -127,8 +128,6 @@ pub struct StoredUsers {
     /// Sorted by name.
     pub users: Vec<StoredUser>,
 }
-
-impl JsonBody for StoredUsers {}
 
 impl StoredUsers {
     /// Encrypts the list as a whole, which proves that a cluster member created it.
@@ -230,14 +229,20 @@ impl Edit {
                     printable(&self.name)
                 )));
             }
-            (What::AddRights(rights), Some(user)) => StoredUser { rights: user.rights.with(rights), ..user },
-            (What::SetRights(rights), Some(user)) => StoredUser { rights: rights.clone(), ..user },
-            (What::DeleteRights(_), Some(user)) if user.rights.is_empty() => {
-                return Err(Invalid::new("The acl is not exist."));
+            (EditKind::AddPermissions(permissions), Some(user)) => {
+                StoredUser { permissions: user.permissions.with(permissions), ..user }
             }
-            (What::DeleteRights(None), Some(user)) => StoredUser { rights: Rights::default(), ..user },
-            (What::DeleteRights(Some((is_default, pattern))), Some(user)) => {
-                StoredUser { rights: user.rights.without(*is_default, pattern), ..user }
+            (EditKind::SetPermissions(permissions), Some(user)) => {
+                StoredUser { permissions: permissions.clone(), ..user }
+            }
+            (EditKind::DeletePermissions(_), Some(user)) if user.permissions.is_empty() => {
+                return Err(InvalidEdit::new("The acl is not exist."));
+            }
+            (EditKind::DeletePermissions(None), Some(user)) => {
+                StoredUser { permissions: Permissions::default(), ..user }
+            }
+            (EditKind::DeletePermissions(Some((is_default, pattern))), Some(user)) => {
+                StoredUser { permissions: user.permissions.without(*is_default, pattern), ..user }
             }
         }))
     }
