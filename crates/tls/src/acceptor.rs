@@ -20,7 +20,6 @@ const MAX_HANDSHAKE_BYTES: usize = 24 * 1024;
 
 /// The reason why a connection is rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[allow(missing_docs, reason = "the messages say it")]
 pub enum Reason {
     #[error("this port requires TLS; Apache's clients need -Dtls.enable=true")]
     Plain,
@@ -178,11 +177,6 @@ pub struct Admission {
 }
 
 impl Admission {
-    /// Says whether it uses TLS.
-    pub fn is_encrypted(&self) -> bool {
-        self.kind != Kind::Plain
-    }
-
     /// Returns whether the peer presented the member certificate.
     pub fn is_member(&self) -> bool {
         self.kind == Kind::Member

@@ -1,13 +1,3 @@
-//! Connections that may be encrypted, for servers and clients alike. Knows no frames, files or settings' syntax.
-//!
-//! | File | Answers |
-//! |---|---|
-//! | `pem.rs` | which certificate, key and authorities a text holds |
-//! | `configs.rs` | what each side of a handshake presents and verifies |
-//! | `policy.rs` | which port admits what; the [`Tls`] of a process, replaced as a whole |
-//! | `acceptor.rs`, `connector.rs` | how a connection begins, coming in and going out |
-//! | `socket.rs`, `session.rs` | its bytes from then on |
-#![warn(missing_docs)]
 //! Optionally encrypted connections, for servers and clients. This crate does not handle frames, files or the syntax of
 //! settings. A *member* is one of the cluster's own servers; members can use mutual TLS with each other.
 //!
