@@ -15,6 +15,7 @@ use protocol::requests::EncodeExt;
 use protocol::signature::{self, Signer};
 use tls::{Connector, Kind, Socket};
 use tokio::sync::{Notify, oneshot, watch};
+use tokio::task::JoinSet;
 
 use crate::incoming::{Incoming, OnRequest, Response, ResponseSink, ServerRequest};
 use crate::parts::{self, MAX_SPLIT_BYTES};
@@ -93,15 +94,8 @@ pub enum CallError {
 #[derive(Clone)]
 pub struct Client {
     inner: Arc<Inner>,
-    _task: Arc<AbortOnDrop>,
-}
-
-struct AbortOnDrop(tokio::task::JoinHandle<()>);
-
-impl Drop for AbortOnDrop {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
+    /// Aborts the I/O task when the last clone is dropped.
+    _task: Arc<JoinSet<()>>,
 }
 
 struct Inner {
@@ -140,8 +134,8 @@ impl Client {
             kind: stream.kind(),
             outdated: watch::Sender::new(false),
         });
-        let task = tokio::spawn(drive(stream, inner.clone()));
-        Ok(Client { inner, _task: Arc::new(AbortOnDrop(task)) })
+        let task = JoinSet::from_iter([drive(stream, inner.clone())]);
+        Ok(Client { inner, _task: Arc::new(task) })
     }
 
     /// Returns the server's address.

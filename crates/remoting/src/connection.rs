@@ -18,11 +18,11 @@ use tokio::time::{Instant, Sleep, sleep, sleep_until};
 use tracing::{debug, warn};
 
 use crate::Shutdown;
-use crate::input::Input;
-use crate::limits::{Reserved, Stats};
+use crate::limits::{Reservation, Stats};
 use crate::mailbox::Mailbox;
 use crate::parts::{self, Budget};
-use crate::server::{Open, Shared};
+use crate::read_buffer::ReadBuffer;
+use crate::server::{ConnectionGuard, Shared};
 use crate::slots::Class;
 
 /// How long a connection waits for pending responses during shutdown.

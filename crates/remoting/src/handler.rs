@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use protocol::codes::{RequestCode, ResponseCode};
+use protocol::codes::ResponseCode;
 use protocol::frame::{self, CommandHead, ExtWriter, FrameView};
 use protocol::header::Header;
 use protocol::requests::EncodeExt;
@@ -27,19 +27,7 @@ pub trait Handler: Send + Sync + 'static {
 }
 
 /// A request as a handler sees it.
-pub struct Request<'a> {
-    /// Decoded header.
-    pub header: Header<'a>,
-    /// Body, possibly empty.
-    pub body: &'a [u8],
-}
-
-impl Request<'_> {
-    /// Returns what is asked for.
-    pub fn code(&self) -> RequestCode {
-        RequestCode(self.header.code)
-    }
-}
+pub type Request<'a> = FrameView<'a>;
 
 /// An outgoing response. A received one is a [`crate::Response`].
 pub struct Reply {
@@ -59,6 +47,21 @@ impl Default for Reply {
 }
 
 impl Reply {
+    /// Creates a success response with custom fields and a body.
+    pub fn new(ext: impl EncodeExt + Send + 'static, body: Vec<u8>) -> Reply {
+        Reply { ext: Some(Box::new(ext)), body, ..Reply::default() }
+    }
+
+    /// Creates a success response with only a body.
+    pub fn with_body(body: Vec<u8>) -> Reply {
+        Reply { body, ..Reply::default() }
+    }
+
+    /// Creates an error response.
+    pub fn error(code: ResponseCode, remark: String) -> Reply {
+        Reply { code, remark: Some(remark), ..Reply::default() }
+    }
+
     /// Sets the custom fields.
     pub fn set_ext(&mut self, ext: impl EncodeExt + Send + 'static) {
         self.ext = Some(Box::new(ext));
@@ -111,7 +114,6 @@ impl<H: Handler> Session for HandlerSession<H> {
         if request.header.is_response() {
             return;
         }
-        let request = Request { header: frame.header, body: frame.body };
         let mut reply = Reply::default();
         self.handler.handle(&self.peer, &request, &mut reply);
         if !request.header.is_oneway() {

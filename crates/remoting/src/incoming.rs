@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use bytes::{Buf, Bytes, BytesMut};
 use protocol::codes::{RequestCode, ResponseCode};
-use protocol::frame::{self, CommandHead, Decoded, ExtWriter, FrameView, MalformedFrame};
-use protocol::header::{ExtFields, FLAG_ONEWAY, FLAG_RESPONSE, Serialization};
+use protocol::frame::{self, Decoded, ExtWriter, FrameView, MalformedFrame};
+use protocol::header::{ExtFields, Header};
 use protocol::requests::EncodeExt;
 
 use crate::handler::Reply;
@@ -46,10 +46,10 @@ impl Incoming {
         self.filled += bytes;
     }
 
-    /// Takes the next whole frame off the front; `None` when more bytes are needed.
-    pub fn next(&mut self) -> Result<Option<(Head, Payload)>, MalformedFrame> {
-        let (head, used, parts) = match frame::decode(&self.buffer[..self.filled]) {
-            Decoded::Frame(view, used) => (Head::of(&view), used, Parts::of(&view, &self.buffer)),
+    /// Removes and returns the next complete frame, or `None` if more bytes are needed.
+    pub fn next(&mut self) -> Result<Option<(Header<'static>, Payload)>, MalformedFrame> {
+        let (head, used, layout) = match frame::decode(&self.buffer[..self.filled]) {
+            Decoded::Frame(view, used) => (copy_header(&view.header), used, Layout::of(&view, &self.buffer)),
             Decoded::NeedMore(wanted) => {
                 self.wanted = wanted;
                 return Ok(None);
@@ -69,32 +69,10 @@ impl Incoming {
     }
 }
 
-/// The fixed fields of a frame.
-pub(crate) struct Head {
-    pub code: i32,
-    pub flag: i32,
-    pub opaque: i32,
-    pub version: i32,
-    pub serialization: Serialization,
-    pub remark: Option<String>,
-}
-
-impl Head {
-    fn of(view: &FrameView<'_>) -> Head {
-        let header = &view.header;
-        Head {
-            code: header.code,
-            flag: header.flag,
-            opaque: header.opaque,
-            version: header.version,
-            serialization: header.serialization,
-            remark: header.remark.as_deref().map(str::to_owned),
-        }
-    }
-
-    pub fn is_response(&self) -> bool {
-        self.flag & FLAG_RESPONSE != 0
-    }
+/// Copies a header out of the read buffer, without its custom fields.
+fn copy_header(header: &Header<'_>) -> Header<'static> {
+    let remark = header.remark.as_deref().map(|remark| remark.to_owned().into());
+    Header { remark, ext: ExtFields::None, ..*header }
 }
 
 /// The positions of the custom fields and the body in a frame.
@@ -155,10 +133,10 @@ pub struct Response {
 }
 
 impl Response {
-    pub(crate) fn new(head: Head, payload: Payload) -> Response {
+    pub(crate) fn new(head: Header<'static>, payload: Payload) -> Response {
         Response {
             code: ResponseCode(head.code),
-            remark: head.remark,
+            remark: head.remark.map(Cow::into_owned),
             body: payload.body(),
             version: head.version,
             payload,
@@ -228,7 +206,7 @@ pub(crate) trait ResponseSink: Send + Sync {
 /// A request from a server to its client. It gets exactly one response: dropping it responds with
 /// `REQUEST_CODE_NOT_SUPPORTED`. A one-way request gets none.
 pub struct ServerRequest {
-    head: Head,
+    head: Header<'static>,
     payload: Payload,
     /// Whether the server is still waiting for a response.
     needs_response: bool,
@@ -236,9 +214,13 @@ pub struct ServerRequest {
 }
 
 impl ServerRequest {
-    pub(crate) fn new(head: Head, payload: Payload, server: Arc<dyn Answers>) -> ServerRequest {
-        let owed = head.flag & FLAG_ONEWAY == 0;
-        ServerRequest { head, payload, owed, server }
+    pub(crate) fn new(
+        head: Header<'static>,
+        payload: Payload,
+        server: Arc<dyn ResponseSink>,
+    ) -> ServerRequest {
+        let needs_response = !head.is_oneway();
+        ServerRequest { head, payload, needs_response, server }
     }
 
     /// Returns the request code.
@@ -267,31 +249,25 @@ impl ServerRequest {
     }
 
     fn send(&mut self, reply: &Reply) {
-        if !std::mem::take(&mut self.owed) {
-            return;
+        if std::mem::take(&mut self.needs_response) {
+            self.server.send(&mut |out| reply.encode(&self.head, out));
         }
-        let head = CommandHead {
-            flag: FLAG_RESPONSE,
-            remark: reply.remark.as_deref(),
-            ..CommandHead::request(self.head.serialization, reply.code.0, self.head.opaque)
-        };
-        self.server.send(&mut |out| frame::encode(out, &head, reply, &reply.body));
     }
 }
 
 impl Drop for ServerRequest {
     fn drop(&mut self) {
-        if self.owed {
-            let mut reply = Reply::default();
+        if self.needs_response {
             let remark = format!(" request type {} not supported", self.head.code);
-            reply.refuse(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, remark);
-            self.send(&reply);
+            self.send(&Reply::error(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, remark));
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use protocol::frame::CommandHead;
+    use protocol::header::Serialization;
     use protocol::requests::Fields;
 
     use super::*;

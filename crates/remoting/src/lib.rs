@@ -13,24 +13,25 @@
 //! - `handshake`: the PROXY header and the TLS handshake, before the first frame
 //! - `clock`: [`now_ms`], for the timestamps in requests
 #![cfg_attr(test, allow(clippy::unwrap_used))]
-#![warn(missing_docs)]
 
 pub mod client;
+mod clock;
 pub mod connection;
 pub mod handler;
+mod handshake;
 mod incoming;
-mod input;
 pub mod limits;
+mod log_limit;
 pub mod mailbox;
 pub mod networks;
 mod open_files;
-mod opening;
 mod parts;
 mod read_buffer;
 pub mod server;
 mod slots;
 
 pub use client::{CallError, Client, ClientOptions};
+pub use clock::now_ms;
 pub use connection::{Peer, Session};
 pub use handler::{Handler, Reply, Request};
 pub use incoming::{OnRequest, Response, ServerRequest};

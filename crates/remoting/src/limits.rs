@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
+use crate::log_limit::LogRateLimiter;
 use crate::networks::Networks;
-use crate::rarely::Rarely;
 use crate::server::Shared;
 use crate::slots::Slots;
 

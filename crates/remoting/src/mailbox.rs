@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 const MAX_FRAME_BYTES: usize = 256 * 1024;
 
 /// The mailbox of one connection.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub struct Mailbox {
     inner: Mutex<Inner>,
     notify: Notify,
@@ -18,7 +18,7 @@ pub struct Mailbox {
     closing: AtomicBool,
 }
 
-#[derive(Default)]
+#[derive(Debug, Default)]
 struct Inner {
     frames: Vec<u8>,
     tokens: Vec<u64>,

@@ -4,19 +4,14 @@ use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
 
+use ipnet::IpNet;
+
 /// How an empty list is written.
 const NONE: &str = "none";
 
 /// A list of IP networks. An empty list contains no address.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Networks(Vec<Network>);
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Network {
-    address: IpAddr,
-    /// How many bits of the address count.
-    bits: u32,
-}
+pub struct Networks(Vec<IpNet>);
 
 impl Networks {
     /// Loopback and the address ranges that are not routed on the internet, where load balancers usually are:
@@ -39,18 +34,7 @@ impl Networks {
     /// Returns whether any of the networks contains `address`.
     pub fn contains(&self, address: IpAddr) -> bool {
         let address = address.to_canonical();
-        self.0.iter().any(|network| network.contains(address))
-    }
-}
-
-impl Network {
-    fn contains(&self, address: IpAddr) -> bool {
-        let same = |a: u128, b: u128, width: u32| (a ^ b).checked_shr(width - self.bits).unwrap_or(0) == 0;
-        match (self.address, address) {
-            (IpAddr::V4(own), IpAddr::V4(other)) => same(own.to_bits().into(), other.to_bits().into(), 32),
-            (IpAddr::V6(own), IpAddr::V6(other)) => same(own.to_bits(), other.to_bits(), 128),
-            _ => false,
-        }
+        self.0.iter().any(|network| network.contains(&address))
     }
 }
 
@@ -66,20 +50,19 @@ impl FromStr for Networks {
         if text == NONE {
             return Ok(Networks::default());
         }
-        text.split(',').map(|part| part.trim().parse()).collect::<Result<_, _>>().map(Networks)
+        text.split(',')
+            .map(|part| parse_network(part.trim()))
+            .collect::<Option<_>>()
+            .map(Networks)
+            .ok_or(ParseNetworksError)
     }
 }
 
-impl FromStr for Network {
-    type Err = NotNetworks;
-
-    fn from_str(text: &str) -> Result<Self, NotNetworks> {
-        let (address, bits) =
-            text.split_once('/').map_or((text, None), |(address, bits)| (address, Some(bits)));
-        let address: IpAddr = address.parse().map_err(|_| NotNetworks)?;
-        let width = if address.is_ipv4() { 32 } else { 128 };
-        let bits = bits.map_or(Ok(width), str::parse).map_err(|_| NotNetworks)?;
-        if bits > width { Err(NotNetworks) } else { Ok(Network { address, bits }) }
+/// `IpNet`'s own parser rejects a bare address, and accepts octets with leading zeros, which other tools read as octal.
+fn parse_network(text: &str) -> Option<IpNet> {
+    match text.split_once('/') {
+        Some((address, bits)) => IpNet::new(address.parse().ok()?, bits.parse().ok()?).ok(),
+        None => text.parse::<IpAddr>().ok().map(IpNet::from),
     }
 }
 
@@ -88,8 +71,8 @@ impl fmt::Display for Networks {
         if self.0.is_empty() {
             return f.write_str(NONE);
         }
-        for (at, Network { address, bits }) in self.0.iter().enumerate() {
-            write!(f, "{}{address}/{bits}", if at == 0 { "" } else { "," })?;
+        for (at, network) in self.0.iter().enumerate() {
+            write!(f, "{}{network}", if at == 0 { "" } else { "," })?;
         }
         Ok(())
     }
@@ -122,6 +105,9 @@ mod tests {
         let private: Networks = Networks::PRIVATE.parse().unwrap();
         assert_eq!(private.to_string(), Networks::PRIVATE);
         assert_eq!("none".parse::<Networks>().unwrap().to_string(), "none");
+        let spelled: Networks = "10.1.2.3/08,192.0.2.7,::ffff:10.0.0.0/104".parse().unwrap();
+        assert_eq!(spelled.to_string(), "10.1.2.3/8,192.0.2.7/32,::ffff:10.0.0.0/104");
+        assert_eq!("010.0.0.0/8".parse::<Networks>(), Err(ParseNetworksError));
         for text in ["", "none,::1", "10.0.0.0/33", "10.0.0/8", "x", "::/129", "10.0.0.0/-1", "10.0.0.0/"] {
             assert_eq!(text.parse::<Networks>(), Err(ParseNetworksError), "{text}");
         }

@@ -51,7 +51,7 @@ impl OpenFiles {
         let wanted = limits.max_connections + self.others + self.reserve;
         if wanted > self.allowed {
             info!(
-                "the system allows {} open files, and maxConnections={} may need {wanted}: of clients beyond {} each is \
+                "the system allows {} open files, and maxConnections={} may need {wanted}: every client beyond {} is \
                  refused; raise the hard limit (ulimit -Hn, LimitNOFILE) or lower maxConnections",
                 self.allowed,
                 limits.max_connections,
@@ -64,7 +64,7 @@ impl OpenFiles {
     pub fn warn(&self, clients: u64) {
         warn!(
             clients,
-            "clients refused: {} of {} open files are the store's and others', and {} stay free for them \
+            "clients refused: {} of {} open files are not connections, and {} are reserved for such files \
              (openFilesReserve); raise the hard limit on open files (ulimit -Hn, LimitNOFILE)",
             self.others,
             self.allowed,

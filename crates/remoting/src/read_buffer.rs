@@ -58,7 +58,7 @@ impl ReadBuffer {
         if self.buffer.len() < min_len {
             let mut buffer = self.shared.pool.take(min_len);
             buffer[..self.filled].copy_from_slice(&self.buffer[..self.filled]);
-            self.replace(buffer, None);
+            self.replace(buffer);
             return Ok(());
         }
         let size = (self.buffer.len() * 2).min(self.wanted.max(self.buffer.len() + 1));
@@ -70,10 +70,10 @@ impl ReadBuffer {
     /// Shrinks the buffer to the incomplete frame, if any. Called when there is nothing more to read.
     fn shrink(&mut self) -> Result<(), CloseReason> {
         if self.filled == 0 {
-            self.replace(Vec::new(), None);
+            self.replace(Vec::new());
         } else if self.filled <= self.buffer.len() / 2 {
-            let kept = self.buffer[..self.filled].to_vec();
-            self.replace(kept, None);
+            let partial = self.buffer[..self.filled].to_vec();
+            self.replace(partial);
             self.reserve(self.filled)?;
         } else if self.reserved.is_none() {
             self.reserve(self.buffer.len())?;
@@ -88,7 +88,7 @@ impl ReadBuffer {
         Ok(())
     }
 
-    fn replace(&mut self, buffer: Vec<u8>, reserved: Option<Reserved>) {
+    fn replace(&mut self, buffer: Vec<u8>) {
         let old = std::mem::replace(&mut self.buffer, buffer);
         self.shared.pool.put(old, self.shared.limits.read_buffer);
         self.reserved = None;
@@ -126,16 +126,16 @@ impl ReadBuffer {
             self.frame_started = None;
         }
         if self.filled == 0 {
-            self.replace(Vec::new(), None);
-        } else if self.begun.is_none() {
-            self.begun = Some(Instant::now());
+            self.replace(Vec::new());
+        } else if self.frame_started.is_none() {
+            self.frame_started = Some(Instant::now());
         }
     }
 }
 
 impl Drop for ReadBuffer {
     fn drop(&mut self) {
-        self.replace(Vec::new(), None);
+        self.replace(Vec::new());
     }
 }
 

@@ -15,12 +15,12 @@ use tracing::{debug, warn};
 
 use crate::Shutdown;
 use crate::connection::{self, Peer, Session};
-use crate::input::BufferPool;
+use crate::handshake;
 use crate::limits::{Limits, Stats};
+use crate::log_limit::LogRateLimiter;
 use crate::mailbox::Mailbox;
-use crate::open_files::{LOOK, OpenFiles};
-use crate::opening;
-use crate::rarely::Rarely;
+use crate::open_files::{CHECK_INTERVAL, OpenFiles};
+use crate::read_buffer::BufferPool;
 use crate::slots::{Capacity, Class};
 
 /// How long the listener pauses after a failed accept.
@@ -172,7 +172,8 @@ struct AcceptLoop<S> {
     accept_error_log: LogRateLimiter,
 }
 
-struct Guest {
+#[derive(Default)]
+struct ConnectionHandle {
     mailbox: Arc<Mailbox>,
     /// Set once the connection has been admitted.
     kind: OnceLock<Kind>,
@@ -204,9 +205,9 @@ impl<S: Service> AcceptLoop<S> {
             }
         };
         let id = NEXT_CONNECTION.fetch_add(1, Ordering::Relaxed);
-        let guest = Arc::new(Guest { mailbox: Arc::default(), kind: OnceLock::new(), slot: OnceLock::new() });
-        let mut peer = Peer::new(id, canonical(addr), canonical(local), guest.mailbox.clone());
-        let open = Open::new(id, guest.clone(), self.shared.clone());
+        let handle = Arc::new(ConnectionHandle::default());
+        let mut peer = Peer::new(id, canonical(addr), canonical(local), handle.mailbox.clone());
+        let open = ConnectionGuard::new(id, handle.clone(), self.shared.clone());
         let (service, shared, mut shutdown) =
             (self.service.clone(), self.shared.clone(), self.shutdown.clone());
         let task = self.connections.spawn(async move {

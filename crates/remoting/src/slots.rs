@@ -43,7 +43,7 @@ pub(crate) struct Capacity {
 }
 
 /// The open connections of a server.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub(crate) struct Slots {
     pub capacity: Capacity,
     /// Keyed by connection id, so the oldest is first.
@@ -51,12 +51,6 @@ pub(crate) struct Slots {
     clients: usize,
     forwarded: usize,
     members: usize,
-}
-
-impl std::fmt::Debug for Slots {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Slots").field("capacity", &self.capacity).finish_non_exhaustive()
-    }
 }
 
 impl Slots {
