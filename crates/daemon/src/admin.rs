@@ -17,7 +17,7 @@ use axum::extract::{DefaultBodyLimit, RawQuery, Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
+use axum::routing::{get, post, put};
 use tls::{Port, Tls};
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
@@ -103,18 +103,12 @@ fn router(token: PathBuf, process: Arc<dyn AdminApi>) -> Router {
     with_limit_and_auth(routes(process, PATHS), Some(token))
 }
 
-fn routes(process: Arc<dyn Administered>, paths: &'static str) -> Router {
-    let wrong_method = move || async move { words(StatusCode::METHOD_NOT_ALLOWED, paths) };
-    let status = async |State(process): State<Arc<dyn Administered>>| {
-        in_words(tokio::task::spawn_blocking(move || json(process.status())).await)
-    };
-    let config = async |State(process): State<Arc<dyn Administered>>, body: Bytes| {
-        in_words(tokio::task::spawn_blocking(move || put_config(&*process, &body)).await)
-    };
+fn routes(process: Arc<dyn AdminApi>, paths: &'static str) -> Router {
+    let wrong_method = move || async move { text_response(StatusCode::METHOD_NOT_ALLOWED, paths) };
     Router::new()
         .route("/admin/v1/status", get(status).fallback(wrong_method))
-        .route("/admin/v1/config", axum::routing::put(config).fallback(wrong_method))
-        .fallback(move || async move { words(StatusCode::NOT_FOUND, paths) })
+        .route("/admin/v1/config", put(put_config).fallback(wrong_method))
+        .fallback(move || async move { text_response(StatusCode::NOT_FOUND, paths) })
         .with_state(process)
 }
 
@@ -136,14 +130,14 @@ async fn watch<P: CommandApi>(State(process): State<Arc<P>>, RawQuery(query): Ra
         };
         process.changed(after).await;
     }
-    in_words(tokio::task::spawn_blocking(move || json(process.status())).await)
+    status(State(process)).await
 }
 
-async fn order<P: Directed>(State(process): State<Arc<P>>, body: Bytes) -> Response {
-    match tokio::time::timeout(ANSWER_WITHIN, process.clone().order(&body)).await {
-        Ok(Ok(())) => in_words(tokio::task::spawn_blocking(move || json(process.status())).await),
-        Ok(Err(OrderError::Unreadable(why))) => {
-            words(StatusCode::BAD_REQUEST, &format!("the body is no order: {why}"))
+async fn execute_command<P: CommandApi>(State(process): State<Arc<P>>, body: Bytes) -> Response {
+    match tokio::time::timeout(RESPONSE_TIMEOUT, process.clone().execute(&body)).await {
+        Ok(Ok(())) => status(State(process)).await,
+        Ok(Err(CommandError::Malformed(reason))) => {
+            text_response(StatusCode::BAD_REQUEST, &format!("the body is not a valid command: {reason}"))
         }
         Ok(Err(CommandError::Rejected(reason))) => text_response(StatusCode::CONFLICT, &reason),
         Err(_) => text_response(
@@ -153,13 +147,21 @@ async fn order<P: Directed>(State(process): State<Arc<P>>, body: Bytes) -> Respo
     }
 }
 
-fn put_config(process: &dyn Administered, body: &[u8]) -> Response {
-    let Ok(text) = std::str::from_utf8(body) else {
-        return words(StatusCode::BAD_REQUEST, "the body is no UTF-8 text; settings are lines of key=value");
-    };
-    match process.put_config(text) {
-        Ok(answer) => json(answer),
-        Err(why) => words(StatusCode::BAD_REQUEST, &why),
+async fn status(State(process): State<Arc<dyn AdminApi>>) -> Response {
+    call_blocking(move || Ok(process.status())).await
+}
+
+async fn put_config(State(process): State<Arc<dyn AdminApi>>, body: Bytes) -> Response {
+    const NOT_UTF8: &str = "the body is not valid UTF-8; settings are lines of key=value";
+    call_blocking(move || process.put_config(str::from_utf8(&body).map_err(|_| NOT_UTF8)?)).await
+}
+
+/// Runs `call` on a blocking thread. It returns JSON, or the reason why the request is invalid.
+async fn call_blocking(call: impl FnOnce() -> Result<String, String> + Send + 'static) -> Response {
+    match tokio::task::spawn_blocking(call).await {
+        Ok(Ok(json)) => ([(header::CONTENT_TYPE, "application/json")], json).into_response(),
+        Ok(Err(reason)) => text_response(StatusCode::BAD_REQUEST, &reason),
+        Err(e) => text_response(StatusCode::INTERNAL_SERVER_ERROR, &format!("the handler failed: {e}")),
     }
 }
 
@@ -205,16 +207,8 @@ pub fn constant_time_eq(expected: &[u8], given: &[u8]) -> bool {
     expected.len() == given.len() && differences == 0
 }
 
-fn json(text: String) -> Response {
-    ([(header::CONTENT_TYPE, "application/json")], text).into_response()
-}
-
-fn words(status: StatusCode, why: &str) -> Response {
-    (status, format!("{why}\n")).into_response()
-}
-
-fn in_words(answer: Result<Response, tokio::task::JoinError>) -> Response {
-    answer.unwrap_or_else(|e| words(StatusCode::INTERNAL_SERVER_ERROR, &format!("the answer failed: {e}")))
+fn text_response(status: StatusCode, reason: &str) -> Response {
+    (status, format!("{reason}\n")).into_response()
 }
 
 #[cfg(test)]

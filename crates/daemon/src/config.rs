@@ -13,11 +13,8 @@
 //! ```
 
 mod arguments;
-mod properties;
-mod reader;
 mod sources;
 
-pub use arguments::ServerArguments;
-pub use properties::{SyntaxError, parse, write};
-pub use reader::{ConfigErrors, Problem, Reader, Unit, UnknownKey};
-pub use sources::{ENV_PREFIX, LoadError, env_name, load};
+pub use arguments::{ServerArguments, StatelessArguments};
+pub use settings::{ConfigErrors, Problem, Reader, SyntaxError, Unit, UnknownKey, parse, write};
+pub use sources::{LoadError, load};

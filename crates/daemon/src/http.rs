@@ -17,7 +17,6 @@ use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use parking_lot::Mutex;
 use tls::{Acceptor, Socket};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpListener;
@@ -87,39 +86,16 @@ struct BoundedListener {
     listener: TcpListener,
     acceptor: Acceptor,
     permits: Arc<Semaphore>,
-    shares: Arc<Mutex<Shares>>,
+    permits_by_address: BTreeMap<IpAddr, Arc<Semaphore>>,
 }
 
-/// Open connections by address.
-type Shares = BTreeMap<IpAddr, usize>;
-
-/// One connection's part of what its address may have.
-struct Share {
-    shares: Arc<Mutex<Shares>>,
-    address: IpAddr,
-}
-
-impl Share {
-    fn take(shares: &Arc<Mutex<Shares>>, address: IpAddr) -> Option<Share> {
-        let mut all = shares.lock();
-        let open = all.entry(address).or_default();
-        if *open >= MAX_FROM_ONE_ADDRESS {
-            return None;
-        }
-        *open += 1;
-        Some(Share { shares: shares.clone(), address })
-    }
-}
-
-impl Drop for Share {
-    fn drop(&mut self) {
-        let mut all = self.shares.lock();
-        if let Some(open) = all.get_mut(&self.address) {
-            *open -= 1;
-            if *open == 0 {
-                all.remove(&self.address);
-            }
-        }
+impl BoundedListener {
+    /// Returns a permit for one connection from `address`, or `None` if the address is at its limit.
+    fn acquire_for(&mut self, address: IpAddr) -> Option<OwnedSemaphorePermit> {
+        // Removing the addresses that have no open connection bounds the map by `MAX_CONNECTIONS`.
+        self.permits_by_address.retain(|_, permits| permits.available_permits() < MAX_FROM_ONE_ADDRESS);
+        let new = || Arc::new(Semaphore::new(MAX_FROM_ONE_ADDRESS));
+        self.permits_by_address.entry(address).or_insert_with(new).clone().try_acquire_owned().ok()
     }
 }
 
@@ -133,8 +109,8 @@ impl axum::serve::Listener for BoundedListener {
         loop {
             match self.listener.accept().await {
                 Ok((stream, peer)) => {
-                    let Some(share) = Share::take(&self.shares, peer.ip()) else { continue };
-                    let deadline = Box::pin(tokio::time::sleep(CONNECTION_LIMIT));
+                    let Some(slot) = self.acquire_for(peer.ip()) else { continue };
+                    let deadline = Box::pin(tokio::time::sleep(CONNECTION_TIMEOUT));
                     let acceptor = self.acceptor.clone();
                     let stream = Stream::Opening(Box::pin(async move { acceptor.accept(stream).await }));
                     return (BoundedStream { stream, deadline, _slot: slot, _permit: permit }, peer);

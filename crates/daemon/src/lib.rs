@@ -32,4 +32,5 @@ pub mod logs;
 pub mod metrics;
 pub mod open_files;
 pub mod signals;
+pub mod startup;
 pub mod tls;

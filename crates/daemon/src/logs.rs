@@ -5,6 +5,7 @@
 use std::io::IsTerminal;
 use std::sync::OnceLock;
 
+use settings::{Parsed, Setting, Text};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::registry::Registry;
@@ -21,11 +22,21 @@ pub enum LogFormat {
     Json,
 }
 
+impl LogFormat {
+    /// All formats, in the order of the allowed values of `logFormat`.
+    pub const ALL: &[LogFormat] = &[LogFormat::Text, LogFormat::Json];
+}
+
 /// The names of the formats in settings and flags.
 pub const LOG_FORMATS: &[(&str, LogFormat)] = &[("text", LogFormat::Text), ("json", LogFormat::Json)];
 
 /// Describes the valid log levels, for error messages.
 pub const LEVELS: &str = "error, warn, info, debug, trace or off, and per crate as in `info,store=debug`";
+
+/// Binds a `logLevel` setting that is validated when it is read.
+pub fn level_setting(setting: Setting<Text>) -> Parsed<String> {
+    setting.parsed(LEVELS, |text| parse_level(text).is_ok().then(|| text.to_owned()), String::clone)
+}
 
 /// The handle to this process's log filter. Set by [`init`].
 static FILTER: OnceLock<reload::Handle<Targets, Registry>> = OnceLock::new();
@@ -72,11 +83,6 @@ pub fn init(format: LogFormat, level: &str) -> Result<(), LogError> {
 pub fn set_level(level: &str) -> Result<(), LogError> {
     let filter = parse_level(level)?;
     FILTER.get().map_or(Ok(()), |handle| handle.reload(filter)).map_err(LogError::Change)
-}
-
-/// Says whether a text is a level.
-pub fn is_level(text: &str) -> bool {
-    parse_level(text).is_ok()
 }
 
 // `Targets` instead of `EnvFilter`: no regular expressions, which cost an idle process a megabyte.

@@ -4,25 +4,25 @@
 mod callbacks;
 mod process;
 mod requests;
-mod sometimes;
 
 use std::sync::Arc;
 
 use parking_lot::RwLock;
 use prometheus_client::collector::Collector;
+use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::{Metric, Registry};
 
 pub use callbacks::Emit;
+use callbacks::{Callback, Condition};
 pub use requests::{RequestMetrics, Sample};
-use sometimes::{Condition, Sometimes};
 
-/// All metrics of a process; clones share them. Names are given in full, but without the `_total` that
-/// the format appends to counters. Registering one name twice is a mistake that shows in the output.
-#[derive(Clone, Debug)]
+/// The metrics registry of a process, shared between clones. Pass full names, but without the `_total` suffix that the
+/// format appends to counters. Registering a name twice is a bug that shows up as a duplicate in the output.
+#[derive(Clone)]
 pub struct Metrics {
     registry: Arc<RwLock<Registry>>,
-    /// When what is added here is shown; always without it.
-    shown: Option<Condition>,
+    /// The condition under which metrics added through this handle are exported.
+    condition: Condition,
 }
 
 impl Default for Metrics {
@@ -34,15 +34,15 @@ impl Default for Metrics {
 impl Metrics {
     /// Creates a registry that already has the process's own metrics: memory, CPU, files, build.
     pub fn new() -> Self {
-        let metrics = Self { registry: Arc::new(RwLock::new(Registry::default())), shown: None };
+        let metrics = Self { registry: Arc::default(), condition: Arc::new(|| true) };
         metrics.collector(process::ProcessCollector);
         metrics
     }
 
-    /// Returns the same metrics; what is added through them shows only while a condition holds, which is asked for at each
-    /// scrape. Not for [`Metrics::register`].
-    pub fn shown_while(&self, holds: impl Fn() -> bool + Send + Sync + 'static) -> Self {
-        Self { shown: Some(Condition(Arc::new(holds))), ..self.clone() }
+    /// Returns a handle to the same registry whose metrics are exported only while `condition` returns true. It is called
+    /// at each scrape. Does not apply to [`Metrics::register`] and [`Metrics::collector`].
+    pub fn exported_while(&self, condition: impl Fn() -> bool + Send + Sync + 'static) -> Self {
+        Self { condition: Arc::new(condition), ..self.clone() }
     }
 
     /// Adds a metric of the prometheus crate. Keep a clone to update it.
@@ -69,7 +69,8 @@ impl Metrics {
         help: &'static str,
         values: impl Fn(Emit<'_>) + Send + Sync + 'static,
     ) {
-        self.collector(callbacks::Callback::gauge(name, help, values));
+        let condition = self.condition.clone();
+        self.collector(Callback { name, help, metric_type: MetricType::Gauge, condition, values });
     }
 
     /// Adds a counter that is maintained elsewhere and read at each scrape. Its value must never decrease.
@@ -89,16 +90,13 @@ impl Metrics {
         help: &'static str,
         values: impl Fn(Emit<'_>) + Send + Sync + 'static,
     ) {
-        self.collector(callbacks::Callback::counter(name, help, values));
+        let condition = self.condition.clone();
+        self.collector(Callback { name, help, metric_type: MetricType::Counter, condition, values });
     }
 
     /// Adds a collector that encodes its own metrics.
     pub fn collector(&self, collector: impl Collector) {
-        let collector: Box<dyn Collector> = match &self.shown {
-            None => Box::new(collector),
-            Some(shown) => Box::new(Sometimes { shown: shown.clone(), collector }),
-        };
-        self.registry.write().register_collector(collector);
+        self.registry.write().register_collector(Box::new(collector));
     }
 
     /// Returns all metrics in the OpenMetrics text format.

@@ -1,6 +1,3 @@
-//! The one stop signal of a process. Who waits for it and what they do then is not known here.
-
-use std::sync::Arc;
 //! The shutdown signal of a process.
 
 use tokio::sync::watch;
@@ -8,22 +5,16 @@ use tokio::sync::watch;
 /// The exit status after a second stop signal. Shells use it for "interrupted".
 const INTERRUPTED: i32 = 130;
 
-/// A stop signal that many tasks can wait for. Clones share the signal; it is never taken back.
-#[derive(Clone, Debug)]
+/// A shutdown signal that many tasks can wait for. Clones share it, and it cannot be reset.
+#[derive(Clone, Debug, Default)]
 pub struct Shutdown {
-    stop: Arc<watch::Sender<bool>>,
-}
-
-impl Default for Shutdown {
-    fn default() -> Self {
-        Self::new()
-    }
+    stop: watch::Sender<bool>,
 }
 
 impl Shutdown {
     /// Creates a signal that is triggered only by [`Shutdown::trigger`].
     pub fn new() -> Self {
-        Self { stop: Arc::new(watch::Sender::new(false)) }
+        Self::default()
     }
 
     /// Creates a signal that is triggered by SIGTERM or SIGINT. A second signal exits the process immediately with

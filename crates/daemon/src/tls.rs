@@ -153,22 +153,19 @@ fn register(metrics: &Metrics, tls: &Tls, report: &Arc<Mutex<Report>>) {
             source.lock().expiries.iter().for_each(|(name, end)| emit(&[("certificate", name)], *end as f64));
         },
     );
-    let of = report.clone();
-    metrics.gauge(
-        "gantry_tls_files_usable",
-        "1 if TLS settings and certificates are in force as their files have them.",
-        move || f64::from(of.lock().problems.is_empty()),
-    );
-    let of = report.clone();
-    metrics.gauge("gantry_tls_revision", "tls.revision of the settings in force.", move || {
-        of.lock().revision as f64
-    });
-    let of = tls.clone();
+    let gauge = |name, help, read: fn(&Report) -> f64| {
+        let report = report.clone();
+        metrics.gauge(name, help, move || read(&report.lock()));
+    };
+    let help = "1 if the current TLS settings and certificate files are valid and applied.";
+    gauge("gantry_tls_files_usable", help, |report| report.problems.is_empty().into());
+    gauge("gantry_tls_revision", "tls.revision of the applied settings.", |report| report.revision as f64);
+    let source = tls.clone();
     metrics.gauges("gantry_tls_mode", "0 disabled, 1 permissive, 2 enforcing.", move |emit| {
-        emit(&[("peers", "clients")], f64::from(of.policy().mode as u8));
-        emit(&[("peers", "members")], f64::from(of.policy().internal as u8));
+        emit(&[("peers", "clients")], f64::from(source.policy().mode as u8));
+        emit(&[("peers", "members")], f64::from(source.policy().internal as u8));
     });
-    let of = tls.clone();
+    let source = tls.clone();
     metrics.gauges("gantry_connections", "Admitted connections that are open.", move |emit| {
         for (port, for_members) in [("clients", false), ("members", true)] {
             for encrypted in [false, true] {

@@ -2,10 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::properties::{self, SyntaxError};
-
-/// What the name of an environment variable that holds a setting starts with.
-pub const ENV_PREFIX: &str = "GANTRY_";
+use settings::{ENV_PREFIX, SyntaxError};
 
 /// An error while collecting settings.
 #[derive(Debug, thiserror::Error)]
@@ -70,30 +67,6 @@ pub fn load(
     Ok(pairs)
 }
 
-/// Returns the environment variable of a key: `listenPort` is `GANTRY_LISTEN_PORT`.
-pub fn env_name(key: &str) -> String {
-    let mut name = ENV_PREFIX.to_owned();
-    let mut after_small = false;
-    for c in key.chars() {
-        if c.is_ascii_uppercase() && after_small {
-            name.push('_');
-        }
-        after_small = c.is_ascii_lowercase();
-        name.push(if c.is_ascii_alphanumeric() { c.to_ascii_uppercase() } else { '_' });
-    }
-    name
-}
-
-/// Returns whether the name under which a setting was given means this key. Environment variables match
-/// without regard to case and underscores, so that `GANTRY_listenPort` works too.
-pub(super) fn means(given: &str, key: &str) -> bool {
-    given == key || given.strip_prefix(ENV_PREFIX).is_some_and(|name| folded(name).eq(folded(key)))
-}
-
-fn folded(name: &str) -> impl Iterator<Item = u8> {
-    name.bytes().filter(u8::is_ascii_alphanumeric).map(|b| b.to_ascii_lowercase())
-}
-
 fn read_file(path: &Path) -> Result<Vec<(String, String)>, LoadError> {
     let at = || path.to_owned();
     let bytes = std::fs::read(path).map_err(|source| LoadError::Read { path: at(), source })?;
@@ -147,19 +120,7 @@ mod tests {
         assert_eq!(decode_utf8(b"a=1\nb=\xe9\n"), Err((2, "not UTF-8")));
         assert_eq!(decode_utf8("a=é".as_bytes()), Ok("a=é"));
         let error = LoadError::Encoding { path: "b.conf".into(), line: 2, encoding: "not UTF-8" };
-        let told = "read configuration b.conf: line 2 is not UTF-8; save the file as UTF-8";
-        assert_eq!(error.to_string(), told);
-    }
-
-    #[test]
-    fn a_key_has_one_environment_variable_in_any_spelling() {
-        assert_eq!(env_name("listenPort"), "GANTRY_LISTEN_PORT");
-        assert_eq!(env_name("brokerIP1"), "GANTRY_BROKER_IP1");
-        for given in ["listenPort", "GANTRY_LISTEN_PORT", "GANTRY_listenPort", "GANTRY_LISTENPORT"] {
-            assert!(means(given, "listenPort"), "{given}");
-        }
-        for given in ["listenport", "GANTRY_LISTEN", "LISTEN_PORT"] {
-            assert!(!means(given, "listenPort"), "{given}");
-        }
+        let expected = "read configuration b.conf: line 2 is not UTF-8; save the file as UTF-8";
+        assert_eq!(error.to_string(), expected);
     }
 }

@@ -1,6 +1,7 @@
 //! Metrics whose values come from a callback at each scrape.
 
 use std::fmt;
+use std::sync::Arc;
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, MetricEncoder};
@@ -11,22 +12,18 @@ pub type Emit<'a> = &'a mut dyn FnMut(&[(&str, &str)], f64);
 
 type NoLabels = [(&'static str, &'static str); 0];
 
+/// Decides at each scrape whether a metric is exported, because a server's role can change at runtime.
+pub(super) type Condition = Arc<dyn Fn() -> bool + Send + Sync>;
+
 pub(super) struct Callback<F> {
-    name: &'static str,
-    help: &'static str,
-    metric_type: MetricType,
-    values: F,
+    pub name: &'static str,
+    pub help: &'static str,
+    pub metric_type: MetricType,
+    pub condition: Condition,
+    pub values: F,
 }
 
-impl<F: Fn(Emit<'_>)> Callback<F> {
-    pub(super) fn gauge(name: &'static str, help: &'static str, values: F) -> Self {
-        Self { name, help, metric_type: MetricType::Gauge, values }
-    }
-
-    pub(super) fn counter(name: &'static str, help: &'static str, values: F) -> Self {
-        Self { name, help, metric_type: MetricType::Counter, values }
-    }
-
+impl<F> Callback<F> {
     fn encode_value(&self, to: &mut MetricEncoder<'_>, value: f64) -> fmt::Result {
         match self.metric_type {
             MetricType::Counter => to.encode_counter::<NoLabels, f64, f64>(&value, None),
@@ -43,6 +40,9 @@ impl<F> fmt::Debug for Callback<F> {
 
 impl<F: Fn(Emit<'_>) + Send + Sync + 'static> Collector for Callback<F> {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        if !(self.condition)() {
+            return Ok(());
+        }
         let mut family = encoder.encode_descriptor(self.name, self.help, None, self.metric_type)?;
         let mut result = Ok(());
         (self.values)(&mut |labels, value| {

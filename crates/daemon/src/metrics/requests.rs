@@ -20,9 +20,9 @@ const BOUNDS: [f64; 15] =
 /// Request codes below this value are looked up by array index.
 const DIRECT_CODES: usize = 1024;
 
-/// Counters of a server by request code and result code; clones share them. Requests without a name
-/// share one slot, so nobody can make the server count more by sending odd codes.
-#[derive(Clone)]
+/// Counters by request code and result code, shared between clones. Unknown request codes share one slot, so a client
+/// cannot increase the number of series.
+#[derive(Clone, Debug)]
 pub struct RequestMetrics {
     table: Arc<Table>,
 }
@@ -42,6 +42,7 @@ pub struct Sample {
     pub latency: Duration,
 }
 
+#[derive(Debug)]
 struct Table {
     prefix: &'static str,
     result_name: fn(i32) -> &'static str,
@@ -50,6 +51,7 @@ struct Table {
     large: BTreeMap<i32, u16>,
 }
 
+#[derive(Debug, Default)]
 struct Slot {
     name: &'static str,
     successes: AtomicU64,
@@ -72,13 +74,13 @@ impl RequestMetrics {
         let mut table = Table {
             prefix,
             result_name,
-            slots: vec![Slot::new("UNKNOWN")],
-            direct: Box::new([0; DIRECT]),
+            slots: vec![Slot { name: "UNKNOWN", ..Slot::default() }],
+            direct: Box::new([0; DIRECT_CODES]),
             large: BTreeMap::new(),
         };
         for (code, name) in requests {
             let slot = table.slots.len() as u16;
-            table.slots.push(Slot::new(name));
+            table.slots.push(Slot { name, ..Slot::default() });
             match usize::try_from(code).ok().and_then(|code| table.direct.get_mut(code)) {
                 Some(entry) => *entry = slot,
                 None => {
@@ -103,7 +105,7 @@ impl RequestMetrics {
     /// Returns the combined latency histogram of these request codes, as pairs of upper bound in seconds and count. The
     /// counts are not cumulative, and the last bound is infinite.
     pub fn latencies(&self, requests: &[i32]) -> Vec<(f64, u64)> {
-        let mut all: Vec<_> = Slot::new("").latencies().collect();
+        let mut all: Vec<_> = Slot::default().latencies().collect();
         for request in requests {
             let of_request = self.table.slot(*request).latencies();
             all.iter_mut().zip(of_request).for_each(|((_, count), (_, more))| *count += more);
@@ -128,18 +130,6 @@ impl Table {
 }
 
 impl Slot {
-    fn new(name: &'static str) -> Self {
-        Self {
-            name,
-            successes: AtomicU64::new(0),
-            refusals: Mutex::new(BTreeMap::new()),
-            bytes_in: AtomicU64::new(0),
-            bytes_out: AtomicU64::new(0),
-            nanos: AtomicU64::new(0),
-            buckets: Default::default(),
-        }
-    }
-
     fn record(&self, sample: &Sample, count: u64) {
         match sample.result {
             0 => {
@@ -163,12 +153,6 @@ impl Slot {
 
     fn count(&self) -> u64 {
         self.buckets.iter().map(|bucket| bucket.load(Ordering::Relaxed)).sum()
-    }
-}
-
-impl fmt::Debug for RequestMetrics {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("RequestMetrics").field(&self.table.prefix).finish()
     }
 }
 
