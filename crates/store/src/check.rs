@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::disk::{Create, Disk};
 use crate::index::sealed::IndexFile;
-use crate::scan::scan;
+use crate::scan::{ScanEnd, scan};
 use crate::segment::{self, Segment};
 
 /// Result of a store check.
@@ -36,58 +36,52 @@ pub struct SegmentReport {
 /// Reads every record and every index file of a store that is not open.
 pub fn check(disk: &dyn Disk, dir: &Path) -> std::io::Result<Report> {
     let (log, index) = (dir.join("commitlog"), dir.join("index"));
-    let mut report = Report::default();
-    let mut bases: Vec<u64> = disk.list(&log)?.iter().filter_map(|n| segment::base_of(n)).collect();
-    bases.sort_unstable();
+    let (mut segments, mut problems) = (Vec::new(), Vec::new());
+    let bases = segment::list_bases(disk, &log)?;
     for (i, base) in bases.iter().enumerate() {
         let last = i + 1 == bases.len();
         let segment = Segment::open(disk, &log, *base, Create::No)?;
         let mut records = 0;
         let end = scan(&segment, *base, |_| records += 1)?;
-        let problems_before = report.problems.len();
+        let damaged_before = |limit| {
+            let ScanEnd { end, reason, .. } = end;
+            format!("segment {base:020} is damaged at {end} ({reason}): it had records up to {limit}")
+        };
+        let problems_before = problems.len();
         let state = match IndexFile::open(disk, &index, *base) {
             Ok(None) if last => "none yet".to_owned(),
             Ok(None) => {
-                report
-                    .problems
-                    .push(format!("segment {base:020} has no index file; the next start makes it"));
+                problems.push(format!("segment {base:020} has no index file; the next start creates it"));
                 "missing".to_owned()
             }
             Ok(Some((file, rows))) => {
                 let indexed: u64 = rows.iter().map(|r| r.row.count as u64).sum();
                 if file.covers > segment.end() || (file.covers == end.end && indexed > records) {
-                    report
-                        .problems
-                        .push(format!("index of {base:020} has {indexed} entries for {records} records"));
+                    problems.push(format!("index of {base:020} has {indexed} entries for {records} records"));
                 }
-                // No torn tail: what an index covers was durable, and a start does not read it again.
-                if last && !end.full && file.covers > end.end {
-                    let (at, why, covers) = (end.end, end.reason, file.covers);
-                    report.problems.push(format!(
-                        "segment {base:020} is damaged at {at} ({why}): it had records up to {covers}"
-                    ));
+                // This is not a torn write: indexed data was durable, and recovery does not scan it again.
+                if last && !end.is_full && file.covers > end.end {
+                    problems.push(damaged_before(file.covers));
                 }
                 format!("{indexed} entries up to {}", file.covers)
             }
             Err(e) => {
-                report.problems.push(format!("index of {base:020}: {e}; the next start makes it anew"));
+                problems.push(format!("index of {base:020}: {e}; the next start rebuilds it"));
                 "damaged".to_owned()
             }
         };
         let durable = segment.base + segment.checksums.durable_end()?;
-        if last && !end.full && end.end < durable && report.problems.len() == problems_before {
-            let (at, why) = (end.end, end.reason);
-            report.problems.push(format!(
-                "segment {base:020} is damaged at {at} ({why}): it had records up to {durable}"
+        if last && !end.is_full && end.end < durable && problems.len() == problems_before {
+            problems.push(damaged_before(durable));
+        }
+        if !last && !end.is_full {
+            let why = end.reason;
+            problems.push(format!(
+                "segment {base:020} ends at {} ({why}), but it is not the last segment",
+                end.end
             ));
         }
-        if !last && !end.full {
-            let why = end.reason;
-            report
-                .problems
-                .push(format!("segment {base:020} ends at {} ({why}), but the log goes on", end.end));
-        }
-        report.segments.push(SegmentReport {
+        segments.push(SegmentReport {
             base: *base,
             records,
             end: end.end,
@@ -95,5 +89,5 @@ pub fn check(disk: &dyn Disk, dir: &Path) -> std::io::Result<Report> {
             index: state,
         });
     }
-    Ok(report)
+    Ok(Report { segments, problems })
 }

@@ -24,6 +24,10 @@ use tracing::warn;
 use crate::crc32c;
 use crate::disk::{Create, Disk, File, is_bad_sector};
 
+/// Bytes that the background scrub reads per step. Sends on the same CPU wait for a step, so it must take much less
+/// time than a send.
+pub(crate) const SCRUB_STEP: u64 = 64 << 10;
+
 /// Bytes that one checksum covers.
 pub(crate) const BLOCK: u64 = 4096;
 const ENTRY_LEN: usize = 8;

@@ -18,35 +18,8 @@ use crate::store::Store;
 /// Maximum number of tracked unconfirmed records. Beyond it, a confirmation notifies every queue that has waiters.
 const MAX_TRACKED_RECORDS: usize = 1 << 18;
 
-/// The confirmed offset, which all queues of a store share.
-pub(crate) struct Confirmed(AtomicU64);
-
-/// Clients may read everything.
-const ALL: u64 = u64::MAX;
-
-impl Default for Confirmed {
-    fn default() -> Confirmed {
-        Confirmed(AtomicU64::new(ALL))
-    }
-}
-
-impl Confirmed {
-    /// Returns the offset; `None` while clients may read everything.
-    pub fn get(&self) -> Option<u64> {
-        // As the counts of who waits: either they see the offset, or whoever moves it sees them.
-        Some(self.0.load(Ordering::SeqCst)).filter(|at| *at != ALL)
-    }
-
-    /// Goes back with a log that ends earlier.
-    pub fn end_at(&self, end: u64) {
-        if let Some(at) = self.get() {
-            self.0.store(at.min(end), Ordering::SeqCst);
-        }
-    }
-}
-
-/// The confirmed offset as it is in its file. It never exceeds what is durable.
-pub(crate) struct Persisted {
+/// The confirm offset as stored in its file. It never exceeds the flushed offset.
+pub(crate) struct PersistedConfirmOffset {
     /// `None` if it could not be created, on a full disk.
     marker: Mutex<Option<Marker>>,
     offset: AtomicU64,

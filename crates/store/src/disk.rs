@@ -6,8 +6,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 pub(crate) mod eviction;
+#[cfg(feature = "testing")]
 pub mod faulty;
 pub mod marker;
+#[cfg(feature = "testing")]
 pub mod memory;
 pub mod mirror;
 pub mod real;
@@ -109,20 +111,22 @@ pub fn replace_without_dir_sync(disk: &dyn Disk, path: &Path, content: &[u8]) ->
     disk.rename(&temp, path).map(|()| file)
 }
 
-/// Removes a file that may not be there.
-pub(crate) fn remove_if_there(disk: &dyn Disk, path: &Path) -> io::Result<()> {
-    match disk.remove(path) {
-        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),
-        other => other,
+/// Converts a `NotFound` error to `None`.
+pub(crate) fn if_exists<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
+        other => other.map(Some),
     }
 }
 
-/// Lists a folder that may not be there.
-pub fn list_if_there(disk: &dyn Disk, dir: &Path) -> io::Result<Vec<String>> {
-    match disk.list(dir) {
-        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-        other => other,
-    }
+/// Removes a file, ignoring `NotFound`.
+pub(crate) fn remove_if_exists(disk: &dyn Disk, path: &Path) -> io::Result<()> {
+    if_exists(disk.remove(path)).map(drop)
+}
+
+/// Lists a directory. A missing directory counts as empty.
+pub fn list_if_exists(disk: &dyn Disk, dir: &Path) -> io::Result<Vec<String>> {
+    Ok(if_exists(disk.list(dir))?.unwrap_or_default())
 }
 
 /// Returns whether a read failed because the device cannot read the range. Rewriting the range lets the device remap
@@ -133,11 +137,7 @@ pub(crate) fn is_bad_sector(error: &io::Error) -> bool {
 
 /// Reads a whole file; `None` if it does not exist.
 pub fn read_all(disk: &dyn Disk, path: &Path) -> io::Result<Option<Vec<u8>>> {
-    let file = match disk.open(path, Create::No) {
-        Ok(file) => file,
-        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(e) => return Err(e),
-    };
+    let Some(file) = if_exists(disk.open(path, Create::No))? else { return Ok(None) };
     let mut content = vec![0; file.len()? as usize];
     let n = file.read_at(&mut content, 0)?;
     content.truncate(n);

@@ -18,8 +18,7 @@ pub fn dump(
     mut visit: impl FnMut(&Record<'_>) -> bool,
 ) -> io::Result<Option<(u64, String)>> {
     let log = dir.join("commitlog");
-    let mut bases: Vec<u64> = disk.list(&log)?.iter().filter_map(|n| segment::base_of(n)).collect();
-    bases.sort_unstable();
+    let bases = segment::list_bases(disk, &log)?;
     let mut more = true;
     let mut end = (0, "no segments".to_owned());
     for base in bases {

@@ -12,4 +12,6 @@ mod parts;
 pub mod queue;
 pub(crate) mod record;
 pub mod sealed;
+pub(crate) mod search;
 pub mod table;
+pub(crate) mod visibility;

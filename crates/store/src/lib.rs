@@ -15,18 +15,15 @@
 //! - [`time`]: store timestamps that tolerate a wrong clock
 //! - [`check`], [`dump`]: offline inspection; [`format`](mod@format): rejects stores written in a newer format
 #![cfg_attr(test, allow(clippy::unwrap_used))]
-#![warn(missing_docs)]
 
 pub mod check;
 mod checksums;
 pub mod config;
 mod confirmed;
 mod crc32c;
-mod cut;
 mod damage;
 mod deletion;
 pub mod disk;
-mod doubt;
 mod dropped;
 pub mod dump;
 mod epochs;
@@ -38,6 +35,7 @@ mod log;
 mod meta_file;
 mod recover;
 mod reindex;
+mod reset;
 pub mod retention;
 mod scan;
 mod scrub;
@@ -45,23 +43,24 @@ mod seal;
 mod segment;
 pub mod set_aside;
 mod space;
-mod start_over;
 mod starts;
 pub mod store;
 mod threads;
 pub mod time;
 mod torn;
+mod truncate;
+mod unclean_shutdown;
 
 pub use config::StoreConfig;
-pub use cut::CutError;
 pub use damage::Unreadable;
 pub use epochs::{Epoch, EpochError, Epochs};
 pub use index::queue::{Entry, Queue};
+pub use log::error::ReadError;
 pub use log::follow::AppendLogError;
 pub use log::range::LogRead;
-pub use log::read::ReadError;
-pub use log::tail::{AppendError, Batch, Stored, Term};
-pub use log::whole::{NoRecord, Whole, whole_records};
+pub use log::tail::{AppendError, Batch, RoleGeneration, Stored};
+pub use log::whole::{InvalidRecord, WholePrefix, whole_records};
 pub use scrub::Scrub;
 pub use starts::QueueStarts;
 pub use store::{OpenError, Store};
+pub use truncate::TruncateError;

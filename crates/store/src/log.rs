@@ -2,6 +2,7 @@
 
 pub(crate) mod blocks;
 pub(crate) mod cache;
+pub(crate) mod error;
 pub(crate) mod find;
 pub(crate) mod flush;
 pub mod follow;

@@ -25,6 +25,8 @@ use crate::store::OpenError;
 use crate::time::next_store_time;
 use crate::torn::{discard_torn_tail, reserve};
 
+/// The state rebuilt by recovery.
+#[derive(Default)]
 pub(crate) struct Recovered {
     pub segments: Vec<Arc<Segment>>,
     pub queues: QueueTable,
@@ -69,21 +71,9 @@ pub(crate) fn recover(
     context.disk.sync_dir(context.log)?;
     context.disk.sync_dir(context.index)?;
     let mut damaged = Vec::new();
-    let mut segments = open_segments(at, config, &mut damaged)?;
-    let mut r = Recovered {
-        segments: Vec::new(),
-        queues: QueueTable::default(),
-        keys: Vec::new(),
-        unsealed: Vec::new(),
-        active_keys: Arc::default(),
-        end: 0,
-        last_time: 0,
-        scanned: 0,
-        holes: Vec::new(),
-        damaged,
-        unverified: None,
-    };
-    let begin = load_orphans(at, segments.first().map(|s| s.base), dropped, &r.queues)?;
+    let mut segments = open_segments(context, config, &mut damaged)?;
+    let mut r = Recovered { damaged, ..Recovered::default() };
+    let begin = load_orphans(context, segments.first().map(|s| s.base), dropped, &r.queues)?;
     if segments.is_empty() {
         let first = Segment::create(context.disk, context.log, begin, config.segment_bytes)?;
         context.disk.sync_dir(context.log)?;
@@ -134,7 +124,7 @@ pub(crate) fn detect_truncation(
     config: &StoreConfig,
     found: impl FnOnce() -> io::Result<()>,
 ) -> io::Result<()> {
-    let mut bases = segment_bases(at)?;
+    let mut bases = segment::list_bases(context.disk, context.log)?;
     if let [.., previous, last] = bases[..]
         && Segment::open(context.disk, context.log, previous, Create::No)?.end() < last
         && is_spare(context, last)?
@@ -166,49 +156,44 @@ fn is_spare(context: &RecoveryContext<'_>, base: u64) -> io::Result<bool> {
     Ok(segment.durable_end()? == base && segment.file.read_at(&mut head, 0).is_ok() && head == [0; 8])
 }
 
-fn segment_bases(at: &Folders<'_>) -> io::Result<Vec<u64>> {
-    let mut bases: Vec<u64> =
-        at.disk.list(at.log)?.iter().filter_map(|name| segment::base_of(name)).collect();
-    bases.sort_unstable();
-    Ok(bases)
-}
-
-/// Removes index files of segments that are not there and not behind us: a log that is put back to an earlier state
-/// must not meet them again when it has grown.
-fn remove_strangers(at: &Folders<'_>, segments: &[Arc<Segment>]) -> Result<(), OpenError> {
+/// Removes checksum files that have no segment, and such index files after the log's start. Otherwise a log restored to
+/// an earlier state would pick them up as it grows.
+fn remove_stale_files(context: &RecoveryContext<'_>, segments: &[Arc<Segment>]) -> Result<(), OpenError> {
     let first = segments.first().map_or(0, |s| s.base);
-    for base in index_bases(at)? {
+    for base in index_bases(context)? {
         if base > first && segments.binary_search_by_key(&base, |s| s.base).is_err() {
             warn!(base, "removing an index file whose segment is not there");
-            at.disk.remove(&sealed::path(at.index, base))?;
-            at.disk.sync_dir(at.index)?;
+            context.disk.remove(&sealed::path(context.index, base))?;
+            context.disk.sync_dir(context.index)?;
         }
     }
-    let dir = checksums::dir(at.log);
-    let base_of = |name: &String| segment::base_of(name.split('.').next()?);
-    let is_stranger = |base| segments.binary_search_by_key(&base, |s| s.base).is_err();
-    let mut strangers = disk::list_if_there(at.disk, &dir)?;
-    if strangers.is_empty() {
+    let dir = checksums::dir(context.log);
+    let parse_base = |name: &String| segment::parse_base(name.split('.').next()?);
+    let is_stale = |base| segments.binary_search_by_key(&base, |s| s.base).is_err();
+    let mut stale = disk::list_if_exists(context.disk, &dir)?;
+    if stale.is_empty() {
         return Ok(());
     }
-    strangers.retain(|name| base_of(name).is_some_and(is_stranger));
-    strangers.iter().try_for_each(|name| at.disk.remove(&dir.join(name)))?;
-    Ok(at.disk.sync_dir(&dir)?)
+    stale.retain(|name| parse_base(name).is_some_and(is_stale));
+    stale.iter().try_for_each(|name| context.disk.remove(&dir.join(name)))?;
+    Ok(context.disk.sync_dir(&dir)?)
 }
 
 /// Returns the bases of the segments that have an index file, in order.
-pub(crate) fn index_bases(at: &Folders<'_>) -> io::Result<Vec<u64>> {
-    let names = at.disk.list(at.index)?;
+pub(crate) fn index_bases(context: &RecoveryContext<'_>) -> io::Result<Vec<u64>> {
+    let names = context.disk.list(context.index)?;
     let mut bases: Vec<u64> =
-        names.iter().filter_map(|n| segment::base_of(n.strip_suffix(".idx")?)).collect();
+        names.iter().filter_map(|n| segment::parse_base(n.strip_suffix(".idx")?)).collect();
     bases.sort_unstable();
     Ok(bases)
 }
 
-fn remove_leftovers(at: &Folders<'_>) -> Result<(), OpenError> {
-    for dir in [at.index, at.log] {
-        let names = at.disk.list(dir)?.into_iter();
-        names.filter(|name| name.ends_with(".tmp")).try_for_each(|name| at.disk.remove(&dir.join(name)))?;
+fn remove_temp_files(context: &RecoveryContext<'_>) -> Result<(), OpenError> {
+    for dir in [context.index, context.log] {
+        let names = context.disk.list(dir)?.into_iter();
+        names
+            .filter(|name| name.ends_with(".tmp"))
+            .try_for_each(|name| context.disk.remove(&dir.join(name)))?;
     }
     Ok(())
 }
@@ -220,8 +205,8 @@ fn open_segments(
     config: &StoreConfig,
     damaged: &mut Vec<Range<u64>>,
 ) -> Result<Vec<Arc<Segment>>, OpenError> {
-    let mut bases = segment_bases(at)?;
-    bases.extend(lost_segments(at, &bases)?);
+    let mut bases = segment::list_bases(context.disk, context.log)?;
+    bases.extend(lost_segments(context, &bases)?);
     bases.sort_unstable();
     let mut segments = Vec::new();
     for (i, base) in bases.iter().enumerate() {

@@ -66,9 +66,7 @@ impl Store {
     }
 
     fn files_in_order_of_removal(&self) -> io::Result<Vec<PathBuf>> {
-        let mut bases: Vec<u64> =
-            self.disk.list(&self.log_dir)?.iter().filter_map(|n| segment::base_of(n)).collect();
-        bases.sort_unstable();
+        let bases = segment::list_bases(&*self.disk, &self.log_dir)?;
         let mut segments = bases.into_iter().map(|base| segment::path(&self.log_dir, base));
         let oldest = segments.next();
         let mut indexes = self.disk.list(&self.index_dir)?;

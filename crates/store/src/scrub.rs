@@ -8,15 +8,12 @@ use std::sync::atomic::Ordering;
 
 use tracing::debug;
 
-use crate::checksums::{BLOCK, CHUNK};
+use crate::checksums::{BLOCK, CHUNK, SCRUB_STEP};
 use crate::disk::eviction::Eviction;
 use crate::index::keys::Keys;
 use crate::scan::{scan_until, skip_damage};
 use crate::segment::Segment;
 use crate::store::Store;
-
-/// Bytes read in one step. Sends on the same CPU wait for a step, so it is kept well below their latency.
-pub(crate) const STEP: u64 = 64 << 10;
 
 /// Progress of one scrub pass over the store.
 #[derive(Debug, Default)]

@@ -131,7 +131,14 @@ pub(crate) fn path(dir: &Path, base: u64) -> PathBuf {
     dir.join(format!("{base:020}"))
 }
 
-/// Returns the base that a file name states; `None` for a file that is no segment.
-pub(crate) fn base_of(name: &str) -> Option<u64> {
+/// Returns the base offsets of the segments in a directory, in ascending order.
+pub(crate) fn list_bases(disk: &dyn Disk, dir: &Path) -> io::Result<Vec<u64>> {
+    let mut bases: Vec<u64> = disk.list(dir)?.iter().filter_map(|name| parse_base(name)).collect();
+    bases.sort_unstable();
+    Ok(bases)
+}
+
+/// Parses the base offset from a segment's file name; `None` for other files.
+pub(crate) fn parse_base(name: &str) -> Option<u64> {
     (name.len() == 20).then(|| name.parse().ok())?
 }

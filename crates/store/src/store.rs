@@ -32,8 +32,7 @@ use crate::config::StoreConfig;
 use crate::confirmed::PersistedConfirmOffset;
 use crate::damage::Damage;
 use crate::disk::Disk;
-use crate::doubt::Doubt;
-use crate::dropped::Dropped;
+use crate::dropped::DeletedTopics;
 use crate::epochs::{self, Epochs};
 use crate::index::keys::{ActiveKeys, Keys};
 use crate::index::queue::Queue;
@@ -49,6 +48,7 @@ use crate::retention::{self, Keep, RetentionPolicy};
 use crate::segment::Segment;
 use crate::starts::QueueStarts;
 use crate::threads::Threads;
+use crate::unclean_shutdown::UncleanShutdown;
 
 /// Why a store cannot be opened.
 #[derive(Debug, thiserror::Error)]

@@ -19,6 +19,8 @@ const TICK: Duration = Duration::from_millis(500);
 /// The pause between scrub passes is this multiple of a pass's duration, and at least [`RETENTION_INTERVAL`].
 const SCRUB_PAUSE_FACTOR: u32 = 4;
 
+/// Pending work and handles of the background threads.
+#[derive(Default)]
 pub(crate) struct Threads {
     flush: Mutex<FlushWork>,
     flush_wake: Condvar,
@@ -31,7 +33,7 @@ pub(crate) struct Threads {
     handles: Mutex<Vec<JoinHandle<()>>>,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 struct FlushWork {
     interval: Duration,
     requested: u64,
@@ -55,17 +57,8 @@ struct ScrubWork {
 
 impl Threads {
     pub fn new(flush_interval: Duration) -> Threads {
-        let flush = FlushWork { interval: flush_interval, requested: 0, writeback: false, stop: false };
-        Threads {
-            flush: Mutex::new(flush),
-            flush_wake: Condvar::new(),
-            files: Mutex::default(),
-            files_wake: Condvar::new(),
-            scrub: Mutex::default(),
-            scrub_wake: Condvar::new(),
-            spare_asked: AtomicBool::new(false),
-            handles: Mutex::default(),
-        }
+        let flush = FlushWork { interval: flush_interval, ..FlushWork::default() };
+        Threads { flush: Mutex::new(flush), ..Threads::default() }
     }
 
     pub fn set_flush_interval(&self, interval: Duration) {

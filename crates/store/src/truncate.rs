@@ -242,10 +242,8 @@ impl Store {
         self.remove_segments_after(base)
     }
 
-    fn remove_segments_behind(&self, base: u64) -> io::Result<()> {
-        let mut bases: Vec<u64> =
-            self.disk.list(&self.log_dir)?.iter().filter_map(|n| segment::base_of(n)).collect();
-        bases.sort_unstable();
+    fn remove_segments_after(&self, base: u64) -> io::Result<()> {
+        let bases = segment::list_bases(&*self.disk, &self.log_dir)?;
         for later in bases.into_iter().rev().take_while(|b| *b > base) {
             self.disk.remove(&segment::path(&self.log_dir, later))?;
             // Sync each removal, or a power loss could restore a newer segment without an older one.

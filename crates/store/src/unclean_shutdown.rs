@@ -25,7 +25,9 @@ struct RunState {
     boot_id: String,
     /// A power loss cannot lose acknowledged data: every acknowledgement waits for the flush, or the store was closed.
     safe: bool,
-    doubtful: bool,
+    /// The log may have lost its end.
+    #[serde(rename = "doubtful")]
+    unclean: bool,
 }
 
 impl RunState {

@@ -41,24 +41,6 @@ struct FaultState {
     changes_left: Option<u64>,
 }
 
-impl Trouble {
-    fn check(&self, fault: Fault, error: io::ErrorKind) -> io::Result<()> {
-        if self.faults.contains(&fault) { Err(error.into()) } else { Ok(()) }
-    }
-
-    /// Counts a change. Returns false once the process is dead.
-    fn change(&mut self) -> bool {
-        match &mut self.changes_left {
-            None => true,
-            Some(0) => false,
-            Some(left) => {
-                *left -= 1;
-                true
-            }
-        }
-    }
-}
-
 fn dead() -> io::Error {
     io::Error::other("the process is dead")
 }
@@ -87,16 +69,20 @@ impl FaultyDisk {
     /// Simulates a process kill after `changes` more mutating operations. If the last one is a write, only half of it
     /// is written.
     pub fn die_after(&self, changes: u64) {
-        self.trouble.lock().changes_left = Some(changes);
+        self.state.lock().changes_left = Some(changes);
+    }
+
+    fn check(&self, fault: Fault, error: io::ErrorKind) -> io::Result<()> {
+        if self.state.lock().faults.contains(&fault) { Err(error.into()) } else { Ok(()) }
     }
 
     /// Counts a mutating operation. Fails if `fault` is enabled, and after the simulated crash.
     fn change(&self, fault: Option<Fault>) -> io::Result<()> {
-        let mut trouble = self.trouble.lock();
-        if let Some(fault) = fault {
-            trouble.check(fault, io::ErrorKind::Other)?;
+        fault.map_or(Ok(()), |fault| self.check(fault, io::ErrorKind::Other))?;
+        if let Some(left) = &mut self.state.lock().changes_left {
+            *left = left.checked_sub(1).ok_or_else(dead)?;
         }
-        if trouble.change() { Ok(()) } else { Err(dead()) }
+        Ok(())
     }
 }
 
@@ -109,7 +95,7 @@ impl Disk for FaultyDisk {
         if create != Create::No {
             self.change(None)?;
         }
-        Ok(Arc::new(FaultyFile { inner: self.inner.open(path, create)?, trouble: self.trouble.clone() }))
+        Ok(Arc::new(FaultyFile { inner: self.inner.open(path, create)?, disk: self.clone() }))
     }
 
     fn list(&self, dir: &Path) -> io::Result<Vec<String>> {
@@ -142,28 +128,18 @@ impl Disk for FaultyDisk {
 
 struct FaultyFile {
     inner: Arc<dyn File>,
-    trouble: Arc<Mutex<Trouble>>,
-}
-
-impl FaultyFile {
-    fn check(&self, fault: Fault, error: io::ErrorKind) -> io::Result<()> {
-        self.trouble.lock().check(fault, error)
-    }
-
-    fn change(&self) -> io::Result<()> {
-        if self.trouble.lock().change() { Ok(()) } else { Err(dead()) }
-    }
+    disk: FaultyDisk,
 }
 
 impl File for FaultyFile {
     fn write_at(&self, bytes: &[u8], at: u64) -> io::Result<()> {
-        self.check(Fault::NoSpace, io::ErrorKind::StorageFull)?;
-        if let Err(e) = self.check(Fault::ShortWrite, io::ErrorKind::WriteZero) {
+        self.disk.check(Fault::NoSpace, io::ErrorKind::StorageFull)?;
+        if let Err(e) = self.disk.check(Fault::ShortWrite, io::ErrorKind::WriteZero) {
             self.inner.write_at(&bytes[..bytes.len() / 2], at)?;
             return Err(e);
         }
-        let last = self.trouble.lock().changes_left == Some(1);
-        self.change()?;
+        let last = self.disk.state.lock().changes_left == Some(1);
+        self.disk.change(None)?;
         if last {
             self.inner.write_at(&bytes[..bytes.len() / 2], at)?;
             return Err(dead());
@@ -172,30 +148,29 @@ impl File for FaultyFile {
     }
 
     fn read_at(&self, buffer: &mut [u8], at: u64) -> io::Result<usize> {
-        self.check(Fault::FailedRead, io::ErrorKind::Other)?;
+        self.disk.check(Fault::FailedRead, io::ErrorKind::Other)?;
         self.inner.read_at(buffer, at)
     }
 
     fn try_read_at(&self, buffer: &mut [u8], at: u64) -> io::Result<usize> {
-        self.check(Fault::ColdReads, io::ErrorKind::WouldBlock)?;
-        self.check(Fault::FailedRead, io::ErrorKind::Other)?;
+        self.disk.check(Fault::ColdReads, io::ErrorKind::WouldBlock)?;
+        self.disk.check(Fault::FailedRead, io::ErrorKind::Other)?;
         self.inner.try_read_at(buffer, at)
     }
 
     fn sync(&self) -> io::Result<()> {
-        self.check(Fault::FailedSync, io::ErrorKind::Other)?;
-        self.change()?;
+        self.disk.change(Some(Fault::FailedSync))?;
         self.inner.sync()
     }
 
     fn allocate(&self, len: u64) -> io::Result<()> {
-        self.check(Fault::NoSpace, io::ErrorKind::StorageFull)?;
-        self.change()?;
+        self.disk.check(Fault::NoSpace, io::ErrorKind::StorageFull)?;
+        self.disk.change(None)?;
         self.inner.allocate(len)
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.change()?;
+        self.disk.change(None)?;
         self.inner.set_len(len)
     }
 

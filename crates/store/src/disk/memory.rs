@@ -16,6 +16,7 @@ const PAGE: usize = 4096;
 #[derive(Clone)]
 pub struct MemoryDisk(Arc<Mutex<State>>);
 
+#[derive(Default)]
 struct State {
     capacity: u64,
     names: BTreeMap<PathBuf, Arc<MemoryFile>>,
@@ -36,12 +37,7 @@ struct Content {
 impl MemoryDisk {
     /// Creates an empty disk of `capacity` bytes.
     pub fn new(capacity: u64) -> MemoryDisk {
-        MemoryDisk(Arc::new(Mutex::new(State {
-            capacity,
-            names: BTreeMap::new(),
-            durable_names: BTreeMap::new(),
-            locks: BTreeSet::new(),
-        })))
+        MemoryDisk(Arc::new(Mutex::new(State { capacity, ..State::default() })))
     }
 
     /// Changes the capacity.

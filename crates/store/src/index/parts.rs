@@ -1,11 +1,13 @@
 //! A queue's index entries, grouped into one part per segment.
 
 use std::collections::VecDeque;
+use std::convert::Infallible;
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::active::{Active, Compact};
-use super::sealed::{ENTRY, IndexFile};
+use super::active::{ActiveEntries, CompactEntry};
+use super::sealed::{ENTRY_LEN, IndexFile};
+use super::search::partition_point;
 
 /// Entries with consecutive queue offsets whose records are in the same segment.
 pub(super) struct Part {
@@ -34,19 +36,13 @@ impl Part {
             }
             Body::Sealed { file, .. } if file.covers <= at => self.count as u64,
             Body::Sealed { file, at: entries } => {
-                let (mut low, mut high, mut one) = (0, self.count as u64, Vec::with_capacity(1));
-                while low < high {
-                    let middle = low + (high - low) / 2;
+                let mut one = Vec::with_capacity(1);
+                let Ok(count) = partition_point::<Infallible>(0, self.count.into(), |index| {
                     one.clear();
-                    let read = file.entries(entries + middle * ENTRY as u64, 0, 1, true, &mut one);
-                    match one.first() {
-                        Some(entry) if read.is_ok() && entry.physical + entry.size as u64 <= at => {
-                            low = middle + 1
-                        }
-                        _ => high = middle,
-                    }
-                }
-                low
+                    let read = file.entries(entries + index * ENTRY_LEN as u64, 0, 1, true, &mut one);
+                    Ok(read.is_ok() && one.iter().any(|entry| entry.physical + entry.size as u64 <= at))
+                });
+                count
             }
         }
     }

@@ -1,19 +1,18 @@
 //! Index of one queue, with one part per segment. A part is in memory while its segment is active, and in the segment's
 //! index file afterwards.
 
-use std::fmt;
-use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::{fmt, io};
 
 use parking_lot::RwLock;
 use tracing::warn;
 
 use super::active::ActiveEntries;
 use super::parts::{Body, Part, Parts};
-use super::sealed::{ENTRY, IndexFile};
-use crate::confirmed::Confirmed;
+use super::sealed::{ENTRY_LEN, IndexFile};
+use crate::index::visibility::Confirmed;
 
 /// Location of one message in its queue and in the commit log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

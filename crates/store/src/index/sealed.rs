@@ -20,9 +20,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::keys::KeyEntry;
 use super::queue::{Entry, Row};
+use super::search::partition_point;
 use crate::checksums::{self, Checksums};
 use crate::disk::eviction::Eviction;
-use crate::disk::{Create, Disk, File};
+use crate::disk::{Create, Disk, File, if_exists};
 
 /// Size of an encoded entry.
 pub const ENTRY_LEN: usize = 20;
@@ -260,11 +261,7 @@ impl Sink<'_> {
 impl IndexFile {
     /// Opens an index file and reads its directory. `None` when there is no such file.
     pub fn open(disk: &dyn Disk, dir: &Path, base: u64) -> Result<Option<Opened>, IndexError> {
-        let file = match disk.open(&path(dir, base), Create::No) {
-            Ok(file) => file,
-            Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
-            Err(e) => return Err(e.into()),
-        };
+        let Some(file) = if_exists(disk.open(&path(dir, base), Create::No))? else { return Ok(None) };
         let len = file.len()?;
         let mut head = [0; HEADER_LEN];
         if file.read_at(&mut head, 0)? < HEADER_LEN {
@@ -382,14 +379,9 @@ impl IndexFile {
 
     /// Returns the relative positions of the records with a hash, oldest first. May block on disk I/O.
     pub fn find_key(&self, hash: u32) -> io::Result<Vec<u32>> {
-        let (mut low, mut high) = (0usize, self.keys as usize);
-        while low < high {
-            let middle = (low + high) / 2;
-            match self.read_keys(middle, 1)?.first() {
-                Some(k) if k.hash < hash => low = middle + 1,
-                _ => high = middle,
-            }
-        }
+        let is_before =
+            |index| io::Result::Ok(self.read_keys(index as usize, 1)?.iter().any(|key| key.hash < hash));
+        let mut low = partition_point(0, self.keys.into(), is_before)? as usize;
         let mut found = Vec::new();
         while low < self.keys as usize {
             let some = self.read_keys(low, 64.min(self.keys as usize - low))?;

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::RwLock;
 
 use super::queue::Queue;
-use crate::confirmed::Confirmed;
+use crate::index::visibility::Confirmed;
 
 type Topic = Vec<Option<Arc<Queue>>>;
 

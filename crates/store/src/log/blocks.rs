@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering;
 
 use parking_lot::Mutex;
 
-use super::read::ReadError;
 use crate::index::queue::Entry;
+use crate::log::error::ReadError;
 use crate::store::Store;
 
 /// Maximum block size.

@@ -5,8 +5,8 @@ use std::ops::RangeInclusive;
 
 use protocol::message::{self, Record};
 
-use super::read::ReadError;
 use crate::index::keys::{self, Keys};
+use crate::log::error::ReadError;
 use crate::scan::{ScanEnd, scan};
 use crate::store::Store;
 

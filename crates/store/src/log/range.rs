@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::read::ReadError;
+use crate::log::error::ReadError;
 use crate::segment::Segment;
 use crate::store::Store;
 

@@ -2,52 +2,18 @@
 //! and get [`ReadError::WouldBlock`] instead.
 
 use std::io;
-use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use protocol::message;
 
 use crate::index::queue::{Entry, Queue};
-use crate::item::{Item, item};
+use crate::index::search::partition_point;
+use crate::item::{Item, parse_item};
+use crate::log::error::ReadError;
 use crate::segment::Segment;
 use crate::store::Store;
 use crate::time::is_future;
-
-/// Why a record cannot be given.
-#[derive(Debug, thiserror::Error)]
-pub enum ReadError {
-    /// The range is not in the log any more, or not yet.
-    #[error("read at {at}: the log holds {begin} to {end}")]
-    Outside {
-        /// Physical offset.
-        at: u64,
-        /// First offset of the log.
-        begin: u64,
-        /// End of the log.
-        end: u64,
-    },
-    /// It is not in memory, and the caller does not want to wait.
-    #[error("not in memory")]
-    WouldBlock,
-    /// The blocks that hold it are damaged or cannot be read, and no replica has supplied them yet.
-    #[error(
-"the commit log is damaged from {} to {}, and no other replica has supplied a copy; gantry status names the messages",
-range.start, range.end
-)]
-    Damaged {
-        /// Physical offsets.
-        range: Range<u64>,
-    },
-    /// The disk failed, or index and log disagree.
-    #[error("read at {at}: {source}")]
-    Io {
-        /// Physical offset.
-        at: u64,
-        /// Why.
-        source: io::Error,
-    },
-}
 
 /// Records at most this far apart are fetched with one read.
 const MERGE_GAP: u64 = 64 * 1024;
@@ -320,11 +286,12 @@ impl Store {
                     step *= 2;
                 }
                 let end = (offset + step).min(queue.next());
-                offset = partition_point(offset + 1, end, |at| Ok(intact_time_at(at)?.is_none()))?;
+                offset =
+                    partition_point(offset + 1, end, |at| intact_time_at(at).map(|time| time.is_none()))?;
             }
         };
         while let Some((low, high)) = queue.time_range(from, ms) {
-            let found = partition_point(low, high, |at| Ok(time_at(at)? < ms))?;
+            let found = partition_point(low, high, |at| time_at(at).map(|time| time < ms))?;
             if found == high {
                 from = high;
                 continue;
@@ -337,7 +304,7 @@ impl Store {
             if past == found || past >= next {
                 return Ok(found.min(next));
             }
-            let after = partition_point(found, past, |at| Ok(is_future(time_at(at)?, now_ms)))?;
+            let after = partition_point(found, past, |at| time_at(at).map(|time| is_future(time, now_ms)))?;
             if time_at(after)? >= ms {
                 return Ok(found);
             }
@@ -347,27 +314,14 @@ impl Store {
     }
 }
 
-/// Returns the first offset from `low` to `high` that `is_before` denies, by binary search.
-fn partition_point(
-    mut low: u64,
-    mut high: u64,
-    mut is_before: impl FnMut(u64) -> Result<bool, ReadError>,
-) -> Result<u64, ReadError> {
-    while low < high {
-        let middle = low + (high - low) / 2;
-        if is_before(middle)? { low = middle + 1 } else { high = middle }
-    }
-    Ok(low)
-}
-
-/// Checks that a record is the one its entry tells of: by size, queue offset and position.
+/// Checks that a record matches its index entry in size, queue offset and physical offset.
 fn check_entry(e: &Entry, record: &[u8]) -> Result<(), ReadError> {
-    let is = record.get(..4) == Some(&e.size.to_be_bytes())
+    let is_match = record.get(..4) == Some(&e.size.to_be_bytes())
         && record.get(20..28) == Some(&e.queue_offset.to_be_bytes())
         && record.get(28..36) == Some(&e.physical.to_be_bytes());
-    if is { Ok(()) } else { Err(ReadError::Io { at: e.physical, source: disagree() }) }
+    if is_match { Ok(()) } else { Err(ReadError::Io { at: e.physical, source: index_mismatch() }) }
 }
 
-fn disagree() -> io::Error {
+fn index_mismatch() -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, "index and log disagree about the record")
 }
