@@ -5,8 +5,9 @@ use store::{AppendLogError, InvalidRecord, whole_records};
 use crate::slave::FollowError;
 use crate::wire::{self, CONFIRMED_LEN, Decoded, FrameHeader, HEADER_LEN};
 
-/// The stream of one connection between the socket and the log. Holds at most one record and one read.
-pub(crate) struct Assembly {
+/// Buffer between the socket and the log. Holds at most one record plus one read.
+#[derive(Default)]
+pub(crate) struct Assembler {
     /// Partially received frame header.
     head: Vec<u8>,
     /// Bytes of the current frame's body that have not arrived yet.
@@ -25,20 +26,11 @@ pub(crate) struct Assembly {
     pub confirmed: Option<u64>,
 }
 
-impl Assembly {
-    /// Makes one for a log that goes on at `next`, or `anywhere` if it is empty and asked for everything.
-    pub fn new(next: u64, anywhere: bool, max_record: usize) -> Assembly {
-        Assembly {
-            head: Vec::with_capacity(HEAD),
-            body_left: 0,
-            next,
-            anywhere,
-            bytes: Vec::new(),
-            wanted: 0,
-            max_record,
-            master_end: 0,
-            confirmed: None,
-        }
+impl Assembler {
+    /// Creates an assembler for a log that continues at `next`. Set `accepts_any_offset` if the log is empty and has
+    /// requested the master's entire log.
+    pub fn new(next: u64, accepts_any_offset: bool, max_record: usize) -> Assembler {
+        Assembler { next, accepts_any_offset, max_record, ..Assembler::default() }
     }
 
     /// Consumes bytes read from the socket.

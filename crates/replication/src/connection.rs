@@ -109,7 +109,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
             out: Outgoing::default(),
             next: None,
             from_disk: false,
-            catch_up: leader.catch_up_changes(),
+            catch_up: master.catch_up.subscribe(),
             last_report: now(),
             last_written: now(),
         }
@@ -131,9 +131,9 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
         let timer = sleep_until(self.next_deadline().into());
         tokio::pin!(timer);
         loop {
-            // Before the log's end is looked at, or an append in between would wake nobody.
-            let appended = leader.store().appended().notified();
-            self.note_confirmed();
+            // Subscribe before reading the log's end, or an append in between would be missed.
+            let appended = master.store.appended().notified();
+            self.refresh_confirmed();
             self.fill()?;
             match self.next_event(appended, timer.as_mut(), &mut stop).await {
                 Event::Stop => return Err(DisconnectReason::Stopping),
@@ -142,9 +142,9 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
                 Event::Released => self.out.throttled_until = None,
                 Event::Appended => {}
                 Event::Timer => {
-                    let silence = leader.config().housekeeping;
-                    if now() >= self.last_report + silence {
-                        return Err(Ended::Silent(silence));
+                    let idle_timeout = master.config.housekeeping;
+                    if now() >= self.last_report + idle_timeout {
+                        return Err(DisconnectReason::TimedOut(idle_timeout));
                     }
                     let stall_timeout =
                         master.confirmer().and_then(|c| c.with(|set, now| set.stall_timeout(now))?);
@@ -162,8 +162,11 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
         }
     }
 
-    async fn read_hello(&mut self, stop: &mut watch::Receiver<bool>) -> Result<Option<Hello>, Ended> {
-        let (mut bytes, silence) = ([0; HELLO], self.leader.config().housekeeping);
+    async fn read_hello(
+        &mut self,
+        stop: &mut watch::Receiver<bool>,
+    ) -> Result<Option<Hello>, DisconnectReason> {
+        let (mut bytes, idle_timeout) = ([0; HELLO_LEN], self.master.config.housekeeping);
         let read = tokio::select! {
             _ = stop.wait_for(|stop| *stop) => return Err(DisconnectReason::Stopping),
             read = timeout(idle_timeout, self.reader.read_exact(&mut bytes)) => read,
@@ -233,8 +236,8 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
         }
     }
 
-    fn start(&mut self, report: u64) -> Result<(), Ended> {
-        let (begin, written) = (self.leader.store().begin(), self.leader.store().written());
+    fn start(&mut self, report: u64) -> Result<(), DisconnectReason> {
+        let (begin, written) = (self.master.store.begin(), self.master.store.written());
         // A report of 0 means an empty log, so send everything.
         let start = if report == 0 { begin } else { report };
         if start > written {
@@ -258,12 +261,12 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
     /// Reads the next frame from the log, unless a frame is still buffered.
     fn fill(&mut self) -> Result<(), DisconnectReason> {
         let Some(next) = self.next.filter(|_| self.out.is_empty()) else { return Ok(()) };
-        let store = self.leader.store();
+        let store = &self.master.store;
         let written = store.written();
         if next == written {
             return Ok(());
         }
-        let max = self.leader.config().max_transfer_bytes;
+        let max = self.master.config.max_transfer_bytes;
         let read = self.out.fill(next, |out| match store.read_log(next, max, false, out) {
             // Do not block the other tasks of this worker thread on disk I/O.
             Err(ReadError::WouldBlock) => {
@@ -303,16 +306,16 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
     fn heartbeat_if_due(&mut self) {
         if self.out.is_idle()
             && let Some(next) = self.next
-            && now() >= self.last_written + self.leader.config().heartbeat
+            && now() >= self.last_written + self.master.config.heartbeat
         {
             self.out.queue_heartbeat(next);
         }
     }
 
     fn next_deadline(&self) -> Instant {
-        let (heartbeat, housekeeping) = (self.leader.config().heartbeat, self.leader.config().housekeeping);
-        let quiet_since = if self.out.is_quiet() && self.next.is_some() { self.last_written } else { now() };
-        (quiet_since + heartbeat).min(self.last_report + housekeeping)
+        let (heartbeat, housekeeping) = (self.master.config.heartbeat, self.master.config.housekeeping);
+        let idle_since = if self.out.is_idle() && self.next.is_some() { self.last_written } else { now() };
+        (idle_since + heartbeat).min(self.last_report + housekeeping)
     }
 }
 

@@ -9,7 +9,6 @@
 //! - Controller mode: [`sync_set`] (sync state set), [`epochs`] (log divergence), `confirmer` (confirm offset) and
 //!   `suspension` (lease expiry after a machine suspend)
 #![cfg_attr(test, allow(clippy::unwrap_used))]
-#![warn(missing_docs)]
 
 #[cfg(test)]
 extern crate self as replication;
@@ -22,16 +21,16 @@ mod assembly;
 mod clock;
 mod confirm;
 mod confirmer;
+mod connection;
 pub mod epochs;
-pub mod follower;
-mod following;
 pub mod join;
 pub mod master;
 mod members;
 mod outgoing;
+mod progress;
 mod rate;
 mod reports;
-mod sending;
+pub mod slave;
 mod suspension;
 pub mod sync_set;
 pub mod sync_state;
@@ -39,7 +38,7 @@ mod throttle;
 pub mod wire;
 
 pub use confirmer::Confirmer;
-pub use follower::{FollowError, FollowedLog, FollowerConfig, follow};
-pub use following::{Following, FollowingState};
-pub use join::{Join, LeaderLog, OwnLog, decide_join};
-pub use leader::{FollowerStatus, Leader, LeaderConfig};
+pub use join::{Join, LocalLog, MasterLog, decide_join};
+pub use master::{Master, MasterConfig, SlaveStatus};
+pub use progress::{ProgressSnapshot, SlaveProgress};
+pub use slave::{FollowError, FollowedLog, SlaveConfig, follow};

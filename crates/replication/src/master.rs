@@ -20,8 +20,8 @@ use tracing::{debug, error, info, warn};
 
 use crate::clock::now;
 use crate::confirmer::Confirmer;
+use crate::connection::{DisconnectReason, SlaveConnection};
 use crate::members::{Members, Sent};
-use crate::sending::{Ended, Sending};
 use crate::throttle::Throttle;
 use crate::wire::Hello;
 
@@ -82,19 +82,19 @@ pub struct SlaveStatus {
     pub bytes_per_second: u64,
 }
 
-/// A master's side.
-pub struct Leader {
-    store: Arc<Store>,
-    config: LeaderConfig,
+/// Replication server of a master.
+pub struct Master {
+    pub(crate) store: Arc<Store>,
+    pub(crate) config: MasterConfig,
     members: Mutex<Members>,
     /// Never decreases by a race: written under the `members` lock, or only by the `confirmer` if there is one.
     replicated: watch::Sender<u64>,
     confirmer: Option<Confirmer>,
     max_lag: Mutex<Duration>,
     throttle: Mutex<Throttle>,
-    catch_up: watch::Sender<Option<u64>>,
-    /// Notified of every report and of every follower that goes.
-    moved: Notify,
+    pub(crate) catch_up: watch::Sender<Option<u64>>,
+    /// Notified on every report and disconnect.
+    progressed: Notify,
     next_id: AtomicU64,
 }
 
@@ -230,21 +230,31 @@ impl Master {
         stop: watch::Receiver<bool>,
     ) {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
-        let _closing = Closing { leader: self, id };
-        let mut sending = Sending::new(self, id, addr, reader, writer);
-        let Err(ended) = sending.drive(stop).await;
-        match ended {
-            Ended::Unreadable(_) => error!(follower = %addr, "follower closed: {ended}"),
-            Ended::Ahead { .. } | Ended::NotSent { .. } | Ended::Removed { .. } | Ended::Outrun(_) => {
-                warn!(follower = %addr, "follower closed: {ended}");
+        let _closing = DisconnectGuard { master: self, id };
+        let mut sending = SlaveConnection::new(self, id, addr, reader, writer);
+        let Err(reason) = sending.drive(stop).await;
+        match reason {
+            DisconnectReason::Unreadable(_) => error!(follower = %addr, "closing slave connection: {reason}"),
+            // A peer that never reported, such as a port probe, is not a slave.
+            DisconnectReason::Closed | DisconnectReason::Io(_) | DisconnectReason::TimedOut(_)
+                if !sending.has_reported() =>
+            {
+                debug!(peer = %addr, "connection ended: {reason}");
             }
-            // Whoever looks whether the port is open is no follower.
-            Ended::Closed | Ended::Io(_) | Ended::Silent(_) if !sending.is_follower() => {
-                debug!(peer = %addr, "connection ended: {ended}");
+            DisconnectReason::Ahead { .. }
+            | DisconnectReason::NotSent { .. }
+            | DisconnectReason::Removed { .. }
+            | DisconnectReason::RemovedWhileSending(_)
+            | DisconnectReason::Malformed(_)
+            | DisconnectReason::TimedOut(_) => {
+                warn!(follower = %addr, "closing slave connection: {reason}")
             }
-            Ended::Malformed(_) | Ended::Silent(_) => warn!(follower = %addr, "follower closed: {ended}"),
-            Ended::Closed | Ended::Io(_) | Ended::Stopping | Ended::OtherEpoch | Ended::Unheard(_) => {
-                info!(follower = %addr, "follower gone: {ended}")
+            DisconnectReason::Closed
+            | DisconnectReason::Io(_)
+            | DisconnectReason::Stopping
+            | DisconnectReason::OtherEpoch
+            | DisconnectReason::TimedOutWhileStalled(_) => {
+                info!(follower = %addr, "slave disconnected: {reason}")
             }
         }
     }
@@ -320,21 +330,9 @@ impl Master {
 
     // ---- Used by the slave connections ----
 
-    pub(crate) fn store(&self) -> &Store {
-        &self.store
-    }
-
-    pub(crate) fn config(&self) -> &LeaderConfig {
-        &self.config
-    }
-
-    pub(crate) fn catch_up_changes(&self) -> watch::Receiver<Option<u64>> {
-        self.catch_up.subscribe()
-    }
-
-    /// Books bytes that were read from the disk; see [`Throttle::book`].
-    pub(crate) fn book(&self, bytes: usize) -> Option<Instant> {
-        self.throttle.lock().book(bytes, now())
+    /// Charges bytes read from disk to the throttle; see [`Throttle::reserve`].
+    pub(crate) fn reserve(&self, bytes: usize) -> Option<Instant> {
+        self.throttle.lock().reserve(bytes, now())
     }
 
     pub(crate) fn on_connect(&self, id: u64, addr: SocketAddr, hello: Option<Hello>, start: u64) {

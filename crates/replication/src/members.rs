@@ -10,6 +10,8 @@ use crate::master::SlaveStatus;
 use crate::rate::Rate;
 use crate::sync_state::SyncState;
 
+/// The slaves of a master, in connection order.
+#[derive(Default)]
 pub(crate) struct Members {
     slaves: BTreeMap<u64, Member>,
     required: usize,
@@ -40,14 +42,8 @@ pub(crate) struct Sent {
 
 impl Members {
     pub fn new(required: usize, now: Instant) -> Members {
-        let mut members = Members {
-            followers: BTreeMap::new(),
-            required,
-            confirmed: 0,
-            missing_since: None,
-            acks: Vec::new(),
-        };
-        members.look_for_missing(now);
+        let mut members = Members { required, ..Members::default() };
+        members.update_missing(now);
         members
     }
 
