@@ -67,6 +67,15 @@ pub enum Scope {
     Cluster(String),
 }
 
+impl Scope {
+    fn cluster(&self) -> Option<&str> {
+        match self {
+            Scope::Everywhere => None,
+            Scope::Cluster(name) => Some(name),
+        }
+    }
+}
+
 /// Requested settings of a topic. Unset fields keep their value, or get the default in a new topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TopicUpdate {
@@ -180,19 +189,23 @@ impl Admin {
         scope: &Scope,
     ) -> Result<TopicUpdateResult, AdminError> {
         let groups = groups(&self.cluster_info().await?, scope)?;
+        let connections = self.routes.connections();
         let mut found = Vec::new();
         for (name, addr) in &groups.masters {
-            let config = self.at(addr, |client| async move { find_topic(&client, &wish.topic).await }).await;
-            found.push(config.map_err(server(|| format!("look for topic {} on {name}", wish.topic)))?);
+            let config = self.find_topic_at(addr, &update.topic).await;
+            found
+                .push(config.map_err(server_error(|| format!("look for topic {} on {name}", update.topic)))?);
         }
         let template = found.iter().flatten().next().cloned();
         let mut on = Vec::new();
         for ((name, addr), before) in groups.masters.iter().zip(found) {
-            let doing = || format!("create topic {} on {name}", wish.topic);
-            let held = match &before {
-                Some(before) if wish.queues.is_some_and(|queues| queues < before.read_queue_nums) => {
-                    let asked = |client| async move { survey::queues(&client, &wish.topic).await };
-                    highest_held(&self.at(addr, asked).await.map_err(server(doing))?)
+            let operation = || format!("create topic {} on {name}", update.topic);
+            let last_used = match &before {
+                Some(before) if update.queues.is_some_and(|queues| queues < before.read_queue_nums) => {
+                    let request = |client| async move { survey::queues(&client, &update.topic).await };
+                    last_non_empty_queue(
+                        &connections.call(addr, request).await.map_err(server_error(operation))?,
+                    )
                 }
                 _ => None,
             };
@@ -202,7 +215,7 @@ impl Admin {
                 let attributes = if before.is_some() { BTreeMap::new() } else { after.attributes.clone() };
                 let config = &TopicConfig { attributes, ..after.clone() };
                 let create = |client| async move { broker::create_topic(&client, config).await };
-                self.at(addr, create).await.map_err(server(doing))?;
+                connections.call(addr, create).await.map_err(server_error(operation))?;
             }
             on.push(TopicChange { broker_name: name.clone(), before, after });
         }
@@ -213,8 +226,7 @@ impl Admin {
     pub async fn has_topic(&self, topic: &str) -> Result<bool, AdminError> {
         for group in self.cluster_info().await?.broker_addr_table.values() {
             for addr in group.broker_addrs.values() {
-                let found = self.at(addr, |client| async move { find_topic(&client, topic).await }).await;
-                match found {
+                match self.find_topic_at(addr, topic).await {
                     Ok(Some(_)) => return Ok(true),
                     Ok(None) => break,
                     // Try the next member of the group.
@@ -232,27 +244,26 @@ impl Admin {
     /// Fails before deleting anything if a master is unavailable, because the topic would return with it.
     pub async fn delete_topic(&self, topic: &str, scope: &Scope) -> Result<Vec<String>, AdminError> {
         let groups = groups(&self.cluster_info().await?, scope)?;
-        let cluster = match scope {
-            Scope::Everywhere => None,
-            Scope::Cluster(name) => Some(name.as_str()),
-        };
+        let (connections, cluster) = (self.routes.connections(), scope.cluster());
         if !groups.without_master.is_empty() {
             let groups = groups.without_master.join(", ");
             return Err(AdminError::MasterUnavailable { operation: format!("delete topic {topic}"), groups });
         }
         for (name, addr) in &groups.masters {
-            let connected = self.routes.connections().to(addr).await.map(drop).map_err(RequestError::from);
-            connected
-                .map_err(server(|| format!("delete topic {topic} on {name}, nothing is deleted yet")))?;
+            let connected = connections.to(addr).await.map(drop).map_err(RequestError::from);
+            connected.map_err(server_error(|| {
+                format!("delete topic {topic} on {name}, nothing is deleted yet")
+            }))?;
         }
         for (name, addr) in &groups.masters {
-            let deleted = self.at(addr, |client| async move { broker::delete_topic(&client, topic).await });
-            deleted.await.map_err(server(|| format!("delete topic {topic} on {name}")))?;
+            let deleted =
+                connections.call(addr, |client| async move { broker::delete_topic(&client, topic).await });
+            deleted.await.map_err(server_error(|| format!("delete topic {topic} on {name}")))?;
         }
         let mut unreached = Vec::new();
         for addr in self.routes.name_servers() {
-            let deleted =
-                self.at(addr, |client| async move { namesrv::delete_topic(&client, topic, cluster).await });
+            let deleted = connections
+                .call(addr, |client| async move { namesrv::delete_topic(&client, topic, cluster).await });
             match deleted.await {
                 Err(RequestError::Call(_)) => unreached.push(addr.clone()),
                 other => {
@@ -293,11 +304,8 @@ impl Admin {
         Ok(bounds)
     }
 
-    async fn at<T, F>(&self, addr: &str, ask: impl FnOnce(Client) -> F) -> Result<T, RequestError>
-    where
-        F: Future<Output = Result<T, RequestError>>,
-    {
-        ask(self.routes.connections().to(addr).await?).await
+    async fn find_topic_at(&self, addr: &str, topic: &str) -> Result<Option<TopicConfig>, RequestError> {
+        find_topic(&self.routes.connections().to(addr).await?, topic).await
     }
 }
 
@@ -332,10 +340,7 @@ struct Groups {
 }
 
 fn groups(info: &ClusterInfo, scope: &Scope) -> Result<Groups, AdminError> {
-    let in_scope = |cluster: &String| match scope {
-        Scope::Everywhere => true,
-        Scope::Cluster(wanted) => wanted == cluster,
-    };
+    let in_scope = |cluster: &str| scope.cluster().is_none_or(|name| name == cluster);
     let mut groups = Groups { masters: Vec::new(), without_master: Vec::new() };
     for broker in info.broker_addr_table.values().filter(|broker| in_scope(&broker.cluster)) {
         match broker.broker_addrs.get(&MASTER_ID) {
@@ -348,10 +353,7 @@ fn groups(info: &ClusterInfo, scope: &Scope) -> Result<Groups, AdminError> {
     }
     let known: Vec<&str> = info.cluster_addr_table.keys().map(String::as_str).collect();
     Err(AdminError::NoCluster {
-        cluster: match scope {
-            Scope::Everywhere => "any name".to_owned(),
-            Scope::Cluster(wanted) => wanted.clone(),
-        },
+        cluster: scope.cluster().unwrap_or("any name").to_owned(),
         known: if known.is_empty() { "none".to_owned() } else { known.join(", ") },
     })
 }

@@ -6,22 +6,19 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use protocol::bodies::assignment::SetMessageRequestMode;
-use protocol::bodies::consumer_list::ConsumerIdList;
 use protocol::bodies::ha_runtime_info::HaRuntimeInfo;
-use protocol::bodies::heartbeat::HeartbeatData;
 use protocol::bodies::kv_table::KvTable;
 use protocol::bodies::subscription_group::{SubscriptionGroupConfig, SubscriptionGroupList};
 use protocol::bodies::topic_config::{CreateTopicList, TopicConfig};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
 use protocol::requests::{
-    ConsumerGroup, CreateTopic, EncodeExt, NoFields, OffsetReply, PullMessage, PullMessageReply,
-    QueryConsumerOffset, QueueBound, SearchOffset, SendMessage, SendMessageReply, TopicName,
-    UnregisterClient, UpdateConsumerOffset,
+    CreateTopic, EncodeExt, NoFields, OffsetReply, PullMessage, PullMessageReply, QueryConsumerOffset,
+    QueueBound, SearchOffset, SendMessage, SendMessageReply, TopicName, UpdateConsumerOffset,
 };
-use remoting::{Client, Response};
+use remoting::Client;
 
-use crate::error::{Asked, RequestError};
+use crate::error::{Call, RequestError, none_on};
 
 /// Timeout of all broker requests except sends and pulls.
 pub const TIMEOUT: Duration = Duration::from_secs(5);
@@ -156,13 +153,7 @@ pub async fn consumer_offset(
         queue_id: queue.id,
         set_zero_if_not_found: Some(false),
     };
-    let asked = Asked { client, code: RequestCode::QUERY_CONSUMER_OFFSET, timeout: TIMEOUT };
-    let response = asked.any(&header, &[]).await?;
-    match response.code {
-        ResponseCode::QUERY_NOT_FOUND => Ok(None),
-        ResponseCode::SUCCESS => offset_of(&asked, &response).map(Some),
-        _ => Err(asked.refused(response)),
-    }
+    none_on(ResponseCode::QUERY_NOT_FOUND, offset(client, RequestCode::QUERY_CONSUMER_OFFSET, &header).await)
 }
 
 /// Commits a group's offset in a queue and waits for the response.
@@ -208,34 +199,6 @@ pub async fn search_offset(
         boundary_type: None,
     };
     offset(client, RequestCode::SEARCH_OFFSET_BY_TIMESTAMP, &header).await
-}
-
-/// Tells a broker who this client is and what it wants; to be repeated every 30 s. Returns the broker's
-/// version.
-pub async fn heartbeat(client: &Client, data: &HeartbeatData) -> Result<i32, RequestError> {
-    let asked = Asked { client, code: RequestCode::HEART_BEAT, timeout: TIMEOUT };
-    Ok(asked.success(&protocol::requests::NoFields, &data.encode()).await?.version)
-}
-
-/// Takes this client out of its groups, before it stops.
-pub async fn unregister_client(client: &Client, header: &UnregisterClient<'_>) -> Result<(), RequestError> {
-    plain(client, RequestCode::UNREGISTER_CLIENT, header, &[]).await
-}
-
-/// Returns the ids of a group's consumers; none when nobody consumes for it.
-pub async fn consumer_ids(client: &Client, group: &str) -> Result<Vec<String>, RequestError> {
-    let header = ConsumerGroup { consumer_group: Cow::Borrowed(group) };
-    let asked = Asked { client, code: RequestCode::GET_CONSUMER_LIST_BY_GROUP, timeout: TIMEOUT };
-    let response = asked.any(&header, &[]).await?;
-    match response.code {
-        // How a broker says that there is none.
-        ResponseCode::SYSTEM_ERROR => Ok(Vec::new()),
-        ResponseCode::SUCCESS => {
-            let list = ConsumerIdList::decode(&response.body).map_err(|error| asked.unreadable(error))?;
-            Ok(list.consumer_id_list)
-        }
-        _ => Err(asked.refused(response)),
-    }
 }
 
 /// Creates a topic or changes its settings.
@@ -297,16 +260,13 @@ pub async fn delete_topic(client: &Client, topic: &str) -> Result<(), RequestErr
 /// Returns a topic's settings.
 pub async fn topic_config(client: &Client, topic: &str) -> Result<TopicConfig, RequestError> {
     let header = TopicName { topic: Cow::Borrowed(topic) };
-    let asked = Asked { client, code: RequestCode::GET_TOPIC_CONFIG, timeout: TIMEOUT };
-    let response = asked.success(&header, &[]).await?;
-    TopicConfig::decode(&response.body).map_err(|error| asked.unreadable(error))
+    body(client, RequestCode::GET_TOPIC_CONFIG, &header).await
 }
 
 /// Returns a broker's runtime statistics, including the commit log's offset range.
 pub async fn runtime_info(client: &Client) -> Result<BTreeMap<String, String>, RequestError> {
-    let asked = Asked { client, code: RequestCode::GET_BROKER_RUNTIME_INFO, timeout: TIMEOUT };
-    let response = asked.success(&NoFields, &[]).await?;
-    Ok(KvTable::decode(&response.body).map_err(|error| asked.unreadable(error))?.table)
+    let info: KvTable = body(client, RequestCode::GET_BROKER_RUNTIME_INFO, &NoFields).await?;
+    Ok(info.table)
 }
 
 /// Changes one setting of a running broker. A Java broker also writes it to its configuration file.
@@ -319,16 +279,24 @@ pub async fn set_config(client: &Client, key: &str, value: &str) -> Result<(), R
 /// # Errors
 /// Brokers before 5.0 do not support the request.
 pub async fn ha_status(client: &Client) -> Result<HaRuntimeInfo, RequestError> {
-    let asked = Asked { client, code: RequestCode::GET_BROKER_HA_STATUS, timeout: TIMEOUT };
-    let response = asked.success(&NoFields, &[]).await?;
-    HaRuntimeInfo::decode(&response.body).map_err(|error| asked.unreadable(error))
+    body(client, RequestCode::GET_BROKER_HA_STATUS, &NoFields).await
+}
+
+/// Sends a request to a broker and decodes the JSON body of its response.
+pub(crate) async fn body<T: JsonBody>(
+    client: &Client,
+    code: RequestCode,
+    header: &impl EncodeExt,
+) -> Result<T, RequestError> {
+    Call { client, code, timeout: TIMEOUT }.json(header).await
 }
 
 fn bound<'a>(queue: Queue<'a>) -> QueueBound<'a> {
     QueueBound { topic: Cow::Borrowed(queue.topic), queue_id: queue.id }
 }
 
-async fn plain(
+/// Sends a request to a broker and checks that it succeeds.
+pub(crate) async fn call_ok(
     client: &Client,
     code: RequestCode,
     header: &impl EncodeExt,
@@ -338,11 +306,7 @@ async fn plain(
 }
 
 async fn offset(client: &Client, code: RequestCode, header: &impl EncodeExt) -> Result<i64, RequestError> {
-    let asked = Asked { client, code, timeout: TIMEOUT };
-    let response = asked.success(header, &[]).await?;
-    offset_of(&asked, &response)
-}
-
-fn offset_of(asked: &Asked<'_>, response: &Response) -> Result<i64, RequestError> {
-    Ok(asked.reply::<OffsetReply>(response)?.offset)
+    let call = Call { client, code, timeout: TIMEOUT };
+    let response = call.send_checked(header, &[]).await?;
+    Ok(call.reply::<OffsetReply>(&response)?.offset)
 }

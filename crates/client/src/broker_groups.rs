@@ -23,7 +23,7 @@ pub struct BrokerGroup {
     pub name: String,
     /// Address of the master. Updates require one.
     pub master: Option<String>,
-    readers: Readers,
+    pub(crate) readers: Readers,
 }
 
 impl BrokerGroup {
@@ -62,11 +62,7 @@ impl BrokerGroup {
                 groups: self.name.clone(),
             });
         };
-        let asked = match connections.to(master).await {
-            Ok(client) => ask(client).await,
-            Err(error) => Err(error.into()),
-        };
-        asked.map_err(|source| self.failed(doing, source))
+        connections.call(master, call).await.map_err(|source| self.failed(operation, source))
     }
 
     fn failed(&self, operation: &str, source: RequestError) -> AdminError {

@@ -8,6 +8,8 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use remoting::{CallError, Client, ClientOptions, Signer};
 
+use crate::RequestError;
+
 /// Open connections by address, at most one per server. Clones share the pool.
 #[derive(Clone, Default)]
 pub struct Connections {
@@ -45,6 +47,14 @@ impl Connections {
     /// Returns the request signer that the connections share.
     pub fn signer(&self) -> &Signer {
         &self.options.signer
+    }
+
+    /// Connects to `addr` if necessary, and runs `call` with the connection.
+    pub async fn call<T, F>(&self, addr: &str, call: impl FnOnce(Client) -> F) -> Result<T, RequestError>
+    where
+        F: Future<Output = Result<T, RequestError>>,
+    {
+        call(self.to(addr).await?).await
     }
 
     /// Returns the connection to `host:port`, connecting if there is none that works.

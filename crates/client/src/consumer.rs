@@ -4,9 +4,10 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use protocol::requests::{PULL_SUBSCRIPTION, PULL_SUSPEND, PullMessage};
+use remoting::now_ms;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -107,9 +108,8 @@ impl Consumer {
         let options = Arc::new(options);
         let (to, batches) = mpsc::channel(MAX_WAITING_BATCHES);
         let mut tasks = JoinSet::new();
-        let queues = Queues { options: options.clone(), routes: routes.clone(), to, pulled: BTreeSet::new() };
-        tasks.spawn(queues.follow(route));
-        Ok(Self { options, routes, batches, handed_out: BTreeMap::new(), _queues: tasks })
+        tasks.spawn(pull_queues(options.clone(), routes.clone(), to, route));
+        Ok(Self { options, routes, batches, uncommitted: BTreeMap::new(), _queues: tasks })
     }
 
     /// Waits for messages of one queue, in the order of their offsets. Safe to cancel: nothing is lost.
@@ -151,45 +151,35 @@ impl Consumer {
     }
 }
 
-/// The queues that are pulled; each has its task.
-struct Queues {
-    options: Arc<ConsumerOptions>,
-    routes: Routes,
-    to: mpsc::Sender<Result<Vec<Received>, ConsumeError>>,
-    pulled: BTreeSet<(String, i32)>,
-}
-
-impl Queues {
-    // Ends, and its tasks with it, when the consumer is dropped.
-    async fn follow(mut self, first: Arc<Route>) {
-        let mut tasks = JoinSet::new();
-        let mut route = first;
-        loop {
-            for queue in &route.read {
-                if self.pulled.insert((queue.broker_name.clone(), queue.queue_id)) {
-                    let puller = QueuePuller {
-                        options: self.options.clone(),
-                        routes: self.routes.clone(),
-                        to: self.to.clone(),
-                        readers: Readers::of(&route, queue),
-                        queue: queue.clone(),
-                    };
-                    tasks.spawn(puller.run());
-                }
-            }
-            tokio::time::sleep(FRESH_FOR).await;
-            // Without an answer the queues stay as they are.
-            if let Ok(now) = self.routes.get(&self.options.topic).await {
-                route = now;
+/// Watches the route and spawns one pull task per queue. Ends, with its tasks, when the consumer is dropped.
+async fn pull_queues(options: Arc<ConsumerOptions>, routes: Routes, to: BatchSender, mut route: Arc<Route>) {
+    let mut tasks = JoinSet::new();
+    let mut started = BTreeSet::new();
+    loop {
+        for queue in &route.read {
+            if started.insert((queue.broker_name.clone(), queue.queue_id)) {
+                let puller = QueuePuller {
+                    options: options.clone(),
+                    routes: routes.clone(),
+                    to: to.clone(),
+                    readers: Readers::of(&route, queue),
+                    queue: queue.clone(),
+                };
+                tasks.spawn(puller.run());
             }
         }
+        tokio::time::sleep(ROUTE_TTL).await;
+        // Keep the current queues if the lookup fails.
+        route = routes.get(&options.topic).await.unwrap_or(route);
     }
 }
+
+type BatchSender = mpsc::Sender<Result<Vec<ReceivedMessage>, ConsumeError>>;
 
 struct QueuePuller {
     options: Arc<ConsumerOptions>,
     routes: Routes,
-    to: mpsc::Sender<Result<Vec<Received>, ConsumeError>>,
+    to: BatchSender,
     queue: RoutedQueue,
     readers: Readers,
 }
@@ -267,20 +257,13 @@ impl QueuePuller {
     }
 
     fn request(&self, offset: i64) -> PullMessage<'_> {
+        let ConsumerOptions { group, topic, tags, batch, .. } = &*self.options;
         PullMessage {
-            consumer_group: Cow::Borrowed(&self.options.group),
-            topic: Cow::Borrowed(&self.options.topic),
-            queue_id: self.queue.queue_id,
-            queue_offset: offset,
-            max_msg_nums: self.options.batch,
             sys_flag: PULL_SUBSCRIPTION | PULL_SUSPEND,
-            commit_offset: 0,
             suspend_timeout_millis: SUSPEND.as_millis() as i64,
-            subscription: Some(Cow::Borrowed(&self.options.tags)),
+            subscription: Some(Cow::Borrowed(tags)),
             sub_version: now_ms(),
-            expression_type: None,
-            max_msg_bytes: None,
-            lite_topic: None,
+            ..PullMessage::new(group, topic, self.queue.queue_id, offset, *batch)
         }
     }
 
@@ -312,10 +295,6 @@ fn queue_error(topic: &str, queue: &RoutedQueue, source: RequestError) -> Consum
         queue_id: queue.queue_id,
         source,
     }
-}
-
-fn now_ms() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64)
 }
 
 #[cfg(test)]

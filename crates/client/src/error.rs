@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use protocol::codes::{RequestCode, ResponseCode};
+use protocol::json::JsonBody;
 use protocol::requests::{DecodeExt, EncodeExt};
 use remoting::{CallError, Client, Response};
 
@@ -46,8 +47,19 @@ impl RequestError {
     }
 }
 
-/// A request on its way: what was asked of whom, for errors that name both.
-pub(crate) struct Asked<'a> {
+/// Maps the error response with this code to `None`.
+pub(crate) fn none_on<T>(
+    code: ResponseCode,
+    result: Result<T, RequestError>,
+) -> Result<Option<T>, RequestError> {
+    match result {
+        Err(error) if error.response_code() == Some(code) => Ok(None),
+        other => other.map(Some),
+    }
+}
+
+/// A request to one server. Its errors name both the request and the server.
+pub(crate) struct Call<'a> {
     pub client: &'a Client,
     pub code: RequestCode,
     pub timeout: Duration,
@@ -66,6 +78,11 @@ impl Call<'_> {
             ResponseCode::SUCCESS => Ok(response),
             _ => Err(self.rejected(response)),
         }
+    }
+
+    /// Sends a request without a body, and decodes the JSON body of a successful response.
+    pub async fn json<T: JsonBody>(&self, ext: &impl EncodeExt) -> Result<T, RequestError> {
+        T::decode(&self.send_checked(ext, &[]).await?.body).map_err(|error| self.unreadable(error))
     }
 
     /// Decodes the custom header of a response.

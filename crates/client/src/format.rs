@@ -1,3 +1,12 @@
+//! Human-readable formatting of sizes and times, such as `1.2 MiB` and `3.4 s`.
+
+use std::error::Error;
+
+use jiff::SignedDuration;
+use jiff::civil::{DateTime, date};
+use jiff::fmt::temporal::Pieces;
+
+const EPOCH: DateTime = date(1970, 1, 1).at(0, 0, 0, 0);
 
 /// Formats a size in the unit that leaves one to four digits before the point.
 pub fn bytes(bytes: i64) -> String {
@@ -28,26 +37,39 @@ pub fn time(ms: i64) -> String {
 
 /// Formats Unix milliseconds as an RFC 3339 time in UTC.
 pub fn utc(ms: i64) -> String {
-    let (seconds, millis) = (ms.div_euclid(1_000), ms.rem_euclid(1_000));
-    let (days, second) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));
-    let (year, month, day) = civil(days);
-    let (hour, minute, second) = (second / 3_600, second / 60 % 60, second % 60);
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{millis:03}Z")
+    match EPOCH.checked_add(SignedDuration::from_millis(ms)) {
+        Ok(time) => format!("{time:.3}Z"),
+        // Senders set the born time, so it can be any number. The calendar ends with the year 9999.
+        Err(_) => format!("{ms} ms"),
+    }
 }
 
-/// The Gregorian date of a day counted from 1970. Years begin in March here, so that the leap day is the
-/// last one; 400 years have 146097 days.
-fn civil(days: i64) -> (i64, i64, i64) {
-    let from_year_0 = days + 719_468;
-    let era = from_year_0.div_euclid(146_097);
-    let day_of_era = from_year_0.rem_euclid(146_097);
-    let year_of_era = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let month_from_march = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * month_from_march + 2) / 5 + 1;
-    let month = if month_from_march < 10 { month_from_march + 3 } else { month_from_march - 9 };
-    let year = year_of_era + era * 400 + i64::from(month <= 2);
-    (year, month, day)
+/// Parses an ISO 8601 date or time into milliseconds since 1970. A date means its midnight, and no offset means UTC.
+pub fn parse_utc(text: &str) -> Option<i64> {
+    let text = normalize_digits(text);
+    let pieces = Pieces::parse(&text).ok()?;
+    let offset = match pieces.to_numeric_offset() {
+        Some(offset) => offset.seconds(),
+        // There is no time zone database to look up a name such as `[Europe/Berlin]`.
+        None if pieces.time_zone_annotation().is_some() => return None,
+        None => 0,
+    };
+    let local = pieces.date().to_datetime(pieces.time().unwrap_or_default());
+    (local.duration_since(EPOCH) - SignedDuration::from_secs(offset.into())).as_millis().try_into().ok()
+}
+
+/// Pads single digits, as in `2026-1-5T7:30`, and truncates a fraction to nanoseconds. jiff accepts neither form.
+fn normalize_digits(text: &str) -> String {
+    let mut normalized = String::new();
+    for part in text.split_inclusive(|letter: char| !letter.is_ascii_digit()) {
+        let (digits, separator) = part.split_at(part.bytes().take_while(u8::is_ascii_digit).count());
+        normalized += &match digits.len() {
+            _ if normalized.ends_with(['.', ',']) => format!("{digits:.9}{separator}"),
+            1 => format!("0{part}"),
+            _ => part.to_owned(),
+        };
+    }
+    normalized
 }
 
 /// Escapes control characters, including line breaks, for terminal output.
@@ -55,6 +77,12 @@ pub fn one_line(text: &str) -> String {
     let escaped =
         |letter: char| if letter.is_control() { letter.escape_default().to_string() } else { letter.into() };
     text.chars().map(escaped).collect()
+}
+
+/// Formats an error with its chain of causes.
+pub fn error_chain(error: &dyn Error) -> String {
+    let chain = std::iter::successors(Some(error), |error| (*error).source());
+    chain.map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }
 
 /// Formats a count as `1 time` or `N times`.
@@ -80,6 +108,39 @@ mod tests {
         for (amount, expected) in cases {
             assert_eq!(bytes(amount), expected);
         }
+    }
+
+    #[test]
+    fn dates_and_times_are_parsed_with_or_without_offset() {
+        const MIDNIGHT: i64 = 1_795_219_200_000;
+        let cases = [
+            ("2026-11-21", Some(MIDNIGHT)),
+            ("20261121", Some(MIDNIGHT)),
+            ("2026-11-21T00:01", Some(MIDNIGHT + 60_000)),
+            ("2026-11-21 01:00+01:00", Some(MIDNIGHT)),
+            ("2026-11-21T01:00+01:00[Europe/Berlin]", Some(MIDNIGHT)),
+            ("2026-11-21T1:0:2+1:0", Some(MIDNIGHT + 2_000)),
+            ("2026-11-21T00:00:00.5Z", Some(MIDNIGHT + 500)),
+            ("2026-11-21T00:00:00.1239999999999Z", Some(MIDNIGHT + 123)),
+            ("1970-1-2T0:00Z", Some(86_400_000)),
+            ("9999-12-31T23:59:59.999Z", Some(253_402_300_799_999)),
+            ("2026-11-21T01:00[Europe/Berlin]", None),
+            ("2026-02-29", None),
+            ("2026-11", None),
+            ("90m", None),
+            ("é", None),
+            ("", None),
+        ];
+        for (text, expected) in cases {
+            assert_eq!(parse_utc(text), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn time_outside_the_calendar_is_written_as_a_number() {
+        assert_eq!(utc(253_402_300_799_999), "9999-12-31T23:59:59.999Z");
+        assert_eq!(utc(i64::MAX), "9223372036854775807 ms");
+        assert_eq!(utc(i64::MIN), "-9223372036854775808 ms");
     }
 
     #[test]

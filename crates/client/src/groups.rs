@@ -6,14 +6,14 @@
 //! - `settings`: creating and deleting a group
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use protocol::bodies::heartbeat::MessageModel;
+use protocol::bodies::message_queue::MessageQueue;
 use protocol::bodies::stats::TopicOffset;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::codes::ResponseCode;
-use protocol::names::{LITE_TOPIC, SYSTEM_GROUPS};
-use protocol::requests::{PULL_SUBSCRIPTION, PullMessage};
+use protocol::names::{LITE_TOPIC, RETRY_PREFIX, SYSTEM_GROUPS};
+use protocol::requests::PullMessage;
 
 use crate::admin::AdminError;
 use crate::broker::{self, PullStatus, Queue};
@@ -24,16 +24,14 @@ use crate::routes::Routes;
 use crate::{Client, replica, survey};
 
 pub mod members;
-pub mod moves;
 pub mod requests;
+pub mod reset;
 mod settings;
 
 /// Name prefix of the brokers' internal consumer groups.
 const SYSTEM_PREFIX: &str = "CID_RMQ_SYS_";
-/// How long one message may take to be looked at.
-const LOOK: Duration = Duration::from_secs(5);
-/// A group that every broker knows from its start; nothing is ever committed for it.
-const READER: &str = "TOOLS_CONSUMER";
+/// A group that exists on every broker by default. No offsets are committed for it.
+pub const TOOLS_GROUP: &str = "TOOLS_CONSUMER";
 
 /// Admin client for consumer groups. Cheap to clone.
 #[derive(Clone)]
@@ -56,6 +54,13 @@ pub struct Summary {
     pub settings: Option<SubscriptionGroupConfig>,
 }
 
+impl Summary {
+    /// Returns the topics that the group consumes, without retry topics.
+    pub fn user_topics(&self) -> Vec<String> {
+        self.topics.iter().filter(|topic| !topic.starts_with(RETRY_PREFIX)).cloned().collect()
+    }
+}
+
 /// A group's offset in one queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Position {
@@ -72,6 +77,15 @@ pub struct Position {
 }
 
 impl Position {
+    /// Returns the queue as clients identify it.
+    pub fn queue(&self) -> MessageQueue {
+        MessageQueue {
+            topic: self.topic.clone(),
+            broker_name: self.broker_name.clone(),
+            queue_id: self.queue_id,
+        }
+    }
+
     /// Returns the offset the group consumes next. Without a commit, that is the queue's first offset.
     pub fn next(&self) -> i64 {
         self.committed.unwrap_or(self.min_offset).max(self.min_offset)
@@ -160,23 +174,9 @@ impl Groups {
         if position.lag() == 0 {
             return None;
         }
-        let request = &PullMessage {
-            consumer_group: READER.into(),
-            topic: position.topic.as_str().into(),
-            queue_id: position.queue_id,
-            queue_offset: position.next(),
-            max_msg_nums: 1,
-            sys_flag: PULL_SUBSCRIPTION,
-            commit_offset: 0,
-            suspend_timeout_millis: 0,
-            subscription: Some("*".into()),
-            sub_version: 0,
-            expression_type: None,
-            max_msg_bytes: None,
-            lite_topic: None,
-        };
-        let pull = |client| async move { broker::pull(&client, request, LOOK).await };
-        let pulled = broker.ask(self.routes.connections(), "read the next message", pull).await.ok()?;
+        let request = &PullMessage::new(TOOLS_GROUP, &position.topic, position.queue_id, position.next(), 1);
+        let pull = |client| async move { broker::pull(&client, request, broker::TIMEOUT).await };
+        let pulled = broker.call(self.routes.connections(), "read the next message", pull).await.ok()?;
         let read = read_records(&pulled.records, &broker.name);
         read.messages
             .first()
@@ -220,13 +220,10 @@ async fn list_at(client: Client) -> Result<BTreeMap<String, Summary>, RequestErr
                 bounds.insert(topic.clone(), survey::queues(&client, topic).await?);
             }
             let committed = offsets.get(&format!("{topic}@{name}"));
-            group.lag += bounds[topic]
-                .iter()
-                .map(|(queue_id, bounds)| {
-                    let committed = committed.and_then(|queues| queues.get(queue_id)).copied();
-                    position(topic, *queue_id, committed, bounds).lag()
-                })
-                .sum::<i64>();
+            for (queue_id, bounds) in &bounds[topic] {
+                let committed = committed.and_then(|queues| queues.get(queue_id)).copied();
+                group.lag += position(topic, *queue_id, committed, bounds).lag();
+            }
         }
     }
     Ok(groups)

@@ -135,8 +135,8 @@ fn reason(entry: &str) -> Option<(&str, &str)> {
     })
 }
 
-/// What is shown of a broker; `None` is not known.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+/// The status row of one broker. `None` means unknown.
+#[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub struct Row {
     pub cluster: String,
     pub group: String,
@@ -297,6 +297,7 @@ fn check_sync_state_set(name: &str, set: &BTreeSet<u32>, rows: &mut [Row], statu
 }
 
 fn row(broker: &Observed, members: usize) -> Row {
+    let report = broker.report.as_ref().ok();
     Row {
         cluster: broker.cluster.clone(),
         group: broker.group.clone(),
@@ -305,20 +306,9 @@ fn row(broker: &Observed, members: usize) -> Row {
         address: broker.address.clone(),
         reachable: broker.report.is_ok() || broker.denied,
         denied: broker.denied,
-        log_end: broker.answer.as_ref().ok().and_then(|answer| answer.log_end),
-        acked: None,
-        lag_bytes: None,
-        lag_ms: None,
-        in_sync: None,
-        catching_up: None,
-        in_sync_members: None,
-        disk_used_percent: broker.answer.as_ref().ok().and_then(|answer| answer.disk_used_percent),
-        takes_messages: broker
-            .answer
-            .as_ref()
-            .ok()
-            .filter(|_| broker.id == MASTER_ID)
-            .map(Answer::takes_messages),
+        log_end: report.and_then(|report| report.log_end),
+        disk_used_percent: report.and_then(|report| report.disk_used_percent),
+        takes_messages: report.filter(|_| broker.id == MASTER_ID).map(BrokerReport::is_writable),
         members,
         problem: match &broker.report {
             Err(error) if broker.denied => Some(format!("denies access: {error}")),
@@ -326,7 +316,8 @@ fn row(broker: &Observed, members: usize) -> Row {
             Ok(report) if report.disk_full && broker.id == MASTER_ID => Some(disk_full_problem(report)),
             Ok(_) => None,
         },
-        election: broker.answer.as_ref().ok().and_then(|answer| answer.election.clone()),
+        election: report.and_then(|report| report.election.clone()),
+        ..Row::default()
     }
 }
 

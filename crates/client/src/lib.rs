@@ -27,28 +27,28 @@
 
 pub mod admin;
 pub mod admin_status;
-pub mod again;
 pub mod broker;
 pub mod broker_groups;
 pub mod connections;
 pub mod consumer;
 mod error;
+pub mod format;
 pub mod groups;
 pub mod health;
 pub mod message;
 pub mod namesrv;
+pub mod parallel;
 pub mod producer;
 pub mod readers;
 pub mod replica;
+pub mod resend;
 pub mod routes;
 pub mod search;
 pub mod survey;
 pub mod system_topics;
-pub mod together;
 pub mod tracks;
 pub mod transactions;
 pub mod users;
-pub mod words;
 
 #[cfg(test)]
 mod mock_server;
@@ -57,4 +57,4 @@ pub use connections::Connections;
 pub use error::RequestError;
 pub use protocol::signature::{Credentials, Secret, Signer};
 pub use remoting::tls;
-pub use remoting::{CallError, Client, ClientOptions};
+pub use remoting::{CallError, Client, ClientOptions, now_ms};

@@ -1,14 +1,14 @@
 //! Application-level message types, record decoding, and unique keys (message ids).
 
-use std::hash::{BuildHasher, Hasher, RandomState};
 use std::io::Read;
 use std::net::SocketAddr;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU16, Ordering};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use flate2::read::{GzDecoder, ZlibDecoder};
+use jiff::Timestamp;
+use jiff::tz::Offset;
 use lz4_flex::frame::FrameDecoder as Lz4Decoder;
 use protocol::message::{self, Decoded, Record, SYS_COMPRESSED, SYS_COMPRESSION};
 use protocol::properties::{self, names};
@@ -102,6 +102,11 @@ impl ReceivedMessage {
     /// Returns a property.
     pub fn property(&self, name: &str) -> Option<&str> {
         self.properties.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
+    }
+
+    /// Returns whether the application gave the message this key.
+    pub fn has_key(&self, key: &str) -> bool {
+        self.property(names::KEYS).is_some_and(|keys| keys.split(' ').any(|other| other == key))
     }
 
     /// Returns the tag.
@@ -236,11 +241,8 @@ fn read_all(decoder: impl Read) -> std::io::Result<Option<Bytes>> {
 pub fn unique_key() -> String {
     static PROCESS: OnceLock<u128> = OnceLock::new();
     static COUNT: AtomicU16 = AtomicU16::new(0);
-    let process = PROCESS.get_or_init(|| {
-        let random = || u128::from(RandomState::new().build_hasher().finish());
-        (random() << 64 | random()) << 48
-    });
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64);
+    let process = PROCESS.get_or_init(|| rand::random::<u128>() << 48);
+    let now = remoting::now_ms() as u64;
     let key =
         process | u128::from(ms_of_month(now)) << 16 | u128::from(COUNT.fetch_add(1, Ordering::Relaxed));
     format!("{key:032X}")
@@ -261,12 +263,9 @@ pub fn unique_key_of(text: &str, time_ms: i64) -> String {
 const DAY_MS: u64 = 24 * 3600 * 1000;
 
 fn ms_of_month(since_epoch_ms: u64) -> u32 {
-    let day_of_cycle = (since_epoch_ms / DAY_MS + 719_468) % 146_097;
-    let year = (day_of_cycle - day_of_cycle / 1460 + day_of_cycle / 36_524 - day_of_cycle / 146_096) / 365;
-    let day_of_year = day_of_cycle - (365 * year + year / 4 - year / 100);
-    let month = (5 * day_of_year + 2) / 153;
-    let day_of_month = day_of_year - (153 * month + 2) / 5;
-    (day_of_month * DAY_MS + since_epoch_ms % DAY_MS) as u32
+    let time = Timestamp::from_second((since_epoch_ms / 1_000) as i64).unwrap_or_default();
+    let full_days = Offset::UTC.to_datetime(time).day() as u64 - 1;
+    (full_days * DAY_MS + since_epoch_ms % DAY_MS) as u32
 }
 
 #[cfg(test)]

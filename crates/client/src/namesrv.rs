@@ -130,9 +130,7 @@ async fn body<T: JsonBody>(
     code: RequestCode,
     header: &impl protocol::requests::EncodeExt,
 ) -> Result<T, RequestError> {
-    let asked = Asked { client, code, timeout: TIMEOUT };
-    let response = asked.success(header, &[]).await?;
-    T::decode(&response.body).map_err(|error| asked.unreadable(error))
+    Call { client, code, timeout: TIMEOUT }.json(header).await
 }
 
 #[cfg(test)]

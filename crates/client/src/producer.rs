@@ -3,10 +3,9 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
-use std::hash::{BuildHasher, Hasher, RandomState};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use protocol::codes::ResponseCode;
 use protocol::header::FieldValue;
@@ -14,6 +13,7 @@ use protocol::message::{BatchItem, push_batch_item};
 use protocol::names::AUTO_CREATE_TOPIC;
 use protocol::properties::{self, MAX_PROPERTIES, names};
 use protocol::requests::SendMessage;
+use remoting::now_ms;
 
 use crate::broker::{self, SendResult};
 use crate::error::RequestError;
@@ -118,9 +118,9 @@ struct Outgoing<'a> {
 impl Producer {
     /// Creates a producer; it connects when it sends.
     pub fn new(routes: Routes, options: ProducerOptions) -> Self {
-        // Somewhere: of programs that send one message each, the messages spread too.
-        let turn = RandomState::new().build_hasher().finish() as usize;
-        Self { options, routes, turn: Arc::new(turn.into()) }
+        // Start at a random queue, so that programs that send a single message also spread their load.
+        let counter = rand::random::<u32>() as usize;
+        Self { options, routes, counter: Arc::new(counter.into()) }
     }
 
     /// Sends a message and waits until it is stored. The message may be stored despite an error, if the response was
@@ -296,10 +296,6 @@ fn is_retryable(error: &RequestError) -> bool {
                 | ResponseCode::GO_AWAY
         ),
     }
-}
-
-fn now_ms() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64)
 }
 
 #[cfg(test)]

@@ -25,6 +25,11 @@ impl Readers {
         Readers { addresses: members.values().cloned().collect() }
     }
 
+    /// Returns all addresses, in the order they are tried.
+    pub fn addresses(&self) -> Vec<String> {
+        self.addresses.iter().cloned().collect()
+    }
+
     /// Returns the address to try next.
     pub fn first(&self) -> &str {
         // A registered broker group has at least one member.
@@ -51,12 +56,9 @@ impl Readers {
     {
         let mut first_error = None;
         for _ in 0..self.addresses.len() {
-            let answer = match connections.to(self.first()).await {
-                Ok(client) => ask(client).await,
-                Err(error) => Err(error.into()),
-            };
-            match (answer, first_error.is_some()) {
-                (Ok(answer), _) => return Ok(answer),
+            let response = connections.call(self.first(), &call).await;
+            match (response, first_error.is_some()) {
+                (Ok(response), _) => return Ok(response),
                 (Err(error @ RequestError::Call(_)), false) => first_error = Some(error),
                 (Err(error), false) => return Err(error),
                 // The master's connection error is more useful than a slave's rejection.

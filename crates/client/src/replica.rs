@@ -18,7 +18,7 @@ use protocol::requests::{ExchangeHaInfo, ExchangeHaInfoReply, NoFields, ViewMess
 use remoting::Client;
 
 use crate::broker::{Queue, commit};
-use crate::error::{Asked, RequestError};
+use crate::error::{Call, RequestError, none_on};
 
 /// Request timeout, the same as on Java slaves.
 pub const TIMEOUT: Duration = Duration::from_secs(3);
@@ -147,12 +147,8 @@ pub async fn groups(client: &Client) -> Result<SubscriptionGroupWrapper, Request
 
 /// Returns the request modes (pull or POP) of all groups. Empty for a RocketMQ 4 master.
 pub async fn request_modes(client: &Client) -> Result<MessageRequestModes, RequestError> {
-    match body(&for_table(client, RequestCode::GET_ALL_MESSAGE_REQUEST_MODE)).await {
-        Err(e) if e.refusal() == Some(ResponseCode::REQUEST_CODE_NOT_SUPPORTED) => {
-            Ok(MessageRequestModes::default())
-        }
-        answer => answer,
-    }
+    let modes = body(&table_call(client, RequestCode::GET_ALL_MESSAGE_REQUEST_MODE)).await;
+    Ok(none_on(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, modes)?.unwrap_or_default())
 }
 
 /// Returns all consumer offsets, by `topic@group`.

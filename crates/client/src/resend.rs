@@ -5,8 +5,8 @@ use protocol::names::{
 };
 use protocol::properties::names;
 
-use crate::message::{Message, Received, WRONG_CHECKSUM, unique_key_of};
-use crate::words::{one_line, times, utc};
+use crate::format::{one_line, times, utc};
+use crate::message::{Message, ReceivedMessage, WRONG_CHECKSUM, unique_key_of};
 
 /// System properties that producers, brokers and consumers set. They are not copied to the new message.
 const SYSTEM_PROPERTIES: [&str; 57] = [

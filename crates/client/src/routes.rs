@@ -182,14 +182,10 @@ impl Routes {
     {
         let mut failed = RouteError::NotConfigured;
         for addr in self.name_servers.iter() {
-            let answer = match self.connections.to(addr).await {
-                Ok(client) => ask(client).await,
-                Err(error) => Err(error.into()),
-            };
-            match answer {
-                Ok(answer) => return Ok(answer),
-                Err(_) if matches!(&failed, RouteError::NoNameServer(known) if known.refusal().is_some()) => {
-                }
+            match self.connections.call(addr, &call).await {
+                Ok(response) => return Ok(response),
+                Err(_) if matches!(&failed, RouteError::NoNameServer(known) if known.response_code().is_some()) =>
+                    {}
                 Err(error) => failed = RouteError::NoNameServer(error),
             }
         }

@@ -5,33 +5,25 @@ use std::borrow::Cow;
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use protocol::bodies::cluster_info::ClusterInfo;
-use protocol::bodies::route::{BrokerData, MASTER_ID};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::read_offset_msg_id;
-use protocol::properties::names;
 use protocol::requests::{QueryMessage, ViewMessage};
-use tokio::time::Instant;
 
-use crate::admin::{Admin, AdminError};
+use crate::admin::AdminError;
 use crate::broker::TIMEOUT;
-use crate::error::{Asked, RequestError};
-use crate::message::{Received, read_records};
+use crate::broker_groups::broker_groups;
+use crate::error::{Call, RequestError, none_on};
+use crate::message::{ReceivedMessage, read_records};
+use crate::parallel::spawn_all;
 use crate::readers::Readers;
 use crate::routes::Routes;
-use crate::together::together;
 use crate::{Client, Connections};
 
-/// Messages that a broker returns for a key at most, its newest.
-pub const MOST_OF_A_BROKER: usize = 32;
-
-/// How long brokers may take to register at a name server that has just started, and how often it is asked.
-const REGISTERED_WITHIN: Duration = Duration::from_secs(3);
-const ASK_AGAIN: Duration = Duration::from_millis(100);
+/// Maximum number of messages that a broker returns for a key. It returns the newest.
+pub const MAX_RESULTS_PER_BROKER: usize = 32;
 
 /// Message lookup across all broker groups of a cluster. Cheap to clone.
 #[derive(Clone)]
@@ -71,13 +63,23 @@ pub enum SearchKey {
 
 /// Result of a lookup.
 #[derive(Debug, Default)]
-pub struct Found {
+pub struct SearchResult {
     /// In the order in which they were stored.
-    pub messages: Vec<Received>,
-    /// Groups that did not answer: they may have more.
-    pub silent: Vec<Silent>,
-    /// A broker returned as many as it ever does: it may have older ones.
-    pub is_cut: bool,
+    pub messages: Vec<ReceivedMessage>,
+    /// Groups that did not respond and may have more matches.
+    pub unreachable: Vec<UnreachableGroup>,
+    /// Whether a broker reached its result limit and may have older matches.
+    pub is_truncated: bool,
+}
+
+impl SearchResult {
+    /// Returns the messages. Fails if there are none and a broker group, which may have some, did not respond.
+    pub fn into_messages(self) -> Result<Vec<ReceivedMessage>, UnreachableGroup> {
+        match self.unreachable.into_iter().next() {
+            Some(group) if self.messages.is_empty() => Err(group),
+            _ => Ok(self.messages),
+        }
+    }
 }
 
 /// A broker group that did not respond.
@@ -96,19 +98,13 @@ impl Search {
     /// # Errors
     /// Also fails if there are no groups.
     pub async fn start(routes: &Routes) -> Result<Search, AdminError> {
-        let (admin, give_up) = (Admin::new(routes.clone()), Instant::now() + REGISTERED_WITHIN);
-        let groups = loop {
-            let groups = groups(admin.cluster_info().await?, routes.cluster());
-            if !groups.is_empty() {
-                break groups;
-            }
-            if Instant::now() >= give_up {
-                let cluster = routes.cluster().unwrap_or("any name").to_owned();
-                return Err(AdminError::NoCluster { cluster, known: "none".to_owned() });
-            }
-            tokio::time::sleep(ASK_AGAIN).await;
-        };
-        let search = Search { connections: routes.connections().clone(), groups: groups.into() };
+        let groups = broker_groups(routes).await?.into_iter().map(|group| Group {
+            name: group.name,
+            has_master: group.master.is_some(),
+            addresses: group.readers.addresses(),
+            readers: Mutex::new(group.readers),
+        });
+        let search = Search { connections: routes.connections().clone(), groups: groups.collect() };
         let connect = |index: usize| {
             let search = search.clone();
             async move { search.groups[index].connect(&search.connections).await }
@@ -144,12 +140,12 @@ impl Search {
         found
     }
 
-    async fn by_key_in(&self, group: &Group, wanted: &Wanted) -> Found {
-        let mut found = Found::default();
-        for topic in &wanted.topics {
-            let header = &wanted.header(topic);
-            let asked = self.ask(group, |client| async move { query(&client, header).await }).await;
-            let records = match asked {
+    async fn by_key_in(&self, group: &Group, criteria: &KeyQuery) -> SearchResult {
+        let mut found = SearchResult::default();
+        for topic in &criteria.topics {
+            let header = &criteria.key.header(topic, &criteria.times);
+            let result = self.call(group, |client| async move { query(&client, header).await }).await;
+            let records = match result {
                 Ok(records) => records,
                 Err(source) => {
                     found.unreachable.push(UnreachableGroup { broker_name: group.name.clone(), source });
@@ -172,13 +168,18 @@ impl Search {
                 return found;
             }
         }
-        self.by_key(&Wanted { topics, key: KeyOf::Message(id.to_owned()), times: 0..=i64::MAX }).await
+        self.by_unique_key(id, topics).await
     }
 
-    /// Finds the message that an address and a position in the log name. Only brokers of the cluster are asked, whatever the
-    /// address: the group may have another master by now, or all of it other addresses.
-    pub async fn by_offset_id(&self, address: SocketAddr, offset: i64) -> Found {
-        let mut found = Found::default();
+    /// Finds the records with this unique key, whenever they were stored.
+    pub async fn by_unique_key(&self, id: &str, topics: Vec<String>) -> SearchResult {
+        self.by_key(&KeyQuery { topics, key: SearchKey::Message(id.to_owned()), times: 0..=i64::MAX }).await
+    }
+
+    /// Finds a message by store host and physical offset. Queries only the cluster's brokers and never `address`
+    /// itself, because the master or the group's addresses may have changed.
+    pub async fn by_offset_id(&self, address: SocketAddr, offset: i64) -> SearchResult {
+        let mut found = SearchResult::default();
         let text = address.to_string();
         let mut groups: Vec<&Group> = self.groups.iter().collect();
         groups.sort_by_key(|group| !group.addresses.contains(&text));
@@ -225,18 +226,6 @@ impl Search {
     }
 }
 
-fn groups(info: ClusterInfo, cluster: Option<&str>) -> Vec<Group> {
-    let is_ours = |group: &BrokerData| cluster.is_none_or(|wanted| wanted == group.cluster);
-    let groups = info.broker_addr_table.into_values();
-    let group = |group: BrokerData| Group {
-        name: group.broker_name,
-        has_master: group.broker_addrs.contains_key(&MASTER_ID),
-        readers: Mutex::new(Readers::of_members(&group.broker_addrs)),
-        addresses: group.broker_addrs.into_values().collect(),
-    };
-    groups.filter(|group| is_ours(group) && !group.broker_addrs.is_empty()).map(group).collect()
-}
-
 impl Group {
     /// Connects to the first reachable member in advance. Otherwise concurrent queries would each open a connection.
     async fn connect(&self, connections: &Connections) {
@@ -251,31 +240,29 @@ impl Group {
     }
 }
 
-impl Wanted {
-    fn header<'a>(&'a self, topic: &'a str) -> QueryMessage<'a> {
-        let (key, is_unique) = match &self.key {
-            KeyOf::Message(key) => (key, true),
-            KeyOf::Application(key) => (key, false),
-        };
+impl SearchKey {
+    /// Builds the request for the messages of a topic that have this key and a store time within `times`.
+    pub fn header<'a>(&'a self, topic: &'a str, times: &RangeInclusive<i64>) -> QueryMessage<'a> {
+        let (SearchKey::Message(key) | SearchKey::Application(key)) = self;
         QueryMessage {
             topic: Cow::Borrowed(topic),
             key: Cow::Borrowed(key),
-            max_num: MOST_OF_A_BROKER as i32,
-            begin_timestamp: *self.times.start(),
-            end_timestamp: *self.times.end(),
-            unique_key_query: is_unique.then_some(Cow::Borrowed("true")),
+            max_num: MAX_RESULTS_PER_BROKER as i32,
+            begin_timestamp: *times.start(),
+            end_timestamp: *times.end(),
+            unique_key_query: matches!(self, SearchKey::Message(_)).then_some(Cow::Borrowed("true")),
             index_type: None,
         }
     }
 }
 
-    /// Brokers look for both kinds of keys at once, and for a unique key at any time. Trace records have those of others.
-    fn is(&self, message: &Received) -> bool {
+impl KeyQuery {
+    /// Filters a broker's results. Brokers match both kinds of keys, ignore the time range for a unique key, and also
+    /// return trace records, which carry the keys of other messages.
+    fn matches(&self, message: &ReceivedMessage) -> bool {
         let has_key = match &self.key {
-            KeyOf::Message(key) => message.id == *key,
-            KeyOf::Application(key) => {
-                message.property(names::KEYS).is_some_and(|keys| keys.split(' ').any(|known| known == key))
-            }
+            SearchKey::Message(key) => message.id == *key,
+            SearchKey::Application(key) => message.has_key(key),
         };
         has_key && self.times.contains(&message.store_timestamp)
     }
@@ -283,13 +270,9 @@ impl Wanted {
 
 /// Returns the records of a topic that have a key. Empty if there are none.
 pub async fn query(client: &Client, header: &QueryMessage<'_>) -> Result<Bytes, RequestError> {
-    let asked = Asked { client, code: RequestCode::QUERY_MESSAGE, timeout: TIMEOUT };
-    let response = asked.any(header, &[]).await?;
-    match response.code {
-        ResponseCode::SUCCESS => Ok(response.body),
-        ResponseCode::QUERY_NOT_FOUND => Ok(Bytes::new()),
-        _ => Err(asked.refused(response)),
-    }
+    let call = Call { client, code: RequestCode::QUERY_MESSAGE, timeout: TIMEOUT };
+    let response = none_on(ResponseCode::QUERY_NOT_FOUND, call.send_checked(header, &[]).await)?;
+    Ok(response.map(|response| response.body).unwrap_or_default())
 }
 
 /// Returns the record at a physical offset.
@@ -303,11 +286,13 @@ pub async fn view(client: &Client, topic: Option<&str>, offset: i64) -> Result<B
 
 #[cfg(test)]
 mod tests {
+    use protocol::bodies::cluster_info::ClusterInfo;
+    use protocol::bodies::route::BrokerData;
     use protocol::json::JsonBody;
     use protocol::message::{NewRecord, assign};
 
     use super::*;
-    use crate::scripted::{self, Answer, Asked as Request};
+    use crate::mock_server::{self, MockRequest as Request, MockResponse};
 
     fn record(offset: i64, properties: &str) -> Vec<u8> {
         stored_by("127.0.0.1:10911".parse().unwrap(), offset, properties)

@@ -11,8 +11,7 @@ use protocol::bodies::stats::{TopicOffset, TopicStatsTable};
 use protocol::bodies::timer::TimerMetrics;
 use protocol::bodies::topic_list::TopicList;
 use protocol::codes::{RequestCode, ResponseCode};
-use protocol::json::JsonBody;
-use protocol::requests::{ConsumerGroup, EncodeExt, GetLiteGroupInfo, NoFields, TopicName};
+use protocol::requests::{ConsumerGroup, GetLiteGroupInfo, NoFields, TopicName};
 use remoting::Client;
 
 use crate::broker::body;
@@ -79,26 +78,10 @@ pub async fn unread_lite_messages(client: &Client, group: &str) -> Result<u64, R
     Ok(info.unread_count.max(info.total_lag_count).max(0) as u64)
 }
 
-async fn body<T: JsonBody>(
-    client: &Client,
-    code: RequestCode,
-    header: &impl EncodeExt,
-) -> Result<T, RequestError> {
-    let asked = Asked { client, code, timeout: TIMEOUT };
-    let response = asked.success(header, &[]).await?;
-    T::decode(&response.body).map_err(|error| asked.unreadable(error))
-}
-
-/// Takes one refusal for the answer "none".
-fn unless<T>(none: ResponseCode, asked: Result<T, RequestError>) -> Result<Option<T>, RequestError> {
-    match asked {
-        Err(error) if error.refusal() == Some(none) => Ok(None),
-        other => other.map(Some),
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use protocol::json::JsonBody;
+
     use super::*;
     use crate::Connections;
     use crate::mock_server::{self, MockResponse};

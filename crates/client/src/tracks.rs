@@ -7,16 +7,15 @@ use protocol::bodies::connection::ConsumerConnection;
 use protocol::bodies::group_list::GroupList;
 use protocol::bodies::heartbeat::{MessageModel, SubscriptionData};
 use protocol::codes::RequestCode;
-use protocol::json::JsonBody;
 use protocol::names::{DLQ_PREFIX, RETRY_PREFIX, SCHEDULE_TOPIC, dlq_topic, retry_topic};
 use protocol::properties::names;
 use protocol::requests::TopicName;
 
 use crate::admin::AdminError;
-use crate::broker::{Queue, TIMEOUT, consumer_offset};
-use crate::error::{Asked, RequestError};
-use crate::message::Received;
-use crate::search::{KeyOf, Search, Silent, Wanted};
+use crate::broker::{Queue, body, consumer_offset};
+use crate::error::RequestError;
+use crate::message::ReceivedMessage;
+use crate::search::{Search, UnreachableGroup};
 use crate::{Client, survey};
 
 /// Consumption status of a message for one group.
@@ -76,8 +75,7 @@ pub async fn tracks(
     names.extend(retries.filter_map(group_of_retry).map(str::to_owned));
     let mut topics = vec![SCHEDULE_TOPIC.to_owned()];
     topics.extend(names.iter().flat_map(|name| [retry_topic(name), dlq_topic(name)]));
-    let wanted = Wanted { topics, key: KeyOf::Message(message.id.clone()), times: 0..=i64::MAX };
-    let tries = search.by_key(&wanted).await;
+    let retries = search.by_unique_key(&message.id, topics).await;
     let mut groups = Vec::new();
     for name in names {
         groups.push(tracker.track(name, &retries.messages).await?);
@@ -194,9 +192,7 @@ fn passes(message: &ReceivedMessage, subscription: &SubscriptionData) -> bool {
 
 /// Returns the groups that consume a topic: those connected and those with offsets on it.
 pub async fn groups_of(client: &Client, topic: &str) -> Result<GroupList, RequestError> {
-    let asked = Asked { client, code: RequestCode::QUERY_TOPIC_CONSUME_BY_WHO, timeout: TIMEOUT };
-    let response = asked.success(&TopicName { topic: Cow::Borrowed(topic) }, &[]).await?;
-    GroupList::decode(&response.body).map_err(|error| asked.unreadable(error))
+    body(client, RequestCode::QUERY_TOPIC_CONSUME_BY_WHO, &TopicName { topic: Cow::Borrowed(topic) }).await
 }
 
 #[cfg(test)]

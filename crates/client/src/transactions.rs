@@ -5,23 +5,22 @@ use std::time::Duration;
 
 use protocol::bodies::open_transactions::{OpenTransaction, OpenTransactions};
 use protocol::codes::{RequestCode, ResponseCode};
-use protocol::json::JsonBody;
 use protocol::message::{self, Decoded, Record};
 use protocol::names::{CHECK_MAX_TIME_TOPIC, HALF_READER, HALF_TOPIC};
 use protocol::properties::{self, names};
 use protocol::requests::{
-    GetOpenTransactions, PULL_SUBSCRIPTION, PullMessage, QueryMessage, ResumeCheckHalfMessage,
-    physical_offset,
+    GetOpenTransactions, PullMessage, QueryMessage, ResumeCheckHalfMessage, physical_offset,
 };
 
 use crate::Client;
 use crate::admin::AdminError;
-use crate::broker::{self, Found, Queue, TIMEOUT};
+use crate::broker::{self, PullStatus, Queue};
 use crate::broker_groups::{BrokerGroup, broker_groups};
 use crate::error::{RequestError, none_on};
 use crate::message::{ReceivedMessage, read_records};
 use crate::replica;
 use crate::routes::Routes;
+use crate::search::SearchKey;
 
 /// How long a pull may take.
 const PULL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -133,20 +132,10 @@ impl Transactions {
     ) -> Result<bool, AdminError> {
         let operation = format!("look for message {msg_id} in topic {topic}");
         let find = |client: Client| async move {
-            let header = QueryMessage {
-                topic: topic.into(),
-                key: msg_id.into(),
-                max_num: 1,
-                begin_timestamp: 0,
-                end_timestamp: i64::MAX,
-                unique_key_query: Some("true".into()),
-                index_type: None,
-            };
-            let asked = Asked { client: &client, code: RequestCode::QUERY_MESSAGE, timeout: TIMEOUT };
-            match asked.success(&header, &[]).await {
-                Err(error) if error.refusal() == Some(ResponseCode::QUERY_NOT_FOUND) => Ok(false),
-                other => other.map(|_| true),
-            }
+            let key = SearchKey::Message(msg_id.to_owned());
+            let header = QueryMessage { max_num: 1, ..key.header(topic, &(0..=i64::MAX)) };
+            let result = broker::call_ok(&client, RequestCode::QUERY_MESSAGE, &header, &[]).await;
+            Ok(none_on(ResponseCode::QUERY_NOT_FOUND, result)?.is_some())
         };
         self.broker(broker_name, &operation).await?.call(self.routes.connections(), &operation, find).await
     }
@@ -163,9 +152,8 @@ impl Transactions {
         let operation = format!("request a transaction check of {offset_msg_id}");
         let broker = self.broker(broker_name, &operation).await?;
         let resume = |client: Client| async move {
-            let asked =
-                Asked { client: &client, code: RequestCode::RESUME_CHECK_HALF_MESSAGE, timeout: TIMEOUT };
-            asked.success(&ResumeCheckHalfMessage { msg_id: offset_msg_id.into() }, &[]).await.map(drop)
+            let header = ResumeCheckHalfMessage { msg_id: offset_msg_id.into() };
+            broker::call_ok(&client, RequestCode::RESUME_CHECK_HALF_MESSAGE, &header, &[]).await
         };
         broker.call_master(self.routes.connections(), &operation, resume).await
     }
@@ -180,12 +168,10 @@ async fn open_at(client: &Client, producer_group: Option<&str>, limit: usize) ->
             from: halves.last().map_or(0, |last| last.physical_offset + 1),
             max_num: left,
         };
-        let asked = Asked { client, code: RequestCode::GET_OPEN_TRANSACTIONS, timeout: TIMEOUT };
-        let mut page = match asked.success(&header, &[]).await {
-            Err(error) if error.refusal() == Some(ResponseCode::REQUEST_CODE_NOT_SUPPORTED) => {
-                return unsettled(client).await.map(Open::AtMost);
-            }
-            other => OpenTransactions::decode(&other?.body).map_err(|error| asked.unreadable(error))?,
+        let page =
+            broker::body::<OpenTransactions>(client, RequestCode::GET_OPEN_TRANSACTIONS, &header).await;
+        let Some(mut page) = none_on(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, page)? else {
+            return max_unresolved(client).await.map(Open::AtMost);
         };
         let is_last = (page.halves.len() as i32) < left;
         halves.append(&mut page.halves);
@@ -209,26 +195,10 @@ async fn list_discarded(client: &Client, limit: usize) -> Result<Vec<DiscardedTr
     let mut next = first.max(end - i64::try_from(limit).unwrap_or(i64::MAX));
     let mut found = Vec::new();
     while next < end {
-        let request = PullMessage {
-            consumer_group: "TOOLS_CONSUMER".into(),
-            topic: queue.topic.into(),
-            queue_id: queue.id,
-            queue_offset: next,
-            max_msg_nums: BATCH,
-            sys_flag: PULL_SUBSCRIPTION,
-            commit_offset: 0,
-            suspend_timeout_millis: 0,
-            subscription: Some("*".into()),
-            sub_version: 0,
-            expression_type: None,
-            max_msg_bytes: None,
-            lite_topic: None,
-        };
-        let pulled = match broker::pull(client, &request, PULL_WITHIN).await {
-            // Nothing was given up since there is such a topic.
-            Err(error) if error.refusal() == Some(ResponseCode::TOPIC_NOT_EXIST) => break,
-            other => other?,
-        };
+        let request = PullMessage::new("TOOLS_CONSUMER", queue.topic, queue.id, next, BATCH);
+        let pulled = broker::pull(client, &request, PULL_TIMEOUT).await;
+        // The topic does not exist until a transaction is discarded.
+        let Some(pulled) = none_on(ResponseCode::TOPIC_NOT_EXIST, pulled)? else { break };
         let mut rest = &pulled.records[..];
         while let Decoded::Record(record) = message::decode(rest, rest.len()) {
             found.push(parse_discarded(&record));
@@ -258,6 +228,8 @@ fn parse_discarded(record: &Record<'_>) -> DiscardedTransaction {
 
 #[cfg(test)]
 mod tests {
+    use protocol::json::JsonBody;
+
     use super::*;
     use crate::Connections;
     use crate::mock_server::{self, MockResponse};

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use protocol::bodies::acl::{AclInfo, CUSTOM, MASTER_ONLY, PolicyInfo, REPLACE, UserInfo, subject};
+use protocol::bodies::acl::{
+    AclInfo, CUSTOM, EntryInfo, MASTER_ONLY, PolicyInfo, REPLACE, UserInfo, subject,
+};
 use protocol::codes::RequestCode;
 use protocol::json::JsonBody;
 use protocol::requests::Fields;
@@ -80,19 +82,6 @@ pub async fn set_acl(client: &Client, acl: &AclInfo, timeout: Duration) -> Resul
     Ok(())
 }
 
-/// Deletes a user's `Custom` entry for a resource, or all entries; refused if the user has none at all.
-pub async fn delete_acl(
-    client: &Client,
-    name: &str,
-    resource: Option<&str>,
-    timeout: Duration,
-) -> Result<(), RequestError> {
-    let subject = subject(name);
-    let mut fields = vec![("subject", subject.as_str())];
-    fields.extend(resource.map(|resource| ("resource", resource)));
-    change(Asked { client, code: RequestCode::DELETE_ACL, timeout }, &fields, &[]).await
-}
-
 /// Returns a user's ACL, if it has one.
 pub async fn get_acl(
     client: &Client,
@@ -113,7 +102,13 @@ pub async fn sealed_users<T: JsonBody>(
     client: &Client,
     timeout: Duration,
 ) -> Result<Option<T>, RequestError> {
-    read(Asked { client, code: RequestCode::GET_SEALED_USERS, timeout }, &[]).await
+    read(Call { client, code: RequestCode::GET_SEALED_USERS, timeout }, &[]).await
+}
+
+/// Builds a user's ACL with one entry in the custom policy, for [`put_acl`].
+pub fn custom_acl(name: &str, entry: EntryInfo) -> AclInfo {
+    let policies = vec![PolicyInfo { policy_type: Some(CUSTOM.to_owned()), entries: vec![entry] }];
+    AclInfo { subject: subject(name), policies }
 }
 
 fn keys(acl: &AclInfo) -> Vec<(&str, &str)> {

@@ -132,9 +132,11 @@ impl Groups {
         let mut members = Members::default();
         let mut known_at: BTreeMap<String, BrokerGroup> = BTreeMap::new();
         for broker in broker_groups(&self.routes).await? {
-            let doing = format!("ask who is in consumer group {group}");
-            let ask = |client| async move { survey::consumers(&client, group).await };
-            let Some(connected) = broker.ask(self.routes.connections(), &doing, ask).await? else { continue };
+            let operation = format!("list the members of consumer group {group}");
+            let call = |client| async move { survey::consumers(&client, group).await };
+            let Some(connected) = broker.call(self.routes.connections(), &operation, call).await? else {
+                continue;
+            };
             for member in &connected.connection_set {
                 known_at.entry(member.client_id.clone()).or_insert_with(|| broker.clone());
             }

@@ -7,15 +7,14 @@ use protocol::bodies::running_info::ConsumerRunningInfo;
 use protocol::bodies::stats::ConsumeStats;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::codes::{RequestCode, ResponseCode};
-use protocol::json::JsonBody;
 use protocol::requests::{
-    CloneGroupOffset, DeleteSubscriptionGroup, EncodeExt, GetConsumeStats, GetConsumerRunningInfo, GroupName,
+    CloneGroupOffset, DeleteSubscriptionGroup, GetConsumeStats, GetConsumerRunningInfo, GroupName,
     InvokeResetOffset,
 };
 
 use crate::Client;
-use crate::broker::TIMEOUT;
-use crate::error::{Asked, RequestError};
+use crate::broker::{body, call_ok};
+use crate::error::RequestError;
 
 /// The position in a topic to reset a group to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,15 +47,13 @@ pub async fn settings(client: &Client, group: &str) -> Result<Option<Subscriptio
 /// Fails on a RocketMQ 4 broker, which would treat [`Target::Offset`] as a reset of all queues to the beginning. Such a
 /// broker is detected by its lack of `GET_SUBSCRIPTIONGROUP_CONFIG`.
 pub async fn check_resets_by_offset(client: &Client, group: &str) -> Result<(), RequestError> {
-    let asked = Asked { client, code: RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, timeout: TIMEOUT };
-    asked.success(&GroupName { group: group.into() }, &[]).await.map(drop)
+    call_ok(client, RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, &GroupName { group: group.into() }, &[]).await
 }
 
 /// Deletes a group with its offsets.
 pub async fn delete(client: &Client, group: &str) -> Result<(), RequestError> {
     let header = DeleteSubscriptionGroup { group_name: group.into(), clean_offset: true };
-    let asked = Asked { client, code: RequestCode::DELETE_SUBSCRIPTIONGROUP, timeout: TIMEOUT };
-    asked.success(&header, &[]).await.map(drop)
+    call_ok(client, RequestCode::DELETE_SUBSCRIPTIONGROUP, &header, &[]).await
 }
 
 /// Returns a group's offsets in the topics it has consumed.
@@ -97,8 +94,7 @@ pub async fn copy(client: &Client, from: &str, to: &str, topic: &str) -> Result<
         topic: Some(topic.into()),
         offline: true,
     };
-    let asked = Asked { client, code: RequestCode::CLONE_GROUP_OFFSET, timeout: TIMEOUT };
-    asked.success(&header, &[]).await.map(drop)
+    call_ok(client, RequestCode::CLONE_GROUP_OFFSET, &header, &[]).await
 }
 
 /// Fetches a consumer's running info through its broker.
@@ -113,14 +109,4 @@ pub async fn running_info(
         jstack_enable: false,
     };
     body(client, RequestCode::GET_CONSUMER_RUNNING_INFO, &header).await
-}
-
-async fn body<T: JsonBody>(
-    client: &Client,
-    code: RequestCode,
-    header: &impl EncodeExt,
-) -> Result<T, RequestError> {
-    let asked = Asked { client, code, timeout: TIMEOUT };
-    let response = asked.success(header, &[]).await?;
-    T::decode(&response.body).map_err(|error| asked.unreadable(error))
 }

@@ -36,24 +36,10 @@ pub enum ResetError {
         "the members of consumer group {0} consume by broadcasting: each keeps its offsets itself, and brokers have none"
     )]
     Broadcasting(String),
-    /// The offset is not there.
-    #[error(
-        "offset {offset} is not in queue {queue_id} of topic {topic} on {broker_name}, which has {min_offset} to {max_offset}"
-    )]
-    Outside {
-        /// What was wished for.
-        offset: i64,
-        /// The queue.
-        queue_id: i32,
-        /// Its topic.
-        topic: String,
-        /// Its broker group.
-        broker_name: String,
-        /// Its first offset.
-        min_offset: i64,
-        /// One past its last.
-        max_offset: i64,
-    },
+    /// The offset is outside the queue's range.
+    #[error("offset {offset} is not in queue {} of topic {} on {}, which has {} to {}",
+        .queue.queue_id, .queue.topic, .queue.broker_name, .queue.min_offset, .queue.max_offset)]
+    OffsetOutOfRange { offset: i64, queue: Position },
 }
 
 /// The position to reset a group to.
@@ -86,6 +72,13 @@ pub struct ResetRequest {
     pub retries: bool,
 }
 
+impl ResetRequest {
+    /// Returns a reset of all queues of `topic`, or of all topics of the group except its retry topic.
+    pub fn new(group: &str, target: ResetTarget, topic: Option<String>) -> Self {
+        Self { group: group.to_owned(), target, topic, broker_name: None, queue_id: None, retries: false }
+    }
+}
+
 /// An offset change in one queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OffsetChange {
@@ -104,6 +97,10 @@ impl OffsetChange {
     /// Returns the number of messages that the group will skip.
     pub fn skipped(&self) -> i64 {
         (self.to.min(self.from.max_offset) - self.from.next()).max(0)
+    }
+
+    fn on(self, broker: &BrokerGroup) -> OffsetChange {
+        OffsetChange { from: Position { broker_name: broker.name.clone(), ..self.from }, ..self }
     }
 }
 
@@ -136,10 +133,11 @@ impl Plan {
             return Err(ResetError::NoBroker { name: name.to_owned(), known: names(&all) });
         }
         let masters: Vec<_> = wanted.iter().copied().filter(|broker| broker.master.is_some()).collect();
-        match masters.is_empty() {
-            true => Err(AdminError::MasterAway { doing: doing.to_owned(), groups: names(&wanted) }.into()),
-            false => Ok(masters),
+        if masters.is_empty() {
+            let groups = names(&wanted);
+            return Err(AdminError::MasterUnavailable { operation: operation.to_owned(), groups }.into());
         }
+        Ok(masters)
     }
 
     /// Returns the part that concerns one broker group.
@@ -168,9 +166,7 @@ impl Groups {
                 continue;
             };
             is_known = true;
-            for (position, to) in found? {
-                moves.push(Move { from: Position { broker_name: broker.name.clone(), ..position }, to });
-            }
+            moves.extend(found?.into_iter().map(|change| change.on(broker)));
         }
         if !is_known {
             return Err(ResetError::NoGroup(request.group.clone()));
@@ -193,28 +189,22 @@ impl Groups {
             ResetTarget::Time(ms) => Some(Target::Time(ms)),
             ResetTarget::Offset(_) => None,
         };
-        let Plan { moves, brokers, .. } = plan;
-        for broker in brokers {
-            let mut ours: Vec<&mut Move> =
-                moves.iter_mut().filter(|one| one.from.broker_name == broker.name).collect();
-            let mut targets: BTreeSet<(String, Option<i32>)> = BTreeSet::new();
-            for one in &ours {
-                targets.insert((one.from.topic.clone(), whole.is_none().then_some(one.from.queue_id)));
+        for broker in &plan.brokers {
+            // One request resets a whole topic if possible, and otherwise one queue.
+            let mut batches: BTreeMap<(String, Option<i32>), Vec<&mut OffsetChange>> = BTreeMap::new();
+            for change in plan.moves.iter_mut().filter(|change| change.from.broker_name == broker.name) {
+                let queue_id = whole.is_none().then_some(change.from.queue_id);
+                batches.entry((change.from.topic.clone(), queue_id)).or_default().push(change);
             }
-            for (topic, queue_id) in &targets {
-                let of_target = |one: &Move| {
-                    one.from.topic == *topic && queue_id.is_none_or(|queue_id| one.from.queue_id == queue_id)
-                };
-                let target = whole.or_else(|| {
-                    let one = ours.iter().find(|one| of_target(one))?;
-                    Some(Target::Offset { queue_id: one.from.queue_id, offset: one.to })
-                });
-                let Some(target) = target else { continue };
-                let doing = format!("reset consumer group {} in topic {topic}", wish.group);
-                let ask = |client| async move { requests::reset(&client, &wish.group, topic, target).await };
-                let offsets = broker.ask_master(self.routes.connections(), &doing, ask).await?;
-                for one in ours.iter_mut().filter(|one| of_target(one)) {
-                    one.to = offsets.get(&one.from.queue_id).copied().unwrap_or(one.to);
+            for ((topic, _), changes) in &mut batches {
+                let first = Target::Offset { queue_id: changes[0].from.queue_id, offset: changes[0].to };
+                let target = whole.unwrap_or(first);
+                let operation = format!("reset consumer group {} in topic {topic}", request.group);
+                let call =
+                    |client| async move { requests::reset(&client, &request.group, topic, target).await };
+                let offsets = broker.call_master(self.routes.connections(), &operation, call).await?;
+                for change in changes {
+                    change.to = offsets.get(&change.from.queue_id).copied().unwrap_or(change.to);
                 }
             }
         }
@@ -238,12 +228,7 @@ impl Groups {
             if let Some(settings) = copied.missing.filter(|_| !copied.moves.is_empty()) {
                 missing.insert(broker.name.clone(), settings);
             }
-            moves.extend(
-                copied.moves.into_iter().map(|one| Move {
-                    from: Position { broker_name: broker.name.clone(), ..one.from },
-                    ..one
-                }),
-            );
+            moves.extend(copied.moves.into_iter().map(|change| change.on(broker)));
         }
         if !is_known {
             return Err(ResetError::NoGroup(from.to_owned()));
@@ -273,27 +258,19 @@ impl Groups {
     }
 }
 
-fn check_offset(one: &Move) -> Result<(), MoveError> {
-    let Position { topic, broker_name, queue_id, min_offset, max_offset, .. } = &one.from;
-    if (*min_offset..=*max_offset).contains(&one.to) {
+fn check_offset(change: &OffsetChange) -> Result<(), ResetError> {
+    if (change.from.min_offset..=change.from.max_offset).contains(&change.to) {
         return Ok(());
     }
-    Err(MoveError::Outside {
-        offset: one.to,
-        queue_id: *queue_id,
-        topic: topic.clone(),
-        broker_name: broker_name.clone(),
-        min_offset: *min_offset,
-        max_offset: *max_offset,
-    })
+    Err(ResetError::OffsetOutOfRange { offset: change.to, queue: change.from.clone() })
 }
 
 /// Plans a reset on one broker. Returns `None` if the broker does not know the group.
 async fn plan_reset_on(
     client: &Client,
-    wish: &Wish,
-) -> Result<Option<Result<Vec<(Position, i64)>, MoveError>>, RequestError> {
-    if requests::settings(client, &wish.group).await?.is_none() {
+    request: &ResetRequest,
+) -> Result<Option<Result<Vec<OffsetChange>, ResetError>>, RequestError> {
+    if requests::settings(client, &request.group).await?.is_none() {
         return Ok(None);
     }
     if request.queue_id.is_some() || matches!(request.target, ResetTarget::Offset(_)) {
@@ -320,7 +297,7 @@ async fn plan_reset_on(
                 broker::search_offset(client, queue, ms).await?
             }
         };
-        planned.push((position, to));
+        planned.push(OffsetChange { from: position, to });
     }
     Ok(Some(Ok(planned)))
 }

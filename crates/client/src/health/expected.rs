@@ -11,12 +11,12 @@ use protocol::requests::NoFields;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::observe::in_full;
-use super::{Observed, Status, judge};
+use super::{Observed, Status, evaluate};
 use crate::admin::Admin;
-use crate::error::{Asked, RequestError};
+use crate::error::{Call, RequestError};
+use crate::format::error_chain;
+use crate::parallel::spawn_all;
 use crate::routes::Routes;
-use crate::together::together;
 use crate::{Connections, broker, namesrv};
 
 /// Short, because a firewall may keep clients away from the controllers.

@@ -1,6 +1,3 @@
-//! Asks every broker that the name servers know how it is.
-
-use std::error::Error;
 //! Collects the runtime state of all registered brokers.
 
 use protocol::bodies::cluster_info::ClusterInfo;
@@ -11,6 +8,7 @@ use super::{BrokerReport, Observed};
 use crate::admin::{Admin, AdminError};
 use crate::broker;
 use crate::error::RequestError;
+use crate::format::error_chain;
 use crate::routes::Routes;
 
 /// Queries all brokers concurrently, or those of one cluster. The entry of a broker that fails holds its error.
@@ -62,16 +60,5 @@ async fn fetch_report(routes: &Routes, address: &str) -> Result<BrokerReport, Re
         Err(error) if error.response_code().is_some() => None,
         Err(error) => return Err(error),
     };
-    Ok(Answer::read(&facts, replication))
-}
-
-/// An error with its causes.
-pub(super) fn in_full(error: &dyn Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        text = format!("{text}: {error}");
-        cause = error.source();
-    }
-    text
+    Ok(BrokerReport::read(&stats, replication))
 }
