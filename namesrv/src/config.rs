@@ -5,96 +5,71 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use daemon::config::{ConfigErrors, Reader, Unit, UnknownKey};
-use daemon::logs::{LOG_FORMATS, LogFormat};
+use daemon::logs::LogFormat;
 use protocol::listeners::{INTERNAL, MAX_LISTENERS, is_listener_name};
 use remoting::networks::ParseNetworksError;
 use remoting::{Limits, Networks};
+use settings::namesrv as key;
+use settings::{Binding, ConfigErrors, Reader, UnknownKey, config_struct, fields, unprinted};
 
 use crate::routes::Rules;
 
-/// All settings. What `live` holds can be changed while the server runs (318), the rest needs a restart.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Config {
-    /// `bindAddress`: the address to listen on. Default `0.0.0.0`: all, also those of IPv6.
-    pub bind_address: IpAddr,
-    /// `listenPort`: the port for brokers and clients. Default 9876.
-    pub listen_port: u16,
-    /// `listenerPorts`: further ports, `name=port` separated by `,`: each answers with the addresses that brokers named
-    /// for the listener of that name, and leaves out brokers that named none. Default none, 7 at most.
-    pub listener_ports: Vec<(String, u16)>,
-    /// `tls.*`: modes and certificates.
-    pub tls: daemon::tls::Config,
-    /// `acl*`, `innerUserFile`, `superUserFile`: access control.
-    pub access: daemon::access::Settings,
-    /// `healthPort`: the HTTP port for probes and metrics, 0 for none. Default 0.
-    pub health_port: u16,
-    /// `warmUpMillis`: how long the server waits for brokers at most before it says that it is ready; when brokers have
-    /// come and no more do, it says so earlier. It answers all the while. Default 0, 0 to 600000.
-    pub warm_up: Duration,
-    /// `kvConfigPath`: the file of the KV configuration. Default `$HOME/namesrv/kvConfig.json`.
-    pub kv_config_path: PathBuf,
-    /// `namesrvAddr`: the name servers of the cluster, `host:port` separated by `;`; this one may be among them. It asks
-    /// them for the KV configuration when it starts, and of each entry the newest word counts. Default none.
-    pub name_servers: Vec<String>,
-    /// `kvConfigWaitMillis`: how long it waits for their answers before it says that it is ready. Default 5000, 0 to 60000.
-    pub kv_config_wait: Duration,
-    /// `configStorePath`: the file that live changes are written to, all settings in it. Default: the file the server
-    /// was started with; without one, live changes end with the process.
-    pub config_store_path: Option<PathBuf>,
-    /// `configBlackList`: settings that may not be changed live, separated by `;`. Default
-    /// `configBlackList;configStorePath;kvConfigPath`.
-    pub config_black_list: String,
-    /// `logFormat`: `text` or `json`. Default `text`.
-    pub log_format: LogFormat,
-    /// `logLevel`: `error`, `warn`, `info`, `debug` or `trace`, also per crate. Default `info`.
-    pub log_level: String,
-    /// `serverChannelMaxIdleTimeSeconds`: a connection on which nothing happens for so long is closed. Default 120,
-    /// 1 to 86400.
-    pub server_channel_max_idle_time: Duration,
-    /// `maxConnections`: connections of clients open at once. Default 20000, 1 to 1000000.
-    pub max_connections: usize,
-    /// `openFilesReserve`: files that clients leave free for others, where the system allows few. Default 32, 16 to
-    /// 1000000, but never more than half of what is allowed.
-    pub open_files_reserve: usize,
-    /// `proxyProtocolFrom`: load balancers that may say by a PROXY header for whom a connection is: networks and
-    /// addresses separated by `,`, or `none`. Default: this host and all private networks.
-    pub proxy_protocol_from: Networks,
-    /// `frameTimeoutMillis`: a frame that has begun must be complete after so long. Default 60000, 100 to 3600000.
-    pub frame_timeout: Duration,
-    /// `writeTimeoutMillis`: a peer that takes nothing of an answer for so long is closed. Default 60000, 100 to
-    /// 3600000.
-    pub write_timeout: Duration,
-    /// `maxBufferedBytes`: bytes of incomplete large frames over all connections. Default 64MiB, 16MiB to 1024GiB.
-    pub max_buffered_bytes: u64,
-    /// `maxUnansweredBytes`: bytes of answers of one connection before it reads on. Default 1MiB, 1KiB to 1GiB.
-    pub max_unanswered_bytes: u64,
-    /// What can be changed while the server runs.
-    pub live: Live,
-    /// Settings that were given but do not exist.
-    pub unknown: Vec<UnknownKey>,
+config_struct! {
+    /// All name server settings. Those in `live` can be changed at runtime (UPDATE_NAMESRV_CONFIG); the others require
+    /// a restart.
+    #[derive(Debug, Clone, PartialEq)]
+    pub struct Config {
+        pub bind_address: IpAddr = key::bindAddress,
+        pub listen_port: u16 = key::listenPort,
+        pub listener_ports: Vec<(String, u16)> =
+            key::listenerPorts.parsed(LISTENER_PORTS, listener_ports, |ports| print_listener_ports(ports)),
+        /// `tls.*`: modes and certificates.
+        pub tls: daemon::tls::Config = unprinted(daemon::tls::Config::read),
+        /// `acl*`, `innerUserFile`, `superUserFile`: access control.
+        pub access: daemon::access::Settings = unprinted(daemon::access::Settings::read),
+        pub health_port: u16 = key::healthPort,
+        pub warm_up: Duration = key::warmUpMillis,
+        pub kv_config_path: PathBuf = key::kvConfigPath.path_or(default_kv_config_path),
+        pub name_servers: Vec<String> = key::namesrvAddr.list("host:port, several separated by ;", addresses),
+        pub kv_config_wait: Duration = key::kvConfigWaitMillis,
+        pub config_store_path: Option<PathBuf> = key::configStorePath,
+        pub config_black_list: String = key::configBlackList,
+        pub log_format: LogFormat = key::logFormat.variants(LogFormat::ALL),
+        pub log_level: String = key::logLevel,
+        pub server_channel_max_idle_time: Duration = key::serverChannelMaxIdleTimeSeconds,
+        pub max_connections: usize = key::maxConnections,
+        pub open_files_reserve: usize = key::openFilesReserve,
+        pub proxy_protocol_from: Networks = key::proxyProtocolFrom
+            .parsed(ParseNetworksError, |text| text.parse().ok(), Networks::to_string)
+            .or(Networks::private),
+        pub frame_timeout: Duration = key::frameTimeoutMillis,
+        pub write_timeout: Duration = key::writeTimeoutMillis,
+        pub max_buffered_bytes: u64 = key::maxBufferedBytes,
+        pub max_unanswered_bytes: u64 = key::maxUnansweredBytes,
+        /// Settings that can be changed at runtime.
+        pub live: Live = unprinted(Live::FIELDS.read),
+        /// Keys in the input that are not known settings.
+        pub unknown: Vec<UnknownKey> = unprinted(|_| Vec::new()),
+    }
 }
 
-/// The settings that take effect at once when they are changed (318).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Live {
-    /// `supportActingMaster`, `deleteTopicWithBrokerRegistration`, `notifyMinBrokerIdChanged`: each default false.
-    pub rules: Rules,
-    /// `orderMessageEnable`: put the order configuration of a topic into its route. Default false.
-    pub order_message_enable: bool,
-    /// `returnOrderTopicConfigToBroker`: answer registrations with all order configurations. Default true.
-    pub return_order_topic_config_to_broker: bool,
-    /// `enableAllTopicList`: answer 206. Default true.
-    pub enable_all_topic_list: bool,
-    /// `enableTopicList`: answer 224, 311, 312 and 313. Default true.
-    pub enable_topic_list: bool,
-    /// `needWaitForService`: refuse routes until brokers have had time to register. Default false.
-    pub need_wait_for_service: bool,
-    /// `waitSecondsForService`: that time, from the start of the process. Default 45, 0 to 3600.
-    pub wait_for_service: Duration,
-    /// `scanNotActiveBrokerInterval`: milliseconds between two looks for silent brokers. Default 5000, 10 to 3600000.
-    /// A change applies after the next look.
-    pub scan_not_active_broker_interval: Duration,
+config_struct! {
+    /// Settings that take effect immediately when they are changed (UPDATE_NAMESRV_CONFIG).
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    pub struct Live {
+        pub rules: Rules = fields!(Rules {
+            support_acting_master: key::supportActingMaster,
+            delete_topic_with_broker_registration: key::deleteTopicWithBrokerRegistration,
+            notify_min_broker_id_changed: key::notifyMinBrokerIdChanged,
+        }),
+        pub order_message_enable: bool = key::orderMessageEnable,
+        pub return_order_topic_config_to_broker: bool = key::returnOrderTopicConfigToBroker,
+        pub enable_all_topic_list: bool = key::enableAllTopicList,
+        pub enable_topic_list: bool = key::enableTopicList,
+        pub need_wait_for_service: bool = key::needWaitForService,
+        pub wait_for_service: Duration = key::waitSecondsForService,
+        pub scan_not_active_broker_interval: Duration = key::scanNotActiveBrokerInterval,
+    }
 }
 
 impl Config {
@@ -104,49 +79,7 @@ impl Config {
     /// Lists every invalid setting with its allowed values. The process should not start.
     pub fn from_properties(pairs: &[(String, String)]) -> Result<Self, ConfigErrors> {
         let mut read = Reader::new(pairs);
-        let hour_ms = 3_600_000;
-        let bind_address = IpAddr::from([0, 0, 0, 0]);
-        let mut config = Self {
-            bind_address: read.parsed("bindAddress", bind_address, "an IP address", |text| text.parse().ok()),
-            listen_port: read.number("listenPort", 9876, 0..=u16::MAX),
-            listener_ports: read.parsed("listenerPorts", Vec::new(), LISTENER_PORTS, listener_ports),
-            tls: daemon::tls::Config::read(&mut read),
-            access: daemon::access::Settings::read(&mut read),
-            health_port: read.number("healthPort", 0, 0..=u16::MAX),
-            warm_up: read.duration("warmUpMillis", Unit::Milliseconds, 0, 0..=600_000),
-            kv_config_path: read.optional("kvConfigPath").map_or_else(default_kv_config_path, PathBuf::from),
-            name_servers: read.parsed(
-                "namesrvAddr",
-                Vec::new(),
-                "host:port, several separated by ;",
-                addresses,
-            ),
-            kv_config_wait: read.duration("kvConfigWaitMillis", Unit::Milliseconds, 5_000, 0..=60_000),
-            config_store_path: read.optional("configStorePath").map(PathBuf::from),
-            config_black_list: read.text("configBlackList", "configBlackList;configStorePath;kvConfigPath"),
-            log_format: read.choice("logFormat", LogFormat::Text, LOG_FORMATS),
-            log_level: read.text("logLevel", "info"),
-            server_channel_max_idle_time: read.duration(
-                "serverChannelMaxIdleTimeSeconds",
-                Unit::Seconds,
-                120,
-                1..=86_400,
-            ),
-            max_connections: read.number("maxConnections", 20_000, 1..=1_000_000),
-            open_files_reserve: read.number("openFilesReserve", 32, 16..=1_000_000),
-            proxy_protocol_from: read.parsed(
-                "proxyProtocolFrom",
-                Networks::private(),
-                &NotNetworks.to_string(),
-                |text| text.parse().ok(),
-            ),
-            frame_timeout: read.duration("frameTimeoutMillis", Unit::Milliseconds, 60_000, 100..=hour_ms),
-            write_timeout: read.duration("writeTimeoutMillis", Unit::Milliseconds, 60_000, 100..=hour_ms),
-            max_buffered_bytes: read.bytes("maxBufferedBytes", 64 << 20, 16 << 20..=1 << 40),
-            max_unanswered_bytes: read.bytes("maxUnansweredBytes", 1 << 20, 1 << 10..=1 << 30),
-            live: Live::read(&mut read),
-            unknown: Vec::new(),
-        };
+        let mut config = Self::FIELDS.read(&mut read);
         let taken = [config.listen_port, config.health_port];
         if config.listener_ports.iter().any(|(_, port)| taken.contains(port)) {
             read.reject("listenerPorts", "ports that are neither listenPort nor healthPort");
@@ -158,39 +91,8 @@ impl Config {
     /// Returns all settings in the format that [`Config::from_properties`] accepts, with the live ones last.
     #[must_use]
     pub fn to_properties(&self) -> Vec<(String, String)> {
-        let format = LOG_FORMATS
-            .iter()
-            .find(|(_, format)| *format == self.log_format)
-            .map_or("text", |(word, _)| word);
-        let store = self.config_store_path.as_ref().map(|path| path.display().to_string());
-        let listener_ports: Vec<_> =
-            self.listener_ports.iter().map(|(name, port)| format!("{name}={port}")).collect();
-        let mut pairs = vec![
-            ("bindAddress", self.bind_address.to_string()),
-            ("listenPort", self.listen_port.to_string()),
-            ("listenerPorts", listener_ports.join(",")),
-            ("healthPort", self.health_port.to_string()),
-            ("warmUpMillis", self.warm_up.as_millis().to_string()),
-            ("kvConfigPath", self.kv_config_path.display().to_string()),
-            ("namesrvAddr", self.name_servers.join(";")),
-            ("kvConfigWaitMillis", self.kv_config_wait.as_millis().to_string()),
-            ("configStorePath", store.unwrap_or_default()),
-            ("configBlackList", self.config_black_list.clone()),
-            ("logFormat", format.to_owned()),
-            ("logLevel", self.log_level.clone()),
-            ("serverChannelMaxIdleTimeSeconds", self.server_channel_max_idle_time.as_secs().to_string()),
-            ("maxConnections", self.max_connections.to_string()),
-            ("openFilesReserve", self.open_files_reserve.to_string()),
-            ("proxyProtocolFrom", self.proxy_protocol_from.to_string()),
-            ("frameTimeoutMillis", self.frame_timeout.as_millis().to_string()),
-            ("writeTimeoutMillis", self.write_timeout.as_millis().to_string()),
-            ("maxBufferedBytes", self.max_buffered_bytes.to_string()),
-            ("maxUnansweredBytes", self.max_unanswered_bytes.to_string()),
-        ];
-        pairs.extend(self.access.to_properties());
-        pairs.extend(self.live.to_properties());
-        let own = pairs.into_iter().map(|(key, value)| (key.to_owned(), value));
-        self.tls.to_properties().into_iter().chain(own).collect()
+        let own = [Self::FIELDS.print(self), self.access.to_properties(), Live::FIELDS.print(&self.live)];
+        [self.tls.to_properties(), settings::owned(own.concat())].concat()
     }
 
     /// Returns the connection limits. A name server's requests are small and its connections are mostly idle, so its
@@ -220,58 +122,7 @@ impl Config {
 
 impl Live {
     /// The keys of the live settings.
-    pub const KEYS: [&str; 10] = [
-        "supportActingMaster",
-        "deleteTopicWithBrokerRegistration",
-        "notifyMinBrokerIdChanged",
-        "orderMessageEnable",
-        "returnOrderTopicConfigToBroker",
-        "enableAllTopicList",
-        "enableTopicList",
-        "needWaitForService",
-        "waitSecondsForService",
-        "scanNotActiveBrokerInterval",
-    ];
-
-    fn read(read: &mut Reader<'_>) -> Self {
-        Self {
-            rules: Rules {
-                support_acting_master: read.boolean("supportActingMaster", false),
-                delete_topic_with_broker_registration: read
-                    .boolean("deleteTopicWithBrokerRegistration", false),
-                notify_min_broker_id_changed: read.boolean("notifyMinBrokerIdChanged", false),
-            },
-            order_message_enable: read.boolean("orderMessageEnable", false),
-            return_order_topic_config_to_broker: read.boolean("returnOrderTopicConfigToBroker", true),
-            enable_all_topic_list: read.boolean("enableAllTopicList", true),
-            enable_topic_list: read.boolean("enableTopicList", true),
-            need_wait_for_service: read.boolean("needWaitForService", false),
-            scan_not_active_broker_interval: read.duration(
-                "scanNotActiveBrokerInterval",
-                Unit::Milliseconds,
-                5_000,
-                10..=3_600_000,
-            ),
-            wait_for_service: read.duration("waitSecondsForService", Unit::Seconds, 45, 0..=3_600),
-        }
-    }
-
-    fn to_properties(self) -> [(&'static str, String); 10] {
-        let values = [
-            self.rules.support_acting_master.to_string(),
-            self.rules.delete_topic_with_broker_registration.to_string(),
-            self.rules.notify_min_broker_id_changed.to_string(),
-            self.order_message_enable.to_string(),
-            self.return_order_topic_config_to_broker.to_string(),
-            self.enable_all_topic_list.to_string(),
-            self.enable_topic_list.to_string(),
-            self.need_wait_for_service.to_string(),
-            self.wait_for_service.as_secs().to_string(),
-            self.scan_not_active_broker_interval.as_millis().to_string(),
-        ];
-        let mut keys = Self::KEYS.into_iter();
-        values.map(|value| (keys.next().unwrap_or_default(), value))
-    }
+    pub const KEYS: [&str; key::live::NAMES.len()] = key::live::NAMES;
 }
 
 const LISTENER_PORTS: &str = "name=port separated by commas, 7 at most, each name and port once; a name is a lowercase letter, \
@@ -288,6 +139,10 @@ fn listener_ports(text: &str) -> Option<Vec<(String, u16)>> {
     let ports: BTreeSet<_> = all.iter().map(|(_, port)| port).collect();
     // The internal listener also counts towards the limit.
     (all.len() < MAX_LISTENERS && names.len() == all.len() && ports.len() == all.len()).then_some(all)
+}
+
+fn print_listener_ports(ports: &[(String, u16)]) -> String {
+    ports.iter().map(|(name, port)| format!("{name}={port}")).collect::<Vec<_>>().join(",")
 }
 
 fn addresses(text: &str) -> Option<Vec<String>> {

@@ -4,12 +4,12 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::SystemTime;
 use std::{fs, io};
 
 use parking_lot::{Mutex, RwLock};
 use protocol::bodies::kv_table::KvTable;
 use protocol::json::{JsonBody, JsonError};
+use remoting::now_ms;
 
 use crate::persist::{self, ReplaceError};
 
@@ -143,11 +143,6 @@ impl KvConfig {
             Ok(true)
         })
     }
-}
-
-fn now_ms() -> i64 {
-    let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
 
 #[cfg(test)]

@@ -10,10 +10,10 @@
 //!
 //! The name server never handles messages and never queries a broker. It relies only on what brokers report.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
-#![warn(missing_docs)]
 
 mod administrators;
 pub mod config;
+pub mod error;
 pub mod handlers;
 pub mod kv_config;
 pub mod metrics;
@@ -21,7 +21,6 @@ pub mod name_server;
 pub mod notify;
 pub mod peers;
 pub mod persist;
-pub mod refusal;
 pub mod router;
 pub mod routes;
 mod run;

@@ -14,8 +14,8 @@ use tracing::{info, warn};
 use crate::administrators::Administrators;
 use crate::config::{Config, Live};
 use crate::kv_config::KvConfig;
-use crate::routes::{ConnectionId, Departed, MinBrokerIdChange, Routes, Rules};
-use crate::warm_up::Seen;
+use crate::routes::{ConnectionId, MinBrokerIdChange, RemovedBroker, Routes};
+use crate::warm_up::Progress;
 
 /// Maximum number of queued notifications about a changed minimum broker id. Members also poll for it, so a dropped
 /// notification only delays them by a second.
@@ -84,19 +84,13 @@ impl NameServer {
 
     /// Returns the number of registered brokers and when the newest one registered.
     #[must_use]
-    pub fn rules(&self) -> Rules {
-        self.live().rules
-    }
-
-    /// Returns which brokers have come.
-    #[must_use]
-    pub fn seen(&self) -> Seen {
+    pub fn warm_up_progress(&self) -> Progress {
         let routes = self.routes.read();
-        Seen { brokers: routes.live_brokers(), last_came: routes.last_came() }
+        Progress { brokers: routes.live_brokers(), last_joined_at: routes.last_joined_at() }
     }
 
-    /// Remembers the connection of a broker. The connection's end is the broker's end.
-    pub fn keep_connection(&self, peer: &Peer) {
+    /// Tracks a broker's connection. The broker is unregistered when it closes.
+    pub fn track_connection(&self, peer: &Peer) {
         self.connections.lock().entry(ConnectionId(peer.id)).or_insert_with(|| peer.mailbox.clone());
     }
 
@@ -127,9 +121,9 @@ impl NameServer {
         if self.connections.lock().remove(&connection).is_none() {
             return;
         }
-        let rules = self.rules();
-        let departed = self.routes.write().connection_closed(connection, &rules);
-        for Departed { address, changes, .. } in departed {
+        let rules = self.live().rules;
+        let removed = self.routes.write().connection_closed(connection, &rules);
+        for RemovedBroker { address, changes, .. } in removed {
             info!(
                 cluster = address.cluster,
                 addr = address.addr,
@@ -141,9 +135,9 @@ impl NameServer {
 
     /// Unregisters brokers whose heartbeat has timed out, and closes their connections.
     pub fn scan(&self, now: Instant) {
-        let rules = self.rules();
-        let departed = self.routes.write().expire(&rules, now);
-        for Departed { address, connection, changes } in departed {
+        let rules = self.live().rules;
+        let removed = self.routes.write().expire(&rules, now);
+        for RemovedBroker { address, connection, changes } in removed {
             warn!(
                 cluster = address.cluster,
                 addr = address.addr,

@@ -15,12 +15,12 @@ use protocol::requests::{DecodeExt, EncodeExt, KvNamespace};
 use remoting::{Class, Handler, Peer, Reply, Request};
 use tracing::debug;
 
+use crate::error::ResponseError;
 use crate::handlers::admin::{brokers, kv_config, settings, topics};
 use crate::handlers::{
     broker_heartbeat, get_route_info, query_data_version, register_broker, unregister_broker,
 };
 use crate::name_server::NameServer;
-use crate::refusal::Refusal;
 use crate::routes::{ConnectionId, UnitTopics};
 
 /// All request codes that the name server supports.
@@ -52,42 +52,40 @@ pub const SUPPORTED_CODES: [RequestCode; 23] = [
 
 /// Handles all requests on one listener of a name server.
 pub struct Router {
-    server: Arc<NameServer>,
-    metrics: RequestMetrics,
-    listener: Option<String>,
+    pub server: Arc<NameServer>,
+    pub metrics: RequestMetrics,
+    /// The additional listener whose addresses it responds with, or `None` for the internal one.
+    pub listener: Option<String>,
 }
 
 impl Router {
-    /// Makes the front door of `server`, counting into `metrics`; `listener` is the further listener whose addresses it
-    /// answers with, if it is not the usual one.
-    #[must_use]
-    pub fn new(server: Arc<NameServer>, metrics: RequestMetrics, listener: Option<String>) -> Self {
-        Self { server, metrics, listener }
-    }
-
-    fn admit_and_answer(&self, peer: &Peer, request: &Request<'_>, now: Instant) -> Result<Reply, Refusal> {
+    fn authorize_and_dispatch(
+        &self,
+        peer: &Peer,
+        request: &Request<'_>,
+        now: Instant,
+    ) -> Result<Reply, ResponseError> {
         let access = &self.server.access;
-        if !access.gate.is_on() {
-            return self.answer(peer, request, now);
+        if !access.authorizer.is_on() {
+            return self.dispatch(peer, request, now);
         }
-        let frame = FrameView { header: request.header.clone(), body: request.body };
         let from = peer.source(&self.server.settings().proxy_protocol_from);
-        access.admit(&mut Visitor::default(), from, &frame)?;
-        let (audit, answer) = (access.audit(from, &frame), self.answer(peer, request, now));
+        access.authorize(&mut AuthCache::default(), from, request)?;
+        let (audit, response) = (access.audit(from, request), self.dispatch(peer, request, now));
         if let Some(audit) = audit {
-            audit.finish(answer.as_ref().map_or_else(Refusal::code, |reply| reply.code).name());
+            audit.finish(response.as_ref().map_or_else(ResponseError::code, |reply| reply.code).name());
         }
-        answer
+        response
     }
 
-    fn answer(&self, peer: &Peer, request: &Request<'_>, now: Instant) -> Result<Reply, Refusal> {
+    fn dispatch(&self, peer: &Peer, request: &Request<'_>, now: Instant) -> Result<Reply, ResponseError> {
         let (server, listener) = (&*self.server, self.listener.as_deref());
         let (text, version) = (request.body, request.header.version);
         Ok(match request.code() {
             RequestCode::GET_ROUTEINFO_BY_TOPIC => {
                 let (route, dialect) =
                     get_route_info::handle(server, listener, &decode(request)?, version, now)?;
-                bytes(json::to_vec(&route, dialect))
+                Reply::with_body(json::to_vec(&route, dialect))
             }
             RequestCode::REGISTER_BROKER
             | RequestCode::UNREGISTER_BROKER
@@ -157,12 +155,10 @@ impl Router {
                 Reply::default()
             }
             RequestCode::GET_KVLIST_BY_NAMESPACE => {
-                let asked: KvNamespace<'_> = decode(request)?;
-                if asked.whole == Some(true) {
-                    let (header, body) = kv_config::whole(server);
-                    let mut reply = fields(header);
-                    reply.body = body;
-                    return Ok(reply);
+                let query: KvNamespace<'_> = decode(request)?;
+                if query.whole == Some(true) {
+                    let (header, body) = kv_config::export(server);
+                    return Ok(Reply::new(header, body));
                 }
                 body(&kv_config::list(server, &query)?)
             }
@@ -171,7 +167,7 @@ impl Router {
                 settings::update(server, text)?;
                 Reply::default()
             }
-            RequestCode::GET_NAMESRV_CONFIG => bytes(settings::show(server).into_bytes()),
+            RequestCode::GET_NAMESRV_CONFIG => Reply::with_body(settings::show(server).into_bytes()),
 
             other => return Err(ResponseError::Unsupported(other)),
         })
@@ -222,23 +218,13 @@ fn decode_body<T: JsonBody + Default>(body: &[u8]) -> Result<T, ResponseError> {
 }
 
 fn fields(fields: impl EncodeExt + Send + 'static) -> Reply {
-    let mut reply = Reply::default();
-    reply.set_ext(fields);
-    reply
+    Reply::new(fields, Vec::new())
 }
 
 fn fields_and_body(header: impl EncodeExt + Send + 'static, body: Option<&impl JsonBody>) -> Reply {
-    let mut reply = fields(header);
-    reply.body = body.map(JsonBody::encode).unwrap_or_default();
-    reply
+    Reply::new(header, body.map(JsonBody::encode).unwrap_or_default())
 }
 
 fn body(body: &impl JsonBody) -> Reply {
-    bytes(body.encode())
-}
-
-fn bytes(body: Vec<u8>) -> Reply {
-    let mut reply = Reply::default();
-    reply.body = body;
-    reply
+    Reply::with_body(body.encode())
 }

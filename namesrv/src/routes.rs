@@ -31,8 +31,7 @@ use protocol::listeners::ListenerAddresses;
 
 pub use register::{MasterAddress, RegisterError, Registered, Registration};
 pub use topics::UnitTopics;
-pub use unregister::Departed;
-pub use unregister::Left;
+pub use unregister::{RemovedBroker, Unregistered};
 
 /// The heartbeat timeout of a broker whose registration does not specify one.
 pub const DEFAULT_HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(120);

@@ -106,7 +106,7 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
             info!(%addr, listener = listener.as_deref().unwrap_or(INTERNAL), "name server listening");
         }
         let acceptor = server.tls.acceptor(listener.clone().map_or(Port::Main, Port::Listener));
-        let router = Router::new(server.clone(), requests.clone(), listener);
+        let router = Router { server: server.clone(), metrics: requests.clone(), listener };
         let service = Arc::new(HandlerService(Arc::new(router)));
         // The limits apply to all ports together.
         servers.spawn(remoting::serve_tls(

@@ -7,9 +7,9 @@ use protocol::json::Dialect;
 use protocol::requests::GetRouteInfo;
 
 use crate::config::Live;
+use crate::error::ResponseError;
 use crate::kv_config::ORDER_TOPIC_CONFIG;
 use crate::name_server::NameServer;
-use crate::refusal::Refusal;
 use crate::routes::zone;
 
 /// Clients of V4_9_4 and later read strict JSON; older Java clients expect fastjson's.

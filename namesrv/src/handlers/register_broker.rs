@@ -1,6 +1,7 @@
 //! Handler for broker registration (REGISTER_BROKER). A broker registers itself and its topics every 30 seconds and
 //! after every change.
 
+use std::error::Error;
 use std::time::{Duration, Instant};
 
 use protocol::bodies::kv_table::KvTable;
@@ -12,9 +13,9 @@ use protocol::requests::{RegisterBroker, RegisterBrokerReply};
 use remoting::Peer;
 use tracing::{info, warn};
 
+use crate::error::ResponseError;
 use crate::kv_config::ORDER_TOPIC_CONFIG;
 use crate::name_server::NameServer;
-use crate::refusal::Refusal;
 use crate::routes::{BrokerAddress, ConnectionId, Registered, Registration};
 
 /// Brokers older than V3_0_11 send only their topics.
@@ -38,11 +39,23 @@ pub fn handle(
         return Err(ResponseError::ChecksumMismatch);
     }
     let listeners = ListenerAddresses::parse(request.listeners.as_deref().unwrap_or_default())?;
-    let body = decode_body(request, body, sender_version)?;
+    let body = decode_body(body, request.compressed, sender_version)
+        .map_err(|error| ResponseError::BadBody(format!("Failed to decode RegisterBrokerBody: {error}")))?;
+    let timeout_ms = request.heartbeat_timeout_millis;
     let registration = Registration {
+        address: BrokerAddress::new(&request.cluster_name, &request.broker_addr),
+        broker_name: request.broker_name.to_string(),
+        broker_id: request.broker_id,
+        ha_addr: request.ha_server_addr.to_string(),
+        zone_name: request.zone_name.as_deref().map(str::to_owned),
+        heartbeat_timeout: timeout_ms.map(|ms| Duration::from_millis(ms.max(0).unsigned_abs())),
+        enable_acting_master: request.enable_acting_master,
+        connection: ConnectionId(peer.id),
+        topics: body.topic_config_serialize_wrapper,
+        part: body.gantry_part,
+        filter_servers: (sender_version >= FULL_BODY_SINCE).then_some(body.filter_server_list),
         // The internal listener's address is the one that the broker registers with.
         listeners: listeners.without(INTERNAL),
-        ..registration(peer, request, body)
     };
     let live = server.live();
     server.track_connection(peer);
@@ -74,45 +87,15 @@ pub fn handle(
     Ok((reply, order))
 }
 
-struct Body {
-    content: RegisterBrokerBody,
-    names_filter_servers: bool,
-}
-
-fn decode_body(request: &RegisterBroker<'_>, body: &[u8], sender_version: i32) -> Result<Body, Refusal> {
-    let refuse = |error: &dyn std::fmt::Display| {
-        Refusal::BadBody(format!("Failed to decode RegisterBrokerBody: {error}"))
-    };
-    let names_filter_servers = sender_version >= FULL_BODY_SINCE;
-    let content = if body.is_empty() {
+fn decode_body(body: &[u8], compressed: bool, version: i32) -> Result<RegisterBrokerBody, Box<dyn Error>> {
+    Ok(if body.is_empty() {
         RegisterBrokerBody::default()
-    } else if !names_filter_servers {
-        let topics = TopicConfigSerializeWrapper::decode(body).map_err(|error| refuse(&error))?;
+    } else if version < FULL_BODY_SINCE {
+        let topics = TopicConfigSerializeWrapper::decode(body)?;
         RegisterBrokerBody { topic_config_serialize_wrapper: topics.into(), ..RegisterBrokerBody::default() }
-    } else if request.compressed {
-        RegisterBrokerBody::inflate(body, sender_version).map_err(|error| refuse(&error))?
+    } else if compressed {
+        RegisterBrokerBody::inflate(body, version)?
     } else {
-        RegisterBrokerBody::decode(body).map_err(|error| refuse(&error))?
-    };
-    Ok(Body { content, names_filter_servers })
-}
-
-fn registration(peer: &Peer, request: &RegisterBroker<'_>, body: Body) -> Registration {
-    let text = |text: &str| text.to_owned();
-    Registration {
-        address: BrokerAddress::new(&request.cluster_name, &request.broker_addr),
-        broker_name: text(&request.broker_name),
-        broker_id: request.broker_id,
-        ha_addr: text(&request.ha_server_addr),
-        zone_name: request.zone_name.as_deref().map(text),
-        heartbeat_timeout: request
-            .heartbeat_timeout_millis
-            .map(|ms| Duration::from_millis(ms.max(0).unsigned_abs())),
-        enable_acting_master: request.enable_acting_master,
-        connection: ConnectionId(peer.id),
-        topics: body.content.topic_config_serialize_wrapper,
-        part: body.content.gantry_part,
-        filter_servers: body.names_filter_servers.then_some(body.content.filter_server_list),
-        listeners: ListenerAddresses::default(),
-    }
+        RegisterBrokerBody::decode(body)?
+    })
 }

@@ -12,7 +12,7 @@ use crate::routes::{BrokerAddress, ConnectionId, Unregistered};
 pub fn handle(server: &NameServer, peer: &Peer, request: &BrokerIdentity<'_>) {
     let BrokerIdentity { cluster_name, broker_name, broker_id, broker_addr } = request;
     let address = BrokerAddress::new(cluster_name, broker_addr);
-    let rules = server.rules();
+    let rules = server.live().rules;
     let left = server.routes.write().leave(ConnectionId(peer.id), &address, broker_name, &rules);
     match left {
         Unregistered::Removed { change, earlier } => {

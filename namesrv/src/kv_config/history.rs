@@ -6,7 +6,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::bodies::kv_table::KvTable;
-use protocol::json::JsonBody;
 use serde::{Deserialize, Serialize};
 
 /// Maximum number of deletion markers. Beyond that, the oldest are dropped.
@@ -26,8 +25,6 @@ pub struct History {
     changed_at: Table<i64>,
     config_table: Table<String>,
 }
-
-impl JsonBody for History {}
 
 impl History {
     /// Creates a history from one namespace, without timestamps.

@@ -49,11 +49,8 @@ impl Routes {
     #[must_use]
     pub fn member_group_at(&self, listener: &str, cluster: &str, broker_name: &str) -> BrokerMemberGroup {
         let group = self.brokers.get(broker_name).and_then(|group| self.group_at(listener, group.clone()));
-        BrokerMemberGroup {
-            broker_addrs: group.map(|group| group.broker_addrs).unwrap_or_default(),
-            broker_name: broker_name.to_owned(),
-            cluster: cluster.to_owned(),
-        }
+        let broker_addrs = group.map(|group| group.broker_addrs).unwrap_or_default();
+        BrokerMemberGroup { broker_addrs, ..self.member_group(cluster, broker_name) }
     }
 
     /// Returns the system topics, with the listener address of an arbitrary broker.

@@ -11,7 +11,6 @@ use protocol::listeners::ListenerAddresses;
 
 use super::{
     BrokerAddress, ConnectionId, DEFAULT_HEARTBEAT_TIMEOUT, LiveBroker, MinBrokerIdChange, Routes, Rules,
-    has_no_master,
 };
 
 /// The content of a broker's registration.
@@ -278,19 +277,6 @@ fn min_id_change_on_join(group: &BrokerData, registration: &Registration) -> Min
         min_broker_addr: registration.address.addr.clone(),
         offline_broker_addr: None,
         ha_broker_addr: Some(registration.ha_addr.clone()),
-        notify: told.map(|(_, addr)| addr.clone()).collect(),
-    }
-}
-
-impl Routes {
-    /// Takes the write bit from a group's queues when it has lost its master and a slave acts as one.
-    pub(super) fn protect_without_master(&mut self, broker_name: &str) {
-        let Some(group) = self.brokers.get(broker_name) else { return };
-        if !group.enable_acting_master || !has_no_master(group) {
-            return;
-        }
-        for queues in self.topics.values_mut().filter_map(|queues| queues.get_mut(broker_name)) {
-            queues.perm &= !perm::WRITE;
-        }
+        notify: recipients.map(|(_, addr)| addr.clone()).collect(),
     }
 }

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use protocol::bodies::route::BrokerData;
 
-use super::{BrokerAddress, ConnectionId, MinBrokerIdChange, Routes, Rules};
+use super::{BrokerAddress, ConnectionId, MinBrokerIdChange, Routes, Rules, has_no_master};
 
 /// A broker that was removed without having unregistered.
 #[derive(Debug, PartialEq, Eq)]
@@ -68,8 +68,11 @@ impl Routes {
         }
         let should_notify =
             rules.notify_min_broker_id_changed && group.enable_acting_master && lowest(group) != min_before;
-        let change = tell.then(|| leaver(group, &address.addr)).flatten();
-        self.protect_without_master(broker_name);
+        let change = should_notify.then(|| min_id_change_on_leave(group, &address.addr)).flatten();
+        // An acting master is a slave, which must not receive writes.
+        if group.enable_acting_master && has_no_master(group) {
+            self.wipe_write_perm(broker_name);
+        }
         change
     }
 

@@ -4,8 +4,8 @@ use protocol::bodies::kv_table::KvTable;
 use protocol::requests::{KvConfigKey, KvConfigReply, KvNamespace, KvNamespaceReply, PutKvConfig};
 use tracing::info;
 
+use crate::error::ResponseError;
 use crate::name_server::NameServer;
-use crate::refusal::Refusal;
 
 /// Handles PUT_KV_CONFIG: sets a value. The change is durable before the response is sent.
 ///

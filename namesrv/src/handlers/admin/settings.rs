@@ -5,9 +5,9 @@ use daemon::config;
 use tracing::info;
 
 use crate::config::{Config, Live};
+use crate::error::ResponseError;
 use crate::name_server::NameServer;
 use crate::persist;
-use crate::refusal::Refusal;
 
 /// Handles UPDATE_NAMESRV_CONFIG: changes live settings atomically, and writes them to `configStorePath` if it is set.
 ///

@@ -5,8 +5,8 @@ use protocol::bodies::topic_list::TopicList;
 use protocol::requests::{ClusterName, DeleteTopicInNamesrv, TopicName};
 use tracing::info;
 
+use crate::error::ResponseError;
 use crate::name_server::NameServer;
-use crate::refusal::Refusal;
 use crate::routes::UnitTopics;
 
 /// Handles GET_ALL_TOPIC_LIST_FROM_NAMESERVER: returns all topics.
