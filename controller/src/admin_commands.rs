@@ -10,8 +10,8 @@ use tracing::info;
 
 use crate::controller::Controller;
 use crate::election;
+use crate::error::ResponseError;
 use crate::liveness::SWITCHOVER_MS;
-use crate::refusal::Refusal;
 use crate::state::Command;
 
 /// How long to wait for a new leader or a new master to become ready.

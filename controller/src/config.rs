@@ -1,68 +1,62 @@
 //! The settings of a controller as typed values. Defaults, ranges and descriptions are in [`settings::controller`].
 
 use std::collections::BTreeSet;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 use std::path::PathBuf;
 
-use daemon::config::{ConfigErrors, Reader, UnknownKey};
-use daemon::logs::{self, LOG_FORMATS, LogFormat};
+use daemon::logs::{self, LogFormat};
 use protocol::bodies::failover::Policy;
+use settings::controller as key;
+use settings::{Binding, ConfigErrors, Custom, Reader, UnknownKey, config_struct, fields, owned, unprinted};
 
 use crate::liveness::LEASE_QUORUM_MS;
-use crate::state::MAX_MEMBERS;
 
 const MAX_PEERS: usize = 7;
-const MAX_MILLIS: u64 = 86_400_000;
-const UNCLEAN: &[(&str, bool)] = &[("Never", false), ("Manual", true)];
-const ON_LOSS: &[(&str, bool)] = &[("KeepServing", false), ("StopWrites", true)];
 
-/// All settings. What `live` holds can be changed while the controller runs, the rest needs a restart.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Config {
-    /// `brokerClusterName`: brokers and controllers of other clusters are refused. Default `DefaultCluster`.
-    pub cluster: String,
-    /// `bindAddress`: the address to listen on. Default `0.0.0.0`: all, also those of IPv6.
-    pub bind_address: IpAddr,
-    /// `listenPort`: the port for brokers, tools and the other controllers. Default 9878.
-    pub listen_port: u16,
-    /// `tls.*`: modes and certificates.
-    pub tls: daemon::tls::Config,
-    /// `acl*`, `innerUserFile`, `superUserFile`: access control.
-    pub access: daemon::access::Settings,
-    /// `healthPort`: the HTTP port for probes and metrics, 0 for none. Default 0.
-    pub health_port: u16,
-    /// `adminPort`: the HTTP port for status, live settings and orders, 0 for none. Default 0.
-    pub admin_port: u16,
-    /// `adminTokenFile`: the token that brokers, other controllers and users of the admin port must show. Default none:
-    /// no token is asked for.
-    pub token_file: Option<PathBuf>,
-    /// `controllerStorePath`: the folder of the Raft log. Default `$HOME/controller`.
-    pub store: PathBuf,
-    /// `controllerAddress`: its own `host:port`, as it stands in `controllerPeers`. Default `127.0.0.1` and `listenPort`.
-    pub address: String,
-    /// `logFormat`: `text` or `json`. Default `text`.
-    pub log_format: LogFormat,
-    /// What can be changed while the controller runs.
-    pub live: Live,
-    /// Settings that were given but do not exist.
-    pub unknown: Vec<UnknownKey>,
+const POLICY: Custom<Policy> = fields!(Policy {
+    replicas: key::replicasPerGroup,
+    min_in_sync: key::minInSyncReplicas,
+    heartbeat_interval_ms: key::heartbeatIntervalMillis,
+    lease_ms: key::leaseDurationMillis,
+    election_timeout_ms: key::electionTimeoutMillis,
+    stop_without_lease: key::onControllerLoss.variants(&[false, true]),
+});
+
+config_struct! {
+    /// All controller settings. Those in `live` can be changed at runtime; the others require a restart.
+    #[derive(Debug, Clone, PartialEq)]
+    pub struct Config {
+        pub cluster: String = key::brokerClusterName,
+        pub bind_address: IpAddr = key::bindAddress,
+        pub listen_port: u16 = key::listenPort,
+        /// `tls.*`: modes and certificates.
+        pub tls: daemon::tls::Config = unprinted(daemon::tls::Config::read),
+        /// `acl*`, `innerUserFile`, `superUserFile`: access control.
+        pub access: daemon::access::Settings = unprinted(daemon::access::Settings::read),
+        pub health_port: u16 = key::healthPort,
+        pub admin_port: u16 = key::adminPort,
+        pub token_file: Option<PathBuf> = key::adminTokenFile,
+        pub store: PathBuf = key::controllerStorePath.path_or(default_store_dir),
+        pub address: String = key::controllerAddress.parsed("host:port", parse_address, String::clone),
+        pub log_format: LogFormat = key::logFormat.variants(LogFormat::ALL),
+        /// Settings that can be changed at runtime.
+        pub live: Live = unprinted(Live::read),
+        /// Keys in the input that are not known settings.
+        pub unknown: Vec<UnknownKey> = unprinted(|_| Vec::new()),
+    }
 }
 
-/// The settings that take effect at once. Those of the leader count, so all controllers should have the same.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Live {
-    /// `controllerPeers`: all controllers, `host:port` separated by `;`, 7 at most. Default none: the Raft group stays as
-    /// it is.
-    pub peers: Vec<String>,
-    /// `replicasPerGroup` (default 2), `minInSyncReplicas` (1), `heartbeatIntervalMillis` (500), `leaseDurationMillis`
-    /// (2000, more than the interval), `electionTimeoutMillis` (3000, more than the lease and 500), `onControllerLoss`
-    /// (`KeepServing`, or `StopWrites`).
-    pub policy: Policy,
-    /// `uncleanElection`: `Manual` lets a person elect a member that may lack messages. Default `Never`.
-    pub unclean_allowed: bool,
-    /// `logLevel`: `error`, `warn`, `info`, `debug` or `trace`, also per crate; `openraft` logs only when it is named.
-    /// Default `info`.
-    pub log_level: String,
+config_struct! {
+    /// Settings that take effect without a restart. Only the leader's values apply, so all controllers should have the
+    /// same ones.
+    #[derive(Debug, Clone, PartialEq)]
+    pub struct Live {
+        pub peers: Vec<String> = key::controllerPeers
+            .list(format!("host:port separated by semicolons, each once, {MAX_PEERS} at most"), parse_peers),
+        pub policy: Policy = Custom { read: read_policy, ..POLICY },
+        pub unclean_allowed: bool = key::uncleanElection.variants(&[false, true]),
+        pub log_level: String = logs::level_setting(key::logLevel),
+    }
 }
 
 impl Config {
@@ -72,111 +66,50 @@ impl Config {
     /// Lists every invalid setting. The process should not start.
     pub fn from_properties(pairs: &[(String, String)]) -> Result<Config, ConfigErrors> {
         let mut read = Reader::new(pairs);
-        let listen_port = read.number("listenPort", 9878, 1..=65535);
-        let home = || PathBuf::from(std::env::var_os("HOME").unwrap_or_default()).join("controller");
-        let everywhere = Ipv4Addr::UNSPECIFIED.into();
-        Ok(Config {
-            cluster: read.text("brokerClusterName", "DefaultCluster"),
-            bind_address: read.parsed("bindAddress", everywhere, "an IP address", |text| text.parse().ok()),
-            listen_port,
-            tls: daemon::tls::Config::read(&mut read),
-            access: daemon::access::Settings::read(&mut read),
-            health_port: read.number("healthPort", 0, 0..=65535),
-            admin_port: read.number("adminPort", 0, 0..=65535),
-            token_file: read.optional("adminTokenFile").map(PathBuf::from),
-            store: read.optional("controllerStorePath").map_or_else(home, PathBuf::from),
-            address: read.parsed(
-                "controllerAddress",
-                format!("127.0.0.1:{listen_port}"),
-                "host:port",
-                address,
-            ),
-            log_format: read.choice("logFormat", LogFormat::Text, LOG_FORMATS),
-            live: Live::read(&mut read),
-            unknown: read.finish()?,
-        })
+        let mut config = Self::FIELDS.read(&mut read);
+        if config.address.is_empty() {
+            config.address = format!("127.0.0.1:{}", config.listen_port);
+        }
+        config.unknown = read.finish()?;
+        Ok(config)
     }
 
     /// Returns the settings that require a restart, in the format that [`Config::from_properties`] accepts.
     pub fn static_properties(&self) -> Vec<(String, String)> {
-        let own = owned([
-            ("brokerClusterName", self.cluster.clone()),
-            ("bindAddress", self.bind_address.to_string()),
-            ("listenPort", self.listen_port.to_string()),
-            ("healthPort", self.health_port.to_string()),
-            ("adminPort", self.admin_port.to_string()),
-            ("adminTokenFile", self.token_file.clone().unwrap_or_default().display().to_string()),
-            ("controllerStorePath", self.store.display().to_string()),
-            ("controllerAddress", self.address.clone()),
-            ("logFormat", word(LOG_FORMATS, self.log_format)),
-        ]);
-        let access = self.access.to_properties().into_iter().map(|(key, value)| (key.to_owned(), value));
-        [own, self.tls.to_properties(), access.collect()].concat()
+        [owned(Self::FIELDS.print(self)), self.tls.to_properties(), owned(self.access.to_properties())]
+            .concat()
     }
 }
 
 impl Live {
     pub(crate) fn read(read: &mut Reader<'_>) -> Live {
-        let default = Policy::default();
-        let policy = Policy {
-            replicas: read.number("replicasPerGroup", default.replicas, 1..=MAX_MEMBERS),
-            floor: read.number("minInSyncReplicas", default.floor, 1..=MAX_MEMBERS),
-            heartbeat_interval_ms: read.number(
-                "heartbeatIntervalMillis",
-                default.heartbeat_interval_ms,
-                1..=MAX_MILLIS,
-            ),
-            lease_ms: read.number("leaseDurationMillis", default.lease_ms, 1..=MAX_MILLIS),
-            election_timeout_ms: read.number(
-                "electionTimeoutMillis",
-                default.election_timeout_ms,
-                1..=MAX_MILLIS,
-            ),
-            stop_without_lease: read.choice("onControllerLoss", false, ON_LOSS),
-        };
-        if policy.floor > policy.replicas {
-            read.refuse("minInSyncReplicas", &format!("at most replicasPerGroup={}", policy.replicas));
-        }
-        if policy.lease_ms <= policy.heartbeat_interval_ms {
-            let allowed = format!("more than heartbeatIntervalMillis={}", policy.heartbeat_interval_ms);
-            read.refuse("leaseDurationMillis", &allowed);
-        }
-        if policy.election_timeout_ms <= policy.lease_ms + LEASE_QUORUM_MS {
-            let allowed = format!("more than leaseDurationMillis={} plus {LEASE_QUORUM_MS}", policy.lease_ms);
-            read.refuse("electionTimeoutMillis", &allowed);
-        }
-        let listed = format!("host:port separated by semicolons, each once, {MAX_PEERS} at most");
-        let level = |text: &str| logs::is_level(text).then(|| text.to_owned());
-        Live {
-            peers: read.parsed("controllerPeers", Vec::new(), &listed, peers),
-            policy,
-            unclean_allowed: read.choice("uncleanElection", false, UNCLEAN),
-            log_level: read.parsed("logLevel", "info".to_owned(), logs::LEVELS, level),
-        }
+        Self::FIELDS.read(read)
     }
 
     /// Returns the live settings in the format that [`Config::from_properties`] accepts.
     pub fn to_properties(&self) -> Vec<(String, String)> {
-        owned([
-            ("controllerPeers", self.peers.join(";")),
-            ("replicasPerGroup", self.policy.replicas.to_string()),
-            ("minInSyncReplicas", self.policy.floor.to_string()),
-            ("heartbeatIntervalMillis", self.policy.heartbeat_interval_ms.to_string()),
-            ("leaseDurationMillis", self.policy.lease_ms.to_string()),
-            ("electionTimeoutMillis", self.policy.election_timeout_ms.to_string()),
-            ("onControllerLoss", word(ON_LOSS, self.policy.stop_without_lease)),
-            ("uncleanElection", word(UNCLEAN, self.unclean_allowed)),
-            ("logLevel", self.log_level.clone()),
-        ])
+        owned(Self::FIELDS.print(self))
     }
 }
 
-fn owned<const N: usize>(pairs: [(&str, String); N]) -> Vec<(String, String)> {
-    pairs.into_iter().map(|(key, value)| (key.to_owned(), value)).collect()
+fn read_policy(read: &mut Reader<'_>) -> Policy {
+    let policy = POLICY.read(read);
+    if policy.min_in_sync > policy.replicas {
+        read.reject("minInSyncReplicas", &format!("at most replicasPerGroup={}", policy.replicas));
+    }
+    if policy.lease_ms <= policy.heartbeat_interval_ms {
+        let allowed = format!("more than heartbeatIntervalMillis={}", policy.heartbeat_interval_ms);
+        read.reject("leaseDurationMillis", &allowed);
+    }
+    if policy.election_timeout_ms <= policy.lease_ms + LEASE_QUORUM_MS {
+        let allowed = format!("more than leaseDurationMillis={} plus {LEASE_QUORUM_MS}", policy.lease_ms);
+        read.reject("electionTimeoutMillis", &allowed);
+    }
+    policy
 }
 
-fn word<T: PartialEq>(words: &[(&str, T)], value: T) -> String {
-    words.iter().find(|(_, meant)| *meant == value).map_or("", |(word, _)| word).to_owned()
+fn default_store_dir() -> PathBuf {
+    PathBuf::from(std::env::var_os("HOME").unwrap_or_default()).join("controller")
 }
 
 fn parse_address(text: &str) -> Option<String> {
@@ -199,7 +132,12 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_back() {
+    fn default_policy_matches_the_protocol_default() {
+        assert_eq!(read("").unwrap().live.policy, Policy::default());
+    }
+
+    #[test]
+    fn properties_round_trip() {
         let config =
             read("controllerPeers=a:1;b:2\nuncleanElection=Manual\nonControllerLoss=StopWrites").unwrap();
         let written = [config.static_properties(), config.live.to_properties()].concat();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use protocol::codes::RequestCode;
@@ -14,9 +14,9 @@ use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 use tracing::{info, warn};
 
+use crate::error::ResponseError;
 use crate::liveness::{Liveness, Now, View};
-use crate::raft::{Node, PEER_SILENCE};
-use crate::refusal::Refusal;
+use crate::raft::{Node, PEER_TIMEOUT};
 use crate::settings::Settings;
 use crate::state::{Command, Elect, Group};
 
@@ -185,5 +185,5 @@ pub fn encode_notification(out: &mut Vec<u8>) {
 }
 
 fn wall_ms() -> u64 {
-    SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64
+    remoting::now_ms() as u64
 }

@@ -10,13 +10,7 @@ use crate::error::ResponseError;
 
 pub type ReplyResult = Result<Reply, ResponseError>;
 
-pub fn with_body(body: Vec<u8>) -> Reply {
-    let mut reply = Reply::default();
-    reply.body = body;
-    reply
-}
-
-fn check_cluster(controller: &Controller, cluster: &str) -> Result<(), Refusal> {
+fn check_cluster(controller: &Controller, cluster: &str) -> Result<(), ResponseError> {
     let own = &controller.settings.config.cluster;
     match cluster == own {
         true => Ok(()),

@@ -15,19 +15,18 @@
 //!
 //! The controller never handles messages and never opens a connection to a broker.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
-#![warn(missing_docs)]
 
 mod admin;
+mod admin_commands;
 pub mod config;
 mod controller;
 pub mod election;
+mod error;
 mod handlers;
 mod leader;
 pub mod liveness;
 mod metrics;
-mod orders;
 mod raft;
-mod refusal;
 mod router;
 mod run;
 mod settings;

@@ -1,7 +1,6 @@
 //! Entry point of `gantry-controller run --config FILE --live FILE --store DIR`. Reads the settings and runs a
 //! controller until SIGTERM or SIGINT.
 
-use anyhow::Context;
 use clap::Parser;
 use controller::{Config, Listeners};
 use daemon::config::ServerArguments;
@@ -24,10 +23,12 @@ struct Arguments {
 fn main() -> anyhow::Result<()> {
     let arguments = Arguments::parse().server;
     let config = Config::from_properties(&arguments.load("controllerStorePath")?)?;
-    daemon::logs::init(config.log_format, &config.live.log_level)?;
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
-    runtime.context("start the runtime")?.block_on(async {
-        let shutdown = Shutdown::on_signals().context("install signal handlers")?;
+    let startup = Startup {
+        log_format: config.log_format,
+        log_level: config.live.log_level.clone(),
+        worker_threads: Some(2),
+    };
+    startup.run(async |shutdown| {
         let listeners = Listeners::bind(&config).await?;
         Ok(controller::run(config, arguments.live, listeners, shutdown).await?)
     })

@@ -15,8 +15,8 @@ use remoting::{Class, Peer, Reply, Service, Session};
 use tokio::task::JoinSet;
 
 use crate::controller::{Controller, encode_notification};
-use crate::handlers::{Handled, brokers, tools, with_body};
-use crate::refusal::Refusal;
+use crate::error::ResponseError;
+use crate::handlers::{ReplyResult, brokers, mqadmin};
 
 /// Maximum number of pending requests per connection.
 const MAX_PENDING: usize = 64;
@@ -80,7 +80,7 @@ impl Connection {
             )));
         }
         let (controller, fields) = (self.router.controller.clone(), &frame.header.ext);
-        Ok(match RequestCode(frame.header.code) {
+        Ok(match frame.code() {
             RequestCode::BROKER_HEARTBEAT => {
                 let heartbeat = self.decode_broker_request(frame)?;
                 HandlerResult::Ready(brokers::heartbeat(&controller, &self.peer, heartbeat)?)
@@ -100,9 +100,14 @@ impl Connection {
             RequestCode::CONTROLLER_RAFT => {
                 self.check_token(frame)?;
                 let body = frame.body.to_vec();
-                later(
-                    async move { controller.node.answer(&body).await.map(with_body).map_err(Refusal::Invalid) },
-                )
+                defer(async move {
+                    controller
+                        .node
+                        .handle_request(&body)
+                        .await
+                        .map(Reply::with_body)
+                        .map_err(ResponseError::Invalid)
+                })
             }
             RequestCode::CONTROLLER_GET_METADATA_INFO => HandlerResult::Ready(mqadmin::metadata(&controller)),
             RequestCode::CONTROLLER_GET_REPLICA_INFO => {
@@ -142,13 +147,9 @@ impl Connection {
         self.trusted.then_some(()).ok_or(ResponseError::NoToken)
     }
 
-    fn answer(&self, asked: Asked, handled: Handled, out: &mut Vec<u8>) {
-        let reply = handled.unwrap_or_else(|refusal| {
-            let mut reply = Reply::default();
-            reply.refuse(refusal.code(), refusal.to_string());
-            reply
-        });
-        if let Some(audit) = asked.audit {
+    fn respond(&self, context: RequestContext, result: ReplyResult, out: &mut Vec<u8>) {
+        let reply = result.unwrap_or_else(|error| Reply::error(error.code(), error.to_string()));
+        if let Some(audit) = context.audit {
             audit.finish(reply.code.name());
         }
         if let Some(head) = context.head {
@@ -182,11 +183,11 @@ impl Session for Connection {
             return;
         }
         let (access, from) = (&self.router.controller.settings.access, self.peer.socket_ip);
-        let admitted = access.admit(&mut self.visitor, from, &frame);
-        let asked = Asked {
-            audit: admitted.is_ok().then(|| access.audit(from, &frame)).flatten(),
-            code: RequestCode(frame.header.code),
-            head: (!frame.header.is_oneway()).then(|| CommandHead::answer(&frame.header, 0, None)),
+        let authorized = access.authorize(&mut self.auth_cache, from, &frame);
+        let context = RequestContext {
+            audit: authorized.is_ok().then(|| access.audit(from, &frame)).flatten(),
+            code: frame.code(),
+            head: (!frame.header.is_oneway()).then(|| CommandHead::response(&frame.header, 0, None)),
             bytes: frame.body.len(),
             received_at: Instant::now(),
         };

@@ -16,15 +16,15 @@ use protocol::bodies::controller_status::Failover;
 use protocol::bodies::failover::{AlterSyncStateSet, GroupState, MemberId, Register, Sender};
 use serde::{Deserialize, Serialize};
 
-/// Members of one group at most.
-pub const MAX_MEMBERS: usize = 64;
+pub use settings::controller::MAX_MEMBERS;
 
 /// The replicated state.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct State {
     /// The broker groups, by name.
     pub groups: BTreeMap<String, Group>,
-    last_life: u64,
+    #[serde(rename = "last_life")]
+    last_incarnation: u64,
 }
 
 /// One broker group.
@@ -45,8 +45,9 @@ pub struct Group {
 /// A member, as of its last registration.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Member {
-    /// Its latest process.
-    pub life: u64,
+    /// The incarnation, which identifies the member's latest process.
+    #[serde(rename = "life")]
+    pub incarnation: u64,
     /// The id of the store that the member is bound to.
     pub store_id: String,
     /// The address at which other members reach it.
@@ -57,14 +58,17 @@ pub struct Member {
 
 /// An entry of the Raft log. Times are Unix milliseconds on the proposer's clock.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[allow(missing_docs)]
 pub enum Command {
     /// Registers a broker and assigns it a new incarnation.
     Register { request: Register, at_ms: u64 },
     /// Elects a master, which starts a new epoch.
     Elect(Elect),
     /// Changes the sync state set at its master's request.
-    AlterSet { request: AlterSet, floor: usize },
+    AlterSet {
+        request: AlterSyncStateSet,
+        #[serde(rename = "floor")]
+        min_in_sync: usize,
+    },
     /// Records when the master of an epoch could first acknowledge writes.
     Writable { group: String, epoch: u64, at_ms: u64 },
     /// Removes a member if it has this store id.

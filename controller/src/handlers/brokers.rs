@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use protocol::bodies::failover::{AlterSyncStateSet, HandOver, Heartbeat, Register, Sender};
 use protocol::json::JsonBody;
-use remoting::Peer;
+use remoting::{Peer, Reply};
 use tracing::{debug, info};
 
-use super::{Handled, check_cluster, with_body};
+use super::{ReplyResult, check_cluster};
 use crate::controller::Controller;
 use crate::election;
+use crate::error::ResponseError;
 use crate::liveness::{Liveness, View};
-use crate::refusal::Refusal;
 use crate::state::{Applied, Command};
 
 pub async fn register(controller: Arc<Controller>, mut request: Register) -> ReplyResult {
@@ -27,8 +27,8 @@ pub async fn register(controller: Arc<Controller>, mut request: Register) -> Rep
     let Applied::Registered(incarnation) = controller.node.propose(command).await? else {
         unreachable!("an accepted registration returns an incarnation");
     };
-    info!(group, member, life, doubtful, "broker registered");
-    assign(&controller, &Sender { group, member, life })
+    info!(group, member, life = incarnation, doubtful = unclean, "broker registered");
+    assignment_reply(&controller, &Sender { group, member, incarnation })
 }
 
 /// Handles a heartbeat. Runs on the connection's own task, so that the close of a connection is never recorded before
@@ -78,7 +78,7 @@ fn assignment_reply(controller: &Controller, to: &Sender) -> ReplyResult {
             controller.node.raft_status().quorum_age.as_millis().try_into().unwrap_or(u64::MAX);
         liveness.assign(view, to, quorum_age_ms)
     });
-    Ok(with_body(assignment?.encode()))
+    Ok(Reply::with_body(assignment?.encode()))
 }
 
 fn with_sender<T>(

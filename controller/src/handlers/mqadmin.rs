@@ -11,15 +11,15 @@ use protocol::bodies::broker_member_group::BrokerMemberGroup;
 use protocol::bodies::controller_status::ControllerCommand;
 use protocol::bodies::failover::MemberId;
 use protocol::bodies::replicas_info::{BrokerReplicasInfo, Replica, ReplicasInfo, SyncStateSet};
-use protocol::json::{self, Dialect, JsonBody};
+use protocol::json::{self, JsonBody};
 use protocol::requests::{CleanBrokerData, ControllerMetadata, ElectMaster, GetReplicaInfo, MasterInfo};
 use remoting::Reply;
 
-use super::{Handled, check_cluster, with_body};
+use super::{ReplyResult, check_cluster};
+use crate::admin_commands;
 use crate::controller::Controller;
+use crate::error::ResponseError;
 use crate::liveness::{Liveness, View};
-use crate::orders;
-use crate::refusal::Refusal;
 use crate::state::Group;
 
 /// Handles `getControllerMetaData`. The other `mqadmin` commands also use it to find the leader.
@@ -28,21 +28,21 @@ pub fn metadata(controller: &Controller) -> Reply {
         controller.node.leader().map(|leader| (leader.node_id.into(), leader.address.into())).unzip();
     let peers: Vec<_> =
         controller.node.peers().iter().map(|peer| format!("{}:{};", peer.node_id, peer.address)).collect();
-    let mut reply = Reply::default();
-    reply.set_ext(ControllerMetadata {
+    let metadata = ControllerMetadata {
         group: controller.settings.config.cluster.clone().into(),
         leader_id,
         leader_address,
         is_leader: controller.check_leader().is_ok(),
         peers: peers.concat().into(),
-    });
-    reply
+    };
+    Reply::new(metadata, Vec::new())
 }
 
 pub fn replica_info(controller: &Controller, request: &GetReplicaInfo<'_>) -> ReplyResult {
     controller.with_group(&request.broker_name, |_, View { group, .. }| {
         let sync_state_set = group.state.set.iter().copied().map(broker_id).collect();
-        with_master(group, SyncStateSet { sync_state_set, sync_state_set_epoch: set_epoch(group) }.encode())
+        let body = SyncStateSet { sync_state_set, sync_state_set_epoch: set_epoch(group) };
+        Reply::new(master_info(group), body.encode())
     })
 }
 
@@ -56,7 +56,7 @@ pub fn sync_state_data(controller: &Controller, body: &[u8]) -> ReplyResult {
         replicas_info_table
             .insert(name.clone(), controller.with_group(name, |liveness, view| replicas(liveness, view))?);
     }
-    Ok(with_body(BrokerReplicasInfo { replicas_info_table }.encode()))
+    Ok(Reply::with_body(BrokerReplicasInfo { replicas_info_table }.encode()))
 }
 
 /// Handles `electMaster` by performing a switchover.
@@ -87,7 +87,7 @@ pub fn elect_master(
                 broker_name: group.name.clone(),
                 cluster: controller.settings.config.cluster.clone(),
             };
-            with_master(group, json::to_vec(&members, Dialect::Java))
+            Reply::new(master_info(group), members.encode())
         })
     })
 }
@@ -95,14 +95,12 @@ pub fn elect_master(
 /// Handles `cleanBrokerMetadata`. Live members are never removed, because they would immediately register again.
 pub fn clean(
     controller: Arc<Controller>,
-    asked: &CleanBrokerData<'_>,
-) -> Result<impl Future<Output = Handled> + use<>, Refusal> {
-    asked
-        .cluster_name
-        .iter()
-        .filter(|name| !name.is_empty())
-        .try_for_each(|name| check_cluster(&controller, name))?;
-    let ids = asked.broker_ids.as_deref().unwrap_or_default().split(';').filter(|id| !id.is_empty());
+    request: &CleanBrokerData<'_>,
+) -> Result<impl Future<Output = ReplyResult> + use<>, ResponseError> {
+    if let Some(cluster) = request.cluster_name.as_deref().filter(|name| !name.is_empty()) {
+        check_cluster(&controller, cluster)?;
+    }
+    let ids = request.broker_ids.as_deref().unwrap_or_default().split(';').filter(|id| !id.is_empty());
     let named = ids.map(member).collect::<Result<Vec<_>, _>>()?;
     let commands = controller.with_group(&request.broker_name, |liveness, view| {
         let group = &view.group.name;
@@ -133,8 +131,8 @@ pub fn clean(
 pub fn get_config(controller: &Controller) -> Reply {
     let all = [controller.settings.config.static_properties(), controller.settings.live().to_properties()];
     let mut all = all.concat();
-    controller.settings.access.show(&mut all);
-    with_body(config::write(&all).into_bytes())
+    controller.settings.access.update_properties(&mut all);
+    Reply::with_body(config::write(&all).into_bytes())
 }
 
 /// Handles `updateControllerConfig`. Changes the live settings of this controller only, until it stops.
@@ -186,12 +184,6 @@ fn replicas(liveness: &Liveness, view: View<'_>) -> ReplicasInfo {
         not_in_sync_replicas: replicas_where(false),
         sync_state_set_epoch: master.sync_state_set_epoch,
     }
-}
-
-fn with_master(group: &Group, body: Vec<u8>) -> Reply {
-    let mut reply = with_body(body);
-    reply.set_ext(master_info(group));
-    reply
 }
 
 fn master_info(group: &Group) -> MasterInfo<'static> {

@@ -11,11 +11,9 @@
 //! | | `live` | the last live settings |
 
 use std::fs::{self, File};
-use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
-use std::time::SystemTime;
 
 use redb::{Database, ReadTransaction, ReadableDatabase, ReadableTable, TableDefinition, WriteTransaction};
 use serde::de::DeserializeOwned;
@@ -82,8 +80,8 @@ impl Disk {
         }
         check_values(&write.open_table(LOG)?)?;
         check_values(&write.open_table(META)?)?;
-        let node_id = get_or_put(&write, "node", RandomState::new().hash_one(SystemTime::now()))?;
-        let lineage: Option<Lineage> = get(&write.open_table(META)?, "lineage")?;
+        let node_id = get_or_put(&write, "node", rand::random::<u64>())?;
+        let group_id: Option<RaftGroupId> = get(&write.open_table(META)?, "lineage")?;
         write.commit()?;
         File::open(file.parent().unwrap_or(Path::new(".")))?.sync_all()?;
         let (file, group_id) = (file.to_owned(), group_id.map_or_else(OnceLock::new, OnceLock::from));

@@ -53,8 +53,10 @@ pub(super) enum Call {
 #[derive(Serialize, Deserialize)]
 pub(super) struct Introduction {
     pub id: NodeId,
-    pub lineage: Option<Lineage>,
-    pub leads: bool,
+    #[serde(rename = "lineage")]
+    pub raft_group: Option<RaftGroupId>,
+    #[serde(rename = "leads")]
+    pub is_leader: bool,
 }
 
 type Connection = Arc<tokio::sync::Mutex<Option<Client>>>;

@@ -5,9 +5,13 @@ use protocol::bodies::failover::AlterSyncStateSet;
 
 use super::{Group, Rejected};
 
-pub(super) fn apply(group: &mut Group, request: &AlterSet, floor: usize) -> Result<(), Rejected> {
-    let AlterSet { from, epoch, version, set, level } = request;
-    let is_current = group.is_led_by(from) && (*epoch, *version) == (group.state.epoch, group.state.version);
+pub(super) fn apply(
+    group: &mut Group,
+    request: &AlterSyncStateSet,
+    min_in_sync: usize,
+) -> Result<(), Rejected> {
+    let AlterSyncStateSet { from, epoch, version, set, level: caught_up } = request;
+    let is_current = group.is_master(from) && (*epoch, *version) == (group.state.epoch, group.state.version);
     if !is_current {
         return Err(Rejected::Stale);
     }

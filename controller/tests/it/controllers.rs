@@ -1,6 +1,6 @@
 //! Integration tests of the controller: its pure rules, and complete controllers on loopback with scripted brokers.
 
 mod consensus;
+mod harness;
 mod requests;
-mod rig;
 mod rules;
