@@ -11,6 +11,7 @@ use store::disk::watch::{DiskHealth, Observer};
 use tracing::{error, info};
 
 use crate::broker::Broker;
+use crate::replica::Replica;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// After a stall of this length the liveness probe fails, so that the process is restarted.

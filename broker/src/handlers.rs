@@ -1,9 +1,9 @@
 //! Request handlers: one file per data request, and administrative requests in `admin`.
 
 pub mod admin;
+pub mod auto_create;
 pub mod clients;
 pub mod consumer_offset;
-pub mod first_send;
 pub mod lock_queues;
 pub mod pull_message;
 pub mod queue_offset;

@@ -19,42 +19,31 @@
 //! A *member* is one broker of a broker group. A *role generation* is the period between two role changes of a broker.
 //! Handlers use wire types, tables use domain types, and the store uses bytes.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
-#![warn(missing_docs)]
 
-pub mod admission;
-pub mod attention;
 pub mod broker;
-pub mod caller;
 pub mod clock;
+pub mod connection;
 pub mod disk_health;
-mod forward;
+pub mod filter;
 pub mod handlers;
 pub mod lifecycle;
 pub mod lite;
-pub mod member;
 pub mod metadata;
 pub mod metrics;
 pub mod name_servers;
-pub mod owed;
-pub mod owing;
 pub mod pop;
-pub mod rates;
 pub mod reads;
-pub mod refusal;
-pub mod relay;
 pub mod repair;
+pub mod replica;
 pub mod role;
-pub mod router;
 mod run;
 pub mod schedule;
 pub mod settings;
-pub mod stats;
 pub mod tables;
 mod takeover;
 #[cfg(test)]
-mod test_broker;
-#[cfg(test)]
-mod test_slave;
+mod testing;
+pub mod timer;
 pub mod transactions;
 pub mod writes;
 

@@ -72,6 +72,7 @@ pub struct Member {
     settings_changed: Notify,
 }
 
+#[derive(Clone)]
 struct State {
     phase: Phase,
     live: Option<Arc<LiveFile>>,
@@ -127,19 +128,16 @@ impl Member {
         Ok(())
     }
 
-    /// Takes over live settings, if they are new; returns the revision that holds. `from` is told to people. May wait
-    /// for the disk.
+    /// Applies live settings if they are newer, and returns the revision in effect. `from` appears in logs. May block
+    /// on disk I/O.
     ///
     /// # Errors
-    /// Why they cannot be used, in words; nothing has changed then.
-    pub fn offer(&self, text: &str, from: &str) -> Result<u64, String> {
-        let _one = self.offering.lock();
-        let (phase, last) = {
-            let state = self.state.lock();
-            (state.phase.clone(), state.live.clone())
-        };
-        let decision = decide(&self.basis, last.as_deref(), phase.own_store(), text);
-        let done = match decision {
+    /// The reason why the settings were rejected. Nothing has changed in that case.
+    pub fn submit(&self, text: &str, from: &str) -> Result<u64, String> {
+        let _guard = self.update_lock.lock();
+        let State { phase, live: last, .. } = self.state.lock().clone();
+        let decision = decide(&self.base, last.as_deref(), phase.store_id(), text);
+        let result = match decision {
             Decision::Ignored => {
                 if last.as_ref().is_some_and(|last| last.text == text) {
                     self.state.lock().rejection = None;
@@ -192,31 +190,26 @@ impl Member {
         }
     }
 
-    /// Tries again to keep what could not be kept. May wait for the disk.
-    pub fn keep_on(&self) {
-        let _one = self.offering.lock();
-        let unkept = {
-            let state = self.state.lock();
-            state.live.clone().filter(|_| state.unkept)
-        };
-        if let Some(live) = unkept
-            && self.keep(&live.text)
+    /// Retries saving the live settings after a failure. May block on disk I/O.
+    pub fn retry_save(&self) {
+        let _guard = self.update_lock.lock();
+        let State { live, unsaved, .. } = self.state.lock().clone();
+        if let Some(live) = live.filter(|_| unsaved)
+            && self.save(&live.text)
         {
             self.state.lock().unsaved = false;
         }
     }
 
-    /// Decides whether the member may begin, with the settings it has then. Takes an empty store that it may have.
-    /// Otherwise it is not ready and says why, until [`Member::news`]. May wait for the disk.
+    /// Returns the configuration to start with, claiming an empty store if allowed. If the member cannot start, marks
+    /// it not ready with the reason and returns `None`; try again after [`Member::settings_changed`]. May block on disk
+    /// I/O.
     ///
     /// # Errors
-    /// The disk failed.
-    pub fn decide_begin(&self, file: &Path) -> Result<Option<Config>, IdentityError> {
-        let _one = self.offering.lock();
-        let (live, refused) = {
-            let state = self.state.lock();
-            (state.live.clone(), state.refused.clone())
-        };
+    /// Disk I/O failed.
+    pub fn try_start(&self, file: &Path) -> Result<Option<Config>, IdentityError> {
+        let _guard = self.update_lock.lock();
+        let State { live, rejection, .. } = self.state.lock().clone();
         let Some(live) = live else {
             let reason = rejection.unwrap_or_else(|| format!("{} is not there", file.display()));
             self.not_ready(format!("waiting for live settings: {reason}"));
@@ -244,10 +237,11 @@ impl Member {
         };
         let found = Identity::find(config).ok().flatten();
         let store_id = found.map(|identity| identity.store_id);
-        self.state.lock().phase = Phase::Held { state, store_id };
-        let why = format!("{}: {why}", name_of(state));
-        if self.health.ready().err().as_ref() != Some(&why) {
-            error!("nothing is served: {why}");
+        self.state.lock().phase = Phase::Blocked { state, store_id };
+        // The name of the variant is the reason that conditions and events use.
+        let reason = format!("{state:?}: {reason}");
+        if self.health.ready().err().as_ref() != Some(&reason) {
+            error!("not serving requests: {reason}");
         }
         self.health.set_not_ready(reason);
     }
@@ -289,12 +283,9 @@ impl Member {
 
     /// Returns the status for the admin port.
     pub fn status(&self) -> AdminStatus {
-        let (phase, live, refused) = {
-            let state = self.state.lock();
-            (state.phase.clone(), state.live.clone(), state.refused.clone())
-        };
-        let config = live.as_ref().map_or(&self.basis.config, |live| &live.config);
-        let mut status = status::of(&phase, config);
+        let State { phase, live, rejection, .. } = self.state.lock().clone();
+        let config = live.as_ref().map_or(&self.base.config, |live| &live.config);
+        let mut status = status::build(&phase, config);
         status.config_revision = live.as_ref().map_or(0, |live| live.revision);
         let unready = self.health.ready().err();
         status.ready = unready.is_none();
@@ -307,16 +298,7 @@ impl Member {
     }
 }
 
-/// As it stands in conditions and events.
-fn name_of(state: StoreState) -> &'static str {
-    match state {
-        StoreState::VolumeLost => "VolumeLost",
-        StoreState::StoreIdentityMismatch => "StoreIdentityMismatch",
-        StoreState::Ok | StoreState::Recovering => "",
-    }
-}
-
-impl Administered for Member {
+impl AdminApi for Member {
     fn status(&self) -> String {
         // Serializing numbers, strings and lists cannot fail.
         serde_json::to_string(&Member::status(self)).unwrap_or_default()

@@ -26,15 +26,16 @@ pub mod subscribe;
 mod subscriptions;
 
 use std::collections::BTreeMap;
+use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::broker::Broker;
 use crate::clock::blocking;
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
+use crate::tables::catalog::Catalog;
 use directory::Directory;
 use group::Groups;
 
@@ -60,6 +61,21 @@ struct State {
     groups: Groups,
 }
 
+/// The parts of a broker that lite topics use. Dereferences to the catalog.
+pub struct LiteContext<'a> {
+    pub(crate) catalog: &'a Catalog,
+    pub(crate) lite: &'a Lite,
+}
+
+impl Deref for LiteContext<'_> {
+    type Target = Catalog;
+
+    #[inline]
+    fn deref(&self) -> &Catalog {
+        self.catalog
+    }
+}
+
 impl Lite {
     /// Drops all state when the broker stops being the master, because its log may be truncated afterwards. Suspended
     /// pops get an error response.
@@ -82,20 +98,23 @@ impl Lite {
 
 impl State {
     /// Ends lite topics of a parent. Subscriptions stay: the next message starts a new one of the same name.
-    fn end(&mut self, broker: &Broker, parent: &str, names: &[Name]) -> Result<(), Refusal> {
+    fn end(&mut self, context: &LiteContext<'_>, parent: &str, names: &[Name]) -> Result<(), ResponseError> {
         for group in self.groups.of_parent(parent) {
             names.iter().for_each(|name| group.on_ended(name));
         }
-        self.directory.end(broker, parent, names)
+        self.directory.end(context, parent, names, &context.lite.ended)
     }
 }
 
-/// Works on the state of this term, under its lock.
-fn with_state<T>(broker: &Broker, work: impl FnOnce(&mut State) -> Result<T, Refusal>) -> Result<T, Refusal> {
-    let mut state = broker.lite.lock();
-    // Under the lock, so that nothing is loaded after `end_term`.
-    if !broker.terms.leads() {
-        return Err(Refusal::master_no_more());
+/// Runs `work` on the state under its lock, loading the state if needed. Fails unless the broker is the master.
+fn with_state<T>(
+    context: &LiteContext<'_>,
+    work: impl FnOnce(&mut State) -> Result<T, ResponseError>,
+) -> Result<T, ResponseError> {
+    let mut state = context.lite.lock();
+    // Checked under the lock, so that nothing is loaded after `end_generation`.
+    if !context.role.is_master() {
+        return Err(ResponseError::no_longer_master());
     }
     match &mut *state {
         Some(state) => work(state),
@@ -103,8 +122,8 @@ fn with_state<T>(broker: &Broker, work: impl FnOnce(&mut State) -> Result<T, Ref
     }
 }
 
-fn load(broker: &Broker) -> Result<State, Refusal> {
-    Ok(State { directory: Directory::load(broker)?, groups: Groups::default() })
+fn load(context: &LiteContext<'_>) -> Result<State, ResponseError> {
+    Ok(State { directory: Directory::load(context)?, groups: Groups::default() })
 }
 
 /// Returns RocketMQ's name for the queue (LMQ) of a lite topic.

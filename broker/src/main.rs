@@ -1,9 +1,8 @@
 //! The broker binary: reads settings and runs until SIGTERM or SIGINT. Started as `gantry-broker -c FILE`, or in pods
 //! as `gantry-broker run --config FILE --live FILE --store DIR`.
 
-use anyhow::Context;
-use broker::settings::live_file::Basis;
-use broker::{Config, Doors, Listeners, Sockets};
+use broker::settings::live_file::BaseConfig;
+use broker::{AdminListeners, Config, Listeners, Sockets};
 use clap::{Parser, Subcommand};
 use daemon::config::ServerArguments;
 use daemon::startup::Startup;
@@ -38,19 +37,19 @@ fn main() -> anyhow::Result<()> {
         Some(_) => BaseConfig::without_live(given)?,
         None => BaseConfig { config: Config::from_properties(&given)?, given },
     };
-    daemon::logs::init(basis.config.log_format, &basis.config.live.log_level)?;
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
-    runtime.context("start the runtime")?.block_on(async {
-        let shutdown = Shutdown::on_signals().context("install signal handlers")?;
-        match run.live {
-            Some(file) => {
-                let doors = Doors::bind(&basis.config).await?;
-                Ok(broker::run_with_live(basis, file, doors, Sockets::bind, shutdown).await?)
-            }
-            None => {
-                let listeners = Listeners::bind(&basis.config).await?;
-                Ok(broker::run(basis.config, listeners, shutdown).await?)
-            }
+    let startup = Startup {
+        log_format: base.config.log_format,
+        log_level: base.config.live.log_level.clone(),
+        worker_threads: None,
+    };
+    startup.run(async |shutdown| match run.live {
+        Some(file) => {
+            let admin_listeners = AdminListeners::bind(&base.config).await?;
+            Ok(broker::run_with_live(base, file, admin_listeners, Sockets::bind, shutdown).await?)
+        }
+        None => {
+            let listeners = Listeners::bind(&base.config).await?;
+            Ok(broker::run(base.config, listeners, shutdown).await?)
         }
     })
 }

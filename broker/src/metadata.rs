@@ -98,14 +98,8 @@ pub enum Change {
     Unlock(LockBatch),
 }
 
-#[derive(Serialize)]
-struct Written<'a> {
-    v: u32,
-    changes: &'a [Box<RawValue>],
-}
-
-#[derive(Deserialize)]
-struct Read {
+#[derive(Serialize, Deserialize)]
+struct Body {
     v: u32,
     #[serde(default)]
     changes: Vec<Box<RawValue>>,
@@ -126,14 +120,14 @@ pub fn encode(changes: Vec<Change>) -> serde_json::Result<Vec<Vec<u8>>> {
     for change in changes.into_iter().flat_map(split) {
         let text = serde_json::value::to_raw_value(&change)?;
         if !gathered.is_empty() && bytes + text.get().len() > MAX_BODY {
-            bodies.push(serde_json::to_vec(&Written { v: VERSION, changes: &gathered })?);
+            bodies.push(serde_json::to_vec(&Body { v: VERSION, changes: gathered })?);
             (gathered, bytes) = (Vec::new(), 0);
         }
         bytes += text.get().len();
         gathered.push(text);
     }
     if !gathered.is_empty() {
-        bodies.push(serde_json::to_vec(&Written { v: VERSION, changes: &gathered })?);
+        bodies.push(serde_json::to_vec(&Body { v: VERSION, changes: gathered })?);
     }
     Ok(bodies)
 }

@@ -1,3 +1,34 @@
+//! Prometheus metrics of the broker. All names begin with `gantry_broker_`.
+//!
+//! | Name | Meaning |
+//! |---|---|
+//! | `requests_total` {request, result}, `response_bytes_total`, `request_duration_seconds` | completed requests |
+//! | `log_begin_bytes`, `log_end_bytes`, `log_flushed_bytes` | physical offsets of the commit log |
+//! | `unflushed_bytes`, `tail_cache_bytes` | limited by `maxUnflushedBytes` and `tailCacheBytes` |
+//! | `disk_used_percent`, `writes_refused` | disk use and whether it stops writes |
+//! | `damaged_bytes`, `repaired_bytes_total`, `scrubbed_bytes_total`, `set_aside_bytes_total` | damage of the log, and its repair |
+//! | `attention` {reason} | 1 for each active warning |
+//! | `delayed_messages`, `delayed_made_total`, `delayed_dropped_total` | scheduled messages |
+//! | `delay_level_messages` {level, delay}, `delayed_late_seconds` | a master: backlog per level, delivery lateness |
+//! | `timer_messages`, `timer_bytes`, `timer_limit_bytes`, `timers_recalled_total`, `timers_carried_total` | a master: timers |
+//! | `open_transactions`, `transactions_*_total`, `oldest_transaction_seconds` | half messages and their resolutions |
+//! | `retried_messages`, `dead_letters` {group} | total messages in a group's retry and dead-letter topics |
+//! | `consumed_messages_total`, `failed_messages_total` {group} | a master: consumption results per group |
+//! | `pop_inflight_messages` {group}, `pop_revived_total`, `pop_dropped_total`, `parked_pops` | a master: POP |
+//! | `lite_topics`, `lite_subscriptions`, `lite_topics_ended_total`, `lite_lag_messages` {group} | a master: lite topics |
+//! | `filter_expressions`, `filter_expressions_refused_total` | SQL92 expressions of consumers |
+//! | `topics`, `producers`, `consumers`, `parked_pulls` | tables |
+//! | `followers`, `log_replicated_bytes`, `sends_waiting_for_slaves` | a master: slaves and replication progress |
+//! | `follower_acked_bytes`, `follower_lag_bytes`, `follower_lag_seconds`, `follower_in_sync` {follower} | a master: per slave |
+//! | `slave_connected`, `slave_lag_bytes`, `slave_lag_seconds` | a slave: lag at the last contact with its master |
+//! | `slave_joins_total`, `slave_joins_refused_total`, `slave_start_overs_total` | a slave: results of its attempts to replicate |
+//! | `epoch`, `sync_set_members`, `log_confirmed_bytes`, `controllers_reached` | controller mode |
+//! | `log_cut_bytes_total`, `forwarded_requests_total` | controller mode: truncation and forwarding |
+//! | `connections`, `buffered_bytes`, `connections_*_total`, `network_*_bytes_total` | the remoting port |
+
+pub mod rates;
+pub mod stats;
+pub mod warnings;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,12 +43,12 @@ use replication::{Master, ProgressSnapshot, SlaveStatus};
 
 use crate::broker::Broker;
 use crate::clock::now_ms;
-use crate::later::timers;
+use crate::metrics::stats::ConsumeCounts;
 use crate::pop;
 use crate::role::Role;
 use crate::role::controller_mode::Failover;
 use crate::role::slave::{SlaveLink, lag_time};
-use crate::stats::Taken;
+use crate::timer;
 
 /// Maximum number of consumer groups with their own series. Groups with the most dead letters, then the most retries,
 /// are preferred.
@@ -32,39 +63,38 @@ pub fn requests() -> RequestMetrics {
 /// Registers all broker metrics.
 pub fn register(metrics: &Metrics, broker: &Arc<Broker>, stats: &Arc<Stats>) {
     broker.access.register(metrics);
-    let (owner, help) = (broker.clone(), "Users whose password no secret of the inner user opens.");
-    metrics.gauge("gantry_users_locked", help, move || owner.users.locked() as f64);
+    let export = Exporter::new(metrics, broker);
+    let help = "Users whose password cannot be decrypted with any secret of the inner user.";
+    export.gauge("gantry_users_locked", help, |b| b.users.locked() as f64);
     metrics.collector(broker.requests.clone());
-    let gauge = |name: &'static str, help: &'static str, read: fn(&Broker) -> f64| {
-        let broker = broker.clone();
-        metrics.gauge(name, help, move || read(&broker));
-    };
-    gauge("gantry_broker_log_begin_bytes", "Physical offset of the log's first byte.", |b| {
+    export.gauge("gantry_broker_log_begin_bytes", "Physical offset of the log's first byte.", |b| {
         b.store.begin() as f64
     });
-    gauge("gantry_broker_log_end_bytes", "Physical offset behind the log's last byte.", |b| {
+    export.gauge("gantry_broker_log_end_bytes", "Physical offset after the log's last byte.", |b| {
         b.store.written() as f64
     });
-    gauge("gantry_broker_log_flushed_bytes", "Physical offset up to which the log is durable.", |b| {
+    export.gauge("gantry_broker_log_flushed_bytes", "Physical offset up to which the log is durable.", |b| {
         b.store.flushed_offset() as f64
     });
-    gauge("gantry_broker_unflushed_bytes", "Bytes written and not yet durable.", |b| {
+    export.gauge("gantry_broker_unflushed_bytes", "Bytes written and not yet durable.", |b| {
         b.store.written().saturating_sub(b.store.flushed_offset()) as f64
     });
-    gauge("gantry_broker_tail_cache_bytes", "Bytes of the log's end in memory.", |b| {
+    export.gauge("gantry_broker_tail_cache_bytes", "Bytes of the log's end in memory.", |b| {
         b.store.cached_bytes() as f64
     });
-    gauge("gantry_broker_disk_used_percent", "How full the disk of the store is.", |b| {
+    export.gauge("gantry_broker_disk_used_percent", "How full the disk of the store is.", |b| {
         b.store.used_percent() as f64
     });
-    gauge("gantry_broker_writes_refused", "1 while the disk is too full for writes.", |b| {
+    export.gauge("gantry_broker_writes_refused", "1 while the disk is too full for writes.", |b| {
         b.store.is_full() as u8 as f64
     });
-    gauge("gantry_broker_topics", "Topics.", |b| b.topics.len() as f64);
-    gauge("gantry_broker_producers", "Producers connected.", |b| b.clients.count().0 as f64);
-    gauge("gantry_broker_consumers", "Consumers connected.", |b| b.clients.count().1 as f64);
-    gauge("gantry_broker_parked_pulls", "Pulls waiting for messages.", |b| b.waiting.parked() as f64);
-    gauge("gantry_broker_filter_expressions", "Subscriptions by an SQL92 expression.", |b| {
+    export.gauge("gantry_broker_topics", "Topics.", |b| b.topics.len() as f64);
+    export.gauge("gantry_broker_producers", "Producers connected.", |b| b.clients.count().0 as f64);
+    export.gauge("gantry_broker_consumers", "Consumers connected.", |b| b.clients.count().1 as f64);
+    export.gauge("gantry_broker_parked_pulls", "Pulls waiting for messages.", |b| {
+        b.suspended_pulls.suspended() as f64
+    });
+    export.gauge("gantry_broker_filter_expressions", "Subscriptions by an SQL92 expression.", |b| {
         b.clients.subscriptions_of_type("SQL92") as f64
     });
     register_integrity(metrics, broker);
@@ -83,45 +113,41 @@ pub fn register(metrics: &Metrics, broker: &Arc<Broker>, stats: &Arc<Stats>) {
     let as_slave = in_role(|role| matches!(role, Role::Slave(_)));
     register_slave(&as_slave, broker, broker.role.link());
     if let Some(failover) = &broker.failover {
-        gauge("gantry_broker_epoch", "The epoch that it leads or follows in.", |b| {
-            b.terms.mandate().epoch as f64
+        export.gauge("gantry_broker_epoch", "Current epoch of this master or slave.", |b| {
+            b.role.grant().epoch as f64
         });
-        gauge("gantry_broker_log_confirmed_bytes", "Physical offset up to which consumers may read.", |b| {
-            b.store.confirmed() as f64
-        });
-        of_failover(metrics, failover);
+        export.gauge(
+            "gantry_broker_log_confirmed_bytes",
+            "Physical offset up to which consumers may read.",
+            |b| b.store.confirmed() as f64,
+        );
+        register_failover(metrics, failover);
     }
     register_network(metrics, stats);
 }
 
-fn of_damage(metrics: &Metrics, broker: &Arc<Broker>) {
-    let read = |read: fn(&store::Store) -> u64| {
-        let store = broker.store.clone();
-        move || read(&store) as f64
-    };
-    let damaged = read(|store| store.damaged().iter().map(|range| range.end - range.start).sum());
-    metrics.gauge("gantry_broker_damaged_bytes", "Bytes of the log that wait for a repair.", damaged);
-    metrics.counter(
+fn register_integrity(metrics: &Metrics, broker: &Arc<Broker>) {
+    let export = Exporter::new(metrics, &broker.store);
+    export.gauge("gantry_broker_damaged_bytes", "Bytes of the log that wait for a repair.", |store| {
+        store.damaged().iter().map(|range| range.end - range.start).sum::<u64>() as f64
+    });
+    export.counter(
         "gantry_broker_repaired_bytes",
         "Bytes of the log restored from other replicas.",
-        read(|store| store.repaired_bytes()),
+        |store| store.repaired_bytes(),
     );
-    metrics.counter(
-        "gantry_broker_scrubbed_bytes",
-        "Bytes verified in the background.",
-        read(|store| store.scrubbed_bytes()),
-    );
-    metrics.counter(
-        "gantry_broker_set_aside_bytes",
-        "Bytes copied before the log was truncated.",
-        read(|store| store.set_aside_bytes()),
-    );
+    export.counter("gantry_broker_scrubbed_bytes", "Bytes verified in the background.", |store| {
+        store.scrubbed_bytes()
+    });
+    export.counter("gantry_broker_set_aside_bytes", "Bytes copied before the log was truncated.", |store| {
+        store.set_aside_bytes()
+    });
     let broker = broker.clone();
     metrics.gauges(
         "gantry_broker_attention",
         "1 for each warning that needs an administrator.",
         move |emit| {
-            let found = crate::attention::all(&broker);
+            let found = crate::metrics::warnings::all(&broker);
             let reasons: BTreeSet<_> =
                 found.iter().filter_map(|text| Some(text.split_once(':')?.0)).collect();
             reasons.into_iter().for_each(|reason| emit(&[("reason", reason)], 1.0));
@@ -129,43 +155,41 @@ fn of_damage(metrics: &Metrics, broker: &Arc<Broker>) {
     );
 }
 
-fn of_failover(metrics: &Metrics, failover: &Arc<Failover>) {
-    let read = |read: fn(&Failover) -> u64| {
-        let failover = failover.clone();
-        move || read(&failover) as f64
-    };
-    let members = read(|f| f.assignment().map_or(0, |word| word.group.set.len() as u64));
-    metrics.gauge("gantry_broker_sync_set_members", "Members of the sync state set, as last heard.", members);
-    let reached = read(|f| f.reaches_controllers().into());
-    metrics.gauge("gantry_broker_controllers_reached", "1 while the controllers' leader answers.", reached);
-    let cut = read(|f| f.cut_bytes.load(Relaxed));
-    metrics.counter(
-        "gantry_broker_log_cut_bytes",
-        "Bytes cut off the log because a new master lacked them.",
-        cut,
+fn register_failover(metrics: &Metrics, failover: &Arc<Failover>) {
+    let export = Exporter::new(metrics, failover);
+    export.gauge(
+        "gantry_broker_sync_set_members",
+        "Members of the sync state set, as last reported by the controllers.",
+        |f| f.assignment().map_or(0, |assignment| assignment.group.set.len()) as f64,
     );
-    let forwarded = read(|f| f.forwarded.load(Relaxed));
-    metrics.counter("gantry_broker_forwarded_requests", "Requests forwarded to the master.", forwarded);
+    export.gauge("gantry_broker_controllers_reached", "1 while the controllers' leader responds.", |f| {
+        f.reaches_controllers().into()
+    });
+    export.counter(
+        "gantry_broker_log_cut_bytes",
+        "Bytes truncated from the log because a new master lacked them.",
+        |f| f.truncated_bytes.load(Relaxed),
+    );
+    export.counter("gantry_broker_forwarded_requests", "Requests forwarded to the master.", |f| {
+        f.forwarded.load(Relaxed)
+    });
 }
 
-fn of_master(metrics: &Metrics, broker: &Arc<Broker>, leader: &Arc<Leader>) {
-    let gauge = |name: &'static str, help: &'static str, read: fn(&Broker, &Leader) -> f64| {
-        let (broker, leader) = (broker.clone(), leader.clone());
-        metrics.gauge(name, help, move || read(&broker, &leader));
-    };
-    gauge("gantry_broker_followers", "Slaves connected.", |_, leader| leader.followers().len() as f64);
-    gauge(
+fn register_master(metrics: &Metrics, broker: &Arc<Broker>, master: &Arc<Master>) {
+    let export = Exporter::new(metrics, broker);
+    export.gauge("gantry_broker_followers", "Slaves connected.", |b| b.role.master().slaves().len() as f64);
+    export.gauge(
         "gantry_broker_log_replicated_bytes",
-        "Physical offset up to which as many members have the log as an acknowledgement takes.",
-        |broker, leader| match broker.live.load().required_acks() {
+        "Physical offset up to which enough members have the log to acknowledge a send.",
+        |broker| match broker.live.load().required_acks() {
             0 | 1 => broker.store.written() as f64,
-            _ => *leader.replicated().borrow() as f64,
+            _ => *broker.role.master().replicated().borrow() as f64,
         },
     );
-    gauge(
+    export.gauge(
         "gantry_broker_sends_waiting_for_slaves",
         "Sends stored and not yet acknowledged, because slaves must have them.",
-        |broker, _| broker.waiting_for_slaves.load(Relaxed) as f64,
+        |broker| broker.waiting_for_slaves.load(Relaxed) as f64,
     );
     let each = |name: &'static str, help: &'static str, read: fn(&SlaveStatus) -> f64| {
         let master = master.clone();
@@ -191,36 +215,35 @@ fn of_master(metrics: &Metrics, broker: &Arc<Broker>, leader: &Arc<Leader>) {
     );
 }
 
-/// Messages that wait for their time or a verdict.
-fn of_waiting(metrics: &Metrics, broker: &Arc<Broker>) {
-    let b = broker.clone();
-    metrics.gauge("gantry_broker_delayed_messages", "Messages that wait for their time.", move || {
-        b.delays.waiting(&b).iter().map(|(_, messages)| messages).sum::<u64>() as f64
+/// Registers the metrics of scheduled messages, transactions and rejected filters.
+fn register_scheduling(metrics: &Metrics, broker: &Arc<Broker>) {
+    let export = Exporter::new(metrics, broker);
+    export.gauge("gantry_broker_delayed_messages", "Delayed messages that are not delivered yet.", |b| {
+        b.delays.backlog(b).iter().map(|(_, messages)| messages).sum::<u64>() as f64
     });
-    let b = broker.clone();
-    metrics.gauge("gantry_broker_open_transactions", "Half messages without a verdict.", move || {
+    export.gauge("gantry_broker_open_transactions", "Half messages not committed or rolled back yet.", |b| {
         b.transactions.open() as f64
     });
-    let counter = |name: &'static str, help: &'static str, read: fn(&Broker) -> u64| {
-        let broker = broker.clone();
-        metrics.counter(name, help, move || read(&broker) as f64);
-    };
-    counter("gantry_broker_transactions_committed", "Half messages that consumers get.", |b| {
+    export.counter("gantry_broker_transactions_committed", "Half messages committed.", |b| {
         b.transactions.committed.load(Relaxed)
     });
-    counter("gantry_broker_transactions_rolled_back", "Half messages that nobody gets.", |b| {
+    export.counter("gantry_broker_transactions_rolled_back", "Half messages rolled back.", |b| {
         b.transactions.rolled_back.load(Relaxed)
     });
-    counter("gantry_broker_transactions_given_up", "Half messages that nobody decided about.", |b| {
-        b.transactions.given_up.load(Relaxed)
+    export.counter(
+        "gantry_broker_transactions_given_up",
+        "Half messages discarded because no producer resolved them.",
+        |b| b.transactions.discarded.load(Relaxed),
+    );
+    export.counter("gantry_broker_delayed_made", "Scheduled messages delivered.", |b| {
+        b.delays.counters.delivered.load(Relaxed)
     });
-    counter("gantry_broker_delayed_made", "Messages delivered when their time came.", |b| {
-        b.delays.made.load(Relaxed)
-    });
-    counter("gantry_broker_delayed_dropped", "Messages whose topic was gone when their time came.", |b| {
-        b.delays.dropped.load(Relaxed)
-    });
-    counter(
+    export.counter(
+        "gantry_broker_delayed_dropped",
+        "Scheduled messages dropped because their topic was deleted.",
+        |b| b.delays.counters.dropped.load(Relaxed),
+    );
+    export.counter(
         "gantry_broker_filter_expressions_refused",
         "Requests rejected because their filter expression cannot be used.",
         |b| b.expressions.rejected.load(Relaxed),
@@ -239,16 +262,17 @@ fn register_timers(metrics: &Metrics, broker: &Arc<Broker>) {
         "Pending bytes at which timer messages are rejected; 0 before the first timer message.",
         |s| s.max_pending_bytes.unwrap_or(0),
     );
-    let counter = |name: &'static str, help: &'static str, read: fn(&timers::Timers) -> u64| {
-        let broker = broker.clone();
-        metrics.counter(name, help, move || read(&broker.timers) as f64);
-    };
-    counter("gantry_broker_timers_recalled", "Timer messages not delivered because of a recall.", |t| {
-        t.recalled.load(Relaxed)
-    });
-    counter("gantry_broker_timers_carried", "Timer records copied so that old segments can go.", |t| {
-        t.carried.load(Relaxed)
-    });
+    let export = Exporter::new(metrics, &broker.timers.counters);
+    export.counter(
+        "gantry_broker_timers_recalled",
+        "Timer messages not delivered because of a recall.",
+        |t| t.recalled.load(Relaxed),
+    );
+    export.counter(
+        "gantry_broker_timers_carried",
+        "Timer records copied so that old segments can be deleted.",
+        |t| t.carried.load(Relaxed),
+    );
 }
 
 /// Total messages ever stored in the retry and dead-letter topics of a group.
@@ -299,19 +323,18 @@ fn register_groups(metrics: &Metrics, broker: &Arc<Broker>) {
     each("gantry_broker_dead_letters", "Total dead letters of a group.", |counts| counts.dead);
 }
 
-/// What only a master does for consumers.
-fn of_deliveries(metrics: &Metrics, broker: &Arc<Broker>) {
-    let b = broker.clone();
-    metrics.gauge(
+/// Registers the delivery metrics that only a master has.
+fn register_deliveries(metrics: &Metrics, broker: &Arc<Broker>) {
+    let export = Exporter::new(metrics, broker);
+    export.gauge(
         "gantry_broker_oldest_transaction_seconds",
-        "For how long a half message has been without a verdict, at most.",
-        move || b.transactions.longest_open(now_ms()).as_secs_f64(),
+        "Age of the oldest unresolved half message.",
+        |b| b.transactions.oldest_open_age(now_ms()).as_secs_f64(),
     );
-    let b = broker.clone();
-    metrics.gauge(
+    export.gauge(
         "gantry_broker_delayed_late_seconds",
-        "How long after their time messages came in the last minute or two, at most.",
-        move || b.delays.late.longest_ms(now_ms()) as f64 / 1e3,
+        "Maximum delivery lateness of scheduled messages in the last one to two minutes.",
+        |b| b.delays.counters.lateness.max_ms(now_ms()) as f64 / 1e3,
     );
     let b = broker.clone();
     metrics.gauges(
@@ -347,25 +370,17 @@ fn of_deliveries(metrics: &Metrics, broker: &Arc<Broker>) {
     );
 }
 
-fn of_pop(metrics: &Metrics, broker: &Arc<Broker>) {
-    let read = |read: fn(&Broker) -> u64| {
-        let broker = broker.clone();
-        move || read(&broker) as f64
-    };
-    metrics.gauge(
-        "gantry_broker_parked_pops",
-        "Pops waiting for messages.",
-        read(|b| b.pop.polling.waiting() as u64),
-    );
-    metrics.counter(
-        "gantry_broker_pop_revived",
-        "Popped messages that were not acknowledged in time.",
-        read(|b| b.pop.counters.revived.load(Relaxed)),
-    );
-    metrics.counter(
+fn register_pop(metrics: &Metrics, broker: &Arc<Broker>) {
+    let export = Exporter::new(metrics, broker);
+    export
+        .gauge("gantry_broker_parked_pops", "Pops waiting for messages.", |b| b.pop.polling.waiting() as f64);
+    export.counter("gantry_broker_pop_revived", "Popped messages that were not acknowledged in time.", |b| {
+        b.pop.counters.revived.load(Relaxed)
+    });
+    export.counter(
         "gantry_broker_pop_dropped",
         "Popped messages that retention removed before they were acknowledged.",
-        read(|b| b.pop.counters.dropped.load(Relaxed)),
+        |b| b.pop.counters.dropped.load(Relaxed),
     );
     let broker = broker.clone();
     metrics.gauges(
@@ -397,52 +412,69 @@ fn register_slave(metrics: &Metrics, broker: &Arc<Broker>, link: &Arc<SlaveLink>
         "Time since this slave was last caught up, as of its last contact with the master.",
         |broker, s| lag_time(s, broker.boot_ms).as_secs_f64(),
     );
-    let counter = |name: &'static str, help: &'static str, read: fn(&SlaveLink) -> u64| {
-        let link = link.clone();
-        metrics.counter(name, help, move || read(&link) as f64);
-    };
-    counter("gantry_broker_slave_joins", "Times this slave began to follow its master.", SlaveLink::joins);
-    counter(
+    let export = Exporter::new(metrics, link);
+    export.counter(
+        "gantry_broker_slave_joins",
+        "Times this slave started replicating from its master.",
+        SlaveLink::joins,
+    );
+    export.counter(
         "gantry_broker_slave_joins_refused",
         "Times this slave could not replicate because of a problem that needs an administrator.",
         SlaveLink::rejections,
     );
-    counter(
+    export.counter(
         "gantry_broker_slave_start_overs",
         "Times this slave discarded its log and resynchronized.",
         SlaveLink::log_resets,
     );
 }
 
-fn of_network(metrics: &Metrics, stats: &Arc<Stats>) {
-    let network = |name: &'static str, help: &'static str, read: fn(&Stats) -> f64| {
-        let stats = stats.clone();
-        metrics.gauge(name, help, move || read(&stats));
-    };
-    network("gantry_broker_connections", "Open connections.", |s| s.connections.load(Relaxed) as f64);
-    network("gantry_broker_buffered_bytes", "Bytes of incomplete large frames.", |s| {
+fn register_network(metrics: &Metrics, stats: &Arc<Stats>) {
+    let export = Exporter::new(metrics, stats);
+    export.gauge("gantry_broker_connections", "Open connections.", |s| s.connections.load(Relaxed) as f64);
+    export.gauge("gantry_broker_buffered_bytes", "Bytes of incomplete large frames.", |s| {
         s.buffered_bytes.load(Relaxed) as f64
     });
-    let counter = |name: &'static str, help: &'static str, read: fn(&Stats) -> f64| {
-        let stats = stats.clone();
-        metrics.counter(name, help, move || read(&stats));
-    };
-    counter("gantry_broker_connections_accepted", "Connections accepted.", |s| {
-        s.accepted.load(Relaxed) as f64
-    });
-    counter("gantry_broker_connections_refused", "Connections closed because there were too many.", |s| {
-        s.refused.load(Relaxed) as f64
-    });
-    counter(
+    export
+        .counter("gantry_broker_connections_accepted", "Connections accepted.", |s| s.accepted.load(Relaxed));
+    export.counter(
+        "gantry_broker_connections_refused",
+        "Connections closed because there were too many.",
+        |s| s.refused.load(Relaxed),
+    );
+    export.counter(
         "gantry_broker_connections_malformed",
-        "Connections closed because of bytes that are no frame.",
-        |s| s.malformed.load(Relaxed) as f64,
+        "Connections closed because of malformed frames.",
+        |s| s.malformed.load(Relaxed),
     );
-    counter(
+    export.counter(
         "gantry_broker_connections_expelled",
-        "Connections closed because of a timeout or a budget.",
-        |s| s.expelled.load(Relaxed) as f64,
+        "Connections closed because of a timeout or a resource limit.",
+        |s| s.evicted.load(Relaxed),
     );
-    counter("gantry_broker_network_read_bytes", "Bytes read.", |s| s.bytes_in.load(Relaxed) as f64);
-    counter("gantry_broker_network_written_bytes", "Bytes written.", |s| s.bytes_out.load(Relaxed) as f64);
+    export.counter("gantry_broker_network_read_bytes", "Bytes read.", |s| s.bytes_in.load(Relaxed));
+    export.counter("gantry_broker_network_written_bytes", "Bytes written.", |s| s.bytes_out.load(Relaxed));
+}
+
+/// Registers metrics whose values are read from `source` at each scrape.
+struct Exporter<'a, T> {
+    metrics: &'a Metrics,
+    source: &'a Arc<T>,
+}
+
+impl<'a, T: Send + Sync + 'static> Exporter<'a, T> {
+    fn new(metrics: &'a Metrics, source: &'a Arc<T>) -> Self {
+        Exporter { metrics, source }
+    }
+
+    fn gauge(&self, name: &'static str, help: &'static str, read: fn(&T) -> f64) {
+        let source = self.source.clone();
+        self.metrics.gauge(name, help, move || read(&source));
+    }
+
+    fn counter(&self, name: &'static str, help: &'static str, read: fn(&T) -> u64) {
+        let source = self.source.clone();
+        self.metrics.counter(name, help, move || read(&source) as f64);
+    }
 }

@@ -17,6 +17,7 @@
 mod frames;
 mod logging;
 mod name_server;
+pub mod registered;
 mod registration;
 mod resolver;
 mod wait;
@@ -34,9 +35,9 @@ use tracing::info;
 use crate::broker::Broker;
 use crate::role::Role;
 use crate::role::slave::Addresses;
-pub use known::{Known, once_known};
-use name_server::{NameServer, News, Report, Stay};
+use name_server::{Event, Membership, NameServer, Report};
 use registration::Registrations;
+pub use wait::after_registration;
 
 /// Delay that coalesces a burst of changes into one registration.
 const DEBOUNCE: Duration = Duration::from_millis(5);
@@ -250,7 +251,7 @@ mod tests {
     #[tokio::test(flavor = "multi_thread")]
     async fn report_from_replaced_task_does_not_affect_its_successor() {
         let (dir, name) = (tempfile::tempdir().unwrap(), "127.0.0.1:1".to_owned());
-        let broker = crate::test_slave::open(dir.path(), &MemoryDisk::new(64 << 20));
+        let broker = crate::testing::slave::open(dir.path(), &MemoryDisk::new(64 << 20));
         broker.change_settings(&[("namesrvAddr".to_owned(), name.clone())]).unwrap();
         let (report, _reports) = mpsc::channel(MAX_REPORTS);
         let mut supervisor = Supervisor {

@@ -13,42 +13,42 @@
 //! Locks are taken in this order: the journal of checkpoints, one subscription, anything outside this module.
 
 pub mod ack;
-pub(crate) mod adopt;
 pub mod assignment;
 mod checkpoint;
 mod choose;
 pub mod config;
-pub(crate) mod haul;
+pub mod maintenance;
 pub mod modes;
 pub mod polling;
+pub mod pop_message;
 pub mod priority;
+pub mod queue_state;
+pub(crate) mod response;
 pub mod revive;
-pub mod share;
-pub mod shares;
+pub mod state;
 mod subscription;
-pub mod take;
+pub(crate) mod takeover;
+pub mod waiters;
 
 use std::collections::BTreeMap;
 use std::io;
+use std::ops::Deref;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
 
 use parking_lot::RwLock;
 use protocol::codes::ResponseCode;
-use tokio::sync::watch;
 use tracing::warn;
 
-use crate::broker::Broker;
-use crate::clock::{blocking, now_ms};
-use crate::refusal::Refusal;
-use polling::Polling;
-use shares::{Position, Scope, Shares};
-
-/// How often expired messages are looked for,
-const REVIVE: Duration = Duration::from_millis(100);
-/// and waiting pops whose connection is stuck.
-const SWEEP: Duration = Duration::from_secs(1);
+use crate::clock::blocking;
+use crate::connection::error::ResponseError;
+use crate::metrics::stats::Stats;
+use crate::reads::selector::Expressions;
+use crate::replica::Replica;
+use crate::tables::catalog::Catalog;
+use crate::timer::Timers;
+use state::{PopState, Position, Scope};
+use waiters::Polling;
 
 /// The broker's entry point to POP.
 #[derive(Default)]
@@ -67,6 +67,24 @@ pub struct Pop {
 pub(crate) struct Counters {
     pub revived: AtomicU64,
     pub dropped: AtomicU64,
+}
+
+/// The parts of a broker that POP uses. Dereferences to the catalog.
+pub struct PopContext<'a> {
+    pub(crate) catalog: &'a Catalog,
+    pub(crate) pop: &'a Pop,
+    pub(crate) timers: &'a Timers,
+    pub(crate) expressions: &'a Expressions,
+    pub(crate) stats: &'a Stats,
+}
+
+impl Deref for PopContext<'_> {
+    type Target = Catalog;
+
+    #[inline]
+    fn deref(&self) -> &Catalog {
+        self.catalog
+    }
 }
 
 impl Pop {
@@ -117,8 +135,8 @@ impl Pop {
         scope: Scope<'_>,
         change: impl FnOnce(io::Result<()>) -> T,
     ) -> T {
-        match self.shares(broker) {
-            Ok(shares) => shares.forgetting(broker, scope, change),
+        match self.state(catalog) {
+            Ok(state) => state.reset_with(catalog, &self.polling, scope, change),
             Err(_) => change(Ok(())),
         }
     }
@@ -143,9 +161,9 @@ impl Pop {
     }
 }
 
-/// What a slave answers.
-pub fn only_on_masters() -> Refusal {
-    Refusal::new(ResponseCode::SERVICE_NOT_AVAILABLE, "service not available now: only the master serves POP")
+/// Returns the error response of a slave to a POP request.
+pub fn master_only_error() -> ResponseError {
+    ResponseError::unavailable("only the master serves POP")
 }
 
 /// Rejects POP_ROLLBACK (200056), which in Java moves state from RocksDB to the revive topic.
@@ -154,39 +172,10 @@ pub fn rollback_error() -> ResponseError {
     ResponseError::new(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, remark)
 }
 
-/// Revives expired messages and writes checkpoints until the term ends.
-pub async fn run(broker: Arc<Broker>, mut ended: watch::Receiver<bool>) {
-    let (mut saved, mut swept, mut is_failing) = (Instant::now(), Instant::now(), false);
-    while let Ok(shares) = broker.pop.shares(&broker) {
-        let mut pause = if shares.is_empty() { SWEEP } else { REVIVE };
-        if shares.in_flight() > 0
-            && is_serving(&broker)
-            && blocking(|| revive::round(&broker, &shares, now_ms()))
-        {
-            pause = Duration::ZERO;
-        }
-        if !shares.is_empty() && saved.elapsed() >= broker.config.ha.offset_interval {
-            saved = Instant::now();
-            let failure = blocking(|| shares.save(&broker)).err().filter(|_| broker.terms.leads());
-            if let Some(e) = failure.as_ref().filter(|_| !is_failing) {
-                warn!(
-                    "no checkpoint of popped messages is written, so a restart would repeat more of them: {e}"
-                );
-            }
-            is_failing = failure.is_some();
-        }
-        if swept.elapsed() >= SWEEP {
-            swept = Instant::now();
-            broker.pop.polling.sweep();
-        }
-        tokio::select! {
-            _ = ended.wait_for(|ended| *ended) => return,
-            () = tokio::time::sleep(pause) => {}
-        }
-    }
-}
-
-/// A master that stops or hands over gives out nothing more: its last checkpoint may be written already.
-fn is_serving(broker: &Broker) -> bool {
-    broker.terms.leads() && !broker.is_stopping() && broker.failover.as_ref().is_none_or(|f| f.is_open())
+/// Returns whether pops may deliver messages. False during shutdown and switchover, when the final checkpoint may
+/// already be written.
+fn is_serving(replica: &Replica) -> bool {
+    replica.role.is_master()
+        && !replica.is_stopping()
+        && replica.failover.as_ref().is_none_or(|f| f.is_open())
 }

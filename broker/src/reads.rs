@@ -8,13 +8,13 @@
 //! - `checks`: validation shared by pulls and pops
 
 pub mod by_tag;
+pub(crate) mod checks;
 pub mod cursor;
-pub mod filter;
 pub(crate) mod in_memory;
+pub mod long_polling;
 mod memory;
+pub(crate) mod recreated;
 pub(crate) mod redirects;
-pub(crate) mod remade;
 pub mod selector;
 pub(crate) mod suggest;
 pub mod tags;
-pub mod waiting;

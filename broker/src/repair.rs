@@ -3,7 +3,7 @@
 //! - This module schedules repairs; `peers` finds the replicas; `report` tracks damage and produces warnings.
 
 mod peers;
-mod report;
+pub mod report;
 
 use std::io;
 use std::ops::Range;
@@ -13,7 +13,6 @@ use std::time::{Duration, Instant};
 use client::{Client, Connections, RequestError, replica};
 use daemon::health::Health;
 use protocol::bodies::join::LogRange;
-pub use report::Repairs;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, info, warn};
 

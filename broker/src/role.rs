@@ -4,11 +4,10 @@
 //! - [`slave`]: finding, joining and replicating from the master; [`joins`]: admission of slaves by a master
 //! - [`controller_mode`]: roles assigned by controllers
 
-mod change;
-pub mod elected;
+pub mod controller_mode;
 pub mod joins;
 pub mod slave;
-pub mod terms;
+pub mod state;
+pub mod transition;
 
-pub use change::run;
-pub use terms::{Duty, Role};
+pub use state::{Role, TargetRole};

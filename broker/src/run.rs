@@ -21,16 +21,16 @@ use tokio::task::{AbortHandle, JoinSet};
 use tracing::{error, info, warn};
 
 use crate::broker::Broker;
-use crate::member::identity::{Identity, IdentityError};
-use crate::member::{Lasting, Member};
-use crate::role::{self, Role, elected};
-use crate::session::BrokerService;
+use crate::connection::session::BrokerService;
+use crate::lifecycle::identity::{Identity, IdentityError};
+use crate::lifecycle::{Member, Persistence};
+use crate::role::{self, Role, controller_mode};
 use crate::settings::config::Config;
 use crate::settings::live_file::BaseConfig;
 use crate::settings::live_watch::LiveWatch;
-use crate::tables::fit;
 use crate::tables::persist::LoadError;
-use crate::{disk_health, later, metadata, metrics, name_servers, repair};
+use crate::tables::reconcile;
+use crate::{disk_health, metadata, metrics, name_servers, repair, schedule};
 
 /// Interval for expiring inactive clients and sampling rates.
 const CLIENT_SCAN_INTERVAL: std::time::Duration = std::time::Duration::from_secs(10);
@@ -356,22 +356,24 @@ async fn serve(
         ));
     }
     let (stop_role, role_stop) = watch::channel(false);
-    let terms = tokio::spawn(role::run(broker.clone(), sockets.slaves, role_stop));
+    let role = tokio::spawn(role::transition::run(broker.clone(), sockets.slaves, role_stop));
     let (registered, is_registered) = watch::channel(broker.live.load().name_servers.is_empty());
     let leave = Shutdown::new();
     let mut membership = tokio::spawn(name_servers::run(broker.clone(), registered, leave.clone()));
-    let mut failover = elected::start(broker);
-    let mut chores = JoinSet::new();
-    chores.spawn(persist_offsets(broker.clone()));
-    chores.spawn(repair::run(broker.clone()));
-    chores.spawn(disk_health::watch(broker.clone(), health.clone()));
-    chores.spawn(crate::admission::keep_sealed(broker.clone()));
-    chores.spawn(watch_clients(broker.clone()));
-    chores.spawn(crate::lite::expiry::run(broker.clone()));
-    chores.spawn(tell_offsets(broker.clone()));
-    chores.spawn(hold_what_waits(broker.clone()));
-    chores.spawn(later::timers::keep_runs(broker.clone()));
-    chores.spawn(watch_readiness(broker.clone(), health.clone(), is_registered));
+    let mut failover = controller_mode::start(broker);
+    let mut background = JoinSet::new();
+    background.spawn(persist_offsets(broker.clone()));
+    background.spawn(repair::run(broker.clone()));
+    background.spawn(disk_health::watch(broker.clone(), health.clone()));
+    background.spawn(crate::connection::auth::reseal_on_key_change(broker.clone()));
+    background.spawn(watch_clients(broker.clone()));
+    let b = broker.clone();
+    background.spawn(async move { crate::lite::expiry::run(&b.lite_context()).await });
+    background.spawn(replicate_offsets(broker.clone()));
+    background.spawn(update_retention_hold(broker.clone()));
+    let b = broker.clone();
+    background.spawn(async move { crate::timer::maintain_runs(&b, &b.timers).await });
+    background.spawn(watch_readiness(broker.clone(), health.clone(), is_registered));
     let mut failed = broker.store.stopped();
     let outcome = tokio::select! {
         () = shutdown.wait() => Ok(()),
@@ -476,8 +478,8 @@ async fn watch_clients(broker: Arc<Broker>) {
     loop {
         broker.rates.sample(Instant::now(), crate::clock::now_ms());
         crate::clock::blocking(|| {
-            broker.stats.look(&broker, Instant::now());
-            broker.attention.look(&broker, crate::clock::now_ms());
+            broker.stats.sample(&broker, Instant::now());
+            metrics::warnings::refresh(&broker, crate::clock::now_ms());
         });
         tokio::time::sleep(CLIENT_SCAN_INTERVAL).await;
         broker

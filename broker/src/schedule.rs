@@ -12,14 +12,14 @@
 //!
 //! Messages with an arbitrary delivery time are in [`crate::timer`].
 
-pub(crate) mod adopt;
+pub mod checkpoint;
+pub mod counters;
 pub mod delays;
 pub mod delivery;
 pub mod lateness;
 pub mod levels;
-pub mod made;
-pub mod maker;
-pub mod park;
-pub mod progress;
+pub mod pending;
+pub mod restore;
+pub mod retention;
 pub mod retry;
-pub mod timers;
+pub(crate) mod takeover;

@@ -5,13 +5,15 @@
 //!
 //! [`catalog`] and [`cascade`] change them.
 
+pub mod cascade;
+pub mod catalog;
 pub mod clients;
-pub mod fit;
 pub mod groups;
 pub mod limits;
 pub mod locks;
 pub mod offsets;
 pub mod persist;
+pub mod reconcile;
 pub mod requesters;
 pub mod resets;
 pub mod topics;

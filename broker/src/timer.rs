@@ -7,7 +7,6 @@
 //! - `scheduler`: delivers due timers and copies forward those that retention is about to reach; `stats`: counts
 //!   pending timers
 
-pub(crate) mod adopt;
 mod frontier;
 mod index;
 mod queue;
@@ -15,15 +14,14 @@ pub mod record;
 mod recover;
 mod run;
 mod scheduler;
-mod tally;
+mod stats;
+pub(crate) mod takeover;
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use protocol::codes::ResponseCode;
 use protocol::message::NewRecord;
 use protocol::names::TIMER_TOPIC;
 use protocol::timer::RecallHandle;
@@ -36,31 +34,29 @@ use tracing::{info, warn};
 use self::queue::TimerQueue;
 pub(super) use self::recover::first_needed;
 use self::scheduler::Scheduler;
-use super::delays::{RETRY, until};
-use super::maker::Next;
-use crate::broker::Broker;
+use super::schedule::delays::{RETRY_DELAY, sleep_until_ms};
+use super::schedule::delivery::NextRun;
 use crate::clock::{blocking, now_ms};
-use crate::reads::cursor::more_in_any;
-use crate::refusal::Refusal;
-use crate::writes::acks::Promise;
+use crate::connection::error::ResponseError;
+use crate::reads::cursor::wait_for_any;
+use crate::replica::Replica;
+use crate::schedule::counters::DeliveryCounters;
+use crate::tables::catalog::Catalog;
+use crate::writes::acks::AckCondition;
 
 /// Delay before the scheduler reacts to new timers, so that not every send wakes it.
 const COALESCE_DELAY: Duration = Duration::from_millis(2);
 /// Interval at which the run files are synchronized with the queue.
 const RUN_MAINTENANCE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// All timer messages.
-#[derive(Default)]
 /// State and counters of timer messages.
 pub struct Timers {
     /// Held while anything is delivered, copied or recalled, and while a run is written.
     state: Mutex<State>,
     /// Separate from `state`, so that sends and metrics never block on disk I/O.
     status: Mutex<Status>,
-    /// Messages that were not delivered because of a recall, since the start.
-    pub recalled: AtomicU64,
-    /// Records carried forward since the start.
-    pub carried: AtomicU64,
+    /// Shared with delay levels.
+    pub counters: Arc<DeliveryCounters>,
 }
 
 #[derive(Default)]
@@ -95,12 +91,17 @@ pub struct Status {
 }
 
 impl Timers {
-    /// Puts a record into a batch, to wait until `due_ms`; `record` is as consumers are to get it. Returns its number in the
-    /// batch, which must be prepared in a term.
+    /// Creates the state; the progress is loaded from the log on first use.
+    pub fn new(counters: Arc<DeliveryCounters>) -> Timers {
+        Timers { state: Mutex::default(), status: Mutex::default(), counters }
+    }
+
+    /// Adds a timer for `due_ms` to a batch and returns its index there. `record` is the message as consumers will get
+    /// it. The batch must be prepared in a role generation.
     ///
     /// # Errors
-    /// Timers are off or over their share of the disk, the properties are too long, or the log takes nothing.
-    pub fn park(
+    /// Timers are disabled or over their disk quota, the properties are too long, or the initial checkpoint fails.
+    pub fn schedule(
         &self,
         replica: &Replica,
         batch: &mut Batch,
@@ -119,9 +120,10 @@ impl Timers {
                  enlarge the disk or raise timerMaxPendingRatio"
             )));
         }
-        let properties = record::parked(record, due_ms).map_err(illegal)?;
-        recover::begin(broker, batch.term()).map_err(Refusal::failed)?;
-        let parked = NewRecord {
+        let properties =
+            record::pending_properties(record, due_ms).map_err(ResponseError::illegal_message)?;
+        recover::begin(replica, batch.role_generation()).map_err(ResponseError::failed)?;
+        let pending_record = NewRecord {
             properties: &properties,
             more_properties: "",
             prepared_transaction_offset: 0,
@@ -145,7 +147,10 @@ impl Timers {
         if !replica.role.is_master() || state.has_ended(replica, generation) {
             return Err(ResponseError::no_longer_master());
         }
-        state.scheduler(broker, term).map_err(Refusal::failed)?.recall(broker, handle, now_ms)
+        state
+            .scheduler(replica, generation, &self.counters)
+            .map_err(ResponseError::failed)?
+            .recall(replica, handle, now_ms)
     }
 
     /// Runs one bounded step of the scheduler. Returns when to run next, or `None` if the role generation has ended.
@@ -155,8 +160,8 @@ impl Timers {
         if state.has_ended(catalog, generation) {
             return None;
         }
-        let worked = state.scheduler(broker, term).and_then(|scheduler| {
-            scheduler.work(broker, now_ms).inspect(|_| *self.status.lock() = scheduler.status())
+        let result = state.scheduler(catalog, generation, &self.counters).and_then(|scheduler| {
+            scheduler.work(catalog, now_ms).inspect(|_| *self.status.lock() = scheduler.status())
         });
         match (&result, state.is_failing) {
             (Err(e), false) => warn!("cannot deliver timer messages, retrying: {e}"),
@@ -210,24 +215,30 @@ impl State {
         self.ended >= Some(generation) || replica.store.role_generation() != generation
     }
 
-    fn scheduler(&mut self, broker: &Broker, term: Term) -> io::Result<&mut Scheduler> {
+    fn scheduler(
+        &mut self,
+        replica: &Replica,
+        generation: RoleGeneration,
+        counters: &Arc<DeliveryCounters>,
+    ) -> io::Result<&mut Scheduler> {
         match &mut self.scheduler {
             Some(scheduler) => Ok(scheduler),
-            none => Ok(none.insert(Scheduler::resume(broker, term)?)),
+            none => Ok(none.insert(Scheduler::resume(replica, generation, counters.clone())?)),
         }
     }
 }
 
-fn illegal(remark: String) -> Refusal {
-    Refusal::new(ResponseCode::MESSAGE_ILLEGAL, remark)
-}
-
-/// Delivers timer messages when they are due, until the term ends.
-pub async fn deliver(broker: Arc<Broker>, term: Term, mut ended: watch::Receiver<bool>) {
-    while let Some(next) = blocking(|| broker.timers.work(&broker, term, now_ms())) {
+/// Delivers timer messages when they are due, until the role generation ends.
+pub async fn deliver(
+    catalog: &Catalog,
+    timers: &Timers,
+    generation: RoleGeneration,
+    mut ended: watch::Receiver<bool>,
+) {
+    while let Some(next) = blocking(|| timers.work(catalog, generation, now_ms())) {
         let has_more = async {
-            sleep(GATHER).await;
-            more_in_any(&broker, &next.idle).await;
+            sleep(COALESCE_DELAY).await;
+            wait_for_any(catalog, &next.idle).await;
         };
         tokio::select! {
             _ = ended.wait_for(|ended| *ended) => return,
@@ -237,13 +248,51 @@ pub async fn deliver(broker: Arc<Broker>, term: Term, mut ended: watch::Receiver
     }
 }
 
-/// Looks after the files of runs, in every role.
-pub async fn keep_runs(broker: Arc<Broker>) {
+/// Maintains the run files periodically, on masters and slaves.
+pub async fn maintain_runs(replica: &Replica, timers: &Timers) {
     loop {
-        sleep(UPKEEP).await;
-        let failed = |e: &io::Error| warn!("index of timer messages not kept up, trying again: {e}");
-        while let Ok(true) = blocking(|| broker.timers.keep_runs(&broker)).inspect_err(failed) {
+        sleep(RUN_MAINTENANCE_INTERVAL).await;
+        let failed = |e: &io::Error| warn!("cannot update the timer index, retrying: {e}");
+        while let Ok(true) = blocking(|| timers.maintain_runs(replica)).inspect_err(failed) {
             yield_now().await;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Instant;
+
+    use protocol::bodies::topic_config::TopicConfig;
+
+    use super::*;
+    use crate::testing::broker::open_catalog;
+    use crate::writes::append::append;
+
+    #[test]
+    fn a_timer_is_delivered_when_due_and_not_after_the_role_has_ended() {
+        let dir = tempfile::tempdir().unwrap();
+        let (catalog, timers) = (open_catalog(dir.path()), Timers::new(Arc::default()));
+        catalog.put_topic(TopicConfig { topic_name: "T".to_owned(), ..TopicConfig::default() }).unwrap();
+        let (generation, due_ms) = (catalog.store.role_generation(), now_ms() + 60_000);
+        let mut batch = Batch::default();
+        batch.set_role_generation(generation);
+        for due_ms in [due_ms, due_ms + 1] {
+            timers.schedule(&catalog, &mut batch, &NewRecord::of("T", 0, b"x"), due_ms).unwrap();
+        }
+        assert_eq!(append(&catalog, &mut batch, Instant::now()).stored, 2);
+        let delivered_by = |now_ms| {
+            while timers
+                .work(&catalog, generation, now_ms)
+                .and_then(|next| next.at)
+                .is_some_and(|at| at <= now_ms)
+            {}
+            catalog.store.queue("T", 0).map_or(0, |queue| queue.next())
+        };
+
+        assert_eq!(delivered_by(due_ms - 1), 0);
+        assert_eq!(delivered_by(due_ms), 1);
+        timers.end_generation(&catalog);
+        assert_eq!(delivered_by(due_ms + 1), 1);
     }
 }

@@ -11,10 +11,37 @@
 //! [`crate::schedule`]. Java's *op record*, which lists resolved half messages, is written after it. Recovery uses both
 //! to find the open transactions.
 
-pub(crate) mod adopt;
 pub mod checks;
 pub mod half;
 pub mod listing;
 pub mod open;
+pub mod resolve;
 pub mod resume;
-pub mod verdicts;
+pub(crate) mod takeover;
+
+use std::ops::Deref;
+
+use daemon::access::Access;
+
+use self::resolve::Transactions;
+use crate::connection::identities::Callers;
+use crate::tables::catalog::Catalog;
+use crate::tables::clients::Clients;
+
+/// The parts of a broker that transaction checks use. Dereferences to the catalog.
+pub struct TransactionContext<'a> {
+    pub(crate) catalog: &'a Catalog,
+    pub(crate) transactions: &'a Transactions,
+    pub(crate) clients: &'a Clients,
+    pub(crate) access: &'a Access,
+    pub(crate) callers: &'a Callers,
+}
+
+impl Deref for TransactionContext<'_> {
+    type Target = Catalog;
+
+    #[inline]
+    fn deref(&self) -> &Catalog {
+        self.catalog
+    }
+}

@@ -9,6 +9,7 @@
 
 pub mod acks;
 pub mod append;
+pub mod copy;
+pub mod pending_acks;
 pub(crate) mod progress;
-pub mod sendable;
-pub mod unanswered;
+pub mod topic_cache;

@@ -4,13 +4,12 @@
 //!
 //! The inner user is the account with which the cluster's servers call each other.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use access::{Actions, Mode, Need, Rank, Refused};
-use parking_lot::Mutex;
+use access::{AccessDenied, Actions, Mode, Rank, Requirement};
 use protocol::codes::RequestCode;
 use protocol::frame::FrameView;
 use protocol::message::{self, Decoded, Record, read_offset_msg_id};
@@ -22,17 +21,14 @@ use remoting::Peer;
 
 use crate::broker::Broker;
 use crate::clock::blocking;
+use crate::connection::error::ResponseError;
+use crate::connection::response::HandlerResult;
 use crate::handlers::admin::messages;
-use crate::later::park;
-use crate::owed::Answer;
-use crate::refusal::Refusal;
+use crate::schedule::pending;
 use crate::tables::requesters::Claim;
 
-/// How long an address may open the log's port after the inner user has spoken from it. Our slaves do so every 2 s,
-/// Java's every 10 s.
-const VOUCHED_FOR: Duration = Duration::from_secs(60);
-/// How often passwords that could not be written are sealed again.
-const RESEAL_AGAIN: Duration = Duration::from_secs(10);
+/// Retry interval for persisting resealed passwords.
+const RESEAL_RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Returns the source address that ACLs are evaluated against.
 pub fn source(broker: &Broker, peer: &Peer) -> IpAddr {
@@ -127,45 +123,8 @@ fn may_replicate(broker: &Broker, from: IpAddr) -> bool {
         || !broker.access.on_denied(&AccessDenied::unsigned(), from, "FOLLOW_LOG")
 }
 
-/// Says whether a connection may be shown a half message of a topic. Any user can join any producer group.
-pub fn may_decide(broker: &Broker, connection: u64, topic: &str) -> bool {
-    let gate = &broker.access.gate;
-    let may = |(user, from): &(String, IpAddr)| {
-        gate.enabled(user)
-            .and_then(|user| gate.authorize(&user, &Need::topic(topic, Actions::PUB), *from))
-            .is_ok()
-    };
-    gate.mode() != Mode::Enforce || broker.callers.heartbeats.lock().get(&connection).is_some_and(may)
-}
-
-/// What signed requests have proved, for decisions that no request comes with.
-#[derive(Default)]
-pub struct Callers {
-    /// The addresses from which the inner user has lately asked what slaves ask.
-    slaves: Mutex<HashMap<IpAddr, Instant>>,
-    /// The user and the address of each connection's last heartbeat.
-    heartbeats: Mutex<HashMap<u64, (String, IpAddr)>>,
-}
-
-impl Callers {
-    /// Forgets a connection that is gone.
-    pub fn closed(&self, connection: u64) {
-        self.heartbeats.lock().remove(&connection);
-    }
-
-    fn is_vouched_for(&self, address: IpAddr) -> bool {
-        self.slaves.lock().get(&address).is_some_and(|at| at.elapsed() < VOUCHED_FOR)
-    }
-
-    fn vouch_for(&self, address: IpAddr) {
-        let mut known = self.slaves.lock();
-        known.retain(|_, at| at.elapsed() < VOUCHED_FOR);
-        known.insert(address, Instant::now());
-    }
-}
-
-/// Keeps passwords sealed with the inner user's first secret, for ever.
-pub async fn keep_sealed(broker: Arc<Broker>) {
+/// Reseals stored passwords with the inner user's first secret whenever the secrets change.
+pub async fn reseal_on_key_change(broker: Arc<Broker>) {
     let mut keys = broker.access.key_changes();
     loop {
         while !blocking(|| broker.users.reseal()) {

@@ -42,3 +42,13 @@ impl Caller {
         }
     }
 }
+
+/// Returns whether a request is a send, which is batched with the other sends of its socket read.
+pub fn is_send(code: RequestCode) -> bool {
+    matches!(code, RequestCode::SEND_MESSAGE | RequestCode::SEND_MESSAGE_V2 | RequestCode::SEND_BATCH_MESSAGE)
+}
+
+/// Returns whether a request carries a reply message.
+pub fn is_reply(code: RequestCode) -> bool {
+    matches!(code, RequestCode::SEND_REPLY_MESSAGE | RequestCode::SEND_REPLY_MESSAGE_V2)
+}

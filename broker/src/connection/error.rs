@@ -3,6 +3,7 @@
 
 use protocol::codes::ResponseCode;
 use protocol::requests::MissingField;
+use store::AppendError;
 
 /// Suffix of remarks about topics and groups that do not exist, as in Java.
 pub const FAQ: &str = "\nSee https://rocketmq.apache.org/docs/bestPractice/06FAQ for further details.";
@@ -27,34 +28,27 @@ impl ResponseError {
         ResponseError::new(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, format!("{what} is not supported yet"))
     }
 
-    /// A request that only masters serve; clients turn to the master. In Java's words.
-    pub fn not_by_a_slave() -> Refusal {
-        Refusal::new(ResponseCode::SYSTEM_BUSY, "[REJECTREQUEST]system busy, start flow control for a while")
+    /// Rejects a request that only a master serves, so that the client retries there. The remark is Java's.
+    pub fn master_only() -> ResponseError {
+        ResponseError::busy("[REJECTREQUEST]system busy, start flow control for a while")
     }
 
-    /// A message for a broker that was the master until lately: whoever sends it has an old route. With this code clients of
-    /// all versions try another broker, with that of [`Refusal::not_by_a_slave`] only later ones do.
-    pub fn master_no_more() -> Refusal {
-        Refusal::new(
-            ResponseCode::SERVICE_NOT_AVAILABLE,
-            "service not available now: this broker is the master no more, send to the new one",
-        )
+    /// Rejects a send to a former master, caused by a stale route. With this code, clients of all versions try another
+    /// broker; with the code of [`ResponseError::master_only`], only newer ones do.
+    pub fn no_longer_master() -> ResponseError {
+        ResponseError::unavailable("this broker is no longer the master, send to the new one")
     }
 
-    /// A change of topics or groups asked of a slave. In Java's words.
-    pub fn tables_of_a_slave() -> Refusal {
-        Refusal::new(
-            ResponseCode::SYSTEM_ERROR,
+    /// Rejects a topic or group change on a slave. The remark is Java's.
+    pub fn read_only_on_slave() -> ResponseError {
+        ResponseError::failed(
             "Can't modify topic or subscription group from slave broker, please execute it from master broker.",
         )
     }
 
-    /// A read of a topic that an administrator has forbidden to the group. In Java's words.
-    pub fn forbidden_topic(group: &str, topic: &str) -> Refusal {
-        Refusal::new(
-            ResponseCode::NO_PERMISSION,
-            format!("the consumer group[{group}] is forbidden for topic[{topic}]"),
-        )
+    /// Rejects a request with an invalid parameter.
+    pub fn invalid(remark: impl Into<String>) -> ResponseError {
+        ResponseError::new(ResponseCode::INVALID_PARAMETER, remark)
     }
 
     /// Rejects an invalid message or receipt handle.
@@ -62,9 +56,40 @@ impl ResponseError {
         ResponseError::new(ResponseCode::MESSAGE_ILLEGAL, remark)
     }
 
-    /// An internal failure.
-    pub fn failed(error: impl std::fmt::Display) -> Refusal {
-        Refusal::new(ResponseCode::SYSTEM_ERROR, error.to_string())
+    /// Rejects a request for a topic that does not exist. Java's remark differs between requests.
+    pub fn no_topic(remark: impl Into<String>) -> ResponseError {
+        ResponseError::new(ResponseCode::TOPIC_NOT_EXIST, remark)
+    }
+
+    /// Rejects a request for a consumer group that does not exist.
+    pub fn no_group(remark: impl Into<String>) -> ResponseError {
+        ResponseError::new(ResponseCode::SUBSCRIPTION_GROUP_NOT_EXIST, remark)
+    }
+
+    /// Rejects a request that the client should retry later.
+    pub fn busy(remark: impl Into<String>) -> ResponseError {
+        ResponseError::new(ResponseCode::SYSTEM_BUSY, remark)
+    }
+
+    /// Rejects a request that an ACL or the permission of a broker, topic or group denies.
+    pub fn no_permission(remark: impl Into<String>) -> ResponseError {
+        ResponseError::new(ResponseCode::NO_PERMISSION, remark)
+    }
+
+    /// Returns an error that clients of all versions retry, on another broker group if there is one.
+    pub fn unavailable(reason: impl std::fmt::Display) -> ResponseError {
+        let remark = format!("service not available now: {reason}");
+        ResponseError::new(ResponseCode::SERVICE_NOT_AVAILABLE, remark)
+    }
+
+    /// Rejects a request during shutdown, with a code that makes clients try another broker.
+    pub fn shutting_down() -> ResponseError {
+        ResponseError::new(ResponseCode::SERVICE_NOT_AVAILABLE, "the broker is shutting down")
+    }
+
+    /// Reports a failure as `SYSTEM_ERROR`.
+    pub fn failed(error: impl std::fmt::Display) -> ResponseError {
+        ResponseError::new(ResponseCode::SYSTEM_ERROR, error.to_string())
     }
 }
 
@@ -92,8 +117,27 @@ impl From<protocol::json::JsonError> for ResponseError {
     }
 }
 
-impl From<store::ReadError> for Refusal {
-    fn from(e: store::ReadError) -> Refusal {
-        Refusal::failed(e)
+impl From<store::ReadError> for ResponseError {
+    fn from(e: store::ReadError) -> ResponseError {
+        ResponseError::failed(e)
+    }
+}
+
+/// Returns the error response for a failed append. `None` means that the topic was deleted.
+pub fn append_error(failure: Option<&AppendError>) -> ResponseError {
+    match failure {
+        None => ResponseError::no_topic("the topic was deleted"),
+        Some(e @ AppendError::Full(_)) => ResponseError::new(
+            ResponseCode::SERVICE_NOT_AVAILABLE,
+            format!(
+                "service not available now. It may be caused by one of the following reasons: the broker's disk is full: {e}"
+            ),
+        ),
+        Some(AppendError::RoleChanged) => ResponseError::no_longer_master(),
+        Some(e @ AppendError::Stopped(_)) => {
+            ResponseError::new(ResponseCode::SERVICE_NOT_AVAILABLE, e.to_string())
+        }
+        Some(e @ AppendError::TooLarge(_)) => ResponseError::illegal_message(e.to_string()),
+        Some(e @ AppendError::Io { .. }) => ResponseError::failed(e),
     }
 }

@@ -7,31 +7,31 @@
 //! - `classify`: selects the requests to forward; `upstream`: the connection to the master
 //! - `replies`: relays reply messages from the master; `producers`: relays heartbeats and transaction checks
 
+mod classify;
 mod producers;
 mod replies;
 mod upstream;
-mod which;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
-use protocol::codes::{RequestCode, ResponseCode};
+use protocol::codes::RequestCode;
 use protocol::frame::{FrameView, OwnedFrame};
 use protocol::requests::{DecodeExt, ForwardedFor};
 use remoting::Peer;
 use tokio::sync::watch;
 
-use crate::admission;
 use crate::broker::Broker;
-use crate::caller::Caller;
 use crate::clock::sleep_until;
-use crate::owed::Answer;
-use crate::refusal::Refusal;
-use crate::role::elected::{Failover, Route, Standing};
+use crate::connection::auth;
+use crate::connection::caller::Caller;
+use crate::connection::error::ResponseError;
+use crate::connection::response::HandlerResult;
+use crate::role::controller_mode::{Failover, ReplicaState, Route};
+use classify::{MasterNeed, need};
 use upstream::Upstream;
-use which::{Need, need};
 
 /// Queues and forwards the requests of one connection that this member cannot currently serve.
 pub struct Forwarder {
@@ -213,7 +213,8 @@ impl Forwarder {
             Route::Forward { address, .. } => format!("the master at {address} is unreachable"),
             Route::Local => "the master is changing".to_owned(),
         };
-        Some(Released::Answer(Caller::of(&frame.view()), begun, Err(unavailable(why))))
+        let error = ResponseError::unavailable(reason);
+        Some(ForwardAction::Respond(Caller::of(&frame.view()), received_at, Err(error)))
     }
 }
 
@@ -221,9 +222,4 @@ impl Drop for Forwarder {
     fn drop(&mut self) {
         self.on_committed();
     }
-}
-
-/// With this code clients of all versions try again, with another group where there is one.
-fn unavailable(why: impl std::fmt::Display) -> Refusal {
-    Refusal::new(ResponseCode::SERVICE_NOT_AVAILABLE, format!("service not available now: {why}"))
 }

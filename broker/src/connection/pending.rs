@@ -19,17 +19,18 @@ use tokio::sync::futures::Notified;
 use tokio::sync::watch;
 
 use crate::broker::Broker;
-use crate::caller::Caller;
 use crate::clock::sleep_until;
+use crate::connection::caller::{Caller, is_send};
+use crate::connection::error::ResponseError;
+use crate::connection::response::{HandlerResult, SuspendedRequest, apply_ack_outcome};
+use crate::connection::wake::WakeHandle;
 use crate::handlers::pull_message::{self, Allowed, Outcome, Pull};
-use crate::handlers::send_message::{PendingSend, SendReply, is_send};
-use crate::owed::{Answer, Held, Ticket, tell_late};
+use crate::handlers::send_message::{PendingSend, SendReply};
+use crate::reads::recreated::RecreationDetector;
 use crate::reads::redirects::Redirects;
-use crate::reads::remade::Remade;
-use crate::refusal::Refusal;
-use crate::writes::acks::Promise;
+use crate::writes::acks::AckCondition;
+use crate::writes::pending_acks::PendingAcks;
 use crate::writes::progress;
-use crate::writes::unanswered::Unanswered;
 
 /// Maximum suspended requests per connection. A client has one pull per queue.
 const MAX_SUSPENDED: usize = 16_384;
@@ -521,8 +522,8 @@ mod tests {
     use protocol::header::Serialization;
     use store::disk::memory::MemoryDisk;
 
-    use crate::owed::Waits;
-    use crate::test_slave;
+    use crate::connection::response::LongPoll;
+    use crate::testing::slave;
 
     /// A value that a test provides, and the handle of the request that waits for it.
     #[derive(Default)]

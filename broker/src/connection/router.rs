@@ -8,8 +8,10 @@ use protocol::requests::{DecodeExt, ResetMasterFlushOffset, UnregisterClient};
 use remoting::Peer;
 
 use crate::broker::Broker;
-use crate::caller::Caller;
 use crate::clock::{blocking, now_ms};
+use crate::connection::caller::Caller;
+use crate::connection::error::ResponseError;
+use crate::connection::response::{HandlerResult, SuspendedRequest};
 use crate::handlers::admin::{
     cleaning, connections, consumers, groups, ha, messages, offsets, queues, replication, runtime, settings,
     stats, topics, unsupported, users,
@@ -18,10 +20,8 @@ use crate::handlers::{
     clients, consumer_offset, lock_queues, pull_message, queue_offset, recall_message, send_back,
 };
 use crate::lite;
-use crate::name_servers::once_known;
-use crate::owed::{Answer, Held};
-use crate::pop::{self, ack, assignment, modes, polling, take};
-use crate::refusal::Refusal;
+use crate::name_servers::after_registration;
+use crate::pop::{self, ack, assignment, modes, polling, pop_message};
 use crate::transactions::{listing, resume};
 
 /// Runs the handler for a request.
@@ -40,7 +40,8 @@ pub fn dispatch(
         }
         check_on_slave(caller.code)?;
     }
-    let text = frame.body;
+    let raw_body = frame.body;
+    let after_replication = |result: HandlerResult| result.defer_until(broker.metadata.ack_condition(broker));
     Ok(match caller.code {
         RequestCode::PULL_MESSAGE | RequestCode::LITE_PULL_MESSAGE => {
             HandlerResult::Suspended(SuspendedRequest::Pull(pull_message::prepare(broker, &decode(frame)?)?))
@@ -51,55 +52,72 @@ pub fn dispatch(
             HandlerResult::success().defer_until(condition)
         }
         RequestCode::RESUME_CHECK_HALF_MESSAGE => {
-            let promise = blocking(|| resume::resume(broker, &decode(frame)?))?;
-            Answer::done().once(promise)
+            let condition = blocking(|| resume::resume(&broker.transaction_context(), &decode(frame)?))?;
+            HandlerResult::success().defer_until(condition)
         }
         RequestCode::GET_OPEN_TRANSACTIONS => {
-            Answer::body(&blocking(|| listing::list(broker, &decode(frame)?))?)
+            HandlerResult::body(&blocking(|| listing::list(&broker.transaction_context(), &decode(frame)?))?)
         }
         RequestCode::RECALL_MESSAGE => recall_message::recall(broker, &decode(frame)?)?,
         RequestCode::CONSUMER_SEND_MSG_BACK => send_back::send_back(broker, &decode(frame)?)?,
 
-        RequestCode::LITE_SUBSCRIPTION_CTL => lite::subscribe::control(broker, peer, &decode_body(text)?)?,
+        RequestCode::LITE_SUBSCRIPTION_CTL => {
+            lite::subscribe::control(&broker.lite_context(), peer, &decode_body(raw_body)?)?
+        }
         RequestCode::POP_LITE_MESSAGE => lite::pop::pop(decode(frame)?)?,
-        RequestCode::ACK_MESSAGE if names_lite_topic(frame) => lite::ack::ack(broker, &decode(frame)?)?,
+        RequestCode::ACK_MESSAGE if names_lite_topic(frame) => {
+            lite::ack::ack(&broker.lite_context(), &decode(frame)?)?
+        }
         RequestCode::CHANGE_MESSAGE_INVISIBLETIME if names_lite_topic(frame) => {
-            ack::answer_change(lite::ack::change(broker, &decode(frame)?, &decode(frame)?))
+            ack::change_response(lite::ack::change(&broker.lite_context(), &decode(frame)?, &decode(frame)?))
         }
         RequestCode::SEARCH_OFFSET_BY_TIMESTAMP if names_lite_topic(frame) => {
             return Err(ResponseError::not_supported("searching a lite topic by time"));
         }
-        RequestCode::GET_BROKER_LITE_INFO => Answer::body(&lite::admin::broker_info(broker)?),
+        RequestCode::GET_BROKER_LITE_INFO => {
+            HandlerResult::body(&lite::admin::broker_info(&broker.lite_context())?)
+        }
         RequestCode::GET_PARENT_TOPIC_INFO => {
-            Answer::body(&lite::admin::parent_info(broker, &decode(frame)?)?)
+            HandlerResult::body(&lite::admin::parent_info(&broker.lite_context(), &decode(frame)?)?)
         }
-        RequestCode::GET_LITE_TOPIC_INFO => Answer::body(&lite::admin::topic_info(broker, decode(frame)?)?),
-        RequestCode::GET_LITE_CLIENT_INFO => Answer::body(&lite::admin::client_info(broker, decode(frame)?)?),
-        RequestCode::GET_LITE_GROUP_INFO => {
-            Answer::body(&blocking(|| lite::admin::group_info(broker, decode(frame)?))?)
+        RequestCode::GET_LITE_TOPIC_INFO => {
+            HandlerResult::body(&lite::admin::topic_info(&broker.lite_context(), decode(frame)?)?)
         }
-        RequestCode::TRIGGER_LITE_DISPATCH => lite::admin::trigger_dispatch(broker, &decode(frame)?)?,
+        RequestCode::GET_LITE_CLIENT_INFO => {
+            HandlerResult::body(&lite::admin::client_info(&broker.lite_context(), decode(frame)?)?)
+        }
+        RequestCode::GET_LITE_GROUP_INFO => HandlerResult::body(&blocking(|| {
+            lite::admin::group_info(&broker.lite_context(), decode(frame)?)
+        })?),
+        RequestCode::TRIGGER_LITE_DISPATCH => {
+            lite::admin::trigger_dispatch(&broker.lite_context(), &decode(frame)?)?
+        }
 
-        RequestCode::POP_MESSAGE => polling::pop(broker, &decode(frame)?)?,
+        RequestCode::POP_MESSAGE => polling::pop(&broker.pop_context(), &decode(frame)?)?,
         RequestCode::ACK_MESSAGE => {
-            ack::ack(broker, &decode(frame)?, now_ms())?;
-            Answer::done()
+            ack::ack(&broker.pop_context(), &decode(frame)?, now_ms())?;
+            HandlerResult::success()
         }
         RequestCode::BATCH_ACK_MESSAGE => {
-            ack::ack_batch(broker, &decode_body(text)?)?;
-            Answer::done()
+            ack::ack_batch(&broker.pop_context(), &decode_body(raw_body)?)?;
+            HandlerResult::success()
         }
-        RequestCode::CHANGE_MESSAGE_INVISIBLETIME => {
-            ack::answer_change(ack::change(broker, &decode(frame)?, &decode(frame)?, now_ms()))
+        RequestCode::CHANGE_MESSAGE_INVISIBLETIME => ack::change_response(ack::change(
+            &broker.pop_context(),
+            &decode(frame)?,
+            &decode(frame)?,
+            now_ms(),
+        )),
+        RequestCode::PEEK_MESSAGE => pop_message::peek(&broker.pop_context(), &decode(frame)?, now_ms())?,
+        RequestCode::NOTIFICATION => polling::notification(&broker.pop_context(), &decode(frame)?)?,
+        RequestCode::POLLING_INFO => {
+            HandlerResult::fields(polling::info(&broker.pop_context(), &decode(frame)?)?)
         }
-        RequestCode::PEEK_MESSAGE => take::peek(broker, &decode(frame)?, now_ms())?,
-        RequestCode::NOTIFICATION => polling::notification(broker, &decode(frame)?)?,
-        RequestCode::POLLING_INFO => Answer::fields(polling::info(broker, &decode(frame)?)?),
-        RequestCode::POP_ROLLBACK => return Err(pop::no_rollback()),
-        RequestCode::QUERY_ASSIGNMENT => assignment::query(decode_body(text)?),
+        RequestCode::POP_ROLLBACK => return Err(pop::rollback_error()),
+        RequestCode::QUERY_ASSIGNMENT => assignment::query(decode_body(raw_body)?),
         RequestCode::SET_MESSAGE_REQUEST_MODE => {
-            modes::set(broker, decode_body(text)?)?;
-            Answer::done().once(broker.metadata.promise(broker))
+            modes::set(broker, &broker.request_modes, decode_body(raw_body)?)?;
+            after_replication(HandlerResult::success())
         }
 
         RequestCode::HEART_BEAT => {
@@ -148,15 +166,15 @@ pub fn dispatch(
 
         RequestCode::UPDATE_AND_CREATE_TOPIC => {
             topics::put(broker, decode(frame)?)?;
-            once_known(broker, Answer::done().once(broker.metadata.promise(broker)))
+            after_registration(broker, after_replication(HandlerResult::success()))
         }
         RequestCode::UPDATE_AND_CREATE_TOPIC_LIST => {
-            blocking(|| topics::put_list(broker, decode_body(text)?))?;
-            once_known(broker, Answer::done().once(broker.metadata.promise(broker)))
+            blocking(|| topics::put_list(broker, decode_body(raw_body)?))?;
+            after_registration(broker, after_replication(HandlerResult::success()))
         }
         RequestCode::DELETE_TOPIC_IN_BROKER => {
             topics::delete(broker, &decode(frame)?)?;
-            once_known(broker, Answer::done().once(broker.metadata.promise(broker)))
+            after_registration(broker, after_replication(HandlerResult::success()))
         }
         RequestCode::GET_ALL_TOPIC_CONFIG => {
             blocking(|| decode(frame).map(|page| topics::all(broker, &page)))?
@@ -166,16 +184,16 @@ pub fn dispatch(
         RequestCode::GET_SYSTEM_TOPIC_LIST_FROM_BROKER => HandlerResult::body(&topics::system(broker)),
 
         RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP => {
-            groups::put(broker, decode_body(text)?)?;
-            Answer::done().once(broker.metadata.promise(broker))
+            groups::put(broker, decode_body(raw_body)?)?;
+            after_replication(HandlerResult::success())
         }
         RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST => {
-            blocking(|| groups::put_list(broker, decode_body(text)?))?;
-            Answer::done().once(broker.metadata.promise(broker))
+            blocking(|| groups::put_list(broker, decode_body(raw_body)?))?;
+            after_replication(HandlerResult::success())
         }
         RequestCode::DELETE_SUBSCRIPTIONGROUP => {
             groups::delete(broker, &decode(frame)?)?;
-            Answer::done().once(broker.metadata.promise(broker))
+            after_replication(HandlerResult::success())
         }
         RequestCode::GET_ALL_SUBSCRIPTIONGROUP_CONFIG => {
             blocking(|| decode(frame).map(|page| groups::all(broker, &page)))?
@@ -184,7 +202,7 @@ pub fn dispatch(
             HandlerResult::body(&*groups::get(broker, &decode(frame)?)?)
         }
         RequestCode::UPDATE_AND_GET_GROUP_FORBIDDEN => {
-            Answer::body(&groups::forbidden(broker, decode(frame)?)?).once(broker.metadata.promise(broker))
+            after_replication(HandlerResult::body(&groups::forbidden(broker, decode(frame)?)?))
         }
 
         code if access::changes_users(code) => users::change(broker, peer, frame)?,
@@ -207,11 +225,11 @@ pub fn dispatch(
         }
 
         RequestCode::INVOKE_BROKER_TO_RESET_OFFSET => {
-            Answer::body(&offsets::reset(broker, &decode(frame)?)?).once(broker.metadata.promise(broker))
+            after_replication(HandlerResult::body(&offsets::reset(broker, &decode(frame)?)?))
         }
         RequestCode::CLONE_GROUP_OFFSET => {
             offsets::copy(broker, &decode(frame)?)?;
-            Answer::done().once(broker.metadata.promise(broker))
+            after_replication(HandlerResult::success())
         }
         RequestCode::GET_CONSUME_STATS => {
             HandlerResult::body(&offsets::consume_stats(broker, &decode(frame)?)?)
@@ -230,13 +248,14 @@ pub fn dispatch(
             HandlerResult::body(&offsets::correction(broker, &decode(frame)?))
         }
 
-        RequestCode::QUERY_CONSUME_TIME_SPAN => Answer::body(&queues::time_spans(broker, &decode(frame)?)?),
-        RequestCode::QUERY_CONSUME_QUEUE => Answer::body(&queues::entries(broker, &decode(frame)?)?),
-        RequestCode::QUERY_MESSAGE => {
-            let (fields, body) = messages::by_key(broker, &decode(frame)?)?;
-            Answer::fields_and_bytes(fields, body)
+        RequestCode::QUERY_CONSUME_TIME_SPAN => {
+            HandlerResult::body(&queues::time_spans(broker, &decode(frame)?)?)
         }
-        RequestCode::VIEW_MESSAGE_BY_ID => Answer::bytes(messages::by_offset(broker, &decode(frame)?)?),
+        RequestCode::QUERY_CONSUME_QUEUE => HandlerResult::body(&queues::entries(broker, &decode(frame)?)?),
+        RequestCode::QUERY_MESSAGE => messages::by_key(broker, &decode(frame)?)?,
+        RequestCode::VIEW_MESSAGE_BY_ID => {
+            HandlerResult::bytes(messages::by_offset(broker, &decode(frame)?)?)
+        }
 
         RequestCode::GET_BROKER_RUNTIME_INFO => HandlerResult::body(&blocking(|| runtime::info(broker))),
         RequestCode::VIEW_BROKER_STATS_DATA => HandlerResult::body(&stats::view(broker, &decode(frame)?)?),
@@ -244,12 +263,9 @@ pub fn dispatch(
             settings::update(broker, raw_body)?;
             HandlerResult::success()
         }
-        RequestCode::GET_BROKER_CONFIG => {
-            let (fields, body) = settings::show(broker)?;
-            Answer::fields_and_bytes(fields, body)
-        }
-        RequestCode::GET_BROKER_HA_STATUS => Answer::body(&ha::status(broker)),
-        RequestCode::GET_BROKER_EPOCH_CACHE => Answer::body(&ha::epochs(broker)?),
+        RequestCode::GET_BROKER_CONFIG => settings::show(broker)?,
+        RequestCode::GET_BROKER_HA_STATUS => HandlerResult::body(&ha::status(broker)),
+        RequestCode::GET_BROKER_EPOCH_CACHE => HandlerResult::body(&ha::epochs(broker)?),
         RequestCode::DELETE_EXPIRED_COMMITLOG => {
             cleaning::delete_expired(broker);
             HandlerResult::success()
@@ -260,10 +276,7 @@ pub fn dispatch(
         RequestCode::GET_SEALED_USERS | RequestCode::GET_LOG_RANGE | RequestCode::EXCHANGE_BROKER_HA_INFO
             if !peer.tls.may_act_as_member() =>
         {
-            return Err(Refusal::new(
-                ResponseCode::NO_PERMISSION,
-                daemon::tls::Reason::NotMember.to_string(),
-            ));
+            return Err(ResponseError::no_permission(daemon::tls::Reason::NotMember.to_string()));
         }
         RequestCode::EXCHANGE_BROKER_HA_INFO => {
             match blocking(|| replication::exchange_ha_info(broker, peer, &decode(frame)?))? {
@@ -295,12 +308,7 @@ pub fn dispatch(
     })
 }
 
-/// Takes a client's answer to a request of the broker. For most of them, as NOTIFY_CONSUMER_IDS_CHANGED, nobody waits.
-pub fn on_answer(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) {
-    broker.relay.on_answer(peer.id, frame);
-}
-
-fn decode<'a, T: DecodeExt<'a>>(frame: &FrameView<'a>) -> Result<T, Refusal> {
+fn decode<'a, T: DecodeExt<'a>>(frame: &FrameView<'a>) -> Result<T, ResponseError> {
     Ok(T::decode(&frame.header.ext)?)
 }
 

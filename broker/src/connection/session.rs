@@ -4,7 +4,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use access::AuthCache;
 use protocol::codes::{RequestCode, ResponseCode};
@@ -12,35 +12,23 @@ use protocol::frame::FrameView;
 use remoting::{Class, Peer, Service, Session};
 use store::{Batch, Stored};
 
-use crate::admission;
 use crate::broker::Broker;
-use crate::caller::Caller;
-use crate::forward::{Forwarder, Released};
-use crate::handlers::send_message::{self, Hindrance, LastTopic, PendingSend, SendReply};
-use crate::handlers::{clients, first_send, send_reply};
-use crate::owing::{Owing, SendAnswers, SentBatch};
-use crate::router;
+use crate::connection::auth;
+use crate::connection::caller::{Caller, is_reply, is_send};
+use crate::connection::error::append_error;
+use crate::connection::forward::{ForwardAction, Forwarder};
+use crate::connection::pending::{PendingResponses, SendResponder, SentBatch};
+use crate::connection::router;
+use crate::handlers::send_message::{self, LastTopic, PendingSend, SendError, SendReply};
+use crate::handlers::{auto_create, clients, send_reply};
 use crate::writes::append::{self, Appended};
 
 /// Size at which a batch is appended without waiting for the end of the socket read.
 const MAX_BATCH_BYTES: usize = 1 << 20;
 /// Clients before 5.3.2 would hand `GO_AWAY` to the application.
 const FIRST_WITH_GO_AWAY: i32 = 476;
-/// Stands for a record that was not stored, whose send is refused.
-const NOWHERE: Stored = Stored { queue_offset: 0, physical: 0, size: 0 };
-
-/// How long a refused connection is reported.
-const REFUSAL_SHOWN: Duration = Duration::from_secs(60);
-
-/// Returns the attention reason while connections are being refused.
-pub fn attention(broker: &Broker) -> Option<String> {
-    (broker.connections.last_refused()?.elapsed() < REFUSAL_SHOWN).then(|| {
-        format!(
-            "ConnectionLimit: connections were refused within the last minute, raise maxConnections={} or the limit on open files",
-            broker.config.limits.max_connections
-        )
-    })
-}
+/// Placeholder for the record of a rejected send.
+const NOT_STORED: Stored = Stored { queue_offset: 0, physical: 0, size: 0 };
 
 /// Creates a session for each accepted connection.
 pub struct BrokerService(pub Arc<Broker>);
@@ -97,14 +85,16 @@ impl BrokerSession {
     /// off.
     #[inline(never)]
     fn admit(&mut self, frame: &FrameView<'_>, out: &mut Vec<u8>) -> bool {
-        let from = admission::source(&self.broker, &self.peer);
-        let Err(refused) = self.broker.access.admit(&mut self.visitor, from, frame) else { return true };
-        self.owing.refuse(&Caller::of(frame), &refused.into(), Instant::now(), out);
+        let from = auth::source(&self.broker, &self.peer);
+        let Err(denied) = self.broker.access.authorize(&mut self.auth_cache, from, frame) else {
+            return true;
+        };
+        self.pending.reject(&Caller::of(frame), &denied.into(), Instant::now(), out);
         false
     }
 
     fn serve(&mut self, frame: &FrameView<'_>, out: &mut Vec<u8>) {
-        if send_message::is_send(RequestCode(frame.header.code)) {
+        if is_send(RequestCode(frame.header.code)) {
             self.on_send(frame, out);
         } else {
             self.on_request(frame, out);
@@ -124,7 +114,7 @@ impl BrokerSession {
             }
             _ => router::dispatch(&self.broker, &self.peer, &caller, frame),
         };
-        let answer = if send_reply::is_reply(caller.code) {
+        let result = if is_reply(caller.code) {
             send_reply::send(&self.broker, &self.peer, is_forwarded(), frame)
         } else if self.broker.access.authorizer.is_on() || access::changes_users(caller.code) {
             auth::serve(&self.broker, &self.peer, frame, handle)
@@ -214,8 +204,8 @@ impl BrokerSession {
         let (mut sends, address) = (std::mem::take(&mut self.sends), self.address);
         sends.retain(|send| {
             if !is_whole && send.records.clone().any(|number| self.batch.stored(number).is_none()) {
-                let refusal = send_message::refusal_of(failure.as_ref());
-                self.owing.refuse(&send.caller, &refusal, begun, out);
+                let error = append_error(failure.as_ref());
+                self.pending.reject(&send.caller, &error, received_at, out);
                 return false;
             }
             if ack_condition.is_some() && send.wait_for_ack {
@@ -253,12 +243,12 @@ impl Session for BrokerSession {
     fn on_frame(&mut self, frame: FrameView<'_>, out: &mut Vec<u8>) {
         // Every frame of every client enters here, not yet authenticated or validated.
         if frame.header.is_response() {
-            return router::on_answer(&self.broker, &self.peer, &frame);
+            return self.broker.relay.on_response(self.peer.id, &frame);
         }
         if self.broker.access.authorizer.is_on() && !self.admit(&frame, out) {
             return;
         }
-        let is_send = send_message::is_send(RequestCode(frame.header.code));
+        let is_send = is_send(RequestCode(frame.header.code));
         if is_send {
             self.producer_version = frame.header.version;
         }
@@ -329,7 +319,7 @@ mod tests {
     use protocol::requests::Fields;
     use store::disk::memory::MemoryDisk;
 
-    use crate::test_slave;
+    use crate::testing::slave;
 
     /// Prepares a send, runs `between`, then appends. Returns the response code.
     fn send(broker: &Arc<Broker>, between: impl FnOnce()) -> ResponseCode {

@@ -51,7 +51,6 @@ pub struct Expr<'t> {
 
 /// The kinds of syntax tree nodes. `not` marks the negated form of an operator.
 #[derive(Debug, Clone, PartialEq)]
-#[allow(missing_docs)]
 pub enum Kind<'t> {
     Name(&'t str),
     Text(Cow<'t, str>),
@@ -97,7 +96,6 @@ pub enum Kind<'t> {
 
 /// An ordering operator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[allow(missing_docs)]
 pub enum Relation {
     Less,
     LessOrEqual,
@@ -107,8 +105,7 @@ pub enum Relation {
 
 /// Where a substring must occur: `CONTAINS`, `STARTSWITH` or `ENDSWITH`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[allow(missing_docs)]
-pub enum Place {
+pub enum Anchor {
     Anywhere,
     Start,
     End,
@@ -392,7 +389,7 @@ fn expected_token_hint(rest: &str) -> &'static str {
         Some(b'\'') => "a closing quote after this one",
         Some(b'/') => "an operator, a value or a comment that ends in */",
         Some(b'!') => "an operator (unequal is written <>)",
-        Some(b'"') => "an operator or a value (strings stand in single quotes)",
+        Some(b'"') => "an operator or a value (strings use single quotes)",
         _ => "an operator or a value",
     }
 }

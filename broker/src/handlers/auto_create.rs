@@ -6,17 +6,17 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use protocol::bodies::topic_config::{TopicConfig, topic_sys_flag};
-use protocol::codes::{RequestCode, ResponseCode};
+use protocol::codes::RequestCode;
 use protocol::frame::{ExtWriter, FrameView};
 use protocol::requests::{EncodeExt, SendMessage};
-use remoting::{Peer, Reply};
+use remoting::Peer;
 use store::{Batch, Stored};
 
 use super::send_message::{self, LastTopic, PendingSend, SendError, SendReply};
 use crate::broker::Broker;
-use crate::name_servers::once_known;
-use crate::owed::Answer;
-use crate::refusal::Refusal;
+use crate::connection::error::{ResponseError, append_error};
+use crate::connection::response::HandlerResult;
+use crate::name_servers::after_registration;
 use crate::tables::topics;
 use crate::writes::append::{self, Appended};
 
@@ -52,16 +52,14 @@ pub(super) fn store_unbatched(
     };
     let Appended { ack_condition, failure, .. } = append::append(broker, &mut batch, received_at);
     let stored: Option<Vec<_>> = (0..batch.len()).map(|number| batch.stored(number)).collect();
-    let stored = stored.ok_or_else(|| send_message::refusal_of(failure.as_ref()))?;
-    let promise = promise.filter(|_| send.waits);
-    let mut reply = Reply::default();
-    reply.set_ext(OwnedReply { broker: broker.clone(), address, send, stored });
-    Ok(Answer::Now(reply).once(promise))
+    let stored = stored.ok_or_else(|| append_error(failure.as_ref()))?;
+    let ack_condition = ack_condition.filter(|_| send.wait_for_ack);
+    let reply = OwnedReply { broker: broker.clone(), address, send, stored };
+    Ok(HandlerResult::fields(reply).defer_until(ack_condition))
 }
 
-fn make_topic(broker: &Broker, request: &SendMessage<'_>) -> Result<(), Refusal> {
-    topics::check_name(&request.topic)
-        .map_err(|remark| Refusal::new(ResponseCode::INVALID_PARAMETER, remark))?;
+fn create_topic(broker: &Broker, request: &SendMessage<'_>) -> Result<(), ResponseError> {
+    topics::check_name(&request.topic).map_err(ResponseError::invalid)?;
     if !broker.live.load().auto_create_topics {
         return Err(unknown_topic(&request.topic));
     }
@@ -77,9 +75,9 @@ fn make_topic(broker: &Broker, request: &SendMessage<'_>) -> Result<(), Refusal>
     }
 }
 
-fn unknown_topic(topic: &str) -> Refusal {
-    let remark = format!("topic[{topic}] not exist, apply first please!{}", crate::refusal::FAQ);
-    Refusal::new(ResponseCode::TOPIC_NOT_EXIST, remark)
+fn unknown_topic(topic: &str) -> ResponseError {
+    let remark = format!("topic[{topic}] not exist, apply first please!{}", crate::connection::error::FAQ);
+    ResponseError::no_topic(remark)
 }
 
 /// Header fields of a send response, as an owned [`SendReply`].

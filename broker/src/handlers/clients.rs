@@ -8,17 +8,16 @@ use protocol::bodies::consumer_list::ConsumerIdList;
 use protocol::bodies::heartbeat::{ConsumerData, HeartbeatData};
 use protocol::bodies::proxied::ProxiedClients;
 use protocol::bodies::topic_config::{TopicConfig, topic_sys_flag};
-use protocol::codes::ResponseCode;
 use protocol::frame::FrameView;
 use protocol::json::JsonBody;
 use protocol::requests::{ConsumerGroup, HeartbeatReply, UnregisterClient};
 use remoting::Peer;
 
-use crate::admission;
 use crate::broker::Broker;
-use crate::owed::Answer;
+use crate::connection::auth;
+use crate::connection::error::ResponseError;
+use crate::connection::response::HandlerResult;
 use crate::reads::selector;
-use crate::refusal::Refusal;
 use crate::tables::groups;
 use crate::tables::requesters::Proof;
 use crate::tables::topics::retry_topic_config;
@@ -33,7 +32,7 @@ const MAX_REPLICATION_WAIT: Duration = Duration::from_secs(1);
 pub fn read_heartbeat(text: &[u8]) -> Result<HeartbeatData, ResponseError> {
     if text.len() > MAX_HEARTBEAT {
         let remark = format!("heartbeat of {} bytes is more than {MAX_HEARTBEAT}", text.len());
-        return Err(Refusal::new(ResponseCode::INVALID_PARAMETER, remark));
+        return Err(ResponseError::invalid(remark));
     }
     let mut data = HeartbeatData::decode(text)?;
     // As in Java, skip groups with invalid names and register the client's other groups.
@@ -117,8 +116,9 @@ pub fn consumer_list(broker: &Broker, r: &ConsumerGroup<'_>) -> Result<ConsumerI
     Ok(ConsumerIdList { consumer_id_list })
 }
 
-/// Says whether the broker can filter as a consumer is about to ask for.
-pub fn check_config(broker: &Broker, r: &CheckClientConfig) -> Result<(), Refusal> {
-    let wanted = &r.subscription_data;
-    selector::read(broker, Some(&wanted.expression_type), &wanted.sub_string).map(drop)
+/// Checks that the broker supports a consumer's filter expression.
+pub fn check_config(broker: &Broker, r: &CheckClientConfig) -> Result<(), ResponseError> {
+    let subscription = &r.subscription_data;
+    selector::read(&broker.expressions, Some(&subscription.expression_type), &subscription.sub_string)
+        .map(drop)
 }

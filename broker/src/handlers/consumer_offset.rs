@@ -4,9 +4,9 @@ use protocol::codes::ResponseCode;
 use protocol::requests::{OffsetReply, QueryConsumerOffset, UpdateConsumerOffset};
 
 use crate::broker::Broker;
-use crate::caller::Caller;
+use crate::connection::caller::Caller;
+use crate::connection::error::ResponseError;
 use crate::reads::in_memory;
-use crate::refusal::Refusal;
 use crate::tables::topics::MAX_QUEUES;
 use crate::writes::acks::AckCondition;
 
@@ -39,10 +39,7 @@ fn begins_in_memory(broker: &Broker, r: &QueryConsumerOffset<'_>) -> Result<bool
     if min > 0 || max == 0 {
         return Ok(max == 0);
     }
-    let mut first = Vec::with_capacity(1);
-    crate::clock::blocking(|| queue.entries(0, 1, true, &mut first)).map_err(Refusal::failed)?;
-    let behind = first.first().map_or(0, |e| broker.store.written().saturating_sub(e.physical));
-    Ok(behind <= in_memory::bytes(broker))
+    in_memory::has_first_message(broker, &queue).map_err(ResponseError::failed)
 }
 
 /// Commits a group's offset. In controller mode, a two-way request is acknowledged only after replication, so that the
@@ -54,15 +51,14 @@ pub fn update(
 ) -> Result<Option<AckCondition>, ResponseError> {
     // Require an existing group and topic, so that clients cannot fill the table with arbitrary names.
     if broker.group_or_create(&r.consumer_group)?.is_none() {
-        let remark = format!("Group {} not exist!", r.consumer_group);
-        return Err(Refusal::new(ResponseCode::SUBSCRIPTION_GROUP_NOT_EXIST, remark));
+        return Err(ResponseError::no_group(format!("Group {} not exist!", r.consumer_group)));
     }
     if broker.topics.get(&r.topic).is_none() {
-        return Err(Refusal::new(ResponseCode::TOPIC_NOT_EXIST, format!("Topic {} not exist!", r.topic)));
+        return Err(ResponseError::no_topic(format!("Topic {} not exist!", r.topic)));
     }
     if !(0..MAX_QUEUES).contains(&r.queue_id) || r.commit_offset < 0 {
-        let remark = format!("offset {} of queue {} is not possible", r.commit_offset, r.queue_id);
-        return Err(Refusal::new(ResponseCode::INVALID_PARAMETER, remark));
+        let remark = format!("offset {} of queue {} is invalid", r.commit_offset, r.queue_id);
+        return Err(ResponseError::invalid(remark));
     }
     broker.commit_offset(&r.consumer_group, &r.topic, r.queue_id, r.commit_offset)?;
     if caller.oneway {

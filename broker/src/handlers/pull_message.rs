@@ -19,14 +19,16 @@ use protocol::requests::{
 use store::{Entry, Queue, ReadError};
 
 use crate::broker::Broker;
-use crate::caller::Caller;
 use crate::clock::blocking;
-use crate::reads::filter::Program;
+use crate::connection::caller::Caller;
+use crate::connection::error::ResponseError;
+use crate::filter::Program;
+use crate::reads::checks::{find_consumer_group, find_topic, illegal_queue, unknown_topic};
 use crate::reads::in_memory;
 use crate::reads::selector::{self, Selector};
 use crate::reads::suggest::ServingRole;
 use crate::reads::tags::TagFilter;
-use crate::refusal::{FAQ, Refusal};
+use crate::replica::Replica;
 use crate::role::Role;
 
 /// Maximum index entries scanned per pull, as in Java (`maxFilterMessageSize`).
@@ -94,21 +96,10 @@ pub fn prepare(broker: &Broker, request: &PullMessage<'_>) -> Result<Pull, Respo
     }
     let group_name = &*request.consumer_group;
     if broker.is_stopping() {
-        return Err(Refusal::new(ResponseCode::SERVICE_NOT_AVAILABLE, "the broker is shutting down"));
+        return Err(ResponseError::shutting_down());
     }
     check_permission(broker)?;
-    let missing = || {
-        let remark = format!("subscription group [{group_name}] does not exist, {FAQ}");
-        Refusal::new(ResponseCode::SUBSCRIPTION_GROUP_NOT_EXIST, remark)
-    };
-    let group = broker.group_or_create(group_name)?.ok_or_else(missing)?;
-    if !group.consume_enable {
-        let remark = format!("subscription group no permission, {group_name}");
-        return Err(Refusal::new(ResponseCode::NO_PERMISSION, remark));
-    }
-    if group.forbidden_topics.contains(&*request.topic) {
-        return Err(Refusal::forbidden_topic(group_name, &request.topic));
-    }
+    let group = find_consumer_group(broker, group_name, &request.topic)?;
     let queue = find_queue(broker, request)?;
     let selector = find_selector(broker, request, group.consume_broadcast_enable)?;
     if request.sys_flag & PULL_COMMIT_OFFSET != 0 && request.commit_offset >= 0 {
@@ -134,31 +125,22 @@ fn check_permission(broker: &Broker) -> Result<(), ResponseError> {
         return Ok(());
     }
     let remark = format!("the broker[{}] pulling message is forbidden", broker.address().ip());
-    Err(Refusal::new(ResponseCode::NO_PERMISSION, remark))
+    Err(ResponseError::no_permission(remark))
 }
 
 fn find_queue(broker: &Broker, request: &PullMessage<'_>) -> Result<Arc<Queue>, ResponseError> {
     if request.lite_topic.as_ref().is_some_and(|name| !name.is_empty()) {
         return Err(ResponseError::not_supported("pulling from a lite topic"));
     }
-    let Some(topic) = broker.topics.get(&request.topic) else {
-        let remark = format!("topic[{}] not exist, apply first please! {FAQ}", request.topic);
-        return Err(Refusal::new(ResponseCode::TOPIC_NOT_EXIST, remark));
-    };
+    let topic = find_topic(broker, &request.topic)?;
     if !perm::is_readable(topic.perm) {
-        return Err(Refusal::new(
-            ResponseCode::NO_PERMISSION,
-            format!("the topic[{}] pulling message is forbidden", request.topic),
-        ));
+        let remark = format!("the topic[{}] pulling message is forbidden", request.topic);
+        return Err(ResponseError::no_permission(remark));
     }
     let queue = u32::try_from(request.queue_id).ok().filter(|id| (*id as i32) < topic.read_queue_nums);
-    queue.and_then(|id| broker.store.queue_or_create(&request.topic, id)).ok_or_else(|| {
-        let remark = format!(
-            "queueId[{}] is illegal, topic:[{}] topicConfig.readQueueNums:[{}]",
-            request.queue_id, request.topic, topic.read_queue_nums
-        );
-        Refusal::new(ResponseCode::INVALID_PARAMETER, remark)
-    })
+    queue
+        .and_then(|id| broker.store.queue_or_create(&request.topic, id))
+        .ok_or_else(|| ResponseError::invalid(illegal_queue(&topic, request.queue_id)))
 }
 
 fn find_selector(
@@ -168,7 +150,7 @@ fn find_selector(
 ) -> Result<Selector, ResponseError> {
     if request.sys_flag & PULL_SUBSCRIPTION != 0 {
         let expression = request.subscription.as_deref().unwrap_or("");
-        return selector::read(broker, request.expression_type.as_deref(), expression);
+        return selector::read(&broker.expressions, request.expression_type.as_deref(), expression);
     }
     let (group, topic) = (&*request.consumer_group, &*request.topic);
     let missing = |what: &str| {
@@ -180,7 +162,7 @@ fn find_selector(
     let subscription = broker.clients.subscription(group, topic).ok_or_else(|| missing("group info"))?;
     if !broadcast_allowed && broker.clients.message_model(group) == Some(MessageModel::Broadcasting) {
         let remark = format!("the consumer group[{group}] can not consume by broadcast way");
-        return Err(Refusal::new(ResponseCode::NO_PERMISSION, remark));
+        return Err(ResponseError::no_permission(remark));
     }
     let subscription = subscription.ok_or_else(|| missing("subscription"))?;
     if subscription.sub_version < request.sub_version {
@@ -189,7 +171,7 @@ fn find_selector(
             "the consumer's subscription not latest",
         ));
     }
-    selector::read(broker, Some(&subscription.expression_type), &subscription.sub_string)
+    selector::read(&broker.expressions, Some(&subscription.expression_type), &subscription.sub_string)
 }
 
 /// Tries to serve a pull, and encodes the response into `out` unless the pull is to be suspended.
@@ -209,9 +191,11 @@ pub fn respond(
         min_offset: min as i64,
         max_offset: max as i64,
     };
+    let resume_at =
+        |next, code, out: &mut Vec<u8>| respond_empty(broker, caller, code, &reply(false, next), out);
     let send_to_master = |out: &mut Vec<u8>| {
         let code = ResponseCode::PULL_RETRY_IMMEDIATELY;
-        tell(broker, caller, code, &reply(false, pull.offset as u64), out);
+        resume_at(pull.offset as u64, code, out);
         Outcome::Redirected(code)
     };
     let redirect = allowed.redirect && responder.redirects();
@@ -220,18 +204,11 @@ pub fn respond(
         return reject(caller, &error, out);
     }
     if pull.queue.is_removed() {
-        if answering.may_lack_messages() && broker.topics.get(&pull.queue.topic).is_some() {
-            // The slave has started over; the next pull finds the queue that took its place.
-            return tell(
-                broker,
-                caller,
-                ResponseCode::PULL_NOT_FOUND,
-                &reply(false, pull.offset as u64),
-                out,
-            );
+        if responder.may_lack_messages() && broker.topics.get(&pull.queue.topic).is_some() {
+            // The slave has reset its store. The next pull finds the recreated queue.
+            return resume_at(pull.offset as u64, ResponseCode::PULL_NOT_FOUND, out);
         }
-        let remark = format!("topic[{}] not exist, apply first please! {FAQ}", pull.queue.topic);
-        return refuse(caller, &Refusal::new(ResponseCode::TOPIC_NOT_EXIST, remark), out);
+        return reject(caller, &unknown_topic(&pull.queue.topic), out);
     }
     let reset_offset =
         broker.offsets.reset_to(&pull.group.group_name, &pull.queue.topic, pull.queue.id as i32, pull.offset);
@@ -240,10 +217,7 @@ pub fn respond(
         match responder.redirects() {
             true if redirect => return send_to_master(out),
             true => {}
-            false => {
-                let reply = reply(false, next.max(0) as u64);
-                return tell(broker, caller, ResponseCode::PULL_OFFSET_MOVED, &reply, out);
-            }
+            false => return resume_at(next.max(0) as u64, ResponseCode::PULL_OFFSET_MOVED, out),
         }
     }
     let was_recreated = || broker.store.was_deleted(&pull.queue.topic);
@@ -254,26 +228,17 @@ pub fn respond(
     match position {
         Position::Inside => {}
         _ if redirect => return send_to_master(out),
-        Position::End if allowed.wait => return Outcome::Nothing,
-        Position::End => {
-            let reply = reply(false, pull.offset as u64);
-            return tell(broker, caller, ResponseCode::PULL_NOT_FOUND, &reply, out);
-        }
-        Position::Moved(next) => {
-            return tell(broker, caller, ResponseCode::PULL_OFFSET_MOVED, &reply(false, next), out);
-        }
+        Position::End if allowed.wait => return Outcome::NoMessages,
+        Position::End => return resume_at(pull.offset as u64, ResponseCode::PULL_NOT_FOUND, out),
+        Position::Moved(next) => return resume_at(next, ResponseCode::PULL_OFFSET_MOVED, out),
     }
     entries.clear();
-    let selected = match &pull.selector.expression {
-        None => select(broker, pull, max, entries),
-        Some(program) => select_by_expression(broker, pull, max, program, entries),
-    };
-    let selected = match selected {
+    let selected = match select(broker, pull, max, entries) {
         Ok(selected) => selected,
-        Err(e) => return fail(caller, pull, &Refusal::failed(e), out),
+        Err(e) => return fail(caller, pull, &ResponseError::failed(e), out),
     };
-    let behind = selected.last.map_or(0, |at| broker.store.written().saturating_sub(at));
-    let found = reply(behind > in_memory::bytes(broker), selected.next);
+    let lag_bytes = selected.last.map_or(0, |at| broker.store.written().saturating_sub(at));
+    let found = reply(lag_bytes > in_memory::bytes(broker), selected.next);
     if entries.is_empty() && allowed.wait && pull.selector.expression.is_some() && selected.next >= max {
         // Keep waiting. Tags are matched before a pull is woken, but expressions only here.
         return Outcome::NoMatch(selected.next);
@@ -309,9 +274,9 @@ pub fn respond(
             if redirect {
                 return send_to_master(out);
             }
-            // Retention was faster: the client goes on where the queue begins now.
-            let reply = reply(false, pull.queue.bounds().0.max(pull.offset as u64));
-            return tell(broker, caller, ResponseCode::PULL_RETRY_IMMEDIATELY, &reply, out);
+            // Retention deleted the messages in the meantime. The client continues at the queue's new start.
+            let next = pull.queue.bounds().0.max(pull.offset as u64);
+            return resume_at(next, ResponseCode::PULL_RETRY_IMMEDIATELY, out);
         }
         Err(e) => {
             out.truncate(begin);
@@ -439,15 +404,15 @@ pub(crate) fn choose(
         max_bytes: usize::MAX,
     };
     let mut chosen = Vec::new();
-    let selected = match &selector.expression {
-        None => select(broker, &pull, offsets.end, &mut chosen),
-        Some(program) => select_by_expression(broker, &pull, offsets.end, program, &mut chosen),
-    };
-    Ok((chosen, selected?.next))
+    let selected = select(replica, &pull, offsets.end, &mut chosen)?;
+    Ok((chosen, selected.next))
 }
 
-/// Chooses the messages of an answer, of those before the offset `end`.
-fn select(broker: &Broker, pull: &Pull, end: u64, chosen: &mut Vec<Entry>) -> std::io::Result<Selected> {
+/// Selects messages by tag or by expression, up to the offset `end`.
+fn select(replica: &Replica, pull: &Pull, end: u64, chosen: &mut Vec<Entry>) -> std::io::Result<Selected> {
+    if let Some(program) = &pull.selector.expression {
+        return select_by_expression(replica, pull, end, program, chosen);
+    }
     let mut next = pull.offset as u64;
     let mut last = None;
     let mut bytes = 0;

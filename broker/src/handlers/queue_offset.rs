@@ -7,7 +7,8 @@ use store::Queue;
 
 use crate::broker::Broker;
 use crate::clock::blocking;
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
+use crate::reads::cursor::first_entry;
 
 fn find(broker: &Broker, topic: &str, queue_id: i32) -> Option<Arc<Queue>> {
     broker.store.queue(topic, u32::try_from(queue_id).ok()?)
@@ -43,16 +44,17 @@ pub fn search(broker: &Broker, r: &SearchOffset<'_>) -> Result<OffsetReply, Resp
 }
 
 /// Returns when the first message of a queue was stored.
-pub fn earliest(broker: &Broker, r: &QueueBound<'_>) -> Result<TimestampReply, Refusal> {
-    let timestamp = find(broker, &r.topic, r.queue_id).map_or(Ok(-1), |q| first_time(broker, &q))?;
-    Ok(TimestampReply { timestamp })
+pub fn earliest(broker: &Broker, r: &QueueBound<'_>) -> Result<TimestampReply, ResponseError> {
+    let queue = find(broker, &r.topic, r.queue_id);
+    let timestamp = queue.map_or(Ok(None), |queue| store_time(broker, &queue, queue.bounds().0))?;
+    Ok(TimestampReply { timestamp: timestamp.unwrap_or(-1) })
 }
 
-fn first_time(broker: &Broker, queue: &Queue) -> Result<i64, Refusal> {
-    let mut first = Vec::with_capacity(1);
+/// Returns the store time of the first message at or after an offset, if there is one and it is intact.
+pub(super) fn store_time(broker: &Broker, queue: &Queue, offset: u64) -> Result<Option<i64>, ResponseError> {
     blocking(|| {
-        queue.entries(queue.bounds().0, 1, true, &mut first).map_err(Refusal::failed)?;
-        first.first().map_or(Ok(-1), |e| Ok(broker.store.intact_store_time(e)?.unwrap_or(-1)))
+        let entry = first_entry(queue, offset).map_err(ResponseError::failed)?;
+        Ok(entry.map_or(Ok(None), |entry| broker.store.intact_store_time(&entry))?)
     })
 }
 
@@ -63,7 +65,7 @@ mod tests {
     use store::Batch;
     use store::disk::memory::MemoryDisk;
 
-    use crate::test_broker;
+    use crate::testing::broker;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
     async fn search_boundaries_match_java_with_equal_timestamps() {

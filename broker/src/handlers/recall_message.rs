@@ -7,8 +7,8 @@ use protocol::timer::RecallHandle;
 
 use crate::broker::Broker;
 use crate::clock::{blocking, now_ms};
-use crate::owed::Answer;
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
+use crate::connection::response::HandlerResult;
 
 /// Stores a recall and acknowledges it with the same durability as a send. A read-only broker still accepts recalls,
 /// because no other broker has the message.

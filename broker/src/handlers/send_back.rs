@@ -9,22 +9,22 @@ use std::time::Instant;
 
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
-use protocol::codes::ResponseCode;
 use protocol::message::{self, Decoded, NewRecord, Record, SYS_TRANSACTION};
 use protocol::names::{self, SCHEDULE_TOPIC};
-use protocol::properties::{self, MAX_PROPERTIES};
+use protocol::properties;
 use protocol::requests::{SendMessage, SendMessageBack};
 use store::Batch;
 
 use super::send_message::{check_limits, check_properties, check_topic};
 use crate::broker::Broker;
 use crate::clock::blocking;
-use crate::later::park;
-use crate::later::retry::{self, Failure, Verdict};
-use crate::owed::Answer;
-use crate::refusal::{FAQ, Refusal};
+use crate::connection::error::{FAQ, ResponseError, append_error};
+use crate::connection::response::HandlerResult;
+use crate::schedule::pending;
+use crate::schedule::retry::{self, Failure, RetryDecision};
 use crate::tables::topics::{dlq_topic_config, retry_topic_config};
 use crate::writes::append::{self, Appended};
+use crate::writes::copy::copy_to;
 
 /// Stores a failed message as a retry or a dead letter. It is acknowledged with the same durability as a send.
 pub fn send_back(broker: &Broker, r: &SendMessageBack<'_>) -> Result<HandlerResult, ResponseError> {
@@ -60,11 +60,8 @@ pub fn send_back(broker: &Broker, r: &SendMessageBack<'_>) -> Result<HandlerResu
     Ok(HandlerResult::success().defer_until(ack_condition))
 }
 
-fn find_group(broker: &Broker, name: &str) -> Result<Arc<SubscriptionGroupConfig>, Refusal> {
-    let missing = || {
-        let remark = format!("subscription group not exist, {name} {FAQ}");
-        Refusal::new(ResponseCode::SUBSCRIPTION_GROUP_NOT_EXIST, remark)
-    };
+fn find_group(broker: &Broker, name: &str) -> Result<Arc<SubscriptionGroupConfig>, ResponseError> {
+    let missing = || ResponseError::no_group(format!("subscription group not exist, {name} {FAQ}"));
     broker.group_or_create(name)?.ok_or_else(missing)
 }
 
@@ -112,22 +109,16 @@ fn push(
     queue_id: u32,
     properties: &str,
     batch: &mut Batch,
-) -> Result<(), Refusal> {
-    if properties.len() > MAX_PROPERTIES {
-        let remark = format!("message properties length {} is more than {MAX_PROPERTIES}", properties.len());
-        return Err(Refusal::new(ResponseCode::MESSAGE_ILLEGAL, remark));
-    }
+) -> Result<(), ResponseError> {
+    check_properties(properties.len())?;
     let queue = broker.store.queue_or_create(topic, queue_id);
-    let queue = queue.ok_or_else(|| Refusal::failed(format!("{topic} has no queue {queue_id}")))?;
-    let again = NewRecord {
-        flag: record.flag,
+    let queue = queue.ok_or_else(|| ResponseError::failed(format!("{topic} has no queue {queue_id}")))?;
+    let copy = NewRecord {
         sys_flag: record.sys_flag & !SYS_TRANSACTION,
-        born_timestamp: record.born_timestamp,
-        born_host: record.born_host,
         store_host: broker.address(),
         reconsume_times: record.reconsume_times.saturating_add(1),
         properties,
-        ..NewRecord::of(topic, queue_id as i32, record.body)
+        ..copy_to(record, topic, queue_id as i32)
     };
     append::push(batch, queue, &copy);
     Ok(())
@@ -142,7 +133,7 @@ pub fn divert(broker: &Broker, request: &mut SendMessage<'_>) -> Result<(), Resp
     };
     if request.batch {
         let remark = format!("a batch cannot be sent to a retry topic ({})", request.topic);
-        return Err(Refusal::new(ResponseCode::MESSAGE_ILLEGAL, remark));
+        return Err(ResponseError::illegal_message(remark));
     }
     // A retry of a committed transaction must not become a half message again.
     if properties::get(&request.properties, properties::names::TRANSACTION_PREPARED).is_some() {

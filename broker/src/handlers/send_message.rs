@@ -7,7 +7,6 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use protocol::bodies::topic_config::{TopicConfig, perm};
-use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{ExtWriter, FrameView};
 use protocol::message::{self, NewRecord};
 use protocol::names;
@@ -16,18 +15,19 @@ use protocol::requests::{EncodeExt, MissingField, SendMessage};
 use protocol::timer::RecallHandle;
 use remoting::Peer;
 use store::index::keys;
-use store::{AppendError, Batch, Queue, Term};
+use store::{Batch, Queue, RoleGeneration};
 
 use crate::broker::Broker;
-use crate::caller::Caller;
 use crate::clock::now_ms;
+use crate::connection::caller::Caller;
+use crate::connection::error::{ResponseError, append_error};
 use crate::handlers::{send_back, send_reply};
-use crate::later::{park, timers};
 use crate::pop::priority;
-use crate::refusal::Refusal;
 use crate::role::Role;
+use crate::schedule::pending;
 use crate::settings::live::FlushMode;
 use crate::tables::topics::MAX_QUEUES;
+use crate::timer;
 use crate::transactions::half;
 use crate::writes::topic_cache::Recent;
 
@@ -35,11 +35,6 @@ use crate::writes::topic_cache::Recent;
 const MAX_BATCH: usize = 30_000;
 /// `sysFlag`: the body is a batch that stays one record (`queue.type=BatchCQ`).
 const INNER_BATCH: i32 = 1 << 7;
-
-/// Says whether a request is a send: those of one read are appended together.
-pub fn is_send(code: RequestCode) -> bool {
-    matches!(code, RequestCode::SEND_MESSAGE | RequestCode::SEND_MESSAGE_V2 | RequestCode::SEND_BATCH_MESSAGE)
-}
 
 /// A send whose records are in the batch.
 #[derive(Debug)]
@@ -185,8 +180,8 @@ fn find_queue(
     broker: &Broker,
     request: &SendMessage<'_>,
     last: &mut LastTopic,
-) -> Result<(u32, Arc<Queue>), Hindrance> {
-    let Broker { sendable, topics, .. } = broker;
+) -> Result<(u32, Arc<Queue>), SendError> {
+    let (writable, topics) = (&broker.writable_queues, &broker.topics);
     if let Ok(id) = u32::try_from(request.queue_id)
         && let Some(queue) = writable.get(&mut last.recent, topics.generation(), &request.topic, id)
     {
@@ -211,8 +206,7 @@ fn admit(
         }
         check_topic(&topic)?;
         let id = choose_queue(&topic, request)?;
-        let illegal =
-            || Refusal::new(ResponseCode::INVALID_PARAMETER, format!("request queueId[{id}] is illegal"));
+        let illegal = || ResponseError::invalid(format!("request queueId[{id}] is illegal"));
         let queue = (id < MAX_QUEUES as u32).then(|| broker.store.queue_or_create(&request.topic, id));
         let queue = queue.flatten().ok_or_else(illegal)?;
         // Retry if the topics changed: the queue may belong to a topic that was just deleted.
@@ -243,11 +237,11 @@ fn check_role(broker: &Broker) -> Result<(), ResponseError> {
         });
     }
     if broker.is_stopping() {
-        return Err(Refusal::new(ResponseCode::SERVICE_NOT_AVAILABLE, "the broker is shutting down"));
+        return Err(ResponseError::shutting_down());
     }
     if !broker.live.may_write(now_ms) {
         let remark = format!("the broker[{}] sending message is forbidden", broker.address().ip());
-        return Err(Refusal::new(ResponseCode::NO_PERMISSION, remark));
+        return Err(ResponseError::no_permission(remark));
     }
     Ok(())
 }
@@ -258,13 +252,13 @@ fn check_unflushed(broker: &Broker) -> Result<(), ResponseError> {
         let remark = format!(
             "[PCBUSY_CLEAN_QUEUE]broker busy, start flow control for a while, {unflushed} bytes not flushed"
         );
-        return Err(Refusal::new(ResponseCode::SYSTEM_BUSY, remark));
+        return Err(ResponseError::busy(remark));
     }
     Ok(())
 }
 
-fn check_message(broker: &Broker, request: &SendMessage<'_>, body: &[u8]) -> Result<(), Refusal> {
-    let illegal = |remark: String| Err(Refusal::new(ResponseCode::MESSAGE_ILLEGAL, remark));
+fn check_message(broker: &Broker, request: &SendMessage<'_>, body: &[u8]) -> Result<(), ResponseError> {
+    let illegal = |remark: String| Err(ResponseError::illegal_message(remark));
     let max_body = broker.config.max_message_size;
     if body.len() > max_body {
         return illegal(format!(
@@ -281,11 +275,11 @@ fn check_message(broker: &Broker, request: &SendMessage<'_>, body: &[u8]) -> Res
 pub(super) fn check_topic(topic: &TopicConfig) -> Result<(), ResponseError> {
     if !perm::is_writeable(topic.perm) {
         let remark = format!("the topic[{}] sending message is forbidden", topic.topic_name);
-        return Err(Refusal::new(ResponseCode::NO_PERMISSION, remark));
+        return Err(ResponseError::no_permission(remark));
     }
     if names::NOT_SENDABLE.contains(&topic.topic_name.as_str()) {
         let remark = format!("Sending message to topic[{}] is forbidden.", topic.topic_name);
-        return Err(Refusal::new(ResponseCode::NO_PERMISSION, remark));
+        return Err(ResponseError::no_permission(remark));
     }
     Ok(())
 }
@@ -303,15 +297,15 @@ fn choose_queue(topic: &TopicConfig, request: &SendMessage<'_>) -> Result<u32, R
             "request queueId[{}] is illegal, {} has {queues} queues",
             request.queue_id, topic.topic_name
         );
-        return Err(Refusal::new(ResponseCode::INVALID_PARAMETER, remark));
+        return Err(ResponseError::invalid(remark));
     }
     Ok(id)
 }
 
-fn check_properties(len: usize) -> Result<(), Refusal> {
+pub(super) fn check_properties(len: usize) -> Result<(), ResponseError> {
     if len > MAX_PROPERTIES {
         let remark = format!("message properties length {len} is more than {MAX_PROPERTIES}");
-        return Err(Refusal::new(ResponseCode::MESSAGE_ILLEGAL, remark));
+        return Err(ResponseError::illegal_message(remark));
     }
     Ok(())
 }
@@ -325,13 +319,13 @@ fn check_batched(reserved: &Reserved<'_>, len: usize) -> Result<(), ResponseErro
     }
     if let Some(delay) = reserved.delay.filter(|d| *d != "0") {
         let remark = format!("delayed messages cannot be sent in a batch (delay {delay})");
-        return Err(Refusal::new(ResponseCode::MESSAGE_ILLEGAL, remark));
+        return Err(ResponseError::illegal_message(remark));
     }
     Ok(())
 }
 
-fn no_half() -> Refusal {
-    Refusal::new(ResponseCode::MESSAGE_ILLEGAL, "a batch cannot be half of a transaction")
+fn transactional_batch_error() -> ResponseError {
+    ResponseError::illegal_message("transactional messages cannot be sent in a batch")
 }
 
 fn push_one(
@@ -373,11 +367,12 @@ fn push_delayed(
     reserved: &Reserved<'_>,
     batch: &mut Batch,
     pending: &mut PendingSend,
-) -> Result<(), Refusal> {
-    let illegal = |remark| Refusal::new(ResponseCode::MESSAGE_ILLEGAL, remark);
-    let Some(level) = park::wanted_level(record.properties).map_err(illegal)? else {
-        let due_ms = timers::record::wanted_time(record.properties, now_ms(), broker.config.timers.max_delay);
-        if let Some(due_ms) = due_ms.map_err(illegal)? {
+) -> Result<(), ResponseError> {
+    let Some(level) = pending::requested_level(record.properties).map_err(ResponseError::illegal_message)?
+    else {
+        let due_ms =
+            timer::record::requested_time(record.properties, now_ms(), broker.config.timers.max_delay);
+        if let Some(due_ms) = due_ms.map_err(ResponseError::illegal_message)? {
             return push_timer(broker, record, reserved, due_ms, batch, pending);
         }
         push_with_id(queue, record, reserved, batch, pending);
@@ -389,10 +384,8 @@ fn push_delayed(
     let record =
         NewRecord { topic, queue_id: scheduled.queue_id as i32, properties: &scheduled.properties, ..record };
     check_properties(record.properties_len())?;
-    broker.delays.before_parking(broker, batch.term()).map_err(Refusal::failed)?;
-    let queue = broker.store.queue_or_create(topic, parked.queue_id);
-    let queue = queue.ok_or_else(|| Refusal::failed(format!("{topic} has no queue {}", parked.queue_id)))?;
-    push_with_id(queue, record, reserved, batch, pending);
+    broker.delays.ensure_checkpoint(broker, batch.role_generation()).map_err(ResponseError::failed)?;
+    push_with_id(broker.system_queue(topic, scheduled.queue_id), record, reserved, batch, pending);
     Ok(())
 }
 
@@ -444,8 +437,8 @@ fn push_half(
     reserved: &Reserved<'_>,
     batch: &mut Batch,
     pending: &mut PendingSend,
-) -> Result<(), Refusal> {
-    let illegal = |remark| Err(Refusal::new(ResponseCode::MESSAGE_ILLEGAL, remark));
+) -> Result<(), ResponseError> {
+    let illegal = |remark| Err(ResponseError::illegal_message(remark));
     if !reserved.transaction {
         return illegal("sysFlag marks a half message, but the TRAN_MSG property does not");
     }
@@ -458,9 +451,7 @@ fn push_half(
     let sys_flag = record.sys_flag & !message::SYS_TRANSACTION;
     let record = NewRecord { topic, queue_id: 0, sys_flag, properties: &properties, ..record };
     check_properties(record.properties_len())?;
-    let queue = broker.store.queue_or_create(topic, 0);
-    let queue = queue.ok_or_else(|| Refusal::failed(format!("{topic} has no queue")))?;
-    push_with_id(queue, record, reserved, batch, pending);
+    push_with_id(broker.system_queue(topic, 0), record, reserved, batch, pending);
     Ok(())
 }
 
@@ -500,9 +491,8 @@ fn push_batch(
     record: NewRecord<'_>,
     batch: &mut Batch,
     pending: &mut PendingSend,
-) -> Result<(), Refusal> {
-    let malformed =
-        || Refusal::new(ResponseCode::MESSAGE_ILLEGAL, "the batch body does not hold whole messages");
+) -> Result<(), ResponseError> {
+    let malformed = || ResponseError::illegal_message("the batch body does not hold whole messages");
     if record.sys_flag & message::SYS_TRANSACTION != 0 {
         return Err(transactional_batch_error());
     }
@@ -515,9 +505,10 @@ fn push_batch(
     while !rest.is_empty() {
         items += 1;
         if items > MAX_BATCH {
-            let remark =
-                format!("a batch of more than {MAX_BATCH} messages cannot be answered with their ids");
-            return Err(Refusal::new(ResponseCode::MESSAGE_ILLEGAL, remark));
+            let remark = format!(
+                "a batch of more than {MAX_BATCH} messages is too large, its ids would not fit in the response"
+            );
+            return Err(ResponseError::illegal_message(remark));
         }
         let (item, remaining) = message::next_batch_item(rest).ok_or_else(malformed)?;
         let single = NewRecord { properties: item.properties, ..record };
@@ -553,23 +544,6 @@ fn unique_number() -> u128 {
     static NEXT: AtomicU64 = AtomicU64::new(0);
     let high = (now_ms() as u128) << 64 | (std::process::id() as u128) << 32;
     high | NEXT.fetch_add(1, Ordering::Relaxed) as u128
-}
-
-/// Returns what a sender is told about a failed append (P§6.2).
-pub fn refusal_of(failure: Option<&AppendError>) -> Refusal {
-    match failure {
-        None => Refusal::new(ResponseCode::TOPIC_NOT_EXIST, "the topic was deleted"),
-        Some(e @ AppendError::Full(_)) => Refusal::new(
-            ResponseCode::SERVICE_NOT_AVAILABLE,
-            format!(
-                "service not available now. It may be caused by one of the following reasons: the broker's disk is full: {e}"
-            ),
-        ),
-        Some(AppendError::TermOver) => Refusal::master_no_more(),
-        Some(e @ AppendError::Stopped(_)) => Refusal::new(ResponseCode::SERVICE_NOT_AVAILABLE, e.to_string()),
-        Some(e @ AppendError::TooLarge(_)) => Refusal::new(ResponseCode::MESSAGE_ILLEGAL, e.to_string()),
-        Some(e @ AppendError::Io { .. }) => Refusal::failed(e),
-    }
 }
 
 /// Header fields of a send response, encoded without allocating.

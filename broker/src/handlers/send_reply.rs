@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use protocol::codes::{RequestCode, ResponseCode};
+use protocol::codes::RequestCode;
 use protocol::frame::{self, CommandHead, FrameView};
 use protocol::header::Serialization;
 use protocol::names::RETRY_PREFIX;
@@ -15,18 +15,15 @@ use remoting::Peer;
 
 use super::auto_create;
 use super::send_message::{LastTopic, check_limits};
-use crate::admission;
 use crate::broker::Broker;
 use crate::clock::now_ms;
-use crate::owed::{Answer, Held, Ticket, Waits};
-use crate::refusal::Refusal;
-use crate::relay::Relayed;
+use crate::connection::auth;
+use crate::connection::caller::is_reply;
+use crate::connection::client_calls::RelayedRequest;
+use crate::connection::error::ResponseError;
+use crate::connection::response::{HandlerResult, LongPoll};
+use crate::connection::wake::WakeHandle;
 use crate::tables::requesters::Proof;
-
-/// Says whether a request brings a reply.
-pub fn is_reply(code: RequestCode) -> bool {
-    matches!(code, RequestCode::SEND_REPLY_MESSAGE | RequestCode::SEND_REPLY_MESSAGE_V2)
-}
 
 /// Records the sender's connection if its message expects a reply.
 #[cold]
@@ -51,7 +48,7 @@ pub fn send(
     check_limits(broker)?;
     let send = SendMessage::decode(RequestCode(frame.header.code), &frame.header.ext)?;
     if send.batch {
-        return Err(Refusal::new(ResponseCode::MESSAGE_ILLEGAL, "replies cannot be sent in a batch"));
+        return Err(ResponseError::illegal_message("replies cannot be sent in a batch"));
     }
     let (address, now) = (broker.address(), now_ms());
     let stored = auto_create::store_unbatched(broker, address, peer, frame, &mut LastTopic::default())?;
@@ -78,7 +75,7 @@ pub fn send(
         store_timestamp: now,
     };
     let relayed = push(broker, &reply, frame.body, is_forwarded.then_some(peer))?;
-    Ok(Answer::When(Held::Other(Box::new(Pushed { relayed, stored: Some(stored) }))))
+    Ok(HandlerResult::suspend(PushedReply { relayed, stored: Some(stored) }))
 }
 
 /// Pushes a reply to the client that it names, or to `fallback` if that client is unknown.

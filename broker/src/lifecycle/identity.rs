@@ -1,7 +1,6 @@
 //! Identity of a store directory, kept in `store.json`, which is written before any other file. Prevents a broker from
 //! serving or replicating with another broker's data, for example when a volume is attached to the wrong member.
 
-use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -171,10 +170,8 @@ impl Identity {
     }
 
     fn new(config: &Config) -> Identity {
-        // Seeded by the system's randomness; the time and the process make two processes differ even without it.
-        let half = || RandomState::new().hash_one((now_ms(), std::process::id()));
         Identity {
-            store_id: format!("{:016x}{:016x}", half(), half()),
+            store_id: format!("{:032x}", rand::random::<u128>()),
             cluster: config.cluster.clone(),
             broker_name: config.name.clone(),
             broker_id: config.id,

@@ -59,9 +59,9 @@ fn add_broker(status: &mut AdminStatus, broker: &Broker) {
     status.log_begin = Some(broker.store.begin());
     status.log_end = Some(broker.store.written());
     status.disk_used_percent = Some(broker.store.used_percent().into());
-    status.attention = crate::attention::all(broker);
-    status.registered_at = broker.known.name_servers();
-    status.broker_id = broker.terms.id();
+    status.attention = crate::metrics::warnings::all(broker);
+    status.registered_at = broker.registrations.name_servers();
+    status.broker_id = broker.role.id();
     status.role = Role::Slave;
     match broker.role.current() {
         role::Role::Slave(link) => add_link(status, broker, link),

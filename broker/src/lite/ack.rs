@@ -4,24 +4,23 @@ use protocol::codes::ResponseCode;
 use protocol::pop::{Handle, ORDERLY};
 use protocol::requests::{AckMessage, ChangeInvisibleTime, ChangeInvisibleTimeReply};
 
-use super::{State, checks, offsets, with_state};
-use crate::broker::Broker;
+use super::{LiteContext, State, checks, offsets, with_state};
 use crate::clock::now_ms;
-use crate::owed::Answer;
-use crate::pop::share::{Share, Void};
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
+use crate::connection::response::HandlerResult;
+use crate::pop::queue_state::{InvalidHandle, QueueState};
 
-/// Acknowledges a message. To do so twice succeeds, because clients repeat it.
-pub fn ack(broker: &Broker, request: &AckMessage<'_>) -> Result<Answer, Refusal> {
-    update(broker, request, |share, offset, popped_ms| match share.ack(offset, popped_ms) {
-        Ok(_) | Err(Void::Done) => Ok(Answer::done()),
-        Err(void) => Err(void),
+/// Acknowledges a message. Idempotent, because clients retry.
+pub fn ack(context: &LiteContext<'_>, request: &AckMessage<'_>) -> Result<HandlerResult, ResponseError> {
+    update(context, request, |queue_state, offset, popped_ms| match queue_state.ack(offset, popped_ms) {
+        Ok(_) | Err(InvalidHandle::Done) => Ok(HandlerResult::success()),
+        Err(error) => Err(error),
     })
 }
 
 /// Sets when a message becomes visible again.
 pub fn change(
-    broker: &Broker,
+    context: &LiteContext<'_>,
     request: &AckMessage<'_>,
     to: &ChangeInvisibleTime,
 ) -> Result<ChangeInvisibleTimeReply, ResponseError> {
@@ -35,17 +34,15 @@ pub fn change(
 /// Validates the request, runs `work` and commits the offset. `work` gets the POP state, the message's slot offset and
 /// the pop time of the receipt handle.
 fn update<T>(
-    broker: &Broker,
+    context: &LiteContext<'_>,
     request: &AckMessage<'_>,
     work: impl FnOnce(&mut QueueState, u64, i64) -> Result<T, InvalidHandle>,
 ) -> Result<T, ResponseError> {
     let (name, client_offset) = (request.lite_topic.as_deref().unwrap_or_default(), request.offset);
     let config = checks::bound_group(context, &request.consumer_group, &request.topic)?;
     if request.queue_id != 0 {
-        return Err(checks::invalid(format!(
-            "queueId[{}] is illegal, a lite topic has only queue 0",
-            request.queue_id
-        )));
+        let remark = format!("queueId[{}] is illegal, a lite topic has only queue 0", request.queue_id);
+        return Err(ResponseError::invalid(remark));
     }
     let handle = Handle::parse(&request.extra_info)
         .ok_or_else(|| ResponseError::invalid("extraInfo is not a receipt handle"))?;

@@ -11,10 +11,9 @@ use protocol::requests::{GetLiteClientInfo, GetLiteGroupInfo, GetLiteTopicInfo, 
 
 use super::directory::LiteTopic;
 use super::lag::{self, Lag};
-use super::{State, checks, pointer, queue_name, with_state};
-use crate::broker::Broker;
-use crate::owed::Answer;
-use crate::refusal::Refusal;
+use super::{LiteContext, State, checks, pointer, queue_name, with_state};
+use crate::connection::error::ResponseError;
+use crate::connection::response::HandlerResult;
 
 /// Maximum number of entries in a list of a response.
 const MAX_LISTED: i32 = 10_000;
@@ -22,8 +21,8 @@ const MAX_LISTED: i32 = 10_000;
 const NONE: i32 = -1;
 
 /// Returns the broker's totals, its parent topics and their groups.
-pub fn broker_info(broker: &Broker) -> Result<BrokerLiteInfo, Refusal> {
-    let parents = broker.topics.all().0.into_iter().filter(|(_, config)| config.is_lite());
+pub fn broker_info(context: &LiteContext<'_>) -> Result<BrokerLiteInfo, ResponseError> {
+    let parents = context.topics.all().0.into_iter().filter(|(_, config)| config.is_lite());
     let topic_meta =
         parents.map(|(name, config)| (name, config.lite_expiration_minutes().unwrap_or(NONE))).collect();
     let (group_meta, topics, mut offset_table_size) =
@@ -46,18 +45,18 @@ pub fn broker_info(broker: &Broker) -> Result<BrokerLiteInfo, Refusal> {
 }
 
 /// Returns how many lite topics a parent has, and its groups.
-pub fn parent_info(broker: &Broker, r: &TopicName<'_>) -> Result<ParentTopicInfo, Refusal> {
-    let ttl = checks::parent(broker, &r.topic)?.lite_expiration_minutes().unwrap_or(NONE);
-    let groups = groups_by_parent(broker).remove(&*r.topic).unwrap_or_default();
-    with_state(broker, |State { directory, .. }| {
-        let topics = directory.of(&r.topic).filter(|(_, topic)| !topic.is_gone(&broker.store, &r.topic));
+pub fn parent_info(context: &LiteContext<'_>, r: &TopicName<'_>) -> Result<ParentTopicInfo, ResponseError> {
+    let ttl = checks::parent(context, &r.topic)?.lite_expiration_minutes().unwrap_or(NONE);
+    let groups = groups_by_parent(context).remove(&*r.topic).unwrap_or_default();
+    with_state(context, |State { directory, .. }| {
+        let topics = directory.of(&r.topic).filter(|(_, topic)| !topic.is_deleted(&context.store, &r.topic));
         let (lite_topic_count, lmq_num) = (topics.count() as i64, directory.len() as i64);
         Ok(ParentTopicInfo { groups, lite_topic_count, lmq_num, topic: r.topic.to_string(), ttl })
     })
 }
 
 /// Returns the offsets and the subscribers of a lite topic.
-pub fn topic_info(broker: &Broker, r: GetLiteTopicInfo) -> Result<LiteTopicInfo, Refusal> {
+pub fn topic_info(context: &LiteContext<'_>, r: GetLiteTopicInfo) -> Result<LiteTopicInfo, ResponseError> {
     let GetLiteTopicInfo { parent_topic, lite_topic } = r;
     checks::parent(context, &parent_topic)?;
     with_state(context, |State { directory, groups }| {
@@ -80,10 +79,10 @@ pub fn topic_info(broker: &Broker, r: GetLiteTopicInfo) -> Result<LiteTopicInfo,
 }
 
 /// Returns what a client subscribes to.
-pub fn client_info(broker: &Broker, r: GetLiteClientInfo) -> Result<LiteClientInfo, Refusal> {
-    checks::parent(broker, &r.parent_topic)?;
-    let config = checks::bound_group(broker, &r.group, &r.parent_topic)?;
-    with_state(broker, |state| {
+pub fn client_info(context: &LiteContext<'_>, r: GetLiteClientInfo) -> Result<LiteClientInfo, ResponseError> {
+    checks::parent(context, &r.parent_topic)?;
+    let config = checks::bound_group(context, &r.group, &r.parent_topic)?;
+    with_state(context, |state| {
         let group = state.groups.get(&config);
         let client = group.clients.get(r.client_id.as_str());
         let listed = group.subscriptions.of(&r.client_id).take(r.max_count.clamp(0, MAX_LISTED) as usize);
@@ -100,9 +99,9 @@ pub fn client_info(broker: &Broker, r: GetLiteClientInfo) -> Result<LiteClientIn
     })
 }
 
-/// Returns the lag of a group, in one lite topic or in all. Waits for the device.
-pub fn group_info(broker: &Broker, r: GetLiteGroupInfo) -> Result<LiteGroupInfo, Refusal> {
-    let (config, parent_topic) = checks::group(broker, &r.group)?;
+/// Returns the lag of a group, in one lite topic or in all. Blocks on disk I/O.
+pub fn group_info(context: &LiteContext<'_>, r: GetLiteGroupInfo) -> Result<LiteGroupInfo, ResponseError> {
+    let (config, parent_topic) = checks::group(context, &r.group)?;
     let lite_topic = r.lite_topic.filter(|name| !name.is_empty());
     let lags = lag::of(context, &config, lite_topic.as_deref())?;
     let mut lagging = Vec::new();
@@ -135,17 +134,21 @@ pub fn group_info(broker: &Broker, r: GetLiteGroupInfo) -> Result<LiteGroupInfo,
     })
 }
 
-/// Has the parked pops of a group look again. Unlike RocketMQ's event queues, inboxes drop nothing that needs refilling.
-pub fn trigger_dispatch(broker: &Broker, r: &GroupName<'_>) -> Result<Answer, Refusal> {
-    let (config, _) = checks::group(broker, &r.group)?;
-    with_state(broker, |state| {
+/// Wakes the suspended pops of a group. Unlike RocketMQ's event queues, inboxes never drop entries, so they need no
+/// refill.
+pub fn trigger_dispatch(
+    context: &LiteContext<'_>,
+    r: &GroupName<'_>,
+) -> Result<HandlerResult, ResponseError> {
+    let (config, _) = checks::group(context, &r.group)?;
+    with_state(context, |state| {
         state.groups.get(&config).wake_all();
         Ok(HandlerResult::success())
     })
 }
 
-fn offsets_of(broker: &Broker, lag: &Lag) -> Result<OffsetWrapper, Refusal> {
-    let consumer_offset = lag.topic.shown(lag.position);
+fn offsets_of(context: &LiteContext<'_>, lag: &Lag) -> Result<OffsetWrapper, ResponseError> {
+    let consumer_offset = lag.topic.client_offset(lag.position);
     Ok(OffsetWrapper {
         broker_offset: consumer_offset + lag.messages as i64,
         consumer_offset,
@@ -158,11 +161,11 @@ fn offsets_of(broker: &Broker, lag: &Lag) -> Result<OffsetWrapper, Refusal> {
     })
 }
 
-fn store_time(broker: &Broker, topic: &LiteTopic, offset: u64) -> Result<i64, Refusal> {
-    Ok(pointer::read(&broker.store, &topic.slot, offset)?.map_or(NONE.into(), |(_, ms)| ms))
+fn store_time(context: &LiteContext<'_>, topic: &LiteTopic, offset: u64) -> Result<i64, ResponseError> {
+    Ok(pointer::read(&context.store, &topic.slot, offset)?.map_or(NONE.into(), |(_, ms)| ms))
 }
 
-fn groups_by_parent(broker: &Broker) -> BTreeMap<String, BTreeSet<String>> {
+fn groups_by_parent(context: &LiteContext<'_>) -> BTreeMap<String, BTreeSet<String>> {
     let mut parents: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for (name, config) in context.groups.all().0 {
         if let Some(parent) = config.lite_parent() {

@@ -4,37 +4,37 @@ use std::sync::Arc;
 
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
-use protocol::codes::ResponseCode;
 use protocol::names::{MAX_TOPIC, illegal_character};
 
-use crate::broker::Broker;
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
+use crate::tables::catalog::Catalog;
 
 /// Maximum length of a client id or attempt id, in bytes. Both are held in memory.
 const MAX_ID: usize = 512;
 
-pub(super) fn invalid(remark: impl Into<String>) -> Refusal {
-    Refusal::new(ResponseCode::INVALID_PARAMETER, remark)
-}
-
 /// Returns a topic that is a parent of lite topics.
-pub(super) fn parent(broker: &Broker, topic: &str) -> Result<Arc<TopicConfig>, Refusal> {
-    match broker.topics.get(topic) {
-        None => Err(Refusal::new(ResponseCode::TOPIC_NOT_EXIST, format!("Topic [{topic}] not exist."))),
+pub(super) fn parent(catalog: &Catalog, topic: &str) -> Result<Arc<TopicConfig>, ResponseError> {
+    match catalog.topics.get(topic) {
+        None => Err(ResponseError::no_topic(format!("Topic [{topic}] not exist."))),
         Some(config) if config.is_lite() => Ok(config),
-        Some(_) => {
-            Err(invalid(format!("Topic [{topic}] type not match. Give it the attribute message.type=LITE.")))
-        }
+        Some(_) => Err(ResponseError::invalid(format!(
+            "Topic [{topic}] type not match. Give it the attribute message.type=LITE."
+        ))),
     }
 }
 
 /// Returns a group that consumes lite topics, and their parent.
-pub(super) fn group(broker: &Broker, group: &str) -> Result<(Arc<SubscriptionGroupConfig>, String), Refusal> {
-    let missing =
-        || Refusal::new(ResponseCode::SUBSCRIPTION_GROUP_NOT_EXIST, format!("Group [{group}] not exist."));
-    let config = broker.groups.get(group).ok_or_else(missing)?;
-    let plain =
-        || invalid(format!("Group [{group}] is not a LITE group. Give it the attribute lite.bind.topic."));
+pub(super) fn group(
+    catalog: &Catalog,
+    group: &str,
+) -> Result<(Arc<SubscriptionGroupConfig>, String), ResponseError> {
+    let missing = || ResponseError::no_group(format!("Group [{group}] not exist."));
+    let config = catalog.groups.get(group).ok_or_else(missing)?;
+    let plain = || {
+        ResponseError::invalid(format!(
+            "Group [{group}] is not a LITE group. Give it the attribute lite.bind.topic."
+        ))
+    };
     let parent = config.lite_parent().ok_or_else(plain)?.to_owned();
     Ok((config, parent))
 }
@@ -47,7 +47,7 @@ pub(super) fn bound_group(
 ) -> Result<Arc<SubscriptionGroupConfig>, ResponseError> {
     match group(catalog, name)? {
         (config, parent) if parent == topic => Ok(config),
-        (_, parent) => Err(invalid(format!(
+        (_, parent) => Err(ResponseError::invalid(format!(
             "Subscription [{name}]-[{topic}] not match. Its lite.bind.topic is [{parent}]."
         ))),
     }
@@ -64,6 +64,6 @@ pub(super) fn name(name: &str) -> Result<(), String> {
 pub(super) fn id(field: &str, id: &str) -> Result<(), ResponseError> {
     match id.len() {
         1..=MAX_ID => Ok(()),
-        bytes => Err(invalid(format!("{field} has {bytes} bytes, allowed are 1 to {MAX_ID}"))),
+        bytes => Err(ResponseError::invalid(format!("{field} has {bytes} bytes, allowed are 1 to {MAX_ID}"))),
     }
 }

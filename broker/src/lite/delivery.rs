@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use protocol::frame::MAX_FRAME;
-use protocol::message::{self, NewRecord, Record};
+use protocol::message::{NewRecord, Record};
 use protocol::properties::{self, names};
 use protocol::requests::PopLiteMessage;
 use store::Queue;
@@ -13,10 +13,11 @@ use tracing::warn;
 use super::directory::{Directory, LiteTopic};
 use super::group::Group;
 use super::{Name, offsets, pointer, queue_name};
-use crate::broker::Broker;
-use crate::pop::haul::after_attempts;
-use crate::pop::share::{Share, Taker};
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
+use crate::pop::queue_state::{PopParams, QueueState};
+use crate::pop::response::after_attempts;
+use crate::tables::catalog::Catalog;
+use crate::writes::copy::encode_copy;
 
 /// Messages of one lite topic.
 pub(super) struct Batch {
@@ -189,7 +190,6 @@ fn encode(record: &Record<'_>, name: &str, offset: i64) -> Vec<u8> {
     let text = properties::with(&text, names::MULTI_QUEUE_OFFSET, &offset.to_string());
     let copy = NewRecord { properties: &text, ..after_attempts(record, 0) };
     let mut bytes = Vec::new();
-    copy.encode(&mut bytes);
-    message::assign(&mut bytes, record.queue_offset, record.physical_offset, record.store_timestamp);
+    encode_copy(&copy, record, &mut bytes);
     bytes
 }

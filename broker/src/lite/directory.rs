@@ -3,20 +3,20 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
 use protocol::codes::ResponseCode;
 use protocol::names::LITE_TOPIC;
-use store::{Batch, Queue, Store, Term};
+use store::{Queue, RoleGeneration, Store};
 
 use super::Name;
 use super::pointer::{self, Pointer};
-use crate::broker::Broker;
 use crate::clock::now_ms;
-use crate::handlers::send_message::refusal_of;
-use crate::refusal::Refusal;
-use crate::writes::append::{Appended, append};
+use crate::connection::error::{ResponseError, append_error};
+use crate::replica::Replica;
+use crate::writes::append::{Appended, append, internal_batch};
 
 pub(super) struct Directory {
     generation: RoleGeneration,
@@ -63,9 +63,9 @@ impl LiteTopic {
 }
 
 impl Directory {
-    /// Reads the last record of every slot. Waits for the device.
-    pub fn load(broker: &Broker) -> Result<Directory, Refusal> {
-        let queues = broker.queues_of(LITE_TOPIC);
+    /// Rebuilds the directory from the last record of every slot. Blocks on disk I/O.
+    pub fn load(replica: &Replica) -> Result<Directory, ResponseError> {
+        let queues = replica.store.queues_of(LITE_TOPIC);
         let slots = queues.last().map_or(0, |slot| slot.id + 1);
         let (generation, free) = (replica.store.role_generation(), (0..slots).collect());
         let mut directory = Directory { generation, parents: HashMap::new(), slots, free };
@@ -135,7 +135,8 @@ impl Directory {
         messages: &[(&str, u64)],
         received_at: Instant,
     ) -> Appended {
-        let mut batch = self.batch();
+        // A message that was just stored must get its pointer, even if that exceeds the disk watermark.
+        let mut batch = internal_batch(self.generation);
         for &(name, at) in messages {
             let LiteTopic { slot, base, .. } = &assignments[name];
             let pointer = Pointer { parent: parent.to_owned(), name: name.to_owned(), base: *base, at };
@@ -149,25 +150,24 @@ impl Directory {
     }
 
     /// Frees the slots of lite topics, which must exist.
-    pub fn end(&mut self, broker: &Broker, parent: &str, names: &[Name]) -> Result<(), Refusal> {
-        let mut batch = self.batch();
+    pub fn end(
+        &mut self,
+        replica: &Replica,
+        parent: &str,
+        names: &[Name],
+        ended: &AtomicU64,
+    ) -> Result<(), ResponseError> {
+        let mut batch = internal_batch(self.generation);
         let Some(topics) = self.parents.get_mut(parent).filter(|_| !names.is_empty()) else { return Ok(()) };
         names.iter().for_each(|name| pointer::push(replica, &mut batch, &topics[name].slot, None));
         let Appended { stored, failure, .. } = append(replica, &mut batch, Instant::now());
         self.free
             .extend(names[..stored].iter().filter_map(|name| topics.remove(name)).map(|topic| topic.slot.id));
-        broker.lite.ended.fetch_add(stored as u64, Relaxed);
+        ended.fetch_add(stored as u64, Relaxed);
         if topics.is_empty() {
             self.parents.remove(parent);
         }
-        if stored == names.len() { Ok(()) } else { Err(refusal_of(failure.as_ref())) }
-    }
-
-    fn batch(&self) -> Batch {
-        // A message that the disk has just taken must get its pointer, even if that crosses the watermark.
-        let mut batch = Batch::that_frees_space();
-        batch.prepare_in(self.term);
-        batch
+        if stored == names.len() { Ok(()) } else { Err(append_error(failure.as_ref())) }
     }
 
     fn put(&mut self, parent: &str, name: &str, topic: LiteTopic) {

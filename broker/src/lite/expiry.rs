@@ -1,30 +1,28 @@
 //! Periodic sweep that ends idle or deleted lite topics, drops subscriptions that were not renewed, and measures lag.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use tracing::warn;
 
 use super::directory::LiteTopic;
-use super::{Name, State, lag, with_state};
-use crate::broker::Broker;
+use super::{LiteContext, Name, State, lag, with_state};
 use crate::clock::{blocking, now_ms};
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
 
 const INTERVAL: Duration = Duration::from_secs(30);
 /// Lower bound for `lite.topic.expiration`, as in RocketMQ.
 const MIN_EXPIRATION_MINUTES: i32 = 15;
 
-/// Sweeps now and then, while the broker leads.
-pub async fn run(broker: Arc<Broker>) {
+/// Sweeps periodically while the broker is the master.
+pub async fn run(context: &LiteContext<'_>) {
     loop {
-        // During a switchover the log must stand still.
-        if broker.terms.leads() && broker.failover.as_ref().is_none_or(|failover| failover.enter()) {
-            let expired = blocking(|| expire(&broker, now_ms()));
-            broker.failover.iter().for_each(|failover| failover.leave());
-            if let Err(refusal) = expired.and_then(|()| blocking(|| measure(&broker)))
-                && broker.terms.leads()
+        // Nothing may be appended during a switchover.
+        if context.role.is_master() && context.failover.as_ref().is_none_or(|failover| failover.enter()) {
+            let expired = blocking(|| expire(context, now_ms()));
+            context.failover.iter().for_each(|failover| failover.leave());
+            if let Err(error) = expired.and_then(|()| blocking(|| measure(context)))
+                && context.role.is_master()
             {
                 warn!("lite topic sweep failed, retrying: {}", error.remark);
             }
@@ -33,10 +31,10 @@ pub async fn run(broker: Arc<Broker>) {
     }
 }
 
-/// Ends what has expired by a time.
-pub fn expire(broker: &Broker, now_ms: i64) -> Result<(), Refusal> {
-    with_state(broker, |state| {
-        let since_ms = now_ms - broker.config.lite_subscription_timeout.as_millis() as i64;
+/// Removes the lite topics and subscriptions that have expired by `now_ms`.
+pub fn expire(context: &LiteContext<'_>, now_ms: i64) -> Result<(), ResponseError> {
+    with_state(context, |state| {
+        let since_ms = now_ms - context.config.lite_subscription_timeout.as_millis() as i64;
         state
             .groups
             .by_name
@@ -52,8 +50,13 @@ pub fn expire(broker: &Broker, now_ms: i64) -> Result<(), Refusal> {
     })
 }
 
-fn expire_topics(broker: &Broker, state: &mut State, parent: &str, now_ms: i64) -> Result<(), Refusal> {
-    let minutes = broker.topics.get(parent).and_then(|config| config.lite_expiration_minutes());
+fn expire_topics(
+    context: &LiteContext<'_>,
+    state: &mut State,
+    parent: &str,
+    now_ms: i64,
+) -> Result<(), ResponseError> {
+    let minutes = context.topics.get(parent).and_then(|config| config.lite_expiration_minutes());
     let since_ms =
         minutes.map_or(i64::MIN, |minutes| now_ms - i64::from(minutes.max(MIN_EXPIRATION_MINUTES)) * 60_000);
     let is_expired = |topic: &LiteTopic| topic.last_ms < since_ms || topic.is_deleted(&context.store, parent);
@@ -66,7 +69,7 @@ fn expire_topics(broker: &Broker, state: &mut State, parent: &str, now_ms: i64) 
     state.end(context, parent, &expired)
 }
 
-fn measure(broker: &Broker) -> Result<(), Refusal> {
+fn measure(context: &LiteContext<'_>) -> Result<(), ResponseError> {
     let mut lags = BTreeMap::new();
     if with_state(context, |state| Ok(state.directory.len() > 0))? {
         for (name, config) in context.groups.all().0.into_iter().filter(|(_, g)| g.lite_parent().is_some()) {

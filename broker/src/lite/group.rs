@@ -10,8 +10,8 @@ use remoting::Mailbox;
 
 use super::Name;
 use super::subscriptions::Subscriptions;
-use crate::owed::Ticket;
-use crate::pop::share::Share;
+use crate::connection::wake::WakeHandle;
+use crate::pop::queue_state::QueueState;
 
 /// Key of the single inbox that all clients of a wildcard group share.
 const ALL_CLIENTS: &str = "*";

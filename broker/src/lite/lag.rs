@@ -3,9 +3,8 @@
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 
 use super::directory::LiteTopic;
-use super::{Name, State, offsets, with_state};
-use crate::broker::Broker;
-use crate::refusal::Refusal;
+use super::{LiteContext, Name, State, offsets, with_state};
+use crate::connection::error::ResponseError;
 
 pub(super) struct Lag {
     pub name: Name,
@@ -19,7 +18,7 @@ pub(super) struct Lag {
 
 /// Returns the lag of a group in one lite topic of its parent, or in each.
 pub(super) fn of(
-    broker: &Broker,
+    context: &LiteContext<'_>,
     config: &SubscriptionGroupConfig,
     only: Option<&str>,
 ) -> Result<Vec<Lag>, ResponseError> {

@@ -4,7 +4,7 @@
 use protocol::names::LITE_TOPIC;
 
 use super::directory::LiteTopic;
-use crate::broker::Broker;
+use crate::tables::catalog::Catalog;
 
 /// The offset table is written and replicated key by key, so slots are spread over keys `rmq_sys_gantry_lite_N@group`.
 /// This value is part of the on-disk format and must not change.

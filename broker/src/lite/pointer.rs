@@ -8,14 +8,14 @@
 
 use std::sync::Arc;
 
-use protocol::message::{self, Decoded, NewRecord, Record};
+use protocol::message::{self, Decoded, Record};
 use protocol::names::LITE_TOPIC;
 use serde::{Deserialize, Serialize};
-use store::{Batch, Entry, Queue, ReadError, Store};
+use store::{Batch, Queue, ReadError, Store};
 
-use crate::broker::Broker;
-use crate::clock::now_ms;
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
+use crate::reads::cursor::first_entry;
+use crate::replica::Replica;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Pointer {
@@ -28,21 +28,18 @@ pub(super) struct Pointer {
 /// Adds a pointer record to a batch, or an end marker if `pointer` is `None`.
 pub(super) fn push(replica: &Replica, batch: &mut Batch, slot: &Arc<Queue>, pointer: Option<&Pointer>) {
     let body = serde_json::to_vec(&pointer).expect("plain data always has a json text");
-    let host = broker.address();
-    let record = NewRecord {
-        born_timestamp: now_ms(),
-        born_host: host,
-        store_host: host,
-        ..NewRecord::of(LITE_TOPIC, slot.id as i32, &body)
-    };
+    let record = replica.internal_record(LITE_TOPIC, slot.id as i32, &body);
     batch.push(slot.clone(), &record, 0, std::iter::empty());
 }
 
-/// Returns the pointer at an offset of a slot with its store time; `None` if there is none. Waits for the device.
-pub(super) fn read(store: &Store, slot: &Queue, offset: u64) -> Result<Option<(Pointer, i64)>, Refusal> {
-    let mut entries: Vec<Entry> = Vec::with_capacity(1);
-    slot.entries(offset, 1, true, &mut entries).map_err(Refusal::failed)?;
-    let Some(entry) = entries.pop().filter(|entry| entry.queue_offset == offset) else { return Ok(None) };
+/// Returns the pointer at an offset of a slot and its store time, or `None` if there is none. Blocks on disk I/O.
+pub(super) fn read(
+    store: &Store,
+    slot: &Queue,
+    offset: u64,
+) -> Result<Option<(Pointer, i64)>, ResponseError> {
+    let entry = first_entry(slot, offset).map_err(ResponseError::failed)?;
+    let Some(entry) = entry.filter(|entry| entry.queue_offset == offset) else { return Ok(None) };
     let decode = |record: &Record<'_>| match serde_json::from_slice::<Option<Pointer>>(record.body) {
         Ok(pointer) => Ok(pointer.map(|pointer| (pointer, record.store_timestamp))),
         Err(e) => Err(ResponseError::failed(format!("read offset {offset} of {slot:?}: {e}"))),

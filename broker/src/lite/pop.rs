@@ -14,13 +14,16 @@ use store::Queue;
 use tokio::task::JoinSet;
 
 use super::delivery::{self, Blocked};
-use super::{checks, with_state};
+use super::{LiteContext, checks, with_state};
 use crate::broker::Broker;
 use crate::clock::{blocking, now_ms};
-use crate::owed::{Answer, Held, Ticket, Waits};
-use crate::pop::share::Taker;
+use crate::connection::error::ResponseError;
+use crate::connection::response::{HandlerResult, LongPoll};
+use crate::connection::wake::WakeHandle;
+use crate::pop::queue_state::PopParams;
+use crate::reads::checks::check_may_consume;
 use crate::reads::tags::TagFilter;
-use crate::refusal::Refusal;
+use crate::tables::catalog::Catalog;
 
 /// Upper bound for the poll time that a client requests.
 const MAX_POLL_MS: i64 = 600_000;
@@ -28,15 +31,13 @@ const MAX_POLL_MS: i64 = 600_000;
 /// Validates a pop and returns a long poll that completes as soon as messages are available.
 pub fn pop(mut request: PopLiteMessage) -> Result<HandlerResult, ResponseError> {
     if !(1..=MAX_MESSAGES).contains(&request.max_msg_num) {
-        return Err(checks::invalid(format!(
-            "maxMsgNum {} is not between 1 and {MAX_MESSAGES}",
-            request.max_msg_num
-        )));
+        let remark = format!("maxMsgNum {} is not between 1 and {MAX_MESSAGES}", request.max_msg_num);
+        return Err(ResponseError::invalid(remark));
     }
     checks::id("clientId", &request.client_id)?;
     request.attempt_id.take_if(|id| id.is_empty());
     request.attempt_id.iter().try_for_each(|id| checks::id("attemptId", id))?;
-    Ok(Answer::When(Held::Other(Box::new(Pop { request, parked: None, found_room: false }))))
+    Ok(HandlerResult::suspend(Pop { request, suspension: None, is_admitted: false }))
 }
 
 struct Pop {
@@ -58,8 +59,8 @@ impl LongPoll for Pop {
         Duration::from_millis(self.request.poll_time.clamp(0, MAX_POLL_MS) as u64)
     }
 
-    fn look(&mut self, broker: &Broker) -> Option<Result<Answer, Refusal>> {
-        self.take(broker).transpose().inspect(|_| self.leave(broker))
+    fn poll(&mut self, broker: &Broker) -> Option<Result<HandlerResult, ResponseError>> {
+        self.try_pop(&broker.lite_context()).transpose().inspect(|_| self.unregister(broker))
     }
 
     /// Only stores the wake handle. The next poll registers it with whatever blocks the pop.
@@ -74,10 +75,10 @@ impl LongPoll for Pop {
         self.unregister(broker);
     }
 
-    fn give_up(mut self: Box<Self>, broker: &Broker) -> Result<Answer, Refusal> {
-        self.leave(broker);
-        if let Some(answer) = self.take(broker)? {
-            return Ok(answer);
+    fn on_timeout(mut self: Box<Self>, broker: &Broker) -> Result<HandlerResult, ResponseError> {
+        self.unregister(broker);
+        if let Some(response) = self.try_pop(&broker.lite_context())? {
+            return Ok(response);
         }
         let has_waited = self.is_admitted || self.timeout().is_zero();
         let mut reply = Reply::default();
@@ -88,9 +89,9 @@ impl LongPoll for Pop {
 }
 
 impl Pop {
-    fn take(&mut self, broker: &Broker) -> Result<Option<Answer>, Refusal> {
-        let (config, request) = (self.check(broker)?, &self.request);
-        let taker = Taker {
+    fn try_pop(&mut self, context: &LiteContext<'_>) -> Result<Option<HandlerResult>, ResponseError> {
+        let (config, request) = (self.check(context)?, &self.request);
+        let params = PopParams {
             now_ms: now_ms(),
             invisible_ms: request.invisible_time,
             orderly: true,
@@ -98,11 +99,8 @@ impl Pop {
         };
         let (mut batches, blocked) = with_state(context, |state| {
             let group = state.groups.get(&config);
-            if let Some(Parked { ticket, .. }) = &self.parked {
-                group
-                    .inbox(&request.client_id)
-                    .parked
-                    .insert((ticket.connection, ticket.token), ticket.clone());
+            if let Some(Suspension { wake_handle, .. }) = &self.suspension {
+                group.inbox(&request.client_id).suspended.insert(wake_handle.key(), wake_handle.clone());
             }
             Ok(delivery::choose(context, &state.directory, group, request, &params))
         })?;
@@ -136,9 +134,9 @@ impl Pop {
     /// Checks permissions and configuration. Runs on every poll, because they may change while the pop is suspended.
     fn check(&self, catalog: &Catalog) -> Result<Arc<SubscriptionGroupConfig>, ResponseError> {
         let PopLiteMessage { topic, consumer_group, .. } = &self.request;
-        let forbidden = |remark| Err(Refusal::new(ResponseCode::NO_PERMISSION, remark));
-        if broker.is_stopping() {
-            return Err(Refusal::new(ResponseCode::SERVICE_NOT_AVAILABLE, "the broker is shutting down"));
+        let forbidden = |remark| Err(ResponseError::no_permission(remark));
+        if catalog.is_stopping() {
+            return Err(ResponseError::shutting_down());
         }
         if !catalog.live.may_read() {
             return forbidden(format!("the broker[{}] pop message is forbidden", catalog.address().ip()));
@@ -146,13 +144,8 @@ impl Pop {
         if !perm::is_readable(checks::parent(catalog, topic)?.perm) {
             return forbidden(format!("the topic [{topic}] peeking message is forbidden"));
         }
-        let config = checks::bound_group(broker, consumer_group, topic)?;
-        if !config.consume_enable {
-            return forbidden(format!("subscription group no permission, {consumer_group}"));
-        }
-        if config.forbidden_topics.contains(topic) {
-            return Err(Refusal::forbidden_topic(consumer_group, topic));
-        }
+        let config = checks::bound_group(catalog, consumer_group, topic)?;
+        check_may_consume(&config, topic)?;
         Ok(config)
     }
 
@@ -174,7 +167,7 @@ impl Pop {
         if let Some(state) = &mut *broker.lite.lock()
             && let Some(group) = state.groups.by_name.get_mut(&self.request.consumer_group)
         {
-            group.inbox(&self.request.client_id).parked.remove(&(ticket.connection, ticket.token));
+            group.inbox(&self.request.client_id).suspended.remove(&wake_handle.key());
         }
     }
 }

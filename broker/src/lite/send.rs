@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
-use protocol::codes::{RequestCode, ResponseCode};
+use protocol::codes::RequestCode;
 use protocol::frame::FrameView;
 use protocol::message;
 use protocol::properties::{self, MAX_PROPERTIES, names};
@@ -14,13 +14,13 @@ use protocol::requests::SendMessage;
 use remoting::Peer;
 use store::{Batch, Stored};
 
-use super::{Name, State, checks, with_state};
+use super::{LiteContext, Name, State, checks, with_state};
 use crate::broker::Broker;
-use crate::handlers::first_send::OwnedReply;
-use crate::handlers::send_message::{self, Hindrance, LastTopic, refusal_of};
-use crate::owed::Answer;
-use crate::refusal::Refusal;
-use crate::writes::acks::Promise;
+use crate::connection::error::{ResponseError, append_error};
+use crate::connection::response::HandlerResult;
+use crate::handlers::auto_create::OwnedReply;
+use crate::handlers::send_message::{self, LastTopic, SendError};
+use crate::writes::acks::AckCondition;
 use crate::writes::append::append;
 
 /// Bytes reserved for a unique key and for the properties that a pop adds.
@@ -42,12 +42,13 @@ pub fn send(
         SendError::Rejected(error) => error,
         SendError::NoTopic | SendError::Lite => append_error(None),
     })?;
-    let names = lite_topics(broker, &request, frame.body)
-        .map_err(|remark| Refusal::new(ResponseCode::MESSAGE_ILLEGAL, remark))?;
-    let (stored, promise) =
-        with_state(broker, |state| store(broker, state, &request.topic, &names, &mut batch, begun))?;
-    let promise = promise.filter(|_| send.waits);
-    Ok(Answer::fields(OwnedReply { broker: broker.clone(), address, send, stored }).once(promise))
+    let names = lite_topics(broker, &request, frame.body).map_err(ResponseError::illegal_message)?;
+    let context = &broker.lite_context();
+    let (stored, ack_condition) =
+        with_state(context, |state| store(context, state, &request.topic, &names, &mut batch, received_at))?;
+    let ack_condition = ack_condition.filter(|_| send.wait_for_ack);
+    Ok(HandlerResult::fields(OwnedReply { broker: broker.clone(), address, send, stored })
+        .defer_until(ack_condition))
 }
 
 /// Returns the lite topic of each message, where it names one.
@@ -87,7 +88,7 @@ fn lite_topic<'a>(broker: &Broker, text: &'a str) -> Result<Option<&'a str>, Str
 }
 
 fn store(
-    broker: &Broker,
+    context: &LiteContext<'_>,
     state: &mut State,
     parent: &str,
     names: &[Option<&str>],

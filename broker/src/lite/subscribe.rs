@@ -13,26 +13,31 @@ use remoting::Peer;
 use super::directory::Directory;
 use super::group::{Group, Groups};
 use super::subscriptions::Change;
-use super::{Name, State, checks, offsets, with_state};
-use crate::broker::Broker;
+use super::{LiteContext, Name, State, checks, offsets, with_state};
 use crate::clock::now_ms;
-use crate::owed::Answer;
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
+use crate::connection::response::HandlerResult;
 
 const FROM_FIRST: OffsetOption = OffsetOption { kind: Some(OffsetKind::Offset), value: 0 };
 
-/// Carries out the entries in order, each as a whole, up to the first that is refused.
-pub fn control(broker: &Broker, peer: &Peer, body: &LiteSubscriptionCtl) -> Result<Answer, Refusal> {
+/// Applies the entries in order, each atomically, and stops at the first that is rejected.
+pub fn control(
+    context: &LiteContext<'_>,
+    peer: &Peer,
+    body: &LiteSubscriptionCtl,
+) -> Result<HandlerResult, ResponseError> {
     if body.subscription_set.is_empty() {
         return Err(illegal("subscriptionSet is empty"));
     }
     for entry in &body.subscription_set {
         let action = entry.action.ok_or_else(|| illegal("a subscription has no action"))?;
         checks::id("clientId", &entry.client_id)?;
-        entry.lite_topic_set.iter().try_for_each(|name| checks::name(name)).map_err(checks::invalid)?;
-        let config = checks::bound_group(broker, &entry.group, &entry.topic)?;
-        with_state(broker, |State { directory, groups }| {
-            let change = admit(broker, groups, &config, entry, action)?;
+        for name in &entry.lite_topic_set {
+            checks::name(name).map_err(ResponseError::invalid)?;
+        }
+        let config = checks::bound_group(context, &entry.group, &entry.topic)?;
+        with_state(context, |State { directory, groups }| {
+            let change = admit(context, groups, &config, entry, action)?;
             let group = groups.get(&config);
             apply(directory, group, peer, entry, action, &change);
             for (name, option) in decide_seeks(&config, entry, &change) {
@@ -50,7 +55,7 @@ fn illegal(remark: &str) -> ResponseError {
 
 /// Validates an entry and returns the change it causes.
 fn admit(
-    broker: &Broker,
+    context: &LiteContext<'_>,
     groups: &mut Groups,
     config: &SubscriptionGroupConfig,
     entry: &LiteSubscription,
@@ -146,7 +151,7 @@ fn decide_seeks<'a>(
 }
 
 fn seek(
-    broker: &Broker,
+    context: &LiteContext<'_>,
     directory: &Directory,
     group: &mut Group,
     entry: &LiteSubscription,

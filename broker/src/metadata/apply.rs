@@ -13,7 +13,7 @@ use tracing::warn;
 use super::{Change, Decoded, decode};
 use crate::broker::Broker;
 use crate::clock::now_ms;
-use crate::reads::cursor::Cursor;
+use crate::reads::cursor::{Cursor, first_entry};
 use crate::role::Role;
 use crate::role::slave::SlaveLink;
 use crate::tables::offsets;
@@ -108,8 +108,7 @@ pub fn changes_tables_from(broker: &Broker, physical: u64) -> bool {
         matches!(change, Change::Offsets { queues: Some(_), .. } | Change::Lock(_) | Change::Unlock(_))
     };
     for offset in (queue.bounds().0..queue.next()).rev() {
-        let mut entry = Vec::new();
-        match queue.entries(offset, 1, true, &mut entry).map(|()| entry.pop()) {
+        match first_entry(&queue, offset) {
             Ok(Some(entry)) if entry.physical < physical => return false,
             Ok(Some(entry)) if read(broker, &entry).is_ok_and(|it| it.changes.iter().all(is_minor)) => {}
             _ => return true,
@@ -228,7 +227,7 @@ fn apply(broker: &Broker, change: Change) -> io::Result<()> {
 
 /// Deletes a topic that the master deleted. Discards its messages before `end`, or all of them if `end` is unknown.
 pub fn drop_topic(broker: &Broker, topic: &str, end: Option<u64>) -> io::Result<()> {
-    let queues = broker.queues_of(topic);
+    let queues = broker.store.queues_of(topic);
     let drop_all = || match end {
         Some(end) => drop_messages(broker, topic, end),
         None if queues.is_empty() => Ok(()),
@@ -247,7 +246,7 @@ pub fn drop_topic(broker: &Broker, topic: &str, end: Option<u64>) -> io::Result<
 
 /// Discards a deleted topic's messages before `end`, even if the topic has been recreated since.
 pub fn drop_messages(broker: &Broker, topic: &str, end: u64) -> io::Result<()> {
-    let queues = broker.queues_of(topic);
+    let queues = broker.store.queues_of(topic);
     if broker.store.drop_topic_at(topic, end)? {
         wake_removed(broker, &queues);
         drop_local_commits(broker, |t, _| t == topic)?;
@@ -281,7 +280,7 @@ mod tests {
     use super::*;
     use store::disk::memory::MemoryDisk;
 
-    use crate::test_slave;
+    use crate::testing::slave;
 
     #[test]
     fn slave_starts_when_metadata_changes_cannot_be_persisted() {

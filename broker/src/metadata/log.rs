@@ -7,13 +7,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use parking_lot::Mutex;
-use protocol::message::NewRecord;
 use protocol::names::METADATA_TOPIC;
 use store::{AppendError, Batch, RoleGeneration, Store};
 
 use super::{Change, encode};
-use crate::broker::Broker;
-use crate::clock::now_ms;
+use crate::tables::catalog::Catalog;
 use crate::tables::offsets::Offsets;
 use crate::writes::acks::AckCondition;
 use crate::writes::append::{Appended, append};
@@ -147,20 +145,13 @@ impl MetadataLog {
         Ok(())
     }
 
-    fn append(&self, broker: &Broker, changes: Vec<Change>) -> io::Result<()> {
-        let (mut batch, now) = (Batch::default(), now_ms());
-        let host = broker.address();
-        // The term ends only when nobody holds the lock.
-        batch.prepare_in(broker.store.term());
+    fn append(&self, catalog: &Catalog, changes: Vec<Change>) -> io::Result<()> {
+        let mut batch = Batch::default();
+        // The role generation cannot end while the lock is held.
+        batch.set_role_generation(catalog.store.role_generation());
         for body in encode(changes)? {
-            let queue = broker.store.queue_or_create(METADATA_TOPIC, 0);
-            let queue = queue.ok_or_else(|| io::Error::other("no queue for changes"))?;
-            let record = NewRecord {
-                born_timestamp: now,
-                born_host: host,
-                store_host: host,
-                ..NewRecord::of(METADATA_TOPIC, 0, &body)
-            };
+            let queue = catalog.system_queue(METADATA_TOPIC, 0);
+            let record = catalog.internal_record(METADATA_TOPIC, 0, &body);
             batch.push(queue, &record, 0, std::iter::empty());
         }
         if batch.is_empty() {
@@ -186,7 +177,8 @@ mod tests {
     use store::disk::faulty::{Fault, FaultyDisk};
     use store::disk::memory::MemoryDisk;
 
-    use crate::test_broker;
+    use crate::broker::Broker;
+    use crate::testing::broker;
 
     fn master() -> (FaultyDisk, Arc<Broker>, tempfile::TempDir) {
         let dir = tempfile::tempdir().unwrap();

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use protocol::bodies::broker_stats::{BrokerStatsData, BrokerStatsItem};
 use store::Store;
 
-use crate::broker::Broker;
+use crate::tables::catalog::Catalog;
 use crate::tables::offsets;
 
 /// Maximum number of keys with a history. A key has one if it had traffic within the last day.
@@ -82,10 +82,11 @@ impl Stats {
             let mut traffic = Totals::default();
             for queue in catalog.store.queues_of(topic) {
                 let (id, next) = (queue.id, queue.next());
-                let before = followed.offsets.insert(id, next).unwrap_or(0);
-                if last_look.is_some() {
-                    // Less than before: the topic was made anew.
-                    moved += moved_in(&broker.store, topic, id, if next < before { 0 } else { before }, next);
+                let before = series.offsets.insert(id, next).unwrap_or(0);
+                if last_sample.is_some() {
+                    // An offset that went backwards means that the topic was recreated.
+                    let from = if next < before { 0 } else { before };
+                    traffic += traffic_between(&catalog.store, topic, id, from, next);
                 }
             }
             series.add_traffic(traffic, since, now, &mut history_count);
@@ -94,14 +95,13 @@ impl Stats {
         inner.topics.retain(|topic, _| existing.contains(&**topic));
         for (key, consumed_ranges) in sample_consumer_offsets(catalog, &mut inner.groups) {
             let (topic, group) = key.rsplit_once('@').unwrap_or_default();
-            self.on_consumed(group, steps.iter().map(|(_, from, to)| to - from).sum());
-            let moved = steps.into_iter().map(|(id, from, to)| moved_in(&broker.store, topic, id, from, to));
-            let moved = moved.fold(Totals::default(), |mut all, one| {
-                all += one;
-                all
-            });
-            if let Some(followed) = inner.groups.get_mut(&key) {
-                followed.on_moved(moved, since, now, &mut histories);
+            self.on_consumed(group, consumed_ranges.iter().map(|(_, from, to)| to - from).sum());
+            let mut traffic = Totals::default();
+            for (id, from, to) in consumed_ranges {
+                traffic += traffic_between(&catalog.store, topic, id, from, to);
+            }
+            if let Some(series) = inner.groups.get_mut(&key) {
+                series.add_traffic(traffic, since, now, &mut history_count);
             }
         }
         for (series, counter) in [(&mut inner.put, &catalog.rates.put), (&mut inner.got, &catalog.rates.got)]
@@ -316,7 +316,8 @@ mod tests {
     use store::Batch;
     use store::disk::memory::MemoryDisk;
 
-    use crate::test_broker;
+    use crate::broker::Broker;
+    use crate::testing::broker;
 
     fn put(broker: &Broker, topic: &str, messages: usize) {
         let mut batch = Batch::default();

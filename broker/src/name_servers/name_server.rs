@@ -14,9 +14,9 @@ use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
 use super::frames::Frames;
+use super::logging::{LogEvent, StateLogger};
 use super::registration::{Registration, Registrations, Scope, decide_topics, identity};
 use super::resolver::Resolver;
-use super::voice::{Line, Voice};
 use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::role::slave::Addresses;

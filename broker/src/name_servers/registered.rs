@@ -2,17 +2,10 @@
 //! has just created a topic, explicitly or with a first send, requests its route next.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::broker::Broker;
-use crate::owed::{Answer, Held, Ticket, Waits};
-use crate::refusal::Refusal;
-
-/// How long anybody waits for name servers. One that knows the broker answers within milliseconds; one that hangs must not
-/// keep a sender waiting until it tries again.
-const PATIENCE: Duration = Duration::from_secs(1);
+use crate::connection::wake::WakeHandle;
 
 /// Registration progress at each name server, and the requests that wait for it.
 #[derive(Default)]
@@ -41,7 +34,16 @@ impl RegistrationState {
 
     /// Stops waiting for a name server that lost the registration or was removed from the list.
     pub(super) fn on_lost(&self, name_server: &str) {
-        self.change(|told| _ = told.remove(name_server));
+        self.change(|generations| _ = generations.remove(name_server));
+    }
+
+    /// Wakes a request when all name servers know the topics of `generation`.
+    pub(super) fn add_waiter(&self, generation: u64, waker: WakeHandle) {
+        self.inner.lock().waiting.insert(waker.key(), (generation, waker));
+    }
+
+    pub(super) fn remove_waiter(&self, waker: &WakeHandle) {
+        self.inner.lock().waiting.remove(&waker.key());
     }
 
     fn change(&self, change: impl FnOnce(&mut BTreeMap<String, u64>)) {
@@ -54,55 +56,16 @@ impl RegistrationState {
         ready.iter().for_each(|(_, (_, waker))| waker.wake());
     }
 
-    /// Says whether all that know the broker know topics of this generation.
-    fn covers(&self, generation: u64) -> bool {
-        generation <= self.inner.lock().everywhere()
+    /// Returns whether every name server at which the broker is registered has this topic generation.
+    pub(super) fn covers(&self, generation: u64) -> bool {
+        generation <= self.inner.lock().min_generation()
     }
 }
 
 impl Inner {
-    /// Returns the newest generation that is known to all.
-    fn everywhere(&self) -> u64 {
-        self.told.values().copied().min().unwrap_or(u64::MAX)
-    }
-}
-
-/// Holds an answer back until the name servers know the topics as they are now, or have taken too long.
-pub fn once_known(broker: &Broker, answer: Answer) -> Answer {
-    let generation = broker.topics.generation();
-    match broker.known.covers(generation) {
-        true => answer,
-        false => Answer::When(Held::Other(Box::new(HeldBack { generation, answer }))),
-    }
-}
-
-struct HeldBack {
-    generation: u64,
-    answer: Answer,
-}
-
-impl Waits for HeldBack {
-    fn patience(&self) -> Duration {
-        PATIENCE
-    }
-
-    fn look(&mut self, broker: &Broker) -> Option<Result<Answer, Refusal>> {
-        let is_known = broker.known.covers(self.generation);
-        is_known.then(|| Ok(std::mem::replace(&mut self.answer, Answer::done())))
-    }
-
-    fn park(&mut self, broker: &Broker, ticket: Ticket) -> bool {
-        let key = (ticket.connection, ticket.token);
-        broker.known.inner.lock().waiting.insert(key, (self.generation, ticket));
-        true
-    }
-
-    fn unpark(&mut self, broker: &Broker, ticket: &Ticket) {
-        broker.known.inner.lock().waiting.remove(&(ticket.connection, ticket.token));
-    }
-
-    fn give_up(self: Box<Self>, _: &Broker) -> Result<Answer, Refusal> {
-        Ok(self.answer)
+    /// Returns the newest generation that all name servers have.
+    fn min_generation(&self) -> u64 {
+        self.generations.values().copied().min().unwrap_or(u64::MAX)
     }
 }
 

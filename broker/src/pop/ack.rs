@@ -9,29 +9,29 @@ use protocol::pop::{Handle, Source};
 use protocol::requests::{AckMessage, ChangeInvisibleTime, ChangeInvisibleTimeReply};
 use remoting::Reply;
 
-use super::share::Void;
+use super::PopContext;
+use super::queue_state::InvalidHandle;
 use super::subscription::Subscription;
-use super::take::{find_topic, illegal_queue};
-use crate::broker::Broker;
-use crate::owed::Answer;
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
+use crate::connection::response::HandlerResult;
+use crate::reads::checks::{find_topic, illegal_queue};
 
 /// Maximum number of messages in a batch acknowledgement.
 const MAX_BATCH: usize = 65_536;
 
-/// Acknowledges a message. Clients repeat that, so it succeeds again while the handle's time runs.
-pub fn ack(broker: &Broker, r: &AckMessage<'_>, now_ms: i64) -> Result<(), Refusal> {
-    let (handle, subscription) = find(broker, r)?;
-    match settle(broker, &subscription, r.queue_id as u32, r.offset as u64, handle.popped_ms) {
+/// Acknowledges a message. Clients retry, so a duplicate succeeds until the receipt handle expires.
+pub fn ack(context: &PopContext<'_>, r: &AckMessage<'_>, now_ms: i64) -> Result<(), ResponseError> {
+    let (handle, subscription) = find(context, r)?;
+    match ack_offset(context, &subscription, r.queue_id as u32, r.offset as u64, handle.popped_ms) {
         Ok(()) => Ok(()),
         Err(InvalidHandle::Done) if !handle.is_expired(now_ms) => Ok(()),
         Err(_) => Err(not_in_flight(r)),
     }
 }
 
-/// Acknowledges many. As in Java, handles that are no longer valid are skipped silently.
-pub fn ack_batch(broker: &Broker, batch: &BatchAcks) -> Result<(), Refusal> {
-    let (shares, mut room) = (broker.pop.shares(broker)?, MAX_BATCH);
+/// Acknowledges a batch of messages. As in Java, invalid handles are silently skipped.
+pub fn ack_batch(context: &PopContext<'_>, batch: &BatchAcks) -> Result<(), ResponseError> {
+    let (pop_state, mut remaining) = (context.pop.state(context)?, MAX_BATCH);
     if batch.acks.is_empty() {
         return Err(ResponseError::new(ResponseCode::NO_MESSAGE, "the batch has no acknowledgements"));
     }
@@ -39,7 +39,7 @@ pub fn ack_batch(broker: &Broker, batch: &BatchAcks) -> Result<(), Refusal> {
         let Some((source, offsets)) = Source::parse(&ack.source).zip(ack.offsets(remaining)) else {
             let remark =
                 format!("a batch needs r of 0, 1 or 2, b in Base64, and at most {MAX_BATCH} messages");
-            return Err(Refusal::new(ResponseCode::MESSAGE_ILLEGAL, remark));
+            return Err(ResponseError::illegal_message(remark));
         };
         remaining -= offsets.len();
         let group = &ack.consumer_group;
@@ -53,7 +53,7 @@ pub fn ack_batch(broker: &Broker, batch: &BatchAcks) -> Result<(), Refusal> {
 
 /// Sets when a message becomes visible again.
 pub fn change(
-    broker: &Broker,
+    context: &PopContext<'_>,
     r: &AckMessage<'_>,
     to: &ChangeInvisibleTime,
     now_ms: i64,
@@ -82,21 +82,22 @@ pub fn change_response(changed: Result<ChangeInvisibleTimeReply, ResponseError>)
     HandlerResult::Ready(reply)
 }
 
-fn find<'r>(broker: &Broker, r: &'r AckMessage<'_>) -> Result<(Handle<'r>, Arc<Subscription>), Refusal> {
-    let illegal = |remark: String| Refusal::new(ResponseCode::MESSAGE_ILLEGAL, remark);
-    let handle = Handle::parse(&r.extra_info);
-    let handle =
-        handle.ok_or_else(|| illegal(format!("extraInfo[{:.200}] is not a receipt handle", r.extra_info)))?;
-    let topic = find_topic(broker, &handle.source.topic(&r.topic, &r.consumer_group))?;
+fn find<'r>(
+    context: &PopContext<'_>,
+    r: &'r AckMessage<'_>,
+) -> Result<(Handle<'r>, Arc<Subscription>), ResponseError> {
+    let remark = || format!("extraInfo[{:.200}] is not a receipt handle", r.extra_info);
+    let handle = Handle::parse(&r.extra_info).ok_or_else(|| ResponseError::illegal_message(remark()))?;
+    let topic = find_topic(context, &handle.source.topic(&r.topic, &r.consumer_group))?;
     if !(0..topic.read_queue_nums).contains(&r.queue_id) {
-        return Err(illegal(illegal_queue(&topic, r.queue_id)));
+        return Err(ResponseError::illegal_message(illegal_queue(&topic, r.queue_id)));
     }
     let subscription = context.pop.state(context)?.get(&topic.topic_name, &r.consumer_group);
     Ok((handle, subscription.ok_or_else(|| not_in_flight(r))?))
 }
 
-fn settle(
-    broker: &Broker,
+fn ack_offset(
+    context: &PopContext<'_>,
     subscription: &Subscription,
     queue: u32,
     offset: u64,

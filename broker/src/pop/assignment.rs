@@ -16,15 +16,16 @@ use protocol::names::RETRY_PREFIX;
 use tokio::task::JoinSet;
 
 use crate::broker::Broker;
-use crate::owed::{Answer, Held, Ticket, Waits};
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
+use crate::connection::response::{HandlerResult, LongPoll};
+use crate::connection::wake::WakeHandle;
 
 /// Total timeout for the name server lookup. Clients wait 3 s.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Answers once a name server has said which queues the topic has.
-pub fn query(request: QueryAssignment) -> Answer {
-    Answer::When(Held::Other(Box::new(Query { request, queues: Arc::default(), lookup: JoinSet::new() })))
+/// Responds once a name server has returned the topic's queues.
+pub fn query(request: QueryAssignment) -> HandlerResult {
+    HandlerResult::suspend(Query { request, queues: Arc::default(), lookup: JoinSet::new() })
 }
 
 struct Query {
@@ -188,7 +189,7 @@ mod tests {
 
         let dir = tempfile::tempdir().unwrap();
         let disk = Arc::new(MemoryDisk::new(64 << 20));
-        let mut broker = crate::test_broker::open(dir.path(), disk, &[("namesrvAddr", &addr)]);
+        let mut broker = crate::testing::broker::open(dir.path(), disk, &[("namesrvAddr", &addr)]);
         Arc::get_mut(&mut broker).unwrap().tls = tls;
         let mut query = Query { request: Default::default(), queues: Arc::default(), lookup: JoinSet::new() };
         query.register(&broker, WakeHandle::for_task(Arc::default()));

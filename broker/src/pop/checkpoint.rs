@@ -14,15 +14,14 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use protocol::message::{self, Decoded, NewRecord};
+use protocol::message::{self, Decoded};
 use protocol::names::PROGRESS_TOPIC;
 use serde::{Deserialize, Serialize};
 use store::{Entry, RoleGeneration, Store};
 
-use super::share::{Delta, Share};
-use crate::broker::Broker;
-use crate::clock::now_ms;
-use crate::writes::append::append_own;
+use super::queue_state::{Delta, QueueState};
+use crate::replica::Replica;
+use crate::writes::append::append_internal;
 
 const QUEUE: u32 = 4;
 const FIRST: u8 = 1;
@@ -101,22 +100,17 @@ impl Journal {
         is_snapshot: bool,
     ) -> io::Result<()> {
         let base_physical = self.base_physical.take();
-        let queue = broker.store.queue_or_create(PROGRESS_TOPIC, QUEUE);
-        let queue = queue.ok_or_else(|| io::Error::other("no queue for checkpoints"))?;
-        let (text, host) = (serde_json::to_vec(rows)?, broker.address());
-        let (first, physical, pieces) = (queue.next(), broker.store.written(), text.len().div_ceil(PIECE));
-        for (number, piece) in text.chunks(PIECE).enumerate() {
+        let queue = replica.system_queue(PROGRESS_TOPIC, QUEUE);
+        let text = serde_json::to_vec(rows)?;
+        let (first, physical, pieces) =
+            (queue.next(), replica.store.written(), text.len().div_ceil(CHUNK_BYTES));
+        for (number, piece) in text.chunks(CHUNK_BYTES).enumerate() {
             let is_last = number + 1 == pieces;
             let base = if is_snapshot && is_last { Some(first) } else { self.base };
             let flags = if number == 0 { FIRST } else { 0 } | if is_last { LAST } else { 0 };
             let body = [&base.unwrap_or(u64::MAX).to_be_bytes()[..], &[flags], piece].concat();
-            let record = NewRecord {
-                born_timestamp: now_ms(),
-                born_host: host,
-                store_host: host,
-                ..NewRecord::of(PROGRESS_TOPIC, QUEUE as i32, &body)
-            };
-            append_own(broker, term, |batch| {
+            let record = replica.internal_record(PROGRESS_TOPIC, QUEUE as i32, &body);
+            append_internal(replica, generation, |batch| {
                 batch.push(queue.clone(), &record, 0, std::iter::empty());
                 Ok(())
             })?;

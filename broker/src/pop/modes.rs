@@ -8,13 +8,12 @@ use std::path::Path;
 
 use parking_lot::{Mutex, RwLock};
 use protocol::bodies::assignment::{MessageRequestModes, SetMessageRequestMode};
-use protocol::codes::ResponseCode;
 use protocol::names::RETRY_PREFIX;
 
-use crate::broker::Broker;
 use crate::clock::blocking;
+use crate::connection::error::ResponseError;
 use crate::metadata::Change;
-use crate::refusal::Refusal;
+use crate::tables::catalog::Catalog;
 use crate::tables::offsets::key;
 use crate::tables::persist::{Journal, LoadError};
 use crate::tables::{groups, topics};
@@ -22,22 +21,26 @@ use crate::tables::{groups, topics};
 /// Maximum number of request modes, chosen so that all modes fit one response, even with the longest names.
 const MAX_MODES: usize = 16_000;
 
-/// Sets a mode and tells slaves. Durable on return.
-pub fn set(broker: &Broker, mode: SetMessageRequestMode) -> Result<(), Refusal> {
+/// Sets a mode and replicates it to slaves. Durable on return.
+pub fn set(
+    catalog: &Catalog,
+    modes: &RequestModes,
+    mode: SetMessageRequestMode,
+) -> Result<(), ResponseError> {
     if mode.topic.starts_with(RETRY_PREFIX) {
-        return Err(Refusal::new(ResponseCode::NO_PERMISSION, "retry topic is not allowed to set mode"));
+        return Err(ResponseError::no_permission("retry topic is not allowed to set mode"));
     }
     // The topic and the group need not exist here: consumers query any broker, so tools configure all of them.
     let named = topics::check_name(&mode.topic).and_then(|()| groups::check_name(&mode.consumer_group));
-    named.map_err(|why| Refusal::new(ResponseCode::INVALID_PARAMETER, why))?;
-    let is_new = broker.request_modes.get(&mode.topic, &mode.consumer_group).is_none();
-    if is_new && broker.request_modes.table.read().len() >= MAX_MODES {
-        return Err(Refusal::failed(format!(
+    named.map_err(ResponseError::invalid)?;
+    let is_new = modes.get(&mode.topic, &mode.consumer_group).is_none();
+    if is_new && modes.table.read().len() >= MAX_MODES {
+        return Err(ResponseError::failed(format!(
             "this broker has {MAX_MODES} request modes; set defaultMessageRequestMode instead"
         )));
     }
-    let make = |changes: &mut Vec<Change>| {
-        broker.request_modes.put(mode.clone())?;
+    let apply = |changes: &mut Vec<Change>| {
+        modes.put(mode.clone())?;
         changes.push(Change::PutRequestMode(mode));
         Ok(())
     };

@@ -3,176 +3,74 @@
 //! Requests with the same parameters share a FIFO wait list. Only its head watches the queues, so a send wakes one pop
 //! per list however many are suspended. When the head leaves, it wakes the next request.
 
-use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use protocol::codes::ResponseCode;
 use protocol::requests::{NotificationReply, PeekMessage, PollingInfoReply, PopMessage};
 use store::Queue;
 
-use super::config::PopConfig;
-use super::is_serving;
-use super::take::{Ask, Pass};
+use super::pop_message::{Pass, PopRequest};
+use super::waiters::{WaitParams, WaitPosition};
+use super::{PopContext, is_serving};
 use crate::broker::Broker;
 use crate::clock::now_ms;
-use crate::owed::{Answer, Held, Ticket, Waits};
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
+use crate::connection::response::{HandlerResult, LongPoll};
+use crate::connection::wake::WakeHandle;
 use crate::tables::offsets;
 
 /// Upper bound for the poll time. A member that forwards a request waits 90 s.
 const MAX_POLL_MS: i64 = 60_000;
 
-/// Pops, waiting if there is nothing.
-pub fn pop(broker: &Broker, r: &PopMessage<'_>) -> Result<Answer, Refusal> {
-    hold(broker, Ask::to_take(broker, r)?, r.exp.as_deref(), r.poll_time)
+/// Handles a pop, suspending it if no message is available.
+pub fn pop(context: &PopContext<'_>, r: &PopMessage<'_>) -> Result<HandlerResult, ResponseError> {
+    long_poll(context, PopRequest::from_pop(context, r)?, r.exp.as_deref(), r.poll_time)
 }
 
-/// Answers as soon as a pop would get something.
-pub fn notification(broker: &Broker, r: &PeekMessage<'_>) -> Result<Answer, Refusal> {
-    hold(broker, Ask::to_look(broker, r)?, r.exp.as_deref(), r.poll_time)
+/// Responds as soon as a pop would return messages.
+pub fn notification(context: &PopContext<'_>, r: &PeekMessage<'_>) -> Result<HandlerResult, ResponseError> {
+    long_poll(context, PopRequest::from_peek(context, r)?, r.exp.as_deref(), r.poll_time)
 }
 
-/// Returns how many pops wait with this topic, group and queue.
-pub fn info(broker: &Broker, r: &PeekMessage<'_>) -> Result<PollingInfoReply, Refusal> {
-    let ask = Ask::to_look(broker, r)?;
-    ask.check_topic(broker)?;
-    let inner = broker.pop.polling.inner.lock();
-    let lines = inner.lines.get(&offsets::key(&ask.topic, &ask.group)).into_iter().flatten();
-    let meant = lines.filter(|(wish, _)| wish.takes && wish.queue_id == ask.queue_id);
-    Ok(PollingInfoReply { polling_num: meant.map(|(_, line)| line.tickets.len() as i32).sum() })
+/// Returns the number of suspended pops for this topic, group and queue.
+pub fn info(context: &PopContext<'_>, r: &PeekMessage<'_>) -> Result<PollingInfoReply, ResponseError> {
+    let request = PopRequest::from_peek(context, r)?;
+    request.check_topic(context)?;
+    Ok(PollingInfoReply {
+        polling_num: context.pop.polling.count(&request.topic, &request.group, request.queue_id) as i32,
+    })
 }
 
-/// The time counts from arrival: `bornTime` is by the client's clock.
-fn hold(broker: &Broker, ask: Ask, expression: Option<&str>, poll_ms: i64) -> Result<Answer, Refusal> {
-    if broker.is_stopping() {
-        return Err(Refusal::new(ResponseCode::SERVICE_NOT_AVAILABLE, "the broker is shutting down"));
+/// Creates the long poll. Its timeout starts on arrival, because `bornTime` comes from the client's clock.
+fn long_poll(
+    context: &PopContext<'_>,
+    request: PopRequest,
+    expression: Option<&str>,
+    poll_ms: i64,
+) -> Result<HandlerResult, ResponseError> {
+    if context.is_stopping() {
+        return Err(ResponseError::shutting_down());
     }
     let expression = expression.unwrap_or("").to_owned();
-    let wish = Wish { queue_id: ask.queue_id, orderly: ask.orderly, takes: ask.takes, expression };
-    Ok(Answer::When(Held::Other(Box::new(Poll {
-        spot: Spot { key: offsets::key(&ask.topic, &ask.group), wish, number: None },
-        ask,
-        patience: Duration::from_millis(poll_ms.clamp(0, MAX_POLL_MS) as u64),
+    let params = WaitParams {
+        queue_id: request.queue_id,
+        orderly: request.orderly,
+        is_pop: request.is_pop,
+        expression,
+    };
+    Ok(HandlerResult::suspend(Poll {
+        registration: WaitPosition {
+            key: offsets::key(&request.topic, &request.group),
+            params,
+            number: None,
+        },
+        request,
+        timeout: Duration::from_millis(poll_ms.clamp(0, MAX_POLL_MS) as u64),
         open: Vec::new(),
         watch: None,
-        is_turned_away: false,
-    }))))
-}
-
-/// All lines.
-#[derive(Default)]
-pub struct Polling {
-    inner: Mutex<Inner>,
-}
-
-#[derive(Default)]
-struct Inner {
-    /// Under `topic@group`.
-    lines: HashMap<String, HashMap<Wish, Line>>,
-    waiting: usize,
-    last_number: u64,
-}
-
-/// What the requests of a line have in common.
-#[derive(Clone, PartialEq, Eq, Hash)]
-struct Wish {
-    queue_id: Option<u32>,
-    orderly: bool,
-    takes: bool,
-    expression: String,
-}
-
-#[derive(Default)]
-struct Line {
-    tickets: BTreeMap<u64, Ticket>,
-    /// Connection and token of the head at the last sweep. A request that is looked at gets a new token.
-    swept: Option<(u64, u64)>,
-}
-
-/// Where a request stands.
-struct Spot {
-    key: String,
-    wish: Wish,
-    number: Option<u64>,
-}
-
-impl Line {
-    fn call_head(&self) {
-        if let Some(head) = self.tickets.values().next() {
-            head.call();
-        }
-    }
-}
-
-impl Polling {
-    /// Returns how many requests wait.
-    pub fn waiting(&self) -> usize {
-        self.inner.lock().waiting
-    }
-
-    /// A head whose client does not read is not looked at, and would hold up its group. So heads are called, and if one
-    /// has not stirred by the next sweep, the requests of its connection step out of the line until it recovers.
-    pub fn sweep(&self) {
-        let mut inner = self.inner.lock();
-        let head = |line: &Line| line.tickets.values().next().map(|head| (head.connection, head.token));
-        for line in
-            inner.lines.values_mut().flat_map(HashMap::values_mut).filter(|line| line.tickets.len() > 1)
-        {
-            if let Some((stuck, _)) = line.swept.filter(|swept| Some(*swept) == head(line)) {
-                let aside = line.tickets.extract_if(.., |_, ticket| ticket.connection == stuck);
-                aside.for_each(|(_, ticket)| ticket.call());
-            }
-            line.swept = head(line);
-            line.call_head();
-        }
-    }
-
-    /// A group may get something, though no message has come.
-    pub(super) fn wake(&self, topic: &str, group: &str) {
-        let key = offsets::key(topic, group);
-        self.inner.lock().lines.get(&key).into_iter().flat_map(HashMap::values).for_each(Line::call_head);
-    }
-
-    pub(super) fn wake_all(&self) {
-        self.inner.lock().lines.values().flat_map(HashMap::values).for_each(Line::call_head);
-    }
-
-    /// Lines a request up, or renews its ticket. Says whether it is the head; `None` when too many wait.
-    fn join(&self, spot: &mut Spot, ticket: Ticket, limits: &PopConfig) -> Option<bool> {
-        let mut inner = self.inner.lock();
-        if spot.number.is_none() {
-            let lines = inner.lines.get(&spot.key).into_iter().flat_map(HashMap::values);
-            let alike: usize = lines.map(|line| line.tickets.len()).sum();
-            if inner.waiting >= limits.waiting || alike >= limits.waiting_per_topic {
-                return None;
-            }
-            inner.waiting += 1;
-            inner.last_number += 1;
-        }
-        let number = *spot.number.get_or_insert(inner.last_number);
-        let line = inner.lines.entry(spot.key.clone()).or_default().entry(spot.wish.clone()).or_default();
-        line.tickets.insert(number, ticket);
-        Some(line.tickets.keys().next() == Some(&number))
-    }
-
-    fn leave(&self, spot: &mut Spot) {
-        let Some(number) = spot.number.take() else { return };
-        let mut inner = self.inner.lock();
-        inner.waiting -= 1;
-        let Some(lines) = inner.lines.get_mut(&spot.key) else { return };
-        let Some(line) = lines.get_mut(&spot.wish) else { return };
-        line.tickets.remove(&number);
-        match line.tickets.first_key_value() {
-            Some((next, head)) if *next > number => head.call(),
-            Some(_) => {}
-            None => _ = lines.remove(&spot.wish),
-        }
-        if lines.is_empty() {
-            inner.lines.remove(&spot.key);
-        }
-    }
+        is_rejected: false,
+    }))
 }
 
 /// A suspended pop or notification.
@@ -222,9 +120,9 @@ impl LongPoll for Poll {
         self.timeout
     }
 
-    fn look(&mut self, broker: &Broker) -> Option<Result<Answer, Refusal>> {
-        // An empty answer makes the client ask again at once, and that request finds the next master.
-        let pass = match is_serving(broker).then(|| self.ask.pass(broker, now_ms())) {
+    fn poll(&mut self, broker: &Broker) -> Option<Result<HandlerResult, ResponseError>> {
+        // An empty response makes the client retry immediately, and that request reaches the next master.
+        let pass = match is_serving(broker).then(|| self.request.pass(&broker.pop_context(), now_ms())) {
             Some(Ok(pass)) if !self.is_satisfied(&pass) => pass,
             last => {
                 self.leave(broker);

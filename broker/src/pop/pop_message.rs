@@ -14,17 +14,20 @@ use protocol::requests::{POP_FROM_FIRST, PeekMessage, PopMessage};
 use store::{Entry, Queue};
 
 use super::choose::decide_order;
-use super::haul::{Found, Haul};
-use super::priority;
-use super::share::{Offer, Taker};
-use super::shares::Shares;
+use super::queue_state::{Offer, PopParams};
+use super::response::{PopResponse, RawRecord};
+use super::state::PopState;
 use super::subscription::{Slot, Subscription};
-use crate::broker::Broker;
+use super::{PopContext, priority};
 use crate::clock::blocking;
+use crate::connection::error::ResponseError;
+use crate::connection::response::HandlerResult;
 use crate::handlers::pull_message;
-use crate::owed::Answer;
+use crate::reads::checks::{find_consumer_group, find_topic, illegal_queue};
+use crate::reads::cursor::count_fitting;
 use crate::reads::selector::{self, Selector};
-use crate::refusal::{FAQ, Refusal};
+use crate::replica::Replica;
+use crate::tables::catalog::Catalog;
 
 /// Maximum length of an attempt id, in bytes. It is stored in the POP state of each queue.
 const MAX_ATTEMPT_ID: usize = 256;
@@ -62,29 +65,37 @@ pub struct Pass {
 /// A queue of a subscription.
 type QueueRef = (Arc<Subscription>, u32);
 
-/// Answers with what a pop would get.
-pub fn peek(broker: &Broker, r: &PeekMessage<'_>, now_ms: i64) -> Result<Answer, Refusal> {
-    let pass = Ask::to_look(broker, r)?.pass(broker, now_ms)?;
-    Ok(Answer::Now(pass.haul.into_reply(ResponseCode::PULL_NOT_FOUND)))
+/// Returns the messages that a pop would get, without changing any state.
+pub fn peek(
+    context: &PopContext<'_>,
+    r: &PeekMessage<'_>,
+    now_ms: i64,
+) -> Result<HandlerResult, ResponseError> {
+    let pass = PopRequest::from_peek(context, r)?.pass(context, now_ms)?;
+    Ok(HandlerResult::Ready(pass.response.into_reply(ResponseCode::PULL_NOT_FOUND)))
 }
 
-impl Ask {
-    /// Reads a pop.
-    pub fn to_take(broker: &Broker, r: &PopMessage<'_>) -> Result<Ask, Refusal> {
+impl PopRequest {
+    /// Validates a pop request.
+    pub fn from_pop(context: &PopContext<'_>, r: &PopMessage<'_>) -> Result<PopRequest, ResponseError> {
         if r.max_msg_nums > MAX_MESSAGES {
-            let ip = broker.address().ip();
-            return Err(invalid(format!(
-                "the broker[{ip}] pop message's num is greater than {MAX_MESSAGES}"
-            )));
+            let ip = context.address().ip();
+            let remark = format!("the broker[{ip}] pop message's num is greater than {MAX_MESSAGES}");
+            return Err(ResponseError::invalid(remark));
         }
         if let Some(id) = r.attempt_id.as_ref().filter(|id| id.len() > MAX_ATTEMPT_ID) {
-            return Err(invalid(format!("attemptId has {} bytes, the limit is {MAX_ATTEMPT_ID}", id.len())));
+            let remark = format!("attemptId has {} bytes, the limit is {MAX_ATTEMPT_ID}", id.len());
+            return Err(ResponseError::invalid(remark));
         }
         Ok(PopRequest {
             topic: r.topic.to_string(),
             group: r.consumer_group.to_string(),
             queue_id: u32::try_from(r.queue_id).ok(),
-            selector: selector::read(broker, r.exp_type.as_deref(), r.exp.as_deref().unwrap_or(""))?,
+            selector: selector::read(
+                context.expressions,
+                r.exp_type.as_deref(),
+                r.exp.as_deref().unwrap_or(""),
+            )?,
             orderly: r.order,
             is_pop: true,
             max_messages: r.max_msg_nums.max(1) as usize,
@@ -94,8 +105,8 @@ impl Ask {
         })
     }
 
-    /// Reads a peek or a notification.
-    pub fn to_look(broker: &Broker, r: &PeekMessage<'_>) -> Result<Ask, Refusal> {
+    /// Validates a peek or a notification request.
+    pub fn from_peek(context: &PopContext<'_>, r: &PeekMessage<'_>) -> Result<PopRequest, ResponseError> {
         let r = r.clone();
         let pop = PopMessage {
             consumer_group: r.consumer_group,
@@ -114,10 +125,12 @@ impl Ask {
         Ok(PopRequest { is_pop: false, ..PopRequest::from_pop(context, &pop)? })
     }
 
-    /// Goes over the queues once. Everything is checked each time: it may have changed while the request waited.
-    pub fn pass(&self, broker: &Broker, now_ms: i64) -> Result<Pass, Refusal> {
-        let shares = broker.pop.shares(broker)?;
-        let (topic, group) = (self.check_topic(broker)?, self.check_group(broker)?);
+    /// Visits the queues once. Repeats all checks, because the configuration may have changed while the request was
+    /// suspended.
+    pub fn pass(&self, context: &PopContext<'_>, now_ms: i64) -> Result<Pass, ResponseError> {
+        let pop_state = context.pop.state(context)?;
+        let (topic, group) =
+            (self.check_topic(context)?, find_consumer_group(context, &self.group, &self.topic)?);
         let attempt_id = self.attempt_id.as_deref();
         let params = PopParams { now_ms, invisible_ms: self.invisible_ms, orderly: self.orderly, attempt_id };
         let own = self.subscription(context, &pop_state, &topic)?;
@@ -144,29 +157,20 @@ impl Ask {
         Ok(pass)
     }
 
-    pub(super) fn check_topic(&self, broker: &Broker) -> Result<Arc<TopicConfig>, Refusal> {
-        if !broker.live.may_read() {
-            return Err(forbidden(format!("the broker[{}] pop message is forbidden", broker.address().ip())));
+    pub(super) fn check_topic(&self, catalog: &Catalog) -> Result<Arc<TopicConfig>, ResponseError> {
+        if !catalog.live.may_read() {
+            let remark = format!("the broker[{}] pop message is forbidden", catalog.address().ip());
+            return Err(ResponseError::no_permission(remark));
         }
         let (name, topic) = (&self.topic, find_topic(catalog, &self.topic)?);
         if !perm::is_readable(topic.perm) {
-            return Err(forbidden(format!("the topic[{name}] peeking message is forbidden")));
+            let remark = format!("the topic[{name}] peeking message is forbidden");
+            return Err(ResponseError::no_permission(remark));
         }
         match self.queue_id.filter(|id| *id as i32 >= topic.read_queue_nums) {
-            Some(id) => Err(invalid(illegal_queue(&topic, id as i32))),
+            Some(id) => Err(ResponseError::invalid(illegal_queue(&topic, id as i32))),
             None => Ok(topic),
         }
-    }
-
-    fn check_group(&self, broker: &Broker) -> Result<Arc<SubscriptionGroupConfig>, Refusal> {
-        let group = find_group(broker, &self.group)?;
-        if !group.consume_enable {
-            return Err(forbidden(format!("subscription group no permission, {}", self.group)));
-        }
-        if group.forbidden_topics.contains(&self.topic) {
-            return Err(Refusal::forbidden_topic(&self.group, &self.topic));
-        }
-        Ok(group)
     }
 
     /// Returns the group's subscription to a topic, with state for every queue. A peek or a notification gets a
@@ -227,8 +231,8 @@ impl Ask {
     /// Adds the messages of one queue. They are marked in flight only after their records are read.
     fn visit(
         &self,
-        broker: &Broker,
-        shares: &Shares,
+        context: &PopContext<'_>,
+        pop_state: &PopState,
         group: &Arc<SubscriptionGroupConfig>,
         slot: &mut Slot,
         params: &PopParams<'_>,
@@ -253,7 +257,8 @@ impl Ask {
             next = scanned_end;
             pass.is_partial |= next < max;
         }
-        let fitting = fitting(&entries, pass.haul.body.len(), broker.config.max_pull_bytes.min(MAX_BYTES));
+        let limit = context.config.max_pull_bytes.min(MAX_BYTES);
+        let fitting = count_fitting(entries.iter().map(|entry| entry.size), pass.response.body.len(), limit);
         let mut bytes = Vec::new();
         let mut found = read(context, &entries[..fitting], &mut bytes)?;
         if let Some(left) = entries.get(found.len()) {
@@ -281,16 +286,6 @@ fn is_retry_of(record: &Record<'_>, group: &str) -> bool {
         Some(origin) => origin == group,
         None => get(names::FIRST_POP_TIME).is_some() || get(names::RETRY_TOPIC).is_none(),
     }
-}
-
-/// Returns how many entries fit on top of `used` bytes. The very first always does.
-pub(super) fn fitting(entries: &[Entry], mut used: usize, limit: usize) -> usize {
-    let fits = |entry: &&Entry| {
-        let is_first = used == 0;
-        used += entry.size as usize;
-        is_first || used <= limit
-    };
-    entries.iter().take_while(fits).count()
 }
 
 /// Returns the index entries at these offsets.
@@ -327,29 +322,4 @@ pub(super) fn read<'b>(
         }
     };
     entries.iter().map(decode).collect()
-}
-
-pub(super) fn find_topic(broker: &Broker, name: &str) -> Result<Arc<TopicConfig>, Refusal> {
-    let remark = || format!("topic[{name}] not exist, apply first please! {FAQ}");
-    broker.topics.get(name).ok_or_else(|| Refusal::new(ResponseCode::TOPIC_NOT_EXIST, remark()))
-}
-
-fn find_group(broker: &Broker, name: &str) -> Result<Arc<SubscriptionGroupConfig>, Refusal> {
-    let remark = || format!("subscription group [{name}] does not exist, {FAQ}");
-    broker
-        .group_or_create(name)?
-        .ok_or_else(|| Refusal::new(ResponseCode::SUBSCRIPTION_GROUP_NOT_EXIST, remark()))
-}
-
-pub(super) fn illegal_queue(topic: &TopicConfig, id: i32) -> String {
-    let (name, queues) = (&topic.topic_name, topic.read_queue_nums);
-    format!("queueId[{id}] is illegal, topic:[{name}] topicConfig.readQueueNums:[{queues}]")
-}
-
-fn invalid(remark: String) -> Refusal {
-    Refusal::new(ResponseCode::INVALID_PARAMETER, remark)
-}
-
-fn forbidden(remark: String) -> Refusal {
-    Refusal::new(ResponseCode::NO_PERMISSION, remark)
 }

@@ -2,13 +2,14 @@
 //! No I/O.
 
 use protocol::codes::ResponseCode;
-use protocol::message::{self, NewRecord, Record};
+use protocol::message::{NewRecord, Record};
 use protocol::pop::{Handle, ORDERLY, Source};
 use protocol::properties::{self, MAX_PROPERTIES, names};
 use protocol::requests::PopMessageReply;
 use remoting::Reply;
 
-use super::share::Taker;
+use super::queue_state::PopParams;
+use crate::writes::copy::{copy_to, encode_copy};
 
 /// A pop response under construction.
 #[derive(Debug, Default)]
@@ -75,15 +76,8 @@ impl PopResponse {
             true => (topic, with_handle),
             false => (record.topic, properties::without(record.properties, names::POP_HANDLE)),
         };
-        let begin = self.body.len();
-        NewRecord { topic, properties: &properties, ..after_attempts(record, attempts) }
-            .encode(&mut self.body);
-        message::assign(
-            &mut self.body[begin..],
-            record.queue_offset,
-            record.physical_offset,
-            record.store_timestamp,
-        );
+        let copy = NewRecord { topic, properties: &properties, ..after_attempts(record, attempts) };
+        encode_copy(&copy, record, &mut self.body);
     }
 
     /// Builds the reply. `empty_code` is its code if there are no messages.
@@ -101,14 +95,8 @@ impl PopResponse {
 /// Returns a copy of the message with its reconsume count increased by `attempts`.
 pub fn after_attempts<'a>(record: &Record<'a>, attempts: i32) -> NewRecord<'a> {
     NewRecord {
-        flag: record.flag,
-        sys_flag: record.sys_flag,
-        born_timestamp: record.born_timestamp,
-        born_host: record.born_host,
-        store_host: record.store_host,
         reconsume_times: record.reconsume_times.saturating_add(attempts),
-        properties: record.properties,
-        ..NewRecord::of(record.topic, record.queue_id, record.body)
+        ..copy_to(record, record.topic, record.queue_id)
     }
 }
 

@@ -13,13 +13,16 @@ use protocol::pop::{Source, possible_origins};
 use protocol::properties::{self, MAX_PROPERTIES, names};
 use store::Batch;
 
-use super::haul::after_attempts;
-use super::share::Lease;
-use super::shares::Shares;
+use super::PopContext;
+use super::pop_message::{entries_at, read};
+use super::queue_state::InFlight;
+use super::response::after_attempts;
+use super::state::PopState;
 use super::subscription::{Slot, Subscription};
-use super::take::{entries_at, fitting, read};
-use crate::broker::Broker;
-use crate::later::retry;
+use crate::reads::cursor::count_fitting;
+use crate::schedule::retry;
+use crate::tables::catalog::Catalog;
+use crate::tables::topics::read_write_topic;
 use crate::writes::append;
 
 /// Maximum number of messages copied per queue and round.
@@ -34,9 +37,9 @@ const POSTPONE_THRESHOLD_MS: i64 = 60_000;
 /// Interval between checks of all in-flight messages for future timestamps. A clock jump also triggers one.
 const CHECK_TIMES_MS: i64 = 10_000;
 
-/// Revives what is due. Returns true if more is. Waits for the disk.
-pub fn round(broker: &Broker, shares: &Shares, now_ms: i64) -> bool {
-    let mut is_behind = false;
+/// Revives a batch of expired messages per queue. Returns whether more remain. Blocks on disk I/O.
+pub fn round(context: &PopContext<'_>, pop_state: &PopState, now_ms: i64) -> bool {
+    let mut has_more = false;
     let period = now_ms / CHECK_TIMES_MS;
     let checks_times = pop_state.times_checked.swap(period, Relaxed) != period;
     for subscription in pop_state.all() {
@@ -84,8 +87,8 @@ fn is_for_pulls(catalog: &Catalog, topic: &str) -> bool {
 }
 
 struct Reviver<'a> {
-    broker: &'a Broker,
-    shares: &'a Shares,
+    context: &'a PopContext<'a>,
+    pop_state: &'a PopState,
     subscription: &'a Subscription,
     now_ms: i64,
 }
@@ -139,7 +142,7 @@ impl Reviver<'_> {
         }
         let group = context.groups.get(&self.subscription.group)?;
         let mut entries = entries_at(&slot.queue, due.iter().map(|(offset, _)| *offset)).ok()?;
-        entries.truncate(fitting(&entries, 0, MAX_BYTES));
+        entries.truncate(count_fitting(entries.iter().map(|entry| entry.size), 0, MAX_BYTES));
         let (mut bytes, mut batch) = (Vec::new(), Batch::default());
         batch.set_role_generation(self.pop_state.generation);
         let records = read(context, &entries, &mut bytes).ok()?;
@@ -195,18 +198,9 @@ impl Reviver<'_> {
         if self.context.config.pop.retry_topic_v2 || is_for_pulls(self.context, &v1) { v2 } else { v1 }
     }
 
-    /// Makes a topic if it is missing, and says whether copies can go there.
-    fn prepare(&self, name: &str) -> bool {
-        let create = || {
-            let topic = TopicConfig {
-                topic_name: name.to_owned(),
-                read_queue_nums: 1,
-                write_queue_nums: 1,
-                perm: perm::READ | perm::WRITE,
-                ..TopicConfig::default()
-            };
-            self.broker.put_topic_if_absent(topic).ok()
-        };
+    /// Creates the topic if it is missing. Returns whether it accepts copies.
+    fn ensure_topic(&self, name: &str) -> bool {
+        let create = || self.context.put_topic_if_absent(read_write_topic(name, 1)).ok();
         let is_usable = |topic: &TopicConfig| perm::is_writeable(topic.perm) && topic.read_queue_nums > 0;
         name.len() <= MAX_RETRY_TOPIC
             && self.context.topics.get(name).or_else(create).is_some_and(|topic| is_usable(&topic))

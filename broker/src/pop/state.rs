@@ -11,7 +11,8 @@ use tracing::warn;
 
 use super::checkpoint::{Journal, Row};
 use super::subscription::{Slot, Subscription, start_at};
-use crate::broker::Broker;
+use super::waiters::Polling;
+use crate::tables::catalog::Catalog;
 use crate::tables::offsets;
 
 /// The POP state of a master.
@@ -124,7 +125,8 @@ impl PopState {
     /// dropped.
     pub(super) fn reset_with<T>(
         &self,
-        broker: &Broker,
+        catalog: &Catalog,
+        polling: &Polling,
         scope: Scope<'_>,
         change: impl FnOnce(io::Result<()>) -> T,
     ) -> T {
@@ -138,8 +140,8 @@ impl PopState {
             return change(Ok(()));
         }
         let changed =
-            change(self.write(broker, &mut journal, touched.clone()).map(|()| broker.store.flush_now()));
-        touched.iter().for_each(|one| broker.pop.polling.wake(one.origin(), &one.group));
+            change(self.write(catalog, &mut journal, affected.clone()).map(|()| catalog.store.flush_now()));
+        affected.iter().for_each(|subscription| polling.wake(subscription.origin(), &subscription.group));
         changed
     }
 

@@ -13,10 +13,10 @@ use parking_lot::{Mutex, MutexGuard};
 use store::Queue;
 
 use super::checkpoint::{Change, Row};
-use super::share::Share;
-use crate::broker::Broker;
+use super::queue_state::QueueState;
 use crate::clock::blocking;
 use crate::reads::in_memory;
+use crate::tables::catalog::Catalog;
 use crate::tables::offsets::{self, Queues};
 
 /// How long to wait for the lock before yielding the worker thread. A task that holds it for longer than this is
@@ -163,10 +163,10 @@ pub fn start_at(queue: &Queue, offset: Option<i64>) -> u64 {
     (offset.unwrap_or(0).max(0) as u64).max(queue.bounds().0).min(queue.next())
 }
 
-/// As in Java: at the first message while that is still in memory, otherwise at the last.
-fn start_near_end(broker: &Broker, queue: &Queue) -> io::Result<u64> {
-    let ((min, max), mut first) = (queue.bounds(), Vec::new());
-    blocking(|| queue.entries(0, 1, true, &mut first))?;
-    let behind = first.first().map_or(0, |entry| broker.store.written().saturating_sub(entry.physical));
-    Ok(if min == 0 && behind <= in_memory::bytes(broker) { 0 } else { max.saturating_sub(1).max(min) })
+/// Returns the start offset of a new group. As in Java, that is the first message while it is still in memory, and
+/// otherwise the last.
+fn start_near_end(catalog: &Catalog, queue: &Queue) -> io::Result<u64> {
+    let (min, max) = queue.bounds();
+    let is_in_memory = in_memory::has_first_message(catalog, queue)?;
+    Ok(if min == 0 && is_in_memory { 0 } else { max.saturating_sub(1).max(min) })
 }

@@ -12,9 +12,9 @@ use serde::Deserialize;
 use store::{Queue, Store};
 
 use super::checkpoint::{Change, Journal, Key};
-use super::share::{Lease, Share};
-use crate::broker::Broker;
+use super::queue_state::{InFlight, QueueState};
 use crate::reads::cursor::{each_record, with_record};
+use crate::tables::catalog::Catalog;
 use crate::takeover::delivered::Delivered;
 use crate::takeover::position::Position;
 
@@ -107,7 +107,7 @@ impl ReviveLog {
     pub fn import(mut self, catalog: &Catalog, position: &Position) -> io::Result<usize> {
         let store = &catalog.store;
         for (topic, _) in store.topics().iter().filter(|(topic, _)| is_revive_topic(topic)) {
-            for queue in broker.queues_of(topic) {
+            for queue in catalog.store.queues_of(topic) {
                 // Java commits the offset of the last processed record.
                 let from = position.offset(REVIVE_GROUP, topic, queue.id).map_or(0, |done| done + 1);
                 each_record(store, &queue, from..queue.next(), |record| self.add(record))?;

@@ -8,8 +8,8 @@ use protocol::message::{self, Decoded};
 use protocol::properties::{self, tags_code};
 use store::{Entry, Queue, ReadError, Store};
 
-use crate::broker::Broker;
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
+use crate::replica::Replica;
 
 /// Entries that one query scans at most, shared evenly by the topic's queues.
 const MAX_SCANNED: u64 = 4_000_000;
@@ -29,12 +29,12 @@ pub struct ByTag<'a> {
 }
 
 impl ByTag<'_> {
-    /// Returns the records, newest first. Waits for the device.
+    /// Returns the matching records, newest first. Blocks on disk I/O.
     ///
     /// # Errors
-    /// Also when nothing was found in the part of the time range that could be scanned.
-    pub fn find(&self, broker: &Broker) -> Result<Vec<Vec<u8>>, Refusal> {
-        let queues = broker.queues_of(self.topic);
+    /// A read fails, or the scan limit is reached without a match.
+    pub fn find(&self, replica: &Replica) -> Result<Vec<Vec<u8>>, ResponseError> {
+        let queues = replica.store.queues_of(self.topic);
         let (mut candidates, mut complete) = (Vec::new(), true);
         for queue in &queues {
             complete &=

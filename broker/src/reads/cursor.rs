@@ -9,8 +9,8 @@ use protocol::message::{self, Decoded, Record};
 use store::{Entry, Queue, Store};
 use tokio::sync::Notify;
 
-use crate::broker::Broker;
-use crate::owed::Ticket;
+use crate::connection::wake::WakeHandle;
+use crate::replica::Replica;
 
 /// Number of index entries per read.
 const BLOCK: usize = 64;
@@ -111,6 +111,13 @@ impl Drop for Registration<'_> {
     }
 }
 
+/// Returns the first index entry at or after a queue offset. May block on disk I/O.
+pub fn first_entry(queue: &Queue, from: u64) -> io::Result<Option<Entry>> {
+    let mut entries = Vec::with_capacity(1);
+    queue.entries(from, 1, true, &mut entries)?;
+    Ok(entries.pop())
+}
+
 /// Calls `each` for the records of a queue in a range of offsets, in order. May block on disk I/O.
 pub fn each_record(
     store: &Store,
@@ -143,9 +150,20 @@ pub fn with_record<T>(
     offset: u64,
     mut f: impl FnMut(&Record<'_>) -> io::Result<T>,
 ) -> io::Result<Option<T>> {
-    let mut seen = None;
-    each_record(store, queue, offset..offset + 1, |record| look(record).map(|result| seen = Some(result)))?;
-    Ok(seen)
+    let mut output = None;
+    each_record(store, queue, offset..offset + 1, |record| f(record).map(|result| output = Some(result)))?;
+    Ok(output)
+}
+
+/// Returns how many records of these sizes fit within `limit` bytes, of which `used` are taken. If none are taken, the
+/// first record always fits.
+pub fn count_fitting(sizes: impl Iterator<Item = u32>, mut used: usize, limit: usize) -> usize {
+    let fits = |size: &u32| {
+        let is_first = used == 0;
+        used += *size as usize;
+        is_first || used <= limit
+    };
+    sizes.take_while(fits).count()
 }
 
 #[cfg(test)]
@@ -158,7 +176,8 @@ mod tests {
     use store::Batch;
     use store::disk::memory::MemoryDisk;
 
-    use crate::test_broker;
+    use crate::broker::Broker;
+    use crate::testing::broker;
     use crate::writes::append::append;
 
     fn put(broker: &Broker, count: usize) {

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use parking_lot::Mutex;
 use store::Queue;
 
-use crate::owed::Ticket;
+use crate::connection::wake::WakeHandle;
 use crate::reads::tags::TagFilter;
 
 /// All suspended pulls of a broker.
@@ -56,15 +56,13 @@ impl SuspendedPulls {
 
     fn insert(&self, queue: &Queue, waiter: Waiter) {
         let mut queues = self.queues.lock();
-        let key = (waiter.ticket.connection, waiter.ticket.token);
-        queues.entry(queue.uid).or_default().insert(key, waiter);
+        queues.entry(queue.uid).or_default().insert(waiter.wake_handle.key(), waiter);
         queue.waiters.fetch_add(1, Ordering::SeqCst);
     }
 
-    /// Takes a pull away, if it was not woken already.
-    pub fn unpark(&self, queue: &Queue, ticket: &Ticket) {
-        let key = (ticket.connection, ticket.token);
-        self.take(queue, |waiters| waiters.remove(&key).into_iter().collect());
+    /// Removes a waiter, unless it was already woken.
+    pub fn unregister(&self, queue: &Queue, wake_handle: &WakeHandle) {
+        self.take(queue, |waiters| waiters.remove(&wake_handle.key()).into_iter().collect());
     }
 
     /// Wakes the waiters whose filter matches a message appended to a queue.

@@ -7,10 +7,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::Mutex;
 use protocol::codes::ResponseCode;
 
-use super::filter::Program;
 use super::tags::TagFilter;
-use crate::broker::Broker;
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
+use crate::filter::Program;
 
 /// Maximum number of cached expressions.
 const MAX_CACHED: usize = 1_000;
@@ -24,18 +23,23 @@ pub struct Selector {
     pub expression: Option<Arc<Program>>,
 }
 
-/// The expressions that consumers use.
-#[derive(Default)]
 /// Cache of compiled SQL92 expressions.
 pub struct Expressions {
+    /// Whether SQL92 expressions are accepted (`enablePropertyFilter`).
+    enabled: bool,
     compiled: Mutex<HashMap<Box<str>, Arc<Program>>>,
     /// Requests rejected since startup because of their expression.
     pub rejected: AtomicU64,
 }
 
 impl Expressions {
+    /// Creates an empty cache. Unless it is `enabled`, consumers can filter only by tag.
+    pub fn new(enabled: bool) -> Expressions {
+        Expressions { enabled, compiled: Mutex::default(), rejected: AtomicU64::new(0) }
+    }
+
     /// Returns an expression, compiled if it is new.
-    fn get(&self, text: &str) -> Result<Arc<Program>, Refusal> {
+    fn get(&self, text: &str) -> Result<Arc<Program>, ResponseError> {
         if let Some(known) = self.compiled.lock().get(text) {
             return Ok(known.clone());
         }
@@ -64,13 +68,13 @@ pub fn read(
             let tags = TagFilter::parse(expression).ok_or_else(|| parse_error("it names no tag"))?;
             Ok(Selector { tags, expression: None })
         }
-        Some("SQL92") if broker.config.property_filter => {
-            Ok(Selector { tags: TagFilter::All, expression: Some(broker.expressions.get(expression)?) })
+        Some("SQL92") if expressions.enabled => {
+            Ok(Selector { tags: TagFilter::All, expression: Some(expressions.get(expression)?) })
         }
         Some(other) => {
-            broker.expressions.refused.fetch_add(1, Ordering::Relaxed);
+            expressions.rejected.fetch_add(1, Ordering::Relaxed);
             let remark = format!("The broker does not support consumer to filter message by {other}");
-            Err(Refusal::new(ResponseCode::SYSTEM_ERROR, remark))
+            Err(ResponseError::failed(remark))
         }
     }
 }

@@ -12,9 +12,10 @@ use store::disk::real::RealDisk;
 use store::{Store, Unreadable};
 use tracing::{error, info};
 
-use crate::broker::Broker;
-use crate::role::Role;
+use crate::replica::Replica;
+use crate::role::state::Role;
 use crate::settings::config::Config;
+use crate::tables::catalog::Catalog;
 use crate::tables::persist::{self, Damage};
 
 const TABLES: [&str; 6] = ["topics", "groups", "offsets", "offsets-taken", "request-modes", "users"];

@@ -14,19 +14,19 @@ mod backfill;
 mod followed_log;
 mod java;
 mod join;
-mod keep_up;
 pub mod link;
+pub mod local_offsets;
+mod logging;
+mod poll_master;
 mod push_offsets;
 mod rejoin;
 pub(crate) mod sync_tables;
-pub mod taken;
-mod voice;
 
 use std::convert::Infallible;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use client::Connections;
+use client::{CallError, Client, Connections};
 use daemon::tls::Kind;
 use replication::wire::Hello;
 use replication::{FollowError, SlaveConfig, follow};
@@ -176,15 +176,28 @@ struct MasterContext<'a> {
     broker: &'a Broker,
     link: &'a SlaveLink,
     connections: Connections,
-    voice: Voice,
-    /// Attempts since the master was followed.
-    in_vain: u32,
-    /// Times in a row that a master took the connection and sent nothing.
-    closed_at_once: u32,
+    target: &'a Target,
 }
 
-impl Life<'_> {
-    async fn go_on(&mut self) {
+impl MasterContext<'_> {
+    async fn connect(&self) -> Result<Client, CallError> {
+        self.connections.to(&self.target.address).await
+    }
+}
+
+struct SlaveTask<'a> {
+    broker: &'a Broker,
+    link: &'a SlaveLink,
+    connections: Connections,
+    logger: StateLogger,
+    /// Failed attempts since the last successful join.
+    failed_attempts: u32,
+    /// Consecutive times that the master accepted the connection and closed it without sending anything.
+    immediate_closes: u32,
+}
+
+impl SlaveTask<'_> {
+    async fn run(&mut self) {
         loop {
             let mut changes = self.link.changes();
             let target = master_target(self.broker, self.link);
@@ -205,8 +218,10 @@ impl Life<'_> {
         }
     }
 
-    async fn follow_once(&mut self, target: &Target) -> Ended {
-        let joined = match join(self.broker, self.link, &self.connections, target).await {
+    async fn replicate_once(&mut self, target: &Target) -> EndReason {
+        let (broker, link) = (self.broker, self.link);
+        let master = MasterContext { broker, link, connections: self.connections.clone(), target };
+        let joined = match join(&master).await {
             Ok(joined) => joined,
             Err(e) => return e.into(),
         };
@@ -221,8 +236,8 @@ impl Life<'_> {
         self.on_joined(target, &joined);
         let received = self.received();
         let log = SlaveLog {
-            broker: self.broker,
-            link: self.link,
+            broker,
+            link,
             master: joined.kind,
             history: joined.history.as_ref(),
             recorded_epoch: 0.into(),
@@ -236,20 +251,18 @@ impl Life<'_> {
                 let Err(e) = followed;
                 self.on_replication_error(e, received)
             }
-            ended = keep_up(self.broker, self.link, &self.connections, target, &joined, &mut self.voice) => {
-                ended.into()
-            }
-            never = note_caught_up(self.broker, &joined) => match never {},
-            never = backfill::run(self.broker, self.link, &self.connections, target) => match never {},
-            () = moved(self.broker, self.link, &mut changes, Some(target)) => Ended::Moved,
-            () = tls.outdates(&target.address, kind) => Ended::Moved,
+            ended = poll_loop(&master, &joined, &mut self.logger) => ended.into(),
+            never = mark_caught_up(self.broker, &joined) => match never {},
+            never = backfill::run(&master) => match never {},
+            () = moved(self.broker, self.link, &mut changes, Some(target)) => EndReason::Moved,
+            () = tls.until_upgradable(&target.address, kind) => EndReason::Moved,
         }
     }
 
     fn on_joined(&mut self, target: &Target, joined: &Joined) {
-        self.in_vain = 0;
-        self.link.counts().joins.fetch_add(1, Relaxed);
-        self.link.following().on_master_end(joined.end);
+        self.failed_attempts = 0;
+        self.link.counts.joins.fetch_add(1, Relaxed);
+        self.link.progress().on_master_end(joined.end);
         self.link.change(|state| (state.connected, state.lost) = (true, false));
         if joined.history.is_some() {
             // The broker id in routes may have changed with this role generation.
@@ -293,10 +306,10 @@ impl Life<'_> {
         let first_retry =
             if self.broker.failover.is_some() { MIN_ELECTED_RETRY_DELAY } else { MIN_RETRY_DELAY };
         match ended {
-            Ended::Trouble { why, .. } => {
-                self.link.counts().refusals.fetch_add(1, Relaxed);
-                self.link.change(|state| state.not_ready = Some(why.clone()));
-                TROUBLE_RETRY
+            EndReason::Blocked { reason, .. } => {
+                self.link.counts.rejections.fetch_add(1, Relaxed);
+                self.link.change(|state| state.not_ready = Some(reason.clone()));
+                BLOCKED_RETRY_DELAY
             }
             EndReason::Moved => Duration::ZERO,
             EndReason::NoMaster => {

@@ -20,11 +20,12 @@ use super::slave;
 use super::state::{Role, RoleRequest, TargetRole};
 use crate::broker::Broker;
 use crate::clock::blocking;
-use crate::later::{delays, timers};
 use crate::metadata::apply;
 use crate::pop;
+use crate::schedule::delays;
 use crate::settings::live::FlushMode;
-use crate::tables::fit;
+use crate::tables::reconcile;
+use crate::timer;
 use crate::transactions::checks;
 
 /// Retry delay for a transition that failed with a disk error.
@@ -112,18 +113,23 @@ async fn run_role(
     port: Option<&Arc<TcpListener>>,
     ended: watch::Receiver<bool>,
 ) {
-    match (broker.terms.role(), port) {
-        (Role::Leading(leader), port) => {
-            // Tasks of their own: they wait for the disk.
-            let delays = tokio::spawn(delays::run(broker.clone(), term, ended.clone()));
-            let timers = tokio::spawn(timers::deliver(broker.clone(), term, ended.clone()));
-            let checks = tokio::spawn(checks::run(broker.clone(), term, ended.clone()));
-            let pops = tokio::spawn(pop::run(broker.clone(), ended.clone()));
+    match (broker.role.current(), port) {
+        (Role::Master(replication), port) => {
+            // Separate tasks, because they block on disk I/O.
+            let (b, end) = (broker.clone(), ended.clone());
+            let delays = tokio::spawn(async move { delays::run(&b, &b.delays, generation, end).await });
+            let (b, end) = (broker.clone(), ended.clone());
+            let timers = tokio::spawn(async move { timer::deliver(&b, &b.timers, generation, end).await });
+            let (b, end) = (broker.clone(), ended.clone());
+            let checks =
+                tokio::spawn(async move { checks::run(&b.transaction_context(), generation, end).await });
+            let (b, end) = (broker.clone(), ended.clone());
+            let pops = tokio::spawn(async move { pop::maintenance::run(&b.pop_context(), end).await });
             match port {
                 Some(port) => {
                     let master = broker.clone();
-                    let admits = move |from| crate::admission::admit_follower(&master, from);
-                    leader
+                    let admits = move |from| crate::connection::auth::admit_slave(&master, from);
+                    replication
                         .clone()
                         .serve_with(port.clone(), broker.tls.acceptor(Port::Members), admits, ended)
                         .await

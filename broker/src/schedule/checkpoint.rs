@@ -5,15 +5,15 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use protocol::message::{self, Decoded, NewRecord};
+use protocol::message::{self, Decoded};
 use protocol::names::PROGRESS_TOPIC;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use store::{Entry, Queue, RoleGeneration, Store};
 
-use crate::broker::Broker;
-use crate::clock::now_ms;
-use crate::writes::append::append_own;
+use crate::reads::cursor::first_entry;
+use crate::replica::Replica;
+use crate::writes::append::append_internal;
 
 /// Number of index entries per read.
 const BLOCK: usize = 512;
@@ -76,9 +76,8 @@ pub fn last<T: Progress>(store: &Store) -> io::Result<Option<Checkpoint<T>>> {
 pub fn last_up_to<T: Progress>(store: &Store, end: u64) -> io::Result<T> {
     let Some(queue) = store.queue(PROGRESS_TOPIC, T::QUEUE) else { return Ok(T::default()) };
     let is_within = |entry: &Entry| entry.physical + u64::from(entry.size) <= end;
-    let mut last = Vec::with_capacity(1);
-    queue.entries(partition_point(&queue, is_within)?.saturating_sub(1), 1, true, &mut last)?;
-    last.pop().filter(is_within).map_or_else(|| Ok(T::default()), |entry| Ok(read(store, &entry)?.progress))
+    let last = first_entry(&queue, partition_point(&queue, is_within)?.saturating_sub(1))?;
+    last.filter(is_within).map_or_else(|| Ok(T::default()), |entry| Ok(read(store, &entry)?.progress))
 }
 
 fn read<T: Progress>(store: &Store, entry: &Entry) -> io::Result<Checkpoint<T>> {
@@ -114,21 +113,15 @@ pub fn begin<T: Progress>(
     if exists() { Ok(()) } else { write(replica, generation, &first()?) }
 }
 
-/// Writes a progress record. What it says was made must be in the log already.
+/// Writes a checkpoint record. The deliveries that it covers must already be in the log.
 ///
 /// # Errors
-/// The log takes nothing now.
-pub fn write<T: Progress>(broker: &Broker, term: Term, progress: &T) -> io::Result<()> {
-    let queue = broker.store.queue_or_create(PROGRESS_TOPIC, T::QUEUE);
-    let queue = queue.ok_or_else(|| io::Error::other("no queue for progress"))?;
-    let (address, body) = (broker.address(), serde_json::to_vec(progress)?);
-    let record = NewRecord {
-        born_timestamp: now_ms(),
-        born_host: address,
-        store_host: address,
-        ..NewRecord::of(PROGRESS_TOPIC, T::QUEUE as i32, &body)
-    };
-    append_own(broker, term, |batch| {
+/// The append fails.
+pub fn write<T: Progress>(replica: &Replica, generation: RoleGeneration, progress: &T) -> io::Result<()> {
+    let queue = replica.system_queue(PROGRESS_TOPIC, T::QUEUE);
+    let body = serde_json::to_vec(progress)?;
+    let record = replica.internal_record(PROGRESS_TOPIC, T::QUEUE as i32, &body);
+    append_internal(replica, generation, |batch| {
         batch.push(queue, &record, 0, std::iter::empty());
         Ok(())
     })

@@ -4,7 +4,6 @@
 use std::future::pending;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -15,64 +14,64 @@ use tokio::task::yield_now;
 use tokio::time::sleep;
 use tracing::warn;
 
-use super::late::Lateness;
-use super::maker::{self, Maker};
-use super::progress::{self, Delayed};
-use crate::broker::Broker;
+use super::checkpoint::{self, Delayed};
+use super::counters::DeliveryCounters;
+use super::delivery::{self, DelayScheduler};
 use crate::clock::{blocking, now_ms};
-use crate::reads::cursor::more_in_any;
+use crate::reads::cursor::wait_for_any;
+use crate::replica::Replica;
+use crate::tables::catalog::Catalog;
 
 /// Delay before a failed operation is retried.
 pub(crate) const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Maximum sleep while messages are pending, so that log growth and clock jumps are noticed.
 const MAX_SLEEP: Duration = Duration::from_secs(1);
 
-/// All delayed messages.
-#[derive(Default)]
 /// State and counters of delayed message delivery.
 pub struct Delays {
-    /// There while this broker leads.
-    maker: Mutex<Option<Maker>>,
-    /// Messages made since the start.
-    pub made: AtomicU64,
-    /// Messages whose topic was gone when they were due.
-    pub dropped: AtomicU64,
-    /// How late they came lately.
-    pub late: Lateness,
+    /// Set while this broker is the master.
+    scheduler: Mutex<Option<DelayScheduler>>,
+    /// Shared with timers.
+    pub counters: Arc<DeliveryCounters>,
 }
 
 impl Delays {
-    /// Has to be called before a message is parked; see [`progress::begin`].
-    pub fn before_parking(&self, broker: &Broker, term: Term) -> io::Result<()> {
-        progress::begin(broker, term, || maker::first_progress(broker))
+    /// Creates the state; [`run`] loads the progress from the log.
+    pub fn new(counters: Arc<DeliveryCounters>) -> Delays {
+        Delays { scheduler: Mutex::default(), counters }
     }
 
-    /// Returns how far the queues are made.
-    pub fn progress(&self, broker: &Broker) -> io::Result<Delayed> {
-        if let Some(maker) = &*self.maker.lock() {
-            return Ok(maker.progress());
+    /// Writes the initial checkpoint if needed. Call it before storing a delayed message; see [`checkpoint::begin`].
+    pub fn ensure_checkpoint(&self, replica: &Replica, generation: RoleGeneration) -> io::Result<()> {
+        checkpoint::begin(replica, generation, || delivery::first_progress(replica))
+    }
+
+    /// Returns the delivery progress of each level's queue.
+    pub fn progress(&self, replica: &Replica) -> io::Result<Delayed> {
+        if let Some(scheduler) = &*self.scheduler.lock() {
+            return Ok(scheduler.progress());
         }
-        Ok(progress::last(&broker.store)?.unwrap_or_default().progress)
+        Ok(checkpoint::last(&replica.store)?.unwrap_or_default().progress)
     }
 
-    /// Returns how many messages wait for each delay level that was ever used.
-    pub fn waiting(&self, broker: &Broker) -> Vec<(u32, u64)> {
-        let made = self.progress(broker).unwrap_or_default().next;
-        let waiting = |queue: Arc<store::Queue>| {
+    /// Returns the number of pending messages for each delay level that was ever used.
+    pub fn backlog(&self, replica: &Replica) -> Vec<(u32, u64)> {
+        let delivered = self.progress(replica).unwrap_or_default().next;
+        let backlog = |queue: Arc<store::Queue>| {
             let (begin, end) = queue.bounds();
             let next = delivered.get(&queue.id).map_or(begin, |next| (*next).clamp(begin, end));
             (end > 0).then_some((queue.id + 1, end - next))
         };
-        broker.queues_of(SCHEDULE_TOPIC).into_iter().filter_map(waiting).collect()
+        replica.store.queues_of(SCHEDULE_TOPIC).into_iter().filter_map(backlog).collect()
     }
 
-    /// Goes on where the log says. Sends and pulls do not wait for it.
-    fn begin_term(&self, broker: &Broker, term: Term) -> io::Result<()> {
-        let loaded = Maker::go_on(broker, term)?;
-        let mut maker = self.maker.lock();
-        // Checked under the lock, so that nothing is installed after `end_term`.
-        if broker.leads_in(term) {
-            *maker = Some(loaded);
+    /// Recovers the scheduler from the log, without blocking sends and pulls.
+    fn begin_generation(&self, replica: &Replica, generation: RoleGeneration) -> io::Result<()> {
+        let loaded = DelayScheduler::recover(replica, generation, self.counters.clone())?;
+        let mut scheduler = self.scheduler.lock();
+        // Checked under the lock, so that nothing is installed after `end_generation`.
+        if replica.is_master_in(generation) {
+            *scheduler = Some(loaded);
         }
         Ok(())
     }
@@ -86,24 +85,30 @@ impl Delays {
     }
 }
 
-/// Makes delayed messages when they are due, until the term ends.
-pub async fn run(broker: Arc<Broker>, term: Term, mut ended: watch::Receiver<bool>) {
+/// Delivers delayed messages when they are due, until the role generation ends.
+pub async fn run(
+    catalog: &Catalog,
+    delays: &Delays,
+    generation: RoleGeneration,
+    mut ended: watch::Receiver<bool>,
+) {
     tokio::select! {
         _ = ended.wait_for(|ended| *ended) => {}
-        () = make(&broker, term) => {}
+        () = deliver_loop(catalog, delays, generation) => {}
     }
 }
 
-async fn make(broker: &Broker, term: Term) {
-    while let Err(e) = blocking(|| broker.delays.begin_term(broker, term)) {
-        if broker.store.term() != term {
+async fn deliver_loop(catalog: &Catalog, delays: &Delays, generation: RoleGeneration) {
+    while let Err(e) = blocking(|| delays.begin_generation(catalog, generation)) {
+        if catalog.store.role_generation() != generation {
             return;
         }
         warn!("cannot recover delayed messages, retrying: {e}");
         sleep(RETRY_DELAY).await;
     }
     loop {
-        let next = blocking(|| broker.delays.maker.lock().as_mut().and_then(|m| m.make(broker, now_ms())));
+        let next =
+            blocking(|| delays.scheduler.lock().as_mut().and_then(|m| m.deliver_due(catalog, now_ms())));
         let Some(next) = next else { return };
         tokio::select! {
             () = sleep_until_ms(next.at) => {}
@@ -124,20 +129,18 @@ pub(crate) async fn sleep_until_ms(at_ms: Option<i64>) {
 
 #[cfg(test)]
 mod tests {
-    use store::disk::memory::MemoryDisk;
-
     use super::*;
-    use crate::test_broker;
+    use crate::testing::broker;
 
     #[test]
     fn scheduler_loaded_after_its_generation_ended_is_dropped() {
         let dir = tempfile::tempdir().unwrap();
-        let broker = test_broker::open(dir.path(), Arc::new(MemoryDisk::new(64 << 20)), &[]);
-        let ended = broker.store.term();
-        broker.store.end_term();
-        for (term, is_installed) in [(ended, false), (broker.store.term(), true)] {
-            broker.delays.begin_term(&broker, term).unwrap();
-            assert_eq!(broker.delays.maker.lock().is_some(), is_installed);
+        let (catalog, delays) = (broker::open_catalog(dir.path()), Delays::new(Arc::default()));
+        let ended = catalog.store.role_generation();
+        catalog.store.end_role_generation();
+        for (generation, is_installed) in [(ended, false), (catalog.store.role_generation(), true)] {
+            delays.begin_generation(&catalog, generation).unwrap();
+            assert_eq!(delays.scheduler.lock().is_some(), is_installed);
         }
     }
 }

@@ -11,12 +11,14 @@ use protocol::names::SCHEDULE_TOPIC;
 use store::{Batch, Queue, RoleGeneration, Store};
 use tracing::{info, warn};
 
-use super::delays::RETRY;
-use super::progress::{self, Delayed};
-use super::{made, park};
-use crate::broker::Broker;
-use crate::reads::cursor::Cursor;
-use crate::writes::append::append;
+use super::checkpoint::{self, Delayed};
+use super::counters::DeliveryCounters;
+use super::delays::RETRY_DELAY;
+use super::{pending, restore};
+use crate::reads::cursor::{Cursor, count_fitting, first_entry};
+use crate::replica::Replica;
+use crate::tables::catalog::Catalog;
+use crate::writes::append::{append, internal_batch};
 
 /// Maximum number of messages delivered in one batch.
 pub(crate) const MAX_BATCH: u64 = 1_000;
@@ -40,6 +42,7 @@ struct Level {
     /// A queue offset and an upper bound on the store time of the messages before it. Corrects timestamps from a wrong
     /// clock.
     stored_by: (u64, i64),
+    counters: Arc<DeliveryCounters>,
 }
 
 /// Delivers the messages of all delay levels.
@@ -65,17 +68,20 @@ pub struct NextRun {
     pub idle: Vec<Cursor>,
 }
 
-impl Maker {
-    /// Finds out from the log where to go on. Waits for the device, and reads 256 MiB of log at most while levels are in
-    /// use.
+impl DelayScheduler {
+    /// Recovers each delay level's offset from the commit log, reading at most 256 MiB of it. Blocks on disk I/O.
     ///
     /// # Errors
-    /// Those of the disk.
-    pub fn go_on(broker: &Broker, term: Term) -> io::Result<Maker> {
-        let (store, levels) = (&broker.store, &broker.config.delay_levels);
-        let old = broker.queues_of(SCHEDULE_TOPIC);
+    /// A read or the initial checkpoint fails.
+    pub fn recover(
+        replica: &Replica,
+        generation: RoleGeneration,
+        counters: Arc<DeliveryCounters>,
+    ) -> io::Result<DelayScheduler> {
+        let (store, levels) = (&replica.store, &replica.config.delay_levels);
+        let old = replica.store.queues_of(SCHEDULE_TOPIC);
         if old.iter().any(|queue| queue.next() > 0) {
-            broker.delays.before_parking(broker, term)?;
+            checkpoint::begin(replica, generation, || first_progress(replica))?;
         }
         let checkpointed = checkpoint::last::<Delayed>(store)?.unwrap_or_default();
         // Levels that were removed from the configuration may still have messages.
@@ -83,7 +89,8 @@ impl Maker {
         let level = |queue: Arc<Queue>| {
             let next = checkpointed.next(&queue)?;
             let stored_by = (queue.next(), store.now_ms());
-            Ok(Line { delay_ms: levels.delay_ms(queue.id + 1), queue, next, due: None, stored_by })
+            let (delay_ms, counters) = (levels.delay_ms(queue.id + 1), counters.clone());
+            Ok(Level { delay_ms, queue, next, due: None, stored_by, counters })
         };
         let queues = (0..count).filter_map(|id| store.queue_or_create(SCHEDULE_TOPIC, id));
         let mut level_queues: Vec<Level> = queues.map(level).collect::<io::Result<_>>()?;
@@ -100,15 +107,13 @@ impl Maker {
                 level.due = None;
             }
         }
-        let mut batch = Batch::that_frees_space();
-        batch.prepare_in(term);
-        Ok(Maker {
-            term,
-            lines,
-            batch,
-            noted: noted.progress,
-            noted_at: 0,
-            noted_end: noted.end,
+        Ok(DelayScheduler {
+            generation,
+            level_queues,
+            batch: internal_batch(generation),
+            checkpointed: checkpointed.progress,
+            checkpointed_at: 0,
+            checkpointed_end: checkpointed.end,
             last_ms: store.now_ms(),
             is_failing: false,
         })
@@ -194,9 +199,7 @@ impl Maker {
 impl Level {
     /// Reads the next entry and updates `due`.
     fn first(&mut self, store: &Store) -> io::Result<Option<store::Entry>> {
-        let mut first = Vec::with_capacity(1);
-        self.queue.entries(self.next, 1, true, &mut first)?;
-        let first = first.pop();
+        let first = first_entry(&self.queue, self.next)?;
         self.due = None;
         if let Some(entry) = &first {
             // Skips ahead only if records were deleted despite the retention hold.
@@ -223,7 +226,7 @@ impl Level {
             self.first(store)?;
         }
         let Some(due) = self.due.filter(|due| *due <= now_ms) else { return Ok(self.due) };
-        broker.delays.late.note(now_ms, now_ms - due);
+        self.counters.lateness.record(now_ms, now_ms - due);
         let mut entries = Vec::new();
         self.queue.entries(self.next, MAX_BATCH as usize, true, &mut entries)?;
         // Store times grow along a queue unless a clock was wrong, so `append` checks each message again.
@@ -233,12 +236,7 @@ impl Level {
                 .is_ok_and(|stored_ms| self.due_at(entry.queue_offset, stored_ms) > now_ms)
         };
         entries.truncate(entries.partition_point(is_due).max(1));
-        let mut bytes = 0;
-        let fits = |entry: &&store::Entry| {
-            bytes += u64::from(entry.size);
-            bytes <= MAX_BATCH_BYTES.max(u64::from(entry.size))
-        };
-        let count = entries.iter().take_while(fits).count();
+        let count = count_fitting(entries.iter().map(|entry| entry.size), 0, MAX_BATCH_BYTES);
         let mut records = Vec::new();
         store.read_entries(&entries[..count], true, &mut records).map_err(io::Error::other)?;
         let appended = self.append(catalog, batch, &records, now_ms);
@@ -265,16 +263,16 @@ impl Level {
             done.push((record.queue_offset as u64, restore::push(catalog, batch, &record, 0)));
             records = &records[record.total_size..];
         }
-        // After a wrong clock the first message is not always the latest.
-        broker.delays.late.note(now_ms, late_ms);
-        let failure = if batch.is_empty() { None } else { append(broker, batch, Instant::now()).failure };
+        // After a wrong clock, the first message is not always the most overdue.
+        self.counters.lateness.record(now_ms, late_ms);
+        let failure = if batch.is_empty() { None } else { append(catalog, batch, Instant::now()).failure };
         for (offset, number) in done {
             let counter = match number {
-                Some(number) if batch.stored(number).is_some() => &broker.delays.made,
-                // Of a topic that was deleted in between.
-                Some(number) if batch.queue(number).is_removed() => &broker.delays.dropped,
+                Some(number) if batch.stored(number).is_some() => &self.counters.delivered,
+                // The topic was deleted concurrently.
+                Some(number) if batch.queue(number).is_removed() => &self.counters.dropped,
                 Some(_) => break,
-                None => &broker.delays.dropped,
+                None => &self.counters.dropped,
             };
             counter.fetch_add(1, Ordering::Relaxed);
             self.next = offset + 1;
@@ -283,19 +281,23 @@ impl Level {
     }
 }
 
-/// Returns how far the queues are made in a log without a progress record: a new one, a Java master's, or that of a slave
-/// that joined when retention had taken the record.
-pub fn first_progress(broker: &Broker) -> io::Result<Delayed> {
-    let Some(first) = first_of_ours(broker)? else { return left_by_java(broker) };
-    let named = progress::named_since(&broker.store, first)?;
-    let next = |queue: Arc<Queue>| Ok((queue.id, progress::behind_last_named(&queue, 0, &named)?));
-    Ok(Delayed { next: broker.queues_of(SCHEDULE_TOPIC).into_iter().map(next).collect::<io::Result<_>>()? })
+/// Returns the initial progress for a log without a checkpoint: a new log, a Java master's, or that of a slave that
+/// joined after retention deleted the checkpoint.
+pub fn first_progress(replica: &Replica) -> io::Result<Delayed> {
+    let Some(first) = oldest_gantry_record(replica)? else { return java_progress(replica) };
+    let referenced = checkpoint::referenced_since(&replica.store, first)?;
+    let next = |queue: Arc<Queue>| Ok((queue.id, checkpoint::after_last_referenced(&queue, 0, &referenced)?));
+    Ok(Delayed {
+        next: replica.store.queues_of(SCHEDULE_TOPIC).into_iter().map(next).collect::<io::Result<_>>()?,
+    })
 }
 
 /// Returns the physical offset of the oldest pending record, if a Gantry master wrote it.
 pub fn oldest_gantry_record(replica: &Replica) -> io::Result<Option<u64>> {
     let mut firsts = Vec::new();
-    broker.queues_of(SCHEDULE_TOPIC).iter().try_for_each(|queue| queue.entries(0, 1, true, &mut firsts))?;
+    for queue in replica.store.queues_of(SCHEDULE_TOPIC) {
+        firsts.extend(first_entry(&queue, 0)?);
+    }
     let Some(first) = firsts.iter().map(|entry| entry.physical).min() else { return Ok(None) };
     let bytes = replica.store.read_record(first).map_err(io::Error::other)?;
     let is_ours = matches!(message::decode(&bytes, bytes.len()), Decoded::Record(record) if pending::is_from_gantry(&record));
@@ -308,7 +310,7 @@ fn java_progress(replica: &Replica) -> io::Result<Delayed> {
     let (store, levels) = (&replica.store, &replica.config.delay_levels);
     let end = store.last_store_time() - JAVA_MAX_LATENESS_MS;
     let mut next = std::collections::BTreeMap::new();
-    for queue in broker.queues_of(SCHEDULE_TOPIC) {
+    for queue in replica.store.queues_of(SCHEDULE_TOPIC) {
         let stored_at = end - levels.delay_ms(queue.id + 1);
         next.insert(queue.id, store.offset_at_or_after(&queue, stored_at).map_err(io::Error::other)?);
     }
@@ -326,8 +328,9 @@ mod tests {
     use protocol::properties::{self, names};
     use store::disk::memory::MemoryDisk;
 
+    use crate::broker::Broker;
     use crate::clock::now_ms;
-    use crate::test_broker;
+    use crate::testing::broker;
     use crate::writes::append;
 
     /// A time at which every level is due.
@@ -337,6 +340,11 @@ mod tests {
         let broker = broker::open(dir, Arc::new(MemoryDisk::new(64 << 20)), &[]);
         broker.topics.put(topic(), 1).unwrap();
         broker
+    }
+
+    fn resume(broker: &Broker) -> DelayScheduler {
+        DelayScheduler::recover(broker, broker.store.role_generation(), broker.delays.counters.clone())
+            .unwrap()
     }
 
     fn topic() -> TopicConfig {
@@ -372,8 +380,8 @@ mod tests {
     fn messages_are_delivered_in_order_and_never_early() {
         let dir = tempfile::tempdir().unwrap();
         let broker = open(dir.path());
-        let mut maker = Maker::go_on(&broker, broker.store.term()).unwrap();
-        assert!(maker.make(&broker, now_ms()).unwrap().at.is_none(), "nothing waits");
+        let mut scheduler = resume(&broker);
+        assert!(scheduler.deliver_due(&broker, now_ms()).unwrap().at.is_none(), "nothing waits");
         let before = now_ms();
         for (level, body) in [(2, "5s"), (1, "1s"), (1, "1s too"), (18, "2h")] {
             store_pending(&broker, level, body);
@@ -395,16 +403,16 @@ mod tests {
     fn recovery_after_uncheckpointed_delivery_delivers_nothing_early() {
         let dir = tempfile::tempdir().unwrap();
         let broker = open(dir.path());
-        let mut maker = Maker::go_on(&broker, broker.store.term()).unwrap();
+        let mut scheduler = resume(&broker);
         // The second delivery follows the first too soon to be checkpointed.
         for (body, after) in [("first", 1_100), ("second", 1_200)] {
             store_pending(&broker, 1, body);
             scheduler.deliver_due(&broker, now_ms() + after).unwrap();
         }
         let before = now_ms();
-        park(&broker, 1, "third");
-        let mut maker = Maker::go_on(&broker, broker.store.term()).unwrap();
-        maker.make(&broker, before + 999).unwrap();
+        store_pending(&broker, 1, "third");
+        let mut scheduler = resume(&broker);
+        scheduler.deliver_due(&broker, before + 999).unwrap();
         assert_eq!(bodies(&broker, "T", 0), ["first", "second"]);
         scheduler.deliver_due(&broker, now_ms() + 1_000).unwrap();
         assert_eq!(bodies(&broker, "T", 0), ["first", "second", "third"]);
@@ -414,7 +422,7 @@ mod tests {
     fn new_master_delivers_each_message_once_for_any_log_prefix() {
         let dir = tempfile::tempdir().unwrap();
         let first = open(dir.path());
-        let mut maker = Maker::go_on(&first, first.store.term()).unwrap();
+        let mut scheduler = resume(&first);
         for round in 0..4 {
             for number in 0..3 {
                 store_pending(&first, 1 + number % 2, &format!("{round}-{number}"));
@@ -436,9 +444,9 @@ mod tests {
         for end in ends {
             let next = open(dir.path());
             next.store.append_log(0, &log[..end], &mut |_, _| ()).unwrap();
-            let mut maker = Maker::go_on(&next, next.store.term()).unwrap();
-            maker.make(&next, FAR).unwrap();
-            let made = bodies(&next, "T", 0);
+            let mut scheduler = resume(&next);
+            scheduler.deliver_due(&next, FAR).unwrap();
+            let delivered = bodies(&next, "T", 0);
             for level in 0..2 {
                 let scheduled = bodies(&next, SCHEDULE_TOPIC, level);
                 let of_level: Vec<_> =
@@ -452,13 +460,13 @@ mod tests {
     fn recreated_topic_gets_no_messages_scheduled_for_the_old_one() {
         let dir = tempfile::tempdir().unwrap();
         let broker = open(dir.path());
-        let mut maker = Maker::go_on(&broker, broker.store.term()).unwrap();
-        park(&broker, 1, "old");
+        let mut scheduler = resume(&broker);
+        store_pending(&broker, 1, "old");
         broker.store.delete_topic("T").unwrap();
         store_pending(&broker, 1, "new");
         scheduler.deliver_due(&broker, FAR).unwrap();
         assert_eq!(bodies(&broker, "T", 0), ["new"]);
-        assert_eq!(broker.delays.dropped.load(Ordering::Relaxed), 1);
+        assert_eq!(broker.delays.counters.dropped.load(Ordering::Relaxed), 1);
     }
 
     /// Stores a pending record as a Java master does, without a preceding checkpoint.
@@ -476,11 +484,11 @@ mod tests {
     fn lateness_is_recorded() {
         let dir = tempfile::tempdir().unwrap();
         let broker = open(dir.path());
-        parked_elsewhere(&broker, 2, "x", 1_000);
-        let mut maker = Maker::go_on(&broker, broker.store.term()).unwrap();
+        store_java_pending(&broker, 2, "x", 1_000);
+        let mut scheduler = resume(&broker);
         let mut late_at = |now_ms| {
-            maker.make(&broker, now_ms).unwrap();
-            broker.delays.late.longest_ms(now_ms)
+            scheduler.deliver_due(&broker, now_ms).unwrap();
+            broker.delays.counters.lateness.max_ms(now_ms)
         };
         assert_eq!([5_999, 9_000].map(&mut late_at), [0, 3_000]);
         assert_eq!(bodies(&broker, "T", 0), ["x"]);
@@ -494,8 +502,8 @@ mod tests {
         store_java_pending(&broker, 4, "delivered", 1_000);
         store_java_pending(&broker, 4, "waits", 60_000);
         for _ in 0..2 {
-            let mut maker = Maker::go_on(&broker, broker.store.term()).unwrap();
-            maker.make(&broker, FAR).unwrap();
+            let mut scheduler = resume(&broker);
+            scheduler.deliver_due(&broker, FAR).unwrap();
             assert_eq!(bodies(&broker, "T", 0), ["waits"]);
         }
     }
@@ -511,8 +519,8 @@ mod tests {
             let broker = broker::open_with_clock(dir.path(), || CLOCK_MS.get());
             broker.topics.put(topic(), 1).unwrap();
             CLOCK_MS.set(NOW + ahead_ms);
-            let mut maker = Maker::go_on(&broker, broker.store.term()).unwrap();
-            let make_at = |maker: &mut Maker, now_ms| {
+            let mut scheduler = resume(&broker);
+            let deliver_at = |scheduler: &mut DelayScheduler, now_ms| {
                 CLOCK_MS.set(now_ms);
                 // One call delivers one batch.
                 (0..2).for_each(|_| _ = scheduler.deliver_due(&broker, now_ms).unwrap());
@@ -523,11 +531,11 @@ mod tests {
             CLOCK_MS.set(NOW);
             store_pending(&broker, 1, "right");
             if is_restarted {
-                maker = Maker::go_on(&broker, broker.store.term()).unwrap();
+                scheduler = resume(&broker);
             }
             assert_eq!([300, 999, 1_300].map(|after| deliver_at(&mut scheduler, NOW + after)), [0, 0, 2]);
             if ahead_ms > 60_000 {
-                assert_eq!(broker.delays.late.longest_ms(NOW + 1_300), 300);
+                assert_eq!(broker.delays.counters.lateness.max_ms(NOW + 1_300), 300);
             }
             store_pending(&broker, 1, "later");
             assert_eq!([1_300, 2_299, 2_300].map(|after| deliver_at(&mut scheduler, NOW + after)), [2, 2, 3]);
@@ -543,8 +551,8 @@ mod tests {
         CLOCK_MS.set(NOW);
         store_pending(&broker, 1, "x");
         CLOCK_MS.set(0);
-        let mut maker = Maker::go_on(&broker, broker.store.term()).unwrap();
-        let mut make_at = |now_ms| {
+        let mut scheduler = resume(&broker);
+        let mut deliver_at = |now_ms| {
             CLOCK_MS.set(now_ms);
             scheduler.deliver_due(&broker, now_ms).unwrap();
             bodies(&broker, "T", 0).len()

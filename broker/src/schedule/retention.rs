@@ -7,10 +7,12 @@ use protocol::names::{HALF_TOPIC, SCHEDULE_TOPIC};
 use store::Queue;
 use tracing::warn;
 
-use super::progress::{self, Delayed, Noted, Progress};
-use super::{maker, timers};
-use crate::broker::Broker;
-use crate::transactions::verdicts::Settled;
+use super::checkpoint::{self, Checkpoint, Delayed, Progress};
+use super::delivery;
+use crate::reads::cursor::first_entry;
+use crate::replica::Replica;
+use crate::timer;
+use crate::transactions::resolve::TransactionProgress;
 
 /// Updates the store's retention hold. Blocks on disk I/O.
 pub fn update_hold(replica: &Replica) {
@@ -37,16 +39,14 @@ fn first_pending(replica: &Replica) -> io::Result<Option<u64>> {
     if !is_durable(replica, &delayed) || !is_durable(replica, &transactions) {
         return Ok(None);
     }
-    let mut first = timers::first_needed(broker)?.unwrap_or(end).min(end);
-    let mut look = |queue: &Queue, next| {
-        let mut entries = Vec::with_capacity(1);
-        queue.entries(next, 1, true, &mut entries)?;
-        first = entries.iter().map(|entry| entry.physical).fold(first, u64::min);
+    let mut first = timer::first_needed(replica)?.unwrap_or(end).min(end);
+    let mut include_queue = |queue: &Queue, next| {
+        first = first_entry(queue, next)?.map_or(first, |entry| entry.physical.min(first));
         io::Result::Ok(())
     };
-    if let Some(noted) = &delayed {
-        for queue in broker.queues_of(SCHEDULE_TOPIC) {
-            look(&queue, noted.next(&queue)?)?;
+    if let Some(saved) = &delayed {
+        for queue in replica.store.queues_of(SCHEDULE_TOPIC) {
+            include_queue(&queue, saved.next(&queue)?)?;
         }
     }
     if let (Some(saved), Some(queue)) = (transactions, store.queue(HALF_TOPIC, 0)) {
@@ -73,7 +73,8 @@ mod tests {
     use store::Batch;
     use store::disk::memory::MemoryDisk;
 
-    use crate::test_broker;
+    use crate::broker::Broker;
+    use crate::testing::broker;
     use crate::writes::append::append;
 
     fn put(broker: &Broker, topic: &'static str) {

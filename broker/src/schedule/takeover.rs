@@ -5,9 +5,9 @@ use std::io;
 
 use protocol::names::SCHEDULE_TOPIC;
 
-use super::progress::{self, Delayed};
-use crate::broker::Broker;
+use super::checkpoint::{self, Delayed};
 use crate::reads::cursor::with_record;
+use crate::replica::Replica;
 use crate::takeover::delivered::Delivered;
 use crate::takeover::position::Position;
 
@@ -15,7 +15,7 @@ use crate::takeover::position::Position;
 pub fn import(replica: &Replica, position: &Position) -> io::Result<u64> {
     let (store, mut progress, mut backlog) = (&replica.store, Delayed::default(), 0);
     let mut delivered = Delivered::new(store);
-    for queue in broker.queues_of(SCHEDULE_TOPIC) {
+    for queue in replica.store.queues_of(SCHEDULE_TOPIC) {
         let level = queue.id + 1;
         let reported = position.delay_offsets.get(&(level as i32)).map_or(0, |next| (*next).max(0) as u64);
         let (mut next, delay_ms) =

@@ -6,15 +6,18 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use daemon::config::{ConfigErrors, Reader, Unit, UnknownKey};
-use daemon::logs::{LOG_FORMATS, LogFormat};
-use remoting::networks::NotNetworks;
+use daemon::logs::LogFormat;
+use remoting::networks::ParseNetworksError;
 use remoting::{Limits, Networks};
-use replication::LeaderConfig;
+use replication::MasterConfig;
+use settings::broker as key;
+use settings::{
+    Binding, ConfigErrors, Custom, Parsed, Reader, Setting, Text, UnknownKey, config_struct, unprinted,
+};
 use store::StoreConfig;
 
-use crate::later::levels::DelayLevels;
 use crate::pop::config::PopConfig;
+use crate::schedule::levels::DelayLevels;
 use crate::settings::live::{LiveSettings, is_address};
 
 /// Java broker settings for guarantees that Gantry does not provide. Users who enable one rely on it, so it is rejected
@@ -27,221 +30,126 @@ const UNSUPPORTED_SETTINGS: [(&str, &str); 1] = [(
 /// Heartbeat interval of the replication stream in controller mode. Reads from slaves lag by up to this much.
 pub const ELECTED_HEARTBEAT: Duration = Duration::from_millis(100);
 
-/// All settings. What `live` holds can be changed while the broker runs (25), the rest needs a restart.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Config {
-    /// `brokerClusterName`: the cluster. Default `DefaultCluster`.
-    pub cluster: String,
-    /// `brokerName`: the group of master and slaves. Default: the host's name.
-    pub name: String,
-    /// `brokerId`: 0 for a master, 1 or more for a slave, unique in its group. With `enableControllerMode` the
-    /// member's number, from 0 on. Default 0.
-    pub id: i64,
-    /// `bindAddress`: the address to listen on. Default `0.0.0.0`: all, also those of IPv6.
-    pub bind_address: IpAddr,
-    /// `listenPort`: the port for clients; the fast port is two below it. Default 10911, 1026 to 65535.
-    pub listen_port: u16,
-    /// `podIP`: the address of the pod that the broker runs in, which clients reach it at unless `brokerIP1` says
-    /// otherwise, and which `{podIP}` in a live file stands for. Default: the environment variable `POD_IP`, if there is
-    /// one.
-    pub pod_ip: Option<IpAddr>,
-    /// `registerNameServerPeriod`: ms between two registrations. Default 30000, 10000 to 60000.
-    pub register_period: Duration,
-    /// `secureListenPort`: a further port for clients that always requires TLS, 0 for none. Default 0.
-    pub secure_port: u16,
-    /// `tls.*`: modes and certificates.
-    pub tls: daemon::tls::Config,
-    /// `acl*`, `innerUserFile`, `superUserFile`: access control.
-    pub access: daemon::access::Settings,
-    /// `healthPort`: the HTTP port for probes and metrics, 0 for none. Default 0.
-    pub health_port: u16,
-    /// `adminPort`: the HTTP port for live settings and the broker's own status, 0 for none. Default 0.
-    pub admin_port: u16,
-    /// `adminTokenFile`: the file of the token that requests on `adminPort` must carry; needed with it. The file may
-    /// change while the broker runs.
-    pub admin_token_file: Option<PathBuf>,
-    /// `storePathRootDir`: the folder of everything. Default `$HOME/store`.
-    pub store_dir: PathBuf,
-    /// `maxUnflushedBytes`: bytes written and not yet flushed above which a broker that flushes synchronously answers
-    /// SYSTEM_BUSY. Default 256MiB, 1MiB to 64GiB.
-    pub max_unflushed_bytes: u64,
-    /// `maxUnansweredSends`: sends of one connection waiting for their flush or for slaves before it reads no more.
-    /// Default 8192, 1 to 1000000.
-    pub max_unanswered_sends: usize,
-    /// `maxRelayed`: replies and questions of tools that clients have not answered yet; further ones are refused. Default
-    /// 10000, 1 to 1000000.
-    pub max_relayed: usize,
-    /// `maxTopics`: topics, including system, retry and dead-letter topics. Default 400000, 100 to 1000000.
-    pub max_topics: usize,
-    /// `maxConsumerGroups`: consumer groups. Default 200000, 100 to 500000.
-    pub max_groups: usize,
-    /// `maxConsumerOffsets`: consumer offsets, one per group and queue. Default 4000000, 100 to 10000000.
-    pub max_offsets: usize,
-    /// `mappedFileSizeCommitLog`: bytes of a commit-log segment, for segments still to be made. Default 1GiB, 64KiB to
-    /// 1GiB; it must hold the largest message.
-    pub segment_bytes: u64,
-    /// `flushPrewriteBytes`: zeros written ahead of the log's end at a time, which makes small synchronous flushes faster.
-    /// Default 1MiB, up to 16MiB; 0 for none, and for no padding of writes.
-    pub prewrite_bytes: u64,
-    /// `scrubBytesPerSecond`: how fast the store is read in the background to find damage. Default 8MiB, up to 1GiB; 0 turns the
-    /// scrub off.
-    pub scrub_bytes_per_second: u64,
-    /// `startWithoutRepair`: a fixed master whose newest segment is damaged starts although no slave has answered. Default false.
-    pub start_without_repair: bool,
-    /// `pageCacheKeepBytes`: bytes of the log's end that stay in the page cache while new pages slow appends down, and older
-    /// ones are evicted to make room. Default 128MiB, up to 64GiB; 0 never evicts.
-    pub page_cache_keep_bytes: u64,
-    /// `tailCacheBytes`: bytes of the log's end that a master keeps in memory. Reading a backlog takes up to a quarter as many
-    /// again. Default 64MiB, 1MiB to 64GiB.
-    pub cache_bytes: u64,
-    /// `storeSpaceBytes`: bytes that the store may take where its folder has a limit that the file system does not know, as
-    /// an `emptyDir` has. Default 0: all that the file system has.
-    pub space_bytes: u64,
-    /// `maxMessageSize`: bytes of a body at most. Default 4MiB, 1KiB to 15MiB: with
-    /// its header it must fit a frame.
-    pub max_message_size: usize,
-    /// `deleteWhen`: hours of the day, UTC, separated by `;`, at which old segments go. Default `04`.
-    pub delete_when: Vec<u8>,
-    /// `defaultTopicQueueNums`: queues of TBW102, the most an automatically made topic gets. Default 8, 1 to 1024.
-    pub default_queues: i32,
-    /// `longPollingEnable`: whether a pull that finds nothing may be held. Default true.
-    pub long_polling: bool,
-    /// `maxTransferCountOnMessageInMemory`: messages per pull at most. Default 32, 1 to 1024.
-    pub max_pull_messages: usize,
-    /// `maxTransferBytesOnMessageInMemory`: bytes per pull at most, one message apart. Default 256KiB, 4KiB to 16MiB.
-    pub max_pull_bytes: usize,
-    /// `maxParkedPulls`: pulls held at once; further ones are answered at once. Default 100000, 1 to 10000000.
-    pub max_parked_pulls: usize,
-    /// The limits of POP, and its retry topics.
-    pub pop: PopConfig,
-    /// `accessMessageInMemoryMaxRatio`: percent of the machine's memory that messages since a consumer's last one may
-    /// take before it counts as far behind. A slave takes 10 less, so that nobody is sent to and fro. Default 40, 10 to
-    /// 90.
-    pub in_memory_ratio: u8,
-    /// `flushConsumerOffsetInterval`: ms between two writes of consumer offsets. Default 5000, 100 to 600000.
-    pub offset_interval: Duration,
-    /// `channelExpiredTimeout`: ms after its last heartbeat when a client counts as gone. Default 120000, 1000 to
-    /// 3600000.
-    pub client_expiry: Duration,
-    /// `maxLmqConsumeQueueNum`: lite topics; a send that needs another is refused. Default 20000, 1 to 65536.
-    pub max_lite_topics: usize,
-    /// `maxLiteSubscriptionCount`: subscriptions to lite topics, and subscribers. Default 100000, 1 to 10000000.
-    pub max_lite_subscriptions: usize,
-    /// `liteSubscriptionCheckTimeoutMills`: when they lapse unless renewed, ms. Default 180000, 1000 to 3600000.
-    pub lite_subscription_timeout: Duration,
-    /// `regionId`: told to producers. Default `DefaultRegion`.
-    pub region: String,
-    /// `messageDelayLevel`: how long messages of delay level 1, 2, ... wait, each a number and `s`, `m`, `h` or `d`,
-    /// separated by spaces; 1 to 64 levels. Messages that wait already have the new delay of their level. Consumers
-    /// try again from level 3 on. Default `1s 5s 10s 30s 1m 2m 3m 4m 5m 6m 7m 8m 9m 10m 20m 30m 1h 2h`.
-    pub delay_levels: DelayLevels,
-    /// `enablePropertyFilter`: whether consumers may choose messages by SQL92 expressions over their properties. Costs only
-    /// those who do. Default true.
-    pub property_filter: bool,
-    /// `transactionTimeOut`, `transactionCheckInterval`, `transactionCheckMax`, `transactionCheckRate`: when producers are
-    /// asked about half messages.
-    pub transactions: TransactionConfig,
-    /// `timer...`, `recallMessageEnable`: messages for a time of their own.
-    pub timers: TimerConfig,
-    /// `traceTopicEnable`: whether the topic of message traces, `RMQ_SYS_TRACE_TOPIC`, is there from the start. Default
-    /// true.
-    pub trace_topic: bool,
-    /// `drainTimeoutMillis`: ms a stopping master waits for connected slaves to get the last of its log. Default 10000,
-    /// 0 to 600000.
-    pub drain_timeout: Duration,
-    /// `writeGraceMillis`: ms for which a running master that loses its write permission still takes messages: routes say
-    /// so at once, but clients look for routes every 30 s, or later. Default 60000, 0 to 600000.
-    pub write_grace: Duration,
-    /// `haListenPort`, `haMasterAddress` and the bounds of the stream between master and slaves.
-    pub ha: HaConfig,
-    /// What can be changed while the broker runs.
-    pub live: LiveSettings,
-    /// `maxConnections`, `serverChannelMaxIdleTimeSeconds`, `frameTimeoutMillis`, `writeTimeoutMillis`,
-    /// `maxBufferedBytes`, `maxUnansweredBytes`: bounds of connections.
-    pub limits: ConnectionLimits,
-    /// `logFormat`: `text` or `json`. Default `text`.
-    pub log_format: LogFormat,
-    /// Settings that were given but do not exist.
-    pub unknown: Vec<UnknownKey>,
+config_struct! {
+    /// All settings of a broker. Those in `live` can be changed at runtime; the rest need a restart.
+    #[derive(Debug, Clone, PartialEq)]
+    pub struct Config {
+        pub bind_address: IpAddr = key::bindAddress,
+        pub cluster: String = key::brokerClusterName,
+        pub name: String = key::brokerName.text_or(host_name),
+        pub id: i64 = key::brokerId,
+        pub listen_port: u16 = key::listenPort,
+        pub pod_ip: Option<IpAddr> = key::podIP,
+        pub register_period: Duration = key::registerNameServerPeriod,
+        pub secure_port: u16 = key::secureListenPort,
+        /// `tls.*`: modes and certificates.
+        pub tls: daemon::tls::Config = unprinted(daemon::tls::Config::read),
+        /// `acl*`, `innerUserFile`, `superUserFile`: access control.
+        pub access: daemon::access::Settings = unprinted(daemon::access::Settings::read),
+        pub health_port: u16 = key::healthPort,
+        pub admin_port: u16 = key::adminPort,
+        pub admin_token_file: Option<PathBuf> = key::adminTokenFile,
+        pub store_dir: PathBuf = key::storePathRootDir.path_or(default_store_dir),
+        pub max_unflushed_bytes: u64 = key::maxUnflushedBytes,
+        pub max_topics: usize = key::maxTopics,
+        pub max_groups: usize = key::maxConsumerGroups,
+        pub max_offsets: usize = key::maxConsumerOffsets,
+        pub max_relayed: usize = key::maxRelayed,
+        pub max_pending_sends: usize = key::maxUnansweredSends,
+        pub segment_bytes: u64 = key::mappedFileSizeCommitLog,
+        pub prewrite_bytes: u64 = key::flushPrewriteBytes,
+        pub scrub_bytes_per_second: u64 = key::scrubBytesPerSecond,
+        pub start_without_repair: bool = key::startWithoutRepair,
+        pub page_cache_keep_bytes: u64 = key::pageCacheKeepBytes,
+        pub cache_bytes: u64 = key::tailCacheBytes,
+        pub space_bytes: u64 = key::storeSpaceBytes,
+        pub max_message_size: usize = key::maxMessageSize,
+        pub delete_when: Vec<u8> = key::deleteWhen.parsed(HOURS, parse_hours, |hours| print_hours(hours)),
+        pub default_queues: i32 = key::defaultTopicQueueNums,
+        pub long_polling: bool = key::longPollingEnable,
+        pub max_pull_messages: usize = key::maxTransferCountOnMessageInMemory,
+        pub max_pull_bytes: usize = key::maxTransferBytesOnMessageInMemory,
+        pub max_suspended_pulls: usize = key::maxParkedPulls,
+        pub pop: PopConfig = PopConfig::FIELDS,
+        pub in_memory_ratio: u8 = key::accessMessageInMemoryMaxRatio,
+        pub offset_interval: Duration = key::flushConsumerOffsetInterval,
+        pub client_expiry: Duration = key::channelExpiredTimeout,
+        pub max_lite_topics: usize = key::maxLmqConsumeQueueNum,
+        pub max_lite_subscriptions: usize = key::maxLiteSubscriptionCount,
+        pub lite_subscription_timeout: Duration = key::liteSubscriptionCheckTimeoutMills,
+        pub region: String = key::regionId,
+        pub delay_levels: DelayLevels =
+            key::messageDelayLevel.parsed(DelayLevels::ALLOWED, DelayLevels::parse, DelayLevels::to_string),
+        pub property_filter: bool = key::enablePropertyFilter,
+        pub transactions: TransactionConfig = TransactionConfig::FIELDS,
+        pub timers: TimerConfig = TimerConfig::FIELDS,
+        pub trace_topic: bool = key::traceTopicEnable,
+        pub drain_timeout: Duration = key::drainTimeoutMillis,
+        pub write_grace: Duration = key::writeGraceMillis,
+        pub ha: HaConfig = HaConfig::FIELDS,
+        /// Initial values of the settings that can change at runtime.
+        pub live: LiveSettings = Custom { read: LiveSettings::read, ..LiveSettings::FIELDS },
+        pub limits: ConnectionLimits = ConnectionLimits::FIELDS,
+        pub log_format: LogFormat = key::logFormat.variants(LogFormat::ALL),
+        /// Keys that were provided but are not known settings.
+        pub unknown: Vec<UnknownKey> = unprinted(|_| Vec::new()),
+    }
 }
 
-/// Timer messages (P§8.8).
-#[derive(Debug, Clone, PartialEq)]
-pub struct TimerConfig {
-    /// `timerWheelEnable`: whether new ones are taken; those that wait are delivered either way. Default true.
-    pub enabled: bool,
-    /// `recallMessageEnable`: whether producers may recall them. Default true.
-    pub recall: bool,
-    /// `timerMaxDelaySec`: how far ahead their time may be. Default 40 days, 1 s to 366 days.
-    pub max_delay: Duration,
-    /// `timerMaxPendingRatio`: percent of the disk that they may take before new ones are refused. Default 25, 1 to 50.
-    pub max_pending_percent: u64,
-    /// `timerEntriesInMemory`: how many are sorted in memory before they go to a file. Default 32768, 256 to 1048576.
-    pub entries_in_memory: u64,
+config_struct! {
+    /// Settings for timer messages. See "Delay levels and timers" in docs/protocol.md.
+    #[derive(Debug, Clone, PartialEq)]
+    pub struct TimerConfig {
+        pub enabled: bool = key::timerWheelEnable,
+        pub recall: bool = key::recallMessageEnable,
+        pub max_delay: Duration = key::timerMaxDelaySec,
+        pub max_pending_percent: u64 = key::timerMaxPendingRatio,
+        pub entries_in_memory: u64 = key::timerEntriesInMemory,
+    }
 }
 
-/// When producers are asked about half messages (P§8.7).
-#[derive(Debug, Clone, PartialEq)]
-pub struct TransactionConfig {
-    /// `transactionTimeOut`: ms that a producer has for its verdict before it is asked, unless the message says otherwise.
-    /// Default 6000, 1 to 3600000.
-    pub timeout: Duration,
-    /// `transactionCheckInterval`: ms from one question to the next. Default 30000, 10 to 3600000.
-    pub check_interval: Duration,
-    /// `transactionCheckMax`: questions about one message, before it is given up. Default 15, 1 to 1000.
-    pub check_max: usize,
-    /// `transactionCheckRate`: questions a second. Default 1000, 1 to 1000000.
-    pub check_rate: usize,
+config_struct! {
+    /// Timing of transaction checks. See "Transactions" in docs/protocol.md.
+    #[derive(Debug, Clone, PartialEq)]
+    pub struct TransactionConfig {
+        pub timeout: Duration = key::transactionTimeOut,
+        pub check_interval: Duration = key::transactionCheckInterval,
+        pub check_max: usize = key::transactionCheckMax,
+        pub check_rate: usize = key::transactionCheckRate,
+    }
 }
 
-/// The stream between a master and its slaves (P§6.1).
-#[derive(Debug, Clone, PartialEq)]
-pub struct HaConfig {
-    /// `haListenPort`: the port a master listens on for slaves. Default 0: `listenPort` plus 1.
-    pub listen_port: u16,
-    /// `haMasterAddress`: where a slave finds its master's stream, `host:port`. Default: what the name servers say.
-    pub master_address: Option<String>,
-    /// `haAddress`: where a master tells slaves to find its stream, `host:port`. Default: its own address.
-    pub address: Option<String>,
-    /// `memberAddress`: where other members reach `listenPort` of this very process, with `enableControllerMode`;
-    /// `host:port`. Default: at `podIP`, or the address it listens on, and only without those at `brokerIP1`.
-    pub member_address: Option<String>,
-    /// `haSendHeartbeatInterval`: ms after which a side that has nothing to say says so. Default 5000, 10 to 600000.
-    pub heartbeat: Duration,
-    /// `haHousekeepingInterval`: ms after which a silent peer is given up. Default 20000, 20 to 3600000, more than
-    /// `haSendHeartbeatInterval`.
-    pub housekeeping: Duration,
-    /// `haTransferBatchSize`: bytes sent to a slave at once. Default 256KiB, 4KiB to 1MiB.
-    pub transfer_bytes: usize,
-    /// `maxHaConnections`: slaves connected at once; further ones are turned away. Default 16, 1 to 1024.
-    pub max_connections: usize,
-    /// `offsetReplicationInterval`: ms after which a master puts changed consumer offsets, and a checkpoint of popped
-    /// messages, into its log. Default 1000, 10 to 600000.
-    pub offset_interval: Duration,
+config_struct! {
+    /// Settings for replication between a master and its slaves. See "Stream" in docs/protocol.md.
+    #[derive(Debug, Clone, PartialEq)]
+    pub struct HaConfig {
+        pub master_address: Option<String> = address(key::haMasterAddress),
+        pub address: Option<String> = address(key::haAddress),
+        pub member_address: Option<String> = address(key::memberAddress),
+        pub listen_port: u16 = key::haListenPort,
+        pub heartbeat: Duration = key::haSendHeartbeatInterval,
+        pub housekeeping: Duration = key::haHousekeepingInterval,
+        pub transfer_bytes: usize = key::haTransferBatchSize,
+        pub max_connections: usize = key::maxHaConnections,
+        pub offset_interval: Duration = key::offsetReplicationInterval,
+    }
 }
 
-/// Bounds of connections.
-#[derive(Debug, Clone, PartialEq)]
-pub struct ConnectionLimits {
-    /// `maxConnections`: connections of clients open at once. Default 20000, 1 to 1000000.
-    pub max_connections: usize,
-    /// `openFilesReserve`: files that clients leave free for the store, where the system allows few. Default 256, 16 to
-    /// 1000000, but never more than half of what is allowed.
-    pub open_files_reserve: usize,
-    /// `proxyProtocolFrom`: load balancers that may say by a PROXY header for whom a connection is: networks and
-    /// addresses separated by `,`, or `none`. Default: this host and all private networks.
-    pub proxy_protocol_from: Networks,
-    /// `serverChannelMaxIdleTimeSeconds`: Default 120, 1 to 86400.
-    pub idle: Duration,
-    /// `frameTimeoutMillis`: a frame that has begun must be complete after so long. Default 60000, 100 to 3600000.
-    pub frame: Duration,
-    /// `writeTimeoutMillis`: a peer that takes nothing of an answer for so long is closed. Default 60000, 100 to
-    /// 3600000.
-    pub write: Duration,
-    /// `maxBufferedBytes`: bytes of incomplete frames and untaken answers over all connections. Default 256MiB, 16MiB to 1TiB.
-    pub buffered: u64,
-    /// `maxUnansweredBytes`: bytes of answers of one connection before it reads on. Default 1MiB, 1KiB to 1GiB.
-    pub unanswered: u64,
+config_struct! {
+    /// Limits and timeouts of client connections.
+    #[derive(Debug, Clone, PartialEq)]
+    pub struct ConnectionLimits {
+        pub max_connections: usize = key::maxConnections,
+        pub open_files_reserve: usize = key::openFilesReserve,
+        pub proxy_protocol_from: Networks = key::proxyProtocolFrom
+            .parsed(ParseNetworksError, |text| text.parse().ok(), Networks::to_string)
+            .or(Networks::private),
+        pub idle: Duration = key::serverChannelMaxIdleTimeSeconds,
+        pub frame: Duration = key::frameTimeoutMillis,
+        pub write: Duration = key::writeTimeoutMillis,
+        pub buffered: u64 = key::maxBufferedBytes,
+        pub unanswered: u64 = key::maxUnansweredBytes,
+    }
 }
 
 impl Config {
@@ -251,100 +159,8 @@ impl Config {
     /// Every invalid setting, each with its allowed values. The process should not start.
     pub fn from_properties(pairs: &[(String, String)]) -> Result<Self, ConfigErrors> {
         let mut read = Reader::new(pairs);
-        let hour_ms = 3_600_000;
-        let ip = |text: &str| text.parse::<IpAddr>().ok();
-        let bind_address = read.parsed("bindAddress", IpAddr::from([0, 0, 0, 0]), "an IP address", ip);
-        let hours = |text: &str| {
-            text.split(';').map(|h| h.trim().parse().ok().filter(|h| *h < 24)).collect::<Option<Vec<u8>>>()
-        };
-        let mut config = Self {
-            cluster: read.text("brokerClusterName", "DefaultCluster"),
-            name: read.optional("brokerName").unwrap_or_else(host_name),
-            id: read.number("brokerId", 0, 0..=i64::MAX),
-            bind_address,
-            listen_port: read.number("listenPort", 10911, 1026..=u16::MAX),
-            pod_ip: read.parsed("podIP", None, "an IP address", |text| ip(text).map(Some)),
-            register_period: read.duration(
-                "registerNameServerPeriod",
-                Unit::Milliseconds,
-                30_000,
-                10_000..=60_000,
-            ),
-            secure_port: read.number("secureListenPort", 0, 0..=u16::MAX),
-            tls: daemon::tls::Config::read(&mut read),
-            access: daemon::access::Settings::read(&mut read),
-            health_port: read.number("healthPort", 0, 0..=u16::MAX),
-            admin_port: read.number("adminPort", 0, 0..=u16::MAX),
-            admin_token_file: read.optional("adminTokenFile").map(PathBuf::from),
-            store_dir: read.optional("storePathRootDir").map_or_else(default_store_dir, PathBuf::from),
-            max_unflushed_bytes: read.bytes("maxUnflushedBytes", 256 << 20, 1 << 20..=64 << 30),
-            max_topics: read.number("maxTopics", 400_000, 100..=1_000_000),
-            max_groups: read.number("maxConsumerGroups", 200_000, 100..=500_000),
-            max_offsets: read.number("maxConsumerOffsets", 4_000_000, 100..=10_000_000),
-            max_relayed: read.number("maxRelayed", 10_000, 1..=1_000_000),
-            max_unanswered_sends: read.number("maxUnansweredSends", 8192, 1..=1_000_000),
-            segment_bytes: read.bytes("mappedFileSizeCommitLog", 1 << 30, 64 << 10..=1 << 30),
-            prewrite_bytes: read.bytes("flushPrewriteBytes", 1 << 20, 0..=16 << 20),
-            scrub_bytes_per_second: read.bytes("scrubBytesPerSecond", 8 << 20, 0..=1 << 30),
-            start_without_repair: read.boolean("startWithoutRepair", false),
-            page_cache_keep_bytes: read.bytes("pageCacheKeepBytes", 128 << 20, 0..=64 << 30),
-            cache_bytes: read.bytes("tailCacheBytes", 64 << 20, 1 << 20..=64 << 30),
-            space_bytes: read.bytes("storeSpaceBytes", 0, 0..=1 << 60),
-            max_message_size: read.bytes("maxMessageSize", 4 << 20, 1 << 10..=15 << 20) as usize,
-            delete_when: read.parsed(
-                "deleteWhen",
-                vec![4],
-                "hours of the day, 00 to 23, separated by ;",
-                hours,
-            ),
-            default_queues: read.number("defaultTopicQueueNums", 8, 1..=1024),
-            long_polling: read.boolean("longPollingEnable", true),
-            max_pull_messages: read.number("maxTransferCountOnMessageInMemory", 32, 1..=1024),
-            max_pull_bytes: read.bytes("maxTransferBytesOnMessageInMemory", 256 << 10, 4 << 10..=16 << 20)
-                as usize,
-            max_parked_pulls: read.number("maxParkedPulls", 100_000, 1..=10_000_000),
-            pop: PopConfig::read(&mut read),
-            in_memory_ratio: read.number("accessMessageInMemoryMaxRatio", 40, 10..=90),
-            offset_interval: read.duration(
-                "flushConsumerOffsetInterval",
-                Unit::Milliseconds,
-                5_000,
-                100..=600_000,
-            ),
-            client_expiry: read.duration(
-                "channelExpiredTimeout",
-                Unit::Milliseconds,
-                120_000,
-                1_000..=hour_ms,
-            ),
-            max_lite_topics: read.number("maxLmqConsumeQueueNum", 20_000, 1..=65_536),
-            max_lite_subscriptions: read.number("maxLiteSubscriptionCount", 100_000, 1..=10_000_000),
-            lite_subscription_timeout: read.duration(
-                "liteSubscriptionCheckTimeoutMills",
-                Unit::Milliseconds,
-                180_000,
-                1_000..=hour_ms,
-            ),
-            region: read.text("regionId", "DefaultRegion"),
-            delay_levels: read.parsed(
-                "messageDelayLevel",
-                DelayLevels::default(),
-                DelayLevels::ALLOWED,
-                DelayLevels::parse,
-            ),
-            property_filter: read.boolean("enablePropertyFilter", true),
-            transactions: TransactionConfig::read(&mut read),
-            timers: TimerConfig::read(&mut read),
-            trace_topic: read.boolean("traceTopicEnable", true),
-            drain_timeout: read.duration("drainTimeoutMillis", Unit::Milliseconds, 10_000, 0..=600_000),
-            write_grace: read.duration("writeGraceMillis", Unit::Milliseconds, 60_000, 0..=600_000),
-            ha: HaConfig::read(&mut read),
-            live: LiveSettings::read(&mut read),
-            limits: ConnectionLimits::read(&mut read),
-            log_format: read.choice("logFormat", LogFormat::Text, LOG_FORMATS),
-            unknown: Vec::new(),
-        };
-        for (key, allowed) in PROMISES_NOT_KEPT {
+        let mut config = Self::FIELDS.read(&mut read);
+        for (key, allowed) in UNSUPPORTED_SETTINGS {
             if read.boolean(key, false) {
                 read.reject(key, allowed);
             }
@@ -433,91 +249,23 @@ impl Config {
 }
 
 impl TimerConfig {
-    /// The highest `timerMaxDelaySec`.
-    pub const LONGEST: Duration = Duration::from_secs(366 * 86_400);
-
-    fn read(read: &mut Reader<'_>) -> Self {
-        Self {
-            enabled: read.boolean("timerWheelEnable", true),
-            recall: read.boolean("recallMessageEnable", true),
-            max_delay: read.duration(
-                "timerMaxDelaySec",
-                Unit::Seconds,
-                40 * 86_400,
-                1..=Self::LONGEST.as_secs(),
-            ),
-            max_pending_percent: read.number("timerMaxPendingRatio", 25, 1..=50),
-            entries_in_memory: read.number("timerEntriesInMemory", 32_768, 256..=1_048_576),
-        }
-    }
+    /// Upper bound for `timerMaxDelaySec`.
+    pub const MAX_DELAY: Duration = Duration::from_secs(key::MAX_TIMER_DELAY_SECS);
 }
 
-impl TransactionConfig {
-    fn read(read: &mut Reader<'_>) -> Self {
-        let (ms, hour_ms) = (Unit::Milliseconds, 3_600_000);
-        Self {
-            timeout: read.duration("transactionTimeOut", ms, 6_000, 1..=hour_ms),
-            check_interval: read.duration("transactionCheckInterval", ms, 30_000, 10..=hour_ms),
-            check_max: read.number("transactionCheckMax", 15, 1..=1_000),
-            check_rate: read.number("transactionCheckRate", 1_000, 1..=1_000_000),
-        }
-    }
+fn address(setting: Setting<Text>) -> Parsed<Option<String>> {
+    let parse = |text: &str| is_address(text).then(|| Some(text.to_owned()));
+    setting.parsed("host:port", parse, |address| address.clone().unwrap_or_default())
 }
 
-impl HaConfig {
-    fn read(read: &mut Reader<'_>) -> Self {
-        let minutes_ms = 600_000;
-        let [master_address, address, member_address] = ["haMasterAddress", "haAddress", "memberAddress"]
-            .map(|key| {
-                let address = read.optional(key);
-                if address.as_deref().is_some_and(|text| !is_address(text)) {
-                    read.refuse(key, "host:port");
-                }
-                address
-            });
-        Self {
-            listen_port: read.number("haListenPort", 0, 0..=u16::MAX),
-            master_address,
-            address,
-            member_address,
-            heartbeat: read.duration("haSendHeartbeatInterval", Unit::Milliseconds, 5_000, 10..=minutes_ms),
-            housekeeping: read.duration(
-                "haHousekeepingInterval",
-                Unit::Milliseconds,
-                20_000,
-                20..=6 * minutes_ms,
-            ),
-            transfer_bytes: read.bytes("haTransferBatchSize", 256 << 10, 4 << 10..=1 << 20) as usize,
-            max_connections: read.number("maxHaConnections", 16, 1..=1024),
-            offset_interval: read.duration(
-                "offsetReplicationInterval",
-                Unit::Milliseconds,
-                1_000,
-                10..=minutes_ms,
-            ),
-        }
-    }
+const HOURS: &str = "hours of the day, 00 to 23, separated by ;";
+
+fn parse_hours(text: &str) -> Option<Vec<u8>> {
+    text.split(';').map(|h| h.trim().parse().ok().filter(|h| *h < 24)).collect()
 }
 
-impl ConnectionLimits {
-    fn read(read: &mut Reader<'_>) -> Self {
-        let hour_ms = 3_600_000;
-        Self {
-            max_connections: read.number("maxConnections", 20_000, 1..=1_000_000),
-            open_files_reserve: read.number("openFilesReserve", 256, 16..=1_000_000),
-            proxy_protocol_from: read.parsed(
-                "proxyProtocolFrom",
-                Networks::private(),
-                &NotNetworks.to_string(),
-                |text| text.parse().ok(),
-            ),
-            idle: read.duration("serverChannelMaxIdleTimeSeconds", Unit::Seconds, 120, 1..=86_400),
-            frame: read.duration("frameTimeoutMillis", Unit::Milliseconds, 60_000, 100..=hour_ms),
-            write: read.duration("writeTimeoutMillis", Unit::Milliseconds, 60_000, 100..=hour_ms),
-            buffered: read.bytes("maxBufferedBytes", 256 << 20, 16 << 20..=1 << 40),
-            unanswered: read.bytes("maxUnansweredBytes", 1 << 20, 1 << 10..=1 << 30),
-        }
-    }
+fn print_hours(hours: &[u8]) -> String {
+    hours.iter().map(|hour| format!("{hour:02}")).collect::<Vec<_>>().join(";")
 }
 
 fn host_name() -> String {

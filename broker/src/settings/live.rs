@@ -17,7 +17,7 @@ use protocol::bodies::topic_config::perm;
 use tokio::sync::watch;
 
 pub(crate) use settings::is_address;
-pub use settings::{BrokerRole, FlushMode, LiveSettings, MAX_IN_SYNC_REPLICAS};
+pub use settings::{BrokerRole, FlushMode, LiveSettings};
 
 use crate::settings::config::Config;
 

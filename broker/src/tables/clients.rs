@@ -326,13 +326,9 @@ impl Inner {
     ) -> (bool, bool) {
         if without_sub {
             let known = self.consumers.get_mut(&data.group_name).and_then(|c| c.members.get_mut(&connection));
-            return match known {
-                Some(m) => {
-                    m.seen = member.seen;
-                    (false, false)
-                }
-                None => (false, true),
-            };
+            let Some(known) = known else { return (false, true) };
+            known.last_seen = member.last_seen;
+            return (false, false);
         }
         self.of_connection.entry(connection).or_default().0.insert(data.group_name.clone());
         let group = self.consumers.entry(data.group_name.clone()).or_insert_with(|| Consumers {
@@ -408,12 +404,10 @@ impl Consumers {
         for new in sent {
             match self.subscriptions.get(&new.topic) {
                 Some(old) if old.sub_version >= new.sub_version => {}
-                Some(old) => {
-                    changed |= old.sub_string != new.sub_string || old.expression_type != new.expression_type;
-                    self.subscriptions.insert(new.topic.clone(), new.clone());
-                }
-                None => {
-                    changed = true;
+                old => {
+                    changed |= old.is_none_or(|old| {
+                        old.sub_string != new.sub_string || old.expression_type != new.expression_type
+                    });
                     self.subscriptions.insert(new.topic.clone(), new.clone());
                 }
             }

@@ -1,8 +1,8 @@
 //! Limits on the number of topics, consumer groups and consumer offsets. They apply only to requests for new entries:
 //! stored tables always load, and a slave always copies what its master has.
 
-use crate::broker::Broker;
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
+use crate::tables::catalog::Catalog;
 
 /// Usage, in percent of a limit, from which a warning is raised.
 const WARNING_THRESHOLD_PERCENT: usize = 80;
@@ -100,7 +100,7 @@ mod tests {
 
     use super::*;
     use crate::tables::groups::new_group;
-    use crate::test_broker;
+    use crate::testing::broker;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
     async fn full_table_rejects_new_entries_but_allows_updates() {
@@ -108,8 +108,8 @@ mod tests {
         let limits = ["maxTopics", "maxConsumerGroups", "maxConsumerOffsets"].map(|key| (key, "100"));
         let broker = broker::open(dir.path(), Arc::new(MemoryDisk::new(1 << 30)), &limits);
         let reasons = || {
-            broker.attention.look(&broker, 0);
-            broker.attention.found().join("; ")
+            crate::metrics::warnings::refresh(&broker, 0);
+            broker.warnings.lock().join("; ")
         };
         let assert_rejected = |result: Result<(), ResponseError>, setting: &str| {
             assert!(result.unwrap_err().remark.contains(&format!("{setting}=100")), "{setting}");

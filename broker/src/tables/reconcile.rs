@@ -3,11 +3,11 @@
 
 use std::io;
 
-use protocol::bodies::topic_config::TopicConfig;
 use protocol::names::{HIDDEN_TOPICS, LITE_TOPIC};
 use tracing::warn;
 
 use crate::broker::Broker;
+use crate::tables::topics::read_write_topic;
 
 /// Recreates missing topics and clamps consumer offsets to the ends of their queues. Blocks on disk I/O.
 ///
@@ -54,20 +54,15 @@ fn clamp_offsets(broker: &Broker) -> usize {
 /// Recreates topics that have messages in the log but no configuration.
 fn restore_topics(broker: &Broker) {
     for (topic, last_queue) in broker.store.topics() {
-        let has_messages = || broker.queues_of(&topic).iter().any(|queue| queue.bounds().0 < queue.next());
+        let has_messages =
+            || broker.store.queues_of(&topic).iter().any(|queue| queue.bounds().0 < queue.next());
         if broker.topics.get(&topic).is_some() || HIDDEN_TOPICS.contains(&&*topic) || !has_messages() {
             continue;
         }
         let queues = (last_queue as i32 + 1).max(broker.config.default_queues.min(4));
-        warn!(topic = &*topic, queues, "topic has messages but no configuration; made anew");
-        let config = TopicConfig {
-            topic_name: topic.to_string(),
-            read_queue_nums: queues,
-            write_queue_nums: queues,
-            ..Default::default()
-        };
-        if let Err(refusal) = broker.put_topic(config) {
-            warn!(topic = &*topic, "{}", refusal.remark);
+        warn!(topic = &*topic, queues, "topic has messages but no configuration; recreating it");
+        if let Err(error) = broker.put_topic(read_write_topic(&*topic, queues)) {
+            warn!(topic = &*topic, "{}", error.remark);
         }
     }
 }

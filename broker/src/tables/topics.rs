@@ -60,13 +60,7 @@ pub fn system_topics(
     delay_queues: i32,
 ) -> Vec<TopicConfig> {
     let rw = perm::READ | perm::WRITE;
-    let topic = |name: &str, queues: i32, perm: i32| TopicConfig {
-        topic_name: name.to_owned(),
-        read_queue_nums: queues,
-        write_queue_nums: queues,
-        perm,
-        ..TopicConfig::default()
-    };
+    let topic = |name: &str, queues: i32, perm: i32| TopicConfig { perm, ..read_write_topic(name, queues) };
     vec![
         topic(names::SELF_TEST_TOPIC, 1, rw),
         topic(names::AUTO_CREATE_TOPIC, default_queues, rw | perm::INHERIT),
@@ -288,12 +282,9 @@ pub fn decide_auto_created(name: &str, template: &TopicConfig, requested_queues:
     }
     let queues = requested_queues.min(template.write_queue_nums).max(0);
     Some(TopicConfig {
-        topic_name: name.to_owned(),
-        read_queue_nums: queues,
-        write_queue_nums: queues,
         perm: template.perm & !perm::INHERIT,
         topic_filter_type: template.topic_filter_type,
-        ..TopicConfig::default()
+        ..read_write_topic(name, queues)
     })
 }
 
@@ -304,7 +295,7 @@ pub fn retry_topic_config(group: &str, queues: i32) -> TopicConfig {
 
 /// Returns the configuration of the topic to which clients write message traces.
 pub fn trace_topic_config() -> TopicConfig {
-    read_and_written(names::TRACE_TOPIC.to_owned(), 1)
+    read_write_topic(names::TRACE_TOPIC, 1)
 }
 
 /// Returns the configuration of a group's dead-letter topic.
@@ -312,9 +303,10 @@ pub fn dlq_topic_config(group: &str) -> TopicConfig {
     read_write_topic(names::dlq_topic(group), 1)
 }
 
-fn read_and_written(name: String, queues: i32) -> TopicConfig {
+/// Returns the configuration of a readable and writable topic.
+pub fn read_write_topic(name: impl Into<String>, queues: i32) -> TopicConfig {
     TopicConfig {
-        topic_name: name,
+        topic_name: name.into(),
         read_queue_nums: queues,
         write_queue_nums: queues,
         perm: perm::READ | perm::WRITE,

@@ -15,8 +15,8 @@ use parking_lot::{Mutex, RwLock};
 use tracing::{error, warn};
 
 use super::persist::{Journal, LoadError};
+use crate::connection::wake::WakeHandle;
 use crate::metadata::MAX_CONFIG;
-use crate::owed::Ticket;
 
 /// Maximum total size of all users in bytes, so that they fit in a list response.
 const MAX_TABLE: usize = 8 << 20;
@@ -159,11 +159,9 @@ impl Users {
         has_room
     }
 
-    /// Forgets a ticket.
-    pub fn unpark(&self, ticket: &Ticket) {
-        self.waiting
-            .lock()
-            .retain(|other| (other.connection, other.token) != (ticket.connection, ticket.token));
+    /// Removes a wake handle.
+    pub fn unregister(&self, waker: &WakeHandle) {
+        self.waiting.lock().retain(|other| other.key() != waker.key());
     }
 
     fn rewrite(&self, journal: &mut Journal, users: Vec<StoredUser>) -> io::Result<bool> {

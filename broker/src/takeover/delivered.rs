@@ -9,8 +9,8 @@ use protocol::message::Record;
 use protocol::properties::{self, names};
 use store::Store;
 
-use crate::later::park;
 use crate::reads::cursor::each_record;
+use crate::schedule::pending;
 
 /// How long before its due time the search for a delivery starts. Java rounds due times down and records transaction
 /// resolutions seconds late.

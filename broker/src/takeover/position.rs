@@ -60,7 +60,7 @@ impl Position {
             IN_ROCKSDB.iter().find(|key| self.settings.get(**key).is_some_and(|on| on == "true"))
         {
             return Some(format!(
-                "the Java master has {key}=true, so its log lacks messages that wait; set it to false there and let \
+                "the Java master has {key}=true, so its log lacks pending messages; set it to false there and let \
                  this broker follow it as a slave again"
             ));
         }

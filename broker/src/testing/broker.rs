@@ -8,7 +8,11 @@ use store::disk::memory::MemoryDisk;
 use store::{Store, StoreConfig};
 
 use crate::broker::Broker;
+use crate::replica::Replica;
 use crate::settings::config::Config;
+use crate::tables::catalog::Catalog;
+
+const ADDRESS: &str = "127.0.0.1:1";
 
 /// Opens a broker, which is a master unless `settings` specify another role.
 pub fn open(dir: &Path, disk: Arc<dyn Disk>, settings: &[(&str, &str)]) -> Arc<Broker> {
@@ -20,11 +24,28 @@ pub fn open_with_clock(dir: &Path, clock: fn() -> i64) -> Arc<Broker> {
     open_with(dir, Arc::new(MemoryDisk::new(64 << 20)), &[], clock)
 }
 
+/// Opens the catalog of a master without a broker around it, to test a subsystem alone.
+pub fn open_catalog(dir: &Path) -> Catalog {
+    std::fs::create_dir(dir.join("config")).unwrap();
+    let (config, store) = open_store(dir, Arc::new(MemoryDisk::new(64 << 20)), &[], crate::clock::now_ms);
+    Catalog::open(Replica::open(config, store, ADDRESS.parse().unwrap()).unwrap()).unwrap()
+}
+
 fn open_with(dir: &Path, disk: Arc<dyn Disk>, settings: &[(&str, &str)], clock: fn() -> i64) -> Arc<Broker> {
-    let usual = [("storePathRootDir", dir.to_str().unwrap()), ("mappedFileSizeCommitLog", "16MiB")];
+    let (config, store) = open_store(dir, disk, settings, clock);
+    Arc::new(Broker::new(config, store, ADDRESS.parse().unwrap(), crate::metrics::requests()).unwrap())
+}
+
+fn open_store(
+    dir: &Path,
+    disk: Arc<dyn Disk>,
+    settings: &[(&str, &str)],
+    clock: fn() -> i64,
+) -> (Config, Arc<Store>) {
+    let defaults = [("storePathRootDir", dir.to_str().unwrap()), ("mappedFileSizeCommitLog", "16MiB")];
     let settings: Vec<_> =
         defaults.iter().chain(settings).map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
     let config = Config::from_properties(&settings).unwrap();
     let store = Store::open(StoreConfig { clock, ..config.store() }, disk).unwrap();
-    Arc::new(Broker::new(config, store, "127.0.0.1:1".parse().unwrap(), crate::metrics::requests()).unwrap())
+    (config, store)
 }

@@ -9,7 +9,7 @@ use store::disk::memory::MemoryDisk;
 use tokio::sync::watch;
 
 use crate::broker::Broker;
-use crate::test_broker;
+use crate::testing::broker;
 
 /// Opens a slave.
 pub fn open(dir: &Path, disk: &MemoryDisk) -> Arc<Broker> {

@@ -11,6 +11,8 @@ use super::frontier::Frontier;
 use super::queue::{CHUNK, Timer, TimerQueue};
 use super::run::Run;
 
+/// The timer index of one role generation.
+#[derive(Default)]
 pub struct Index {
     /// The pending timers of the queue's tail and of the blocks read so far.
     loaded: BTreeSet<Timer>,
@@ -28,13 +30,7 @@ impl Index {
     /// Creates an empty index that starts at a queue offset. Each run covers `span` offsets.
     pub fn new(from: u64, span: u64) -> Index {
         let first = from - from % span;
-        Index {
-            loaded: BTreeSet::new(),
-            runs: BTreeMap::new(),
-            filling: first..first + span,
-            end: from,
-            seen: 0,
-        }
+        Index { filling: first..first + span, end: from, ..Index::default() }
     }
 
     /// Indexes new entries of the queue. Returns false if it stopped early after writing a run.

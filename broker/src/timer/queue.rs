@@ -10,6 +10,8 @@ use protocol::{properties, timer};
 use store::index::keys;
 use store::{Batch, Entry, Queue, Store};
 
+use crate::reads::cursor::first_entry;
+
 /// Number of index entries per read.
 pub const CHUNK: u64 = 2_048;
 
@@ -78,9 +80,7 @@ impl TimerQueue {
 
     /// Returns the first timer from an offset on.
     pub fn first_from(&self, offset: u64) -> io::Result<Option<Timer>> {
-        let mut entries = Vec::with_capacity(1);
-        self.queue.entries(offset, 1, true, &mut entries)?;
-        entries.first().map(|entry| self.timer(entry)).transpose()
+        first_entry(&self.queue, offset)?.map(|entry| self.timer(&entry)).transpose()
     }
 
     fn timer(&self, entry: &Entry) -> io::Result<Timer> {

@@ -8,7 +8,8 @@ use protocol::names::TIMER_TOPIC;
 use protocol::properties::{self, MAX_PROPERTIES, names};
 use protocol::timer::RecallHandle;
 
-use crate::later::park::ORIGINAL;
+use crate::schedule::pending::ORIGINAL;
+use crate::writes::copy::copy_to;
 
 /// Property bytes that a pending record reserves for what copies and deliveries add.
 const RESERVED_PROPERTY_BYTES: usize = 100;
@@ -108,15 +109,10 @@ pub(super) fn copied(source: &Record<'_>, seen: u64) -> String {
 /// Returns a copy that references its source. `properties` come from [`copied`].
 pub(super) fn copy<'r>(source: &Record<'r>, properties: &'r str, store_host: SocketAddr) -> NewRecord<'r> {
     NewRecord {
-        flag: source.flag,
-        sys_flag: source.sys_flag,
-        born_timestamp: source.born_timestamp,
-        born_host: source.born_host,
         store_host,
-        reconsume_times: source.reconsume_times,
         prepared_transaction_offset: source.physical_offset,
         properties,
-        ..NewRecord::of(TIMER_TOPIC, 0, source.body)
+        ..copy_to(source, TIMER_TOPIC, 0)
     }
 }
 

@@ -3,6 +3,7 @@
 
 use std::collections::HashSet;
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
@@ -15,17 +16,18 @@ use store::{Batch, RoleGeneration};
 use super::frontier::Frontier;
 use super::index::Index;
 use super::queue::{CHUNK, Timer, TimerQueue};
-use super::tally::Tally;
-use super::{Status, illegal, record, recover};
-use crate::broker::Broker;
-use crate::handlers::send_message::refusal_of;
-use crate::later::maker::{MAX_BATCH, MAX_BATCH_BYTES, NOTE_AFTER, Next};
-use crate::later::{made, park, progress};
-use crate::reads::cursor::Cursor;
-use crate::refusal::Refusal;
+use super::stats::TimerStats;
+use super::{Status, record, recover};
+use crate::connection::error::{ResponseError, append_error};
+use crate::reads::cursor::{Cursor, count_fitting};
+use crate::replica::Replica;
+use crate::schedule::counters::DeliveryCounters;
+use crate::schedule::delivery::{CHECKPOINT_INTERVAL_MS, MAX_BATCH, MAX_BATCH_BYTES, NextRun};
+use crate::schedule::{checkpoint, pending, restore};
 use crate::settings::config::TimerConfig;
-use crate::writes::acks::Promise;
-use crate::writes::append::{Appended, append};
+use crate::tables::catalog::Catalog;
+use crate::writes::acks::AckCondition;
+use crate::writes::append::{Appended, append, internal_batch};
 
 /// Log growth that forces a checkpoint while timers are pending. Bounds the log that the next master reads before it
 /// delivers.
@@ -37,7 +39,8 @@ pub struct Scheduler {
     queue: TimerQueue,
     frontier: Frontier,
     index: Index,
-    tally: Tally,
+    stats: TimerStats,
+    counters: Arc<DeliveryCounters>,
     batch: Batch,
     /// Cached recalls for one millisecond, whose timers may span many batches.
     recalls: Option<(i64, HashSet<String>)>,
@@ -51,24 +54,27 @@ pub struct Scheduler {
 }
 
 impl Scheduler {
-    /// Finds out from the log where to go on.
-    pub fn resume(broker: &Broker, term: Term) -> io::Result<Scheduler> {
-        let queue = TimerQueue::of(&broker.store);
+    /// Recovers the scheduler from the log.
+    pub fn resume(
+        replica: &Replica,
+        generation: RoleGeneration,
+        counters: Arc<DeliveryCounters>,
+    ) -> io::Result<Scheduler> {
+        let queue = TimerQueue::of(&replica.store);
         if !queue.offsets().is_empty() {
             recover::begin(replica, generation)?;
         }
         let checkpointed = checkpoint::last::<Frontier>(&replica.store)?.unwrap_or_default();
         let frontier = recover::replay(&queue, checkpointed.progress.clone(), checkpointed.at)?;
         let from = queue.offset_from(frontier.from)?;
-        let mut batch = Batch::that_frees_space();
-        batch.prepare_in(term);
         Ok(Scheduler {
             generation,
             queue,
             frontier,
-            index: Index::new(from, broker.config.timers.entries_in_memory),
-            tally: Tally::new(from),
-            batch,
+            index: Index::new(from, replica.config.timers.entries_in_memory),
+            stats: TimerStats::new(from),
+            counters,
+            batch: internal_batch(generation),
             recalls: None,
             swept: from,
             swept_at_ms: 0,
@@ -138,14 +144,12 @@ impl Scheduler {
         {
             return invalid("it exceeds the maximum delay");
         }
-        let (properties, address) = (record::recall(handle).map_err(illegal)?, broker.address());
-        recover::begin(broker, self.term).map_err(Refusal::failed)?;
+        let properties = record::recall(handle).map_err(ResponseError::illegal_message)?;
+        recover::begin(replica, self.generation).map_err(ResponseError::failed)?;
         let recall = NewRecord {
             born_timestamp: now_ms,
-            born_host: address,
-            store_host: address,
             properties: &properties,
-            ..NewRecord::of(TIMER_TOPIC, 0, b"0")
+            ..replica.internal_record(TIMER_TOPIC, 0, b"0")
         };
         let mut batch = Batch::default();
         batch.set_role_generation(self.generation);
@@ -186,7 +190,7 @@ impl Scheduler {
             self.recalls = None;
             return Ok(());
         };
-        broker.delays.late.note(now_ms, now_ms - first.due_ms());
+        self.counters.lateness.record(now_ms, now_ms - first.due_ms());
         let messages: Vec<Timer> = due.iter().filter(|timer| !timer.is_recall()).copied().collect();
         let (mut bytes, mut recalled) = (Vec::new(), 0);
         for (timer, source) in messages.iter().zip(self.queue.records(&messages, &mut bytes)?) {
@@ -197,10 +201,10 @@ impl Scheduler {
                 restore::push(catalog, &mut self.batch, &Record { properties: &properties, ..source }, 0);
             }
         }
-        let made = self.append(broker)?;
-        broker.delays.made.fetch_add(made, Relaxed);
-        broker.delays.dropped.fetch_add(messages.len() as u64 - made - recalled, Relaxed);
-        broker.timers.recalled.fetch_add(recalled, Relaxed);
+        let delivered = self.append(catalog)?;
+        self.counters.delivered.fetch_add(delivered, Relaxed);
+        self.counters.dropped.fetch_add(messages.len() as u64 - delivered - recalled, Relaxed);
+        self.counters.recalled.fetch_add(recalled, Relaxed);
         self.frontier.pass(last, self.index.seen);
         self.remove(due);
         Ok(())
@@ -256,8 +260,9 @@ impl Scheduler {
             let properties = record::copied(&source, self.index.seen);
             self.queue.push(&mut self.batch, &record::copy(&source, &properties, replica.address()));
         }
-        broker.timers.carried.fetch_add(self.append(broker)?, Relaxed);
-        broker.delays.dropped.fetch_add(dropped, Relaxed);
+        let carried = self.append(replica)?;
+        self.counters.carried.fetch_add(carried, Relaxed);
+        self.counters.dropped.fetch_add(dropped, Relaxed);
         self.remove(timers);
         Ok(())
     }
@@ -293,12 +298,8 @@ impl Scheduler {
 
 /// Returns the longest prefix that fits one batch.
 fn one_batch(timers: &[Timer]) -> &[Timer] {
-    let mut bytes = 0;
-    let fits = |timer: &&Timer| {
-        bytes += u64::from(timer.size);
-        bytes <= MAX_BATCH_BYTES.max(u64::from(timer.size))
-    };
-    &timers[..timers.iter().take(MAX_BATCH as usize).take_while(fits).count()]
+    let sizes = timers.iter().take(MAX_BATCH as usize).map(|timer| timer.size);
+    &timers[..count_fitting(sizes, 0, MAX_BATCH_BYTES)]
 }
 
 /// Returns whether the topic of a pending record was deleted after the message was sent.

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use protocol::codes::RequestCode;
 use protocol::frame::{self, CommandHead};
 use protocol::header::Serialization;
-use protocol::message::{self, Decoded, NewRecord, Record};
+use protocol::message::{self, Decoded};
 use protocol::properties::{self, names};
 use protocol::requests::CheckTransactionState;
 use store::RoleGeneration;
@@ -16,12 +16,13 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use tracing::warn;
 
-use super::open::Patience;
-use super::verdicts::Verdict;
-use crate::broker::Broker;
+use super::TransactionContext;
+use super::open::CheckLimits;
+use super::resolve::Resolution;
 use crate::clock::{blocking, now_ms};
-use crate::later::park;
-use crate::tables::clients::Asked;
+use crate::schedule::pending;
+use crate::tables::clients::SendOutcome;
+use crate::writes::copy::{copy_to, encode_copy};
 
 /// Interval for reading new half messages while transactions are open.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -32,17 +33,21 @@ const BATCH_INTERVAL: Duration = Duration::from_millis(1_000 / BATCHES_PER_SECON
 /// A round ends after this many consecutive batches in which no check could be sent.
 const MAX_STALLED_BATCHES: usize = 2 * BATCHES_PER_SECOND;
 
-/// Does it until the term ends.
-pub async fn run(broker: Arc<Broker>, term: Term, mut ended: watch::Receiver<bool>) {
+/// Runs transaction checks until the role generation ends.
+pub async fn run(
+    context: &TransactionContext<'_>,
+    generation: RoleGeneration,
+    mut ended: watch::Receiver<bool>,
+) {
     tokio::select! {
         _ = ended.wait_for(|ended| *ended) => {}
-        () = check(&broker, term) => {}
+        () = check(context, generation) => {}
     }
 }
 
-async fn check(broker: &Broker, term: Term) {
-    while let Err(e) = blocking(|| broker.transactions.begin_term(broker, term)) {
-        if broker.store.term() != term {
+async fn check(context: &TransactionContext<'_>, generation: RoleGeneration) {
+    while let Err(e) = blocking(|| context.transactions.begin_generation(context, generation)) {
+        if context.store.role_generation() != generation {
             return;
         }
         warn!("cannot load open transactions, retrying: {e}");
@@ -103,32 +108,34 @@ pub struct Round {
 }
 
 impl Round {
-    /// Decides whom to ask; `turn` is how many questions there were before.
-    pub fn begin(broker: &Broker, now_ms: i64, turn: usize) -> Round {
-        let longest_ms = broker.live.load().retention(&broker.config.delete_when).reserved_ms;
-        let patience = Patience { checks: broker.config.transactions.check_max, longest_ms };
-        let planned = broker.transactions.plan_round(now_ms, patience);
-        let (ask, give_up) = (planned.ask.into(), planned.give_up);
-        let (heard, missed) = Default::default();
-        Round { now_ms, patience, ask, give_up, heard, missed, in_vain: 0, turn }
+    /// Plans a round. `turn` is the number of checks sent in earlier rounds.
+    pub fn begin(context: &TransactionContext<'_>, now_ms: i64, turn: usize) -> Round {
+        let max_age_ms = context.live.load().retention(&context.config.delete_when).reserved_ms;
+        let limits = CheckLimits { max_checks: context.config.transactions.check_max, max_age_ms };
+        let planned = context.transactions.plan_round(now_ms, limits);
+        let (to_check, to_discard) = (planned.to_check.into(), planned.to_discard);
+        let (reached, missed) = Default::default();
+        Round { now_ms, limits, to_check, to_discard, reached, missed, stalled_batches: 0, turn }
     }
 
-    /// Asks about the next halves; says whether there are more. Questions wait for producers that have too much to read
-    /// already, but not for ever.
-    pub fn ask_some(&mut self, broker: &Broker) -> bool {
-        let most = (broker.config.transactions.check_rate / PORTIONS).max(1);
+    /// Sends the next batch of checks and returns whether more remain. Checks for busy producers are postponed for a
+    /// limited time.
+    pub fn send_batch(&mut self, context: &TransactionContext<'_>) -> bool {
+        let batch_size = (context.config.transactions.check_rate / BATCHES_PER_SECOND).max(1);
         let (mut sent, mut postponed) = (0, Vec::new());
         // Once a group is busy or offline, its other half messages need not be read.
         let mut skipped: HashMap<Arc<str>, SendOutcome> = HashMap::new();
         while sent < batch_size
             && let Some(physical) = self.to_check.pop_front()
         {
-            // A verdict may have come meanwhile.
-            let Some(group) = broker.transactions.group_of(physical) else { continue };
-            let known = passed_over.get(&group).copied();
-            let Some(asked) = known.or_else(|| ask(broker, &group, physical, self.turn)) else { continue };
-            match asked {
-                Asked::Heard => {
+            // It may have been resolved in the meantime.
+            let Some(group) = context.transactions.group_of(physical) else { continue };
+            let known = skipped.get(&group).copied();
+            let Some(outcome) = known.or_else(|| send_check(context, &group, physical, self.turn)) else {
+                continue;
+            };
+            match outcome {
+                SendOutcome::Sent => {
                     (sent, self.turn) = (sent + 1, self.turn.wrapping_add(1));
                     self.reached.insert(group);
                     continue;
@@ -150,12 +157,13 @@ impl Round {
         !self.to_check.is_empty() && self.stalled_batches < MAX_STALLED_BATCHES
     }
 
-    /// Counts the round, and gives up what was asked about often enough.
-    pub fn end(mut self, broker: &Broker) {
-        self.missed.extend(self.ask.iter().filter_map(|physical| broker.transactions.group_of(*physical)));
-        // Else a half could be given up of which nobody ever heard.
-        self.heard.retain(|group| !self.missed.contains(group));
-        broker.transactions.on_asked(self.heard, self.now_ms, self.patience);
+    /// Records the round, and discards the half messages that have reached the check limit.
+    pub fn end(mut self, context: &TransactionContext<'_>) {
+        self.missed
+            .extend(self.to_check.iter().filter_map(|physical| context.transactions.group_of(*physical)));
+        // Otherwise a half message could be discarded without ever being checked.
+        self.reached.retain(|group| !self.missed.contains(group));
+        context.transactions.on_checked(self.reached, self.now_ms, self.limits);
         let mut failure = None;
         for physical in self.to_discard {
             failure = context.transactions.resolve(context, physical, Resolution::Discard).err().or(failure);
@@ -166,11 +174,19 @@ impl Round {
     }
 }
 
-/// Asks a producer of the group about a half; `None` when that cannot be read, which says nothing of the group.
-pub(super) fn ask(broker: &Broker, group: &str, physical: u64, turn: usize) -> Option<Asked> {
-    let bytes = broker.store.read_record(physical).ok()?;
+/// Sends a check for a half message to a producer of the group. Returns `None` if the record cannot be read.
+pub(super) fn send_check(
+    context: &TransactionContext<'_>,
+    group: &str,
+    physical: u64,
+    turn: usize,
+) -> Option<SendOutcome> {
+    let bytes = context.store.read_record(physical).ok()?;
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return None };
-    let half = as_sent(&record)?;
+    let (topic, queue_id) = pending::target(&record)?;
+    // The producer gets the message as if it were in its target topic.
+    let mut half = Vec::new();
+    encode_copy(&copy_to(&record, topic, queue_id as i32), &record, &mut half);
     let id = properties::get(record.properties, names::UNIQ_KEY);
     let request = CheckTransactionState {
         topic: record.topic.into(),
@@ -182,28 +198,12 @@ pub(super) fn ask(broker: &Broker, group: &str, physical: u64, turn: usize) -> O
         broker_name: context.config.name.as_str().into(),
     };
     let head = CommandHead::request(Serialization::Json, RequestCode::CHECK_TRANSACTION_STATE.0, 0).oneway();
-    let (topic, _) = park::target(&record)?;
-    let may = |connection| crate::admission::may_decide(broker, connection, topic);
-    Some(broker.clients.ask_producer(group, turn, may, |out| frame::encode(out, &head, &question, &half)))
-}
-
-/// Returns the record as if it were in the topic that it is for.
-fn as_sent(record: &Record<'_>) -> Option<Vec<u8>> {
-    let (topic, queue_id) = park::target(record)?;
-    let sent = NewRecord {
-        flag: record.flag,
-        sys_flag: record.sys_flag,
-        born_timestamp: record.born_timestamp,
-        born_host: record.born_host,
-        store_host: record.store_host,
-        reconsume_times: record.reconsume_times,
-        properties: record.properties,
-        ..NewRecord::of(topic, queue_id as i32, record.body)
-    };
-    let mut bytes = Vec::new();
-    sent.encode(&mut bytes);
-    message::assign(&mut bytes, record.queue_offset, record.physical_offset, record.store_timestamp);
-    Some(bytes)
+    let is_allowed = |connection| context.callers.may_check_transaction(context.access, connection, topic);
+    Some(
+        context
+            .clients
+            .send_to_producer(group, turn, is_allowed, |out| frame::encode(out, &head, &request, &half)),
+    )
 }
 
 #[cfg(test)]
@@ -215,7 +215,8 @@ mod tests {
     use protocol::header;
     use remoting::{Mailbox, Peer};
 
-    use crate::transactions::verdicts::tests::{open, put_half};
+    use crate::broker::Broker;
+    use crate::transactions::resolve::tests::{open, put_half};
 
     const HALVES: usize = 20;
 
@@ -234,11 +235,12 @@ mod tests {
         (broker, mailbox)
     }
 
-    /// Holds a round at a time when all are due; `read` is called after every portion.
-    fn hold_round(broker: &Broker, round: i64, mut read: impl FnMut()) {
-        broker.transactions.look(broker, now_ms()).unwrap().unwrap();
-        let mut round = Round::begin(broker, now_ms() + 60_000 * (1 + round), 0);
-        while round.ask_some(broker) {
+    /// Runs a round at a time when all checks are due. Calls `read` after every batch.
+    fn run_round(broker: &Broker, round: i64, mut read: impl FnMut()) {
+        broker.transactions.poll(broker, now_ms()).unwrap().unwrap();
+        let context = &broker.transaction_context();
+        let mut round = Round::begin(context, now_ms() + 60_000 * (1 + round), 0);
+        while round.send_batch(context) {
             read();
         }
         read();

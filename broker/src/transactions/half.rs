@@ -21,13 +21,9 @@ pub fn properties(topic: &str, queue_id: u32, given: &str) -> String {
     text
 }
 
-/// Returns the properties of a half message that nobody has been asked about yet.
-pub fn unasked(half: &str) -> String {
-    let mut text = String::with_capacity(half.len());
-    for (name, value) in properties::entries(half).filter(|(name, _)| *name != CHECK_TIMES) {
-        properties::push(&mut text, name, value);
-    }
-    text
+/// Returns the properties of a half message without Java's check counter.
+pub fn without_check_count(half: &str) -> String {
+    properties::without(half, CHECK_TIMES)
 }
 
 /// Returns the delay before the first check that the producer requests, in ms, or `default_ms`.

@@ -8,19 +8,23 @@ use protocol::message::{self, Decoded};
 use protocol::properties::{self, names};
 use protocol::requests::GetOpenTransactions;
 
+use super::TransactionContext;
 use super::open::{Half, Open, next_check};
-use crate::broker::Broker;
 use crate::clock::now_ms;
-use crate::later::park;
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
+use crate::replica::Replica;
+use crate::schedule::pending;
 
 /// Maximum number of individual transactions in a response. Each is read from the log.
 const MAX_LISTED: usize = 256;
 
-/// Counts all by their groups, and lists those that are asked for. Waits for the device.
-pub fn list(broker: &Broker, r: &GetOpenTransactions<'_>) -> Result<OpenTransactions, Refusal> {
-    let (settings, from) = (&broker.config.transactions, u64::try_from(r.from).unwrap_or(0));
-    let next_round = broker.transactions.next_round.load(Ordering::Relaxed).max(now_ms());
+/// Counts all open transactions by group, and lists the requested ones. Blocks on disk I/O.
+pub fn list(
+    context: &TransactionContext<'_>,
+    r: &GetOpenTransactions<'_>,
+) -> Result<OpenTransactions, ResponseError> {
+    let (settings, from) = (&context.config.transactions, u64::try_from(r.from).unwrap_or(0));
+    let next_round = context.transactions.next_round.load(Ordering::Relaxed).max(now_ms());
     let interval_ms = settings.check_interval.as_millis() as i64;
     let check = |half: &Half| next_check(half.due, next_round, interval_ms);
     let is_wanted = |half: &Half| r.producer_group.as_deref().is_none_or(|group| *half.group == *group);

@@ -8,8 +8,6 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use protocol::bodies::topic_config::TopicConfig;
-use protocol::codes::ResponseCode;
 use protocol::message::{self, Decoded, NewRecord, Record, SYS_COMMITTED, SYS_TRANSACTION};
 use protocol::names::{CHECK_MAX_TIME_TOPIC, HALF_READER, HALF_TOPIC, OP_HALF_TOPIC};
 use protocol::properties::{self, names};
@@ -18,15 +16,18 @@ use serde::{Deserialize, Serialize};
 use store::{Batch, RoleGeneration, Store};
 
 use super::half;
-use super::open::{Half, Open, Patience, Round};
-use crate::broker::Broker;
+use super::open::{CheckLimits, Half, Open, RoundPlan};
 use crate::clock::{has_jumped, now_ms};
-use crate::later::made;
-use crate::later::progress::{self, Progress};
+use crate::connection::error::ResponseError;
 use crate::reads::cursor::{Cursor, each_record};
-use crate::refusal::Refusal;
-use crate::writes::acks::Promise;
+use crate::replica::Replica;
+use crate::schedule::checkpoint::{self, Progress};
+use crate::schedule::restore;
+use crate::tables::catalog::Catalog;
+use crate::tables::topics::read_write_topic;
+use crate::writes::acks::AckCondition;
 use crate::writes::append::{self, Appended, append};
+use crate::writes::copy::copy_to;
 
 /// Maximum number of open transactions. Further half messages are rejected as busy.
 const MAX_OPEN: usize = 1_000_000;
@@ -100,10 +101,8 @@ impl Transactions {
     /// half message.
     pub fn admit_half(&self, catalog: &Catalog, generation: RoleGeneration) -> Result<(), ResponseError> {
         if self.open() >= MAX_OPEN {
-            return Err(Refusal::new(
-                ResponseCode::SYSTEM_BUSY,
-                format!("{MAX_OPEN} transactions wait for their producers already"),
-            ));
+            let remark = format!("{MAX_OPEN} transactions are already open");
+            return Err(ResponseError::busy(remark));
         }
         begin(catalog, generation).map_err(ResponseError::failed)
     }
@@ -393,16 +392,16 @@ struct Written {
     is_listed: bool,
 }
 
-fn new_batch(term: Term) -> Batch {
-    let mut batch = Batch::that_frees_space();
-    batch.prepare_in(term);
-    batch
-}
-
-/// Writes what a verdict makes of a half, and behind it that there is one.
-fn write(broker: &Broker, term: Term, physical: u64, offset: u64, verdict: Verdict) -> io::Result<Written> {
-    let mut batch = new_batch(term);
-    let bytes = broker.store.read_record(physical).map_err(io::Error::other)?;
+/// Appends the message that a resolution produces, if any, followed by its op record.
+fn write(
+    catalog: &Catalog,
+    generation: RoleGeneration,
+    physical: u64,
+    offset: u64,
+    resolution: Resolution,
+) -> io::Result<Written> {
+    let mut batch = append::internal_batch(generation);
+    let bytes = catalog.store.read_record(physical).map_err(io::Error::other)?;
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else {
         return Err(io::ErrorKind::InvalidData.into());
     };
@@ -421,48 +420,30 @@ fn write(broker: &Broker, term: Term, physical: u64, offset: u64, verdict: Verdi
     Ok(Written { ack_condition, is_listed: batch.stored(batch.len() - 1).is_some() })
 }
 
-/// Puts into the batch that halves have a verdict, as Java writes it.
-pub(super) fn list(broker: &Broker, batch: &mut Batch, offsets: &[u64]) -> io::Result<()> {
-    let queue = broker.store.queue_or_create(OP_HALF_TOPIC, 0);
-    let queue = queue.ok_or_else(|| io::Error::other("no queue for verdicts"))?;
-    let (body, address) = (half::settled(offsets), broker.address());
+/// Adds an op record in Java's format that lists these half messages as resolved.
+pub(super) fn push_op_record(replica: &Replica, batch: &mut Batch, offsets: &[u64]) -> io::Result<()> {
+    let queue = replica.system_queue(OP_HALF_TOPIC, 0);
+    let body = half::encode_resolved(offsets);
     let mut tags = String::new();
-    properties::push(&mut tags, names::TAGS, half::SETTLED_TAG);
-    let record = NewRecord {
-        born_timestamp: now_ms(),
-        born_host: address,
-        store_host: address,
-        properties: &tags,
-        ..NewRecord::of(OP_HALF_TOPIC, 0, body.as_bytes())
-    };
+    properties::push(&mut tags, names::TAGS, half::OP_TAG);
+    let record =
+        NewRecord { properties: &tags, ..replica.internal_record(OP_HALF_TOPIC, 0, body.as_bytes()) };
     append::push(batch, queue, &record);
     Ok(())
 }
 
-/// Keeps a half that nobody decided about where people find it.
-fn push_given_up(broker: &Broker, batch: &mut Batch, record: &Record<'_>) -> io::Result<()> {
-    if broker.topics.get(CHECK_MAX_TIME_TOPIC).is_none() {
-        // Only what is a topic can be read.
-        let topic = TopicConfig {
-            topic_name: CHECK_MAX_TIME_TOPIC.to_owned(),
-            read_queue_nums: 1,
-            write_queue_nums: 1,
-            ..TopicConfig::default()
-        };
-        broker.put_topic_if_absent(topic).map_err(|refusal| io::Error::other(refusal.remark))?;
+/// Adds a copy of a discarded half message to [`CHECK_MAX_TIME_TOPIC`], where administrators can read it.
+fn push_discarded(catalog: &Catalog, batch: &mut Batch, record: &Record<'_>) -> io::Result<()> {
+    if catalog.topics.get(CHECK_MAX_TIME_TOPIC).is_none() {
+        // Clients can read the queue only if its topic exists.
+        let topic = read_write_topic(CHECK_MAX_TIME_TOPIC, 1);
+        catalog.put_topic_if_absent(topic).map_err(|error| io::Error::other(error.remark))?;
     }
-    let queue = broker.store.queue_or_create(CHECK_MAX_TIME_TOPIC, 0);
-    let queue = queue.ok_or_else(|| io::Error::other("no queue for transactions that were given up"))?;
-    let kept = NewRecord {
-        flag: record.flag,
-        sys_flag: record.sys_flag,
-        born_timestamp: record.born_timestamp,
-        born_host: record.born_host,
-        store_host: broker.address(),
-        reconsume_times: record.reconsume_times,
+    let queue = catalog.system_queue(CHECK_MAX_TIME_TOPIC, 0);
+    let copy = NewRecord {
+        store_host: catalog.address(),
         prepared_transaction_offset: record.physical_offset,
-        properties: record.properties,
-        ..NewRecord::of(CHECK_MAX_TIME_TOPIC, 0, record.body)
+        ..copy_to(record, CHECK_MAX_TIME_TOPIC, 0)
     };
     append::push(batch, queue, &copy);
     Ok(())
@@ -471,11 +452,13 @@ fn push_given_up(broker: &Broker, batch: &mut Batch, record: &Record<'_>) -> io:
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
+    use protocol::bodies::topic_config::TopicConfig;
     use std::path::Path;
 
     use store::disk::memory::MemoryDisk;
 
-    use crate::test_broker;
+    use crate::broker::Broker;
+    use crate::testing::broker;
 
     const COMMIT: i32 = SYS_COMMITTED;
     const ROLL_BACK: i32 = SYS_TRANSACTION;
@@ -492,7 +475,7 @@ pub(super) mod tests {
         let properties = half::properties("T", 0, "TRAN_MSG\u{1}true\u{2}PGROUP\u{1}P\u{2}");
         let queue = broker.store.queue_or_create(HALF_TOPIC, 0).unwrap();
         let record = NewRecord { properties: &properties, ..NewRecord::of(HALF_TOPIC, 0, body.as_bytes()) };
-        let mut batch = new_batch(term);
+        let mut batch = append::internal_batch(generation);
         append::push(&mut batch, queue, &record);
         assert_eq!(append(broker, &mut batch, Instant::now()).stored, 1);
     }
@@ -618,8 +601,8 @@ pub(super) mod tests {
             // The message is in the log, but there was no space for its op record.
             let bytes = broker.store.read_record(physical).unwrap();
             let Decoded::Record(half) = message::decode(&bytes, bytes.len()) else { panic!() };
-            let mut batch = new_batch(term);
-            made::push(&broker, &mut batch, &half, SYS_COMMITTED).unwrap();
+            let mut batch = append::internal_batch(generation);
+            restore::push(&broker, &mut batch, &half, SYS_COMMITTED).unwrap();
             assert_eq!(append(&broker, &mut batch, Instant::now()).stored, 1);
             halves.write_checkpoint(&broker, 1).unwrap();
         }

@@ -3,31 +3,31 @@
 
 use std::time::Instant;
 
-use protocol::codes::ResponseCode;
 use protocol::message::{self, Decoded, NewRecord, Record};
 use protocol::names::{CHECK_MAX_TIME_TOPIC, HALF_TOPIC};
 use protocol::requests::ResumeCheckHalfMessage;
 use store::Batch;
 
-use super::verdicts::not_open;
-use super::{checks, half};
-use crate::broker::Broker;
+use super::resolve::not_open;
+use super::{TransactionContext, checks, half};
 use crate::clock::now_ms;
-use crate::handlers::send_message::refusal_of;
-use crate::later::park;
-use crate::refusal::Refusal;
-use crate::writes::acks::Promise;
+use crate::connection::error::{ResponseError, append_error};
+use crate::schedule::pending;
+use crate::writes::acks::AckCondition;
 use crate::writes::append::{self, Appended, append};
+use crate::writes::copy::copy_to;
 
-/// Does it now, whenever the next round is. Waits for the device.
+/// Restarts the checks and sends one immediately, without waiting for the next round. Blocks on disk I/O.
 ///
 /// # Errors
-/// The id names no half message, or one that has a verdict.
-pub fn resume(broker: &Broker, r: &ResumeCheckHalfMessage<'_>) -> Result<Option<Promise>, Refusal> {
+/// The id is not that of a half message, or the transaction is already resolved.
+pub fn resume(
+    context: &TransactionContext<'_>,
+    r: &ResumeCheckHalfMessage<'_>,
+) -> Result<Option<AckCondition>, ResponseError> {
     let id = &*r.msg_id;
     let no_id = || {
-        let remark = format!("msgId {id} is no offset id, which has 32 or 56 hexadecimal digits");
-        Refusal::new(ResponseCode::INVALID_PARAMETER, remark)
+        ResponseError::invalid(format!("msgId {id} is no offset id, which has 32 or 56 hexadecimal digits"))
     };
     let physical = r.physical_offset().and_then(|at| u64::try_from(at).ok()).ok_or_else(no_id)?;
     let missing = || ResponseError::failed(format!("can not find message by the offset, {physical}"));
@@ -35,8 +35,10 @@ pub fn resume(broker: &Broker, r: &ResumeCheckHalfMessage<'_>) -> Result<Option<
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Err(missing()) };
     let (physical, ack_condition) = match record.topic {
         HALF_TOPIC => (physical, None),
-        CHECK_MAX_TIME_TOPIC => put_back(broker, &record)?,
-        topic => return Err(Refusal::failed(format!("message {id} of topic {topic} is no half message"))),
+        CHECK_MAX_TIME_TOPIC => reopen(context, &record)?,
+        topic => {
+            return Err(ResponseError::failed(format!("message {id} of topic {topic} is no half message")));
+        }
     };
     if !context.transactions.with_open(context, |open| open.restart_checks(physical, now_ms()))? {
         return Err(not_open(physical));
@@ -47,29 +49,26 @@ pub fn resume(broker: &Broker, r: &ResumeCheckHalfMessage<'_>) -> Result<Option<
     Ok(ack_condition)
 }
 
-/// Stores the half message of a transaction that was given up once more. Returns where it is.
-fn put_back(broker: &Broker, given_up: &Record<'_>) -> Result<(u64, Option<Promise>), Refusal> {
-    let topic = park::target(given_up).map_or("", |(topic, _)| topic);
-    if broker.topics.get(topic).is_none() {
+/// Stores the half message of a discarded transaction again. Returns its physical offset.
+fn reopen(
+    context: &TransactionContext<'_>,
+    discarded: &Record<'_>,
+) -> Result<(u64, Option<AckCondition>), ResponseError> {
+    let topic = pending::target(discarded).map_or("", |(topic, _)| topic);
+    if context.topics.get(topic).is_none() {
         let remark = format!("the message is for topic {topic}, which does not exist: create it first");
-        return Err(Refusal::new(ResponseCode::TOPIC_NOT_EXIST, remark));
+        return Err(ResponseError::no_topic(remark));
     }
     let mut batch = Batch::default();
-    let term = broker.store.term();
-    batch.prepare_in(term);
-    broker.transactions.before_half(broker, term)?;
-    let queue = broker.store.queue_or_create(HALF_TOPIC, 0);
-    let queue = queue.ok_or_else(|| Refusal::failed("no queue for half messages"))?;
-    let properties = half::unasked(given_up.properties);
+    let generation = context.store.role_generation();
+    batch.set_role_generation(generation);
+    context.transactions.admit_half(context, generation)?;
+    let queue = context.system_queue(HALF_TOPIC, 0);
+    let properties = half::without_check_count(discarded.properties);
     let record = NewRecord {
-        flag: given_up.flag,
-        sys_flag: given_up.sys_flag,
-        born_timestamp: given_up.born_timestamp,
-        born_host: given_up.born_host,
-        store_host: broker.address(),
-        reconsume_times: given_up.reconsume_times,
+        store_host: context.address(),
         properties: &properties,
-        ..NewRecord::of(HALF_TOPIC, 0, given_up.body)
+        ..copy_to(discarded, HALF_TOPIC, 0)
     };
     append::push(&mut batch, queue, &record);
     let Appended { ack_condition, failure, .. } = append(context, &mut batch, Instant::now());

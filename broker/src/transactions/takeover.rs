@@ -7,10 +7,10 @@ use std::io;
 
 use protocol::names::{HALF_READER, HALF_TOPIC};
 
-use super::verdicts::{Settled, list, listed_since};
-use crate::broker::Broker;
-use crate::later::progress;
+use super::resolve::{TransactionProgress, listed_since, push_op_record};
 use crate::reads::cursor::{each_record, with_record};
+use crate::replica::Replica;
+use crate::schedule::checkpoint;
 use crate::takeover::delivered::{Delivered, Fingerprint};
 use crate::takeover::position::Position;
 use crate::writes::append::append_internal;

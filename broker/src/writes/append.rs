@@ -34,17 +34,24 @@ pub fn push(batch: &mut Batch, queue: Arc<Queue>, record: &NewRecord<'_>) -> usi
     batch.push(queue, record, properties::tags_code(reserved.tags), hashes)
 }
 
-/// Appends what `fill` puts into a batch: the broker's own bookkeeping, which goes on when the disk is too full for sends.
+/// Creates a batch that is accepted even when the disk is too full for sends, but only in this role generation.
+pub fn internal_batch(generation: RoleGeneration) -> Batch {
+    let mut batch = Batch::for_freeing_space();
+    batch.set_role_generation(generation);
+    batch
+}
+
+/// Appends the broker's own bookkeeping records, which `fill` adds to a batch. These are accepted even when the disk is
+/// too full for sends.
 ///
 /// # Errors
-/// Those of `fill`; and the log takes nothing now.
-pub fn append_own(
-    broker: &Broker,
-    term: Term,
+/// `fill` or the append failed.
+pub fn append_internal(
+    replica: &Replica,
+    generation: RoleGeneration,
     fill: impl FnOnce(&mut Batch) -> io::Result<()>,
 ) -> io::Result<()> {
-    let mut batch = Batch::that_frees_space();
-    batch.prepare_in(term);
+    let mut batch = internal_batch(generation);
     fill(&mut batch)?;
     append(replica, &mut batch, Instant::now()).failure.map_or(Ok(()), |e| Err(io::Error::other(e)))
 }

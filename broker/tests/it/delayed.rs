@@ -169,7 +169,7 @@ async fn metrics_report_delayed_retried_and_dead_lettered_messages() {
         "failed_messages_total{group=\"G\"} 2.0",
         "consumed_messages_total{group=\"G\"} 2.0",
     ]);
-    broker.attention.look(broker, 0);
+    broker::metrics::warnings::refresh(broker, 0);
     let info = wire.call(RequestCode::GET_BROKER_RUNTIME_INFO, &[], b"").await;
     let info = String::from_utf8(info.body).unwrap();
     assert!(info.contains("\"attention\":\"DeadLetters: consumers of G gave up "), "{info}");

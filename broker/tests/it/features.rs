@@ -34,10 +34,10 @@
 //! `FEATURES_SEEDS=10000 make test ONLY='test(/^features::/)'` runs more seeds. `FEATURES_SEED=7` runs one and prints
 //! its trace.
 
-mod held;
-mod judge;
-mod life;
+mod checker;
 mod member;
+mod pending_retention;
+mod simulation;
 mod timers;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use broker::broker::OffsetsToo;
 use broker::clock::now_ms;
 use broker::lite::expiry::expire;
-use broker::role::Duty;
+use broker::role::TargetRole;
+use broker::tables::cascade::DeleteOffsets;
 use protocol::bodies::lite::{BrokerLiteInfo, LiteClientInfo, LiteGroupInfo, LiteTopicInfo, ParentTopicInfo};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
@@ -363,11 +363,11 @@ async fn subscriptions_choose_their_offset_are_replaced_and_lapse() {
     c.control_ok("COMPLETE_REMOVE", &[]).await;
     assert_eq!(c.drain().await, "");
     c.subscribe(&["a"]).await;
-    expire(&member.broker, now_ms() + 4 * MINUTE).unwrap();
+    expire(&member.broker.lite_context(), now_ms() + 4 * MINUTE).unwrap();
     assert_eq!(c.drain().await, "");
     c.subscribe(&["b"]).await;
     c.subscribe(&["a"]).await;
-    expire(&member.broker, now_ms()).unwrap();
+    expire(&member.broker.lite_context(), now_ms()).unwrap();
     assert_eq!(c.drain().await, both);
 }
 
@@ -455,20 +455,20 @@ async fn expired_lite_topic_stays_deleted_and_its_slot_is_reused_clean() {
     let settings = [("maxLmqConsumeQueueNum", "1")];
     let (_dir, member, mut c) = start(&settings, WILDCARD).await;
     c.send(&[("a", "p"), ("a", "q")]).await;
-    expire(&member.broker, now_ms() + 9999 * MINUTE).unwrap();
-    make_parent(&member, &[("lite.topic.expiration", "1")]);
-    expire(&member.broker, now_ms() + 5 * MINUTE).unwrap();
+    expire(&member.broker.lite_context(), now_ms() + 9999 * MINUTE).unwrap();
+    create_parent(&member, &[("lite.topic.expiration", "1")]);
+    expire(&member.broker.lite_context(), now_ms() + 5 * MINUTE).unwrap();
     assert_eq!(c.send_batch(&["a", "b"]).await, ResponseCode::LMQ_QUOTA_EXCEEDED);
     assert_eq!(c.wire.pull("T", "0", "*", "0").await.messages().len(), 2, "nothing of it is stored");
     c.subscribe(&[]).await;
     let batch = c.pop(&[]).await;
     c.ack(&batch[..1]).await;
-    expire(&member.broker, now_ms() + 16 * MINUTE).unwrap();
-    assert_eq!(c.about(RequestCode::ACK_MESSAGE, &batch[1], &[]).await, ResponseCode::NO_MESSAGE);
+    expire(&member.broker.lite_context(), now_ms() + 16 * MINUTE).unwrap();
+    assert_eq!(c.call_with_handle(RequestCode::ACK_MESSAGE, &batch[1], &[]).await, ResponseCode::NO_MESSAGE);
     c.send(&[("a", "r")]).await;
     c.subscribe(&[]).await;
     assert_eq!(texts(&c.pop(&[]).await), "a 0 r");
-    expire(&member.broker, now_ms() + 16 * MINUTE).unwrap();
+    expire(&member.broker.lite_context(), now_ms() + 16 * MINUTE).unwrap();
     let (member, mut c) = restart(member, &settings).await;
     c.send(&[("b", "s")]).await;
     let (_member, mut c) = restart(member, &settings).await;
@@ -514,7 +514,7 @@ async fn retention_takes_messages_and_frees_slots_even_where_a_pointer_outlives_
         store.begin() == SEGMENT
     })
     .await;
-    expire(&member.broker, now_ms()).unwrap();
+    expire(&member.broker.lite_context(), now_ms()).unwrap();
     c.send(&[("c", "new")]).await;
     let (_member, mut c) = restart(member, &settings).await;
     assert_eq!(c.drain().await, "a 2 kept, c 0 new");

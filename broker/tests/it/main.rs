@@ -2,12 +2,12 @@
 #![allow(clippy::unwrap_used)]
 
 mod admin;
+mod delayed;
 mod features;
 mod flush;
 mod golden;
 mod hostile;
 mod java_master;
-mod later;
 mod lite;
 mod live_file;
 mod lost_master;

@@ -6,8 +6,8 @@ use std::fs;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::names::{METADATA_GROUP, METADATA_TOPIC};
 
-use crate::support::follower::Follower;
 use crate::support::member::{Member, SLAVE};
+use crate::support::mock_slave::MockSlave;
 use crate::support::*;
 
 fn dirs() -> (tempfile::TempDir, tempfile::TempDir) {

@@ -10,8 +10,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker::connection::session::BrokerService;
 use broker::role::Role;
-use broker::session::BrokerService;
 use broker::{Broker, Config, Listeners};
 use daemon::signals::Shutdown;
 use protocol::codes::{RequestCode, ResponseCode};

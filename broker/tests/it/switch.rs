@@ -15,8 +15,8 @@ use remoting::{Limits, Peer};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
-use crate::support::follower::Follower;
 use crate::support::member::Member;
+use crate::support::mock_slave::MockSlave;
 use crate::support::*;
 
 /// Settings of both members: a write is acknowledged only when both have it.

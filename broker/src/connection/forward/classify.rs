@@ -5,9 +5,9 @@ use protocol::frame::FrameView;
 use protocol::requests::{DecodeExt, PULL_SUBSCRIPTION, PullMessage};
 
 use crate::broker::Broker;
+use crate::connection::caller::is_send;
+use crate::connection::router::check_on_slave;
 use crate::handlers::admin::users;
-use crate::handlers::send_message::is_send;
-use crate::router::check_on_slave;
 
 /// Behaviour of a forwarded request when there is no master.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,8 +22,10 @@ pub(super) enum MasterNeed {
 pub(super) fn need(broker: &Broker, frame: &FrameView<'_>) -> Option<MasterNeed> {
     let is_master = broker.role.is_master();
     let is_preferred = match RequestCode(frame.header.code) {
-        code if is_send(code) || check_on_slave(code).is_err() => return Some(Need::Required),
-        code if access::changes_users(code) && users::is_for_master(frame) => return Some(Need::Required),
+        code if is_send(code) || check_on_slave(code).is_err() => return Some(MasterNeed::Required),
+        code if access::changes_users(code) && users::is_for_master(frame) => {
+            return Some(MasterNeed::Required);
+        }
         RequestCode::INVOKE_BROKER_TO_RESET_OFFSET | RequestCode::CLONE_GROUP_OFFSET => {
             return Some(MasterNeed::Required);
         }

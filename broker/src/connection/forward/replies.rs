@@ -9,10 +9,10 @@ use protocol::requests::{DecodeExt, PushReply, SendMessage};
 use remoting::{Mailbox, OnRequest, Peer, Reply, ServerRequest};
 
 use crate::broker::Broker;
-use crate::handlers::send_message::is_send;
+use crate::connection::caller::is_send;
+use crate::connection::client_calls::RelayedRequest;
+use crate::connection::error::ResponseError;
 use crate::handlers::send_reply;
-use crate::refusal::Refusal;
-use crate::relay::Relayed;
 
 /// Records the requester's connection if the message to be forwarded expects a reply.
 pub(super) fn record_requester(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) {

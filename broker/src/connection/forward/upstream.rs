@@ -12,10 +12,11 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::{Released, producers, unavailable};
-use crate::caller::Caller;
-use crate::owed::Answer;
-use crate::role::elected::{Route, Standing};
+use super::{ForwardAction, producers};
+use crate::connection::caller::Caller;
+use crate::connection::error::ResponseError;
+use crate::connection::response::HandlerResult;
+use crate::role::controller_mode::{ReplicaState, Route};
 
 /// Delay before reconnecting to the master.
 const RECONNECT_DELAY: Duration = Duration::from_millis(50);
@@ -116,9 +117,9 @@ impl Upstream {
         };
         self.bytes += size;
         self.calls.spawn(async move {
-            let answer = tokio::select! {
-                response = call => response.map(answer).map_err(unavailable),
-                () = replaced => Err(unavailable("the master was lost before it answered")),
+            let result = tokio::select! {
+                response = call => response.map(to_handler_result).map_err(ResponseError::unavailable),
+                () = replaced => Err(ResponseError::unavailable("the master was lost before it responded")),
             };
             (ForwardAction::Respond(caller, received_at, result), size)
         });

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
 
 type Attributes = BTreeMap<String, String>;
 

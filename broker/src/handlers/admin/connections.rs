@@ -10,7 +10,7 @@ use protocol::requests::{ConsumerGroup, GroupOnTopic, ProducerGroup};
 
 use crate::broker::Broker;
 use crate::clock::now_ms;
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
 
 /// Returns the connections and subscriptions of a consumer group.
 pub fn consumers(broker: &Broker, r: &ConsumerGroup<'_>) -> Result<ConsumerConnection, ResponseError> {

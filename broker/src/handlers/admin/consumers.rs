@@ -15,26 +15,28 @@ use protocol::requests::{
 
 use super::messages;
 use crate::broker::Broker;
-use crate::owed::{Answer, Held, Ticket, Waits};
-use crate::refusal::Refusal;
-use crate::relay::Relayed;
+use crate::connection::client_calls::RelayedRequest;
+use crate::connection::error::ResponseError;
+use crate::connection::response::{HandlerResult, LongPoll};
+use crate::connection::wake::WakeHandle;
 
 /// Time that consumers have to report their offsets. Shorter than the tools' 5 s timeout, so that one unresponsive
 /// consumer does not hide the others.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// Asks a consumer what it does; its answer is passed on as it is.
-pub fn running_info(broker: &Broker, r: &GetConsumerRunningInfo<'_>) -> Result<Answer, Refusal> {
-    let member = Member::find(broker, &r.consumer_group, &r.client_id)?;
-    member.ask(broker, RequestCode::GET_CONSUMER_RUNNING_INFO, r, b"").map(held)
+/// Requests a consumer's running info and relays the response unchanged.
+pub fn running_info(broker: &Broker, r: &GetConsumerRunningInfo<'_>) -> Result<HandlerResult, ResponseError> {
+    check_online(broker, &r.consumer_group, &r.client_id)?;
+    relay(broker, &r.consumer_group, &r.client_id, RequestCode::GET_CONSUMER_RUNNING_INFO, r, b"")
+        .map(HandlerResult::suspend)
 }
 
-/// Has a consumer consume one stored message now. No offset moves.
-pub fn consume_directly(broker: &Broker, r: &ConsumeDirectly<'_>) -> Result<Answer, Refusal> {
-    let member = Member::find(broker, &r.consumer_group, &r.client_id)?;
+/// Makes a consumer process one stored message immediately. No offset changes.
+pub fn consume_directly(broker: &Broker, r: &ConsumeDirectly<'_>) -> Result<HandlerResult, ResponseError> {
+    check_online(broker, &r.consumer_group, &r.client_id)?;
     let Some((_, offset)) = read_offset_msg_id(&r.msg_id) else {
         let remark = format!("msgId {} is not an offset id; use the message's offsetMsgId", r.msg_id);
-        return Err(Refusal::new(ResponseCode::INVALID_PARAMETER, remark));
+        return Err(ResponseError::invalid(remark));
     };
     let record = messages::by_offset(broker, &ViewMessage { topic: None, offset })?;
     let topic = r.topic.as_deref().and_then(|topic| broker.topics.get(topic));
@@ -44,7 +46,8 @@ pub fn consume_directly(broker: &Broker, r: &ConsumeDirectly<'_>) -> Result<Answ
         group_sys_flag: broker.groups.get(&r.consumer_group).map(|group| group.group_sys_flag),
         ..r.clone()
     };
-    member.ask(broker, RequestCode::CONSUME_MESSAGE_DIRECTLY, &fields, &record).map(held)
+    relay(broker, &r.consumer_group, &r.client_id, RequestCode::CONSUME_MESSAGE_DIRECTLY, &fields, &record)
+        .map(HandlerResult::suspend)
 }
 
 /// Requests the offsets of a group's consumers concurrently. Consumers that do not respond are omitted, as in Java.
@@ -61,47 +64,35 @@ pub fn status(broker: &Broker, r: &GetConsumerStatus<'_>) -> Result<HandlerResul
     }
     let mut collector = StatusCollector::default();
     for client in clients {
-        let member = Member { group, client: &client };
-        match member.ask(broker, RequestCode::GET_CONSUMER_STATUS_FROM_CLIENT, r, b"") {
-            Ok(relayed) => survey.pending.push((client, relayed)),
-            Err(refusal) if refusal.code == ResponseCode::SYSTEM_BUSY => return Err(refusal),
+        match relay(broker, group, &client, RequestCode::GET_CONSUMER_STATUS_FROM_CLIENT, r, b"") {
+            Ok(relayed) => collector.pending.push((client, relayed)),
+            Err(error) if error.code == ResponseCode::SYSTEM_BUSY => return Err(error),
             Err(_) => {}
         }
     }
-    Ok(held(survey))
+    Ok(HandlerResult::suspend(collector))
 }
 
-fn held(waits: impl Waits + 'static) -> Answer {
-    Answer::When(Held::Other(Box::new(waits)))
-}
-
-/// A connected member of a consumer group.
-struct Member<'a> {
-    group: &'a str,
-    client: &'a str,
-}
-
-impl<'a> Member<'a> {
-    fn find(broker: &Broker, group: &'a str, client: &'a str) -> Result<Self, Refusal> {
-        if !broker.clients.has_consumer(group, client) {
-            return Err(Refusal::failed(format!("The Consumer <{group}> <{client}> not online")));
-        }
-        Ok(Member { group, client })
+fn check_online(broker: &Broker, group: &str, client: &str) -> Result<(), ResponseError> {
+    if !broker.clients.has_consumer(group, client) {
+        return Err(ResponseError::failed(format!("The Consumer <{group}> <{client}> not online")));
     }
+    Ok(())
+}
 
-    fn ask(
-        self,
-        broker: &Broker,
-        code: RequestCode,
-        fields: &impl EncodeExt,
-        body: &[u8],
-    ) -> Result<Relayed, Refusal> {
-        let Member { group, client } = self;
-        broker.relay.ask(format!("consumer <{group}> <{client}>"), |opaque| {
-            let head = CommandHead::request(Serialization::Json, code.0, opaque);
-            broker.clients.ask_consumer(group, client, |out| frame::encode(out, &head, fields, body))
-        })
-    }
+/// Sends a request to one client of a consumer group.
+fn relay(
+    broker: &Broker,
+    group: &str,
+    client: &str,
+    code: RequestCode,
+    fields: &impl EncodeExt,
+    body: &[u8],
+) -> Result<RelayedRequest, ResponseError> {
+    broker.relay.request(format!("consumer <{group}> <{client}>"), |opaque| {
+        let head = CommandHead::request(Serialization::Json, code.0, opaque);
+        broker.clients.send_to_consumer(group, client, |out| frame::encode(out, &head, fields, body))
+    })
 }
 
 /// Collects the offsets of several clients.

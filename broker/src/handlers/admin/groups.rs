@@ -5,15 +5,15 @@ use std::sync::Arc;
 use protocol::bodies::subscription_group::{
     GroupForbidden, SubscriptionGroupConfig, SubscriptionGroupList, SubscriptionGroupWrapper,
 };
-use protocol::codes::ResponseCode;
 use protocol::json::JsonBody;
 use protocol::requests::{DeleteSubscriptionGroup, GetPage, GetPageReply, GroupName, UpdateGroupForbidden};
 
 use super::{attributes, pages};
-use crate::broker::{Broker, OffsetsToo};
+use crate::broker::Broker;
+use crate::connection::error::ResponseError;
+use crate::connection::response::HandlerResult;
 use crate::metadata::MAX_CONFIG;
-use crate::owed::Answer;
-use crate::refusal::Refusal;
+use crate::tables::cascade::DeleteOffsets;
 use crate::tables::groups::check_name;
 use crate::tables::topics::MAX_QUEUES;
 
@@ -28,12 +28,15 @@ pub fn put(broker: &Broker, group: SubscriptionGroupConfig) -> Result<(), Respon
     broker.put_group(validate(broker, group)?)
 }
 
-/// Returns a group as it is to be stored.
-fn checked(broker: &Broker, mut group: SubscriptionGroupConfig) -> Result<SubscriptionGroupConfig, Refusal> {
-    check_name(&group.group_name).map_err(|e| Refusal::new(ResponseCode::INVALID_PARAMETER, e))?;
+/// Validates a group and merges it with the stored one.
+fn validate(
+    broker: &Broker,
+    mut group: SubscriptionGroupConfig,
+) -> Result<SubscriptionGroupConfig, ResponseError> {
+    check_name(&group.group_name).map_err(ResponseError::invalid)?;
     if !(0..=MAX_QUEUES).contains(&group.retry_queue_nums) {
         let remark = format!("retryQueueNums {} is not between 0 and {MAX_QUEUES}", group.retry_queue_nums);
-        return Err(Refusal::new(ResponseCode::INVALID_PARAMETER, remark));
+        return Err(ResponseError::invalid(remark));
     }
     let old = broker.groups.get(&group.group_name).map(Arc::unwrap_or_clone).unwrap_or_default();
     group.attributes = attributes::GROUP.apply_map(old.attributes, &group.attributes)?;
@@ -43,7 +46,7 @@ fn checked(broker: &Broker, mut group: SubscriptionGroupConfig) -> Result<Subscr
     if bytes > MAX_CONFIG {
         let remark =
             format!("group[{}]: {bytes} bytes of settings are more than {MAX_CONFIG}", group.group_name);
-        return Err(Refusal::new(ResponseCode::INVALID_PARAMETER, remark));
+        return Err(ResponseError::invalid(remark));
     }
     Ok(group)
 }
@@ -59,13 +62,8 @@ pub fn all(broker: &Broker, r: &GetPage) -> HandlerResult {
 }
 
 /// Returns one group.
-pub fn get(broker: &Broker, r: &GroupName<'_>) -> Result<Arc<SubscriptionGroupConfig>, Refusal> {
-    let missing = || {
-        Refusal::new(
-            ResponseCode::SUBSCRIPTION_GROUP_NOT_EXIST,
-            format!("No group in this broker. group: {}", r.group),
-        )
-    };
+pub fn get(broker: &Broker, r: &GroupName<'_>) -> Result<Arc<SubscriptionGroupConfig>, ResponseError> {
+    let missing = || ResponseError::no_group(format!("No group in this broker. group: {}", r.group));
     broker.groups.get(&r.group).ok_or_else(missing)
 }
 
@@ -79,7 +77,7 @@ pub fn forbidden(broker: &Broker, r: UpdateGroupForbidden<'_>) -> Result<GroupFo
                 "group[{}]: {bytes} bytes of settings and forbidden topics are more than {MAX_CONFIG}",
                 r.group
             );
-            return Err(Refusal::new(ResponseCode::INVALID_PARAMETER, remark));
+            return Err(ResponseError::invalid(remark));
         }
         broker.edit_group(&r.group, |group| match readable {
             true => _ = group.forbidden_topics.remove(&*r.topic),

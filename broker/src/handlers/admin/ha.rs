@@ -9,7 +9,7 @@ use replication::{ProgressSnapshot, SlaveStatus};
 
 use crate::broker::Broker;
 use crate::clock::now_ms;
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
 use crate::role::Role;
 use crate::role::slave::LinkState;
 

@@ -6,8 +6,9 @@ use protocol::requests::{QueryMessage, QueryMessageReply, ViewMessage};
 
 use crate::broker::Broker;
 use crate::clock::blocking;
+use crate::connection::error::ResponseError;
+use crate::connection::response::HandlerResult;
 use crate::reads::by_tag::ByTag;
-use crate::refusal::Refusal;
 
 /// Maximum messages per query, as in Java (`defaultQueryMaxNum`).
 const MAX_FOUND: usize = 32;
@@ -16,7 +17,7 @@ const MAX_FOUND: usize = 32;
 pub(super) const MAX_BODY: usize = MAX_FRAME - (64 << 10);
 
 /// Finds messages by key, unique key or tag, newest first.
-pub fn by_key(broker: &Broker, r: &QueryMessage<'_>) -> Result<(QueryMessageReply, Vec<u8>), Refusal> {
+pub fn by_key(broker: &Broker, r: &QueryMessage<'_>) -> Result<HandlerResult, ResponseError> {
     // Batches and retries can share a unique key. Like Java, ignore the requested maximum for such queries.
     let unique = r.unique_key_query.as_deref() == Some("true") || r.index_type.as_deref() == Some("U");
     let max = if unique { MAX_FOUND } else { (r.max_num.max(1) as usize).min(MAX_FOUND) };
@@ -42,7 +43,7 @@ pub fn by_key(broker: &Broker, r: &QueryMessage<'_>) -> Result<(QueryMessageRepl
         index_last_update_timestamp: broker.store.last_store_time(),
         index_last_update_phyoffset: broker.store.written() as i64,
     };
-    Ok((fields, body))
+    Ok(HandlerResult::fields_and_bytes(fields, body))
 }
 
 /// Returns the record at a physical offset.

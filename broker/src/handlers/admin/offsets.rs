@@ -3,12 +3,10 @@
 use std::collections::BTreeMap;
 
 use protocol::bodies::group_list::GroupList;
-use protocol::bodies::message_queue::MessageQueue;
 use protocol::bodies::offsets::{ConsumerOffsetSerializeWrapper, CorrectionOffsets};
 use protocol::bodies::reset_offset::ResetOffset;
 use protocol::bodies::stats::{ConsumeStats, ConsumeStatsList, OffsetWrapper};
 use protocol::bodies::topic_list::TopicList;
-use protocol::codes::ResponseCode;
 use protocol::json::JsonBody;
 use protocol::names;
 use protocol::requests::{
@@ -18,9 +16,8 @@ use protocol::requests::{
 
 use super::messages::MAX_BODY;
 use crate::broker::Broker;
-use crate::clock::blocking;
+use crate::connection::error::ResponseError;
 use crate::handlers::queue_offset;
-use crate::refusal::Refusal;
 use crate::tables::offsets::{Queues, key};
 
 /// Returns all consumer offsets.
@@ -50,9 +47,7 @@ pub fn consume_stats(broker: &Broker, r: &GetConsumeStats<'_>) -> Result<Consume
             let done = position.map(|at| (at.next - at.in_flight) as i64).or(committed.get(&id).copied());
             let mut offset = queue_stats(broker, &topic, id, done)?;
             offset.pull_offset += position.map_or(0, |at| at.in_flight as i64);
-            let queue =
-                MessageQueue { broker_name: broker.config.name.clone(), queue_id: id, topic: topic.clone() };
-            stats.offset_table.insert(queue, offset);
+            stats.offset_table.insert(broker.message_queue(&topic, id), offset);
         }
     }
     Ok(stats)
@@ -72,21 +67,16 @@ fn queue_stats(
         offset.broker_offset = queue.next() as i64;
         // When the last consumed message was stored.
         if offset.consumer_offset > 0 {
-            let mut one = Vec::with_capacity(1);
-            let read = blocking(|| queue.entries(offset.consumer_offset as u64 - 1, 1, true, &mut one));
-            read.map_err(Refusal::failed)?;
-            let time = one.first().map_or(Ok(None), |e| blocking(|| broker.store.intact_store_time(e)))?;
-            offset.last_timestamp = time.unwrap_or(0);
+            let last_consumed = offset.consumer_offset as u64 - 1;
+            offset.last_timestamp = queue_offset::store_time(broker, &queue, last_consumed)?.unwrap_or(0);
         }
     }
     Ok(offset)
 }
 
 /// Returns the groups that consume a topic: those connected and those with offsets on it.
-pub fn groups_of_topic(broker: &Broker, r: &TopicName<'_>) -> Result<GroupList, Refusal> {
-    if broker.topics.get(&r.topic).is_none() {
-        return Err(Refusal::new(ResponseCode::TOPIC_NOT_EXIST, format!("topic[{}] not exist", r.topic)));
-    }
+pub fn groups_of_topic(broker: &Broker, r: &TopicName<'_>) -> Result<GroupList, ResponseError> {
+    super::topics::find(broker, &r.topic)?;
     let connected = broker.clients.groups_subscribing(&r.topic);
     Ok(GroupList { group_list: connected.into_iter().chain(broker.offsets.groups_of(&r.topic)).collect() })
 }
@@ -155,27 +145,23 @@ pub fn reset(broker: &Broker, r: &InvokeResetOffset<'_>) -> Result<ResetOffset, 
         return Err(ResponseError::failed("Can not reset offset in slave broker"));
     }
     let Some(config) = broker.topics.get(topic) else {
-        return Err(Refusal::new(ResponseCode::TOPIC_NOT_EXIST, format!("Topic {topic} does not exist")));
+        return Err(ResponseError::no_topic(format!("Topic {topic} does not exist")));
     };
     if broker.groups.get(group).is_none() {
-        let remark = format!("Group {group} does not exist");
-        return Err(Refusal::new(ResponseCode::SUBSCRIPTION_GROUP_NOT_EXIST, remark));
+        return Err(ResponseError::no_group(format!("Group {group} does not exist")));
     }
     let queues = 0..config.read_queue_nums;
     let queues: Queues = match r.queue_id {
         ..0 => queues.map(|id| Ok((id, offset_at(broker, r, id)?))).collect::<Result<_, ResponseError>>()?,
         id if queues.contains(&id) => Queues::from([(id, target_offset(broker, r, id)?)]),
         id => {
-            let remark = format!("queueId {id} is none of topic {topic}, which has {}", queues.end);
-            return Err(Refusal::new(ResponseCode::INVALID_PARAMETER, remark));
+            let remark =
+                format!("queueId {id} is out of range for topic {topic}, which has {} queues", queues.end);
+            return Err(ResponseError::invalid(remark));
         }
     };
     broker.reset_offsets(group, topic, &queues)?;
-    let queue = |queue_id| MessageQueue {
-        broker_name: broker.config.name.clone(),
-        queue_id,
-        topic: topic.to_owned(),
-    };
+    let queue = |id| broker.message_queue(topic, id);
     Ok(ResetOffset { offset_table: queues.into_iter().map(|(id, offset)| (queue(id), offset)).collect() })
 }
 
@@ -209,8 +195,7 @@ pub fn copy(broker: &Broker, r: &CloneGroupOffset<'_>) -> Result<(), ResponseErr
         return Err(ResponseError::failed("Can not reset offset in slave broker"));
     }
     if broker.group_or_create(to)?.is_none() {
-        let remark = format!("Group {to} does not exist");
-        return Err(Refusal::new(ResponseCode::SUBSCRIPTION_GROUP_NOT_EXIST, remark));
+        return Err(ResponseError::no_group(format!("Group {to} does not exist")));
     }
     let topics = match r.topic.as_deref().filter(|topic| !topic.trim().is_empty()) {
         Some(topic) => vec![topic.to_owned()],

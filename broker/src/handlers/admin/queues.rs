@@ -1,20 +1,15 @@
-//! What the indexes of queues show: the age of messages (303), the entries themselves (321).
-
-use std::sync::Arc;
 //! Admin requests that read queue indexes: QUERY_CONSUME_TIME_SPAN (303) and QUERY_CONSUME_QUEUE (321).
 
 use protocol::bodies::consume_queue::{QueueEntries, QueueEntry};
-use protocol::bodies::message_queue::MessageQueue;
 use protocol::bodies::time_span::{ConsumeTimeSpans, QueueTimeSpan};
-use protocol::bodies::topic_config::TopicConfig;
-use protocol::codes::ResponseCode;
 use protocol::requests::{GroupOnTopic, QueryConsumeQueue};
 use store::{Entry, Queue};
 
+use super::topics;
 use crate::broker::Broker;
 use crate::clock::{blocking, now_ms};
+use crate::connection::error::ResponseError;
 use crate::reads::selector;
-use crate::refusal::Refusal;
 
 /// Maximum entries per response.
 const MAX_ENTRIES: i32 = 10_000;
@@ -22,15 +17,15 @@ const MAX_ENTRIES: i32 = 10_000;
 const NO_TIME: i64 = -1;
 
 /// Returns for each queue when its first, its last and the group's last consumed message were stored.
-pub fn time_spans(broker: &Broker, r: &GroupOnTopic<'_>) -> Result<ConsumeTimeSpans, Refusal> {
-    let ids = 0..find_topic(broker, &r.topic)?.write_queue_nums;
+pub fn time_spans(broker: &Broker, r: &GroupOnTopic<'_>) -> Result<ConsumeTimeSpans, ResponseError> {
+    let ids = 0..topics::find(broker, &r.topic)?.write_queue_nums;
     let spans = blocking(|| ids.map(|id| time_span(broker, r, id)).collect::<Result<_, _>>())?;
     Ok(ConsumeTimeSpans { consume_time_span_set: spans })
 }
 
 /// Returns entries of a queue from an offset on; none if the offset is outside the queue.
-pub fn entries(broker: &Broker, r: &QueryConsumeQueue<'_>) -> Result<QueueEntries, Refusal> {
-    let topic = find_topic(broker, &r.topic)?;
+pub fn entries(broker: &Broker, r: &QueryConsumeQueue<'_>) -> Result<QueueEntries, ResponseError> {
+    let topic = topics::find(broker, &r.topic)?;
     if !(0..topic.read_queue_nums.max(topic.write_queue_nums)).contains(&r.queue_id) {
         return Err(ResponseError::failed(format!("{}@{} is not exist!", r.queue_id, r.topic)));
     }
@@ -40,10 +35,10 @@ pub fn entries(broker: &Broker, r: &QueryConsumeQueue<'_>) -> Result<QueueEntrie
         response.filter_data =
             response.subscription_data.is_none().then(|| format!("{group}@{} is not online!", r.topic));
     }
-    let Some(queue) = broker.store.queue(&r.topic, r.queue_id as u32) else { return Ok(answer) };
-    let subscription = answer.subscription_data.as_ref();
-    let selector =
-        subscription.and_then(|s| selector::read(broker, Some(&s.expression_type), &s.sub_string).ok());
+    let Some(queue) = broker.store.queue(&r.topic, r.queue_id as u32) else { return Ok(response) };
+    let subscription = response.subscription_data.as_ref();
+    let selector = subscription
+        .and_then(|s| selector::read(&broker.expressions, Some(&s.expression_type), &s.sub_string).ok());
     let entries = blocking(|| read(&queue, r.index, r.count.clamp(0, MAX_ENTRIES) as u64))?;
     response.queue_data.extend(entries.iter().map(|entry| QueueEntry {
         eval: selector.as_ref().is_some_and(|selector| selector.tags.matches(entry.tags_code)),
@@ -55,12 +50,7 @@ pub fn entries(broker: &Broker, r: &QueryConsumeQueue<'_>) -> Result<QueueEntrie
     Ok(QueueEntries { min_queue_index: min as i64, max_queue_index: max as i64, ..response })
 }
 
-fn find_topic(broker: &Broker, topic: &str) -> Result<Arc<TopicConfig>, Refusal> {
-    let missing = || Refusal::new(ResponseCode::TOPIC_NOT_EXIST, format!("topic[{topic}] not exist"));
-    broker.topics.get(topic).ok_or_else(missing)
-}
-
-fn time_span(broker: &Broker, r: &GroupOnTopic<'_>, queue_id: i32) -> Result<QueueTimeSpan, Refusal> {
+fn time_span(broker: &Broker, r: &GroupOnTopic<'_>, queue_id: i32) -> Result<QueueTimeSpan, ResponseError> {
     let queue = broker.store.queue(&r.topic, queue_id as u32);
     let (min, max) =
         queue.as_ref().map(|queue| queue.bounds()).map_or((0, 0), |(min, max)| (min as i64, max as i64));
@@ -73,11 +63,7 @@ fn time_span(broker: &Broker, r: &GroupOnTopic<'_>, queue_id: i32) -> Result<Que
         consume_time_stamp: stored((next - 1).max(min))?.unwrap_or(NO_TIME),
         delay_time: stored(next)?.map_or(0, |time| (now_ms() - time).max(0)),
         max_time_stamp: stored(max - 1)?.unwrap_or(NO_TIME),
-        message_queue: MessageQueue {
-            broker_name: broker.config.name.clone(),
-            queue_id,
-            topic: r.topic.to_string(),
-        },
+        message_queue: broker.message_queue(&r.topic, queue_id),
         min_time_stamp: stored(min)?.unwrap_or(NO_TIME),
     })
 }

@@ -6,7 +6,6 @@ use protocol::bodies::data_version::DataVersion;
 use protocol::bodies::join::{ElectedLog, JoinReply, LogRange};
 use protocol::bodies::offsets::DelayOffsetSerializeWrapper;
 use protocol::bodies::timer::{TimerCheckpoint, TimerMetrics};
-use protocol::codes::ResponseCode;
 use protocol::json::JsonBody;
 use protocol::names::TIMER_TOPIC;
 use protocol::requests::{ExchangeHaInfo, ExchangeHaInfoReply};
@@ -17,7 +16,7 @@ use tracing::info;
 
 use crate::broker::Broker;
 use crate::clock::{blocking, now_ms};
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
 use crate::repair;
 use crate::role::Role;
 use crate::role::controller_mode::history;
@@ -51,10 +50,9 @@ pub fn exchange_ha_info(
         broker_name: None,
     };
     if r.broker_name.is_some() {
-        let refuse = |why| Refusal::new(ResponseCode::NO_PERMISSION, why);
-        broker.joins.check(&broker.identity, r, peer.addr).map_err(refuse)?;
-        if broker.metadata.switch_on(&broker.offsets) {
-            info!("a slave has come: changes of topics, groups and offsets go into the log from now on");
+        broker.joins.check(&broker.identity, r, peer.addr).map_err(ResponseError::no_permission)?;
+        if broker.metadata.enable(&broker.offsets) {
+            info!("first slave joined, logging topic, group and offset changes from now on");
         }
         response.cluster_name = Some(broker.config.cluster.clone().into());
         response.broker_name = Some(broker.config.name.clone().into());
@@ -74,7 +72,7 @@ pub fn log_range(broker: &Broker, body: &[u8]) -> Result<Vec<u8>, ResponseError>
     if (&cluster, &broker_name) != own {
         let remark =
             format!("this broker belongs to group {} of cluster {}, the requester to another", own.1, own.0);
-        return Err(Refusal::new(ResponseCode::NO_PERMISSION, remark));
+        return Err(ResponseError::no_permission(remark));
     }
     let epochs = epochs.into_iter().map(|(epoch, begin)| Epoch { epoch, begin }).collect();
     let requested = History { begin, end: end.min(begin.saturating_add(repair::MAX_RANGE)), epochs };

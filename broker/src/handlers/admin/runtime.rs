@@ -133,7 +133,7 @@ pub fn info(broker: &Broker) -> KvTable {
     // Gantry-specific keys: why sends are rejected, and warnings for administrators.
     put("diskFull", store.is_full().to_string());
     put("brokerPermission", broker.permission().to_string());
-    put("attention", crate::attention::all(broker).join("; "));
+    put("attention", crate::metrics::warnings::all(broker).join("; "));
     table
 }
 
@@ -187,17 +187,13 @@ fn bound_ms(times: &[(f64, u64)], at: usize) -> f64 {
     times[..=at].iter().rev().find(|(to, _)| to.is_finite()).map_or(0.0, |(to, _)| to * 1000.0)
 }
 
-/// Writes an amount of bytes as Java does: `512 B`, `1.5 GiB`.
-fn readable(bytes: u64) -> String {
-    let mut value = bytes as f64;
-    let mut units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"].into_iter();
-    let mut unit = units.next().unwrap_or_default();
-    while value >= 1024.0
-        && let Some(larger) = units.next()
-    {
-        (value, unit) = (value / 1024.0, larger);
+/// Formats a byte count as Java does: `512 B`, `1.5 GiB`.
+fn format_bytes(bytes: u64) -> String {
+    const UNITS: [&str; 7] = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
+    match bytes.max(1).ilog(1024) {
+        0 => format!("{bytes} B"),
+        power => format!("{:.1} {}", bytes as f64 / 1024u64.pow(power) as f64, UNITS[power as usize]),
     }
-    if unit == "B" { format!("{bytes} B") } else { format!("{value:.1} {unit}") }
 }
 
 fn runtime_text(ms: i64) -> String {

@@ -7,7 +7,8 @@ use protocol::json::JsonBody;
 use protocol::requests::BrokerConfigReply;
 
 use crate::broker::Broker;
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
+use crate::connection::response::HandlerResult;
 
 /// Atomically applies the settings in a properties text.
 pub fn update(broker: &Broker, text: &[u8]) -> Result<(), ResponseError> {
@@ -15,14 +16,15 @@ pub fn update(broker: &Broker, text: &[u8]) -> Result<(), ResponseError> {
     broker.change_settings(&updates).map(drop).map_err(ResponseError::failed)
 }
 
-/// Returns every setting as it holds now, sorted by key.
-pub fn show(broker: &Broker) -> Result<(BrokerConfigReply<'static>, Vec<u8>), Refusal> {
+/// Returns the current value of every setting, sorted by key.
+pub fn show(broker: &Broker) -> Result<HandlerResult, ResponseError> {
     let mut fixed = broker.config.to_properties();
     broker.access.update_properties(&mut fixed);
     let mut pairs: std::collections::BTreeMap<_, _> = fixed.into_iter().collect();
     pairs.extend(broker.live.load().to_properties().map(|(key, value)| (key.to_owned(), value)));
-    // Tools take 0 for the master, also where masters are elected.
-    pairs.insert("brokerId".to_owned(), broker.terms.id().to_string());
-    let version = String::from_utf8(broker.live.version().encode()).map_err(Refusal::failed)?;
-    Ok((BrokerConfigReply { version: version.into() }, config::write(&Vec::from_iter(pairs)).into_bytes()))
+    // Tools expect id 0 for the master, even in controller mode.
+    pairs.insert("brokerId".to_owned(), broker.role.id().to_string());
+    let version = String::from_utf8(broker.live.version().encode()).map_err(ResponseError::failed)?;
+    let body = config::write(&Vec::from_iter(pairs)).into_bytes();
+    Ok(HandlerResult::fields_and_bytes(BrokerConfigReply { version: version.into() }, body))
 }

@@ -4,7 +4,7 @@ use protocol::bodies::broker_stats::BrokerStatsData;
 use protocol::requests::ViewBrokerStats;
 
 use crate::broker::Broker;
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
 
 /// Returns one statistic.
 pub fn view(broker: &Broker, r: &ViewBrokerStats<'_>) -> Result<BrokerStatsData, ResponseError> {

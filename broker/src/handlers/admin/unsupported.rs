@@ -2,7 +2,7 @@
 
 use protocol::codes::{RequestCode, ResponseCode};
 
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
 
 /// Returns the error response for a request code that has no handler.
 pub fn error(code: RequestCode) -> ResponseError {

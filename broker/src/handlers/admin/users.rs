@@ -7,14 +7,15 @@ use protocol::bodies::acl::{self, ENABLE, MASTER_ONLY, SUPER, UserInfo};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::FrameView;
 use protocol::json::JsonBody;
-use remoting::{Peer, Reply};
+use remoting::Peer;
 
-use crate::admission;
 use crate::broker::Broker;
 use crate::clock::blocking;
+use crate::connection::auth;
+use crate::connection::error::ResponseError;
+use crate::connection::response::{HandlerResult, LongPoll};
+use crate::connection::wake::WakeHandle;
 use crate::metadata::Change;
-use crate::owed::{Answer, Held, Ticket, Waits};
-use crate::refusal::Refusal;
 
 /// How long a slave waits for a change that was also sent to its master. Tools time out after 3 s or more.
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(1);
@@ -38,8 +39,8 @@ pub fn change(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Result<Han
         if is_for_master(frame) {
             return Err(master_only_error());
         }
-        edit.check_rank(broker.users.get(&edit.name).as_ref(), by)?;
-        return Ok(Answer::When(Held::Other(Box::new(Awaited(edit)))));
+        edit.check_rank(broker.users.get(&edit.name).as_ref(), caller_rank)?;
+        return Ok(HandlerResult::suspend(AwaitedEdit(edit)));
     }
     let mutate = |changes: &mut Vec<Change>| {
         let user = match apply_edit(broker, &edit, caller_rank, &keys) {
@@ -157,8 +158,6 @@ impl LongPoll for AwaitedEdit {
         if broker.role.is_master() || !broker.role.link().state().connected {
             return Err(master_only_error());
         }
-        let mut reply = Reply::default();
-        reply.remark = Some("nothing has changed yet: a slave has its users from its master".to_owned());
-        Ok(Answer::Now(reply))
+        Ok(HandlerResult::remark("nothing has changed yet: a slave replicates users from its master"))
     }
 }

@@ -2,7 +2,7 @@
 
 use protocol::bodies::failover::{Assignment, MemberId};
 
-use crate::role::Duty;
+use crate::role::state::TargetRole;
 
 /// The assignment that a target role is based on. A different grant starts a new role generation, even for the same
 /// role. All zero without an assignment.

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
 
-use super::Failover;
+use super::failover::Failover;
 use crate::broker::Broker;
 use crate::clock::blocking;
 

@@ -3,21 +3,19 @@
 use std::mem::discriminant;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use protocol::bodies::failover::Assignment;
 use replication::Confirmer;
 use tokio::time::sleep;
 
-use super::decide::decide_duty;
-use super::{Failover, Route, Standing};
+use super::decide::decide_target_role;
+use super::failover::{Failover, ReplicaState, Route, UNREGISTERED};
 use crate::broker::Broker;
 use crate::role::TargetRole;
 
 /// Interval at which a master checks its lease and its slaves' progress.
 const TICK: Duration = Duration::from_millis(50);
-
-pub(super) const UNREGISTERED: &str = "not registered at the controllers";
 
 /// Runs the monitor until the future is dropped.
 pub(super) async fn run(broker: Arc<Broker>, failover: Arc<Failover>) {
@@ -55,10 +53,12 @@ async fn update_replica_state(broker: &Broker, failover: &Failover, confirmer: &
         }
         let mut state = match &latest {
             None => unregistered(broker, failover),
-            Some((word, _)) => match decide_duty(failover.member, word).0 {
-                Duty::Lead => of_master(broker, confirmer, word.group.epoch),
-                Duty::Follow { .. } => of_slave(broker, failover, word),
-                Duty::Wait { .. } => stalled("the controllers have not elected a master".to_owned()),
+            Some((latest, _)) => match decide_target_role(failover.member, latest).0 {
+                TargetRole::Master => master_state(broker, confirmer, latest.group.epoch),
+                TargetRole::Slave { .. } => slave_state(broker, failover, latest),
+                TargetRole::Idle { .. } => {
+                    ReplicaState::unavailable("the controllers have not elected a master".to_owned())
+                }
             },
         };
         if is_paused && state.route == Route::Local {
@@ -93,33 +93,30 @@ fn publish(failover: &Failover, mut next: ReplicaState) {
     }
 }
 
-fn standing(route: Route, ready: Result<(), String>) -> Standing {
-    Standing { route, since: Instant::now(), ready, writable: None, master_lost: None }
-}
-
-fn stalled(why: String) -> Standing {
-    standing(Route::Nowhere(why.clone()), Err(why))
-}
-
-/// Without controllers a member that has restarted follows whom the name servers call the master.
-fn unregistered(broker: &Broker, failover: &Failover) -> Standing {
-    let why = match &*failover.trouble.borrow() {
-        Some(trouble) => format!("{UNREGISTERED}: {trouble}"),
+/// Returns the state of an unregistered member. Without controllers, a restarted member uses the master that the name
+/// servers report.
+fn unregistered(broker: &Broker, failover: &Failover) -> ReplicaState {
+    let reason = match &*failover.last_error.borrow() {
+        Some(last_error) => format!("{UNREGISTERED}: {last_error}"),
         None => UNREGISTERED.to_owned(),
     };
     let link = broker.role.link().state();
     match link.master_address.filter(|_| link.connected) {
-        Some(address) => standing(Route::To { epoch: broker.store.epochs().promised, address }, Err(why)),
-        None => stalled(why),
+        Some(address) => {
+            ReplicaState::new(Route::Forward { epoch: broker.store.epochs().promised, address }, Err(reason))
+        }
+        None => ReplicaState::unavailable(reason),
     }
 }
 
 fn master_state(broker: &Broker, confirmer: &Confirmer, epoch: u64) -> ReplicaState {
     let writable = confirmer.with(|set, now| (set.epoch() == epoch).then(|| set.check_writable(now)));
-    match writable.flatten().filter(|_| broker.terms.leads()) {
-        Some(Ok(())) => Standing { writable: Some(epoch), ..standing(Route::Here, Ok(())) },
-        Some(Err(why)) => stalled(why.to_string()),
-        None => stalled(format!("this member is taking over as the master of epoch {epoch}")),
+    match writable.flatten().filter(|_| broker.role.is_master()) {
+        Some(Ok(())) => ReplicaState { writable: Some(epoch), ..ReplicaState::new(Route::Local, Ok(())) },
+        Some(Err(reason)) => ReplicaState::unavailable(reason.to_string()),
+        None => {
+            ReplicaState::unavailable(format!("this member is taking over as the master of epoch {epoch}"))
+        }
     }
 }
 
@@ -136,5 +133,5 @@ fn slave_state(broker: &Broker, failover: &Failover, latest: &Assignment) -> Rep
         true => Ok(()),
         false => link.readiness().and(Err("not in the sync state set".to_owned())),
     };
-    Standing { master_lost: is_lost.then_some(group.epoch), ..standing(route, ready) }
+    ReplicaState { master_lost: is_lost.then_some(group.epoch), ..ReplicaState::new(route, ready) }
 }

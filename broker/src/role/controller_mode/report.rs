@@ -15,10 +15,11 @@ use store::retention::Keep;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-use super::controllers::{AskError, Controllers};
-use super::decide::{decide_duty, is_stale, slave_id};
+use super::controllers::{ControllerError, Controllers};
+use super::decide::{decide_target_role, is_stale, slave_id};
+use super::failover::{Failover, Retirement};
 use super::handover::Pause;
-use super::{Failover, Retirement, history};
+use super::history;
 use crate::broker::Broker;
 use crate::clock::{self, blocking};
 use crate::disk_health;
@@ -63,13 +64,17 @@ impl Reporter {
             Some(known) => known.incarnation,
             None => self.register().await?.incarnation,
         };
-        let from = Sender { group: self.broker.config.name.clone(), member: self.failover.member, life };
-        let retires = *self.failover.retirement.borrow() == Retirement::Wanted;
-        let wish = self.heartbeat(from.clone()).await?.switchover;
-        // Only now that controllers are known to answer: an addition counts until they do.
-        if let Some(SetChange { epoch, version, set, level }) = self.with_set(SyncSet::ask).flatten() {
-            let change = AlterSet { from: from.clone(), epoch, version, set, level };
-            self.ask(RequestCode::CONTROLLER_ALTER_SYNC_STATE_SET, change.encode()).await?;
+        let from =
+            Sender { group: self.broker.config.name.clone(), member: self.failover.member, incarnation };
+        let is_retiring = *self.failover.retirement.borrow() == Retirement::Requested;
+        let requested = self.heartbeat(from.clone()).await?.switchover;
+        // Propose a change only after a successful heartbeat: a proposed addition counts towards acknowledgements until
+        // the controllers respond.
+        if let Some(SetChange { epoch, version, set, caught_up }) =
+            self.with_set(SyncSet::propose_change).flatten()
+        {
+            let change = AlterSyncStateSet { from: from.clone(), epoch, version, set, level: caught_up };
+            self.call(RequestCode::CONTROLLER_ALTER_SYNC_STATE_SET, change.encode()).await?;
         }
         if is_retiring || (requested.is_some() && Instant::now() >= self.next_handover) {
             self.hand_over(from, requested.filter(|_| !is_retiring)).await?;
@@ -83,8 +88,8 @@ impl Reporter {
         Ok(())
     }
 
-    async fn register(&mut self) -> Result<Arc<Assignment>, AskError> {
-        let Broker { config, store, identity, .. } = &*self.broker;
+    async fn register(&mut self) -> Result<Arc<Assignment>, ControllerError> {
+        let (config, store, identity) = (&self.broker.config, &self.broker.store, &self.broker.identity);
         let register = blocking(|| Register {
             cluster: config.cluster.clone(),
             group: config.name.clone(),

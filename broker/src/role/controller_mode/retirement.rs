@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
-use super::{Failover, Retirement, Route, Standing};
+use super::failover::{Failover, ReplicaState, Retirement, Route};
 use crate::broker::Broker;
 
 /// How long a stopping pod keeps forwarding, to give the operator time to redirect its Service. Connecting to a deleted

@@ -8,13 +8,11 @@ use crate::metadata::Change;
 /// Progress of a slave in applying its master's table changes.
 #[derive(Debug, Default)]
 pub struct Applied {
-    /// Changes in records before this physical offset are in the tables already.
-    in_tables_to: AtomicU64,
-    topics: AtomicU64,
-    groups: AtomicU64,
-    offsets: AtomicU64,
-    users: AtomicU64,
-    unknown_told: AtomicBool,
+    /// Changes before this physical offset are already in the tables.
+    synced_to: AtomicU64,
+    /// Number of changes applied from the log, indexed by [`Table`].
+    changes: [AtomicU64; 4],
+    unknown_logged: AtomicBool,
     is_current: AtomicBool,
 }
 
@@ -69,22 +67,13 @@ impl Applied {
     }
 
     fn add(&self, tables: &[Table]) {
-        tables.iter().for_each(|table| _ = self.counter(*table).fetch_add(1, Ordering::SeqCst));
+        tables.iter().for_each(|table| _ = self.changes[*table as usize].fetch_add(1, Ordering::SeqCst));
     }
 
     /// Returns how many changes to a table were applied from the log. If this grows while the table is being fetched,
     /// the fetched copy is stale.
     pub fn changes(&self, table: Table) -> u64 {
-        self.counter(table).load(Ordering::SeqCst)
-    }
-
-    fn counter(&self, table: Table) -> &AtomicU64 {
-        match table {
-            Table::Topics => &self.topics,
-            Table::Groups => &self.groups,
-            Table::Offsets => &self.offsets,
-            Table::Users => &self.users,
-        }
+        self.changes[table as usize].load(Ordering::SeqCst)
     }
 
     /// Returns true only on the first call, so that unknown changes are logged once.

@@ -5,16 +5,13 @@ use std::convert::Infallible;
 use std::io;
 use std::time::Duration;
 
-use client::Connections;
 use store::Epoch;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::warn;
 
-use super::SlaveLink;
-use super::address::Target;
-use super::join::introduce;
-use crate::broker::Broker;
+use super::MasterContext;
+use super::join::exchange_identities;
 use crate::clock::blocking;
 use crate::repair;
 
@@ -22,13 +19,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Delay after a failed copy.
 const RETRY_DELAY: Duration = Duration::from_secs(30);
 
-/// Runs beside the stream, until it is dropped.
-pub(super) async fn run(
-    broker: &Broker,
-    link: &SlaveLink,
-    connections: &Connections,
-    target: &Target,
-) -> Infallible {
+/// Runs alongside the replication stream until the future is dropped.
+pub(super) async fn run(master: &MasterContext<'_>) -> Infallible {
+    let MasterContext { broker, link, .. } = *master;
     let (store, size) = (&broker.store, broker.config.segment_bytes);
     loop {
         sleep(CHECK_INTERVAL).await;
@@ -36,7 +29,7 @@ pub(super) async fn run(
         while let Some(base) = store.begin().checked_sub(size).filter(|base| *base >= link.master_begin())
             && blocking(|| store.has_room(2 * size))
         {
-            if let Err(e) = copy(broker, link, connections, target, base).await {
+            if let Err(e) = copy(master, base).await {
                 warn!(base, "copy an older segment from the master: {e}");
                 sleep(RETRY_DELAY).await;
             }
@@ -44,15 +37,14 @@ pub(super) async fn run(
     }
 }
 
-async fn copy(
-    broker: &Broker,
-    link: &SlaveLink,
-    connections: &Connections,
-    target: &Target,
-    base: u64,
-) -> io::Result<()> {
-    let client = connections.to(&target.address).await.map_err(io::Error::other)?;
-    let master = introduce(broker, link, &client).await.map_err(io::Error::other)?.gantry.unwrap_or_default();
+async fn copy(master: &MasterContext<'_>, base: u64) -> io::Result<()> {
+    let MasterContext { broker, link, .. } = *master;
+    let client = master.connect().await.map_err(io::Error::other)?;
+    let master = exchange_identities(broker, link, &client)
+        .await
+        .map_err(io::Error::other)?
+        .gantry
+        .unwrap_or_default();
     let log = master.elected.ok_or_else(|| io::Error::other("it is not the elected master"))?;
     let epochs: Vec<_> = log.epochs.into_iter().map(|(epoch, begin)| Epoch { epoch, begin }).collect();
     let (mut at, end) = (base, base + broker.config.segment_bytes);

@@ -94,7 +94,7 @@ impl FollowedLog for SlaveLog<'_> {
 
 impl SlaveLog<'_> {
     fn append_part(&self, at: u64, bytes: &[u8]) -> Result<u64, AppendLogError> {
-        let Broker { store, waiting, .. } = self.broker;
+        let (store, waiting) = (&self.broker.store, &self.broker.suspended_pulls);
         let Some(history) = self.history else {
             return store.append_log(at, bytes, &mut |queue, tags_code| waiting.wake(queue, tags_code));
         };
@@ -119,7 +119,7 @@ impl SlaveLog<'_> {
 /// Discards a slave's log and restarts it empty at `begin`. Wakes all suspended pulls.
 pub(super) fn reset_log(broker: &Broker, link: &SlaveLink, begin: u64) -> io::Result<()> {
     let topics = broker.store.topics();
-    let queues: Vec<_> = topics.iter().flat_map(|(topic, _)| broker.queues_of(topic)).collect();
+    let queues: Vec<_> = topics.iter().flat_map(|(topic, _)| broker.store.queues_of(topic)).collect();
     link.applied.set_current(false);
     blocking(|| broker.store.reset(begin))?;
     queues.iter().for_each(|queue| broker.suspended_pulls.wake_all(queue));

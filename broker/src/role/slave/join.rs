@@ -5,7 +5,7 @@ use std::io;
 use std::sync::atomic::Ordering::Relaxed;
 
 use client::replica::{self, LogBounds, Master, Member};
-use client::{CallError, Client, Connections, RequestError};
+use client::{CallError, Client, RequestError};
 use protocol::codes::ResponseCode;
 use replication::epochs::History;
 use replication::{Join, LocalLog, MasterLog, decide_join};
@@ -13,11 +13,10 @@ use store::set_aside::Kind as Kept;
 use store::{AppendLogError, QueueStarts};
 use tracing::warn;
 
-use super::SlaveLink;
-use super::address::Target;
-use super::followed_log::{Kind, give_up_log};
-use super::rejoin::{cut_back, rejoin};
-use super::sync_tables::{Absent, SyncError, drop_deleted, sync_all};
+use super::followed_log::{Kind, reset_log};
+use super::rejoin::{rejoin, truncate_log};
+use super::sync_tables::{MissingEntries, SyncError, drop_deleted, sync_all};
+use super::{MasterContext, SlaveLink};
 use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::lifecycle::identity::member;
@@ -93,20 +92,15 @@ impl From<SyncError> for JoinError {
     }
 }
 
-/// Joins a master. Afterwards the slave's log is the beginning of the master's, and its tables are the master's.
-pub(super) async fn join(
-    broker: &Broker,
-    link: &SlaveLink,
-    connections: &Connections,
-    target: &Target,
-) -> Result<Joined, JoinError> {
-    let client = connections.to(&target.address).await?;
+/// Joins a master. On success, the slave's log is a prefix of the master's and its tables match the master's.
+pub(super) async fn join(master: &MasterContext<'_>) -> Result<Joined, JoinError> {
+    let MasterContext { broker, link, target, .. } = *master;
+    let client = master.connect().await?;
     // Fetch the bounds before the tables, so that the tables include every change up to this offset.
     let mut bounds = replica::log_bounds(&client).await?;
     let master = exchange_identities(broker, link, &client).await?;
     let kind = if master.gantry.is_some() { Kind::Gantry } else { Kind::Java };
-    let disk = |doing| move |source| JoinError::Disk { doing, source };
-    blocking(|| apply::take_over_rest(broker, link)).map_err(disk("take over the log's changes"))?;
+    blocking(|| apply::apply_pending(broker, link)).map_err(disk("apply the log's table changes"))?;
     let (dropped, elected) =
         master.gantry.as_ref().map(|it| (it.dropped.clone(), it.elected.as_ref())).unwrap_or_default();
     let history = match (&broker.failover, elected) {
@@ -125,7 +119,8 @@ pub(super) async fn join(
             return Err(JoinError::Rejected { kind: "mode", reason });
         }
     };
-    match decide_join(own_log(broker, &client, bounds).await?, leader_log(bounds)) {
+    let local = own_log(broker, &client, bounds).await?;
+    match decide_join(local, MasterLog { begin: bounds.begin, end: bounds.end }) {
         Join::Continue => {
             // Truncate at a hole and replicate the rest again, which the master is now known to have.
             while let Some(hole) = broker.store.first_hole().filter(|hole| *hole >= bounds.begin) {
@@ -133,12 +128,15 @@ pub(super) async fn join(
                     .map_err(disk("truncate the log at its damage"))?;
             }
         }
-        Join::StartOver { why } => {
-            warn!(master = target.address, "this slave starts over with its master's log: {why}");
-            link.counts().start_overs.fetch_add(1, Relaxed);
-            give_up_log(broker, link, bounds.begin).map_err(disk("start over"))?;
+        Join::Reset { why: reason } => {
+            warn!(
+                master = target.address,
+                "discarding the local log and replicating the master's from its start: {reason}"
+            );
+            link.counts.log_resets.fetch_add(1, Relaxed);
+            reset_log(broker, link, bounds.begin).map_err(disk("reset the log"))?;
         }
-        Join::Refuse { why } => return Err(JoinError::Refused { kind: "logs", why }),
+        Join::Reject { why: reason } => return Err(JoinError::Rejected { kind: "logs", reason }),
     }
     blocking(|| match kind {
         Kind::Gantry => Position::remove(&broker.config),
@@ -159,23 +157,22 @@ pub(super) async fn join(
         let starts = QueueStarts { physical: log.begin, queues: log.starts.clone() };
         blocking(|| broker.store.record_starts(starts)).map_err(disk("record where queues begin"))?;
     }
-    let ha_address = target.ha_address.clone().or(master.ha_address).ok_or_else(no_master(&client))?;
-    let absent = Absent::under(master.gantry.as_ref());
+    let ha_address = target.ha_address.clone().or(master.ha_address).ok_or_else(|| no_master(&client))?;
+    let absent = MissingEntries::for_master(master.gantry.as_ref());
     Ok(Joined { kind, tls: client.kind(), ha_address, end: bounds.end, history, absent })
 }
 
-fn leader_log(bounds: LogBounds) -> LeaderLog {
-    LeaderLog { begin: bounds.begin, end: bounds.end }
+/// Returns a function that wraps the I/O error of an operation on the slave's disk.
+pub(super) fn disk(operation: &'static str) -> impl FnOnce(io::Error) -> JoinError {
+    move |source| JoinError::Disk { operation, source }
 }
 
-fn no_master(client: &Client) -> impl FnOnce() -> JoinError {
-    let addr = client.addr().to_owned();
-    move || JoinError::Refused {
-        kind: "no master",
-        why: format!(
-            "the broker at {addr} is no master; set haMasterAddress, or let the group's master register at the name servers"
-        ),
-    }
+fn no_master(client: &Client) -> JoinError {
+    let reason = format!(
+        "the broker at {} is not a master; set haMasterAddress, or let the group's master register at the name servers",
+        client.addr()
+    );
+    JoinError::Rejected { kind: "no master", reason }
 }
 
 /// Sends this slave's identity to the master and verifies the master's.
@@ -205,7 +202,7 @@ pub(super) async fn exchange_identities(
         other => other?,
     };
     if master.ha_address.is_none() {
-        return Err(if broker.failover.is_some() { JoinError::NotLeading } else { no_master(client)() });
+        return Err(if broker.failover.is_some() { JoinError::NotMaster } else { no_master(client) });
     }
     // A Java master does not report its identity. Only the group name at the name server links the two.
     if let Some(gantry) = &master.gantry
@@ -257,8 +254,7 @@ async fn seed_from_java(
     master: LogBounds,
 ) -> Result<(), JoinError> {
     if broker.store.written() != master.begin {
-        let disk = |source| JoinError::Disk { doing: "begin where the master's log begins", source };
-        give_up_log(broker, link, master.begin).map_err(disk)?;
+        reset_log(broker, link, master.begin).map_err(disk("begin where the master's log begins"))?;
     }
     if master.begin > 0 || master.end == 0 {
         return Ok(());
@@ -271,9 +267,7 @@ async fn seed_from_java(
     let appended = blocking(|| broker.store.append_log(0, &first, &mut |q, tags| waiting.wake(q, tags)));
     match appended {
         Ok(_) => Ok(()),
-        Err(AppendLogError::Append(e)) => {
-            Err(JoinError::Disk { doing: "append the first record", source: io::Error::other(e) })
-        }
-        Err(e) => Err(JoinError::Refused { kind: "first record", why: e.to_string() }),
+        Err(AppendLogError::Append(e)) => Err(disk("append the first record")(io::Error::other(e))),
+        Err(e) => Err(JoinError::Rejected { kind: "first record", reason: e.to_string() }),
     }
 }

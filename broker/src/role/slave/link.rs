@@ -22,12 +22,12 @@ pub struct SlaveLink {
     pub local_offsets: LocalOffsets,
     /// Progress in applying the master's table changes.
     pub applied: Applied,
-    counts: Counts,
+    pub(super) counts: Counts,
     master_begin: AtomicU64,
 }
 
-/// How the link stands.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// Addresses, connectivity and readiness of the link.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LinkState {
     /// Last reported `host:port` of the master for requests. Retained when no master is reported any more.
     pub master_address: Option<String>,
@@ -46,12 +46,8 @@ pub struct LinkState {
 impl LinkState {
     fn unknown() -> LinkState {
         LinkState {
-            master_address: None,
-            master_ha_address: None,
-            registered_master: false,
-            connected: false,
-            lost: false,
             not_ready: Some("the master has not been reached yet".to_owned()),
+            ..LinkState::default()
         }
     }
 }
@@ -158,10 +154,6 @@ impl SlaveLink {
     /// Records the addresses that the master announced with EXCHANGE_BROKER_HA_INFO (906).
     pub fn on_announced(&self, master: Addresses) {
         self.change(|state| master.put(state));
-    }
-
-    pub(super) fn counts(&self) -> &Counts {
-        &self.counts
     }
 
     /// Modifies the state. Watchers are notified only if it changed.

@@ -4,18 +4,17 @@
 use std::time::{Duration, Instant};
 
 use client::replica::{self, LogBounds};
-use client::{Client, Connections, RequestError};
+use client::{Client, RequestError};
 use replication::sync_state::SyncState;
 use tokio::time::{MissedTickBehavior, interval};
 use tracing::{debug, warn};
 
-use super::SlaveLink;
-use super::address::Target;
 use super::followed_log::Kind;
 use super::java::JavaMaster;
-use super::join::{JoinError, Joined, introduce};
-use super::sync_tables::{Absent, SyncError, sync_all, sync_offsets};
-use super::voice::Voice;
+use super::join::{JoinError, Joined, exchange_identities};
+use super::logging::StateLogger;
+use super::sync_tables::{MissingEntries, SyncError, sync_all, sync_offsets};
+use super::{MasterContext, SlaveLink};
 use crate::broker::Broker;
 
 /// Interval for fetching the master's log bounds.
@@ -29,15 +28,14 @@ const JAVA_TABLE_SYNC_INTERVAL: Duration = Duration::from_secs(10);
 /// Interval for pushing locally committed offsets to the master.
 const PUSH_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Keeps a slave's tables and its readiness up, beside the stream. Ends only when the master turns out to be another.
-pub(super) async fn keep_up(
-    broker: &Broker,
-    link: &SlaveLink,
-    connections: &Connections,
-    target: &Target,
+/// Keeps a slave's tables and readiness up to date, alongside the replication stream. Returns only if another broker
+/// responds at the master's address.
+pub(super) async fn poll_loop(
+    master: &MasterContext<'_>,
     joined: &Joined,
     logger: &mut StateLogger,
 ) -> JoinError {
+    let MasterContext { broker, link, target, .. } = *master;
     let mut lag = Lag::new(broker, link, joined);
     let mut in_sync = lag.update_readiness();
     let every = |period| {
@@ -51,37 +49,33 @@ pub(super) async fn keep_up(
     let (mut positions, mut java) = (every(PROBE_INTERVAL), JavaMaster::default());
     let mut last_error = None;
     loop {
-        if level == InSync::Yes {
-            voice.on_level();
+        if in_sync {
+            logger.on_caught_up();
         }
-        let asked = tokio::select! {
-            () = lag.level() => {
-                level = lag.on_level();
-                match level {
-                    InSync::Yes => Ok(()),
-                    // It took long; the master's log has grown since.
-                    InSync::No => lag.probe(connections, target).await.map(|now| level = now),
+        let result = tokio::select! {
+            () = lag.caught_up() => {
+                in_sync = lag.on_caught_up();
+                match in_sync {
+                    true => Ok(()),
+                    // Catching up took too long, and the master's log has grown since.
+                    false => lag.probe(master).await.map(|now| in_sync = now),
                 }
             }
-            _ = probes.tick() => lag.probe(connections, target).await.map(|now| level = now),
-            _ = tables.tick(), if needs_tables(broker, link) => ask_tables(broker, link, connections, target).await,
-            _ = positions.tick(), if joined.kind == Kind::Java => {
-                ask_position(broker, link, connections, target, &mut java).await
-            }
-            _ = pushes.tick(), if !link.taken.is_empty() => {
-                ask_offsets(broker, link, connections, target, joined.absent).await
-            }
+            _ = probes.tick() => lag.probe(master).await.map(|now| in_sync = now),
+            _ = tables.tick(), if needs_tables(broker, link) => master.poll_tables().await,
+            _ = positions.tick(), if joined.kind == Kind::Java => master.poll_position(&mut java).await,
+            _ = pushes.tick(), if !link.local_offsets.is_empty() => master.poll_offsets(joined.absent).await,
         };
-        match asked {
-            Ok(()) => refused = None,
-            Err(Asking::Away(e)) => debug!("the master was asked in vain: {e}"),
-            Err(Asking::Odd(why)) => {
-                if refused.as_ref() != Some(&why) {
-                    warn!(master = target.address, "tables not taken over, trying on: {why}");
+        match result {
+            Ok(()) => last_error = None,
+            Err(PollError::Unreachable(e)) => debug!("request to the master failed: {e}"),
+            Err(PollError::Failed(reason)) => {
+                if last_error.as_ref() != Some(&reason) {
+                    warn!(master = target.address, "table sync failed, retrying: {reason}");
                 }
-                refused = Some(why);
+                last_error = Some(reason);
             }
-            Err(Asking::Another(e)) => return e,
+            Err(PollError::MasterChanged(e)) => return e,
         }
     }
 }
@@ -122,49 +116,38 @@ impl From<SyncError> for PollError {
     }
 }
 
-async fn ask_tables(
-    broker: &Broker,
-    link: &SlaveLink,
-    connections: &Connections,
-    target: &Target,
-) -> Result<(), Asking> {
-    let client = connections.to(&target.address).await.map_err(RequestError::from)?;
-    let bounds = followed_log(broker, &client).await?;
-    let master = introduce(broker, link, &client).await.map_err(|e| match e {
-        JoinError::Away(e) => Asking::Away(e),
-        e => Asking::Another(e),
-    })?;
-    Ok(sync_all(broker, link, &client, master.gantry.as_ref(), bounds.end).await?)
+impl MasterContext<'_> {
+    /// Connects to the master and checks its log bounds.
+    async fn connect_checked(&self) -> Result<(Client, LogBounds), PollError> {
+        let client = self.connect().await.map_err(RequestError::from)?;
+        let bounds = checked_log_bounds(self.broker, &client).await?;
+        Ok((client, bounds))
+    }
+
+    async fn poll_tables(&self) -> Result<(), PollError> {
+        let (client, bounds) = self.connect_checked().await?;
+        let master = exchange_identities(self.broker, self.link, &client).await.map_err(|e| match e {
+            JoinError::Unreachable(e) => PollError::Unreachable(e),
+            e => PollError::MasterChanged(e),
+        })?;
+        Ok(sync_all(self.broker, self.link, &client, master.gantry.as_ref(), bounds.end).await?)
+    }
+
+    async fn poll_position(&self, java: &mut JavaMaster) -> Result<(), PollError> {
+        let (client, _) = self.connect_checked().await?;
+        Ok(java.poll(self.broker, self.link, &client).await?)
+    }
+
+    async fn poll_offsets(&self, absent: MissingEntries) -> Result<(), PollError> {
+        let (client, _) = self.connect_checked().await?;
+        sync_offsets(self.broker, self.link, &client, absent).await?;
+        Ok(())
+    }
 }
 
-async fn ask_position(
-    broker: &Broker,
-    link: &SlaveLink,
-    connections: &Connections,
-    target: &Target,
-    java: &mut JavaMaster,
-) -> Result<(), Asking> {
-    let client = connections.to(&target.address).await.map_err(RequestError::from)?;
-    followed_log(broker, &client).await?;
-    Ok(java.ask(broker, link, &client).await?)
-}
-
-async fn ask_offsets(
-    broker: &Broker,
-    link: &SlaveLink,
-    connections: &Connections,
-    target: &Target,
-    absent: Absent,
-) -> Result<(), Asking> {
-    let client = connections.to(&target.address).await.map_err(RequestError::from)?;
-    followed_log(broker, &client).await?;
-    sync_offsets(broker, link, &client, absent).await?;
-    Ok(())
-}
-
-/// Asks what the master's log holds. One that holds less than came from there is another log: its master has lost its
-/// disk and was started anew, before the stream from it has been missed. Its tables are not to be taken over either.
-async fn followed_log(broker: &Broker, client: &Client) -> Result<LogBounds, Asking> {
+/// Fetches the master's log bounds. A log shorter than what was replicated from it means that the master restarted with
+/// an empty disk before the stream timed out. Its tables must not be applied then.
+async fn checked_log_bounds(broker: &Broker, client: &Client) -> Result<LogBounds, PollError> {
     let own = broker.store.written();
     let bounds = replica::log_bounds(client).await?;
     if bounds.end < own {
@@ -181,14 +164,8 @@ struct Lag<'a> {
     link: &'a SlaveLink,
     sync: SyncState,
     since: Instant,
-    /// An end of the master's log that is not reached yet.
-    mark: Option<u64>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum InSync {
-    Yes,
-    No,
+    /// A log end of the master that this slave has yet to reach.
+    target_end: Option<u64>,
 }
 
 impl<'a> Lag<'a> {
@@ -215,8 +192,8 @@ impl<'a> Lag<'a> {
         self.update_readiness()
     }
 
-    async fn probe(&mut self, connections: &Connections, target: &Target) -> Result<InSync, Asking> {
-        let client = connections.to(&target.address).await.map_err(RequestError::from)?;
+    async fn probe(&mut self, master: &MasterContext<'_>) -> Result<bool, PollError> {
+        let client = master.connect().await.map_err(RequestError::from)?;
         // Take the time first: the response describes a later moment.
         let now = Instant::now();
         let master = checked_log_bounds(self.broker, &client).await?;
@@ -245,7 +222,7 @@ impl<'a> Lag<'a> {
             )
         });
         self.link.change(|state| state.not_ready = not_ready);
-        if in_sync { InSync::Yes } else { InSync::No }
+        in_sync
     }
 }
 
@@ -259,7 +236,7 @@ mod tests {
     use remoting::handler::{Handler, Reply, Request};
     use store::disk::memory::MemoryDisk;
 
-    use crate::test_slave;
+    use crate::testing::slave;
 
     /// A master that restarted with an empty disk.
     struct Empty;

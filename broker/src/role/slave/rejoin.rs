@@ -13,8 +13,8 @@ use store::{Epoch, EpochError};
 use tracing::{error, warn};
 
 use super::SlaveLink;
-use super::followed_log::give_up_log;
-use super::join::JoinError;
+use super::followed_log::reset_log;
+use super::join::{JoinError, disk};
 use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::metadata::apply;
@@ -32,9 +32,8 @@ pub(super) async fn rejoin(
     dropped: &BTreeMap<String, u64>,
 ) -> Result<History, JoinError> {
     let store = &broker.store;
-    let disk = |doing| move |source| JoinError::Disk { doing, source };
-    if log.epoch < broker.terms.mandate().epoch {
-        return Err(JoinError::NotLeading);
+    if log.epoch < broker.role.grant().epoch {
+        return Err(JoinError::NotMaster);
     }
     blocking(|| store.promise_epoch(log.epoch)).map_err(|e| match e {
         EpochError::Io(e) => disk("promise the epoch")(e),
@@ -54,8 +53,8 @@ pub(super) async fn rejoin(
     }
     let Rejoin::Truncate(common) = decide_rejoin(&own, &master) else {
         if !store.is_empty_log() {
-            warn!(from = master.begin, "this slave starts over with its master's log: they do not overlap");
-            link.counts().start_overs.fetch_add(1, Relaxed);
+            warn!(from = master.begin, "discarding the local log: it does not overlap with the master's");
+            link.counts.log_resets.fetch_add(1, Relaxed);
         }
         blocking(|| store.set_aside(common, kind)).map_err(disk("reset the log"))?;
         reset_log(broker, link, master.begin).map_err(disk("reset the log"))?;
@@ -100,9 +99,9 @@ async fn unverified_difference(
             Err(e) if e.response_code().is_some() => break,
             fetched => fetched?,
         };
-        let ours = blocking(|| broker.store.read_verified(at..at + theirs.len() as u64));
-        let ours = ours.map_err(|source| JoinError::Disk { doing: "read the log", source })?;
-        if !theirs.starts_with(&ours) {
+        let local = blocking(|| broker.store.read_verified(at..at + remote.len() as u64));
+        let local = local.map_err(disk("read the log"))?;
+        if !remote.starts_with(&local) {
             warn!(from, "the end of the log differs from the master's, and is copied again");
             return Ok(Some(from));
         }

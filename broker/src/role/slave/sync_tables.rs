@@ -308,7 +308,7 @@ mod tests {
     use store::disk::memory::MemoryDisk;
 
     use crate::metadata::Change;
-    use crate::test_slave;
+    use crate::testing::slave;
 
     fn topic(name: &str) -> TopicConfig {
         TopicConfig { topic_name: name.to_owned(), ..TopicConfig::default() }

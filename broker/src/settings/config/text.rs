@@ -1,141 +1,17 @@
 //! Serializes all broker settings as properties, which GET_BROKER_CONFIG (26) returns and [`Config::from_properties`]
 //! parses.
 
-use std::path::Path;
-use std::time::Duration;
+use settings::{Binding, broker as key};
 
-use daemon::logs::LOG_FORMATS;
-
-use super::{Config, ConnectionLimits, HaConfig, TimerConfig, TransactionConfig};
-
-fn path(path: Option<&Path>) -> String {
-    path.map_or_else(String::new, |path| path.display().to_string())
-}
-
-fn ms(duration: Duration) -> String {
-    duration.as_millis().to_string()
-}
+use super::Config;
 
 impl Config {
     /// Returns every setting in the form that [`Config::from_properties`] parses. Live settings have their startup
     /// values.
     pub fn to_properties(&self) -> Vec<(String, String)> {
-        let hours: Vec<String> = self.delete_when.iter().map(|hour| format!("{hour:02}")).collect();
-        let format = LOG_FORMATS.iter().find(|(_, f)| *f == self.log_format).map_or("text", |(word, _)| word);
-        let mut pairs = vec![
-            ("brokerClusterName", self.cluster.clone()),
-            ("brokerName", self.name.clone()),
-            ("brokerId", self.id.to_string()),
-            ("enableControllerMode", self.live.elected.to_string()),
-            ("bindAddress", self.bind_address.to_string()),
-            ("listenPort", self.listen_port.to_string()),
-            ("podIP", self.pod_ip.map_or_else(String::new, |ip| ip.to_string())),
-            ("registerNameServerPeriod", ms(self.register_period)),
-            ("secureListenPort", self.secure_port.to_string()),
-            ("healthPort", self.health_port.to_string()),
-            ("adminPort", self.admin_port.to_string()),
-            ("adminTokenFile", path(self.admin_token_file.as_deref())),
-            ("storePathRootDir", self.store_dir.display().to_string()),
-            ("maxUnflushedBytes", self.max_unflushed_bytes.to_string()),
-            ("maxTopics", self.max_topics.to_string()),
-            ("maxConsumerGroups", self.max_groups.to_string()),
-            ("maxConsumerOffsets", self.max_offsets.to_string()),
-            ("maxRelayed", self.max_relayed.to_string()),
-            ("maxUnansweredSends", self.max_unanswered_sends.to_string()),
-            ("mappedFileSizeCommitLog", self.segment_bytes.to_string()),
-            ("flushPrewriteBytes", self.prewrite_bytes.to_string()),
-            ("scrubBytesPerSecond", self.scrub_bytes_per_second.to_string()),
-            ("startWithoutRepair", self.start_without_repair.to_string()),
-            ("pageCacheKeepBytes", self.page_cache_keep_bytes.to_string()),
-            ("tailCacheBytes", self.cache_bytes.to_string()),
-            ("storeSpaceBytes", self.space_bytes.to_string()),
-            ("maxMessageSize", self.max_message_size.to_string()),
-            ("deleteWhen", hours.join(";")),
-            ("defaultTopicQueueNums", self.default_queues.to_string()),
-            ("longPollingEnable", self.long_polling.to_string()),
-            ("maxTransferCountOnMessageInMemory", self.max_pull_messages.to_string()),
-            ("maxTransferBytesOnMessageInMemory", self.max_pull_bytes.to_string()),
-            ("maxParkedPulls", self.max_parked_pulls.to_string()),
-            ("accessMessageInMemoryMaxRatio", self.in_memory_ratio.to_string()),
-            ("flushConsumerOffsetInterval", ms(self.offset_interval)),
-            ("channelExpiredTimeout", ms(self.client_expiry)),
-            ("maxLmqConsumeQueueNum", self.max_lite_topics.to_string()),
-            ("maxLiteSubscriptionCount", self.max_lite_subscriptions.to_string()),
-            ("liteSubscriptionCheckTimeoutMills", ms(self.lite_subscription_timeout)),
-            ("regionId", self.region.clone()),
-            ("messageDelayLevel", self.delay_levels.to_string()),
-            ("enablePropertyFilter", self.property_filter.to_string()),
-            ("traceTopicEnable", self.trace_topic.to_string()),
-            ("drainTimeoutMillis", ms(self.drain_timeout)),
-            ("writeGraceMillis", ms(self.write_grace)),
-            ("logFormat", format.to_owned()),
-        ];
-        pairs.extend(self.timers.to_properties());
-        pairs.extend(self.transactions.to_properties());
-        pairs.extend(self.ha.to_properties());
-        pairs.extend(self.limits.to_properties());
-        pairs.extend(self.access.to_properties());
-        pairs.extend(self.pop.to_properties());
-        pairs.extend(self.live.to_properties());
-        pairs
-            .into_iter()
-            .map(|(key, value)| (key.to_owned(), value))
-            .chain(self.tls.to_properties())
-            .collect()
-    }
-}
-
-impl TimerConfig {
-    fn to_properties(&self) -> [(&'static str, String); 5] {
-        [
-            ("timerWheelEnable", self.enabled.to_string()),
-            ("recallMessageEnable", self.recall.to_string()),
-            ("timerMaxDelaySec", self.max_delay.as_secs().to_string()),
-            ("timerMaxPendingRatio", self.max_pending_percent.to_string()),
-            ("timerEntriesInMemory", self.entries_in_memory.to_string()),
-        ]
-    }
-}
-
-impl TransactionConfig {
-    fn to_properties(&self) -> [(&'static str, String); 4] {
-        [
-            ("transactionTimeOut", ms(self.timeout)),
-            ("transactionCheckInterval", ms(self.check_interval)),
-            ("transactionCheckMax", self.check_max.to_string()),
-            ("transactionCheckRate", self.check_rate.to_string()),
-        ]
-    }
-}
-
-impl HaConfig {
-    fn to_properties(&self) -> [(&'static str, String); 9] {
-        [
-            ("haListenPort", self.listen_port.to_string()),
-            ("haMasterAddress", self.master_address.clone().unwrap_or_default()),
-            ("haAddress", self.address.clone().unwrap_or_default()),
-            ("memberAddress", self.member_address.clone().unwrap_or_default()),
-            ("haSendHeartbeatInterval", ms(self.heartbeat)),
-            ("haHousekeepingInterval", ms(self.housekeeping)),
-            ("haTransferBatchSize", self.transfer_bytes.to_string()),
-            ("maxHaConnections", self.max_connections.to_string()),
-            ("offsetReplicationInterval", ms(self.offset_interval)),
-        ]
-    }
-}
-
-impl ConnectionLimits {
-    fn to_properties(&self) -> [(&'static str, String); 8] {
-        [
-            ("maxConnections", self.max_connections.to_string()),
-            ("openFilesReserve", self.open_files_reserve.to_string()),
-            ("proxyProtocolFrom", self.proxy_protocol_from.to_string()),
-            ("serverChannelMaxIdleTimeSeconds", self.idle.as_secs().to_string()),
-            ("frameTimeoutMillis", ms(self.frame)),
-            ("writeTimeoutMillis", ms(self.write)),
-            ("maxBufferedBytes", self.buffered.to_string()),
-            ("maxUnansweredBytes", self.unanswered.to_string()),
-        ]
+        let elected = key::enableControllerMode.print(&self.live.elected);
+        let own = [Self::FIELDS.print(self), elected, self.access.to_properties()].concat();
+        [settings::owned(own), self.tls.to_properties()].concat()
     }
 }
 

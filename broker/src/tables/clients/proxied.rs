@@ -6,12 +6,11 @@ use std::collections::HashMap;
 use std::time::Instant;
 
 use protocol::bodies::proxied::{ProxiedClient, ProxiedClients};
-use protocol::codes::ResponseCode;
 use protocol::header::{language_byte, language_name};
 use remoting::Peer;
 
 use super::{Clients, Inner, Member};
-use crate::refusal::Refusal;
+use crate::connection::error::ResponseError;
 
 /// Upper bound for a proxy's `maxClients`.
 const MAX_PER_PROXY: usize = 100_000;
@@ -51,7 +50,7 @@ impl Clients {
             }
             if numbers.len() >= MAX_PER_PROXY {
                 let remark = format!("a proxy may have {MAX_PER_PROXY} clients; add proxies");
-                return Err(Refusal::new(ResponseCode::SYSTEM_BUSY, remark));
+                return Err(ResponseError::busy(remark));
             }
             *issued += 1;
             let number = u64::MAX - *issued;

@@ -4,9 +4,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use broker::later::hold;
+use broker::connection::session::{BrokerService, BrokerSession};
 use broker::metadata::apply;
-use broker::session::{BrokerService, BrokerSession};
+use broker::schedule::retention;
 use broker::{Broker, Config};
 use protocol::bodies::topic_config::TopicConfig;
 use protocol::codes::{RequestCode, ResponseCode};

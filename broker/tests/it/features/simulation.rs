@@ -8,9 +8,9 @@ use std::path::Path;
 use std::sync::{Arc, Barrier};
 
 use broker::Broker;
-use broker::later::hold;
-use broker::later::maker::Maker;
 use broker::metadata::Change;
+use broker::schedule::delivery::DelayScheduler;
+use broker::schedule::retention;
 use broker::transactions::checks::Round;
 use protocol::codes::RequestCode;
 use protocol::message::NewRecord;
@@ -309,9 +309,9 @@ impl Simulation {
         if !self.is_checking {
             return self.log_step("transactions wait for the disk");
         }
-        let mut round = Round::begin(&self.broker, self.now, self.turn);
-        while round.ask_some(&self.broker) {}
-        let mut asked = Vec::new();
+        let mut round = Round::begin(&self.broker.transaction_context(), self.now, self.turn);
+        while round.send_batch(&self.broker.transaction_context()) {}
+        let mut checked = Vec::new();
         for (group, producer) in self.producers.iter_mut().enumerate() {
             let checks = producer.as_mut().map(Client::take_checks).unwrap_or_default();
             checked.extend(checks.into_iter().map(|check| Sent {
@@ -321,14 +321,14 @@ impl Simulation {
                 physical: field(&check, "commitLogOffset"),
             }));
         }
-        self.turn += asked.len();
-        asked
-            .iter()
-            .for_each(|half| _ = self.judge.asked.entry(half.id).and_modify(|n| *n += 1).or_insert(1));
-        round.end(&self.broker);
-        self.did(format!("asked about {:?}", asked.iter().map(|half| half.id).collect::<Vec<_>>()));
-        self.judge_round(&asked, matches!(looked, Some(Ok(_))));
-        for half in asked {
+        self.turn += checked.len();
+        checked.iter().for_each(|half| {
+            _ = self.checker.check_counts.entry(half.id).and_modify(|n| *n += 1).or_insert(1)
+        });
+        round.end(&self.broker.transaction_context());
+        self.log_step(format!("asked about {:?}", checked.iter().map(|half| half.id).collect::<Vec<_>>()));
+        self.verify_round(&checked, matches!(poll_result, Some(Ok(_))));
+        for half in checked {
             if self.random.percent(70) {
                 end(&mut self.user, &half, resolution(half.id));
             }
@@ -394,10 +394,15 @@ impl Simulation {
         }
     }
 
-    /// Makes what is due.
-    fn make(&mut self) {
-        if self.maker.is_none() {
-            self.maker = Maker::go_on(&self.broker, self.broker.store.term()).ok();
+    /// Delivers the delayed messages that are due.
+    fn deliver_due(&mut self) {
+        if self.scheduler.is_none() {
+            self.scheduler = DelayScheduler::recover(
+                &self.broker,
+                self.broker.store.role_generation(),
+                self.broker.delays.counters.clone(),
+            )
+            .ok();
         }
         let Some(maker) = &mut self.scheduler else { return };
         let before = self.broker.store.written();

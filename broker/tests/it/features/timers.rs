@@ -18,9 +18,9 @@ use store::disk::{Create, Disk};
 use store::retention::RetentionPolicy;
 use tempfile::TempDir;
 
-use crate::features::judge::{CLOCK, id};
-use crate::features::life::BEGIN;
-use crate::features::member::{self, Answer, Client, field};
+use crate::features::checker::{CLOCK, id};
+use crate::features::member::{self, Client, Response, field};
+use crate::features::simulation::BEGIN;
 
 const HOUR: i64 = 3_600_000;
 const DAY: i64 = 24 * HOUR;
@@ -194,18 +194,24 @@ fn run_file_is_ignored_after_its_log_was_truncated() {
 fn recall_applies_when_its_timer_was_copied_past_it() {
     let scenario = Scenario::begin(|_| ());
     let due = BEGIN + 3 * DAY + HOUR;
-    let handle = story.timer(1, due);
-    story.fill(8, BEGIN);
-    story.fill(0, due - 63 * HOUR);
-    assert_eq!(story.recall(&handle), ResponseCode::SUCCESS);
-    story.timer(2, BEGIN + 9 * DAY);
-    story.fill(8, due - 63 * HOUR);
-    story.run_retention(BEGIN);
-    assert_eq!((story.deliver(due - HOUR), story.broker.timers.carried.load(Relaxed)), (vec![], 1));
-    assert_eq!((story.deliver(due + 1), story.broker.timers.carried.load(Relaxed)), (vec![], 2));
-    let copy = story.broker.store.queue(TIMER_TOPIC, 0).unwrap().last_entry(true).unwrap().unwrap();
-    story.broker.store.cut(copy.physical + u64::from(copy.size)).unwrap();
-    assert_eq!(story.kill().deliver(BEGIN + 9 * DAY), [2]);
+    let handle = scenario.timer(1, due);
+    scenario.fill(8, BEGIN);
+    scenario.fill(0, due - 63 * HOUR);
+    assert_eq!(scenario.recall(&handle), ResponseCode::SUCCESS);
+    scenario.timer(2, BEGIN + 9 * DAY);
+    scenario.fill(8, due - 63 * HOUR);
+    scenario.run_retention(BEGIN);
+    assert_eq!(
+        (scenario.deliver(due - HOUR), scenario.broker.timers.counters.carried.load(Relaxed)),
+        (vec![], 1)
+    );
+    assert_eq!(
+        (scenario.deliver(due + 1), scenario.broker.timers.counters.carried.load(Relaxed)),
+        (vec![], 2)
+    );
+    let copy = scenario.broker.store.queue(TIMER_TOPIC, 0).unwrap().last_entry(true).unwrap().unwrap();
+    scenario.broker.store.truncate(copy.physical + u64::from(copy.size)).unwrap();
+    assert_eq!(scenario.kill().deliver(BEGIN + 9 * DAY), [2]);
 }
 
 #[test]

@@ -159,10 +159,14 @@ impl Fixture {
         ids.for_each(|id| self.send(0, id, ""));
     }
 
-    /// Pops without waiting, and makes handles as Java's client does.
-    pub fn pop(&self, r: &PopMessage<'_>) -> Vec<Got> {
-        let haul = Ask::to_take(&self.broker, r).unwrap().pass(&self.broker, self.now).unwrap().haul;
-        let (mut rest, mut got, f) = (&haul.body[..], Vec::new(), &haul.fields);
+    /// Pops without long polling, and builds handles as the Java client does.
+    pub fn pop(&self, r: &PopMessage<'_>) -> Vec<Delivery> {
+        let response = PopRequest::from_pop(&self.broker.pop_context(), r)
+            .unwrap()
+            .pass(&self.broker.pop_context(), self.now)
+            .unwrap()
+            .response;
+        let (mut rest, mut got, f) = (&response.body[..], Vec::new(), &response.fields);
         while let Decoded::Record(record) = message::decode(rest, rest.len()) {
             assert_eq!(record.topic, r.topic);
             let (queue, offset) = (record.queue_id, record.queue_offset);
@@ -184,20 +188,24 @@ impl Fixture {
         self.pop(r).iter().map(|got| (got.id, got.reconsumed)).collect()
     }
 
-    pub fn ack(&self, got: &Got) -> Result<(), ResponseCode> {
-        ack::ack(&self.broker, &got.request(), self.now).map_err(|refusal| refusal.code)
+    pub fn ack(&self, got: &Delivery) -> Result<(), ResponseCode> {
+        ack::ack(&self.broker.pop_context(), &got.request(), self.now).map_err(|error| error.code)
     }
 
     pub fn change(&self, got: &Delivery, invisible_time: i64, suspend: bool) -> Option<Delivery> {
         let to = ChangeInvisibleTime { invisible_time, suspend };
-        let new = ack::change(&self.broker, &got.request(), &to, self.now).ok()?;
+        let new = ack::change(&self.broker.pop_context(), &got.request(), &to, self.now).ok()?;
         let handle = Handle { popped_ms: new.pop_time, invisible_ms: new.invisible_time, ..got.handle() };
         Some(Delivery { handle: handle.to_string(), ..got.clone() })
     }
 
     pub fn advance(&mut self, ms: i64) {
         self.now += ms;
-        while revive::round(&self.broker, &self.broker.pop.shares(&self.broker).unwrap(), self.now) {}
+        while revive::round(
+            &self.broker.pop_context(),
+            &self.broker.pop.state(&self.broker).unwrap(),
+            self.now,
+        ) {}
     }
 
     pub fn save(&self) -> bool {

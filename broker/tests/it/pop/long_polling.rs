@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use broker::session::{BrokerService, BrokerSession};
+use broker::connection::session::{BrokerService, BrokerSession};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{self, CommandHead, Decoded};
 use protocol::header::Serialization;

@@ -1,9 +1,9 @@
 //! Tests POP retries, limits, filters, checkpoints and admin statistics.
 
-use broker::broker::OffsetsToo;
 use broker::handlers::admin::offsets::consume_stats;
 use broker::pop::pop_message::PopRequest;
 use broker::pop::{ack, modes};
+use broker::tables::cascade::DeleteOffsets;
 use protocol::bodies::assignment::{MessageRequestMode, SetMessageRequestMode};
 use protocol::bodies::batch_ack::{BatchAck, BatchAcks};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
@@ -52,15 +52,17 @@ fn an_orderly_pop_that_is_repeated_gets_its_batch_again_and_attempts_are_counted
         attempt_id: Some(id.into()),
         ..request("G")
     };
-    rig.fill(0..3);
-    rig.send(1, 9, "");
-    let first = rig.pop(&attempt("a"));
-    assert_eq!(rig.seen(&attempt("a")), [(0, 0), (1, 0)]);
-    assert_eq!(rig.seen(&attempt("b")), [(9, 0)]);
-    rig.ack(&first[0]).unwrap();
-    rig.advance(INVISIBLE_MS);
-    let ask = Ask::to_take(&rig.broker, &PopMessage { queue_id: 0, ..attempt("c") }).unwrap();
-    let f = ask.pass(&rig.broker, rig.now).unwrap().haul.fields;
+    fixture.fill(0..3);
+    fixture.send(1, 9, "");
+    let first = fixture.pop(&attempt("a"));
+    assert_eq!(fixture.pop_ids(&attempt("a")), [(0, 0), (1, 0)]);
+    assert_eq!(fixture.pop_ids(&attempt("b")), [(9, 0)]);
+    fixture.ack(&first[0]).unwrap();
+    fixture.advance(INVISIBLE_MS);
+    let pop_request =
+        PopRequest::from_pop(&fixture.broker.pop_context(), &PopMessage { queue_id: 0, ..attempt("c") })
+            .unwrap();
+    let f = pop_request.pass(&fixture.broker.pop_context(), fixture.now).unwrap().response.fields;
     let texts = [f.start_offset_info, f.msg_offset_info, f.order_count_info].map(Option::unwrap);
     assert_eq!((f.revive_qid, &*texts.join("|")), (999, "0 0 1|0 0 1,2|0 qo0%1 1;0 0 0"));
 }
@@ -93,12 +95,13 @@ fn tools_see_the_backlog_while_the_consumer_offset_stays_at_the_first_gap() {
     // Bits 0, 2 and 3.
     let [bits, consumer_group, source, topic] = ["DQ==", "G", "0", "T"].map(str::to_owned);
     let acks =
-        vec![BatchAck { bits, consumer_group, source, topic, pop_time: rig.now, ..BatchAck::default() }];
-    ack::ack_batch(&rig.broker, &BatchAcks { acks, ..BatchAcks::default() }).unwrap();
-    rig.broker.store.flush_now();
-    assert!(rig.save());
-    let asked = GetConsumeStats { consumer_group: "G".into(), topic: None, topic_list: None };
-    let (_, shown) = consume_stats(&rig.broker, &asked).unwrap().offset_table.pop_first().unwrap();
+        vec![BatchAck { bits, consumer_group, source, topic, pop_time: fixture.now, ..BatchAck::default() }];
+    ack::ack_batch(&fixture.broker.pop_context(), &BatchAcks { acks, ..BatchAcks::default() }).unwrap();
+    fixture.broker.store.flush_now();
+    assert!(fixture.save());
+    let stats_request = GetConsumeStats { consumer_group: "G".into(), topic: None, topic_list: None };
+    let (_, shown) =
+        consume_stats(&fixture.broker, &stats_request).unwrap().offset_table.pop_first().unwrap();
     assert_eq!(
         (shown.consumer_offset, shown.pull_offset, fixture.broker.offsets.get("G", "T", 0)),
         (3, 4, Some(1))
@@ -233,8 +236,8 @@ fn a_request_mode_needs_no_topic_here_and_survives_a_restart_and_a_failover() {
         mode: MessageRequestMode::Pop,
         pop_share_queue_num: 2,
     };
-    modes::set(&rig.broker, mode.clone()).unwrap();
-    for next in [rig.promote(rig.broker.store.written()), rig.restart(None)] {
+    modes::set(&fixture.broker, &fixture.broker.request_modes, mode.clone()).unwrap();
+    for next in [fixture.promote(fixture.broker.store.written()), fixture.restart(None)] {
         assert_eq!(next.broker.request_modes.get("Elsewhere", "G").as_ref(), Some(&mode));
     }
 }

@@ -5,11 +5,11 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use broker::member::identity::Identity;
+use broker::connection::session::BrokerService;
+use broker::lifecycle::identity::Identity;
 use broker::metadata::apply;
 use broker::role;
 use broker::role::slave::{Addresses, SlaveLink};
-use broker::session::BrokerService;
 use broker::{Broker, Config};
 use protocol::header::Serialization;
 use protocol::names::{METADATA_GROUP, METADATA_TOPIC};
@@ -70,7 +70,7 @@ impl Member {
         let (service, stats) = (Arc::new(BrokerService(broker.clone())), Arc::<Stats>::default());
         let clients = remoting::serve(clients, service, Limits::default(), stats.clone(), stopped);
         let (stop_role, role_stopped) = watch::channel(false);
-        let role = tokio::spawn(role::run(broker.clone(), Some(slaves), role_stopped));
+        let role = tokio::spawn(role::transition::run(broker.clone(), Some(slaves), role_stopped));
         Member {
             broker,
             addr,

@@ -1,0 +1,13 @@
+//! Client connections: reading requests, authorizing and routing them, and sending the responses.
+
+pub mod auth;
+pub mod caller;
+pub mod client_calls;
+pub mod error;
+pub(crate) mod forward;
+pub mod identities;
+pub mod pending;
+pub mod response;
+pub mod router;
+pub mod session;
+pub mod wake;

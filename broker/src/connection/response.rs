@@ -1,0 +1,179 @@
+//! Handler results: a response that is ready, deferred until a write is durable, or suspended for long polling. A
+//! handler only states what to wait for; [`crate::connection::pending`] does the waiting.
+
+use std::time::Duration;
+
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::json::JsonBody;
+use protocol::requests::EncodeExt;
+use remoting::Reply;
+
+use crate::broker::Broker;
+use crate::connection::caller::{is_reply, is_send};
+use crate::connection::client_calls::{self, RelayedRequest};
+use crate::connection::error::ResponseError;
+use crate::connection::wake::WakeHandle;
+use crate::handlers::pull_message::Pull;
+use crate::writes::acks::AckCondition;
+
+/// Successful result of a handler.
+pub enum HandlerResult {
+    /// Sent immediately.
+    Ready(Reply),
+    /// Sent when the condition is met, or with a timeout code if that takes too long.
+    Deferred(AckCondition, Reply),
+    /// Produced later, when data arrives or the request times out.
+    Suspended(SuspendedRequest),
+}
+
+/// A request that waits for an event other than flush or replication.
+pub enum SuspendedRequest {
+    /// A pull. This is the common case, so it is not boxed.
+    Pull(Pull),
+    /// Any other long poll.
+    Other(Box<dyn LongPoll>),
+}
+
+/// A request that can be suspended. Its methods run on the connection's task, so they block the client's other
+/// requests.
+pub trait LongPoll: Send {
+    /// Returns the maximum wait, counted from the request's arrival.
+    fn timeout(&self) -> Duration;
+
+    /// Returns the result if one is available.
+    fn poll(&mut self, broker: &Broker) -> Option<Result<HandlerResult, ResponseError>>;
+
+    /// Registers a handle to wake when a result may be available. Returns false if too many requests are waiting. The
+    /// request is polled again right afterwards, so no wakeup is lost.
+    fn register(&mut self, broker: &Broker, waker: WakeHandle) -> bool;
+
+    /// Removes the handle after a response, a timeout or a disconnect. The handle may already have been woken.
+    fn unregister(&mut self, broker: &Broker, waker: &WakeHandle);
+
+    /// Returns the final result when the wait has timed out.
+    fn on_timeout(self: Box<Self>, broker: &Broker) -> Result<HandlerResult, ResponseError>;
+}
+
+impl LongPoll for RelayedRequest {
+    fn timeout(&self) -> Duration {
+        client_calls::RESPONSE_TIMEOUT
+    }
+
+    fn poll(&mut self, _: &Broker) -> Option<Result<HandlerResult, ResponseError>> {
+        Some(self.take()?.map(HandlerResult::bytes))
+    }
+
+    fn register(&mut self, _: &Broker, waker: WakeHandle) -> bool {
+        self.set_waker(Some(waker))
+    }
+
+    fn unregister(&mut self, _: &Broker, _: &WakeHandle) {
+        self.set_waker(None);
+    }
+
+    fn on_timeout(self: Box<Self>, _: &Broker) -> Result<HandlerResult, ResponseError> {
+        Err(self.timed_out())
+    }
+}
+
+impl HandlerResult {
+    /// Returns an empty success response.
+    pub fn success() -> HandlerResult {
+        HandlerResult::Ready(Reply::default())
+    }
+
+    /// Returns a success response with header fields.
+    pub fn fields(fields: impl EncodeExt + Send + 'static) -> HandlerResult {
+        HandlerResult::fields_and_bytes(fields, Vec::new())
+    }
+
+    /// Returns a success response with a JSON body.
+    pub fn body(body: &impl JsonBody) -> HandlerResult {
+        HandlerResult::bytes(body.encode())
+    }
+
+    /// Returns a success response with a raw body.
+    pub fn bytes(body: Vec<u8>) -> HandlerResult {
+        let mut reply = Reply::default();
+        reply.body = body;
+        HandlerResult::Ready(reply)
+    }
+
+    /// Returns a success response with header fields and a raw body.
+    pub fn fields_and_bytes(fields: impl EncodeExt + Send + 'static, body: Vec<u8>) -> HandlerResult {
+        let mut reply = Reply::default();
+        reply.set_ext(fields);
+        reply.body = body;
+        HandlerResult::Ready(reply)
+    }
+
+    /// Returns a success response with a remark.
+    pub fn remark(remark: &str) -> HandlerResult {
+        let mut reply = Reply::default();
+        reply.remark = Some(remark.to_owned());
+        HandlerResult::Ready(reply)
+    }
+
+    /// Suspends the request until `poll` has a result or times out.
+    pub fn suspend(poll: impl LongPoll + 'static) -> HandlerResult {
+        HandlerResult::Suspended(SuspendedRequest::Other(Box::new(poll)))
+    }
+
+    /// Defers a ready response until the condition is met. `None` means that there is nothing to wait for.
+    pub fn defer_until(self, condition: Option<AckCondition>) -> HandlerResult {
+        match (self, condition) {
+            (HandlerResult::Ready(reply), Some(condition)) => HandlerResult::Deferred(condition, reply),
+            (response, _) => response,
+        }
+    }
+}
+
+/// Updates a deferred response with the outcome of its acknowledgement condition, given as `code`.
+///
+/// While slaves are missing, a topic or group change cannot be replicated any further. It succeeds with a warning in
+/// the remark, so that tools keep working during a slave's restart.
+pub(crate) fn apply_ack_outcome(
+    request: RequestCode,
+    reply: &mut Reply,
+    code: ResponseCode,
+    slaves_are_missing: bool,
+) {
+    if matches!(request, RequestCode::HEART_BEAT | RequestCode::LOCK_BATCH_MQ) {
+        // Clients treat any other code as a failed registration or lock. If the write is lost, their next heartbeat or
+        // lock renewal recreates it on the current master.
+        return;
+    }
+    let carries_message = is_send(request) || is_reply(request);
+    if carries_message && code == ResponseCode::SERVICE_NOT_AVAILABLE {
+        let ResponseError { code, remark } = ResponseError::no_longer_master();
+        return reply.set_error(code, remark);
+    }
+    if carries_message {
+        // Set only the code. A remark that suggests a retry would cause duplicates.
+        reply.code = code;
+        return;
+    }
+    let warning = match code {
+        ResponseCode::SUCCESS => return,
+        ResponseCode::FLUSH_DISK_TIMEOUT => {
+            "it is not on the disk yet (syncFlushTimeout): it may be lost if the machine fails"
+        }
+        ResponseCode::SERVICE_NOT_AVAILABLE => {
+            "this broker is no longer the master: the new one may not have it"
+        }
+        _ => "too few slaves have it yet (inSyncReplicas, slaveTimeout): it may be lost if this broker fails",
+    };
+    // Keep the handler's own error code.
+    if reply.code == ResponseCode::SUCCESS {
+        let remark = format!("done, but {warning}; repeat the request to be sure");
+        match code {
+            // A successful recall must guarantee that no later master delivers the message.
+            ResponseCode::FLUSH_SLAVE_TIMEOUT
+                if slaves_are_missing && request != RequestCode::RECALL_MESSAGE =>
+            {
+                reply.remark = Some(remark)
+            }
+            code => reply.set_error(code, remark),
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! The background task of POP on a master.
+
+use std::time::{Duration, Instant};
+
+use tokio::sync::watch;
+use tracing::warn;
+
+use super::{PopContext, is_serving, revive};
+use crate::clock::{blocking, now_ms};
+
+/// Interval between scans for expired messages.
+const REVIVE_INTERVAL: Duration = Duration::from_millis(100);
+/// Interval between checks for suspended pops on a stalled connection.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Revives expired messages and writes checkpoints until the role generation ends.
+pub async fn run(context: &PopContext<'_>, mut ended: watch::Receiver<bool>) {
+    let (mut saved, mut swept, mut is_failing) = (Instant::now(), Instant::now(), false);
+    while let Ok(state) = context.pop.state(context) {
+        let mut pause = if state.is_empty() { SWEEP_INTERVAL } else { REVIVE_INTERVAL };
+        if state.in_flight() > 0
+            && is_serving(context)
+            && blocking(|| revive::round(context, &state, now_ms()))
+        {
+            pause = Duration::ZERO;
+        }
+        if !state.is_empty() && saved.elapsed() >= context.config.ha.offset_interval {
+            saved = Instant::now();
+            let failure = blocking(|| state.save(context)).err().filter(|_| context.role.is_master());
+            if let Some(e) = failure.as_ref().filter(|_| !is_failing) {
+                warn!("cannot write the POP checkpoint, a restart would redeliver more messages: {e}");
+            }
+            is_failing = failure.is_some();
+        }
+        if swept.elapsed() >= SWEEP_INTERVAL {
+            swept = Instant::now();
+            context.pop.polling.sweep();
+        }
+        tokio::select! {
+            _ = ended.wait_for(|ended| *ended) => return,
+            () = tokio::time::sleep(pause) => {}
+        }
+    }
+}

@@ -1,0 +1,158 @@
+//! The lowest layer of a broker's state: its copy of the log, its role and its settings. This is all that
+//! [`crate::writes::append`] needs. It does not depend on topics, groups, clients or subsystems.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use parking_lot::Mutex;
+use protocol::bodies::message_queue::MessageQueue;
+use protocol::message::NewRecord;
+use replication::Master;
+use store::{Queue, RoleGeneration, Store};
+
+use crate::clock::now_ms;
+use crate::metrics::rates::Rates;
+use crate::reads::long_polling::SuspendedPulls;
+use crate::role::controller_mode::decide::slave_id;
+use crate::role::controller_mode::failover::Failover;
+use crate::role::slave::link::SlaveLink;
+use crate::role::slave::local_offsets::LocalOffsets;
+use crate::role::state::{RoleState, TargetRole};
+use crate::settings::config::Config;
+use crate::settings::live::{FlushMode, Live};
+use crate::tables::persist::LoadError;
+
+/// The store, role and settings of one broker in a broker group.
+pub struct Replica {
+    /// Settings as read at startup.
+    pub config: Config,
+    /// Current values of the settings that can change at runtime.
+    pub live: Live,
+    /// Commit log and queues.
+    pub store: Arc<Store>,
+    /// Current and target role: master or slave.
+    pub role: RoleState,
+    /// State of this member in its broker group. Set only in controller mode.
+    pub failover: Option<Arc<Failover>>,
+    /// Held while writing the first checkpoint record of delay levels, timers or transactions.
+    pub(crate) first_checkpoint: Mutex<()>,
+    /// Suspended pulls (long polling).
+    pub suspended_pulls: SuspendedPulls,
+    /// The address determined at startup; see [`Replica::address`].
+    own_address: SocketAddr,
+    /// Message and pull counters, and the rates derived from them.
+    pub rates: Rates,
+    stopping: AtomicBool,
+}
+
+impl Replica {
+    /// Wraps an open store, in the configured role. Clients reach it at `address` unless `brokerIP1` is set.
+    pub fn open(config: Config, store: Arc<Store>, address: SocketAddr) -> Result<Replica, LoadError> {
+        let dir = config.store_dir.join("config");
+        let failover = config.live.elected.then(|| Arc::new(Failover::new(config.id as u32)));
+        let target_role = match &failover {
+            // Start as a slave without waiting for the controllers: they may be unavailable, and the master may need
+            // this replica.
+            Some(failover) => TargetRole::Slave { id: slave_id(failover.member) },
+            None if config.live.is_slave() => TargetRole::Slave { id: config.id },
+            None => TargetRole::Master,
+        };
+        let (master, link) =
+            (Master::new(store.clone(), config.master_config()), SlaveLink::new(LocalOffsets::load(&dir)?));
+        Ok(Replica {
+            first_checkpoint: Mutex::default(),
+            suspended_pulls: SuspendedPulls::new(config.max_suspended_pulls),
+            live: Live::new(config.live.clone(), config.write_grace, now_ms()),
+            role: RoleState::new(target_role, master, link),
+            failover,
+            store,
+            own_address: address,
+            rates: Rates::default(),
+            stopping: AtomicBool::new(false),
+            config,
+        })
+    }
+
+    /// Changes the role at runtime. Returns once this role, or one requested later, is in effect. Clients stay
+    /// connected. A master rejects writes immediately and steps down when its in-sync slaves have the whole log, or
+    /// after `drainTimeoutMillis`. The caller must choose the next master and ensure that there is only one.
+    pub async fn switch(&self, target_role: TargetRole) {
+        self.role.switch(target_role).await;
+    }
+
+    /// Returns a queue of a system topic, creating it if needed. Panics if `id` exceeds the store's limit.
+    pub fn system_queue(&self, topic: &str, id: u32) -> Arc<Queue> {
+        self.store.queue_or_create(topic, id).expect("system topics have few queues")
+    }
+
+    /// Returns the name by which clients refer to a queue of this broker.
+    pub fn message_queue(&self, topic: &str, queue_id: i32) -> MessageQueue {
+        MessageQueue { broker_name: self.config.name.clone(), queue_id, topic: topic.to_owned() }
+    }
+
+    /// Returns the effective `brokerPermission`.
+    pub fn permission(&self) -> i32 {
+        // Only a master accepts writes, so only it applies the write grace period.
+        if self.role.is_master() {
+            self.live.permission_in_effect(now_ms())
+        } else {
+            self.live.load().permission
+        }
+    }
+
+    /// Returns the address advertised to clients, which is part of every offset message id. It changes with
+    /// `brokerIP1`.
+    pub fn address(&self) -> SocketAddr {
+        let ip = self.live.load().advertised_ip.unwrap_or(self.own_address.ip());
+        SocketAddr::new(ip, self.own_address.port())
+    }
+
+    /// Returns a record that this broker writes for its own bookkeeping.
+    pub fn internal_record<'a>(&self, topic: &'a str, queue_id: i32, body: &'a [u8]) -> NewRecord<'a> {
+        let host = self.address();
+        NewRecord {
+            born_timestamp: now_ms(),
+            born_host: host,
+            store_host: host,
+            ..NewRecord::of(topic, queue_id, body)
+        }
+    }
+
+    /// Returns the direct address of this process for other members. The client address may be redirected to another
+    /// member.
+    pub fn member_address(&self) -> String {
+        self.config.ha.member_address.clone().unwrap_or_else(|| self.own_address.to_string())
+    }
+
+    /// Returns the address at which slaves replicate from this broker when it is the master.
+    pub fn ha_address(&self) -> String {
+        let ip = if self.failover.is_some() { self.own_address.ip() } else { self.address().ip() };
+        let own = || SocketAddr::new(ip, self.config.ha.listen_port).to_string();
+        self.config.ha.address.clone().unwrap_or_else(own)
+    }
+
+    /// Starts rejecting sends and pulls with a code that makes clients try another broker.
+    pub fn stop(&self) {
+        self.stopping.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns whether this broker is the master and `generation` is still the current role generation.
+    pub fn is_master_in(&self, generation: RoleGeneration) -> bool {
+        self.role.is_master() && self.store.role_generation() == generation
+    }
+
+    /// Returns whether [`Replica::stop`] was called.
+    pub fn is_stopping(&self) -> bool {
+        self.stopping.load(Ordering::Relaxed)
+    }
+
+    /// Records the flush mode, which determines whether a power loss can drop data that this member has reported. May
+    /// block on disk I/O.
+    pub(crate) fn record_flush_mode(&self, mode: FlushMode) -> io::Result<()> {
+        let Some(confirmer) = self.role.master().confirmer() else { return Ok(()) };
+        confirmer.set_flushed_acks(mode == FlushMode::Sync);
+        self.store.record_run(&store::disk::real::boot_id()?, mode == FlushMode::Sync).map(drop)
+    }
+}
