@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
-use crate::refusal::Refusal;
+use crate::error::{ResponseError, Result};
 
 /// A limit on a resource, such as bytes or connections, and its current usage.
 pub struct Budget {
@@ -31,8 +31,14 @@ impl Budget {
         Arc::new(Budget { setting, limit, used: AtomicUsize::new(0), parent: Some(self.clone()) })
     }
 
-    /// Succeeds while anything is left, so that no amount is too large ever to get through.
-    pub fn take(self: &Arc<Self>, amount: usize) -> Result<Permit, Refusal> {
+    /// Creates one connection's part of this budget, which must be that of `maxBufferedBytes`.
+    pub fn for_connection(self: &Arc<Self>) -> Arc<Budget> {
+        self.child("a quarter of maxBufferedBytes per connection", self.limit / 4)
+    }
+
+    /// Reserves `amount`. Succeeds while usage is below the limit, so that an amount larger than the limit can still
+    /// pass.
+    pub fn try_acquire(self: &Arc<Self>, amount: usize) -> Result<Permit> {
         let permit = Permit { budget: self.clone(), amount };
         let mut exhausted = None;
         for budget in self.ancestors() {

@@ -26,8 +26,8 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
-use crate::refusal::{Code, Refusal, success};
-use cache::{Cache, Caching};
+use crate::error::{Code, ResponseError, Result, success};
+use cache::{Cache, CacheConfig};
 use metadata::Topic;
 use server::{Failure, Request, Server};
 
@@ -112,7 +112,7 @@ impl Cluster {
         broker: &str,
         request: Request<'_>,
         deadline: Instant,
-    ) -> Result<Response, Refusal> {
+    ) -> Result<Response> {
         let mut backoff = self.backoff(deadline);
         loop {
             match self.attempt(broker, request, deadline).await {
@@ -167,7 +167,7 @@ impl Cluster {
         self.changes.send_modify(|_| ());
     }
 
-    async fn ask_name_servers<T: JsonBody>(&self, request: Request<'_>) -> Result<T, Refusal> {
+    async fn query_name_servers<T: JsonBody>(&self, request: Request<'_>) -> Result<T> {
         let deadline = Instant::now() + CALL_TIMEOUT;
         let attempts = self
             .name_servers
@@ -186,8 +186,8 @@ pub struct Backoff<'a> {
 }
 
 impl Backoff<'_> {
-    /// Waits until another attempt is due, or returns the failure if none is.
-    pub async fn after(&mut self, failure: Failure) -> Result<(), Refusal> {
+    /// Waits until the next attempt is due. Returns the failure if it is not retryable or the deadline has passed.
+    pub async fn after(&mut self, failure: Failure) -> Result<()> {
         if matches!(failure, Failure::Full(_)) || !self.pause().await {
             return Err(failure.into());
         }
@@ -205,8 +205,9 @@ impl Backoff<'_> {
     }
 }
 
-/// Starts each attempt when the one before has failed or is slow. A server's refusal says more than another's silence.
-pub async fn first_success<T>(attempts: Vec<impl Future<Output = Result<T, Refusal>>>) -> Result<T, Refusal> {
+/// Returns the first success, starting each attempt when the previous one has failed or is slow. If all fail, an error
+/// response takes precedence over a timeout.
+pub async fn first_success<T>(attempts: Vec<impl Future<Output = Result<T>>>) -> Result<T> {
     let (mut waiting, mut running) = (attempts.into_iter(), FuturesUnordered::new());
     let mut failed = ResponseError::new(Code::ProxyTimeout, "no master is registered");
     loop {

@@ -5,6 +5,8 @@ use std::fmt::Display;
 use protocol::codes::ResponseCode;
 use remoting::Response;
 
+pub type Result<T, E = ResponseError> = std::result::Result<T, E>;
+
 /// An error for a client. Each protocol maps `code` to its own codes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ResponseError {
@@ -63,9 +65,13 @@ macro_rules! require {
 }
 pub use require;
 
-/// Keeps only a server's success.
-pub fn success(response: Response) -> Result<Response, Refusal> {
-    if response.code == ResponseCode::SUCCESS { Ok(response) } else { Err(Refusal::of(&response)) }
+/// Converts any response other than `SUCCESS` into an error.
+pub fn success(response: Response) -> Result<Response> {
+    if response.code == ResponseCode::SUCCESS {
+        Ok(response)
+    } else {
+        Err(ResponseError::from_response(&response))
+    }
 }
 
 /// The status codes of RocketMQ 5's API. Codes from 50000 are server errors.

@@ -1,3 +1,6 @@
+//! An in-flight (popped) message, and the requests that end or extend its invisible time.
+
+use std::time::Duration;
 
 use protocol::codes::RequestCode;
 use protocol::pop::Handle;
@@ -7,8 +10,8 @@ use tokio::time::Instant;
 
 use crate::cluster::server::Request;
 use crate::cluster::{CALL_TIMEOUT, Cluster};
+use crate::error::{Code, ResponseError, Result, require};
 use crate::receipt::{Receipt, record_at};
-use crate::refusal::{Code, Refusal, require};
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct InFlightMessage {
@@ -18,15 +21,15 @@ pub struct InFlightMessage {
     pub handle: String,
 }
 
-impl Lease {
-    /// The code is that of Java's proxy.
-    pub fn receipt(&self) -> Result<Receipt<'_>, Refusal> {
+impl InFlightMessage {
+    /// Parses the receipt handle. The error code matches that of Java's proxy.
+    pub fn receipt(&self) -> Result<Receipt<'_>> {
         Receipt::parse(&self.handle).ok_or_else(|| {
             ResponseError::internal(format_args!("\"{:.200}\" is not a receipt handle", self.handle))
         })
     }
 
-    pub async fn ack(&self, cluster: &Cluster, deadline: Instant) -> Result<(), Refusal> {
+    pub async fn ack(&self, cluster: &Cluster, deadline: Instant) -> Result<()> {
         self.call(cluster, RequestCode::ACK_MESSAGE, &[], deadline).await.map(drop)
     }
 
@@ -38,7 +41,7 @@ impl Lease {
         invisible_ms: i64,
         suspend: bool,
         deadline: Instant,
-    ) -> Result<String, Refusal> {
+    ) -> Result<String> {
         let (invisible, suspend) = (invisible_ms.to_string(), suspend.to_string());
         let fields = [("invisibleTime", &*invisible), ("suspend", &*suspend)];
         let response =
@@ -55,13 +58,19 @@ impl Lease {
         Ok(Receipt { handle, ..old }.to_string())
     }
 
-    /// Offers a message to the group again. If that fails, it comes again when its invisible time ends.
-    pub async fn give_back(&self, cluster: &Cluster) {
-        let _ = self.change(cluster, 1, true, Instant::now() + CALL_TIMEOUT).await;
+    /// Makes the message invisible for `time` from now, and replaces its handle.
+    pub async fn renew(&mut self, cluster: &Cluster, time: Duration, deadline: Instant) -> Result<()> {
+        self.handle = self.change_invisible_time(cluster, time.as_millis() as i64, false, deadline).await?;
+        Ok(())
     }
 
-    /// Acknowledges the message only once its dead letter is stored.
-    pub async fn dead_letter(&self, cluster: &Cluster, deadline: Instant) -> Result<(), Refusal> {
+    /// Makes the message visible to the group again. On failure, it is redelivered when its invisible time ends.
+    pub async fn release(&self, cluster: &Cluster) {
+        let _ = self.change_invisible_time(cluster, 1, true, Instant::now() + CALL_TIMEOUT).await;
+    }
+
+    /// Moves the message to the dead letter queue. Acknowledges it only after the dead letter is stored.
+    pub async fn dead_letter(&self, cluster: &Cluster, deadline: Instant) -> Result<()> {
         let Receipt { handle, physical } = self.receipt()?;
         let id = self.check_position(cluster, deadline).await?;
         let fields = SendMessageBack {
@@ -87,9 +96,9 @@ impl Lease {
             .or_else(|error| if error.code == Code::ProxyTimeout { Err(error) } else { Ok(()) })
     }
 
-    /// Returns the id of the record that the handle points at. Brokers trust the proxy, so without this check a client could
-    /// have any topic's messages copied to its own dead letters.
-    async fn check_position(&self, cluster: &Cluster, deadline: Instant) -> Result<String, Refusal> {
+    /// Returns the id of the record that the receipt handle points at. Brokers trust the proxy, so without this check a
+    /// client could have any topic's messages copied to its own dead letters.
+    async fn check_position(&self, cluster: &Cluster, deadline: Instant) -> Result<String> {
         let Receipt { handle, physical } = self.receipt()?;
         let (topic, offset) = (handle.source.topic(&self.topic, &self.group), physical.to_string());
         let fields = Fields(&[("topic", &topic), ("offset", &offset)]);
@@ -118,7 +127,7 @@ impl Lease {
         code: RequestCode,
         extra_fields: &[(&str, &str)],
         deadline: Instant,
-    ) -> Result<Response, Refusal> {
+    ) -> Result<Response> {
         let handle = self.receipt()?.handle;
         let fields = AckMessage {
             consumer_group: self.group.as_str().into(),

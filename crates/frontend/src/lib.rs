@@ -10,9 +10,12 @@
 //! This crate does not depend on gRPC, MQTT, AMQP or broker internals.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+pub mod accept;
 pub mod budget;
 pub mod cluster;
-pub mod lease;
+pub mod config;
+pub mod error;
+pub mod in_flight;
 pub mod names;
 pub mod origin;
 pub mod receipt;
@@ -20,9 +23,4 @@ pub mod run;
 pub mod send;
 pub mod users;
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
-/// Returns the milliseconds since 1970.
-pub fn now_ms() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64)
-}
+pub use remoting::now_ms;

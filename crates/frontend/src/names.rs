@@ -6,9 +6,9 @@ use crate::error::{Result, require};
 
 const ALLOWED: &str = "letters, digits or characters of %|-_";
 
-pub fn topic_name(name: &str) -> Result<&str, Refusal> {
-    let longest = names::longest_topic(name);
-    require!(is_legal(name, longest), IllegalTopic, "topic \"{name:.300}\" must be 1 to {longest} {ALLOWED}");
+pub fn topic_name(name: &str) -> Result<&str> {
+    let max_len = names::max_topic_len(name);
+    require!(is_legal(name, max_len), IllegalTopic, "topic \"{name:.300}\" must be 1 to {max_len} {ALLOWED}");
     let is_system = name.starts_with("rmq_sys_")
         || NOT_SENDABLE.contains(&name)
         || [AUTO_CREATE_TOPIC, BENCHMARK_TOPIC, TRACE_TOPIC].contains(&name);
@@ -16,7 +16,7 @@ pub fn topic_name(name: &str) -> Result<&str, Refusal> {
     Ok(name)
 }
 
-pub fn group_name(name: &str) -> Result<&str, Refusal> {
+pub fn group_name(name: &str) -> Result<&str> {
     require!(
         is_legal(name, MAX_GROUP),
         IllegalConsumerGroup,

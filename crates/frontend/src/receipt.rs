@@ -7,10 +7,10 @@ use protocol::pop::{Handle, Source};
 use protocol::properties::{self, names};
 use protocol::requests::PopMessageReply;
 
-use crate::refusal::Refusal;
+use crate::error::{ResponseError, Result};
 
-/// Reads the record at a position of a broker's answer.
-pub fn record_at(body: &[u8], position: usize) -> Result<Record<'_>, Refusal> {
+/// Decodes the record at `position` in a broker's response body.
+pub fn record_at(body: &[u8], position: usize) -> Result<Record<'_>> {
     match message::decode(&body[position..], body.len()) {
         Decoded::Record(record) => Ok(record),
         _ => Err(ResponseError::internal(format_args!("the broker sent no record at byte {position}"))),

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use crate::cluster::Cluster;
 use crate::cluster::metadata::Topic;
 use crate::cluster::server::{Failure, Request};
-use crate::refusal::{Code, Refusal};
+use crate::error::{Code, ResponseError, Result};
 
 /// One or more messages for one queue; all are stored or none.
 pub struct Batch<'a> {
@@ -30,7 +30,7 @@ pub async fn store(
     mut topic: Arc<Topic>,
     batch: &Batch<'_>,
     deadline: Instant,
-) -> Result<(String, Response), Refusal> {
+) -> Result<(String, Response)> {
     let (name, key) = (batch.topic, batch.key);
     let mut backoff = cluster.backoff(deadline);
     let mut rejections: Vec<(String, ResponseError)> = Vec::new();

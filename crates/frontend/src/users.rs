@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use crate::cluster::cache::{Cache, CacheConfig};
 use crate::cluster::server::Request;
 use crate::cluster::{CALL_TIMEOUT, Cluster, first_success};
-use crate::refusal::{Code, Refusal};
+use crate::error::{Code, ResponseError, Result};
 
 pub const MAX_USER_NAME: usize = 256;
 
@@ -22,22 +22,19 @@ type Stored = Option<(UserInfo, Option<AclInfo>)>;
 
 pub struct Permissions {
     pub access: Arc<Access>,
+    cluster: Arc<Cluster>,
     users: Cache<Stored>,
 }
 
-impl Rights {
-    pub fn new(caching: Caching, access: Arc<Access>) -> Rights {
-        Rights { access, users: Cache::new(caching) }
+impl Permissions {
+    pub fn new(caching: CacheConfig, access: Arc<Access>, cluster: Arc<Cluster>) -> Permissions {
+        Permissions { access, cluster, users: Cache::new(caching) }
     }
 
-    /// Brings the gate up to date on a user. Fails only while rights are enforced.
-    pub async fn load(&self, cluster: &Arc<Cluster>, user: &str) -> Result<(), Refusal> {
-        let fetched = self
-            .users
-            .get(user, |old| Box::pin(fetch(cluster.clone(), self.access.clone(), user.to_owned(), old)))
-            .await;
-        match fetched {
-            Err(refusal) if self.are_enforced() => Err(refusal),
+    /// Refreshes a user in the authorizer. Fails only while ACLs are enforced.
+    pub async fn load(self: &Arc<Self>, user: &str) -> Result<()> {
+        match self.users.get(user, |old| Box::pin(self.clone().fetch(user.to_owned(), old))).await {
+            Err(error) if self.are_enforced() => Err(error),
             _ => Ok(()),
         }
     }
@@ -50,64 +47,54 @@ impl Rights {
         self.access.authorizer.mode() == Mode::Enforce
     }
 
-/// Fetches a user and puts it in force.
-async fn fetch(
-    cluster: Arc<Cluster>,
-    access: Arc<Access>,
-    name: String,
-    old: Option<Arc<Stored>>,
-) -> Result<Stored, Refusal> {
-    let (brokers, gate) = (cluster.broker_names().await, &access.gate);
-    let stored =
-        match first_success(brokers.iter().map(|broker| fetch_from(&cluster, broker, &name)).collect()).await
-        {
-            Err(refusal) if refusal.code == Code::NotFound => None,
-            Err(refusal) => {
-                return Err(Refusal {
-                    message: format!("users cannot be read from the brokers: {}", refusal.message),
-                    ..refusal
+    /// Fetches a user and applies it to the authorizer.
+    async fn fetch(self: Arc<Self>, name: String, old: Option<Arc<Stored>>) -> Result<Stored> {
+        let (brokers, authorizer) = (self.cluster.broker_names().await, &self.access.authorizer);
+        let attempts = brokers.iter().map(|broker| self.fetch_from(broker, &name)).collect();
+        let stored = match first_success(attempts).await {
+            Err(error) if error.code == Code::NotFound => None,
+            Err(error) => {
+                return Err(ResponseError {
+                    message: format!("users cannot be read from the brokers: {}", error.message),
+                    ..error
                 });
             }
             Ok(found) => Some(found),
         };
-    if old.as_deref() != Some(&stored) {
-        match stored.as_ref().map(|(user, acl)| Account::from_wire(user, acl.as_ref())) {
-            Some(Ok(account)) => gate.put_account(account),
-            Some(Err(invalid)) => {
-                tracing::warn!(
-                    user = name,
-                    "user is locked out, its rights cannot be read: {}",
-                    invalid.remark
-                );
-                gate.remove_account(&name);
+        if old.as_deref() != Some(&stored) {
+            match stored.as_ref().map(|(user, acl)| Account::from_wire(user, acl.as_ref())) {
+                Some(Ok(account)) => authorizer.put_account(account),
+                Some(Err(invalid)) => {
+                    tracing::warn!(user = name, "user is locked out, its ACL is invalid: {}", invalid.remark);
+                    authorizer.remove_account(&name);
+                }
+                None => authorizer.remove_account(&name),
             }
-            None => gate.remove_account(&name),
         }
+        Ok(stored)
     }
-    Ok(stored)
-}
 
-/// A broker group that has just joined may lack users, so that counts as a failure and the next one is asked.
-async fn fetch_from(
-    cluster: &Cluster,
-    broker: &str,
-    name: &str,
-) -> Result<(UserInfo, Option<AclInfo>), Refusal> {
-    let user: Option<UserInfo> = ask(cluster, broker, RequestCode::GET_USER, ("username", name)).await?;
-    let user =
-        user.filter(|user| user.password.is_some()).ok_or_else(|| Refusal::new(Code::NotFound, name))?;
-    Ok((user, ask(cluster, broker, RequestCode::GET_ACL, ("subject", &subject(name))).await?))
-}
+    /// Fetches a user from one broker group. A new group may lack users, so a missing user is an error and the next group
+    /// is tried.
+    async fn fetch_from(&self, broker: &str, name: &str) -> Result<(UserInfo, Option<AclInfo>)> {
+        let user: Option<UserInfo> = self.query(broker, RequestCode::GET_USER, ("username", name)).await?;
+        let user = user
+            .filter(|user| user.password.is_some())
+            .ok_or_else(|| ResponseError::new(Code::NotFound, name))?;
+        Ok((user, self.query(broker, RequestCode::GET_ACL, ("subject", &subject(name))).await?))
+    }
 
-async fn ask<T: JsonBody>(
-    cluster: &Cluster,
-    broker: &str,
-    code: RequestCode,
-    field: (&str, &str),
-) -> Result<Option<T>, Refusal> {
-    let body = cluster
-        .insist(broker, Request::new(code, &Fields(&[field])), Instant::now() + CALL_TIMEOUT)
-        .await?
-        .body;
-    (!body.is_empty()).then(|| T::decode(&body).map_err(Refusal::internal)).transpose()
+    async fn query<T: JsonBody>(
+        &self,
+        broker: &str,
+        code: RequestCode,
+        field: (&str, &str),
+    ) -> Result<Option<T>> {
+        let body = self
+            .cluster
+            .call_with_retry(broker, Request::new(code, &Fields(&[field])), Instant::now() + CALL_TIMEOUT)
+            .await?
+            .body;
+        (!body.is_empty()).then(|| T::decode(&body).map_err(ResponseError::internal)).transpose()
+    }
 }

@@ -10,12 +10,12 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
-use crate::refusal::{Code, Refusal};
+use crate::error::{Code, ResponseError, Result};
 
 /// How long callers wait for the refresh of a long-unused value before they get the stale one.
 const STALE_WAIT: Duration = Duration::from_millis(500);
 
-type Fetched<V> = Result<Arc<V>, Refusal>;
+type Fetched<V> = Result<Arc<V>>;
 type Entries<V> = Mutex<HashMap<String, Entry<V>>>;
 
 #[derive(Clone, Copy)]
@@ -51,7 +51,7 @@ impl<V: Send + Sync + 'static> Cache<V> {
     pub async fn get(
         &self,
         name: &str,
-        fetch: impl FnOnce(Option<Arc<V>>) -> BoxFuture<'static, Result<V, Refusal>>,
+        fetch: impl FnOnce(Option<Arc<V>>) -> BoxFuture<'static, Result<V>>,
     ) -> Fetched<V> {
         let now = Instant::now();
         let (stale, (started, mut result)) = {
@@ -94,7 +94,7 @@ impl<V: Send + Sync + 'static> Cache<V> {
         }
     }
 
-    fn start(&self, name: String, fetch: BoxFuture<'static, Result<V, Refusal>>) -> Fetch<V> {
+    fn start(&self, name: String, fetch: BoxFuture<'static, Result<V>>) -> Fetch<V> {
         let ((done, result), entries, refresh) = (watch::channel(None), self.entries.clone(), self.refresh);
         tokio::spawn(async move {
             let fetched = fetch.await.map(Arc::new);
@@ -113,7 +113,7 @@ impl<V: Send + Sync + 'static> Cache<V> {
         (Instant::now(), result)
     }
 
-    fn make_room(&self, entries: &mut HashMap<String, Entry<V>>) -> Result<(), Refusal> {
+    fn evict_if_full(&self, entries: &mut HashMap<String, Entry<V>>) -> Result<()> {
         if entries.len() >= self.capacity {
             let idle = entries.iter().filter(|(_, entry)| entry.fetch.is_none());
             let oldest = idle.min_by_key(|(_, entry)| entry.fresh_until).map(|(name, _)| name.clone());

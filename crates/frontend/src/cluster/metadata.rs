@@ -13,9 +13,9 @@ use protocol::properties::java_hash;
 use protocol::requests::{Fields, REGISTRATION_PENDING};
 use tokio::time::Instant;
 
-use super::server::Request;
+use super::server::{Request, numeric_field};
 use super::{CALL_TIMEOUT, Cluster, first_success};
-use crate::refusal::{Code, Refusal};
+use crate::error::{Code, ResponseError, Result};
 
 pub struct Topic {
     /// Broker groups sorted by name, including those without a master.
@@ -56,6 +56,10 @@ impl Topic {
             .map(|broker| &*broker.broker_name)
     }
 
+    pub fn broker_names(&self) -> Vec<&str> {
+        self.brokers.iter().map(|broker| &*broker.broker_name).collect()
+    }
+
     pub fn is_on(&self, broker: &str) -> bool {
         self.brokers.iter().any(|known| known.broker_name == broker)
     }
@@ -88,7 +92,7 @@ fn jump_hash(key: i64, buckets: usize) -> usize {
 }
 
 impl Cluster {
-    pub async fn topic(self: &Arc<Self>, name: &str) -> Result<Arc<Topic>, Refusal> {
+    pub async fn topic(self: &Arc<Self>, name: &str) -> Result<Arc<Topic>> {
         self.topics.get(name, |old| Box::pin(self.clone().fetch_topic(name.to_owned(), old))).await
     }
 
@@ -97,13 +101,13 @@ impl Cluster {
         self: &Arc<Self>,
         name: &str,
         topic: Option<&Topic>,
-    ) -> Result<Arc<SubscriptionGroupConfig>, Refusal> {
+    ) -> Result<Arc<SubscriptionGroupConfig>> {
         let brokers = || topic.map(|topic| topic.brokers.iter().map(|b| b.broker_name.clone()).collect());
         self.groups.get(name, |_| Box::pin(self.clone().fetch_group(name.to_owned(), brokers()))).await
     }
 
-    /// Says whether a name from a handle is that of a broker group.
-    pub async fn has_broker(self: &Arc<Self>, broker: &str, topic: &str) -> Result<bool, Refusal> {
+    /// Returns whether `broker`, taken from a client's POP receipt handle, names a known broker group.
+    pub async fn has_broker(self: &Arc<Self>, broker: &str, topic: &str) -> Result<bool> {
         Ok(self.master(broker).is_some() || self.topic(topic).await?.is_on(broker))
     }
 
@@ -114,7 +118,22 @@ impl Cluster {
         masters.into_iter().map(|(name, _)| name).collect()
     }
 
-    async fn fetch_topic(self: Arc<Self>, name: String, old: Option<Arc<Topic>>) -> Result<Topic, Refusal> {
+    /// Returns the offset that a queue had reached at the time `at_ms`, or its end if no time is given.
+    pub async fn offset(
+        &self,
+        broker: &str,
+        topic: &str,
+        queue_id: i32,
+        at_ms: Option<i64>,
+        deadline: Instant,
+    ) -> Result<i64> {
+        let code = at_ms.map_or(RequestCode::GET_MAX_OFFSET, |_| RequestCode::SEARCH_OFFSET_BY_TIMESTAMP);
+        let (queue_id, timestamp) = (queue_id.to_string(), at_ms.unwrap_or(0).to_string());
+        let fields = Fields(&[("topic", topic), ("queueId", &queue_id), ("timestamp", &timestamp)]);
+        numeric_field(&self.call_with_retry(broker, Request::new(code, &fields), deadline).await?, "offset")
+    }
+
+    async fn fetch_topic(self: Arc<Self>, name: String, old: Option<Arc<Topic>>) -> Result<Topic> {
         let fields = Fields(&[("topic", &name)]);
         let result =
             self.query_name_servers(Request::new(RequestCode::GET_ROUTEINFO_BY_TOPIC, &fields)).await;
@@ -152,7 +171,7 @@ impl Cluster {
         self: Arc<Self>,
         name: String,
         brokers: Option<Vec<String>>,
-    ) -> Result<SubscriptionGroupConfig, Refusal> {
+    ) -> Result<SubscriptionGroupConfig> {
         let brokers = match brokers {
             Some(brokers) => brokers,
             None => self.broker_names().await,
@@ -171,7 +190,7 @@ impl Cluster {
         }
     }
 
-    async fn ask_any<T: JsonBody>(&self, brokers: &[String], request: Request<'_>) -> Result<T, Refusal> {
+    async fn query_any<T: JsonBody>(&self, brokers: &[String], request: Request<'_>) -> Result<T> {
         let deadline = Instant::now() + CALL_TIMEOUT;
         let attempts = brokers.iter().map(|broker| self.call_with_retry(broker, request, deadline)).collect();
         T::decode(&first_success(attempts).await?.body).map_err(ResponseError::internal)

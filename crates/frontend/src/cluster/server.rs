@@ -12,7 +12,7 @@ use remoting::{CallError, Client, ClientOptions, Response};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::refusal::{Code, Refusal};
+use crate::error::{Code, ResponseError, Result};
 
 /// Half of a broker's limit of suspended requests per connection.
 const POPS_PER_CONNECTION: usize = 8192;
@@ -214,6 +214,12 @@ impl Server {
         *connection.open.lock() = connected.as_ref().ok().cloned();
         connected.inspect_err(|failure| *failed = Some((Instant::now(), failure.clone())))
     }
+}
+
+/// Reads a numeric field of a broker's response.
+pub fn numeric_field(response: &Response, name: &str) -> Result<i64> {
+    let number = response.field(name).and_then(|text| text.parse().ok());
+    number.ok_or_else(|| ResponseError::internal(format_args!("the broker sent no {name}")))
 }
 
 fn is_long_poll(code: RequestCode) -> bool {
