@@ -7,7 +7,7 @@ use access::{AccessDenied, Account, Actions, Requirement};
 use frontend::users::MAX_USER_NAME;
 
 use crate::call::Call;
-use crate::refusal::{Code, Refusal};
+use crate::error::{Code, ResponseError, Result};
 use crate::time::now_ms;
 
 /// The parsed header `MQv2-HMAC-SHA1 Credential=NAME, SignedHeaders=x-mq-date-time, Signature=HEX`, and the date that
@@ -35,39 +35,46 @@ impl Signature {
 }
 
 impl Call {
-    /// Returns who has signed the call; `None` if that fails and rights are not enforced.
-    pub async fn authenticate(&self) -> Result<Option<Arc<Account>>, Refusal> {
+    /// Returns the user that signed the call, or `None` if authentication fails and ACLs are not enforced.
+    pub async fn authenticate(&self) -> Result<Option<Arc<Account>>> {
         let Some(Signature { user, date, mac }) = self.signature.as_deref() else {
             return self.apply_acl_mode(Err(AccessDenied::unsigned()));
         };
-        let rights = &self.proxy().rights;
-        rights.load(self.cluster(), user).await?;
-        self.judge(rights.access.gate.authenticate(user, date.as_bytes(), mac, now_ms()))
+        let permissions = &self.proxy().permissions;
+        permissions.load(user).await?;
+        self.apply_acl_mode(permissions.access.authorizer.authenticate(user, date.as_bytes(), mac, now_ms()))
     }
 
-    pub fn may(&self, need: Need<'_>) -> Result<(), Refusal> {
-        self.may_as(self.account.as_deref(), need)
+    pub fn authorize(&self, requirement: Requirement<'_>) -> Result<()> {
+        self.authorize_as(self.account.as_deref(), requirement)
     }
 
-    pub fn may_as(&self, account: Option<&Account>, need: Need<'_>) -> Result<(), Refusal> {
+    pub fn authorize_as(&self, account: Option<&Account>, requirement: Requirement<'_>) -> Result<()> {
         let Some(account) = account else { return Ok(()) };
-        self.judge(self.proxy().rights.access.gate.authorize(account, &need, self.connection.source))
+        let authorizer = &self.proxy().permissions.access.authorizer;
+        self.apply_acl_mode(authorizer.authorize(account, &requirement, self.connection.origin.source))
             .map(drop)
     }
 
-    pub fn may_publish(&self, topic: &str) -> Result<(), Refusal> {
-        self.may(Need::topic(topic, Actions::PUB))
+    pub fn authorize_publish(&self, topic: &str) -> Result<()> {
+        self.authorize(Requirement::topic(topic, Actions::PUB))
     }
 
-    pub fn may_consume(&self, topic: &str, group: &str) -> Result<(), Refusal> {
-        self.may(Need::topic(topic, Actions::SUB))?;
-        self.may(Need::group(group, Actions::SUB))
+    pub fn authorize_consume(&self, topic: &str, group: &str) -> Result<()> {
+        self.authorize(Requirement::topic(topic, Actions::SUB))?;
+        self.authorize(Requirement::group(group, Actions::SUB))
     }
 
-    fn judge<T>(&self, verdict: Result<T, Refused>) -> Result<Option<T>, Refusal> {
-        match verdict {
-            Err(refused) if self.proxy().rights.access.refuses(&refused, self.connection.source, "gRPC") => {
-                Err(Refusal::new(Code::Unauthorized, refused))
+    fn apply_acl_mode<T>(&self, decision: Result<T, AccessDenied>) -> Result<Option<T>> {
+        match decision {
+            Err(denial)
+                if self.proxy().permissions.access.on_denied(
+                    &denial,
+                    self.connection.origin.source,
+                    "gRPC",
+                ) =>
+            {
+                Err(ResponseError::new(Code::Unauthorized, denial))
             }
             decision => Ok(decision.ok()),
         }

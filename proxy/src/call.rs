@@ -8,14 +8,14 @@ use futures::FutureExt;
 use hyper::HeaderMap;
 use prost::Message;
 use prost::encoding::{DecodeContext, decode_key, skip_field};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
+use crate::acl::Signature;
 use crate::budget::Permit;
 use crate::cluster::Cluster;
-use crate::grpc::{self, ReadError, Reader};
-use crate::refusal::{Code, Refusal, require};
-use crate::rights::Signature;
-use crate::server::Connection;
+use crate::connection::Connection;
+use crate::error::{Code, ResponseError, Result, require};
+use crate::grpc::{self, Body, ReadError, Reader};
 use crate::state::Proxy;
 
 /// Maximum timeout of a call, also used if the client sends none.
@@ -30,6 +30,8 @@ const MAX_ENTRIES: usize = 16_384;
 
 pub struct Call {
     pub connection: Arc<Connection>,
+    /// The RPC's label in metrics.
+    pub rpc: &'static str,
     pub client_id: String,
     /// The client's timeout.
     pub timeout: Duration,
@@ -41,13 +43,14 @@ pub struct Call {
 }
 
 impl Call {
-    pub fn new(connection: Arc<Connection>, headers: &HeaderMap) -> Call {
+    pub fn new(connection: Arc<Connection>, rpc: &'static str, headers: &HeaderMap) -> Call {
         let text = |name| headers.get(name).and_then(|value| std::str::from_utf8(value.as_bytes()).ok());
         let timeout = text("grpc-timeout")
             .and_then(grpc::timeout)
             .map_or(MAX_CALL_TIMEOUT, |given| given.min(MAX_CALL_TIMEOUT));
         Call {
             connection,
+            rpc,
             client_id: text("x-mq-client-id").unwrap_or("").trim().to_owned(),
             timeout,
             deadline: Instant::now() + (timeout - MARGIN.min(timeout / 10)),
@@ -66,8 +69,8 @@ impl Call {
         &self.proxy().cluster
     }
 
-    /// Finds out who calls, before any request is read.
-    pub async fn admit(&mut self) -> Result<(), Refusal> {
+    /// Validates the client id and authenticates the caller. Runs before any request is read.
+    pub async fn admit(&mut self) -> Result<()> {
         require!(
             (1..=MAX_CLIENT_ID).contains(&self.client_id.len()),
             ClientIdRequired,
@@ -84,7 +87,7 @@ impl Call {
         &self,
         reader: &mut Reader,
         limit: usize,
-    ) -> Result<Option<(R, Permit)>, Refusal> {
+    ) -> Result<Option<(R, Permit)>> {
         let Some(length) = reader.length().await? else { return Ok(None) };
         if length > limit {
             let code = if limit > MAX_REQUEST { Code::MessageBodyTooLarge } else { Code::PayloadTooLarge };
@@ -108,9 +111,9 @@ impl Call {
         &mut self,
         mut reader: Reader,
         limit: usize,
-    ) -> Result<(R, Permit), Refusal> {
-        // Stands for the call itself, so that calls whose requests never come are bounded too.
-        let _open = self.connection.bytes.take(4096)?;
+    ) -> Result<(R, Permit)> {
+        // Charge for the call itself, so that calls whose requests never arrive are also limited.
+        let _open = self.connection.bytes.try_acquire(4096)?;
         self.admit().await?;
         let request = self.read(&mut reader, limit).await?.ok_or(ReadError::Truncated)?;
         require!(reader.length().await?.is_none(), BadRequest, "this RPC takes one request");
@@ -120,8 +123,8 @@ impl Call {
     /// Encodes the complete body of a response. It counts as buffered until it is written.
     pub fn encode<M: Message>(&self, responses: &[M]) -> Body {
         let bytes = grpc::encode(responses);
-        let permit = self.connection.bytes.charge(bytes.len());
-        grpc::counted(bytes, permit)
+        let permit = self.connection.bytes.force_acquire(bytes.len());
+        Body { first: Some(grpc::counted(bytes, permit)), more: None, ends_ok: true }
     }
 }
 
@@ -138,4 +141,21 @@ fn entries(mut bytes: &[u8]) -> usize {
         skip_field(wire_type, tag, &mut bytes, DecodeContext::default()).ok()
     };
     std::iter::from_fn(skip).take(MAX_ENTRIES + 1).count()
+}
+
+/// Extra time after the deadline, so that a call waiting for a broker can fail on its own with a more specific error.
+const DEADLINE_GRACE: Duration = Duration::from_millis(50);
+
+/// Runs `work` and times it out shortly after `deadline`.
+pub fn with_deadline<T>(
+    deadline: Instant,
+    work: impl Future<Output = Result<T>>,
+) -> impl Future<Output = Result<T>> {
+    let elapsed = |_| {
+        Err(ResponseError::new(
+            Code::ProxyTimeout,
+            "the request or the cluster's response did not arrive in time",
+        ))
+    };
+    timeout_at(deadline + DEADLINE_GRACE, work).map(move |ended| ended.unwrap_or_else(elapsed))
 }

@@ -1,6 +1,6 @@
 //! Converts errors to the `status` field of an ordinary response. No I/O.
 
-pub use frontend::refusal::{Code, Refusal, require, success};
+pub use frontend::error::{Code, ResponseError, Result, require, success};
 
 use crate::v2::{self, Status};
 

@@ -2,6 +2,7 @@
 //! RPCs.
 //! See <https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md>.
 
+#[cfg(feature = "testing")]
 pub mod client;
 
 use std::convert::Infallible;
@@ -14,6 +15,7 @@ use bytes::{Buf, Bytes};
 use hyper::HeaderMap;
 use hyper::body::{Body as _, Frame, Incoming};
 use hyper::header::HeaderValue;
+use percent_encoding::{AsciiSet, CONTROLS, percent_encode};
 use prost::Message;
 use tokio::sync::mpsc;
 
@@ -164,11 +166,8 @@ impl hyper::body::Body for Body {
 
 /// Returns the trailers of a call that failed.
 pub(crate) fn failure(error: Error, message: &str) -> HeaderMap {
-    let escape = |byte: u8| match byte {
-        b' '..=b'~' if byte != b'%' => char::from(byte).to_string(),
-        _ => format!("%{byte:02X}"),
-    };
-    let message: String = message.bytes().take(1024).map(escape).collect();
+    const ESCAPED: &AsciiSet = &CONTROLS.add(b'%');
+    let message = percent_encode(&message.as_bytes()[..message.len().min(1024)], ESCAPED).to_string();
     let mut trailers = HeaderMap::new();
     trailers.insert("grpc-status", (error as u16).into());
     trailers.insert("grpc-message", message.trim().parse().expect("escaped to printable ASCII"));

@@ -1,7 +1,6 @@
 //! Handles the optional PROXY header and optional TLS that precede HTTP/2 on a connection.
 
 use std::io;
-use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use daemon::tls::{Acceptor, Kind, Mode, Port, Tls};
@@ -29,9 +28,7 @@ pub struct Handshake {
 pub struct Accepted {
     pub stream: Box<dyn Stream>,
     pub kind: Kind,
-    pub addr: SocketAddr,
-    /// The address that rights go by.
-    pub source: IpAddr,
+    pub origin: Origin,
 }
 
 impl Handshake {
@@ -55,17 +52,14 @@ impl Handshake {
 
     /// Performs the handshake. The caller must apply a timeout.
     pub async fn accept(&self, mut socket: TcpStream) -> io::Result<Accepted> {
-        let Origin { addr, source, first } = self.balancers.origin(&mut socket).await?;
-        if first == TLS_HANDSHAKE && self.acceptor.mode() == Mode::Disabled {
-            // It proves nothing, so it has to go with the plain ones when TLS is enforced.
-            return Ok(Accepted {
-                stream: Box::new(self.self_signed.accept(socket).await?),
-                kind: Kind::Plain,
-                addr,
-                source,
-            });
+        let origin = self.load_balancers.origin(&mut socket).await?;
+        if origin.first == TLS_HANDSHAKE && self.acceptor.mode() == Mode::Disabled {
+            // A self-signed certificate authenticates nothing, so the connection counts as plain and is closed when TLS
+            // is enforced.
+            let stream = Box::new(self.self_signed.accept(socket).await?);
+            return Ok(Accepted { stream, kind: Kind::Plain, origin });
         }
-        let socket = self.acceptor.admit(socket, first).await.map_err(io::Error::other)?;
-        Ok(Accepted { kind: socket.kind(), stream: Box::new(socket), addr, source })
+        let socket = self.acceptor.admit(socket, origin.first).await.map_err(io::Error::other)?;
+        Ok(Accepted { kind: socket.kind(), stream: Box::new(socket), origin })
     }
 }

@@ -12,11 +12,12 @@
 //! Broker calls, users and resource limits are in the `frontend` crate. The proxy does not depend on broker internals
 //! and also works with Java brokers.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
-#![warn(missing_docs)]
 
 mod acl;
 mod call;
 pub mod config;
+mod connection;
+mod error;
 pub mod grpc;
 mod handshake;
 mod message;
@@ -25,15 +26,15 @@ mod names;
 mod registration;
 mod relay;
 mod renew;
-mod rights;
 mod router;
 mod run;
 mod server;
 mod service;
 mod sessions;
 mod state;
+mod stream;
 pub mod time;
-#[allow(missing_docs, clippy::large_enum_variant)]
+#[allow(clippy::large_enum_variant)]
 #[rustfmt::skip]
 pub mod v2;
 

@@ -1,7 +1,6 @@
 //! Message conversion between gRPC and remoting: `inbound` from producers, `outbound` to consumers. No I/O.
 
 pub mod inbound;
-mod md5;
 pub mod outbound;
 
 use frontend::names::is_reserved;
@@ -20,8 +19,8 @@ pub fn accepted_type(topic: &Topic) -> Option<MessageType> {
     (topic.kind != "MIXED").then(|| MessageType::from_str_name(&topic.kind).unwrap_or(MessageType::Normal))
 }
 
-pub fn check_type(topic: &Topic, name: &str, kind: MessageType) -> Result<(), Refusal> {
-    let (own, given) = (accepted_type(topic).unwrap_or(kind).as_str_name(), kind.as_str_name());
+pub fn check_type(topic: &Topic, name: &str, kind: MessageType) -> Result<()> {
+    let (accepted, actual) = (accepted_type(topic).unwrap_or(kind).as_str_name(), kind.as_str_name());
     require!(
         accepted == actual,
         MessagePropertyConflictWithType,

@@ -30,9 +30,10 @@ const RPCS: [&str; 13] = [
     "Telemetry",
 ];
 
-/// The label of a call.
-#[derive(Clone, Copy)]
-pub struct Rpc(&'static str);
+/// Returns the metric label of an RPC. Unknown names share one label, so that clients cannot add series.
+pub fn rpc_label(name: &str) -> &'static str {
+    RPCS.into_iter().find(|known| *known == name).unwrap_or("other")
+}
 
 pub struct Counters {
     calls: Mutex<BTreeMap<(i32, &'static str), u64>>,
@@ -55,11 +56,7 @@ impl Counters {
         }
     }
 
-    pub fn rpc(&self, name: &str) -> Rpc {
-        Rpc(RPCS.into_iter().find(|known| *known == name).unwrap_or("other"))
-    }
-
-    pub fn record(&self, Rpc(rpc): Rpc, status: &Option<Status>, took: Option<Duration>) {
+    pub fn record(&self, rpc: &'static str, status: &Option<Status>, elapsed: Option<Duration>) {
         *self.calls.lock().entry((status.as_ref().map_or(0, |status| status.code), rpc)).or_default() += 1;
         if let Some(elapsed) = elapsed {
             self.durations.get_or_create(&[("rpc", rpc)]).observe(elapsed.as_secs_f64());

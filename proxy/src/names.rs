@@ -10,15 +10,15 @@ use crate::v2::{FilterExpression, FilterType, Resource};
 /// Maximum size in bytes of a lite topic's name.
 pub const MAX_LITE_TOPIC: usize = 64;
 
-pub fn topic(resource: &Option<Resource>) -> Result<&str, Refusal> {
+pub fn topic(resource: &Option<Resource>) -> Result<&str> {
     topic_name(resource.as_ref().map_or("", |resource| &resource.name))
 }
 
-pub fn group(resource: &Option<Resource>) -> Result<&str, Refusal> {
+pub fn group(resource: &Option<Resource>) -> Result<&str> {
     group_name(resource.as_ref().map_or("", |resource| &resource.name))
 }
 
-pub fn lite_topic(name: &str) -> Result<&str, Refusal> {
+pub fn lite_topic(name: &str) -> Result<&str> {
     require!(
         is_legal(name, MAX_LITE_TOPIC) && !name.contains(['%', '|']),
         IllegalLiteTopic,
@@ -35,8 +35,8 @@ pub struct Filter {
 }
 
 impl Filter {
-    /// SQL is checked by the broker.
-    pub fn read(given: Option<FilterExpression>) -> Result<Filter, Refusal> {
+    /// Converts and validates a filter. SQL expressions are validated by the broker.
+    pub fn read(given: Option<FilterExpression>) -> Result<Filter> {
         let given = given.unwrap_or_default();
         let filter = match (given.r#type(), given.expression.as_str()) {
             (FilterType::Sql, _) => Filter { kind: "SQL92", expression: given.expression },

@@ -21,7 +21,7 @@ use tracing::{debug, warn};
 use crate::cluster::CALL_TIMEOUT;
 use crate::cluster::metadata::Topic;
 use crate::cluster::server::{Failure, Server};
-use crate::refusal::{Code, Refusal, success};
+use crate::error::{Code, ResponseError, Result, success};
 use crate::sessions::Profile;
 use crate::state::Proxy;
 
@@ -110,8 +110,8 @@ async fn sync_clients(
     None
 }
 
-impl Link {
-    async fn update(&mut self, clients: &[Arc<Profile>], own_id: &str) -> Result<(), Refusal> {
+impl Registration {
+    async fn update(&mut self, clients: &[Arc<Profile>], own_id: &str) -> Result<()> {
         if self.lists_clients {
             match self.list_clients(clients).await {
                 Err(error) if error.code == Code::NotImplemented => self.lists_clients = false,
@@ -121,7 +121,7 @@ impl Link {
         self.heartbeat(clients, own_id).await
     }
 
-    async fn list_clients(&mut self, clients: &[Arc<Profile>]) -> Result<(), Refusal> {
+    async fn list_clients(&mut self, clients: &[Arc<Profile>]) -> Result<()> {
         let (mut before, mut joined) = (std::mem::take(&mut self.clients), Vec::new());
         for client in clients {
             let id = &client.metadata.connection.client_id;
@@ -145,7 +145,7 @@ impl Link {
         Ok(())
     }
 
-    async fn heartbeat(&mut self, clients: &[Arc<Profile>], own_id: &str) -> Result<(), Refusal> {
+    async fn heartbeat(&mut self, clients: &[Arc<Profile>], own_id: &str) -> Result<()> {
         let groups: BTreeSet<String> =
             clients.iter().flat_map(|client| client.metadata.producer_groups.clone()).collect();
         // Transaction checks that reach no producer would still count toward the broker's check limit.
@@ -166,7 +166,7 @@ impl Link {
         self.call(RequestCode::HEART_BEAT, &[], &heartbeat.encode()).await
     }
 
-    async fn call(&self, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) -> Result<(), Refusal> {
+    async fn call(&self, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) -> Result<()> {
         success(self.client.call(code, &Fields(fields), body, CALL_TIMEOUT).await.map_err(Failure::from)?)
             .map(drop)
     }

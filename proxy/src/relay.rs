@@ -5,18 +5,17 @@ use std::sync::Arc;
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::properties::{self, names};
-use protocol::requests::DecodeExt;
-use protocol::requests::NotifyUnsubscribeLite;
+use protocol::requests::{DecodeExt, NotifyUnsubscribeLite};
 use remoting::{Reply, ServerRequest};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use crate::error::{ResponseError, Result};
 use crate::message::outbound::Stored;
 use crate::receipt::TransactionId;
-use crate::refusal::Refusal;
-use crate::service::telemetry::Stream;
 use crate::sessions::Profile;
 use crate::state::Proxy;
+use crate::stream::Stream;
 use crate::v2::telemetry_command::Command;
 use crate::v2::{
     Code, NotifyUnsubscribeLiteCommand, PrintThreadStackTraceCommand, RecoverOrphanedTransactionCommand,
@@ -85,7 +84,7 @@ async fn forward_to_consumer(consumer: Option<(Arc<Profile>, Arc<Stream>)>, requ
     request.respond(&reply);
 }
 
-async fn running_info(profile: &Profile, stream: &Stream, request: &ServerRequest) -> Result<Value, Refusal> {
+async fn running_info(profile: &Profile, stream: &Stream, request: &ServerRequest) -> Result<Value> {
     let mut info = json!({
         "properties": {
             "PROP_CONSUME_TYPE": "CONSUME_POP",
@@ -105,8 +104,8 @@ async fn running_info(profile: &Profile, stream: &Stream, request: &ServerReques
     Ok(info)
 }
 
-async fn consume(profile: &Profile, stream: &Stream, request: &ServerRequest) -> Result<Value, Refusal> {
-    let (body, begun) = (request.body(), Instant::now());
+async fn consume(profile: &Profile, stream: &Stream, request: &ServerRequest) -> Result<Value> {
+    let (body, started) = (request.body(), Instant::now());
     let stored = Stored::at(&body, 0)?;
     let message = Some(stored.message(stored.record.topic, None));
     let response = stream

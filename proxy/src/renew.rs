@@ -148,15 +148,16 @@ pub async fn run(proxy: Arc<Proxy>) {
     }
 }
 
-async fn renew(proxy: Arc<Proxy>, first: Lease, mut current: OwnedMutexGuard<Current>) {
-    let (invisible, begun) = (proxy.config.push_invisible, Instant::now());
-    let lease = Lease { handle: current.handle.clone().unwrap_or(first.handle), ..first };
-    match lease.change(&proxy.cluster, invisible.as_millis() as i64, false, begun + CALL_TIMEOUT).await {
-        Ok(handle) => *current = Current { handle: Some(handle), expires: begun + invisible },
-        // Acknowledged through another proxy, or handed out anew.
-        Err(refusal) if refusal.code == Code::InvalidReceiptHandle => current.expires = begun,
-        Err(refusal) => {
-            tracing::debug!(group = lease.group, "renewal failed, trying again: {}", refusal.message)
+async fn renew(proxy: Arc<Proxy>, original: InFlightMessage, mut current: OwnedMutexGuard<Current>) {
+    let (invisible, started) = (proxy.config.push_invisible, Instant::now());
+    let mut in_flight =
+        InFlightMessage { handle: current.handle.clone().unwrap_or(original.handle), ..original };
+    match in_flight.renew(&proxy.cluster, invisible, started + CALL_TIMEOUT).await {
+        Ok(()) => *current = Current { handle: Some(in_flight.handle), expires: started + invisible },
+        // Acknowledged through another proxy, or redelivered.
+        Err(error) if error.code == Code::InvalidReceiptHandle => current.expires = started,
+        Err(error) => {
+            tracing::debug!(group = in_flight.group, "renewal failed, retrying: {}", error.message)
         }
     }
 }

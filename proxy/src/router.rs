@@ -1,29 +1,28 @@
 //! Dispatches calls to handlers by path. Decodes requests before a handler runs, then counts and encodes responses.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
 use hyper::body::Incoming;
 use hyper::{Request, Response, header};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 
-use crate::call::{Call, MAX_REQUEST};
+use crate::call::{Call, MAX_REQUEST, with_deadline};
+use crate::connection::Connection;
+use crate::error::ok;
 use crate::grpc::{self, Body, Reader};
-use crate::refusal::{Code, Refusal, ok};
-use crate::server::Connection;
+use crate::metrics::rpc_label;
 use crate::service::{ack, heartbeat, lite, recall, receive, route, send, telemetry, transaction};
 
-/// A call that waits for a broker ends by itself at its deadline, and with a better reason.
-const SLACK: Duration = Duration::from_millis(50);
-
-pub fn answer(connection: Arc<Connection>, request: Request<Incoming>) -> BoxFuture<'static, Response<Body>> {
+pub fn dispatch(
+    connection: Arc<Connection>,
+    request: Request<Incoming>,
+) -> BoxFuture<'static, Response<Body>> {
     let (head, body) = request.into_parts();
-    let largest_send = connection.proxy.config.max_message_size + MAX_REQUEST;
-    let (mut call, reader) = (Call::new(connection, &head.headers), Reader::new(body));
+    let max_send_size = connection.proxy.config.max_message_size + MAX_REQUEST;
     let name = head.uri.path().strip_prefix(grpc::SERVICE).unwrap_or("");
-    let rpc = call.proxy().counters.rpc(name);
+    let (mut call, reader) = (Call::new(connection, rpc_label(name), &head.headers), Reader::new(body));
 
     // A macro, because responses have the field `status` in common but no trait.
     macro_rules! unary {
@@ -37,16 +36,16 @@ pub fn answer(connection: Arc<Connection>, request: Request<Incoming>) -> BoxFut
                 .await;
                 let error = handled.as_ref().err().cloned();
                 let mut response = handled.unwrap_or_default();
-                response.status = refusal.map(Into::into).or(response.status).or_else(ok);
-                call.proxy().counters.record(rpc, &response.status, Some(begun.elapsed()));
-                respond(Body { first: Some(call.encode(&[response])), more: None, ends_ok: true })
+                response.status = error.map(Into::into).or(response.status).or_else(ok);
+                call.proxy().counters.record(call.rpc, &response.status, Some(started.elapsed()));
+                respond(call.encode(&[response]))
             })
         };
     }
 
     match name {
-        "SendMessage" => unary!(send::send, largest_send),
-        "ReceiveMessage" => receive::receive(call, reader, rpc).map(respond).boxed(),
+        "SendMessage" => unary!(send::send, max_send_size),
+        "ReceiveMessage" => receive::receive(call, reader).map(respond).boxed(),
         "AckMessage" => unary!(ack::ack, MAX_REQUEST),
         "ChangeInvisibleDuration" => unary!(ack::change, MAX_REQUEST),
         "ForwardMessageToDeadLetterQueue" => unary!(ack::dead_letter, MAX_REQUEST),
@@ -57,23 +56,12 @@ pub fn answer(connection: Arc<Connection>, request: Request<Incoming>) -> BoxFut
         "Heartbeat" => unary!(heartbeat::heartbeat, MAX_REQUEST),
         "NotifyClientTermination" => unary!(heartbeat::terminate, MAX_REQUEST),
         "SyncLiteSubscription" => unary!(lite::sync, MAX_REQUEST),
-        "Telemetry" => ready(respond(telemetry::open(call, reader, rpc))).boxed(),
+        "Telemetry" => ready(respond(telemetry::open(call, reader))).boxed(),
         "PullMessage" | "UpdateOffset" | "GetOffset" | "QueryOffset" => unimplemented(&format!(
             "{name} is not supported, nor does Apache's proxy serve it; use ReceiveMessage"
         )),
         _ => unimplemented(&format!("method not found: {}", head.uri.path())),
     }
-}
-
-/// Ends work shortly after its deadline.
-pub fn in_time<T>(
-    deadline: Instant,
-    work: impl Future<Output = Result<T, Refusal>>,
-) -> impl Future<Output = Result<T, Refusal>> {
-    let late = |_| {
-        Err(Refusal::new(Code::ProxyTimeout, "the request or the cluster's answer did not arrive in time"))
-    };
-    timeout_at(deadline + SLACK, work).map(move |ended| ended.unwrap_or_else(late))
 }
 
 fn respond(body: Body) -> Response<Body> {

@@ -1,8 +1,6 @@
 //! Accepts HTTP/2 connections and manages them until GOAWAY. Independent of specific RPCs.
 
 use std::convert::Infallible;
-use std::hash::{BuildHasher, RandomState};
-use std::net::{IpAddr, SocketAddr};
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -10,6 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use daemon::signals::Shutdown;
+use frontend::accept::accept_until;
 use futures::FutureExt;
 use hyper::server::conn::http2;
 use hyper::service::service_fn;
@@ -17,58 +16,22 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
-use tracing::{debug, warn};
+use tracing::debug;
 
-use crate::budget::{Budget, Permit};
+use crate::budget::Permit;
+use crate::connection::Connection;
 use crate::handshake::{Accepted, Handshake};
 use crate::state::Proxy;
 use crate::{Config, router};
 
-/// Between GOAWAY and the end of streams that wait, so that clients open the next ones elsewhere.
-const NOTICE: Duration = Duration::from_millis(500);
-/// A connection without a call for so long is closed; clients send a heartbeat every 10 s.
-const IDLE: Duration = Duration::from_secs(120);
-
-pub struct Connection {
-    pub proxy: Arc<Proxy>,
-    pub addr: SocketAddr,
-    /// The address that rights go by.
-    pub source: IpAddr,
-    pub bytes: Arc<Budget>,
-    /// Set off when it has ended, or is about to.
-    pub closing: Shutdown,
-    /// Its client may not reopen a telemetry stream that has ended, so it is not closed for its age.
-    pub is_pinned: AtomicBool,
-    was_used: AtomicBool,
-}
+/// Delay between GOAWAY and ending the waiting streams, so that clients open their next streams elsewhere.
+const GOAWAY_GRACE_PERIOD: Duration = Duration::from_millis(500);
 
 /// Serves until the proxy stops and its calls have ended.
 pub async fn serve(listener: TcpListener, proxy: Arc<Proxy>, handshake: Arc<Handshake>) {
-    let mut connections = JoinSet::new();
-    loop {
-        let accepted = tokio::select! {
-            accepted = listener.accept() => accepted,
-            Some(_) = connections.join_next() => continue,
-            () = proxy.stopping.wait() => break,
-        };
-        match (accepted, proxy.connections.take(1)) {
-            (Ok((socket, _)), Ok(permit)) => {
-                _ = connections.spawn(admit(socket, permit, proxy.clone(), handshake.clone()))
-            }
-            (Ok(_), Err(refusal)) => {
-                if (proxy.counters.refused.fetch_add(1, Relaxed) + 1).is_power_of_two() {
-                    warn!("connections are refused: {}", refusal.message);
-                }
-            }
-            (Err(error), _) => {
-                warn!("accept a connection: {error}");
-                sleep(Duration::from_secs(1)).await;
-            }
-        }
-    }
-    drop(listener);
-    let closed = async { while connections.join_next().await.is_some() {} };
-    let _ = timeout(proxy.config.shutdown_timeout, closed).await;
+    let admit = |socket, permit| handle_connection(socket, permit, proxy.clone(), handshake.clone());
+    let (rejected_connections, drain) = (&proxy.counters.rejected_connections, proxy.config.shutdown_timeout);
+    accept_until(listener, &proxy.connections, rejected_connections, &proxy.stopping, drain, admit).await;
     if proxy.receives.used() > 0 {
         // Allow time to release messages that arrive for receives that have already ended.
         sleep(GOAWAY_GRACE_PERIOD).await;
@@ -86,15 +49,12 @@ async fn handle_connection(socket: TcpStream, _permit: Permit, proxy: Arc<Proxy>
     }
 }
 
-async fn drive(Accepted { stream, kind, addr, source }: Accepted, proxy: &Arc<Proxy>, handshake: &Handshake) {
+async fn drive(Accepted { stream, kind, origin }: Accepted, proxy: &Arc<Proxy>, handshake: &Handshake) {
     let config = &proxy.config;
     let connection = Arc::new(Connection {
         proxy: proxy.clone(),
-        addr,
-        source,
-        bytes: proxy
-            .bytes
-            .share("a quarter of maxBufferedBytes per connection", config.max_buffered_bytes / 4),
+        origin,
+        bytes: proxy.bytes.for_connection(),
         closing: Shutdown::new(),
         is_pinned: AtomicBool::new(false),
         was_used: AtomicBool::new(false),
@@ -139,25 +99,4 @@ fn http2_settings(config: &Config) -> http2::Builder<TokioExecutor> {
         .keep_alive_interval(config.keep_alive)
         .keep_alive_timeout(config.keep_alive);
     settings
-}
-
-impl Connection {
-    /// Clients reconnect now and then, so that new proxies get their share.
-    async fn grown_old(&self) {
-        let age = self.proxy.config.max_connection_age;
-        if age.is_zero() {
-            return std::future::pending().await;
-        }
-        sleep(age + age / 5000 * (RandomState::new().hash_one(self.addr) % 1000) as u32).await;
-        while self.is_pinned.load(Relaxed) || self.proxy.renewals.depend_on(self) {
-            sleep(self.proxy.config.push_invisible).await;
-        }
-    }
-
-    async fn fallen_idle(&self) {
-        sleep(IDLE).await;
-        while self.was_used.swap(false, Relaxed) {
-            sleep(IDLE).await;
-        }
-    }
 }

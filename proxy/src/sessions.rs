@@ -2,18 +2,18 @@
 //! because a client may send them to another proxy.
 
 use std::collections::HashMap;
-use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use protocol::bodies::proxied::ProxiedClient;
+use rand::seq::IteratorRandom;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::call::Call;
-use crate::refusal::{Code, Refusal, require};
-use crate::service::telemetry::Stream;
+use crate::error::{Code, ResponseError, Result, require};
+use crate::stream::Stream;
 
 /// How long a session without a stream or heartbeats is retained.
 const SESSION_RETENTION: Duration = Duration::from_secs(30);
@@ -34,15 +34,17 @@ pub struct Profile {
 
 impl Profile {
     pub fn group(&self) -> Option<&str> {
-        self.listing.consumer.as_ref().map(|consumer| &*consumer.group_name)
+        self.metadata.consumer.as_ref().map(|consumer| &*consumer.group_name)
+    }
+
+    pub fn subscribed_topics(&self) -> impl Iterator<Item = &str> {
+        let subscriptions =
+            self.metadata.consumer.iter().flat_map(|consumer| &consumer.subscription_data_set);
+        subscriptions.map(|subscription| &*subscription.topic)
     }
 
     pub fn topics(&self) -> impl Iterator<Item = &str> {
-        let subscriptions = self.listing.consumer.iter().flat_map(|consumer| &consumer.subscription_data_set);
-        subscriptions
-            .map(|subscription| &subscription.topic)
-            .chain(&self.listing.producer_groups)
-            .map(String::as_str)
+        self.subscribed_topics().chain(self.metadata.producer_groups.iter().map(String::as_str))
     }
 
     fn produces(&self, topic: &str) -> bool {
@@ -74,12 +76,7 @@ impl Session {
 }
 
 impl Sessions {
-    pub fn on_settings(
-        &self,
-        call: &Call,
-        stream: &Arc<Stream>,
-        mut profile: Profile,
-    ) -> Result<(), Refusal> {
+    pub fn on_settings(&self, call: &Call, stream: &Arc<Stream>, mut profile: Profile) -> Result<()> {
         let (mut by_id, limit) = (self.by_id.lock(), call.proxy().config.max_clients);
         let mut streams = Vec::new();
         if let Some(old) = by_id.get(&call.client_id).filter(|old| old.belongs_to(call)) {
@@ -133,7 +130,7 @@ impl Sessions {
         }
     }
 
-    pub fn on_heartbeat(&self, call: &Call) -> Result<Arc<Profile>, Refusal> {
+    pub fn on_heartbeat(&self, call: &Call) -> Result<Arc<Profile>> {
         let mut by_id = self.by_id.lock();
         let session = by_id.get_mut(&call.client_id).filter(|session| session.belongs_to(call));
         let session = session.ok_or_else(|| {
@@ -174,11 +171,11 @@ impl Sessions {
     /// Returns a random producer of a topic. With round-robin, a transaction could always be checked with the same
     /// producer, which may be unable to resolve it.
     pub fn producer_of(&self, topic: &str) -> Option<Arc<Stream>> {
-        let (by_id, chance) = (self.by_id.lock(), RandomState::new());
+        let by_id = self.by_id.lock();
         let streams = by_id
             .values()
             .filter(|session| session.profile.produces(topic))
             .filter_map(|session| session.streams.last());
-        streams.min_by_key(|stream| chance.hash_one(Arc::as_ptr(stream))).cloned()
+        streams.choose(&mut rand::rng()).cloned()
     }
 }

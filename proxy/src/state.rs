@@ -2,12 +2,10 @@
 
 use std::sync::{Arc, Weak};
 
-use daemon::access::Access;
 use daemon::signals::Shutdown;
-use daemon::tls::Tls;
-use frontend::cluster::cache::Caching;
-use frontend::users::Rights;
-use remoting::{ClientOptions, OnRequest};
+use frontend::run::Process;
+use frontend::users::Permissions;
+use remoting::OnRequest;
 
 use crate::budget::Budget;
 use crate::cluster::Cluster;
@@ -19,7 +17,7 @@ use crate::{Config, relay};
 pub struct Proxy {
     pub config: Config,
     pub cluster: Arc<Cluster>,
-    pub rights: Rights,
+    pub permissions: Arc<Permissions>,
     pub sessions: Sessions,
     pub renewals: Renewals,
     pub counters: Counters,
@@ -32,7 +30,7 @@ pub struct Proxy {
 }
 
 impl Proxy {
-    pub fn new(config: Config, tls: &Tls, access: Arc<Access>) -> Arc<Proxy> {
+    pub fn new(config: Config, process: &Process) -> Arc<Proxy> {
         Arc::new_cyclic(|proxy: &Weak<Proxy>| {
             let proxy = proxy.clone();
             let on_request = OnRequest::new(move |request| {
@@ -40,16 +38,10 @@ impl Proxy {
                     relay::on_request(&proxy, request);
                 }
             });
-            let options = ClientOptions {
-                on_request: Some(on_request),
-                tls: tls.connector(),
-                signer: access.signer(),
-                ..ClientOptions::default()
-            };
-            let caching = Caching { refresh: config.metadata_refresh, capacity: config.max_cached_names };
+            let (cluster, permissions) = process.clients(&config, Some(on_request));
             Proxy {
-                cluster: Arc::new(Cluster::new(&config.name_servers, caching, options)),
-                rights: Rights::new(caching, access),
+                cluster,
+                permissions,
                 sessions: Sessions::default(),
                 renewals: Renewals::default(),
                 counters: Counters::new(),

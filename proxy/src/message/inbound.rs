@@ -33,7 +33,7 @@ pub struct Inbound {
 }
 
 impl Inbound {
-    pub fn read(message: Message, topic: &str, config: &Config, now_ms: i64) -> Result<Inbound, Refusal> {
+    pub fn read(message: Message, topic: &str, config: &Config, now_ms: i64) -> Result<Inbound> {
         let (size, limit) = (message.body.len(), config.max_message_size);
         require!(size > 0, MessageBodyEmpty, "message body cannot be empty");
         require!(
@@ -71,11 +71,7 @@ impl Inbound {
     }
 }
 
-fn push_user(
-    text: &mut String,
-    user: &BTreeMap<String, String>,
-    system: &SystemProperties,
-) -> Result<(), Refusal> {
+fn push_user(text: &mut String, user: &BTreeMap<String, String>, system: &SystemProperties) -> Result<()> {
     let texts = user.keys().chain(user.values()).chain(&system.tag).chain(&system.keys);
     let (count, size) = (user.len(), texts.map(String::len).sum::<usize>());
     require!(
@@ -95,7 +91,7 @@ fn push_user(
     Ok(())
 }
 
-fn push_labels(text: &mut String, system: &SystemProperties) -> Result<(), Refusal> {
+fn push_labels(text: &mut String, system: &SystemProperties) -> Result<()> {
     require!(
         is_label(&system.message_id),
         IllegalMessageId,
@@ -124,13 +120,8 @@ fn push_labels(text: &mut String, system: &SystemProperties) -> Result<(), Refus
     Ok(())
 }
 
-/// Adds what says when and in which order the message is delivered.
-fn push_delivery(
-    text: &mut String,
-    system: &SystemProperties,
-    config: &Config,
-    now_ms: i64,
-) -> Result<(), Refusal> {
+/// Adds the properties that control when and in which order the message is delivered.
+fn push_delivery(text: &mut String, system: &SystemProperties, config: &Config, now_ms: i64) -> Result<()> {
     if system.message_type() == MessageType::Transaction {
         properties::push(text, names::TRANSACTION_PREPARED, "true");
         if let Some(seconds) =

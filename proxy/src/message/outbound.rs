@@ -2,11 +2,12 @@
 
 use bytes::Bytes;
 use frontend::receipt::record_at;
+use md5::{Digest as _, Md5};
 use protocol::message::{Record, SYS_COMPRESSED};
 use protocol::properties::{self, names};
 
-use super::{BORN_HOST, BORN_TIMESTAMP, TRACE_CONTEXT, is_reserved, md5, type_of};
-use crate::refusal::Refusal;
+use super::{BORN_HOST, BORN_TIMESTAMP, TRACE_CONTEXT, is_reserved, type_of};
+use crate::error::Result;
 use crate::time::timestamp;
 use crate::v2::{Digest, DigestType, Encoding, Message, Resource, SystemProperties};
 
@@ -17,8 +18,8 @@ pub struct Stored<'a> {
 }
 
 impl<'a> Stored<'a> {
-    /// Reads the record at a position of a broker's answer.
-    pub fn at(body: &'a Bytes, position: usize) -> Result<Stored<'a>, Refusal> {
+    /// Decodes the record at `position` in a broker's response body.
+    pub fn at(body: &'a Bytes, position: usize) -> Result<Stored<'a>> {
         let record = record_at(body, position)?;
         Ok(Stored { record, bytes: body.slice(position..position + record.total_size) })
     }
@@ -27,7 +28,7 @@ impl<'a> Stored<'a> {
     pub fn message(&self, topic: &str, receipt_handle: Option<String>) -> Message {
         let record = &self.record;
         let (body, encoding, checksum) = match self.content() {
-            Some((body, encoding)) => (body.clone(), encoding, md5::hex(&body)),
+            Some((body, encoding)) => (body.clone(), encoding, md5_hex(&body)),
             // A digest that cannot match makes the SDK treat it as corrupted.
             None => (self.bytes.slice_ref(record.body), Encoding::Identity, "0".repeat(32)),
         };
@@ -100,4 +101,9 @@ fn set(system: &mut SystemProperties, name: &str, value: &str) {
         BORN_TIMESTAMP => system.born_timestamp = time().or(system.born_timestamp),
         _ => {}
     }
+}
+
+/// Returns the MD5 digest in upper-case hexadecimal: the one body checksum that all SDKs agree on.
+pub(super) fn md5_hex(bytes: &[u8]) -> String {
+    format!("{:032X}", u128::from_be_bytes(Md5::digest(bytes).into()))
 }

@@ -2,8 +2,8 @@ use bytes::Bytes;
 use protocol::message::NewRecord;
 
 use super::inbound::Inbound;
-use super::md5;
 use super::outbound::Stored;
+use super::outbound::md5_hex;
 use crate::config::tests::defaults;
 use crate::error::Code;
 use crate::time::timestamp;
@@ -107,6 +107,6 @@ fn md5_is_correct_at_block_boundaries() {
         (64, "014842D480B571495A4A0363793F7367"),
         (200, "887F30B43B2867F4A9ACCCEEE7D16E6C"),
     ] {
-        assert_eq!(md5::hex(&vec![b'a'; length]), digest);
+        assert_eq!(md5_hex(&vec![b'a'; length]), digest);
     }
 }

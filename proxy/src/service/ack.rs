@@ -4,9 +4,9 @@ use futures::{StreamExt, stream};
 
 use super::receive::check_invisible;
 use crate::call::Call;
-use crate::lease::Lease;
+use crate::error::{Result, ok, overall, require};
+use crate::in_flight::InFlightMessage;
 use crate::names;
-use crate::refusal::{Refusal, ok, overall, require};
 use crate::time::{duration_ms, now_ms};
 use crate::v2::{
     AckMessageEntry, AckMessageRequest, AckMessageResponse, AckMessageResultEntry,
@@ -18,8 +18,8 @@ use crate::v2::{
 /// failed.
 const MAX_CONCURRENT_ACKS: usize = 64;
 
-pub async fn ack(call: &Call, request: AckMessageRequest) -> Result<AckMessageResponse, Refusal> {
-    let consumer = Consumer::admit(call, &request.topic, &request.group)?;
+pub async fn ack(call: &Call, request: AckMessageRequest) -> Result<AckMessageResponse> {
+    let consumer = Consumer::authorize(call, &request.topic, &request.group)?;
     require!(!request.entries.is_empty(), InternalServerError, "the request has no entries");
     let entries: Vec<_> = stream::iter(request.entries)
         .map(|entry| consumer.ack(entry))
@@ -32,7 +32,7 @@ pub async fn ack(call: &Call, request: AckMessageRequest) -> Result<AckMessageRe
 pub async fn change(
     call: &Call,
     request: ChangeInvisibleDurationRequest,
-) -> Result<ChangeInvisibleDurationResponse, Refusal> {
+) -> Result<ChangeInvisibleDurationResponse> {
     let changed = async {
         let consumer = Consumer::authorize(call, &request.topic, &request.group)?;
         let invisible_ms = request.invisible_duration.map_or(0, duration_ms);
@@ -53,10 +53,10 @@ pub async fn change(
 pub async fn dead_letter(
     call: &Call,
     request: ForwardMessageToDeadLetterQueueRequest,
-) -> Result<ForwardMessageToDeadLetterQueueResponse, Refusal> {
-    let consumer = Consumer::admit(call, &request.topic, &request.group)?;
-    let lease = consumer.release(&request.receipt_handle, request.lite_topic()).await?;
-    lease.dead_letter(call.cluster(), call.deadline).await?;
+) -> Result<ForwardMessageToDeadLetterQueueResponse> {
+    let consumer = Consumer::authorize(call, &request.topic, &request.group)?;
+    let popped = consumer.release(&request.receipt_handle, request.lite_topic()).await?;
+    popped.dead_letter(call.cluster(), call.deadline).await?;
     Ok(Default::default())
 }
 
@@ -67,11 +67,7 @@ struct Consumer<'a> {
 }
 
 impl<'a> Consumer<'a> {
-    fn admit(
-        call: &'a Call,
-        topic: &'a Option<Resource>,
-        group: &'a Option<Resource>,
-    ) -> Result<Self, Refusal> {
+    fn authorize(call: &'a Call, topic: &'a Option<Resource>, group: &'a Option<Resource>) -> Result<Self> {
         let (topic, group) = (names::topic(topic)?, names::group(group)?);
         call.authorize_consume(topic, group)?;
         Ok(Consumer { call, topic, group })
@@ -86,9 +82,9 @@ impl<'a> Consumer<'a> {
         AckMessageResultEntry { message_id: entry.message_id, receipt_handle: entry.receipt_handle, status }
     }
 
-    /// As [`Consumer::release`], unless it has expired; a Java broker would not say so.
-    async fn lease(&self, handle: &str, lite_topic: &str) -> Result<Lease, Refusal> {
-        let lease = self.release(handle, lite_topic).await?;
+    /// Calls [`Consumer::release`] and fails if the handle has expired, which a Java broker would not report.
+    async fn release_unexpired(&self, handle: &str, lite_topic: &str) -> Result<InFlightMessage> {
+        let popped = self.release(handle, lite_topic).await?;
         require!(
             !popped.receipt()?.handle.is_expired(now_ms()),
             InvalidReceiptHandle,
@@ -97,8 +93,8 @@ impl<'a> Consumer<'a> {
         Ok(popped)
     }
 
-    /// Returns the lease as the broker knows it, no longer renewed.
-    async fn release(&self, handle: &str, lite_topic: &str) -> Result<Lease, Refusal> {
+    /// Stops renewing the message and returns it with its current handle.
+    async fn release(&self, handle: &str, lite_topic: &str) -> Result<InFlightMessage> {
         let lite_topic =
             (!lite_topic.is_empty()).then(|| names::lite_topic(lite_topic)).transpose()?.map(str::to_owned);
         let popped = InFlightMessage {

@@ -9,8 +9,8 @@ use crate::v2::{
     HeartbeatRequest, HeartbeatResponse, NotifyClientTerminationRequest, NotifyClientTerminationResponse,
 };
 
-/// The group was checked with the client's settings.
-pub async fn heartbeat(call: &Call, _: HeartbeatRequest) -> Result<HeartbeatResponse, Refusal> {
+/// Refreshes the client's session. Its group was already validated with its settings.
+pub async fn heartbeat(call: &Call, _: HeartbeatRequest) -> Result<HeartbeatResponse> {
     call.proxy().sessions.on_heartbeat(call).map(|_| HeartbeatResponse::default())
 }
 
@@ -18,20 +18,16 @@ pub async fn heartbeat(call: &Call, _: HeartbeatRequest) -> Result<HeartbeatResp
 pub async fn terminate(
     call: &Call,
     _: NotifyClientTerminationRequest,
-) -> Result<NotifyClientTerminationResponse, Refusal> {
+) -> Result<NotifyClientTerminationResponse> {
     let proxy = call.proxy();
     let profile = proxy.sessions.on_heartbeat(call)?;
     proxy.sessions.remove(&call.client_id);
     let Some(group) = profile.group() else { return Ok(Default::default()) };
-    if let Some(topic) = profile
-        .listing
-        .consumer
-        .as_ref()
-        .and_then(|consumer| consumer.subscription_data_set.first())
-        .filter(|_| profile.is_lite)
+    if profile.is_lite
+        && let Some(topic) = profile.subscribed_topics().next()
     {
-        // Failing that, they lapse.
-        let _ = lite::unsubscribe_all(call, &topic.topic, group).await;
+        // On failure, the subscriptions expire by themselves.
+        let _ = lite::unsubscribe_all(call, topic, group).await;
     }
     let release = |popped| async move { proxy.renewals.release(popped).await.release(&proxy.cluster).await };
     stream::iter(proxy.renewals.in_flight_of(&call.client_id, group)).for_each_concurrent(64, release).await;

@@ -9,18 +9,15 @@ use protocol::requests::NoFields;
 
 use crate::call::Call;
 use crate::cluster::server::Request;
+use crate::error::{Result, require};
 use crate::names;
-use crate::refusal::{Refusal, require};
 use crate::v2::offset_option::OffsetType;
 use crate::v2::{LiteSubscriptionAction, SyncLiteSubscriptionRequest, SyncLiteSubscriptionResponse};
 
 /// Tolerance above the quota. Clients enforce it themselves and may exceed it while subscriptions are in progress.
 const QUOTA_SLACK: usize = 300;
 
-pub async fn sync(
-    call: &Call,
-    request: SyncLiteSubscriptionRequest,
-) -> Result<SyncLiteSubscriptionResponse, Refusal> {
+pub async fn sync(call: &Call, request: SyncLiteSubscriptionRequest) -> Result<SyncLiteSubscriptionResponse> {
     let (topic, group) = (names::topic(&request.topic)?, names::group(&request.group)?);
     call.authorize_consume(topic, group)?;
     request.lite_topic_set.iter().try_for_each(|name| names::lite_topic(name).map(drop))?;
@@ -55,8 +52,8 @@ pub async fn sync(
     update_brokers(call, subscription).await.map(|()| Default::default())
 }
 
-pub async fn unsubscribe_all(call: &Call, topic: &str, group: &str) -> Result<(), Refusal> {
-    tell_brokers(call, subscription(call, topic, group, LiteAction::CompleteRemove)).await
+pub async fn unsubscribe_all(call: &Call, topic: &str, group: &str) -> Result<()> {
+    update_brokers(call, subscription(call, topic, group, LiteAction::CompleteRemove)).await
 }
 
 /// Returns how many lite topics a client of the group may subscribe to.
@@ -84,7 +81,7 @@ fn offset_option(given: OffsetType) -> OffsetOption {
     OffsetOption { kind: Some(kind), value }
 }
 
-async fn tell_brokers(call: &Call, subscription: LiteSubscription) -> Result<(), Refusal> {
+async fn update_brokers(call: &Call, subscription: LiteSubscription) -> Result<()> {
     let topic = call.cluster().topic(&subscription.topic).await?;
     let body = LiteSubscriptionCtl { subscription_set: vec![subscription] }.encode();
     let request = Request { body: &body, ..Request::new(RequestCode::LITE_SUBSCRIPTION_CTL, &NoFields) };

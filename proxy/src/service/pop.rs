@@ -18,11 +18,11 @@ use crate::call::Call;
 use crate::cluster::metadata::Topic;
 use crate::cluster::server::{Failure, Request};
 use crate::cluster::{CALL_TIMEOUT, Cluster};
-use crate::lease::Lease;
+use crate::error::{Code, ResponseError, Result};
+use crate::in_flight::InFlightMessage;
 use crate::message::outbound::Stored;
 use crate::names::Filter;
 use crate::receipt::Receipt;
-use crate::refusal::{Code, Refusal};
 use crate::time::now_ms;
 use crate::v2::Message;
 
@@ -64,7 +64,8 @@ enum UndeliveredAction {
     Release,
 }
 
-type Answer = oneshot::Sender<Result<Delivery, Refusal>>;
+type Undelivered = Vec<(UndeliveredAction, InFlightMessage)>;
+type ResultSender = oneshot::Sender<Result<Delivery>>;
 
 impl Pop {
     /// Pops until there is a result to send. Drops `result_tx` if no message arrives in time.
@@ -87,14 +88,10 @@ impl Pop {
         }
     }
 
-    /// A failover is no error. A master that is away from the first moment to the last is one.
-    async fn poll(
-        &self,
-        call: &Call,
-        answer: &Answer,
-    ) -> Result<Option<(Delivery, Vec<(Fate, Lease)>)>, Refusal> {
-        let (mut backoff, mut was_reached) = (call.cluster().backoff(self.until), false);
-        while !answer.is_closed() {
+    /// Pops with retries. A failover is not an error, but a master that is unavailable for the whole poll is.
+    async fn poll(&self, call: &Call, result_tx: &ResultSender) -> Result<Option<(Delivery, Undelivered)>> {
+        let (mut backoff, mut was_reached) = (call.cluster().backoff(self.poll_end), false);
+        while !result_tx.is_closed() {
             let broker = self.choose(call.cluster())?;
             let failure = match self.attempt(call, broker).await {
                 Ok(response) => match response.code {
@@ -122,9 +119,10 @@ impl Pop {
         Ok(None)
     }
 
-    /// A push consumer has a receive for each broker group. A simple one has one at a time, which should not wait at a dead one.
-    fn choose(&self, cluster: &Cluster) -> Result<&str, Refusal> {
-        let best = self.topic.readable_in_turn().max_by_key(|broker| {
+    /// Selects the broker group. A push consumer runs one receive per group, so it gets the one it named. A simple
+    /// consumer runs one at a time, so unhealthy groups are avoided.
+    fn choose(&self, cluster: &Cluster) -> Result<&str> {
+        let best = self.topic.readable_round_robin().max_by_key(|broker| {
             let is_named = *broker == self.broker;
             ((is_named && self.is_push) || cluster.is_healthy(broker), is_named)
         });
@@ -163,12 +161,7 @@ impl Pop {
         call.cluster().attempt(broker, request, self.poll_end + CALL_TIMEOUT).await
     }
 
-    fn sort(
-        &self,
-        call: &Call,
-        broker: &str,
-        response: &Response,
-    ) -> Result<(Delivery, Vec<(Fate, Lease)>), Refusal> {
+    fn partition(&self, call: &Call, broker: &str, response: &Response) -> Result<(Delivery, Undelivered)> {
         let reply = read_reply(response)?;
         let mut delivery =
             Delivery { cluster: call.cluster().clone(), messages: Vec::new(), in_flight: Vec::new() };
@@ -211,7 +204,7 @@ impl Pop {
         broker: &str,
         stored: &mut Stored<'_>,
         index: usize,
-    ) -> Result<Lease, Refusal> {
+    ) -> Result<InFlightMessage> {
         let (record, is_lite) = (stored.record, self.group.lite_parent().is_some());
         let (receipt, prior_deliveries) = match is_lite {
             true => Receipt::popped_lite(reply, broker, &record, index)
@@ -232,8 +225,8 @@ impl Pop {
     }
 }
 
-/// Java's answer to a pop of lite topics has fewer fields.
-fn read_reply(response: &Response) -> Result<PopMessageReply, Refusal> {
+/// Decodes a pop response. Java's response to a lite topic pop has fewer fields.
+fn read_reply(response: &Response) -> Result<PopMessageReply> {
     let number = |name| response.field(name)?.parse::<i64>().ok();
     let lite = || {
         Some(PopMessageReply {
@@ -248,8 +241,8 @@ fn read_reply(response: &Response) -> Result<PopMessageReply, Refusal> {
         .or_else(|missing| lite().ok_or_else(|| ResponseError::internal(missing)))
 }
 
-/// A message for which this fails comes again when its invisible time ends.
-async fn settle(cluster: &Cluster, messages: Vec<(Fate, Lease)>) {
+/// Applies each message's action. On failure, the message is redelivered when its invisible time ends.
+async fn settle(cluster: &Cluster, messages: Undelivered) {
     let deadline = Instant::now() + CALL_TIMEOUT;
     let apply = |(action, popped): (UndeliveredAction, InFlightMessage)| async move {
         match action {

@@ -6,12 +6,12 @@ use protocol::timer::RecallHandle;
 
 use crate::call::Call;
 use crate::cluster::server::Request;
+use crate::error::{ResponseError, Result};
 use crate::message::check_type;
 use crate::names;
-use crate::refusal::Refusal;
 use crate::v2::{MessageType, RecallMessageRequest, RecallMessageResponse};
 
-pub async fn recall(call: &Call, request: RecallMessageRequest) -> Result<RecallMessageResponse, Refusal> {
+pub async fn recall(call: &Call, request: RecallMessageRequest) -> Result<RecallMessageResponse> {
     let topic = names::topic(&request.topic)?;
     call.authorize_publish(topic)?;
     if call.proxy().config.check_message_type {

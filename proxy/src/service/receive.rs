@@ -11,12 +11,10 @@ use tokio::time::{Instant, sleep_until};
 
 use super::pop::{Delivery, Pop};
 use crate::Config;
-use crate::call::{Call, MAX_REQUEST};
+use crate::call::{Call, MAX_REQUEST, with_deadline};
+use crate::error::{Code, ResponseError, Result, ok, require};
 use crate::grpc::{Body, Reader};
-use crate::metrics::Rpc;
 use crate::names::{self, Filter};
-use crate::refusal::{Code, Refusal, ok, require};
-use crate::router::in_time;
 use crate::time::{duration_ms, now_ms, timestamp};
 use crate::v2::receive_message_response::Content;
 use crate::v2::{Message, ReceiveMessageRequest, ReceiveMessageResponse};
@@ -28,27 +26,28 @@ const MARGIN: Duration = Duration::from_millis(700);
 /// shared connection.
 const MAX_RECEIVE_REQUEST: usize = MAX_REQUEST / 16;
 
-pub async fn receive(mut call: Call, reader: Reader, rpc: Rpc) -> Body {
-    // Boxed, so that its memory is free during the wait.
-    let pop = Box::pin(in_time(call.deadline, prepare(&mut call, reader))).await;
+pub async fn receive(mut call: Call, reader: Reader) -> Body {
+    // Boxed, so that its memory is freed before the long poll.
+    let pop = Box::pin(with_deadline(call.deadline, prepare(&mut call, reader))).await;
     let call = Arc::new(call);
     let received = match pop {
         Ok(pop) => wait(&call, pop).await,
         Err(error) => Err(error),
     };
     let (status, messages) =
-        received.map_or_else(|refusal| (Some(refusal.into()), Vec::new()), |messages| (ok(), messages));
-    call.proxy().counters.record(rpc, &status, None);
+        received.map_or_else(|error| (Some(error.into()), Vec::new()), |messages| (ok(), messages));
+    call.proxy().counters.record(call.rpc, &status, None);
     call.proxy().counters.messages_out.fetch_add(messages.len() as u64, Relaxed);
     let parts = status.map(Content::Status).into_iter().chain(messages.into_iter().map(Content::Message));
     let parts = parts.chain([Content::DeliveryTimestamp(timestamp(now_ms()))]);
     let responses: Vec<_> = parts.map(|part| ReceiveMessageResponse { content: Some(part) }).collect();
-    Body { first: Some(call.encode(&responses)), more: None, ends_ok: true }
+    call.encode(&responses)
 }
 
-async fn prepare(call: &mut Call, reader: Reader) -> Result<Box<Pop>, Refusal> {
-    let begun = Instant::now();
-    let (request, buffered): (ReceiveMessageRequest, _) = call.only_request(reader, LARGEST).await?;
+async fn prepare(call: &mut Call, reader: Reader) -> Result<Box<Pop>> {
+    let started = Instant::now();
+    let (request, buffered): (ReceiveMessageRequest, _) =
+        call.read_unary(reader, MAX_RECEIVE_REQUEST).await?;
     let (proxy, config) = (call.proxy(), &call.proxy().config);
     let queue = request.message_queue.unwrap_or_default();
     let (topic_name, group_name) = (names::topic(&queue.topic)?, names::group(&request.group)?);
@@ -83,9 +82,9 @@ async fn prepare(call: &mut Call, reader: Reader) -> Result<Box<Pop>, Refusal> {
     }))
 }
 
-/// Begins with the words of Java's proxy, which applications match.
-pub fn check_invisible(ms: i64, least: i64) -> Result<(), Refusal> {
-    let too = if ms < least { "small" } else { "large" };
+/// Validates an invisible time. The error begins with the text of Java's proxy, which applications match.
+pub fn check_invisible(ms: i64, min: i64) -> Result<()> {
+    let too = if ms < min { "small" } else { "large" };
     require!(
         (min..=MAX_INVISIBLE_MS).contains(&ms),
         IllegalInvisibleTime,
@@ -94,9 +93,9 @@ pub fn check_invisible(ms: i64, least: i64) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Returns how long an empty receive lasts.
-fn decide_polling(wish_ms: Option<i64>, timeout: Duration, config: &Config) -> Result<Duration, Refusal> {
-    let least = config.min_polling;
+/// Returns the long polling timeout of a receive.
+fn decide_polling(requested_ms: Option<i64>, timeout: Duration, config: &Config) -> Result<Duration> {
+    let min = config.min_polling;
     require!(
         timeout >= min,
         IllegalPollingTime,
@@ -109,10 +108,11 @@ fn decide_polling(wish_ms: Option<i64>, timeout: Duration, config: &Config) -> R
     Ok(requested.clamp(min, config.max_polling).min(timeout.saturating_sub(MARGIN)))
 }
 
-/// The pop has a task of its own, because a broker cannot be told that the client has gone.
-async fn wait(call: &Arc<Call>, pop: Box<Pop>) -> Result<Vec<Message>, Refusal> {
-    let ((answer, answered), is_push) = (oneshot::channel(), pop.is_push);
-    tokio::spawn(pop.run(call.clone(), answer));
+/// Waits for messages. The pop runs in its own task, because it cannot be cancelled at the broker when the client
+/// disconnects.
+async fn wait(call: &Arc<Call>, pop: Box<Pop>) -> Result<Vec<Message>> {
+    let ((result, result_rx), is_push) = (oneshot::channel(), pop.is_push);
+    tokio::spawn(pop.run(call.clone(), result));
     let stopped = async {
         call.proxy().stopping.wait().await;
         call.connection.closing.wait().await;

@@ -9,9 +9,9 @@ use protocol::bodies::topic_config::perm;
 
 use crate::call::Call;
 use crate::cluster::metadata::{Topic, is_readable};
+use crate::error::{Result, require};
 use crate::message::accepted_type;
 use crate::names;
-use crate::refusal::{Refusal, require};
 use crate::v2::MessageType::{Delay, Fifo, Normal, Transaction};
 use crate::v2::{
     Assignment, Broker, Endpoints, MessageQueue, Permission, QueryAssignmentRequest, QueryAssignmentResponse,
@@ -21,7 +21,7 @@ use crate::v2::{
 /// Maximum encoded size of the topic and endpoints, which are repeated for each queue.
 const MAX_ECHOED: usize = 4096;
 
-pub async fn route(call: &Call, request: QueryRouteRequest) -> Result<QueryRouteResponse, Refusal> {
+pub async fn route(call: &Call, request: QueryRouteRequest) -> Result<QueryRouteResponse> {
     let name = names::topic(&request.topic)?;
     call.authorize(Requirement::topic(name, Actions::PUB | Actions::SUB))?;
     let topic = call.cluster().topic(name).await?;
@@ -34,10 +34,7 @@ pub async fn route(call: &Call, request: QueryRouteRequest) -> Result<QueryRoute
     Ok(QueryRouteResponse { status: None, message_queues })
 }
 
-pub async fn assignment(
-    call: &Call,
-    request: QueryAssignmentRequest,
-) -> Result<QueryAssignmentResponse, Refusal> {
+pub async fn assignment(call: &Call, request: QueryAssignmentRequest) -> Result<QueryAssignmentResponse> {
     let (name, group) = (names::topic(&request.topic)?, names::group(&request.group)?);
     call.authorize_consume(name, group)?;
     let topic = call.cluster().topic(name).await?;
@@ -62,7 +59,7 @@ fn queues(
     topic: &Topic,
     name: &Option<Resource>,
     endpoints: &Option<Endpoints>,
-) -> Result<impl Fn(&QueueData, i32) -> MessageQueue, Refusal> {
+) -> Result<impl Fn(&QueueData, i32) -> MessageQueue> {
     let echoed =
         name.as_ref().map_or(0, Message::encoded_len) + endpoints.as_ref().map_or(0, Message::encoded_len);
     require!(

@@ -12,18 +12,18 @@ use remoting::Response;
 
 use crate::call::Call;
 use crate::cluster::metadata::Topic;
+use crate::error::{ResponseError, Result, ok, overall, require};
 use crate::message::check_type;
 use crate::message::inbound::Inbound;
 use crate::names;
 use crate::receipt::TransactionId;
-use crate::refusal::{Refusal, ok, overall, require};
 use crate::time::now_ms;
 use crate::v2::{MessageType, SendMessageRequest, SendMessageResponse, SendResultEntry};
 
-pub async fn send(call: &Call, request: SendMessageRequest) -> Result<SendMessageResponse, Refusal> {
-    let (given, config, now_ms) = (request.messages, &call.proxy().config, now_ms());
-    require!(!given.is_empty(), MessageCorrupted, "no message to send");
-    let name = names::topic(&given[0].topic)?.to_owned();
+pub async fn send(call: &Call, request: SendMessageRequest) -> Result<SendMessageResponse> {
+    let (incoming, config, now_ms) = (request.messages, &call.proxy().config, now_ms());
+    require!(!incoming.is_empty(), MessageCorrupted, "no message to send");
+    let name = names::topic(&incoming[0].topic)?.to_owned();
     require!(
         incoming.iter().all(|message| message.topic == incoming[0].topic),
         MessageCorrupted,
@@ -75,7 +75,7 @@ async fn store(
     topic: Arc<Topic>,
     batch: &[Inbound],
     entries: &mut Vec<SendResultEntry>,
-) -> Result<(), Refusal> {
+) -> Result<()> {
     let (cluster, key) = (call.cluster(), batch[0].sharding_key.as_deref());
     if batch[0].kind == MessageType::Transaction {
         call.proxy().sessions.on_transaction(call, name);
@@ -96,8 +96,8 @@ fn push_entries(
     broker_name: &str,
     batch: &[Inbound],
     entries: &mut Vec<SendResultEntry>,
-) -> Result<(), Refusal> {
-    let reply = SendMessageReply::read(&response.fields()).map_err(Refusal::internal)?;
+) -> Result<()> {
+    let reply = SendMessageReply::read(&response.fields()).map_err(ResponseError::internal)?;
     for (message, offset) in batch.iter().zip(reply.queue_offset..) {
         let mut entry = SendResultEntry {
             status: ok(),

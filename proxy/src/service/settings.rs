@@ -9,8 +9,8 @@ use protocol::pop::MAX_MESSAGES;
 
 use super::lite;
 use crate::call::Call;
+use crate::error::{Code, ResponseError, Result, require};
 use crate::names::{self, Filter, MAX_LITE_TOPIC};
-use crate::refusal::{Code, Refusal, require};
 use crate::sessions::{MAX_TOPICS, Profile};
 use crate::time::{duration, now_ms};
 use crate::v2::retry_policy::Strategy;
@@ -21,7 +21,7 @@ use crate::v2::{
 };
 
 /// Checks and completes settings.
-pub async fn agree(call: &Call, settings: &mut Settings) -> Result<Profile, Refusal> {
+pub async fn negotiate(call: &Call, settings: &mut Settings) -> Result<Profile> {
     let (mut profile, config) = (profile(call, settings)?, &call.proxy().config);
     require!(profile.topics().count() <= MAX_TOPICS, BadRequest, "a client may name {MAX_TOPICS} topics");
     // The user's ACL or the ACL mode may have changed since the stream was opened.
@@ -61,7 +61,7 @@ pub async fn agree(call: &Call, settings: &mut Settings) -> Result<Profile, Refu
     Ok(profile)
 }
 
-pub fn authorize(call: &Call, account: Option<&Account>, profile: &Profile) -> Result<(), Refusal> {
+pub fn authorize(call: &Call, account: Option<&Account>, profile: &Profile) -> Result<()> {
     let action = if profile.group().is_some() { Actions::SUB } else { Actions::PUB };
     let topics = profile.topics().map(|topic| Requirement::topic(topic, action));
     topics
@@ -69,10 +69,10 @@ pub fn authorize(call: &Call, account: Option<&Account>, profile: &Profile) -> R
         .try_for_each(|requirement| call.authorize_as(account, requirement))
 }
 
-fn profile(call: &Call, settings: &Settings) -> Result<Profile, Refusal> {
+fn profile(call: &Call, settings: &Settings) -> Result<Profile> {
     let (agent, client_type) = (settings.user_agent.clone().unwrap_or_default(), settings.client_type());
     let connection = Connection {
-        client_addr: call.connection.addr.to_string(),
+        client_addr: call.connection.origin.addr.to_string(),
         client_id: call.client_id.clone(),
         language: language(&agent).to_owned(),
         version: version(&agent.version),
@@ -104,7 +104,7 @@ fn profile(call: &Call, settings: &Settings) -> Result<Profile, Refusal> {
     Ok(Profile { kind, is_lite, is_orderly: false, started_ms: now_ms(), metadata })
 }
 
-fn consumer(subscription: &Subscription) -> Result<ConsumerData, Refusal> {
+fn consumer(subscription: &Subscription) -> Result<ConsumerData> {
     let group_name = names::group(&subscription.group)?.to_owned();
     let mut consumer =
         ConsumerData { group_name, consume_type: ConsumeType::ConsumePop, ..ConsumerData::default() };

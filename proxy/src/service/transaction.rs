@@ -8,14 +8,14 @@ use protocol::signature::ON_BEHALF_OF;
 
 use crate::call::Call;
 use crate::cluster::server::Request;
+use crate::error::{ResponseError, Result, require};
 use crate::names;
 use crate::receipt::TransactionId;
-use crate::refusal::{Refusal, require};
 use crate::v2::{EndTransactionRequest, EndTransactionResponse, TransactionResolution, TransactionSource};
 
-pub async fn end(call: &Call, request: EndTransactionRequest) -> Result<EndTransactionResponse, Refusal> {
-    let (topic, given) = (names::topic(&request.topic)?, &request.transaction_id);
-    call.may_publish(topic)?;
+pub async fn end(call: &Call, request: EndTransactionRequest) -> Result<EndTransactionResponse> {
+    let (topic, text) = (names::topic(&request.topic)?, &request.transaction_id);
+    call.authorize_publish(topic)?;
     require!(
         (1..=MAX_PROPERTIES).contains(&text.len()),
         InvalidTransactionId,
@@ -38,12 +38,13 @@ pub async fn end(call: &Call, request: EndTransactionRequest) -> Result<EndTrans
         msg_id: Some(id.message_id.into()),
         transaction_id: Some(id.message_id.into()),
     };
-    let was_asked = (request.source() == TransactionSource::SourceServerCheck).to_string();
-    let mut more = vec![("topic", topic), ("fromTransactionCheck", &was_asked)];
-    // The id may point at a half message of another topic, from a producer group that is named like this one. Only the broker can tell.
-    let user = call.account.as_ref().map(|user| format!("{}@{}", user.name, call.connection.source));
-    more.extend(user.as_deref().map(|user| (ON_BEHALF_OF, user)));
-    let end = Request { more: &more, ..Request::new(RequestCode::END_TRANSACTION, &fields) };
-    call.cluster().insist(id.broker_name, end, call.deadline).await?;
+    let from_check = (request.source() == TransactionSource::SourceServerCheck).to_string();
+    let mut extra = vec![("topic", topic), ("fromTransactionCheck", &from_check)];
+    // The id may point at another topic's half message, from a producer group named like this topic. Only the broker
+    // can check that.
+    let user = call.account.as_ref().map(|user| format!("{}@{}", user.name, call.connection.origin.source));
+    extra.extend(user.as_deref().map(|user| (ON_BEHALF_OF, user)));
+    let end = Request { extra_fields: &extra, ..Request::new(RequestCode::END_TRANSACTION, &fields) };
+    call.cluster().call_with_retry(id.broker_name, end, call.deadline).await?;
     Ok(Default::default())
 }

@@ -1,10 +1,10 @@
 //! Tests of an in-process proxy between a minimal gRPC client and scripted servers. For real SDKs and brokers, see
 //! `tests/compat/grpc`.
 
+mod acl;
 mod clients;
 mod connections;
+mod fixture;
 mod receiving;
-mod rights;
 mod scripted;
 mod sending;
-mod world;

@@ -8,8 +8,8 @@ use proxy::v2::telemetry_command::Command;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
-use crate::grpc::scripted::{Asked, Scripted};
-use crate::grpc::world::*;
+use crate::grpc::fixture::*;
+use crate::grpc::scripted::{ReceivedRequest, ScriptedServer};
 
 /// Responds to requests until one contains `text`, and returns that one.
 async fn expect_request_containing(broker: &mut ScriptedServer, text: &str) -> ReceivedRequest {
