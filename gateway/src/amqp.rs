@@ -8,8 +8,7 @@
 //!   `reader`s. They fill its `feed`, from which each `consumer` takes messages. `in_flight` keeps a popped message
 //!   invisible until it is settled.
 
-mod config;
-mod connection;
+pub mod connection;
 mod consumer;
 mod encode;
 mod endpoint;
@@ -41,8 +40,6 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use crate::state::Gateway;
-pub use config::Config;
-pub use connection::serve;
 
 /// State shared by all AMQP connections of a gateway.
 pub struct Shared {

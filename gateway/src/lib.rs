@@ -8,19 +8,21 @@
 //!
 //! Broker calls, users and resource limits are in the `frontend` crate.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
-#![warn(missing_docs)]
 
 mod amqp;
 pub mod config;
+mod counters;
 mod login;
 mod message;
 mod metrics;
 mod mqtt;
+mod peer;
+mod port;
 mod run;
 mod send;
 mod server;
 mod state;
 
 pub use config::Config;
+pub use port::{Listener, Protocol};
 pub use run::{Listeners, RunError, run};
-pub use server::{Listener, Protocol};

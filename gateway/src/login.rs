@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use access::{AccessDenied, Actions, Requirement};
 use daemon::tls::Kind;
+use frontend::error::{Code, ResponseError, Result, require};
 use frontend::now_ms;
-use frontend::refusal::{Code, Refusal, require};
 use frontend::users::MAX_USER_NAME;
 use protocol::signature::{Key, Secret};
 
@@ -25,11 +25,11 @@ pub struct Login {
 }
 
 impl Login {
-    /// Logs in with a user and a password, or without.
+    /// Logs in with a user and password, or anonymously.
     ///
     /// # Errors
-    /// `Unauthorized` for wrong credentials, `Forbidden` for a password without TLS; others if no broker answers.
-    pub async fn new(peer: &Peer, credentials: Option<(&str, &[u8])>) -> Result<Login, Refusal> {
+    /// `Unauthorized` for wrong credentials, `Forbidden` for a password without TLS; other codes if no broker responds.
+    pub async fn new(peer: &Peer, credentials: Option<(&str, &[u8])>) -> Result<Login> {
         let (user, password) =
             credentials.filter(|(user, _)| user.len() <= MAX_USER_NAME).unwrap_or_default();
         // No account has the empty password.
@@ -58,21 +58,21 @@ impl Login {
         self.peer.gateway.config.metadata_refresh / 2
     }
 
-    /// Fails if the login would fail now; the connection must end.
-    pub async fn recheck(&self) -> Result<(), Refusal> {
+    /// Authenticates again. On error, the caller must close the connection.
+    pub async fn recheck(&self) -> Result<()> {
         let gateway = &self.peer.gateway;
         if gateway.permissions.are_enforced() {
             Box::pin(self.authenticate()).await?;
-        } else if gateway.rights.are_on() && !self.user.is_empty() {
-            Box::pin(gateway.rights.load(&gateway.cluster, &self.user)).await?;
+        } else if gateway.permissions.are_enabled() && !self.user.is_empty() {
+            Box::pin(gateway.permissions.load(&self.user)).await?;
         }
         Ok(())
     }
 
-    /// Decides by the rights as last fetched; refuses with `Forbidden`.
-    pub fn may(&self, need: Need<'_>) -> Result<(), Refusal> {
-        let gate = &self.peer.gateway.rights.access.gate;
-        if !gate.is_on() {
+    /// Checks a permission against the cached ACL. Fails with `Forbidden`.
+    pub fn authorize(&self, requirement: Requirement<'_>) -> Result<()> {
+        let authorizer = &self.peer.gateway.permissions.access.authorizer;
+        if !authorizer.is_on() {
             return Ok(());
         }
         // Authenticate again, since the login may predate ACL enforcement.
@@ -83,19 +83,19 @@ impl Login {
         }
     }
 
-    pub fn may_publish(&self, topic: &str) -> Result<(), Refusal> {
-        self.may(Need::topic(topic, Actions::PUB))
+    pub fn authorize_publish(&self, topic: &str) -> Result<()> {
+        self.authorize(Requirement::topic(topic, Actions::PUB))
     }
 
-    pub fn may_subscribe(&self, topic: &str) -> Result<(), Refusal> {
-        self.may(Need::topic(topic, Actions::SUB))
+    pub fn authorize_subscribe(&self, topic: &str) -> Result<()> {
+        self.authorize(Requirement::topic(topic, Actions::SUB))
     }
 
-    async fn authenticate(&self) -> Result<(), Refusal> {
-        let (rights, cluster) = (&self.peer.gateway.rights, &self.peer.gateway.cluster);
-        require!(!self.is_exposed() || !rights.are_enforced(), Forbidden, "{PLAIN_PASSWORD}");
+    async fn authenticate(&self) -> Result<()> {
+        let permissions = &self.peer.gateway.permissions;
+        require!(!self.is_password_exposed() || !permissions.are_enforced(), Forbidden, "{PLAIN_PASSWORD}");
         if !self.user.is_empty() {
-            rights.load(cluster, &self.user).await?;
+            permissions.load(&self.user).await?;
         }
         match permissions.access.authorizer.authenticate(&self.user, CHALLENGE, &self.signature, now_ms()) {
             // Only the audit log reveals whether the name or the password was wrong.

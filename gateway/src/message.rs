@@ -2,8 +2,8 @@
 //! properties, so that every kind of client can read the others' messages. No I/O.
 
 use bytes::Bytes;
+use frontend::error::{Result, require};
 use frontend::names::is_reserved;
-use frontend::refusal::{Refusal, require};
 use protocol::properties::{self, MAX_PROPERTIES, names};
 
 /// The MIME type of the body.
@@ -27,7 +27,7 @@ impl Outgoing {
     }
 
     /// Adds a property whose name the gateway has chosen.
-    pub fn set(&mut self, name: &str, value: &str) -> Result<(), Refusal> {
+    pub fn set(&mut self, name: &str, value: &str) -> Result<()> {
         let is_storable = |text: &str| !text.bytes().any(|byte| matches!(byte, 1 | 2));
         require!(
             !name.is_empty() && is_storable(name) && is_storable(value),
@@ -43,7 +43,7 @@ impl Outgoing {
     }
 
     /// Adds a property of the application.
-    pub fn set_user(&mut self, name: &str, value: &str) -> Result<(), Refusal> {
+    pub fn set_user(&mut self, name: &str, value: &str) -> Result<()> {
         require!(
             is_user_property(name),
             IllegalMessagePropertyKey,

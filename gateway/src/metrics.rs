@@ -1,49 +1,16 @@
 //! Prometheus metrics of both protocols, listed in `docs/mqtt.md`.
 
-use std::collections::BTreeMap;
-use std::fmt::Display;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::{Duration, Instant};
 
-use daemon::metrics::Metrics;
-use parking_lot::Mutex;
-use tracing::warn;
+use daemon::metrics::{Emit, Metrics};
 
 use crate::Protocol;
+use crate::counters::Counters;
 use crate::state::Gateway;
 
 const PROTOCOLS: [Protocol; 2] = [Protocol::Mqtt, Protocol::Amqp];
-/// Refused clients come back at once, so each reason is logged only this often.
-const LOG_EVERY: Duration = Duration::from_secs(10);
-
-/// The counters of one protocol.
-#[derive(Default)]
-pub struct Counters {
-    pub connections: AtomicU64,
-    pub connections_refused: AtomicU64,
-    pub subscriptions: AtomicU64,
-    pub messages_in: AtomicU64,
-    pub messages_out: AtomicU64,
-    pub send_failures: AtomicU64,
-    /// By reason: how many, and when the next one is logged.
-    refusals: Mutex<BTreeMap<&'static str, (u64, Instant)>>,
-}
-
-impl Counters {
-    /// Counts a refusal, and logs it unless one with that reason has just been logged.
-    pub fn refuse(&self, reason: &'static str, what: impl Display) {
-        let (mut refusals, now) = (self.refusals.lock(), Instant::now());
-        let (count, quiet_until) = refusals.entry(reason).or_insert((0, now));
-        *count += 1;
-        if now >= *quiet_until {
-            *quiet_until = now + LOG_EVERY;
-            drop(refusals);
-            warn!(reason, "refused {:.1000}", what.to_string().replace(char::is_control, "?"));
-        }
-    }
-}
 
 pub fn register(metrics: &Metrics, gateway: &Arc<Gateway>) {
     let gauge = |name, help, read: fn(&Gateway) -> usize| {
@@ -58,25 +25,19 @@ pub fn register(metrics: &Metrics, gateway: &Arc<Gateway>) {
         g.config.max_buffered_bytes
     });
 
-    let gauges = |name, help, read: fn(&Counters) -> &AtomicU64| {
+    let by_protocol = |read: fn(&Counters) -> &AtomicU64| {
         let g = gateway.clone();
-        metrics.gauges(name, help, move |emit| {
+        move |emit: Emit<'_>| {
             for protocol in PROTOCOLS {
                 emit(&[("protocol", protocol.label())], read(g.counters(protocol)).load(Relaxed) as f64);
             }
-        });
+        }
     };
+    let gauges = |name, help, read| metrics.gauges(name, help, by_protocol(read));
     gauges("gantry_gateway_connections", "Open connections.", |c| &c.connections);
     gauges("gantry_gateway_subscriptions", "MQTT subscriptions and AMQP consumers.", |c| &c.subscriptions);
 
-    let counters = |name, help, read: fn(&Counters) -> &AtomicU64| {
-        let g = gateway.clone();
-        metrics.counters(name, help, move |emit| {
-            for protocol in PROTOCOLS {
-                emit(&[("protocol", protocol.label())], read(g.counters(protocol)).load(Relaxed) as f64);
-            }
-        });
-    };
+    let counters = |name, help, read| metrics.counters(name, help, by_protocol(read));
     counters("gantry_gateway_connections_refused", "Connections over maxConnections.", |c| {
         &c.rejected_connections
     });

@@ -8,7 +8,7 @@
 
 mod clients;
 mod connect;
-mod connection;
+pub mod connection;
 mod decode;
 mod encode;
 mod feed;
@@ -18,16 +18,14 @@ mod outbox;
 mod publishing;
 mod reader;
 mod reason;
+mod socket;
 mod subscriptions;
-mod wire;
 
 use std::sync::Arc;
 
-use daemon::tls::Socket;
 use frontend::budget::Budget;
 
 use crate::Config;
-use crate::server::Peer;
 
 /// State shared by all MQTT connections.
 pub struct Shared {
@@ -60,13 +58,4 @@ impl Shared {
     fn is_full(&self) -> bool {
         self.queued.used() > self.max_queued
     }
-}
-
-/// Serves one connection to its end.
-pub async fn serve(socket: Socket, peer: Peer) {
-    let mut wire = wire::Wire::new(socket, peer.bytes.clone());
-    if let Some(session) = Box::pin(connect::admit(&mut wire, &peer)).await {
-        connection::Connection::new(&mut wire, &peer, &session).run().await;
-    }
-    wire.close().await;
 }

@@ -4,8 +4,8 @@
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
+use frontend::error::{Code, Result};
 use frontend::now_ms;
-use frontend::refusal::{Code, Refusal};
 use frontend::send::{Batch, store};
 use protocol::message::BatchItem;
 use tokio::time::Instant;
@@ -29,7 +29,7 @@ impl Gateway {
         topic: &str,
         key: Option<&str>,
         messages: &[Outgoing],
-    ) -> Result<(), Refusal> {
+    ) -> Result<()> {
         let items: Vec<_> = messages
             .iter()
             .map(|Outgoing { body, properties }| BatchItem { flag: 0, body, properties })
@@ -45,7 +45,7 @@ impl Gateway {
         sent
     }
 
-    async fn insist(&self, batch: &Batch<'_>) -> Result<(), Refusal> {
+    async fn send_with_retry(&self, batch: &Batch<'_>) -> Result<()> {
         let deadline = Instant::now() + self.config.send_timeout;
         let (mut backoff, mut first_rejected_at) = (self.cluster.backoff(deadline), None);
         loop {

@@ -2,15 +2,13 @@
 
 use std::sync::Arc;
 
-use daemon::access::Access;
 use daemon::signals::Shutdown;
-use daemon::tls::{Acceptor, Port, Tls};
+use daemon::tls::{Acceptor, Port};
 use frontend::budget::Budget;
 use frontend::cluster::Cluster;
-use frontend::cluster::cache::Caching;
-use frontend::origin::Balancers;
-use frontend::users::Rights;
-use remoting::ClientOptions;
+use frontend::origin::LoadBalancers;
+use frontend::run::Process;
+use frontend::users::Permissions;
 
 use crate::counters::Counters;
 use crate::{Config, Protocol};
@@ -19,7 +17,7 @@ pub struct Gateway {
     pub config: Config,
     pub amqp: crate::amqp::Shared,
     pub cluster: Arc<Cluster>,
-    pub rights: Rights,
+    pub permissions: Arc<Permissions>,
     pub mqtt: crate::mqtt::Shared,
     pub acceptor: Acceptor,
     pub load_balancers: LoadBalancers,
@@ -31,17 +29,15 @@ pub struct Gateway {
 }
 
 impl Gateway {
-    pub fn new(config: Config, tls: &Tls, access: Arc<Access>) -> Arc<Gateway> {
-        let options =
-            ClientOptions { tls: tls.connector(), signer: access.signer(), ..ClientOptions::default() };
-        let caching = Caching { refresh: config.metadata_refresh, capacity: config.max_cached_names };
+    pub fn new(config: Config, process: &Process) -> Arc<Gateway> {
+        let (cluster, permissions) = process.clients(&config, None);
         let bytes = Budget::new("maxBufferedBytes", config.max_buffered_bytes);
         Arc::new(Gateway {
             amqp: crate::amqp::Shared::new(&bytes, config.max_buffered_bytes),
-            cluster: Arc::new(Cluster::new(&config.name_servers, caching, options)),
-            rights: Rights::new(caching, access),
-            acceptor: tls.acceptor(Port::Main),
-            balancers: Balancers::new(&config.proxy_protocol_from),
+            cluster,
+            permissions,
+            acceptor: process.tls.acceptor(Port::Main),
+            load_balancers: LoadBalancers::new(&config.proxy_protocol_from),
             connections: Budget::new("maxConnections", config.max_connections),
             mqtt: crate::mqtt::Shared::new(&config, &bytes),
             bytes,

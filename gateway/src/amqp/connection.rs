@@ -59,10 +59,10 @@ async fn run_connection(
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         ticks
     };
-    let idle_timeout = config.amqp.idle_timeout;
-    let (mut rechecks, mut beats) =
-        (every(login.recheck_every()), every(heartbeat.unwrap_or(idle_timeout).min(idle_timeout / 4)));
-    let limits = Limits { links: config.amqp.max_links, message_size: config.max_message_size, frame_size };
+    let idle_timeout = config.amqp_idle_timeout;
+    let (mut rechecks, mut heartbeats) =
+        (every(login.recheck_interval()), every(heartbeat.unwrap_or(idle_timeout).min(idle_timeout / 4)));
+    let limits = Limits { links: config.amqp_max_links, message_size: config.max_message_size, frame_size };
     let (sender, (done, mut reports)) = (Sender::new(peer.gateway.clone(), &client_id), unbounded_channel());
     let mut links = Links::new(Endpoint::new(client_id, limits), peer.clone(), login, sender, done);
     links.endpoint.is_qpid_jms = is_qpid_jms;

@@ -55,9 +55,9 @@ pub struct Unsettled {
 impl Consumer {
     pub fn new(gateway: Arc<Gateway>, receiver: FeedReceiver) -> Consumer {
         gateway.counters(Protocol::Amqp).subscriptions.fetch_add(1, Relaxed);
-        let unsettled = Budget::new("amqpMaxUnsettled", gateway.config.amqp.max_unsettled);
-        let copies = Budget::new("amqpMaxUnsettledBytes", gateway.config.amqp.max_unsettled_bytes);
-        let probe = tap.feed.probe();
+        let unsettled = Budget::new("amqpMaxUnsettled", gateway.config.amqp_max_unsettled);
+        let copies = Budget::new("amqpMaxUnsettledBytes", gateway.config.amqp_max_unsettled_bytes);
+        let probe = receiver.feed.probe();
         Consumer {
             receiver,
             due: None,
@@ -101,11 +101,11 @@ impl Consumer {
         }
     }
 
-    fn room(&self) -> usize {
-        let (config, used) = (&self.gateway.config.amqp, self.unsettled.used());
-        let window = if self.is_memory_short() { FIRST_WINDOW } else { self.window };
-        let most = window.max(used + usize::from(self.is_owed_one)).min(config.max_unsettled);
-        if self.copies.used() < config.max_unsettled_bytes { most.saturating_sub(used) } else { 0 }
+    fn free_capacity(&self) -> usize {
+        let (config, used) = (&self.gateway.config, self.unsettled.used());
+        let window = if self.is_memory_low() { INITIAL_WINDOW } else { self.window };
+        let limit = window.max(used + usize::from(self.may_exceed_window)).min(config.amqp_max_unsettled);
+        if self.copies.used() < config.amqp_max_unsettled_bytes { limit.saturating_sub(used) } else { 0 }
     }
 
     /// Returns whether memory is low. Consumers that retain unsettled messages then get no more, which leaves memory

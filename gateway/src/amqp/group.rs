@@ -60,14 +60,12 @@ impl<'a> Group<'a> {
 
     pub async fn unregister(&self) {
         let fields = [("clientID", &*self.gateway.amqp.id), ("consumerGroup", self.name)];
-        self.try_each(Request::new(RequestCode::UNREGISTER_CLIENT, &Fields(&fields)), |_| true).await;
+        self.try_all(RequestCode::UNREGISTER_CLIENT, &fields).await;
     }
 
     pub async fn is_used_elsewhere(&self) -> bool {
         let fields = [("consumerGroup", self.name)];
-        let lists = self
-            .try_each(Request::new(RequestCode::GET_CONSUMER_CONNECTION_LIST, &Fields(&fields)), |_| true)
-            .await;
+        let lists = self.try_all(RequestCode::GET_CONSUMER_CONNECTION_LIST, &fields).await;
         let lists = lists.iter().filter_map(|list| ConsumerConnection::decode(&list.body).ok());
         lists.flat_map(|list| list.connection_set).any(|member| member.client_id != self.gateway.amqp.id)
     }
@@ -90,11 +88,11 @@ impl<'a> Group<'a> {
     /// Checks that a queue's group exists or can be created.
     pub async fn open_queue(&self, topic: &str, route: &Topic) -> Result<(), ResponseError> {
         let fields = [("consumerGroup", self.name), ("topic", topic), ("queueId", "-1")];
-        let look = |broker| self.call(broker, RequestCode::NOTIFICATION, &fields);
-        first_success(brokers(route).into_iter().map(look).collect()).await?;
+        let probe = |broker| self.call(broker, RequestCode::NOTIFICATION, &fields);
+        first_success(route.broker_names().into_iter().map(probe).collect()).await?;
         // Dead letters retain their attempt count, so one that is only released would be dead-lettered again.
         if topic.starts_with(DLQ_PREFIX) {
-            for broker in brokers(route) {
+            for broker in route.broker_names() {
                 self.edit(broker, |config| config.retry_max_times = i32::MAX).await?;
             }
         }
@@ -105,11 +103,11 @@ impl<'a> Group<'a> {
     /// respond.
     pub async fn find(
         &self,
-        wanted: Option<(&Subscription, &Topic)>,
-    ) -> Result<Option<Subscription>, Refusal> {
-        let mut asked = FuturesUnordered::new();
-        for broker in wanted.map(|(_, route)| brokers(route)).unwrap_or_default() {
-            asked.push(self.config(broker));
+        desired: Option<(&Subscription, &Topic)>,
+    ) -> Result<Option<Subscription>, ResponseError> {
+        let mut pending = FuturesUnordered::new();
+        for broker in desired.map(|(_, route)| route.broker_names()).unwrap_or_default() {
+            pending.push(self.config(broker));
         }
         let mut found = None;
         while let Some(config) = pending.next().await {
@@ -118,10 +116,7 @@ impl<'a> Group<'a> {
                 other => found = found.or(other),
             }
         }
-        let fields = [("group", self.name)];
-        let others = self
-            .try_each(Request::new(RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, &Fields(&fields)), |_| true)
-            .await;
+        let others = self.try_all(RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, &[("group", self.name)]).await;
         if others.is_empty() {
             return Err(ResponseError::new(Code::ProxyTimeout, "no master responds"));
         }
@@ -146,7 +141,7 @@ impl<'a> Group<'a> {
         }
         let kind = KINDS.iter().find(|known| known.1 == *kind).map_or("", |known| known.0);
         let value = format!("{kind} {topic} {}", selector.text());
-        for broker in brokers(route) {
+        for broker in route.broker_names() {
             self.edit(broker, |config| _ = config.attributes.insert(ATTRIBUTE.into(), value.clone())).await?;
         }
         Ok(())
@@ -157,7 +152,7 @@ impl<'a> Group<'a> {
         let fields = [("groupName", self.name), ("cleanOffset", "true"), ("topic", &retry_topic(self.name))];
         match self.gateway.cluster.topic(topic).await {
             Ok(route) => {
-                for broker in brokers(&route) {
+                for broker in route.broker_names() {
                     self.call(broker, RequestCode::DELETE_SUBSCRIPTIONGROUP, &fields).await?;
                 }
             }
@@ -166,31 +161,15 @@ impl<'a> Group<'a> {
         }
         // Broker groups that were added later have a copy, even without the topic.
         for code in [RequestCode::DELETE_SUBSCRIPTIONGROUP, RequestCode::DELETE_TOPIC_IN_BROKER] {
-            self.try_each(Request::new(code, &Fields(&fields)), |_| true).await;
+            self.try_all(code, &fields).await;
         }
         Ok(())
     }
 
-    /// Returns the offset that a queue had reached at a time, or its end.
-    pub async fn offset(
-        &self,
-        broker: &str,
-        topic: &str,
-        queue: i32,
-        at_ms: Option<i64>,
-    ) -> Result<i64, Refusal> {
-        let code = at_ms.map_or(RequestCode::GET_MAX_OFFSET, |_| RequestCode::SEARCH_OFFSET_BY_TIMESTAMP);
-        let fields = [
-            ("topic", topic),
-            ("queueId", &queue.to_string()),
-            ("timestamp", &at_ms.unwrap_or(0).to_string()),
-        ];
-        number(&self.call(broker, code, &fields).await?, "offset")
-    }
-
-    /// The end is read first: if another gateway creates the subscription meanwhile, nothing sent after that is skipped.
-    async fn start_at_end(&self, broker: &str, topic: &str, queue: i32) -> Result<(), Refusal> {
-        let end = self.offset(broker, topic, queue, None).await?.to_string();
+    /// Sets a missing consumer offset to the end of the queue. The end is read first, so that no later message is
+    /// skipped if another gateway creates the subscription concurrently.
+    async fn start_at_end(&self, broker: &str, topic: &str, queue: i32) -> Result<(), ResponseError> {
+        let end = self.gateway.cluster.offset(broker, topic, queue, None, self.deadline).await?.to_string();
         let fields = [
             ("consumerGroup", self.name),
             ("topic", topic),
@@ -198,18 +177,14 @@ impl<'a> Group<'a> {
             ("setZeroIfNotFound", "false"),
             ("commitOffset", &end),
         ];
-        let query = Fields(&fields);
-        let known = self
-            .gateway
-            .cluster
-            .attempt(broker, Request::new(RequestCode::QUERY_CONSUMER_OFFSET, &query), self.deadline)
-            .await?;
+        let fields = Fields(&fields);
+        let attempt = |code| self.gateway.cluster.attempt(broker, Request::new(code, &fields), self.deadline);
+        let known = attempt(RequestCode::QUERY_CONSUMER_OFFSET).await?;
         if known.code != ResponseCode::QUERY_NOT_FOUND {
             return success(known).map(drop);
         }
-        // Never repeated: by then the subscription could have moved on.
-        let update = Request::new(RequestCode::UPDATE_CONSUMER_OFFSET, &query);
-        success(self.gateway.cluster.attempt(broker, update, self.deadline).await?).map(drop)
+        // Never retried, because the subscription could have advanced in the meantime.
+        success(attempt(RequestCode::UPDATE_CONSUMER_OFFSET).await?).map(drop)
     }
 
     async fn config(&self, broker: &str) -> Result<Option<SubscriptionGroupConfig>, ResponseError> {
@@ -245,24 +220,19 @@ impl<'a> Group<'a> {
         self.gateway.cluster.call_with_retry(broker, Request::new(code, &Fields(fields)), self.deadline).await
     }
 
-    /// Asks masters once, and returns the answers that came.
-    async fn try_each(&self, request: Request<'_>, is_meant: impl Fn(&str) -> bool) -> Vec<Response> {
+    /// Sends a request once to every master and returns the responses received.
+    async fn try_all(&self, code: RequestCode, fields: &[(&str, &str)]) -> Vec<Response> {
+        self.try_each(Request::new(code, &Fields(fields)), |_| true).await
+    }
+
+    /// Sends a request once to each selected master and returns the responses received.
+    async fn try_each(&self, request: Request<'_>, is_target: impl Fn(&str) -> bool) -> Vec<Response> {
         let (masters, mut calls) = (self.gateway.cluster.all_masters().await, Vec::new());
         for (_, master) in masters.iter().filter(|(broker, _)| is_target(broker)) {
             calls.push(master.call(request, Instant::now() + CALL_TIMEOUT));
         }
         join_all(calls).await.into_iter().flatten().collect()
     }
-}
-
-/// Reads a field of a broker's answer.
-pub fn number(response: &Response, name: &str) -> Result<i64, Refusal> {
-    let number = response.field(name).and_then(|text| text.parse().ok());
-    number.ok_or_else(|| Refusal::internal(format_args!("the broker sent no {name}")))
-}
-
-fn brokers(route: &Topic) -> Vec<&str> {
-    route.brokers.iter().map(|broker| &*broker.broker_name).collect()
 }
 
 fn subscription_of(config: &SubscriptionGroupConfig) -> Option<Subscription> {

@@ -60,8 +60,8 @@ impl Handshake<'_> {
         let config = &self.peer.gateway.config;
         let login = timeout(config.handshake_timeout, self.sasl()).await??;
         // After its login, Qpid JMS waits until the application sets a client id or uses the connection.
-        let patience = if login.is_some() { config.amqp.idle_timeout } else { config.handshake_timeout };
-        timeout(patience, self.open(login)).await?
+        let open_timeout = if login.is_some() { config.amqp_idle_timeout } else { config.handshake_timeout };
+        timeout(open_timeout, self.open(login)).await?
     }
 
     async fn open(&mut self, login: Option<Login>) -> io::Result<Opened> {
@@ -150,8 +150,8 @@ impl Handshake<'_> {
             properties.extend([Symbol("amqp:connection-establishment-failed"), Bool(true)]);
         }
         let (channels, idle) = (
-            UShort((config.amqp.max_links - 1) as u16),
-            UInt(config.amqp.idle_timeout.as_millis() as u32 / 2),
+            UShort((config.amqp_max_links - 1) as u16),
+            UInt(config.amqp_idle_timeout.as_millis() as u32 / 2),
         );
         let fields = [
             Str(&amqp.id),

@@ -29,10 +29,13 @@ impl InFlightGuard {
         let (shared, gateway, permit) =
             (&gateway.amqp, gateway.clone(), gateway.amqp.bytes.force_acquire(BYTES));
         let task = shared.spawn(async move {
+            let time = gateway.config.amqp_invisible_time;
             let outcome = loop {
-                match timeout(gateway.config.amqp.invisible_time / 3, &mut decided).await {
+                match timeout(time / 3, &mut decided).await {
                     Ok(outcome) => break outcome.unwrap_or(Outcome::Released),
-                    Err(_) => Box::pin(renew(&gateway, &mut lease)).await,
+                    Err(_) => {
+                        _ = Box::pin(in_flight.renew(&gateway.cluster, time, Instant::now() + time)).await
+                    }
                 }
             };
             if let Err(error) = Box::pin(report_outcome(&gateway, &in_flight, outcome)).await {
@@ -56,17 +59,8 @@ impl InFlightGuard {
     }
 }
 
-async fn renew(gateway: &Gateway, lease: &mut Lease) {
-    let time = gateway.config.amqp.invisible_time;
-    if let Ok(handle) =
-        lease.change(&gateway.cluster, time.as_millis() as i64, false, Instant::now() + time).await
-    {
-        lease.handle = handle;
-    }
-}
-
-async fn tell(gateway: &Gateway, lease: &Lease, outcome: Outcome) -> Result<(), Refusal> {
-    let (cluster, config) = (&gateway.cluster, &gateway.config.amqp);
+async fn report_outcome(gateway: &Gateway, in_flight: &InFlightMessage, outcome: Outcome) -> Result<()> {
+    let (cluster, config) = (&gateway.cluster, &gateway.config);
     let (deadline, delay_ms) =
         (Instant::now() + config.amqp_invisible_time, config.amqp_redelivery_delay.as_millis() as i64);
     match outcome {

@@ -91,8 +91,8 @@ impl Links {
         }
     }
 
-    pub fn has_room(&self) -> bool {
-        self.sending_bytes < MAX_SENDING_BYTES && self.tasks < self.peer.gateway.config.amqp.max_links
+    pub fn has_capacity(&self) -> bool {
+        self.sending_bytes < MAX_SENDING_BYTES && self.tasks < self.peer.gateway.config.amqp_max_links
     }
 
     pub fn is_idle(&self) -> bool {
@@ -252,8 +252,8 @@ impl Links {
 
     /// Handles a message to the coordinator.
     fn on_control(&mut self, delivery: Delivery, bytes: &[u8]) -> Result<(), Error> {
-        let (command, most) =
-            (Sections::read(bytes)?.body.described(), self.peer.gateway.config.amqp.max_links);
+        let (command, max) =
+            (Sections::read(bytes)?.body.described(), self.peer.gateway.config.amqp_max_links);
         let [id, fail] = command.fields();
         if command.descriptor == Some(code::DECLARE) {
             ensure!(id.is_null(), NotImplemented, "distributed transactions (XA) are not supported");

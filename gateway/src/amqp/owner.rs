@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use frontend::cluster::metadata::{Topic, is_readable};
+use frontend::error::ResponseError;
 use frontend::now_ms;
-use frontend::refusal::Refusal;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::JoinSet;
@@ -241,9 +241,10 @@ impl Running {
         gateway: &Arc<Gateway>,
         route: &Topic,
         from_ms: Option<i64>,
-    ) -> Result<(), Refusal> {
-        let Subscription { kind, topic, group, .. } = &self.feed.subscription;
-        let (pulls, group) = (*kind == Kind::Private, Group::new(gateway, group));
+    ) -> Result<(), ResponseError> {
+        let Subscription { kind, topic, .. } = &self.feed.subscription;
+        let pulls = *kind == Kind::Private;
+        let deadline = tokio::time::Instant::now() + gateway.config.send_timeout;
         for data in &route.brokers {
             for queue in 0..if pulls { data.read_queue_nums } else { 1 } {
                 let source = (data.broker_name.clone(), queue);
@@ -251,7 +252,7 @@ impl Running {
                     continue;
                 }
                 let position = if pulls {
-                    Some((queue, group.offset(&place.0, topic, queue, from_ms).await?))
+                    Some((queue, gateway.cluster.offset(&source.0, topic, queue, from_ms, deadline).await?))
                 } else {
                     None
                 };

@@ -8,11 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use frontend::cluster::CALL_TIMEOUT;
-use frontend::cluster::server::Request;
-use frontend::lease::Lease;
+use frontend::cluster::server::{Request, numeric_field};
+use frontend::error::{Code, ResponseError, Result};
+use frontend::in_flight::InFlightMessage;
 use frontend::now_ms;
 use frontend::receipt::{Receipt, record_at};
-use frontend::refusal::{Code, Refusal};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::pop::MAX_MESSAGES;
 use protocol::requests::{
@@ -23,8 +23,7 @@ use tokio::time::{Instant, sleep};
 
 use super::endpoint::Outcome;
 use super::feed::{Feed, Message};
-use super::group::number;
-use super::hold::Hold;
+use super::in_flight::InFlightGuard;
 use super::message::Stored;
 use super::terminus::{Kind, Subscription};
 use crate::Protocol;
@@ -79,10 +78,10 @@ impl Reader {
         }
     }
 
-    /// Says whether there may be more.
-    async fn fetch(&mut self, most: i32) -> Result<bool, Refusal> {
-        self.gateway.amqp.bytes.take(0)?;
-        let response = self.ask(most, Duration::ZERO).await?;
+    /// Fetches up to `max_messages` into the feed. Returns whether more may be available.
+    async fn fetch(&mut self, max_messages: i32) -> Result<bool> {
+        self.gateway.amqp.bytes.try_acquire(0)?;
+        let response = self.request(max_messages, Duration::ZERO).await?;
         let has_more = match response.code {
             ResponseCode::SUCCESS => self.add_to_feed(&response).map(|()| !response.body.is_empty())?,
             ResponseCode::POLLING_TIMEOUT | ResponseCode::PULL_NOT_FOUND => false,
@@ -97,7 +96,7 @@ impl Reader {
         Ok(std::mem::replace(offset, next) != next)
     }
 
-    fn take_in(&self, response: &Response) -> Result<(), Refusal> {
+    fn add_to_feed(&self, response: &Response) -> Result<()> {
         let Subscription { topic, group, selector, .. } = &self.feed.subscription;
         let popped = self.position.is_none().then(|| PopMessageReply::decode(&response.fields()));
         let popped = popped.transpose().map_err(ResponseError::internal)?;
@@ -160,29 +159,18 @@ impl Reader {
         sleep(RETRY_DELAY).await;
     }
 
-    /// With a time to wait, it takes nothing.
-    async fn ask(&self, most: i32, wait: Duration) -> Result<Response, Refusal> {
-        let (Subscription { topic, group, .. }, config) =
-            (&self.feed.subscription, &self.gateway.config.amqp);
+    /// Sends a pull or pop. With a nonzero `wait`, it only long-polls and consumes nothing.
+    async fn request(&self, max_messages: i32, wait: Duration) -> Result<Response> {
+        let (Subscription { topic, group, .. }, config) = (&self.feed.subscription, &self.gateway.config);
         let Some(master) = self.gateway.cluster.master(&self.broker) else {
             return Err(ResponseError::new(Code::ProxyTimeout, "no master"));
         };
         let (deadline, wait_ms) = (Instant::now() + wait + 2 * CALL_TIMEOUT, wait.as_millis() as i64);
         if let Some((queue_id, queue_offset)) = self.position {
             let pull = PullMessage {
-                consumer_group: PULL_GROUP.into(),
-                topic: topic.into(),
-                queue_id,
-                queue_offset,
-                max_msg_nums: most,
                 sys_flag: PULL_SUBSCRIPTION | if wait.is_zero() { 0 } else { PULL_SUSPEND },
-                commit_offset: 0,
                 suspend_timeout_millis: wait_ms,
-                subscription: Some("*".into()),
-                sub_version: 0,
-                expression_type: None,
-                max_msg_bytes: None,
-                lite_topic: None,
+                ..PullMessage::new(PULL_GROUP, topic, queue_id, queue_offset, max_messages)
             };
             return Ok(master.call(Request::new(RequestCode::PULL_MESSAGE, &pull), deadline).await?);
         }

@@ -1,5 +1,6 @@
 //! Validates an attach and maps its source or target to topics and consumer groups. No I/O.
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use protocol::names::{self, DLQ_PREFIX, MAX_GROUP, NOT_SENDABLE, RETRY_PREFIX};
 
 use super::error::{Condition, Error, ensure};
@@ -65,7 +66,7 @@ pub fn topic_of(address: &str) -> Result<String, Error> {
     let topic = address.replace('.', "%");
     let max_len = names::max_topic_len(&topic);
     ensure!(
-        (1..=longest).contains(&topic.len()) && names::illegal_character(&topic).is_none(),
+        frontend::names::is_legal(&topic, max_len),
         NotFound,
         "\"{address:.130}\" is not a destination: use 1 to {max_len} letters, digits or . _ - % |; wildcards are not supported"
     );
@@ -157,9 +158,6 @@ fn group(prefix: &str, name: &str) -> Result<String, Error> {
 
 /// Percent-encodes, so that different names never share a group.
 fn escape(name: &str) -> String {
-    let one = |byte: u8| match byte.is_ascii_alphanumeric() || b"-_".contains(&byte) {
-        true => char::from(byte).to_string(),
-        false => format!("%{byte:02X}"),
-    };
-    name.bytes().map(one).collect()
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
+    utf8_percent_encode(name, ESCAPED).to_string()
 }

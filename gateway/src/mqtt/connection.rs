@@ -6,14 +6,16 @@ use std::io;
 use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;
 
+use bytes::Bytes;
+use daemon::tls::Socket;
+use frontend::error::{Code, ResponseError};
 use frontend::now_ms;
-use frontend::refusal::{Code, Refusal};
 use mqtt_proto::Pid;
 use mqtt_proto::v5::{DisconnectReasonCode, Packet, Publish};
 use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, sleep_until};
 
-use super::connect::{Session, report};
+use super::connect::{self, Session, report};
 use super::decode::Frame;
 use super::encode::PINGRESP;
 use super::feed::backlog_limit;
@@ -21,8 +23,8 @@ use super::mapping::{self, topic_of};
 use super::outbox::{Delivery, LAG_GRACE_PERIOD};
 use super::publishing::{self, Accepted, Outcome, Publisher};
 use super::reason::{Reason, Rejection, ensure};
+use super::socket::BufferedSocket;
 use super::subscriptions::Subscriptions;
-use super::wire::Wire;
 use crate::message::Outgoing;
 use crate::peer::Peer;
 
@@ -33,6 +35,15 @@ const MAX_COPIED: usize = 2 << 10;
 /// Reading from a client pauses while this many bytes of responses wait to be written.
 const MAX_RESPONSE_BYTES: usize = 64 << 10;
 const TOO_SLOW: &str = "the subscriber is too far behind (mqttMaxQueuedBytes, maxBufferedBytes)";
+
+/// Serves one connection until it closes.
+pub async fn serve(socket: Socket, peer: Peer) {
+    let mut stream = BufferedSocket::new(socket, peer.bytes.clone());
+    if let Some(session) = Box::pin(connect::handshake(&mut stream, &peer)).await {
+        Connection::new(&mut stream, &peer, &session).run().await;
+    }
+    stream.close().await;
+}
 
 pub struct Connection<'a> {
     stream: &'a mut BufferedSocket,
@@ -287,8 +298,8 @@ impl<'a> Connection<'a> {
                 .report(&Reason::TOO_LARGE.error("a message over its Maximum Packet Size is skipped"));
         }
         match content.payload.len() {
-            ..=MAX_COPIED => self.wire.out.extend_from_slice(&content.payload),
-            _ => self.wire.share(delivery.into_payload()),
+            ..=MAX_COPIED => self.stream.out.extend_from_slice(&content.payload),
+            _ => self.stream.append_shared(Bytes::from_owner(delivery)),
         }
         self.unacknowledged.extend(id);
         self.peer.counters().messages_out.fetch_add(1, Relaxed);

@@ -6,8 +6,8 @@ use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use frontend::cluster::metadata::{Topic, is_readable};
+use frontend::error::{ResponseError, Result};
 use frontend::now_ms;
-use frontend::refusal::Refusal;
 use futures::future::join_all;
 use parking_lot::{Mutex, RwLock};
 use protocol::message::{Record, SYS_COMPRESSED};
@@ -46,7 +46,7 @@ pub struct Subscriber {
 
 impl Feed {
     /// Returns a feed that will see every message stored from now on.
-    pub async fn open(gateway: &Arc<Gateway>, topic: &str) -> Result<Arc<Feed>, Refusal> {
+    pub async fn open(gateway: &Arc<Gateway>, topic: &str) -> Result<Arc<Feed>> {
         let feed = Feed::find_or_start(gateway, topic, gateway.cluster.topic(topic).await?);
         feed.is_positioned.clone().wait_for(|is| *is).await.map_err(ResponseError::internal)?;
         Ok(feed)
@@ -109,9 +109,9 @@ pub fn backlog_limit(gateway: &Gateway) -> usize {
     if gateway.mqtt.is_memory_low() { 0 } else { gateway.config.mqtt_max_queued_bytes }
 }
 
-impl Audience {
-    /// Hands a record, whose encoding is `bytes`, to each client once, however many of its filters match.
-    pub fn deliver(&self, record: &Record<'_>, bytes: &[u8]) -> Result<(), Refusal> {
+impl TopicSubscribers {
+    /// Delivers a record, encoded as `bytes`, once to each client that has a matching filter.
+    pub fn deliver(&self, record: &Record<'_>, bytes: &[u8]) -> Result<()> {
         let (envelope, filters) = (Envelope::read(&self.topic, record.properties), self.filters.read());
         let mut matching = filters.matching(envelope.name);
         matching

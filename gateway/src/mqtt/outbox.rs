@@ -7,7 +7,6 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use bytes::Bytes;
 use frontend::budget::Permit;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -33,13 +32,6 @@ pub struct Delivery {
     pub subscription_ids: Vec<u32>,
 }
 
-impl Delivery {
-    /// Returns the payload, which stays in the budget until it is written.
-    pub fn into_payload(self) -> Bytes {
-        Bytes::from_owner(self)
-    }
-}
-
 /// Lets a delivery own the `Bytes` of its payload, which then counts against the budget until it is written.
 impl AsRef<[u8]> for Delivery {
     fn as_ref(&self) -> &[u8] {
@@ -47,6 +39,7 @@ impl AsRef<[u8]> for Delivery {
     }
 }
 
+#[derive(Default)]
 pub struct Outbox {
     pub serial: u64,
     pub client_id: Arc<str>,
@@ -65,12 +58,7 @@ struct Queue {
 impl Outbox {
     pub fn new(client_id: Arc<str>) -> Arc<Outbox> {
         static NEXT: AtomicU64 = AtomicU64::new(0);
-        Arc::new(Outbox {
-            serial: NEXT.fetch_add(1, Relaxed),
-            client_id,
-            changed: Notify::new(),
-            queue: Mutex::default(),
-        })
+        Arc::new(Outbox { serial: NEXT.fetch_add(1, Relaxed), client_id, ..Outbox::default() })
     }
 
     pub fn push(&self, delivery: Delivery, limit: usize) {

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use frontend::cluster::CALL_TIMEOUT;
 use frontend::cluster::server::Request;
+use frontend::error::{Code, ResponseError, Result};
 use frontend::now_ms;
 use frontend::receipt::record_at;
-use frontend::refusal::{Code, Refusal};
 use protocol::codes::{RequestCode, ResponseCode};
-use protocol::requests::{DecodeExt, Fields, PULL_SUBSCRIPTION, PULL_SUSPEND, PullMessage, PullMessageReply};
+use protocol::requests::{DecodeExt, PULL_SUBSCRIPTION, PULL_SUSPEND, PullMessage, PullMessageReply};
 use remoting::Response;
 use tokio::time::{Instant, sleep};
 
@@ -45,7 +45,7 @@ impl Reader {
     /// Positions the reader at the end of the queue. If the group has no master, the offset is looked up by time later,
     /// so that clients can still subscribe.
     pub async fn skip_to_end(mut self) -> Reader {
-        self.offset = self.ask_offset(RequestCode::GET_MAX_OFFSET, &[]).await.ok();
+        self.offset = self.query_offset(None).await.ok();
         self
     }
 
@@ -65,12 +65,9 @@ impl Reader {
         }
     }
 
-    async fn step(&mut self) -> Result<(), Refusal> {
+    async fn step(&mut self) -> Result<()> {
         let Some(offset) = self.offset else {
-            let since = (self.complete_ms - CLOCK_SKEW_MS).to_string();
-            self.offset = Some(
-                self.ask_offset(RequestCode::SEARCH_OFFSET_BY_TIMESTAMP, &[("timestamp", &since)]).await?,
-            );
+            self.offset = Some(self.query_offset(Some(self.complete_ms - CLOCK_SKEW_MS)).await?);
             return Ok(());
         };
         let requested_ms = now_ms();
@@ -103,7 +100,7 @@ impl Reader {
         Ok(())
     }
 
-    async fn deliver(&mut self, mut records: &[u8]) -> Result<(), Refusal> {
+    async fn deliver(&mut self, mut records: &[u8]) -> Result<()> {
         while !records.is_empty() {
             while self.subscribers.gateway.mqtt.is_full() {
                 sleep(SHORT_PAUSE).await;
@@ -118,21 +115,11 @@ impl Reader {
         Ok(())
     }
 
-    async fn pull(&self, offset: i64) -> Result<Response, Refusal> {
+    async fn pull(&self, offset: i64) -> Result<Response> {
         let fields = PullMessage {
-            consumer_group: GROUP.into(),
-            topic: self.audience.topic.as_str().into(),
-            queue_id: self.queue_id,
-            queue_offset: offset,
-            max_msg_nums: BATCH,
             sys_flag: PULL_SUBSCRIPTION | PULL_SUSPEND,
-            commit_offset: 0,
             suspend_timeout_millis: LONG_POLL.as_millis() as i64,
-            subscription: Some("*".into()),
-            sub_version: 0,
-            expression_type: None,
-            max_msg_bytes: None,
-            lite_topic: None,
+            ..PullMessage::new(GROUP, &self.subscribers.topic, self.queue_id, offset, BATCH)
         };
         let (cluster, request) =
             (&self.subscribers.gateway.cluster, Request::new(RequestCode::PULL_MESSAGE, &fields));
@@ -146,18 +133,9 @@ impl Reader {
         }
     }
 
-    async fn ask_offset(&self, code: RequestCode, more: &[(&str, &str)]) -> Result<i64, Refusal> {
-        let id = self.queue_id.to_string();
-        let fields = Fields(&[("topic", &self.audience.topic), ("queueId", &id)]);
-        let request = Request { more, ..Request::new(code, &fields) };
-        let response = self
-            .audience
-            .gateway
-            .cluster
-            .insist(&self.broker, request, Instant::now() + CALL_TIMEOUT)
-            .await?;
-        let offset = response.field("offset").and_then(|offset| offset.parse().ok());
-        offset.ok_or_else(|| Refusal::internal("the broker sent no offset"))
+    async fn query_offset(&self, at_ms: Option<i64>) -> Result<i64> {
+        let TopicSubscribers { gateway, topic, .. } = &*self.subscribers;
+        gateway.cluster.offset(&self.broker, topic, self.queue_id, at_ms, Instant::now() + CALL_TIMEOUT).await
     }
 
     async fn is_routed(&self) -> bool {

@@ -72,8 +72,9 @@ impl BufferedSocket {
         }
     }
 
-    /// Counts the start of a packet in the budget: what has arrived, since announcing a length costs a client nothing.
-    pub fn hold_input(&mut self) -> Result<(), Refusal> {
+    /// Charges a partial packet to the budget. Only received bytes count, since announcing a large length costs a
+    /// client nothing.
+    pub fn charge_input(&mut self) -> Result<()> {
         self.input_permit = None;
         if !self.input.is_empty() {
             self.input_permit = Some(self.budget.try_acquire(self.input.capacity())?);

@@ -1,0 +1,38 @@
+//! An accepted client connection, as the MQTT and AMQP code sees it.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use daemon::tls::Kind;
+use frontend::budget::Budget;
+
+use crate::counters::Counters;
+use crate::port::Protocol;
+use crate::state::Gateway;
+
+/// The client of an accepted connection.
+#[derive(Clone)]
+pub struct Peer {
+    pub gateway: Arc<Gateway>,
+    pub protocol: Protocol,
+    pub addr: SocketAddr,
+    /// The address used for ACL checks.
+    pub source: IpAddr,
+    pub kind: Kind,
+    /// This connection's part of `maxBufferedBytes`.
+    pub bytes: Arc<Budget>,
+}
+
+impl Peer {
+    pub fn counters(&self) -> &Counters {
+        self.gateway.counters(self.protocol)
+    }
+
+    /// Resolves when the gateway stops, or TLS becomes mandatory and this connection is plain. Cancel safe.
+    pub async fn close_requested(&self) {
+        tokio::select! {
+            () = self.gateway.stopping.wait() => {}
+            () = self.gateway.acceptor.until_disallowed(self.kind) => {}
+        }
+    }
+}
