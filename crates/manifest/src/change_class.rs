@@ -4,15 +4,16 @@
 
 use std::fmt;
 
-use serde::{Serialize, Serializer};
+use serde::Serialize;
 use serde_json::Value;
 
-use crate::config_keys::{BROKER_KEYS, ConfigKey, GATEWAY_KEYS, KeyClass, NAME_SERVER_KEYS, PROXY_KEYS};
+use crate::config_keys::{KeyClass, keys_at};
 use crate::crd;
 
-/// What a change of a field does.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Mark {
+/// The effect of changing a field.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ChangeClass {
     /// Running members apply it without a restart, or only other Kubernetes objects change.
     Live,
     /// Causes a rolling restart.
@@ -46,12 +47,6 @@ impl fmt::Display for ChangeClass {
     }
 }
 
-impl Serialize for Mark {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(self)
-    }
-}
-
 /// A field of the manifest.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Field {
@@ -65,15 +60,16 @@ pub struct Field {
 /// Returns all leaf fields, ordered by path.
 pub fn fields() -> Vec<Field> {
     let mut fields = Vec::new();
-    collect("spec".to_owned(), spec(), None, &mut fields);
+    collect("spec".to_owned(), crd::spec_schema(), None, &mut fields);
     fields
 }
 
-/// Returns the mark of a field by its path, such as `spec.brokers.groups`; entries of lists are `[]` or `[name]`, keys of
-/// the `config` maps stand behind a dot. `None`: there is no such field, or it only holds others.
-pub fn mark_of(path: &str) -> Option<Mark> {
-    let mut schema = spec();
-    let mut mark = None;
+/// Returns the change class of a field by its path, such as `spec.brokers.groups`. List entries are written `[]` or
+/// `[name]`, and keys of the `config` maps follow a dot. Returns `None` for an unknown field, and for an object that
+/// declares no class of its own.
+pub fn change_class_of(path: &str) -> Option<ChangeClass> {
+    let mut schema = crd::spec_schema();
+    let mut class = None;
     let mut rest = path.strip_prefix("spec.")?;
     loop {
         let (part, remainder) = rest.split_once('.').unwrap_or((rest, ""));
@@ -97,21 +93,14 @@ pub fn mark_of(path: &str) -> Option<Mark> {
     }
 }
 
-/// Returns the mark of a key of a `config` map.
-fn by_key(map: &str, key: &str) -> Option<Mark> {
-    let keys: &[ConfigKey] = match map {
-        "spec.brokers.config" => BROKER_KEYS,
-        "spec.nameServers.config" => NAME_SERVER_KEYS,
-        "spec.proxy.config" => PROXY_KEYS,
-        "spec.gateway.config" => GATEWAY_KEYS,
-        _ => return None,
-    };
-    match keys.iter().find(|known| known.name == key)?.class {
-        // Name servers read their settings at a start.
-        KeyClass::Live(_) if map == "spec.nameServers.config" => Some(Mark::Restart),
-        KeyClass::Live(_) => Some(Mark::Live),
-        KeyClass::Restart(_) => Some(Mark::Restart),
-        KeyClass::Immutable(_) => Some(Mark::Fixed),
+/// Returns the change class of a key of a `config` map.
+fn config_key_class(map: &str, key: &str) -> Option<ChangeClass> {
+    match keys_at(map)?.iter().find(|known| known.name == key)?.class {
+        // Name servers read their settings only at startup.
+        KeyClass::Live(_) if map == "spec.nameServers.config" => Some(ChangeClass::Restart),
+        KeyClass::Live(_) => Some(ChangeClass::Live),
+        KeyClass::Restart(_) => Some(ChangeClass::Restart),
+        KeyClass::Immutable(_) => Some(ChangeClass::Fixed),
         KeyClass::Forbidden | KeyClass::Field(_) | KeyClass::Unsupported(_) => None,
     }
 }
@@ -138,11 +127,9 @@ fn declared_class(schema: &Value) -> Option<ChangeClass> {
         let rest = sentence.strip_prefix(class.as_str());
         rest.is_some_and(|rest| !rest.starts_with(char::is_alphanumeric))
     };
-    sentences.filter_map(|sentence| Mark::ALL.into_iter().find(|mark| begins(sentence, *mark))).last()
-}
-
-fn spec() -> &'static Value {
-    &crd::schema()["properties"]["spec"]
+    sentences
+        .filter_map(|sentence| ChangeClass::ALL.into_iter().find(|class| begins(sentence, *class)))
+        .last()
 }
 
 #[cfg(test)]
@@ -152,7 +139,7 @@ mod tests {
     #[test]
     fn every_field_has_a_change_class() {
         let mut leaves = Vec::new();
-        count(spec(), &mut leaves);
+        count(crd::spec_schema(), &mut leaves);
         assert_eq!(fields().len(), leaves.len());
         assert!(leaves.len() > 150);
     }

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
+use crate::change_class::{ChangeClass, change_class_of};
 use crate::crd;
 use crate::defaults::filled;
-use crate::marks::{Mark, mark_of};
 use crate::problem::child;
 use crate::validate::Validated;
 
@@ -26,7 +26,7 @@ pub struct FieldChange {
 
 /// Returns every field that differs, defaults filled in, ordered by path.
 pub fn changes(before: &Validated, after: &Validated) -> Vec<FieldChange> {
-    let schema = &crd::schema()["properties"]["spec"];
+    let schema = crd::spec_schema();
     let spec = |validated: &Validated| {
         let mut spec = validated.cluster().spec.clone();
         // Writing out the default controllers is not a change.
@@ -111,7 +111,7 @@ fn change(path: String, before: Option<&Value>, after: Option<&Value>) -> FieldC
         }
         class => class.unwrap_or(ChangeClass::Restart),
     };
-    FieldChange { path, before: before.cloned(), after: after.cloned(), mark }
+    FieldChange { path, before: before.cloned(), after: after.cloned(), mark: class }
 }
 
 #[cfg(test)]

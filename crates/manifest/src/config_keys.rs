@@ -1,298 +1,32 @@
 //! Validates the `config` maps of brokers, name servers, proxies and gateways against the tables in `settings`.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::LazyLock;
 
 use serde_json::Value;
+use settings::broker::{
+    haHousekeepingInterval, haSendHeartbeatInterval, mappedFileSizeCommitLog, maxMessageSize,
+};
+use settings::parse_bytes;
 
-use crate::nearest::nearest;
 use crate::null_keys::UNKNOWN;
 use crate::problem::{Problem, Problems, Reason, child};
+use crate::suggest::nearest;
 use crate::units::ByteSize;
+use crate::validate::kubernetes::is_cidr;
+
+pub use settings::broker::KEYS as BROKER_KEYS;
+pub use settings::gateway::KEYS as GATEWAY_KEYS;
+pub use settings::namesrv::KEYS as NAME_SERVER_KEYS;
+pub use settings::proxy::KEYS as PROXY_KEYS;
+pub use settings::{ConfigKey, KeyClass, ValueForm};
 
 use KeyClass::{Field, Forbidden, Immutable, Live, Restart, Unsupported};
 use ValueForm::{Bytes, Delays, Flag, HoursOfDay, Networks, Number, Text, Word};
 
-const MOST_ENTRIES: usize = 128;
-
-/// What a key of a `config` map does.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum KeyClass {
-    /// A running member takes it over.
-    Live(ValueForm),
-    /// It holds from the member's next start.
-    Restart(ValueForm),
-    /// It is fixed when the member's storage is created.
-    Immutable(ValueForm),
-    /// The runner sets it, because it follows from who the member is and where it runs.
-    Forbidden,
-    /// A field of the manifest sets it.
-    Field(&'static str),
-    /// RocketMQ knows it; its feature does not exist here yet.
-    Unsupported(&'static str),
-}
-
-impl KeyClass {
-    /// Returns what the value of a key looks like that can be set.
-    pub fn form(self) -> Option<ValueForm> {
-        match self {
-            Live(form) | Restart(form) | Immutable(form) => Some(form),
-            Forbidden | Field(_) | Unsupported(_) => None,
-        }
-    }
-}
-
-/// What the value of a key looks like.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ValueForm {
-    Flag,
-    /// A whole number between the two, both included.
-    Number(i64, i64),
-    /// An amount of bytes between the two, both included: `65536`, `64KiB`, `1GiB`.
-    Bytes(u64, u64),
-    Text,
-    /// One of these words.
-    Word(&'static [&'static str]),
-    /// Hours of the day as RocketMQ writes them, such as `04` or `04;16`.
-    HoursOfDay,
-    /// Networks and addresses separated by `,`, or `none`.
-    Networks,
-    /// Delays separated by spaces, such as `1s 10m 2h 1d`.
-    Delays,
-}
-
-/// A key and its class.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ConfigKey {
-    pub name: &'static str,
-    pub class: KeyClass,
-}
-
-const fn key(name: &'static str, class: KeyClass) -> ConfigKey {
-    ConfigKey { name, class }
-}
-
-/// The keys of `spec.nameServers.config`.
-pub const NAME_SERVER_KEYS: &[ConfigKey] = &[
-    key("aclDefaultPolicy", Field("spec.acl")),
-    key("aclFile", Field("spec.acl")),
-    key("aclMode", Field("spec.acl")),
-    key("bindAddress", Forbidden),
-    key("configBlackList", Restart(Text)),
-    key("configStorePath", Forbidden),
-    key("deleteTopicWithBrokerRegistration", Live(Flag)),
-    key("enableAllTopicList", Live(Flag)),
-    key("enableTopicList", Live(Flag)),
-    key("frameTimeoutMillis", Restart(Number(100, 3_600_000))),
-    key("healthPort", Forbidden),
-    key("innerUserFile", Field("spec.acl")),
-    key("kvConfigPath", Forbidden),
-    key("kvConfigWaitMillis", Restart(Number(0, 60_000))),
-    key("listenPort", Forbidden),
-    key("listenerPorts", Forbidden),
-    key("logFormat", Field("spec.logging.format")),
-    key("logLevel", Field("spec.logging.level")),
-    key("maxBufferedBytes", Restart(Bytes(16 << 20, 1 << 40))),
-    key("maxConnections", Restart(Number(1, 1_000_000))),
-    key("maxUnansweredBytes", Restart(Bytes(1 << 10, 1 << 30))),
-    key("namesrvAddr", Forbidden),
-    key("needWaitForService", Live(Flag)),
-    key("notifyMinBrokerIdChanged", Live(Flag)),
-    key("openFilesReserve", Restart(Number(16, 1_000_000))),
-    key("orderMessageEnable", Live(Flag)),
-    key("proxyProtocolFrom", Restart(Networks)),
-    key("returnOrderTopicConfigToBroker", Live(Flag)),
-    key("scanNotActiveBrokerInterval", Restart(Number(10, 3_600_000))),
-    key("serverChannelMaxIdleTimeSeconds", Restart(Number(1, 86_400))),
-    key("superUserFile", Field("spec.acl")),
-    key("supportActingMaster", Live(Flag)),
-    key("waitSecondsForService", Live(Number(0, 3_600))),
-    key("warmUpMillis", Field("spec.nameServers.warmUp")),
-    key("writeTimeoutMillis", Restart(Number(100, 3_600_000))),
-];
-
-/// The keys of `spec.brokers.config`.
-pub const BROKER_KEYS: &[ConfigKey] = &[
-    key("accessMessageInMemoryMaxRatio", Restart(Number(10, 90))),
-    key("adminPort", Forbidden),
-    key("adminTokenFile", Forbidden),
-    key("allAckInSyncStateSet", Field("spec.brokers.replication.allAckInSyncStateSet")),
-    key("autoCreateSubscriptionGroup", Field("spec.brokers.autoCreateConsumerGroups")),
-    key("autoCreateTopicEnable", Field("spec.brokers.autoCreateTopics")),
-    key("bindAddress", Forbidden),
-    key("brokerClusterName", Field("spec.clusterName")),
-    key("brokerIP1", Field("spec.listeners")),
-    key("brokerIP2", Forbidden),
-    key("brokerId", Forbidden),
-    key("brokerName", Field("spec.brokers.groupNameTemplate")),
-    key("brokerPermission", Forbidden),
-    key("brokerRole", Field("spec.brokers.replication.mode")),
-    key("channelExpiredTimeout", Restart(Number(1_000, 3_600_000))),
-    key("configRevision", Forbidden),
-    key("controllerAddr", Forbidden),
-    key("defaultMessageRequestMode", Restart(Word(&["PULL", "POP"]))),
-    key("defaultTopicQueueNums", Restart(Number(1, 1_024))),
-    key("deleteWhen", Restart(HoursOfDay)),
-    key("diskMaxUsedSpaceRatio", Field("spec.brokers.storage.diskFullPercent")),
-    key("diskSpaceCleanForciblyRatio", Field("spec.brokers.storage.diskFullPercent")),
-    key("diskSpaceWarningLevelRatio", Field("spec.brokers.storage.diskFullPercent")),
-    key("drainTimeoutMillis", Restart(Number(0, 600_000))),
-    key("enableControllerMode", Field("spec.brokers.replication.mode")),
-    key("enablePropertyFilter", Restart(Flag)),
-    key("enableRetryTopicV2", Restart(Flag)),
-    key("expectedStoreId", Forbidden),
-    key("externalListener", Field("spec.nameServers.externalListener")),
-    key("externalNamesrvAddr", Field("spec.nameServers.external")),
-    key("externalPermission", Field("spec.nameServers.externalAccess")),
-    key("fileReservedTime", Field("spec.brokers.storage.fileReservedTime")),
-    key("flushConsumerOffsetInterval", Restart(Number(100, 600_000))),
-    key("flushDiskType", Field("spec.brokers.flush.mode")),
-    key("flushIntervalCommitLog", Field("spec.brokers.flush.interval")),
-    key("flushPrewriteBytes", Restart(Bytes(0, 16 << 20))),
-    key("frameTimeoutMillis", Restart(Number(100, 3_600_000))),
-    key("haAddress", Forbidden),
-    key("haCatchUpBytesPerSecond", Field("spec.brokers.replication.catchUpBytesPerSecond")),
-    key("haHousekeepingInterval", Restart(Number(20, 3_600_000))),
-    key("haListenPort", Forbidden),
-    key("haMasterAddress", Forbidden),
-    key("haMaxTimeSlaveNotCatchup", Field("spec.brokers.replication.maxSlaveLag")),
-    key("haSendHeartbeatInterval", Restart(Number(10, 600_000))),
-    key("haTransferBatchSize", Restart(Bytes(4 << 10, 1 << 20))),
-    key("healthPort", Forbidden),
-    key("inSyncReplicas", Field("spec.brokers.replication.requiredAcks")),
-    key("listenPort", Field("spec.listeners")),
-    key("listeners", Forbidden),
-    key("litePullMessageEnable", Unsupported("lite pull has no switch")),
-    key("liteSubscriptionCheckTimeoutMills", Restart(Number(1_000, 3_600_000))),
-    key("logFormat", Field("spec.logging.format")),
-    key("logLevel", Field("spec.logging.level")),
-    key("longPollingEnable", Restart(Flag)),
-    key("mappedFileSizeCommitLog", Immutable(Bytes(128 << 10, 1 << 30))),
-    key("maxBufferedBytes", Restart(Bytes(16 << 20, 1 << 40))),
-    key("maxConnections", Restart(Number(1, 1_000_000))),
-    key("maxConsumerGroups", Restart(Number(100, 500_000))),
-    key("maxConsumerOffsets", Restart(Number(100, 10_000_000))),
-    key("maxHaConnections", Restart(Number(1, 1_024))),
-    key("maxLiteSubscriptionCount", Restart(Number(1, 10_000_000))),
-    key("maxLmqConsumeQueueNum", Restart(Number(1, 65_536))),
-    key("maxMessageSize", Restart(Bytes(1 << 10, 15 << 20))),
-    key("maxParkedPulls", Restart(Number(1, 10_000_000))),
-    key("maxPopInflightMessages", Restart(Number(1, 10_000_000))),
-    key("maxPopPollingSize", Restart(Number(1, 10_000_000))),
-    key("maxRelayed", Restart(Number(1, 1_000_000))),
-    key("maxTopics", Restart(Number(100, 1_000_000))),
-    key("maxTransferBytesOnMessageInMemory", Restart(Bytes(4 << 10, 16 << 20))),
-    key("maxTransferCountOnMessageInMemory", Restart(Number(1, 1_024))),
-    key("maxUnansweredBytes", Restart(Bytes(1 << 10, 1 << 30))),
-    key("maxUnansweredSends", Restart(Number(1, 1_000_000))),
-    key("maxUnflushedBytes", Restart(Bytes(1 << 20, 64 << 30))),
-    key("memberAddress", Forbidden),
-    key("messageDelayLevel", Restart(Delays)),
-    key("minInSyncReplicas", Field("spec.brokers.replication.minInSyncReplicas")),
-    key("namesrvAddr", Forbidden),
-    key("offsetReplicationInterval", Restart(Number(10, 600_000))),
-    key("openFilesReserve", Restart(Number(16, 1_000_000))),
-    key("pageCacheKeepBytes", Restart(Bytes(0, 64 << 30))),
-    key("podIP", Forbidden),
-    key("popInflightMessageThreshold", Restart(Number(1, 1_000_000))),
-    key("popPollingSize", Restart(Number(1, 1_000_000))),
-    key("proxyProtocolFrom", Restart(Networks)),
-    key("recallMessageEnable", Restart(Flag)),
-    key("regionId", Restart(Text)),
-    key("registerNameServerPeriod", Restart(Number(10_000, 60_000))),
-    key("scrubBytesPerSecond", Restart(Bytes(0, 1 << 30))),
-    key("secureListenPort", Forbidden),
-    key("serverChannelMaxIdleTimeSeconds", Restart(Number(1, 86_400))),
-    key("slaveReadEnable", Field("spec.brokers.slaveRead")),
-    key("slaveTimeout", Live(Number(1, 60_000))),
-    key("startWithoutRepair", Restart(Flag)),
-    key("storePathCommitLog", Forbidden),
-    key("storePathRootDir", Forbidden),
-    key("storeSpaceBytes", Field("spec.brokers.storage.size")),
-    key("syncFlushTimeout", Live(Number(1, 60_000))),
-    key("tailCacheBytes", Restart(Bytes(1 << 20, 64 << 30))),
-    key("timerEntriesInMemory", Restart(Number(256, 1_048_576))),
-    key("timerMaxDelaySec", Restart(Number(1, 31_622_400))),
-    key("timerMaxPendingRatio", Restart(Number(1, 50))),
-    key("timerWheelEnable", Restart(Flag)),
-    key("traceTopicEnable", Restart(Flag)),
-    key("transactionCheckInterval", Restart(Number(10, 3_600_000))),
-    key("transactionCheckMax", Restart(Number(1, 1_000))),
-    key("transactionCheckRate", Restart(Number(1, 1_000_000))),
-    key("transactionTimeOut", Restart(Number(1, 3_600_000))),
-    key("writeGraceMillis", Restart(Number(0, 600_000))),
-    key("writeTimeoutMillis", Restart(Number(100, 3_600_000))),
-];
-
-/// The keys of `spec.proxy.config`. The ranges of the two long polling times meet, so that any pair goes together.
-pub const PROXY_KEYS: &[ConfigKey] = &[
-    key("bindAddress", Forbidden),
-    key("defaultInvisibleTimeMills", Restart(Number(1_000, 3_600_000))),
-    key("enableTopicMessageTypeCheck", Restart(Flag)),
-    key("grpcClientConsumerMaxLongPollingTimeoutMillis", Restart(Number(5_000, 60_000))),
-    key("grpcClientConsumerMinLongPollingTimeoutMillis", Restart(Number(0, 5_000))),
-    key("grpcMaxConcurrentCallsPerConnection", Restart(Number(1, 1_000_000))),
-    key("grpcServerPort", Forbidden),
-    key("healthPort", Forbidden),
-    key("keepAliveMillis", Restart(Number(100, 3_600_000))),
-    key("listenPort", Forbidden),
-    key("logFormat", Field("spec.logging.format")),
-    key("logLevel", Field("spec.logging.level")),
-    key("maxBufferedBytes", Restart(Bytes(1 << 20, 1 << 40))),
-    key("maxCachedNames", Restart(Number(1, 1_000_000))),
-    key("maxClients", Restart(Number(1, 100_000))),
-    key("maxConnectionAgeMillis", Restart(Number(0, 2_592_000_000))),
-    key("maxConnections", Restart(Number(1, 1_000_000))),
-    key("maxDelayTimeMills", Restart(Number(0, 315_360_000_000))),
-    key("maxMessageSize", Restart(Bytes(1 << 10, 15 << 20))),
-    key("maxRenewingMessages", Restart(Number(1, 100_000_000))),
-    key("maxWaitingReceives", Restart(Number(1, 10_000_000))),
-    key("metadataRefreshMillis", Restart(Number(10, 3_600_000))),
-    key("minInvisibleTimeMillsForRecv", Restart(Number(1, 3_600_000))),
-    key("namesrvAddr", Forbidden),
-    key("proxyProtocolFrom", Restart(Networks)),
-    key("renewMaxTimeMillis", Restart(Number(0, 86_400_000))),
-    key("shutdownDelayMillis", Restart(Number(0, 600_000))),
-    key("shutdownTimeoutMillis", Restart(Number(0, 600_000))),
-    key("workerThreads", Restart(Number(1, 256))),
-];
-
-/// The keys of `spec.gateway.config`.
-pub const GATEWAY_KEYS: &[ConfigKey] = &[
-    key("allowPlainPasswords", Restart(Flag)),
-    key("amqpIdleTimeoutMillis", Restart(Number(1_000, 3_600_000))),
-    key("amqpInvisibleTimeMillis", Restart(Number(1_000, 60_000))),
-    key("amqpMaxLinks", Restart(Number(1, 65_536))),
-    key("amqpMaxUnsettled", Restart(Number(1, 1_000_000))),
-    key("amqpMaxUnsettledBytes", Restart(Bytes(2 << 20, 1 << 30))),
-    key("amqpPort", Forbidden),
-    key("amqpRedeliveryDelayMillis", Restart(Number(0, 7_200_000))),
-    key("amqpTlsPort", Forbidden),
-    key("bindAddress", Forbidden),
-    key("handshakeTimeoutMillis", Restart(Number(100, 600_000))),
-    key("healthPort", Forbidden),
-    key("logFormat", Field("spec.logging.format")),
-    key("logLevel", Field("spec.logging.level")),
-    key("maxBufferedBytes", Restart(Bytes(1 << 20, 1 << 40))),
-    key("maxCachedNames", Restart(Number(1, 1_000_000))),
-    key("maxConnections", Restart(Number(1, 1_000_000))),
-    key("maxMessageSize", Restart(Bytes(1 << 10, 15 << 20))),
-    key("metadataRefreshMillis", Restart(Number(10, 3_600_000))),
-    key("mqttMaxFilterBytes", Restart(Bytes(1 << 10, 1 << 40))),
-    key("mqttMaxInflight", Restart(Number(1, 1024))),
-    key("mqttMaxQueuedBytes", Restart(Bytes(1 << 10, 1 << 40))),
-    key("mqttMaxSubscriptions", Restart(Number(1, 100_000))),
-    key("mqttPort", Forbidden),
-    key("mqttTlsPort", Forbidden),
-    key("namesrvAddr", Forbidden),
-    key("proxyProtocolFrom", Restart(Networks)),
-    key("sendTimeoutMillis", Restart(Number(100, 600_000))),
-    key("shutdownDelayMillis", Restart(Number(0, 600_000))),
-    key("shutdownTimeoutMillis", Restart(Number(0, 600_000))),
-    key("workerThreads", Restart(Number(1, 256))),
-];
-
-/// Keys of brokers that fields of the manifest set, and that say who a broker is.
-const IDENTITY: [&str; 10] = [
+/// Broker keys that define a member's identity or role and are set through manifest fields.
+const IDENTITY_KEYS: [&str; 10] = [
     "allAckInSyncStateSet",
     "brokerClusterName",
     "brokerIP1",
@@ -311,20 +45,20 @@ pub(crate) fn identity_keys() -> impl Iterator<Item = &'static str> {
     BROKER_KEYS.iter().filter(is_rejected).map(|key| key.name)
 }
 
-/// Pairs of keys with their defaults, as brokers have them: the first must be at least the second plus so much, or a
+/// Constraints between two broker keys, each given with its default: `key` must be at least `other` plus `margin`, or the
 /// broker does not start.
-const AT_LEAST: [AtLeast; 2] = [
-    AtLeast {
-        key: ("mappedFileSizeCommitLog", 1 << 30),
-        other: ("maxMessageSize", 4 << 20),
-        plus: (64 << 10) + 8,
-        why: "and 64KiB and 8 bytes: each message with its properties must fit into a file",
+const CONSTRAINTS: [KeyConstraint; 2] = [
+    KeyConstraint {
+        key: (mappedFileSizeCommitLog.name, mappedFileSizeCommitLog.default),
+        other: (maxMessageSize.name, maxMessageSize.default),
+        margin: (64 << 10) + 8,
+        why: "plus 64KiB and 8 bytes: each message with its properties must fit into a file",
     },
-    AtLeast {
-        key: ("haHousekeepingInterval", 20_000),
-        other: ("haSendHeartbeatInterval", 5_000),
-        plus: 1,
-        why: "and 1: slaves would be taken for dead between two signs of life",
+    KeyConstraint {
+        key: (haHousekeepingInterval.name, haHousekeepingInterval.default),
+        other: (haSendHeartbeatInterval.name, haSendHeartbeatInterval.default),
+        margin: 1,
+        why: "plus 1: slaves would time out between two heartbeats",
     },
 ];
 
@@ -352,27 +86,33 @@ pub(crate) fn check_constraints(path: &str, config: &BTreeMap<String, String>) -
         if size >= other.saturating_add(margin) {
             return None;
         }
-        // The one that is given is blamed.
-        let blamed = if config.contains_key(name) { name } else { other_name };
-        let was = config.get(other_name).map_or_else(|| format!("{usual} by default"), Clone::clone);
-        let text = format!("{name} must be at least {other_name}, which is {was}, {why}");
-        Some(Problem::with_value(&child(path, blamed), &Value::from(config.get(blamed)?.as_str()), text))
+        // Report the problem on a key that the user has set.
+        let reported = if config.contains_key(name) { name } else { other_name };
+        let other_value =
+            config.get(other_name).map_or_else(|| format!("{default_value} by default"), Clone::clone);
+        let text = format!("{name} must be at least {other_name}, which is {other_value}, {why}");
+        Some(Problem::with_value(&child(path, reported), config.get(reported)?, text))
     };
     Problems(CONSTRAINTS.iter().filter_map(check).collect())
 }
 
-/// The keys of each `config` map, by the field of the spec that has it.
-pub(crate) const BY_ROLE: [(&str, &[ConfigKey]); 4] = [
-    ("nameServers", NAME_SERVER_KEYS),
-    ("brokers", BROKER_KEYS),
-    ("proxy", PROXY_KEYS),
-    ("gateway", GATEWAY_KEYS),
+/// The keys of each `config` map, by the spec field that contains the map.
+pub(crate) static BY_ROLE: [(&str, &LazyLock<Vec<ConfigKey>>); 4] = [
+    ("nameServers", &NAME_SERVER_KEYS),
+    ("brokers", &BROKER_KEYS),
+    ("proxy", &PROXY_KEYS),
+    ("gateway", &GATEWAY_KEYS),
 ];
+
+/// Returns the keys of the map at `path`, if it is a `config` map.
+pub(crate) fn keys_at(path: &str) -> Option<&'static [ConfigKey]> {
+    let role = path.strip_prefix("spec.")?.strip_suffix(".config")?;
+    BY_ROLE.iter().find(|(known, _)| *known == role).map(|(_, keys)| keys.as_slice())
+}
 
 /// Rejects an unknown key without a value, if the map at `path` is a `config` map.
 pub(crate) fn check_null(path: &str, name: &str) -> Option<Problem> {
-    let role = path.strip_prefix("spec.")?.strip_suffix(".config")?;
-    let (_, keys) = BY_ROLE.iter().find(|(known, _)| *known == role)?;
+    let keys = keys_at(path)?;
     keys.iter().all(|key| key.name != name).then(|| {
         let guess = nearest(name, keys.iter().map(|key| key.name));
         let remedy = guess.map_or("; remove it".to_owned(), |guess| format!(", did you mean {guess}?"));
@@ -384,14 +124,9 @@ pub(crate) fn check_null(path: &str, name: &str) -> Option<Problem> {
 /// Validates the keys and values of a `config` map.
 pub(crate) fn check_config(path: &str, config: &BTreeMap<String, String>, keys: &[ConfigKey]) -> Problems {
     let mut problems = Problems::default();
-    if config.len() > MOST_ENTRIES {
-        let text = format!("has {} entries, at most {MOST_ENTRIES} are allowed", config.len());
-        problems.0.push(Problem::plain(path, text));
-    }
     for (name, value) in config {
         if let Err((reason, text)) = check_entry(name, value, keys) {
-            let problem = Problem::with_value(&child(path, name), &Value::from(value.as_str()), text);
-            problems.0.push(problem.because(reason));
+            problems.0.push(Problem::with_value(&child(path, name), value, text).with_reason(reason));
         }
     }
     problems
@@ -422,8 +157,8 @@ fn unknown_key(name: &str, keys: &[ConfigKey]) -> String {
     if let Some(guess) = nearest(name, keys.iter().map(|key| key.name)) {
         return format!("unknown key, did you mean {guess}?");
     }
-    let usable = |key: &&ConfigKey| matches!(key.class, Live(_) | Restart(_) | Immutable(_));
-    let allowed: Vec<&str> = keys.iter().filter(usable).map(|key| key.name).collect();
+    let allowed: Vec<&str> =
+        keys.iter().filter(|key| key.class.form().is_some()).map(|key| key.name).collect();
     format!("unknown key; allowed are {}", allowed.join(", "))
 }
 
@@ -446,14 +181,9 @@ fn check_form(form: ValueForm, value: &str) -> Result<(), String> {
         HoursOfDay if value.split(';').all(is_hour) => Ok(()),
         HoursOfDay => Err("must be hours of the day from 00 to 23, such as 04 or 04;16".to_owned()),
         Networks if value == "none" || value.split(',').all(|part| is_network(part.trim())) => Ok(()),
-        Delays
-            if (1..=64).contains(&value.split_whitespace().count())
-                && value.split_whitespace().all(is_delay) =>
-        {
-            Ok(())
-        }
-        Delays => Err("must be 1 to 64 delays separated by spaces, such as 1s 10m 2h 1d".to_owned()),
         Networks => Err("must be none, or networks such as 10.0.0.0/8 or fd00::/8, joined by ,".to_owned()),
+        Delays if is_delay_list(value) => Ok(()),
+        Delays => Err("must be 1 to 64 delays separated by spaces, such as 1s 10m 2h 1d".to_owned()),
     }
 }
 
@@ -477,21 +207,13 @@ fn two_digits(hour: &str) -> String {
     if hour.len() == 1 { format!("0{hour}") } else { hour.to_owned() }
 }
 
-/// As the servers read it: a number of bytes, KiB, MiB or GiB.
-fn parse_bytes(text: &str) -> Option<u64> {
-    for (suffix, shift) in [("GiB", 30), ("MiB", 20), ("KiB", 10)] {
-        if let Some(amount) = text.strip_suffix(suffix) {
-            return amount.trim().parse::<u64>().ok()?.checked_mul(1 << shift);
-        }
-    }
-    text.parse().ok()
+/// Returns whether `text` is an IP address or a CIDR range.
+pub(crate) fn is_network(text: &str) -> bool {
+    text.parse::<IpAddr>().is_ok() || is_cidr(text)
 }
 
-fn is_network(text: &str) -> bool {
-    let (address, bits) = text.split_once('/').map_or((text, None), |(address, bits)| (address, Some(bits)));
-    let Ok(address) = address.parse::<std::net::IpAddr>() else { return false };
-    let width = if address.is_ipv4() { 32 } else { 128 };
-    bits.is_none_or(|bits| bits.parse::<u8>().is_ok_and(|bits| bits <= width))
+fn is_delay_list(text: &str) -> bool {
+    (1..=64).contains(&text.split_whitespace().count()) && text.split_whitespace().all(is_delay)
 }
 
 fn is_delay(text: &str) -> bool {
@@ -545,7 +267,7 @@ mod tests {
             [("regionId", "x\nbrokerId=1"), ("regionId", "x\\"), ("maxMessageSize", "\n4MiB")]
         {
             let config = BTreeMap::from([(name.to_owned(), value.to_owned())]);
-            let found = check_config("c", &config, BROKER_KEYS).to_string();
+            let found = check_config("c", &config, &BROKER_KEYS).to_string();
             assert!(found.contains(": must be one line without backslashes"), "{value:?}: {found}");
         }
     }
@@ -564,7 +286,7 @@ mod tests {
             (
                 &[("haSendHeartbeatInterval", "20000")],
                 "c.haSendHeartbeatInterval: \"20000\": haHousekeepingInterval must be at least haSendHeartbeatInterval, \
-                 which is 20000, and 1: slaves would be taken for dead between two signs of life",
+                 which is 20000, plus 1: slaves would time out between two heartbeats",
             ),
             (&[("haSendHeartbeatInterval", "19999"), ("mappedFileSizeCommitLog", "no")], ""),
         ];
@@ -576,8 +298,8 @@ mod tests {
     }
 
     #[test]
-    fn each_key_stands_once_and_in_order() {
-        for keys in [NAME_SERVER_KEYS, BROKER_KEYS, PROXY_KEYS, GATEWAY_KEYS] {
+    fn keys_are_unique_and_sorted() {
+        for (_, keys) in BY_ROLE {
             assert!(keys.windows(2).all(|pair| pair[0].name < pair[1].name));
         }
     }
@@ -601,7 +323,7 @@ mod tests {
             ("brokerRole", "spec.brokers.replication.mode"),
             ("brokerName", "spec.brokers.groupNameTemplate"),
         ] {
-            let found = check_config("c", &config(name), BROKER_KEYS).to_string();
+            let found = check_config("c", &config(name), &BROKER_KEYS).to_string();
             assert_eq!(found, format!("c.{name}: \"SYNC_FLUSH\": cannot be set here; set {field} instead"));
         }
     }

@@ -1,3 +1,7 @@
+//! Generates the CustomResourceDefinition of `RocketMQCluster` from the types, adapts it to Kubernetes' requirements
+//! and adds the CEL rules.
+
+pub(crate) mod cel;
 
 use std::sync::LazyLock;
 
@@ -5,9 +9,9 @@ use kube::CustomResourceExt;
 use serde_json::{Map, Value, json};
 
 use crate::cluster::RocketMQCluster;
+use crate::crd::cel::rules;
 use crate::defaults::filled;
 use crate::parse::to_yaml;
-use crate::rules::rules;
 
 /// The JSON pointer to the schema within the definition.
 const SCHEMA: &str = "/spec/versions/0/schema/openAPIV3Schema";
@@ -55,8 +59,13 @@ pub(crate) fn schema() -> &'static Value {
     DEFINITION.pointer(SCHEMA).unwrap_or(&Value::Null)
 }
 
-/// Bounds lists, maps and texts, and takes out what only JSON Schema knows.
-pub(crate) fn tidy(schema: &mut Value) {
+/// Returns the schema of a cluster's spec.
+pub(crate) fn spec_schema() -> &'static Value {
+    &schema()["properties"]["spec"]
+}
+
+/// Adds size limits to lists, maps and strings, and removes JSON Schema keywords that CRDs do not support.
+pub(crate) fn adapt_schema(schema: &mut Value) {
     let Some(node) = schema.as_object_mut() else { return };
     for unknown in ["title", "$schema"] {
         node.remove(unknown);

@@ -24,47 +24,37 @@
 //! | [`versions`], [`schedule`], [`units`] | versions and upgrade paths; cron expressions; durations and quantities |
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+pub mod change_class;
 mod changes;
 pub mod cluster;
 pub mod config_keys;
-mod controller_rules;
 pub mod crd;
 mod defaults;
 pub mod documents;
-mod embedded;
 pub mod encoding;
-mod kubernetes_rules;
-mod listener_rules;
-pub mod marks;
 mod members;
 mod normalize;
 mod null_keys;
 mod parse;
-mod pod_template;
 mod problem;
 pub mod reference;
 mod resolve;
-mod rules;
 pub mod schedule;
-mod security_rules;
-mod spelling;
-mod structure;
+mod suggest;
 mod support;
-mod transition;
 pub mod units;
 mod validate;
 pub mod versions;
-mod without_effect;
 
 pub use changes::{FieldChange, changes};
 pub use cluster::RocketMQCluster;
-pub use listener_rules::has_secure_port;
-pub use members::{BrokerRole, REFUSING_AFTER_FORCED, Role, broker, controller};
+pub use members::{BrokerRole, Role, WRITE_STOP_MARGIN_PERCENT, broker, controller};
 pub use null_keys::{LAST_APPLIED, has_null};
 pub use parse::{API_VERSION, Bundle, KIND, dropped_keys, load, load_all, read, read_for_deletion, to_yaml};
 pub use problem::{Problem, Problems, Reason};
 pub use resolve::{
     Effective, EffectiveBrokers, EffectiveControllers, EffectiveNameServers, group_name, resolve,
 };
-pub use transition::{check_change, check_edit, held_by_volumes};
+pub use validate::listeners::has_secure_port;
+pub use validate::update::{check_change, check_edit, volume_conflict};
 pub use validate::{Times, Validated, validate};

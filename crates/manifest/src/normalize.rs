@@ -4,7 +4,7 @@
 use serde_json::Value;
 
 use crate::cluster::schema::{QUANTITY_PATTERN, is_amount, is_text_or_number};
-use crate::config_keys::{BY_ROLE, ConfigKey, in_servers_words};
+use crate::config_keys::{BY_ROLE, to_server_format};
 
 /// Normalizes all amounts in `value`, recursively, guided by its schema.
 pub(crate) fn amounts(schema: &Value, value: &mut Value) {
@@ -32,18 +32,12 @@ pub(crate) fn config_values(spec: &mut Value) {
         let config =
             spec.get_mut(role).and_then(|role| role.get_mut("config")).and_then(Value::as_object_mut);
         for (name, value) in config.into_iter().flatten() {
-            if let Value::String(text) = value {
-                *text = of_key(keys, name, text);
+            let form = keys.iter().find(|key| key.name == name).and_then(|key| key.class.form());
+            if let (Value::String(text), Some(form)) = (value, form) {
+                *text = to_server_format(form, text);
             }
         }
     }
-}
-
-fn of_key(keys: &[ConfigKey], name: &str, text: &str) -> String {
-    let known = keys.iter().find(|key| key.name == name);
-    known
-        .and_then(|key| key.class.form())
-        .map_or_else(|| text.to_owned(), |form| in_servers_words(form, text))
 }
 
 /// Formats a number without a trailing `.0`, because YAML parses `08` as a float.

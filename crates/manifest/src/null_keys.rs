@@ -45,13 +45,8 @@ pub(crate) fn dropped(object: &Value, check: impl FnOnce(&Value) -> Problems) ->
         return Problems::default();
     };
     let unknown = check(&applied).0.into_iter().filter(|problem| problem.text.starts_with(UNKNOWN));
-    let explained = unknown.map(|problem| Problem {
-        text: format!(
-            "{} (kubectl apply dropped this key; correct the file and apply it again)",
-            problem.text
-        ),
-        ..problem
-    });
+    let hint = " (kubectl apply dropped this key; correct the file and apply it again)";
+    let explained = unknown.map(|problem| Problem { text: problem.text + hint, ..problem });
     Problems(explained.collect())
 }
 

@@ -5,10 +5,10 @@ use serde_json::{Map, Value, json};
 use crate::cluster::RocketMQCluster;
 use crate::crd;
 use crate::documents::{self, Documents};
+use crate::normalize;
 use crate::null_keys;
 use crate::problem::{Problem, Problems};
-use crate::spelling;
-use crate::structure;
+use crate::validate::schema;
 use crate::validate::{Validated, validate};
 
 /// The API version of the manifests understood here.
@@ -88,24 +88,15 @@ pub fn read_for_deletion(object: &Value) -> Result<Validated, Problems> {
 
 fn validate_document(mut document: Value) -> Result<Validated, Problems> {
     let spec = &mut document["spec"];
-    spelling::settle(&crd::schema()["properties"]["spec"], spec);
-    spelling::settle_configs(spec);
-    let mut problems = structure::check_and_mend(&mut document);
-    let cluster: RocketMQCluster = match serde_json::from_value(document) {
-        Ok(cluster) => cluster,
-        Err(error) => {
-            problems.0.push(Problem::plain("", format!("read the manifest: {error}")));
-            return Err(problems.sorted());
-        }
-    };
-    match validate(cluster) {
-        Ok(validated) if problems.0.is_empty() => Ok(validated),
-        Ok(_) => Err(problems.sorted()),
-        Err(more) => {
-            problems.add_unrelated(more);
-            Err(problems.sorted())
-        }
+    normalize::amounts(crd::spec_schema(), spec);
+    normalize::config_values(spec);
+    let mut problems = schema::check_and_repair(&mut document);
+    match serde_json::from_value::<RocketMQCluster>(document).map(validate) {
+        Ok(Ok(validated)) if problems.0.is_empty() => return Ok(validated),
+        Ok(validated) => problems.add_unrelated(validated.err().unwrap_or_default()),
+        Err(error) => problems.add("", format!("read the manifest: {error}")),
     }
+    Err(problems.sorted())
 }
 
 /// Writes plain data as YAML.
@@ -160,7 +151,7 @@ fn check_kind(document: &Value) -> Result<(), Problems> {
     let mut problems = Problems::default();
     for (field, expected) in [("apiVersion", API_VERSION), ("kind", KIND)] {
         if let Some(value) = object.get(field).filter(|value| !value.is_null() && *value != expected) {
-            problems.0.push(Problem::with_value(field, value, format!("must be {expected}")));
+            problems.reject(field, value, format!("must be {expected}"));
         }
     }
     if problems.0.is_empty() { Ok(()) } else { Err(problems) }

@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-use serde_json::Value;
+use serde::Serialize;
+use serde_json::{Value, json};
 
 /// The maximum number of characters of a value that a message shows.
 const MAX_VALUE_CHARS: usize = 80;
@@ -40,10 +41,9 @@ pub struct Problem {
 }
 
 impl Problem {
-    /// Makes a problem of a field that has a value.
-    pub(crate) fn with_value(path: &str, value: &Value, text: impl Into<String>) -> Self {
-        let value = Some(shortened(value));
-        Problem { path: path.to_owned(), value, text: text.into(), reason: Reason::InvalidSpec }
+    /// Creates a problem that shows the field's value.
+    pub(crate) fn with_value(path: &str, value: impl Serialize, text: impl Into<String>) -> Self {
+        Problem { value: Some(shortened(&json!(value))), ..Problem::plain(path, text) }
     }
 
     /// Creates a problem without a value, for a missing field or the whole document.
@@ -74,6 +74,16 @@ impl fmt::Display for Problem {
 pub struct Problems(pub Vec<Problem>);
 
 impl Problems {
+    /// Adds a problem that shows the rejected value.
+    pub(crate) fn reject(&mut self, path: &str, value: impl Serialize, text: impl Into<String>) {
+        self.0.push(Problem::with_value(path, value, text));
+    }
+
+    /// Adds a problem without a value.
+    pub(crate) fn add(&mut self, path: &str, text: impl Into<String>) {
+        self.0.push(Problem::plain(path, text));
+    }
+
     /// Sorts the problems by path and removes duplicates.
     pub(crate) fn sorted(mut self) -> Self {
         self.0.sort();
@@ -87,27 +97,18 @@ impl Problems {
         if self.0.iter().all(|problem| problem.reason == first) { first } else { Reason::InvalidSpec }
     }
 
-    /// Adds the problems of a later stage, but not those that only follow from one already here:
-    /// on the same field, or on a parent or child of it.
-    pub(crate) fn add_unrelated(&mut self, later: Problems) {
-        let unrelated: Vec<Problem> = later
-            .0
-            .into_iter()
-            .filter(|new| !self.0.iter().any(|old| related(&old.path, &new.path)))
-            .collect();
-        self.0.extend(unrelated);
+    /// Adds the problems of a later validation stage. Skips those on a field that already has a problem, or on its
+    /// parent or child, because they are only consequences.
+    pub(crate) fn add_unrelated(&mut self, mut later: Problems) {
+        later.0.retain(|new| !self.0.iter().any(|old| related(&old.path, &new.path)));
+        self.0.extend(later.0);
     }
 }
 
 impl fmt::Display for Problems {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (index, problem) in self.0.iter().enumerate() {
-            if index > 0 {
-                out.write_str("\n")?;
-            }
-            write!(out, "{problem}")?;
-        }
-        Ok(())
+        let lines: Vec<String> = self.0.iter().map(Problem::to_string).collect();
+        out.write_str(&lines.join("\n"))
     }
 }
 
@@ -124,11 +125,12 @@ pub(crate) fn child(path: &str, key: &str) -> String {
 }
 
 fn related(one: &str, other: &str) -> bool {
-    let under = |parent: &str, path: &str| {
-        path.strip_prefix(parent)
-            .is_some_and(|rest| rest.is_empty() || rest.starts_with('.') || rest.starts_with('['))
-    };
-    under(one, other) || under(other, one)
+    is_within(one, other) || is_within(other, one)
+}
+
+/// Returns whether `path` is `parent`, or a field or list entry below it.
+pub(crate) fn is_within(path: &str, parent: &str) -> bool {
+    path.strip_prefix(parent).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
 }
 
 fn shortened(value: &Value) -> String {
@@ -160,8 +162,8 @@ mod tests {
     }
 
     #[test]
-    fn a_long_value_is_cut_at_a_character_and_not_inside_one() {
-        let problem = Problem::with_value("spec.version", &Value::from("ü".repeat(200)), "too long");
+    fn long_value_is_truncated_at_a_character_boundary() {
+        let problem = Problem::with_value("spec.version", "ü".repeat(200), "too long");
         assert_eq!(problem.value.unwrap(), format!("\"{}...", "ü".repeat(79)));
     }
 

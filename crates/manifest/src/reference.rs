@@ -4,22 +4,20 @@ use std::fmt::Write;
 
 use serde_json::Value;
 
+use crate::change_class::{ChangeClass, change_class_of};
 use crate::cluster::schema::{DURATION_PATTERN, QUANTITY_PATTERN, is_text_or_number};
-use crate::config_keys::{
-    BROKER_KEYS, ConfigKey, GATEWAY_KEYS, KeyClass, NAME_SERVER_KEYS, PROXY_KEYS, ValueForm, in_words,
-};
+use crate::config_keys::{KeyClass, ValueForm, format_bytes, keys_at};
 use crate::crd;
 use crate::documents::Kind;
 use crate::documents::definition::spec_schema;
-use crate::marks::{Mark, mark_of};
 use crate::support;
 
-const HEAD: &str = "<!-- Generated from manifest/src/cluster by `make generate`; a test fails when it is stale. -->
+const HEAD: &str = "<!-- Generated from crates/manifest/src/cluster by `make generate`; a test fails when it is stale. -->
 # The manifest
 
-A `RocketMQCluster` (`gantry.rs/v1alpha1`, short `rktmq`) says what a cluster should be. Only `spec.version` and
-`spec.brokers.storage` must be given. `kubectl explain rktmq.spec` says the same as this page, `gantry plan FILE` what a change
-would do. Examples are in [deploy](../deploy), days with a running cluster in [day-2.md](day-2.md).
+A `RocketMQCluster` (`gantry.rs/v1alpha1`, short `rktmq`) describes the desired state of a cluster. Only `spec.version` and
+`spec.brokers.storage` are required. `kubectl explain rktmq.spec` shows the same descriptions, and `gantry plan FILE` shows what a change
+would do. Examples are in [deploy](../deploy); operating a running cluster is covered in [day-2.md](day-2.md).
 
 **Names.** `metadata.name` has at most 36 characters: lower-case letters, digits and dashes, a letter first, no dash last. All
 objects of the cluster are named after it.
@@ -27,17 +25,17 @@ objects of the cluster are named after it.
 **Units.** A duration is whole numbers with `ms`, `s`, `m` or `h`: `500ms`, `1h30m`. A quantity is a number of bytes with `Ki`,
 `Mi`, `Gi`, `Ti`, `Pi`, `Ei`, `k`, `M`, `G`, `T`, `P` or `E`: `10Gi`; `10GiB` and a plain number are read too. Lists and maps have at most 64 entries unless a bound is given.
 
-**Change** says what a change does to a cluster that runs:
+**Change** is the effect of changing the field on a running cluster:
 
 | Class | Effect |
 |---|---|
-| live | running members take it over, or only objects beside them change |
+| live | running members apply it, or only other Kubernetes objects change |
 | restart | members restart one by one, slaves before masters |
 | staged | a longer operation in safe steps |
-| fixed | it cannot change; the API server refuses it |
-| operator | it only steers the operator |
+| fixed | it cannot change; the API server rejects the update |
+| operator | it only affects the operator's behavior |
 
-Fields marked *not supported yet* are refused when they differ from their default; of objects so marked the fields are only named, at the end.
+Fields marked *not supported yet* are rejected when they differ from their default. The fields of such objects are only listed by name, at the end.
 ";
 
 /// Objects that several roles share. They are documented once, under `SHARED_AT`.
@@ -47,11 +45,10 @@ const SHARED_AT: &str = "spec.brokers";
 /// Returns the reference page of `RocketMQCluster`.
 pub fn reference() -> String {
     let mut page = HEAD.to_owned();
-    object("spec", &crd::schema()["properties"]["spec"], &mut page);
-    keys("Keys of spec.brokers.config", BROKER_KEYS, "spec.brokers.config", &mut page);
-    keys("Keys of spec.nameServers.config", NAME_SERVER_KEYS, "spec.nameServers.config", &mut page);
-    keys("Keys of spec.proxy.config", PROXY_KEYS, "spec.proxy.config", &mut page);
-    keys("Keys of spec.gateway.config", GATEWAY_KEYS, "spec.gateway.config", &mut page);
+    object("spec", crd::spec_schema(), &mut page);
+    for role in ["brokers", "nameServers", "proxy", "gateway"] {
+        keys(&format!("spec.{role}.config"), &mut page);
+    }
     reserved(&mut page);
     page
 }
@@ -59,7 +56,7 @@ pub fn reference() -> String {
 /// Returns the reference page of topics, groups and users.
 pub fn documents_reference() -> String {
     let mut page =
-        "<!-- Generated from manifest/src/documents by `make generate`; a test fails when it is stale. -->
+        "<!-- Generated from crates/manifest/src/documents by `make generate`; a test fails when it is stale. -->
 # Fields of topics, groups and users
 
 The fields under `spec` of each kind. How to use them: [documents.md](documents.md).
@@ -83,11 +80,10 @@ fn flat_rows(prefix: &str, schema: &Value, page: &mut String) {
             (_, Some(_)) => "list".to_owned(),
             _ => kind(field),
         };
-        let required = schema["required"].as_array().is_some_and(|all| all.iter().any(|one| one == name));
         let default = match field.get("default") {
             Some(default) if !default.is_object() => code(default),
-            _ if required => "required".to_owned(),
-            _ => default_in_words(field),
+            _ if is_required(schema, name) => "required".to_owned(),
+            _ => described_default(field),
         };
         let _ = writeln!(page, "| `{prefix}{name}` | {kind} | {default} | {} |", meaning(field));
         flat_rows(&format!("{prefix}{name}."), field, page);
@@ -98,7 +94,7 @@ fn flat_rows(prefix: &str, schema: &Value, page: &mut String) {
 /// Lists the fields of unsupported objects, because they are in the CRD and `kubectl explain` shows them.
 fn reserved(page: &mut String) {
     page.push_str("\n## Reserved fields\n\nPart of the definition, and not supported yet.\n\n| Field | In |\n|---|---|\n");
-    reserved_below("spec", &crd::schema()["properties"]["spec"], page);
+    reserved_below("spec", crd::spec_schema(), page);
 }
 
 fn reserved_below(path: &str, schema: &Value, page: &mut String) {
@@ -126,7 +122,7 @@ fn object(path: &str, schema: &Value, page: &mut String) {
         let here = format!("{path}.{name}");
         let entries = field.get("items").filter(|items| items.get("properties").is_some());
         if field.get("properties").is_none() && entries.is_none() {
-            row(&here, name, field, page);
+            row(&here, name, field, is_required(schema, name), page);
             continue;
         }
         let kind = if entries.is_some() { "list" } else { "object" };
@@ -138,8 +134,7 @@ fn object(path: &str, schema: &Value, page: &mut String) {
         let below = if entries.is_some() { format!("{here}[]") } else { here.clone() };
         let documented_at =
             if SHARED.contains(&name.as_str()) { format!("{SHARED_AT}.{name}") } else { below.clone() };
-        let mark =
-            mark_of(&below).or_else(|| mark_of(&here)).map(|mark| mark.to_string()).unwrap_or_default();
+        let class = class_label(change_class_of(&below).or_else(|| change_class_of(&here)));
         let text = meaning(field);
         let _ = writeln!(
             page,
@@ -157,14 +152,13 @@ fn object(path: &str, schema: &Value, page: &mut String) {
     }
 }
 
-fn row(path: &str, name: &str, field: &Value, page: &mut String) {
-    let required = is_required(path);
+fn row(path: &str, name: &str, field: &Value, required: bool, page: &mut String) {
     let default = match field.get("default") {
         Some(default) if default != "" => code(default),
         _ if required => "required".to_owned(),
         _ => described_default(field),
     };
-    let mark = mark_of(path).map(|mark| mark.to_string()).unwrap_or_default();
+    let class = class_label(change_class_of(path));
     let _ = writeln!(
         page,
         "| `{name}` | {} | {default} | {class} | {}{} |",
@@ -174,13 +168,12 @@ fn row(path: &str, name: &str, field: &Value, page: &mut String) {
     );
 }
 
-fn is_required(path: &str) -> bool {
-    let (holder, name) = path.rsplit_once('.').unwrap_or_default();
-    let pointer = holder.replace("[]", "/items").replace('.', "/properties/");
-    let holder = crd::schema().pointer(&format!("/properties/{pointer}"));
-    holder
-        .and_then(|holder| holder["required"].as_array())
-        .is_some_and(|names| names.iter().any(|known| known == name))
+fn is_required(parent: &Value, name: &str) -> bool {
+    parent["required"].as_array().is_some_and(|names| names.iter().any(|required| required == name))
+}
+
+fn class_label(class: Option<ChangeClass>) -> String {
+    class.map(|class| class.to_string()).unwrap_or_default()
 }
 
 fn kind(field: &Value) -> String {
@@ -233,39 +226,36 @@ fn unsupported_note(path: &str) -> String {
     why.map(|why| format!(" *Not supported yet: {why}.*")).unwrap_or_default()
 }
 
-fn keys(title: &str, keys: &[ConfigKey], map: &str, page: &mut String) {
+fn keys(map: &str, page: &mut String) {
     let _ = write!(
         page,
         "\n## Keys of {map}\n\nValues are strings or unquoted integers. An unset key has RocketMQ's default, or the server's own where RocketMQ has no such \
          key.\n\n| Key | Value | Default | Change | Meaning |\n|---|---|---|---|---|\n"
     );
-    for key in keys {
-        let form = match key.class {
-            KeyClass::Live(form) | KeyClass::Restart(form) | KeyClass::Immutable(form) => form,
-            KeyClass::Forbidden | KeyClass::Field(_) | KeyClass::Unsupported(_) => continue,
-        };
-        let mark = mark_of(&format!("{map}.{}", key.name)).map(|mark| mark.to_string()).unwrap_or_default();
-        let _ = writeln!(page, "| `{}` | {} | {mark} |", key.name, form_in_words(form));
+    let (mut by_field, mut forbidden, mut unsupported) = (Vec::new(), Vec::new(), Vec::new());
+    for key in keys_at(map).unwrap_or_default() {
+        let name = key.name;
+        match key.class {
+            KeyClass::Live(form) | KeyClass::Restart(form) | KeyClass::Immutable(form) => {
+                let class = class_label(change_class_of(&format!("{map}.{name}")));
+                let default = (key.default)();
+                let default = if default.is_empty() { default } else { format!("`{default}`") };
+                let (values, meaning) = (describe_form(form), key.description);
+                let _ = writeln!(page, "| `{name}` | {values} | {default} | {class} | {meaning} |");
+            }
+            KeyClass::Field(field) => by_field.push(format!("`{name}` (set `{field}`)")),
+            KeyClass::Forbidden => forbidden.push(format!("`{name}`")),
+            KeyClass::Unsupported(why) => unsupported.push(format!("`{name}` ({why})")),
+        }
     }
-    let by_field = keys.iter().filter_map(|key| match key.class {
-        KeyClass::Field(field) => Some(format!("`{}` (set `{field}`)", key.name)),
-        _ => None,
-    });
-    let forbidden =
-        keys.iter().filter(|key| key.class == KeyClass::Forbidden).map(|key| format!("`{}`", key.name));
     let _ = write!(
         page,
-        "\nRefused, because a field sets it: {}.\n\nRefused, because it follows from who a member is and where it runs: {}.\n",
-        by_field.collect::<Vec<_>>().join(", "),
-        forbidden.collect::<Vec<_>>().join(", ")
+        "\nRejected, because a field sets it: {}.\n\nRejected, because it is derived from a member's identity and placement: {}.\n",
+        by_field.join(", "),
+        forbidden.join(", ")
     );
-    let later = keys.iter().filter_map(|key| match key.class {
-        KeyClass::Unsupported(why) => Some(format!("`{}` ({why})", key.name)),
-        _ => None,
-    });
-    let later: Vec<String> = later.collect();
-    if !later.is_empty() {
-        let _ = write!(page, "\nNot supported yet: {}.\n", later.join(", "));
+    if !unsupported.is_empty() {
+        let _ = write!(page, "\nNot supported yet: {}.\n", unsupported.join(", "));
     }
 }
 

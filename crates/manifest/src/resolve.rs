@@ -8,7 +8,7 @@ use serde::{Serialize, Serializer};
 use crate::cluster::{
     ControllerLoss, FlushMode, Logging, Replication, ReplicationMode, StorageType, UncleanElection,
 };
-use crate::units::{ByteSize, format_duration, parse_duration};
+use crate::units::{ByteSize, format_duration, parse_duration, parse_quantity};
 use crate::validate::Validated;
 
 /// A cluster with every default resolved. Members are configured from it, and `gantry plan` shows it.
@@ -134,18 +134,14 @@ fn resolve_controllers(validated: &Validated) -> Option<EffectiveControllers> {
     let spec = &validated.cluster.spec;
     let controllers = spec.controllers_in_effect()?;
     let failover = &controllers.failover;
-    let time = |text: &str| parse_duration(text).expect("validation has read it");
-    let usual_floor = if spec.brokers.replicas_per_group > 2 { 2 } else { 1 };
+    let min_in_sync = spec.brokers.replication.min_in_sync_replicas;
+    let default_min_in_sync = if spec.brokers.replicas_per_group > 2 { 2 } else { 1 };
     Some(EffectiveControllers {
         replicas: controllers.replicas.unsigned_abs(),
-        min_in_sync_replicas: spec
-            .brokers
-            .replication
-            .min_in_sync_replicas
-            .map_or(usual_floor, i32::unsigned_abs),
-        heartbeat_interval: time(&failover.heartbeat_interval),
-        lease_duration: time(&failover.lease_duration),
-        election_timeout: time(&failover.election_timeout),
+        min_in_sync_replicas: min_in_sync.map_or(default_min_in_sync, i32::unsigned_abs),
+        heartbeat_interval: duration(&failover.heartbeat_interval),
+        lease_duration: duration(&failover.lease_duration),
+        election_timeout: duration(&failover.election_timeout),
         unclean: failover.unclean,
         on_controller_loss: failover.on_controller_loss,
     })
@@ -153,21 +149,21 @@ fn resolve_controllers(validated: &Validated) -> Option<EffectiveControllers> {
 
 fn resolve_brokers(validated: &Validated) -> EffectiveBrokers {
     let brokers = &validated.cluster.spec.brokers;
-    let amounts = &validated.amounts;
+    let (replication, storage) = (&brokers.replication, &brokers.storage);
     EffectiveBrokers {
         group_names: (0..brokers.groups.unsigned_abs()).map(|group| group_name(validated, group)).collect(),
         replicas_per_group: brokers.replicas_per_group.unsigned_abs(),
         slave_read: brokers.slave_read,
-        replication_mode: brokers.replication.mode,
-        required_acks: required_acks(&brokers.replication),
-        max_slave_lag: amounts.max_slave_lag,
-        catch_up_bytes_per_second: amounts.catch_up_bytes_per_second,
+        replication_mode: replication.mode,
+        required_acks: required_acks(replication),
+        max_slave_lag: duration(&replication.max_slave_lag),
+        catch_up_bytes_per_second: replication.catch_up_bytes_per_second.as_deref().and_then(parse_quantity),
         flush_mode: brokers.flush.mode,
-        flush_interval: amounts.flush_interval,
-        storage_type: brokers.storage.kind,
-        storage_size: amounts.storage_size,
-        file_reserved_time: amounts.file_reserved,
-        disk_full_percent: brokers.storage.disk_full_percent.unsigned_abs(),
+        flush_interval: duration(&brokers.flush.interval),
+        storage_type: storage.kind,
+        storage_size: storage.size.as_deref().and_then(parse_quantity),
+        file_reserved_time: duration(&storage.file_reserved_time),
+        disk_full_percent: storage.disk_full_percent.unsigned_abs(),
         auto_create_topics: brokers.auto_create_topics,
         auto_create_consumer_groups: brokers.auto_create_consumer_groups,
         config: brokers.config.clone(),
@@ -182,6 +178,10 @@ fn required_acks(replication: &Replication) -> u32 {
         ReplicationMode::Sync => replication.required_acks.map_or(DEFAULT_REQUIRED_ACKS, i32::unsigned_abs),
         ReplicationMode::Async | ReplicationMode::Controller => 1,
     }
+}
+
+fn duration(text: &str) -> Duration {
+    parse_duration(text).expect("the duration was validated")
 }
 
 fn duration_text<S: Serializer>(duration: &Duration, serializer: S) -> Result<S::Ok, S::Error> {

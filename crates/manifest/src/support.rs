@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 
 use crate::crd;
 use crate::defaults::filled;
-use crate::problem::{Problem, Problems, child};
+use crate::problem::{Problem, Problems, child, is_within};
 use crate::validate::{Validated, validate};
 
 /// The fields of unimplemented features, each with the reason. `[]` means every entry of a list.
@@ -86,23 +86,18 @@ pub(crate) fn is_unsupported(path: &str) -> bool {
     UNSUPPORTED.iter().any(|(unsupported, _)| *unsupported == path)
 }
 
-/// Returns why a field, or what holds it, cannot be set yet.
-pub(crate) fn why_later(path: &str) -> Option<&'static str> {
-    let within = |place: &str| {
-        path.strip_prefix(place).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
-    };
-    LATER.iter().find(|(place, _)| within(place)).map(|(_, why)| *why)
+/// Returns the reason if the field, or an object that contains it, is unsupported.
+pub(crate) fn unsupported_reason(path: &str) -> Option<&'static str> {
+    UNSUPPORTED.iter().find(|(field_path, _)| is_within(path, field_path)).map(|(_, why)| *why)
 }
 
-/// Returns a problem for each setting of a feature that does not exist.
-pub(crate) fn refuse_later(spec: &Value) -> Vec<Problem> {
-    let refused = LATER.iter().flat_map(|(place, why)| {
-        let text = format!("not supported yet: {why}; remove it");
-        differences(place, spec)
-            .into_iter()
-            .map(move |(path, value)| Problem::with_value(&path, &value, text.clone()))
-    });
-    refused.collect()
+/// Rejects each unsupported field that is set.
+pub(crate) fn reject_unsupported(spec: &Value, problems: &mut Problems) {
+    for (field_path, why) in UNSUPPORTED {
+        for (path, value) in differences(field_path, spec) {
+            problems.reject(&path, value, format!("not supported yet: {why}; remove it"));
+        }
+    }
 }
 
 /// Returns the paths of the Kubernetes-only fields that are set.
@@ -149,10 +144,10 @@ fn without_kubernetes(mut spec: Value) -> Value {
     spec
 }
 
-/// Finds every setting at or below a place that is not the default.
-fn differences(place: &str, spec: &Value) -> Vec<(String, Value)> {
-    let mut places = vec![(&crd::schema()["properties"]["spec"], "spec".to_owned(), spec)];
-    for name in place.split('.').skip(1) {
+/// Finds every setting at or below a path that differs from its default.
+fn differences(field_path: &str, spec: &Value) -> Vec<(String, Value)> {
+    let mut places = vec![(crd::spec_schema(), "spec".to_owned(), spec)];
+    for name in field_path.split('.').skip(1) {
         let (name, each) = name.strip_suffix("[]").map_or((name, false), |name| (name, true));
         let mut next = Vec::new();
         for (schema, path, value) in places {

@@ -37,6 +37,11 @@ impl Serialize for ByteSize {
 
 /// Parses `^([0-9]+(ms|s|m|h))+$`. Returns `None` for any other text and on overflow.
 pub fn parse_duration(text: &str) -> Option<Duration> {
+    parse_duration_with_days(text).filter(|_| !text.contains('d'))
+}
+
+/// Like [`parse_duration`], but also accepts `d` for 24 hours. For the command line only: the CRD has no such unit.
+pub fn parse_duration_with_days(text: &str) -> Option<Duration> {
     let mut rest = text;
     let mut total_ms: u64 = 0;
     while !rest.is_empty() {
@@ -44,7 +49,7 @@ pub fn parse_duration(text: &str) -> Option<Duration> {
         let amount: u64 = rest[..digits].parse().ok()?;
         rest = &rest[digits..];
         // "ms" before "m": the longer unit wins, as in the pattern.
-        let (unit, unit_ms) = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000)]
+        let (unit, unit_ms) = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)]
             .into_iter()
             .find(|(unit, _)| rest.starts_with(unit))?;
         rest = &rest[unit.len()..];

@@ -1,57 +1,49 @@
+//! Validates ranges and cross-field rules of a cluster. Only a [`Validated`] manifest can be run.
+//!
+//! The schema check reports every duration and quantity that cannot be parsed, so the other rules skip such values.
+
+pub(crate) mod controller;
+pub(crate) mod embedded;
+pub(crate) mod kubernetes;
+pub(crate) mod listeners;
+pub(crate) mod pod_template;
+pub(crate) mod schema;
+pub(crate) mod security;
+pub(crate) mod unused;
+pub(crate) mod update;
 
 use std::time::Duration;
 
 use kube::core::ObjectMeta;
-use serde_json::Value;
 
 use crate::cluster::{
-    Brokers, ClusterSpec, Flush, FlushMode, Replication, ReplicationMode, RocketMQCluster, Storage,
-    StorageType,
+    Brokers, ClusterSpec, FlushMode, Replication, ReplicationMode, RocketMQCluster, Storage, StorageType,
 };
 use crate::config_keys::{
     BROKER_KEYS, GATEWAY_KEYS, NAME_SERVER_KEYS, PROXY_KEYS, check_config, check_constraints, segment_size,
 };
-use crate::controller_rules;
-use crate::kubernetes_rules;
-use crate::listener_rules;
 use crate::problem::{Problem, Problems};
-use crate::security_rules;
-use crate::structure;
-use crate::support::{only_on_kubernetes, refuse_later};
-use crate::units::{ByteSize, DURATION_FORM, QUANTITY_FORM, parse_duration, parse_quantity};
+use crate::support::{only_on_kubernetes, reject_unsupported};
+use crate::units::{ByteSize, parse_duration, parse_quantity};
 use crate::versions::is_version;
-use crate::without_effect;
 
-const LONGEST_NAME: usize = 36;
-const LONGEST_CLUSTER_NAME: usize = 64;
-const MOST_MAP_ENTRIES: usize = 64;
-const LONGEST_FLUSH_INTERVAL: Duration = Duration::from_secs(60);
-const SHORTEST_SLAVE_LAG: Duration = Duration::from_secs(1);
-const LONGEST_SLAVE_LAG: Duration = Duration::from_secs(3_600);
-/// The one that is written, the next one, one with messages to read, and room for indexes and for the moment until the
-/// oldest goes.
-const FILES_IN_AN_EMPTY_DIR: u64 = 4;
-/// A quarter of what a master sends at once.
-const SLOWEST_CATCH_UP: ByteSize = ByteSize(64 << 10);
-const FASTEST_CATCH_UP: ByteSize = ByteSize(64 << 30);
+const MAX_NAME_LEN: usize = 36;
+const MAX_CLUSTER_NAME_LEN: usize = 64;
+const MAX_MAP_ENTRIES: usize = 64;
+const MAX_FLUSH_INTERVAL: Duration = Duration::from_secs(60);
+/// The number of segments that an `EmptyDir` must fit: the active one, the preallocated one, one with messages to read,
+/// and one as headroom for indexes and for the delay until the oldest is deleted.
+const MIN_EMPTY_DIR_SEGMENTS: u64 = 4;
+/// A quarter of a master's replication batch.
+const MIN_CATCH_UP_RATE: ByteSize = ByteSize(64 << 10);
+const MAX_CATCH_UP_RATE: ByteSize = ByteSize(64 << 30);
 
 /// A manifest that passed validation.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Validated {
     pub(crate) cluster: RocketMQCluster,
-    pub(crate) amounts: Amounts,
-    ignored_elsewhere: Vec<String>,
-}
-
-/// The texts of a manifest that are amounts, read.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Amounts {
-    pub(crate) flush_interval: Duration,
-    pub(crate) file_reserved: Duration,
-    pub(crate) storage_size: Option<ByteSize>,
-    pub(crate) max_slave_lag: Duration,
-    pub(crate) catch_up_bytes_per_second: Option<ByteSize>,
     times: Times,
+    kubernetes_only_paths: Vec<String>,
 }
 
 /// The parsed durations that govern rollouts, scaling and certificate renewal.
@@ -99,7 +91,7 @@ impl Times {
 impl Validated {
     /// Returns the durations that govern rollouts, scaling and certificate renewal.
     pub fn times(&self) -> &Times {
-        &self.amounts.times
+        &self.times
     }
 
     /// Returns `metadata.name`, which is the prefix of all member names.
@@ -130,42 +122,25 @@ impl Validated {
 /// All problems, ordered by field.
 pub fn validate(cluster: RocketMQCluster) -> Result<Validated, Problems> {
     let spec = serde_json::to_value(&cluster.spec).unwrap_or_default();
-    let mut found = Found(structure::check_spec(spec.clone()));
-    found.0.0.extend(refuse_later(&spec));
-    found.0.0.extend(controller_rules::check(&cluster.spec));
-    found.0.0.extend(listener_rules::check(&cluster.spec));
-    found.0.0.extend(kubernetes_rules::check(&cluster.spec));
-    found.0.0.extend(security_rules::check(&cluster.spec));
-    check_metadata(&cluster.metadata, &mut found);
-    check_spec(&cluster, &mut found);
-    check_external_name_servers(&cluster.spec, &mut found);
-    match check_brokers(&cluster, &mut found) {
-        Some(amounts) if found.0.0.is_empty() => {
-            Ok(Validated { cluster, amounts, ignored_elsewhere: only_on_kubernetes(&spec) })
+    let mut problems = schema::check_spec(spec.clone());
+    reject_unsupported(&spec, &mut problems);
+    controller::check(&cluster.spec, &mut problems);
+    listeners::check(&cluster.spec, &mut problems);
+    kubernetes::check(&cluster.spec, &mut problems);
+    security::check(&cluster.spec, &mut problems);
+    check_metadata(&cluster.metadata, &mut problems);
+    check_spec(&cluster.spec, &mut problems);
+    check_external_name_servers(&cluster.spec, &mut problems);
+    check_brokers(&cluster, &mut problems);
+    match Times::read(&cluster.spec) {
+        Some(times) if problems.0.is_empty() => {
+            Ok(Validated { cluster, times, kubernetes_only_paths: only_on_kubernetes(&spec) })
         }
-        _ => Err(found.0.sorted()),
+        _ => Err(problems.sorted()),
     }
 }
 
-/// The problems found so far, with short ways to add one.
-#[derive(Default)]
-struct Found(Problems);
-
-impl Found {
-    fn refuse(&mut self, path: &str, value: impl Into<Value>, text: impl Into<String>) {
-        self.0.0.push(Problem::with_value(path, &value.into(), text));
-    }
-
-    fn duration(&mut self, path: &str, text: &str) -> Option<Duration> {
-        let duration = parse_duration(text);
-        if duration.is_none() {
-            self.refuse(path, text, DURATION_FORM);
-        }
-        duration
-    }
-}
-
-fn check_metadata(metadata: &ObjectMeta, found: &mut Found) {
+fn check_metadata(metadata: &ObjectMeta, problems: &mut Problems) {
     let name = metadata.name.as_deref().unwrap_or_default();
     if !is_member_name(name) {
         problems.reject(
@@ -182,38 +157,35 @@ fn check_metadata(metadata: &ObjectMeta, found: &mut Found) {
     {
         problems.reject(
             "metadata.namespace",
-            namespace.as_str(),
+            namespace,
             "must be lower-case letters, digits and dashes, at most 63, with no dash at either end",
         );
     }
     for (path, map) in
         [("metadata.labels", &metadata.labels), ("metadata.annotations", &metadata.annotations)]
     {
-        let entries = map.as_ref().map_or(0, |map| map.len());
-        if entries > MOST_MAP_ENTRIES {
-            let text = format!("has {entries} entries, at most {MOST_MAP_ENTRIES} are allowed");
-            found.0.0.push(Problem::plain(path, text));
-        }
+        schema::check_count(&MAX_MAP_ENTRIES.into(), path, map.as_ref().map_or(0, |map| map.len()), problems);
     }
 }
 
-fn check_spec(cluster: &RocketMQCluster, found: &mut Found) {
-    let spec = &cluster.spec;
+fn check_spec(spec: &ClusterSpec, problems: &mut Problems) {
     if let Some(name) = &spec.cluster_name
         && !is_rocketmq_name(name, MAX_CLUSTER_NAME_LEN)
     {
         problems.reject(
             "spec.clusterName",
-            name.as_str(),
-            format!("must be 1 to {LONGEST_CLUSTER_NAME} letters, digits, _, -, % and |"),
+            name,
+            format!("must be 1 to {MAX_CLUSTER_NAME_LEN} letters, digits, _, -, % and |"),
         );
     }
     if !is_version(&spec.version) {
-        found.refuse("spec.version", spec.version.as_str(), "must be a semantic version, such as 0.1.0");
+        problems.reject("spec.version", &spec.version, "must be a semantic version, such as 0.1.0");
     }
-    found.0.0.extend(check_config("spec.nameServers.config", &spec.name_servers.config, NAME_SERVER_KEYS).0);
-    found.0.0.extend(check_config("spec.proxy.config", &spec.proxy.config, PROXY_KEYS).0);
-    found.0.0.extend(check_config("spec.gateway.config", &spec.gateway.config, GATEWAY_KEYS).0);
+    problems
+        .0
+        .extend(check_config("spec.nameServers.config", &spec.name_servers.config, &NAME_SERVER_KEYS).0);
+    problems.0.extend(check_config("spec.proxy.config", &spec.proxy.config, &PROXY_KEYS).0);
+    problems.0.extend(check_config("spec.gateway.config", &spec.gateway.config, &GATEWAY_KEYS).0);
 }
 
 fn check_external_name_servers(spec: &ClusterSpec, problems: &mut Problems) {
@@ -224,11 +196,7 @@ fn check_external_name_servers(spec: &ClusterSpec, problems: &mut Problems) {
     for (index, address) in spec.name_servers.external.iter().enumerate() {
         if !address.rsplit_once(':').is_some_and(is_address) {
             let path = format!("spec.nameServers.external[{index}]");
-            found.refuse(
-                &path,
-                address.as_str(),
-                "must be one host:port, such as namesrv-0.example.com:9876",
-            );
+            problems.reject(&path, address, "must be one host:port, such as namesrv-0.example.com:9876");
         }
     }
     let named = spec.name_servers.external_listener.as_str();
@@ -242,8 +210,7 @@ fn check_external_name_servers(spec: &ClusterSpec, problems: &mut Problems) {
     }
 }
 
-/// Returns the amounts, if all of them can be read.
-fn check_brokers(cluster: &RocketMQCluster, found: &mut Found) -> Option<Amounts> {
+fn check_brokers(cluster: &RocketMQCluster, problems: &mut Problems) {
     let brokers = &cluster.spec.brokers;
     check_mode(brokers, problems);
     check_required_acks(brokers, problems);
@@ -252,42 +219,37 @@ fn check_brokers(cluster: &RocketMQCluster, found: &mut Found) -> Option<Amounts
         problems.reject(
             "spec.brokers.flush.mode",
             "Sync",
-            "needs spec.brokers.storage.type PersistentVolumeClaim, which is EmptyDir: what is lost with the member \
+            "needs spec.brokers.storage.type PersistentVolumeClaim, which is EmptyDir: data that is lost with the pod \
              need not be flushed",
         );
     }
-    let mut of_config = check_config("spec.brokers.config", &brokers.config, BROKER_KEYS);
-    if of_config.0.is_empty() {
-        of_config = check_together("spec.brokers.config", &brokers.config);
+    let mut config_problems = check_config("spec.brokers.config", &brokers.config, &BROKER_KEYS);
+    if config_problems.0.is_empty() {
+        config_problems = check_constraints("spec.brokers.config", &brokers.config);
     }
-    found.0.0.extend(of_config.0);
-    let flush_interval = check_flush_interval(&brokers.flush, found);
-    let max_slave_lag = check_max_slave_lag(&brokers.replication, found);
-    let catch_up_bytes_per_second = check_catch_up(&brokers.replication, found);
-    let (file_reserved, storage_size) = check_storage(&brokers.storage, found);
-    check_room(brokers, storage_size, found);
-    Some(Amounts {
-        flush_interval: flush_interval?,
-        file_reserved: file_reserved?,
-        storage_size,
-        max_slave_lag: max_slave_lag?,
-        catch_up_bytes_per_second,
-        times: Times::read(&cluster.spec)?,
-    })
+    problems.0.extend(config_problems.0);
+    let interval = &brokers.flush.interval;
+    if parse_duration(interval).is_some_and(|interval| interval.is_zero() || interval > MAX_FLUSH_INTERVAL) {
+        let text = "must be between 1ms and 60s; to wait for the disk with every message, set spec.brokers.flush.mode to Sync";
+        problems.reject("spec.brokers.flush.interval", interval, text);
+    }
+    check_duration(
+        "spec.brokers.replication.maxSlaveLag",
+        &brokers.replication.max_slave_lag,
+        "1s",
+        "1h",
+        problems,
+    );
+    check_catch_up(&brokers.replication, problems);
+    check_storage(&brokers.storage, problems);
+    check_empty_dir_size(brokers, problems);
 }
 
-fn check_mode(brokers: &Brokers, found: &mut Found) {
-    let path = "spec.brokers.replication.mode";
-    match brokers.replication.mode {
-        ReplicationMode::Async | ReplicationMode::Controller => {}
-        ReplicationMode::Sync => {
-            let replicas = brokers.replicas_per_group;
-            if replicas == 1 {
-                let text = "needs a slave that stores messages too, and spec.brokers.replicasPerGroup is 1; set \
-                            that to 2 or more, or the mode to Async";
-                found.refuse(path, "Sync", text);
-            }
-        }
+fn check_mode(brokers: &Brokers, problems: &mut Problems) {
+    if brokers.replication.mode == ReplicationMode::Sync && brokers.replicas_per_group == 1 {
+        let text = "needs a slave that stores messages too, and spec.brokers.replicasPerGroup is 1; set \
+                    that to 2 or more, or the mode to Async";
+        problems.reject("spec.brokers.replication.mode", "Sync", text);
     }
 }
 
@@ -309,44 +271,24 @@ fn check_required_acks(brokers: &Brokers, problems: &mut Problems) {
     problems.reject(path, acks, text);
 }
 
-fn check_flush_interval(flush: &Flush, found: &mut Found) -> Option<Duration> {
-    let path = "spec.brokers.flush.interval";
-    let interval = found.duration(path, &flush.interval)?;
-    if interval.is_zero() || interval > LONGEST_FLUSH_INTERVAL {
-        found.refuse(
-            path,
-            flush.interval.as_str(),
-            "must be between 1ms and 60s; to wait for the disk with every message, set spec.brokers.flush.mode to Sync",
-        );
+/// Rejects a duration outside the inclusive range from `min` to `max`.
+fn check_duration(path: &str, text: &str, min: &str, max: &str, problems: &mut Problems) {
+    let bound = |bound| parse_duration(bound).expect("the bound is a valid constant");
+    if parse_duration(text).is_some_and(|duration| !(bound(min)..=bound(max)).contains(&duration)) {
+        problems.reject(path, text, format!("must be between {min} and {max}"));
     }
-    Some(interval)
 }
 
-fn check_max_slave_lag(replication: &Replication, found: &mut Found) -> Option<Duration> {
-    let path = "spec.brokers.replication.maxSlaveLag";
-    let lag = found.duration(path, &replication.max_slave_lag)?;
-    if !(SHORTEST_SLAVE_LAG..=LONGEST_SLAVE_LAG).contains(&lag) {
-        found.refuse(path, replication.max_slave_lag.as_str(), "must be between 1s and 1h");
+fn check_catch_up(replication: &Replication, problems: &mut Problems) {
+    let Some(rate) = &replication.catch_up_bytes_per_second else { return };
+    if parse_quantity(rate).is_some_and(|rate| !(MIN_CATCH_UP_RATE..=MAX_CATCH_UP_RATE).contains(&rate)) {
+        let text =
+            format!("must be between {MIN_CATCH_UP_RATE} and {MAX_CATCH_UP_RATE}; remove it for no limit");
+        problems.reject("spec.brokers.replication.catchUpBytesPerSecond", rate, text);
     }
-    Some(lag)
 }
 
-fn check_catch_up(replication: &Replication, found: &mut Found) -> Option<ByteSize> {
-    let path = "spec.brokers.replication.catchUpBytesPerSecond";
-    let text = replication.catch_up_bytes_per_second.as_deref()?;
-    match parse_quantity(text) {
-        None => found.refuse(path, text, QUANTITY_FORM),
-        Some(rate) if (SLOWEST_CATCH_UP..=FASTEST_CATCH_UP).contains(&rate) => return Some(rate),
-        Some(_) => found.refuse(
-            path,
-            text,
-            format!("must be between {SLOWEST_CATCH_UP} and {FASTEST_CATCH_UP}; remove it for no limit"),
-        ),
-    }
-    None
-}
-
-fn check_group_names(cluster: &str, brokers: &Brokers, found: &mut Found) {
+fn check_group_names(cluster: &str, brokers: &Brokers, problems: &mut Problems) {
     let path = "spec.brokers.groupNameTemplate";
     let template = brokers.group_name_template.as_str();
     if !template.contains("{group}") && !template.contains("{letter}") {
@@ -365,38 +307,27 @@ fn check_group_names(cluster: &str, brokers: &Brokers, found: &mut Found) {
     }
 }
 
-fn check_storage(storage: &Storage, found: &mut Found) -> (Option<Duration>, Option<ByteSize>) {
+fn check_storage(storage: &Storage, problems: &mut Problems) {
     let path = "spec.brokers.storage.size";
-    let size = storage.size.as_deref().and_then(parse_quantity);
-    match (&storage.size, size) {
-        (None, _) if storage.kind == StorageType::PersistentVolumeClaim => {
-            found.0.0.push(Problem::plain(
-                path,
-                "required with storage.type PersistentVolumeClaim, for example 10Gi",
-            ));
-        }
-        (Some(text), None) => found.refuse(path, text.as_str(), QUANTITY_FORM),
-        (Some(text), Some(ByteSize(0))) => found.refuse(path, text.as_str(), "must be more than 0"),
-        _ => {}
+    if storage.size.is_none() && storage.kind == StorageType::PersistentVolumeClaim {
+        problems.add(path, "required with storage.type PersistentVolumeClaim, for example 10Gi");
+    }
+    if storage.size.as_deref().and_then(parse_quantity) == Some(ByteSize(0)) {
+        problems.reject(path, &storage.size, "must be more than 0");
     }
     let path = "spec.brokers.storage.fileReservedTime";
-    let reserved = found.duration(path, &storage.file_reserved_time);
-    if let Some(reserved) = reserved {
+    if let Some(reserved) = parse_duration(&storage.file_reserved_time) {
         let hours = reserved.as_millis() / 3_600_000;
         if reserved.as_millis() % 3_600_000 != 0 || !(1..=87_600).contains(&hours) {
-            found.refuse(
-                path,
-                storage.file_reserved_time.as_str(),
-                "must be whole hours between 1h and 87600h",
-            );
+            problems.reject(path, &storage.file_reserved_time, "must be whole hours between 1h and 87600h");
         }
     }
-    (reserved, size)
 }
 
-/// A pod is thrown out when its folder is larger than it may be, and with it all messages: files are made whole, the next
-/// one ahead, and the oldest can go only when it is complete.
-fn check_room(brokers: &Brokers, size: Option<ByteSize>, found: &mut Found) {
+/// Checks that an `EmptyDir` is large enough. Kubernetes evicts a pod that exceeds the size limit, which loses all its
+/// messages. Segments are allocated at full size and one in advance, and only a complete segment can be deleted.
+fn check_empty_dir_size(brokers: &Brokers, problems: &mut Problems) {
+    let size = brokers.storage.size.as_deref().and_then(parse_quantity);
     let Some(size) = size.filter(|_| brokers.storage.kind == StorageType::EmptyDir) else { return };
     let file = segment_size(&brokers.config);
     let min_size = ByteSize(file.0.saturating_mul(MIN_EMPTY_DIR_SEGMENTS));
@@ -405,7 +336,7 @@ fn check_room(brokers: &Brokers, size: Option<ByteSize>, found: &mut Found) {
             "must be at least {min_size} with storage.type EmptyDir: room for {MIN_EMPTY_DIR_SEGMENTS} files of messages, of {file} \
              each; or set spec.brokers.config.mappedFileSizeCommitLog smaller"
         );
-        found.refuse("spec.brokers.storage.size", size.to_string(), text);
+        problems.reject("spec.brokers.storage.size", size, text);
     }
 }
 
@@ -416,11 +347,7 @@ fn is_member_name(name: &str) -> bool {
 
 /// Returns whether `name` is a DNS label, as namespace names must be.
 fn is_label(name: &str) -> bool {
-    let allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-    (1..=63).contains(&name.len())
-        && name.bytes().all(allowed)
-        && !name.starts_with('-')
-        && !name.ends_with('-')
+    name.len() <= 63 && !name.contains('.') && kubernetes::is_name(name)
 }
 
 /// Returns whether `name` is a valid RocketMQ topic name. Cluster and broker names are also used as topics.

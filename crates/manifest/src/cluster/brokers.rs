@@ -154,8 +154,6 @@ pub struct FencedMember {
     pub ordinal: i32,
 }
 
-const USUAL_GRACE: &str = "120s";
-
 impl Default for Brokers {
     fn default() -> Self {
         Brokers {
@@ -175,7 +173,7 @@ impl Default for Brokers {
             scale_in: ScaleIn::default(),
             rollout: Rollout::default(),
             fenced: Vec::new(),
-            termination_grace_period: USUAL_GRACE.to_owned(),
+            termination_grace_period: "120s".to_owned(),
             resources: Resources::default(),
             scheduling: Scheduling::default(),
             pod_template: None,

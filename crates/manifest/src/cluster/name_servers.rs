@@ -54,13 +54,11 @@ pub enum ExternalAccess {
     ReadWrite,
 }
 
-const USUAL_WARM_UP: &str = "10s";
-
 impl Default for NameServers {
     fn default() -> Self {
         NameServers {
             replicas: 3,
-            warm_up: USUAL_WARM_UP.to_owned(),
+            warm_up: "10s".to_owned(),
             external: Vec::new(),
             external_listener: "internal".to_owned(),
             external_access: ExternalAccess::default(),

@@ -44,9 +44,8 @@ impl Transition {
             Transition::Fixed => format!("has({new}) == has({old}) && (!has({new}) || {new} == {old})"),
             // With `has`, the API server assumes an unbounded value and rejects the rule as too expensive.
             Transition::FixedKey => {
-                let split =
-                    |path: &str| path.rsplit_once('.').map(|(map, key)| (map.to_owned(), key.to_owned()));
-                let ((new, key), (old, _)) = split(&new).zip(split(&old)).unwrap_or_default();
+                let (map, key) = field.rsplit_once('.').unwrap_or_default();
+                let (new, old) = (format!("self{map}"), format!("oldSelf{map}"));
                 format!(
                     "('{key}' in {new}) == ('{key}' in {old}) && (!('{key}' in {new}) || {new}['{key}'] == {old}['{key}'])"
                 )
@@ -113,6 +112,10 @@ pub(crate) fn rules() -> Vec<Rule> {
         |at, field, rule: &str, message| Rule { at, field, rule: rule.to_owned(), message, transition: None };
     let fixed = |at, field, message| change(at, field, Transition::Fixed, message);
     let grows = |at, field, message| change(at, field, Transition::Grows, message);
+    let zones = |at| {
+        let cel = "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'";
+        rule(at, ".zones", cel, "needs zoneSpread Disabled: a group in one zone cannot be spread over zones")
+    };
     let forbidden =
         format!("!self.config.exists(key, key in {})", json!(identity_keys().collect::<Vec<_>>()));
     vec![
@@ -120,7 +123,7 @@ pub(crate) fn rules() -> Vec<Rule> {
             "",
             "",
             "self.metadata.name.matches('^[a-z]([-a-z0-9]{0,34}[a-z0-9])?$')",
-            "metadata.name must start with a lower-case letter, go on with lower-case letters, digits and dashes, not \
+            "metadata.name must start with a lower-case letter, continue with lower-case letters, digits and dashes, not \
              end with a dash, and have at most 36 characters",
         ),
         fixed("spec", ".clusterName", "cannot change: clients and stored data know the cluster by it"),
@@ -246,7 +249,7 @@ pub(crate) fn rules() -> Vec<Rule> {
             "spec.brokers",
             ".config",
             &forbidden,
-            "keys that say who a member is cannot be set; remove them. Instead of flushDiskType set brokers.flush.mode, of \
+            "keys that define a member's identity cannot be set; remove them. Instead of flushDiskType set brokers.flush.mode, of \
              brokerRole brokers.replication.mode, of brokerClusterName clusterName, of brokerName \
              brokers.groupNameTemplate, of listenPort and brokerIP1 listeners",
         ),
@@ -275,40 +278,13 @@ pub(crate) fn rules() -> Vec<Rule> {
             "cannot be added or removed: stored messages would be left on the old volume",
         ),
         grows("spec.brokers.storage.commitLog", ".size", "cannot shrink: volumes only grow"),
-        rule(
-            "spec.brokers.scheduling",
-            ".zones",
-            ZONES,
-            "needs zoneSpread Disabled: a group in one zone cannot be spread over zones",
-        ),
-        rule(
-            "spec.nameServers.scheduling",
-            ".zones",
-            ZONES,
-            "needs zoneSpread Disabled: a group in one zone cannot be spread over zones",
-        ),
-        rule(
-            "spec.controllers.scheduling",
-            ".zones",
-            ZONES,
-            "needs zoneSpread Disabled: a group in one zone cannot be spread over zones",
-        ),
-        rule(
-            "spec.proxy.scheduling",
-            ".zones",
-            ZONES,
-            "needs zoneSpread Disabled: a group in one zone cannot be spread over zones",
-        ),
-        rule(
-            "spec.gateway.scheduling",
-            ".zones",
-            ZONES,
-            "needs zoneSpread Disabled: a group in one zone cannot be spread over zones",
-        ),
+        zones("spec.brokers.scheduling"),
+        zones("spec.nameServers.scheduling"),
+        zones("spec.controllers.scheduling"),
+        zones("spec.proxy.scheduling"),
+        zones("spec.gateway.scheduling"),
     ]
 }
-
-const ZONES: &str = "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'";
 
 #[cfg(test)]
 mod tests {

@@ -7,9 +7,9 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{Documents, Kind, SecretData, read};
-use crate::kubernetes_rules::{NAME_FORM, is_name};
 use crate::parse::{KIND, kind_of, values};
 use crate::problem::{Problem, Problems, child};
+use crate::validate::kubernetes::{NAME_FORM, is_name};
 
 const SECRET: &str = "Secret";
 const SECRET_FIELDS: [&str; 7] =
@@ -62,7 +62,7 @@ pub(crate) fn collect(values: Vec<Value>, cluster: Option<&str>) -> Result<Docum
                     let (entity, named) = (document.entity(), document.common.cluster_ref.name.as_str());
                     if let Some(cluster) = cluster.filter(|cluster| *cluster != named) {
                         let text = format!("must be {cluster}, the cluster of this file");
-                        problems.push(Problem::with_value("spec.clusterRef.name", &named.into(), text));
+                        problems.push(Problem::with_value("spec.clusterRef.name", named, text));
                     }
                     if let Some(other) =
                         declared.insert(entity.clone(), title.clone()).filter(|other| *other != title)

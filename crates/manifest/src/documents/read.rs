@@ -1,6 +1,5 @@
 //! Parses one document and validates it against its schema and the cross-field rules.
 
-use std::net::IpAddr;
 use std::sync::LazyLock;
 use std::time::Duration;
 
@@ -9,11 +8,13 @@ use serde_json::{Value, json};
 
 use super::definition::{COMPACTION, ONE_PASSWORD, PLACEMENT, UNREAD_QUEUES, spec_schema};
 use super::{CleanupPolicy, Document, Kind, PlacementType, ROTATE, Spec, Status, TopicSpec, UserSpec};
-use crate::kubernetes_rules::{NAME_FORM, is_name, is_range};
+use crate::config_keys::is_network;
+use crate::null_keys;
 use crate::parse::API_VERSION;
 use crate::problem::{Problem, Problems};
 use crate::units::parse_duration;
-use crate::{null_keys, structure};
+use crate::validate::kubernetes::{NAME_FORM, is_name};
+use crate::validate::schema;
 
 /// Name prefixes that are reserved for the brokers.
 const RESERVED: [&str; 4] = ["%", "rmq_sys_", "RMQ_SYS_", "CID_RMQ_SYS_"];
@@ -77,15 +78,15 @@ pub(super) fn check(kind: Kind, mut written: Value) -> Result<(Document, Problem
         .map_err(|error| Problems(vec![Problem::plain("", format!("read the document: {error}"))]))?;
     let mut violations = Problems::default();
     if written["apiVersion"] != API_VERSION {
-        found.refuse("apiVersion", written["apiVersion"].clone(), &format!("must be {API_VERSION}"));
+        violations.reject("apiVersion", &written["apiVersion"], format!("must be {API_VERSION}"));
     }
-    found.names(&document);
+    check_names(&document, &mut violations);
     match &document.spec {
-        Spec::Topic(topic) => found.topic(topic),
+        Spec::Topic(topic) => check_topic(topic, &mut violations),
         Spec::Group(_) => {}
-        Spec::User(user) => found.user(&document, user),
+        Spec::User(user) => check_user(&document, user, &mut violations),
     }
-    problems.add_unrelated(Problems(found.0));
+    problems.add_unrelated(violations);
     Ok((document, problems.sorted()))
 }
 
@@ -133,7 +134,7 @@ pub fn check_resource(resource: &str) -> Result<(), &'static str> {
 /// # Errors
 /// A description of the expected format.
 pub fn check_source(source: &str) -> Result<(), &'static str> {
-    match source.parse::<IpAddr>().is_ok() || is_range(source) {
+    match is_network(source) {
         true => Ok(()),
         false => Err("must be an IP address or a CIDR range, such as 10.0.0.0/8"),
     }
@@ -143,96 +144,86 @@ fn is_name_character(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || "%|-_".contains(letter)
 }
 
-#[derive(Default)]
-struct Found(Vec<Problem>);
-
-impl Found {
-    fn refuse(&mut self, path: &str, value: impl Into<Value>, text: &str) {
-        self.0.push(Problem::with_value(path, &value.into(), text));
+fn check_names(document: &Document, problems: &mut Problems) {
+    let entity = document.entity();
+    let field = format!("spec.{}Name", entity.kind.noun());
+    if !is_name(&document.name) {
+        return problems.reject(
+            "metadata.name",
+            &document.name,
+            format!("{NAME_FORM}; {field} takes other names"),
+        );
     }
+    let name = entity.name.as_str();
+    let why = match entity.kind {
+        Kind::Topic | Kind::User if name.len() > 127 => "must have at most 127 characters",
+        Kind::User if name.contains(|letter: char| letter == ':' || !letter.is_ascii_graphic()) => {
+            "must be ASCII without spaces and colons"
+        }
+        Kind::User => return,
+        _ if !name.chars().all(is_name_character) => "must be letters, digits, %, |, - and _",
+        _ if RESERVED.iter().any(|prefix| name.starts_with(prefix)) => {
+            "is reserved for the brokers; choose another"
+        }
+        _ => return,
+    };
+    match name == document.name {
+        true => problems.reject("metadata.name", name, format!("{why}, unless {field} is set")),
+        false => problems.reject(&field, name, why),
+    }
+}
 
-    fn names(&mut self, document: &Document) {
-        let entity = document.entity();
-        let field = format!("spec.{}Name", entity.kind.noun());
-        if !is_name(&document.name) {
-            return self.refuse(
-                "metadata.name",
-                &*document.name,
-                &format!("{NAME_FORM}; {field} takes other names"),
+fn check_topic(topic: &TopicSpec, problems: &mut Problems) {
+    if topic.write_queues > topic.read_queues {
+        problems.reject("spec.writeQueues", topic.write_queues, UNREAD_QUEUES);
+    }
+    if (topic.placement.kind == PlacementType::Groups) == topic.placement.groups.is_empty() {
+        problems.reject("spec.placement", &topic.placement, PLACEMENT);
+    }
+    if topic.cleanup_policy == CleanupPolicy::Compaction {
+        problems.reject("spec.cleanupPolicy", "Compaction", COMPACTION);
+    }
+}
+
+fn check_user(document: &Document, user: &UserSpec, problems: &mut Problems) {
+    let (password, written) = (&user.password, document.credentials_secret());
+    if is_name(&document.name) && !is_name(&written) {
+        problems.reject("metadata.name", &document.name, "is too long to name a Secret after it");
+    }
+    if let Some(secret) = &password.secret_ref {
+        let path = "spec.password.secretRef.name";
+        if password.generate.is_some() {
+            problems.add("spec.password", ONE_PASSWORD);
+        } else if !is_name(&secret.name) {
+            problems.reject(path, &secret.name, NAME_FORM);
+        } else if secret.name == written {
+            problems.reject(path, written, "is the Secret that Gantry writes for this user; rename yours");
+        }
+    }
+    if let Some(every) = password.generate.as_ref().and_then(|generate| generate.rotate_every.as_deref())
+        && parse_duration(every) < parse_duration(&password.overlap).max(Some(MIN_ROTATION_INTERVAL))
+    {
+        let text = format!("must be at least 1m, and at least spec.password.overlap ({})", password.overlap);
+        problems.reject("spec.password.generate.rotateEvery", every, &text);
+    }
+    for (index, policy) in user.policies.iter().enumerate() {
+        let path = |field: &str| format!("spec.policies[{index}].{field}");
+        let mut earlier = user.policies[..index].iter();
+        if let Err(why) = check_resource(&policy.resource) {
+            problems.reject(&path("resource"), &policy.resource, why);
+        } else if earlier.any(|other| other.kind == policy.kind && other.resource == policy.resource) {
+            problems.reject(
+                &path("resource"),
+                &policy.resource,
+                "appears twice; RocketMQ keeps one policy per resource and type",
             );
         }
-        let name = entity.name.as_str();
-        let why = match entity.kind {
-            Kind::Topic | Kind::User if name.len() > 127 => "must have at most 127 characters",
-            Kind::User if name.contains(|letter: char| letter == ':' || !letter.is_ascii_graphic()) => {
-                "must be ASCII without blanks and colons"
-            }
-            Kind::User => return,
-            _ if !name.chars().all(is_name_character) => "must be letters, digits, %, |, - and _",
-            _ if RESERVED.iter().any(|prefix| name.starts_with(prefix)) => {
-                "is reserved for the brokers; choose another"
-            }
-            _ => return,
-        };
-        match name == document.name {
-            true => self.refuse("metadata.name", name, &format!("{why}, unless {field} is set")),
-            false => self.refuse(&field, name, why),
+        if policy.actions.is_empty() {
+            problems.reject(&path("actions"), json!([]), "needs at least one action, such as Pub or Sub");
         }
-    }
-
-    fn topic(&mut self, topic: &TopicSpec) {
-        if topic.write_queues > topic.read_queues {
-            self.refuse("spec.writeQueues", topic.write_queues, UNREAD_QUEUES);
-        }
-        if (topic.placement.kind == PlacementType::Groups) == topic.placement.groups.is_empty() {
-            self.refuse("spec.placement", json!(topic.placement), PLACEMENT);
-        }
-        if topic.cleanup_policy == CleanupPolicy::Compaction {
-            self.refuse("spec.cleanupPolicy", "Compaction", COMPACTION);
-        }
-    }
-
-    fn user(&mut self, document: &Document, user: &UserSpec) {
-        let (password, written) = (&user.password, document.credentials_secret());
-        if is_name(&document.name) && !is_name(&written) {
-            self.refuse("metadata.name", &*document.name, "is too long to name a Secret after it");
-        }
-        if let Some(secret) = &password.secret_ref {
-            let path = "spec.password.secretRef.name";
-            if password.generate.is_some() {
-                self.0.push(Problem::plain("spec.password", ONE_PASSWORD));
-            } else if !is_name(&secret.name) {
-                self.refuse(path, &*secret.name, NAME_FORM);
-            } else if secret.name == written {
-                self.refuse(path, written, "is the Secret that Gantry writes for this user; rename yours");
-            }
-        }
-        if let Some(every) = password.generate.as_ref().and_then(|generate| generate.rotate_every.as_deref())
-            && parse_duration(every) < parse_duration(&password.overlap).max(Some(SHORTEST_ROTATION))
-        {
-            let text =
-                format!("must be at least 1m, and at least spec.password.overlap ({})", password.overlap);
-            self.refuse("spec.password.generate.rotateEvery", every, &text);
-        }
-        for (index, policy) in user.policies.iter().enumerate() {
-            let path = |field: &str| format!("spec.policies[{index}].{field}");
-            let mut earlier = user.policies[..index].iter();
-            if let Err(why) = check_resource(&policy.resource) {
-                self.refuse(&path("resource"), &*policy.resource, why);
-            } else if earlier.any(|other| other.kind == policy.kind && other.resource == policy.resource) {
-                self.refuse(
-                    &path("resource"),
-                    &*policy.resource,
-                    "appears twice; RocketMQ keeps one policy per resource and type",
-                );
-            }
-            if policy.actions.is_empty() {
-                self.refuse(&path("actions"), json!([]), "needs at least one action, such as Pub or Sub");
-            }
-            for source in &policy.source_ips {
-                if let Err(why) = check_source(source) {
-                    self.refuse(&path("sourceIPs"), source.as_str(), why);
-                }
+        for source in &policy.source_ips {
+            if let Err(why) = check_source(source) {
+                problems.reject(&path("sourceIPs"), source, why);
             }
         }
     }

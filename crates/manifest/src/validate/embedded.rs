@@ -6,10 +6,11 @@ use k8s_openapi::api::networking::v1::NetworkPolicyPeer;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
+use crate::cluster::Object;
 use crate::null_keys::{self, UNKNOWN};
-use crate::problem::{Problem, child};
+use crate::problem::{Problem, Problems, child};
 
 /// Required lists that a partial object may omit.
 const OPTIONAL_WHEN_PARTIAL: [&str; 1] = ["containers"];
@@ -27,8 +28,8 @@ const CHOICES: &[(&str, &[&str])] = &[
     ("imagePullPolicy", &["Always", "IfNotPresent", "Never"]),
 ];
 
-/// Finds what is wrong with an object of the type `T`.
-pub(crate) fn check<T: Serialize + DeserializeOwned>(path: &str, given: &Map<String, Value>) -> Vec<Problem> {
+/// Validates an object against the type `T`.
+pub(crate) fn check<T: Serialize + DeserializeOwned>(path: &str, given: &Object) -> Vec<Problem> {
     let given = Value::Object(given.clone());
     let mut problems = Vec::new();
     unknown_nulls::<T>(path, &given, &|value| value, &mut problems);
@@ -42,6 +43,16 @@ pub(crate) fn check<T: Serialize + DeserializeOwned>(path: &str, given: &Map<Str
     compare(path, &given, &known, &mut problems);
     check_choices(path, &given, &mut problems);
     problems
+}
+
+/// Validates each object of the list `field` against the type `T`.
+pub(crate) fn check_list<T>(path: &str, field: &str, list: &[Object], problems: &mut Problems)
+where
+    T: Serialize + DeserializeOwned,
+{
+    for (index, object) in list.iter().enumerate() {
+        problems.0.extend(check::<T>(&format!("{path}.{field}[{index}]"), object));
+    }
 }
 
 /// Returns whether any of the embedded types has a top-level field of this name.

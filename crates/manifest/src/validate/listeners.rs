@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::cluster::{ClusterSpec, Listener, ListenerType, Scheduling, Spread};
-use crate::problem::Problem;
+use crate::cluster::{ClusterSpec, Listener, ListenerType};
+use crate::problem::Problems;
 
 /// Ports reserved for replication, health checks and administration.
 const RESERVED_PORTS: [i32; 6] = [5557, 5558, 5559, 5560, 10912, 10914];
@@ -22,45 +22,34 @@ const MAX_PORT: i32 = 65_535;
 /// The default name server port of the first listener. Each further listener gets the next port.
 const NAME_SERVER_PORT: i32 = 9876;
 
-/// Finds what is wrong with listeners and zones.
-pub(crate) fn check(spec: &ClusterSpec) -> Vec<Problem> {
-    let mut problems = Vec::new();
+/// Adds all violations of these rules to `problems`.
+pub(crate) fn check(spec: &ClusterSpec, problems: &mut Problems) {
     let internal = |listener: &&Listener| {
         let kinds = [ListenerType::PodIP, ListenerType::PodService, ListenerType::HostNetwork];
         listener.name == "internal" && kinds.contains(&listener.kind)
     };
     if spec.listeners.iter().filter(internal).count() != 1 {
         let text = "one listener must be named internal and have type PodIP, PodService or HostNetwork";
-        problems.push(Problem::plain("spec.listeners", text));
+        problems.add("spec.listeners", text);
     }
     for (index, listener) in spec.listeners.iter().enumerate() {
-        check_listener(index, listener, &spec.listeners[..index], &mut problems);
+        check_listener(index, listener, &spec.listeners[..index], problems);
     }
-    let mut schedulings =
-        vec![("nameServers", &spec.name_servers.scheduling), ("brokers", &spec.brokers.scheduling)];
-    schedulings.extend(spec.stateless().map(|spec| (spec.role.as_str(), spec.scheduling)));
-    schedulings.extend(spec.controllers.iter().map(|controllers| ("controllers", &controllers.scheduling)));
-    problems.extend(schedulings.into_iter().filter_map(|(role, scheduling)| check_zones(role, scheduling)));
-    problems
 }
 
-fn check_listener(index: usize, listener: &Listener, earlier: &[Listener], problems: &mut Vec<Problem>) {
+fn check_listener(index: usize, listener: &Listener, earlier: &[Listener], problems: &mut Problems) {
     let path = |field: &str| format!("spec.listeners[{index}].{field}");
     let port = listener.port;
-    let mut refuse = |field: &str, value: serde_json::Value, text: String| {
-        problems.push(Problem::with_value(&path(field), &value, text));
-    };
-    if TAKEN_PORTS.contains(&port) {
-        refuse(
-            "port",
-            port.into(),
-            "is taken by replication, health or administration; choose another".to_owned(),
+    if RESERVED_PORTS.contains(&port) {
+        problems.reject(
+            &path("port"),
+            port,
+            "is taken by replication, health or administration; choose another",
         );
     }
-    if port < LOWEST_PORT {
-        let text =
-            format!("must be {LOWEST_PORT} or more: each listener also opens the port two below its own");
-        refuse("port", port.into(), text);
+    if port < MIN_PORT {
+        let text = format!("must be {MIN_PORT} or more: each listener also opens the port two below its own");
+        problems.reject(&path("port"), port, text);
     }
     if let Some(other) = earlier.iter().find(|other| [0, 2].contains(&(other.port - port).abs())) {
         let text = format!(
@@ -68,35 +57,35 @@ fn check_listener(index: usize, listener: &Listener, earlier: &[Listener], probl
              another",
             other.port, other.name
         );
-        refuse("port", port.into(), text);
+        problems.reject(&path("port"), port, text);
     }
     let namesrv_port = name_server_port(index, listener);
     let same =
         earlier.iter().enumerate().find(|(index, other)| name_server_port(*index, other) == namesrv_port);
     if let Some((_, other)) = same {
         let text = format!("is the name servers' port of listener {} already; choose another", other.name);
-        refuse("nameServerPort", asked.into(), text);
+        problems.reject(&path("nameServerPort"), namesrv_port, text);
     }
-    if asked == HEALTH_PORT {
-        refuse(
-            "nameServerPort",
-            asked.into(),
-            "is taken by the name servers' health; choose another".to_owned(),
+    if namesrv_port == HEALTH_PORT {
+        problems.reject(
+            &path("nameServerPort"),
+            namesrv_port,
+            "is the name servers' health port; choose another",
         );
     }
-    let hosts = |listener: &Listener| listener.kind == ListenerType::HostNetwork;
-    if hosts(listener) && meets_another_group(port) {
-        let text = "would meet a port of another group on one node, or go beyond 65535: group g has its ports 4*g higher; \
+    let uses_host_network = |listener: &Listener| listener.kind == ListenerType::HostNetwork;
+    if uses_host_network(listener) && conflicts_on_host(port) {
+        let text = "would conflict with a port of another group on the same node, or exceed 65535: group g has its ports 4*g higher; \
                     choose an odd one between 14911 and 61539, such as 20911";
-        refuse("port", port.into(), text.to_owned());
+        problems.reject(&path("port"), port, text);
     }
-    if hosts(listener) && earlier.iter().any(hosts) {
-        refuse("type", "HostNetwork".into(), "only one listener may have this type".to_owned());
+    if uses_host_network(listener) && earlier.iter().any(uses_host_network) {
+        problems.reject(&path("type"), "HostNetwork", "only one listener may have this type");
     }
     let host = listener.advertised.as_ref().and_then(|advertised| advertised.host_template.as_ref());
     if listener.kind == ListenerType::Template && host.is_none() {
         let text = "needs advertised.hostTemplate, for example \"{pod}.mq.example.com\"";
-        refuse("type", "Template".into(), text.to_owned());
+        problems.reject(&path("type"), "Template", text);
     }
 }
 
@@ -130,21 +119,8 @@ fn conflicts_on_host(port: i32) -> bool {
 }
 
 fn name_server_port(index: usize, listener: &Listener) -> i32 {
-    let place = i32::try_from(index).unwrap_or(i32::MAX);
-    listener.name_server_port.unwrap_or(NAME_SERVER_PORT.saturating_add(place))
-}
-
-fn check_zones(role: &str, scheduling: &Scheduling) -> Option<Problem> {
-    if scheduling.zones.is_empty() || scheduling.zone_spread == Spread::Disabled {
-        return None;
-    }
-    let text = format!(
-        "needs spec.{role}.scheduling.zoneSpread Disabled, which is {:?}: a group in one zone cannot be spread over \
-         zones",
-        scheduling.zone_spread
-    );
-    let zones = scheduling.zones.clone().into();
-    Some(Problem::with_value(&format!("spec.{role}.scheduling.zones"), &zones, text))
+    let offset = i32::try_from(index).unwrap_or(i32::MAX);
+    listener.name_server_port.unwrap_or(NAME_SERVER_PORT.saturating_add(offset))
 }
 
 #[cfg(test)]

@@ -6,9 +6,9 @@ use k8s_openapi::api::core::v1::PodTemplateSpec;
 use serde_json::Value;
 
 use crate::cluster::Object;
-use crate::embedded;
-use crate::nearest::nearest;
 use crate::problem::{Problem, child};
+use crate::suggest::nearest;
+use crate::validate::embedded;
 
 /// Fields of the main container that the operator manages, each with the remedy. `envFrom` is included because the
 /// variables that it adds cannot be checked.
@@ -161,12 +161,12 @@ mod tests {
             ),
             (
                 json!({ "spec": { "containers": [{ "name": "side", "env": [] }] } }),
-                "t.spec.containers[0].name: \"side\": is a container of its own and needs an image; that of Gantry is \
+                "t.spec.containers[0].name: \"side\": is a container of its own and needs an image; Gantry's container is \
                  called broker",
             ),
             (
                 json!({ "spec": { "initContainers": [{ "name": "broker" }] } }),
-                "t.spec.initContainers[0].name: \"broker\": is a container of its own and needs an image; that of Gantry \
+                "t.spec.initContainers[0].name: \"broker\": is a container of its own and needs an image; Gantry's container \
                  is called broker",
             ),
             (

@@ -8,11 +8,12 @@ use std::sync::LazyLock;
 use serde_json::{Map, Value, json};
 
 use crate::cluster::schema::{DURATION_PATTERN, QUANTITY_PATTERN, is_text_or_number};
-use crate::nearest::nearest;
 use crate::problem::{Problem, Problems, child};
+use crate::suggest::nearest;
 use crate::support::{self, RESERVED};
 use crate::units::{DURATION_FORM, QUANTITY_FORM, parse_duration, parse_quantity};
-use crate::{config_keys, crd, embedded, null_keys};
+use crate::validate::embedded;
+use crate::{config_keys, crd, null_keys};
 
 /// Fields that Kubernetes fills in.
 const SERVER_SIDE: &[&str] = &[
@@ -40,16 +41,10 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("spec.version", "\"0.1.0\""),
 ];
 
-/// What texts of a form look like, by the pattern in the schema.
-const FORMS: &[(&str, &str)] = &[
-    ("^(Any|[0-4])$", "must be Any, or the ordinal of a member from 0 to 4 in quotes"),
-    ("^[a-z][a-z0-9]{0,11}$", "must be a lower-case letter and up to 11 lower-case letters and digits"),
-];
+static DOCUMENT: LazyLock<Value> = LazyLock::new(|| document_schema(crd::spec_schema()));
 
-static DOCUMENT: LazyLock<Value> = LazyLock::new(|| around(spec_schema()));
-
-/// Returns the schema of a document: the spec of a definition, and around it what kubectl takes.
-pub(crate) fn around(spec: &Value) -> Value {
+/// Returns the schema of a whole document: the given spec, with `apiVersion`, `kind` and `metadata`.
+pub(crate) fn document_schema(spec: &Value) -> Value {
     let text = json!({ "type": "string" });
     let texts = json!({ "type": "object", "additionalProperties": text, "maxProperties": 64 });
     let metadata = json!({
@@ -72,12 +67,8 @@ pub(crate) fn check_and_repair(document: &mut Value) -> Problems {
 /// Checks a spec against the schema.
 pub(crate) fn check_spec(mut spec: Value) -> Problems {
     let mut problems = Problems::default();
-    check_value(spec_schema(), "spec", &mut spec, &mut problems);
+    check_value(crd::spec_schema(), "spec", &mut spec, &mut problems);
     problems
-}
-
-fn spec_schema() -> &'static Value {
-    &crd::schema()["properties"]["spec"]
 }
 
 /// Checks a value. An invalid value is replaced with a placeholder; objects and lists are repaired recursively.
@@ -91,7 +82,7 @@ pub(crate) fn check_value(schema: &Value, path: &str, value: &mut Value, problem
         _ => Some(wrong_type(schema, value)),
     };
     if let Some(wrong) = wrong {
-        problems.0.push(Problem::with_value(path, value, wrong));
+        problems.reject(path, &value, wrong);
         *value = placeholder(schema);
     }
 }
@@ -101,8 +92,8 @@ fn check_object(schema: &Value, path: &str, object: &mut Map<String, Value>, pro
         // Other keys without a value stay, for `embedded::check` to reject.
         return object.retain(|name, value| !value.is_null() || !embedded::is_top_level_field(name));
     }
-    if let Some(entries) = schema.get("additionalProperties") {
-        return check_map(schema, entries, path, object, problems);
+    if schema.get("additionalProperties").is_some() {
+        return check_map(schema, path, object, problems);
     }
     let fields = &schema["properties"];
     let required: Vec<&str> =
@@ -134,19 +125,13 @@ fn check_object(schema: &Value, path: &str, object: &mut Map<String, Value>, pro
                 (None, Some(choices)) => format!("required, one of {}", choices.join(", ")),
                 (None, None) => "required".to_owned(),
             };
-            problems.0.push(Problem::plain(&path, text));
+            problems.add(&path, text);
             object.insert(name.to_owned(), placeholder(&fields[name]));
         }
     }
 }
 
-fn check_map(
-    schema: &Value,
-    entries: &Value,
-    path: &str,
-    map: &mut Map<String, Value>,
-    problems: &mut Problems,
-) {
+fn check_map(schema: &Value, path: &str, map: &mut Map<String, Value>, problems: &mut Problems) {
     for (key, _) in map.iter().filter(|(_, value)| value.is_null()) {
         problems.0.extend(null_keys::joined(path, key).or_else(|| config_keys::check_null(path, key)));
     }
@@ -154,7 +139,7 @@ fn check_map(
     check_count(&schema["maxProperties"], path, map.len(), problems);
     map.retain(|key, value| {
         let before = problems.0.len();
-        check_value(entries, &child(path, key), value, problems);
+        check_value(&schema["additionalProperties"], &child(path, key), value, problems);
         problems.0.len() == before
     });
 }
@@ -174,17 +159,18 @@ fn check_list(schema: &Value, path: &str, list: &mut [Value], problems: &mut Pro
     if schema.get("x-kubernetes-list-type").is_some() {
         for (index, value) in list.iter().enumerate() {
             if list[..index].iter().any(|earlier| identity(earlier) == identity(value)) {
-                let what = keys.as_array().map_or("value".to_owned(), |keys| words(keys));
-                let text = format!("stands twice in the list; its {what} must be unique");
-                problems.0.push(Problem::with_value(&format!("{path}[{index}]"), value, text));
+                let what = keys.as_array().map_or("value".to_owned(), |keys| join_names(keys));
+                let text = format!("appears twice in the list; its {what} must be unique");
+                problems.reject(&format!("{path}[{index}]"), value, text);
             }
         }
     }
 }
 
-fn check_count(most: &Value, path: &str, count: usize, problems: &mut Problems) {
-    if let Some(most) = most.as_u64().filter(|most| count as u64 > *most) {
-        problems.0.push(Problem::plain(path, format!("has {count} entries, at most {most} are allowed")));
+/// Rejects a list or map with more than `max` entries.
+pub(super) fn check_count(max: &Value, path: &str, count: usize, problems: &mut Problems) {
+    if let Some(max) = max.as_u64().filter(|max| count as u64 > *max) {
+        problems.add(path, format!("has {count} entries, at most {max} are allowed"));
     }
 }
 
@@ -208,20 +194,22 @@ fn check_text(schema: &Value, text: &str) -> Option<String> {
             format!("must have at most {max} characters")
         });
     }
-    let (_, form) = FORMS.iter().find(|(pattern, _)| schema["pattern"] == *pattern)?;
-    (!is_of_form(schema["pattern"].as_str()?, text)).then(|| (*form).to_owned())
+    check_pattern(schema["pattern"].as_str()?, text).map(str::to_owned)
 }
 
-/// The few patterns of [`FORMS`], without an engine for all.
-fn is_of_form(pattern: &str, text: &str) -> bool {
+/// Returns the error if `text` does not match. Each pattern is matched by hand, to avoid a regex dependency.
+fn check_pattern(pattern: &str, text: &str) -> Option<&'static str> {
+    let is_listener_name = text.starts_with(|first: char| first.is_ascii_lowercase())
+        && text.len() <= 12
+        && text.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit());
     match pattern {
-        "^(Any|[0-4])$" => ["Any", "0", "1", "2", "3", "4"].contains(&text),
-        "^[a-z][a-z0-9]{0,11}$" => {
-            text.starts_with(|first: char| first.is_ascii_lowercase())
-                && text.len() <= 12
-                && text.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit())
+        "^(Any|[0-4])$" if !["Any", "0", "1", "2", "3", "4"].contains(&text) => {
+            Some("must be Any, or the ordinal of a member from 0 to 4 in quotes")
         }
-        _ => true,
+        "^[a-z][a-z0-9]{0,11}$" if !is_listener_name => {
+            Some("must be a lower-case letter and up to 11 lower-case letters and digits")
+        }
+        _ => None,
     }
 }
 
@@ -348,7 +336,7 @@ mod tests {
     fn every_field_has_a_description_and_a_change_class() {
         let classes = ["Live", "Restart", "Staged", "Fixed", "Operator"];
         let mut count = 0;
-        each_leaf(spec_schema(), &["spec"], &mut |path, schema| {
+        each_leaf(crd::spec_schema(), &["spec"], &mut |path, schema| {
             let text = schema["description"].as_str().unwrap_or_default();
             assert!(!text.is_empty(), "{path:?} has no description");
             // The fields of these objects inherit the object's change class.
@@ -393,7 +381,7 @@ mod tests {
     fn schema_defaults_are_valid_and_match_the_types() {
         let spec = json!({ "version": "0.1.0", "brokers": { "storage": { "size": "1Gi" } } });
         let mut filled = spec.clone();
-        crate::defaults::fill(spec_schema(), &mut filled);
+        crate::defaults::fill(crd::spec_schema(), &mut filled);
         assert_eq!(check_spec(filled.clone()), Problems::default());
         let from_types: crate::cluster::ClusterSpec = serde_json::from_value(spec).unwrap();
         let from_schema: crate::cluster::ClusterSpec = serde_json::from_value(filled).unwrap();

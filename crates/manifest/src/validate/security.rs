@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use crate::cluster::{AclVersion, ClusterSpec, IssuerType, Listener, ListenerType, Tls, TlsMode};
-use crate::listener_rules::has_secure_port;
-use crate::problem::Problem;
+use crate::problem::{Problem, Problems};
 use crate::units::parse_duration;
+use crate::validate::listeners::has_secure_port;
 
 /// The minimum time for a renewed certificate to reach all pods, and between two renewals.
 const MIN_RENEWAL_MARGIN: Duration = Duration::from_secs(30);
@@ -14,24 +14,22 @@ const MAX_VALIDITY: Duration = Duration::from_secs(87_600 * 3_600);
 const CERT_MANAGER_VALIDITY: Duration = Duration::from_secs(3_600);
 const CERT_MANAGER_MARGIN: Duration = Duration::from_secs(300);
 
-/// Finds what is wrong with them.
-pub(crate) fn check(spec: &ClusterSpec) -> Vec<Problem> {
-    let mut problems: Vec<Problem> =
-        spec.tls.iter().flat_map(|tls| [check_issuer(tls), check_times(tls)]).flatten().collect();
+/// Adds all violations of these rules to `problems`.
+pub(crate) fn check(spec: &ClusterSpec, problems: &mut Problems) {
+    problems.0.extend(spec.tls.iter().flat_map(|tls| [check_issuer(tls), check_times(tls)]).flatten());
     for (index, listener) in spec.listeners.iter().enumerate() {
-        let (path, mode) = (format!("spec.listeners[{index}].tls.mode"), format!("{:?}", listener.tls.mode));
-        problems
-            .extend(check_mode(spec, listener).map(|text| Problem::with_value(&path, &mode.into(), text)));
+        if let Some(text) = check_mode(spec, listener) {
+            problems.reject(&format!("spec.listeners[{index}].tls.mode"), listener.tls.mode, text);
+        }
     }
     if spec.acl.enabled && spec.acl.super_user_secret_ref.is_none() {
-        let text = "required with acl.enabled: without a super user nobody could administer the cluster";
-        problems.push(Problem::plain("spec.acl.superUserSecretRef", text));
+        let text = "required with acl.enabled: the cluster cannot be administered without a super user";
+        problems.add("spec.acl.superUserSecretRef", text);
     }
     if spec.acl.version == AclVersion::V1 {
         let text = "no server reads a plain_acl.yml; remove the field, and convert the file with gantry access import";
-        problems.push(Problem::with_value("spec.acl.version", &"V1".into(), text));
+        problems.reject("spec.acl.version", "V1", text);
     }
-    problems
 }
 
 fn check_issuer(tls: &Tls) -> Option<Problem> {
@@ -60,14 +58,14 @@ fn check_times(tls: &Tls) -> Option<Problem> {
     };
     if !(shortest..=MAX_VALIDITY).contains(&validity) {
         let text = format!("must be between {}m and 87600h", shortest.as_secs() / 60);
-        return Some(Problem::with_value("spec.tls.validity", &tls.validity.as_str().into(), text));
+        return Some(Problem::with_value("spec.tls.validity", &tls.validity, text));
     }
     (!(margin..=validity - margin).contains(&renew_before)).then(|| {
         let text = format!(
             "must be at least {margin:?}, and at least that much shorter than spec.tls.validity, which is {}",
             tls.validity
         );
-        Problem::with_value("spec.tls.renewBefore", &tls.renew_before.as_str().into(), text)
+        Problem::with_value("spec.tls.renewBefore", &tls.renew_before, text)
     })
 }
 
@@ -81,7 +79,7 @@ fn check_mode(spec: &ClusterSpec, listener: &Listener) -> Option<String> {
     let plain = &spec.listeners.iter().find(|other| is_required(listener) && !is_required(other))?.name;
     if matches!(listener.kind, ListenerType::PodIP | ListenerType::HostNetwork) {
         return Some(format!(
-            "type {:?} leads to the port at which listener {plain} allows plain text; make that one Required too, or \
+            "type {:?} uses the port on which listener {plain} allows plain text; make that one Required too, or \
              give this one a type with a service, such as PodService",
             listener.kind
         ));

@@ -4,9 +4,9 @@
 use serde_json::Value;
 
 use crate::crd;
+use crate::crd::cel::{Rule, Transition, rules, volume_rules};
 use crate::defaults::filled;
 use crate::problem::{Problem, Problems};
-use crate::rules::{Rule, Transition, of_volumes, rules};
 use crate::units::parse_quantity;
 use crate::validate::Validated;
 use crate::versions::{ALLOWED_JUMPS, can_jump};
@@ -42,7 +42,7 @@ fn spec(validated: &Validated) -> Value {
 }
 
 fn check_specs(before: &Value, after: &Value, rules: impl IntoIterator<Item = Rule>) -> Result<(), Problems> {
-    let schema = &crd::schema()["properties"]["spec"];
+    let schema = crd::spec_schema();
     let (before, after) = (filled(schema, before), filled(schema, after));
     let mut problems = Problems::default();
     for rule in rules {
@@ -55,7 +55,9 @@ fn check_specs(before: &Value, after: &Value, rules: impl IntoIterator<Item = Ru
             continue;
         }
         for (path, old, new) in pairs(&path, &before, &after) {
-            problems.0.extend(check(transition, message, &path, old, new));
+            if !is_allowed(transition, old, new) {
+                problems.0.push(rejected_change(message, &path, old, new));
+            }
         }
     }
     problems.0.extend(version_jump(&before["version"], &after["version"]));
@@ -82,17 +84,7 @@ fn pairs<'a>(
     known.collect()
 }
 
-fn check(
-    transition: Transition,
-    message: &str,
-    path: &str,
-    old: Option<&Value>,
-    new: Option<&Value>,
-) -> Option<Problem> {
-    (!is_allowed(transition, old, new)).then(|| refusal(message, path, old, new))
-}
-
-fn refusal(message: &str, path: &str, old: Option<&Value>, new: Option<&Value>) -> Problem {
+fn rejected_change(message: &str, path: &str, old: Option<&Value>, new: Option<&Value>) -> Problem {
     let was = match old {
         Some(old) => format!("{message}; set it back to {old}"),
         None => format!("{message}; remove it, it was not set"),
@@ -188,7 +180,7 @@ mod tests {
                 storage(json!({ "commitLog": { "size": "2Gi" } })),
                 storage(json!({})),
                 vec![
-                    "spec.brokers.storage.commitLog: cannot be added or removed: messages would stay behind; set it \
+                    "spec.brokers.storage.commitLog: cannot be added or removed: stored messages would be left on the old volume; set it \
                      back to {\"size\":\"2Gi\"}",
                 ],
             ),

@@ -191,7 +191,7 @@ pub fn cases() -> Vec<Case> {
             brokers(json!({ "flush": { "mode": "Sync" }, "storage": { "type": "EmptyDir" } })),
         ),
         case(
-            "keys that say who a member is cannot be set; remove them. Instead of flushDiskType set brokers.flush.mode, of \
+            "keys that define a member's identity cannot be set; remove them. Instead of flushDiskType set brokers.flush.mode, of \
              brokerRole brokers.replication.mode, of brokerClusterName clusterName, of brokerName \
              brokers.groupNameTemplate, of listenPort and brokerIP1 listeners",
             brokers(json!({ "config": { "slaveTimeout": "3000" } })),

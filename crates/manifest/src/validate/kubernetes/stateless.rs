@@ -1,0 +1,59 @@
+//! Checks the values that Kubernetes would reject or silently ignore in the objects of proxy, gateway and console.
+
+use k8s_openapi::api::networking::v1::NetworkPolicyPeer;
+
+use super::{check_name, check_pod, check_template, is_label_key};
+use crate::cluster::{Autoscaling, ClusterSpec, Resources, StatelessSpec};
+use crate::problem::{Problems, child};
+use crate::validate::embedded;
+
+pub(super) fn check(spec: &ClusterSpec, problems: &mut Problems) {
+    spec.stateless().iter().for_each(|role| check_shared_fields(role, problems));
+    let console = &spec.console;
+    check_name("spec.console.serviceAccountName", console.service_account_name.as_deref(), problems);
+    let secret = console.password_secret_ref.as_ref().map(|secret| secret.name.as_str());
+    check_name("spec.console.passwordSecretRef.name", secret, problems);
+    for (index, host) in console.hosts.iter().enumerate() {
+        check_name(&format!("spec.console.hosts[{index}]"), Some(host), problems);
+    }
+}
+
+fn check_shared_fields(spec: &StatelessSpec, problems: &mut Problems) {
+    let role = spec.role.as_str();
+    let path = format!("spec.{role}");
+    check_pod(role, spec.resources, spec.scheduling, problems);
+    check_template(role, role, spec.pod_template, problems);
+    embedded::check_list::<NetworkPolicyPeer>(
+        &path,
+        "networkPolicyPeers",
+        spec.network_policy_peers,
+        problems,
+    );
+    let annotations = spec.service.iter().flat_map(|service| &service.annotations);
+    for (key, value) in annotations.filter(|(key, _)| !is_label_key(key)) {
+        problems.reject(
+            &child(&format!("{path}.service.annotations"), key),
+            value,
+            "is not a valid annotation name",
+        );
+    }
+    if let Some(autoscaling) = spec.autoscaling {
+        check_autoscaling(&path, autoscaling, spec.resources, problems);
+    }
+}
+
+fn check_autoscaling(path: &str, autoscaling: &Autoscaling, resources: &Resources, problems: &mut Problems) {
+    let Autoscaling { min, max, .. } = *autoscaling;
+    if min > max {
+        problems.reject(
+            &format!("{path}.autoscaling.min"),
+            min,
+            format!("must be at most max, which is {max}"),
+        );
+    }
+    // Kubernetes uses the limit as the request if there is no request.
+    if !resources.requests.contains_key("cpu") && !resources.limits.contains_key("cpu") {
+        let text = "required with autoscaling, whose target is a percentage of it; for example 500m";
+        problems.add(&format!("{path}.resources.requests.cpu"), text);
+    }
+}
