@@ -14,11 +14,11 @@ pub use manifest::encoding::decode;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-pub use crate::build::access_files::requires_member_tls;
-use crate::facts::PodFacts;
-use crate::labels::{COMPONENT, CONTENTS};
+use crate::labels::{COMPONENT, SECRET_CONTENTS, annotation};
 use crate::names::Names;
 use crate::object::Object;
+use crate::observed::ObservedPod;
+pub use crate::resources::access_files::requires_member_tls;
 use crate::step::Action;
 
 /// Mount path of the access Secret.
@@ -61,7 +61,8 @@ pub struct Record {
     pub delivered: Option<i64>,
     /// Whether the change being delivered is more than a certificate renewal.
     pub switching: bool,
-    pub posture: Posture,
+    #[serde(rename = "posture")]
+    pub modes: SecurityModes,
     pub server: Option<Chain>,
     pub member: Option<Chain>,
     /// Versions of the Secrets that the super user and the inner user were copied from.
@@ -146,7 +147,7 @@ pub enum Entry {
 impl Record {
     /// Reads the record from the Secret's annotation.
     pub fn read(secret: &Value) -> Option<Record> {
-        serde_json::from_str(secret["metadata"]["annotations"][CONTENTS].as_str()?).ok()
+        serde_json::from_str(annotation(secret, SECRET_CONTENTS)?).ok()
     }
 }
 

@@ -1,13 +1,18 @@
+//! The input of every planning decision and object builder: the manifest, the observed state and the time.
+
+pub(crate) mod check;
+pub mod last_accepted;
+pub(crate) mod topology;
 
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::{ClusterSpec, Listener, ListenerType, TlsMode};
 use manifest::{Effective, Validated, resolve};
 
 use crate::access::Record;
-use crate::facts::Facts;
 use crate::labels::{FINALIZER, Part};
 use crate::names::{INTERNAL, Names};
 use crate::object::{Kind, ObjectRef};
+use crate::observed::Observed;
 
 /// The desired state of a cluster, together with its observed state.
 pub(crate) struct Desired<'a> {

@@ -24,8 +24,8 @@ use serde_json::{Value, json};
 use crate::Timestamp;
 
 mod claims;
-mod facts;
 mod groups;
+mod observed;
 mod outcome;
 mod passwords;
 #[cfg(test)]

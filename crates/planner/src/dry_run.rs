@@ -9,31 +9,31 @@ use std::time::Duration;
 use k8s_openapi::jiff::Timestamp;
 use manifest::Validated;
 
-use crate::build::broker_services::can_turn;
-use crate::conditions::security::gaps;
-use crate::facts::{Answer, ClusterFacts, Facts, NodeFacts, OperatorSettings, StorageClassFacts};
 use crate::labels::APPROVE;
+use crate::observed::{
+    Observation, Observed, ObservedCluster, ObservedNode, ObservedStorageClass, OperatorSettings,
+};
 use crate::plan;
 use crate::plan::scale_in::elapsed;
-use crate::step::{Action, MIGRATES, Step, Waiting};
-use stage::Stage;
+use crate::resources::broker_services::can_redirect;
+use crate::status::conditions::security::gaps;
+use crate::step::{Action, MIGRATION_EVENT, START_TIMEOUT, Step, Waiting};
+use simulator::Simulator;
 
 mod controllers;
-mod stage;
+pub mod report;
+mod simulator;
 
-/// Time between two looks.
-const LOOK: Duration = Duration::from_secs(5);
-/// The longest time between two looks when only time has to pass, shorter than any window of restarts that makes sense.
-const LONGEST_LOOK: Duration = Duration::from_secs(600);
-/// When a rehearsal is given up: a window of restarts may be a week away.
-const LONGEST: Duration = Duration::from_secs(14 * 86_400);
-/// The same when something does not run: it will not mend by waiting.
-const LONGEST_WHILE_STUCK: Duration = Duration::from_secs(900);
-/// No cluster needs more; the bound is there against going round in circles.
-const MOST_LOOKS: usize = 20_000;
-/// A member that has not been ready for so long is taken not to start at all.
-pub(crate) const SLOWEST_START: Duration = Duration::from_secs(120);
-
+/// Simulated time between two reconciles.
+const RECONCILE_INTERVAL: Duration = Duration::from_secs(5);
+/// Maximum time between reconciles while the plan only waits. It is shorter than any reasonable restart window.
+const MAX_RECONCILE_INTERVAL: Duration = Duration::from_secs(600);
+/// Simulated idle time after which a dry run stops. The next restart window may be a week away.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(14 * 86_400);
+/// Idle timeout while a pod is failing or a name collides, which waiting does not fix.
+const STUCK_IDLE_TIMEOUT: Duration = Duration::from_secs(900);
+/// Guards against endless loops. No cluster needs this many reconciles.
+const MAX_RECONCILES: usize = 20_000;
 /// The result of a dry run.
 #[derive(Debug, Clone, Default)]
 pub struct DryRun {
@@ -99,10 +99,11 @@ pub fn new_cluster(validated: &Validated, operator: &OperatorSettings) -> Observ
     }
 }
 
-/// Plans and takes steps until nothing is left, beginning with these facts.
-pub fn rehearse(validated: &Validated, facts: &Facts, now: Timestamp) -> Rehearsal {
-    let mut stage = Stage::new(validated, facts.clone(), now);
-    let mut notes = Notes::default();
+/// Plans and executes steps, starting from the given state, until none remain.
+pub fn simulate(validated: &Validated, observed: &Observed, now: Timestamp) -> DryRun {
+    let mut simulator = Simulator::new(validated, observed.clone(), now);
+    let mut recorder = Recorder::default();
+    let mut waiting = Vec::new();
     let mut idle = Duration::ZERO;
     let mut interval = RECONCILE_INTERVAL;
     for _ in 0..MAX_RECONCILES {
@@ -118,20 +119,20 @@ pub fn rehearse(validated: &Validated, facts: &Facts, now: Timestamp) -> Rehears
         if !plan.steps.iter().any(|step| matches!(step.action, Action::RecordStatus(_))) {
             simulator.kubernetes.cluster.status = plan.status;
         }
-        notes.waiting = plan.waiting;
-        if !nothing {
-            (idle, look) = (Duration::ZERO, LOOK);
+        waiting = plan.waiting;
+        if !is_idle {
+            (idle, interval) = (Duration::ZERO, RECONCILE_INTERVAL);
         } else if approval && let Some(id) = rollout {
-            // Told as something that a person has to do; what comes after it is worth telling too.
-            stage.world.cluster.annotations.insert(APPROVE.to_owned(), id);
-        } else if notes.waiting.iter().all(|waiting| waiting.blocked) {
+            // The wait for approval is already recorded. Approve, so that the steps after it are reported too.
+            simulator.kubernetes.cluster.annotations.insert(APPROVE.to_owned(), id);
+        } else if waiting.iter().all(|waiting| waiting.blocked) {
             break;
         } else {
-            idle += look;
-            // What depends on an object that cannot be created waits as long as the collision lasts.
-            let collides = notes.waiting.iter().any(|waiting| waiting.reason == "NameCollision");
-            let longest = if stage.is_stuck() || collides { LONGEST_WHILE_STUCK } else { LONGEST };
-            if idle > longest {
+            idle += interval;
+            // Steps that depend on an object that cannot be created wait as long as the collision lasts.
+            let collides = waiting.iter().any(|waiting| waiting.reason == "NameCollision");
+            let timeout = if simulator.is_stuck() || collides { STUCK_IDLE_TIMEOUT } else { IDLE_TIMEOUT };
+            if idle > timeout {
                 break;
             }
             interval = (interval * 2).min(MAX_RECONCILE_INTERVAL);
@@ -139,7 +140,14 @@ pub fn rehearse(validated: &Validated, facts: &Facts, now: Timestamp) -> Rehears
         simulator.advance(interval);
     }
     let gaps = gaps(&validated.cluster().spec).unwrap_or_default();
-    Rehearsal { limits: [limits(validated), gaps].concat(), ..notes.finish(stage) }
+    let Recorder { timeline, pauses, .. } = recorder;
+    DryRun {
+        timeline,
+        pauses,
+        waiting,
+        limits: [limits(validated), gaps].concat(),
+        after: simulator.observed(),
+    }
 }
 
 fn limits(validated: &Validated) -> Vec<String> {
@@ -177,7 +185,6 @@ struct Recorder {
     /// Index in `pauses` of each group's ongoing pause.
     open: BTreeMap<u32, usize>,
     pauses: Vec<Pause>,
-    waiting: Vec<Waiting>,
 }
 
 impl Recorder {
@@ -236,17 +243,7 @@ impl Recorder {
                     writable.iter().any(|other| *other != group && !stops.contains(other));
             }
         }
-        self.taking = taking;
-    }
-
-    fn finish(self, stage: Stage) -> Rehearsal {
-        Rehearsal {
-            moments: self.moments,
-            pauses: self.pauses,
-            waiting: self.waiting,
-            limits: Vec::new(),
-            after: stage.facts(),
-        }
+        self.writable = writable;
     }
 }
 

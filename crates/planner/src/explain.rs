@@ -12,10 +12,11 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::Timestamp;
-use crate::facts::ClusterFacts;
+use crate::faults;
 use crate::labels::{FINALIZER, OPERATOR};
+use crate::observed::ObservedCluster;
 use crate::plan::OTHERS_FIRST;
-use crate::{faults, manual};
+use crate::status::reasons;
 
 mod objects;
 
@@ -69,14 +70,14 @@ pub struct Finding {
 /// How long the Lease may be overdue before the operator is reported as down. Allows for clock skew.
 const LEASE_GRACE_S: i64 = 30;
 
-/// Finds everything that is not as it should be.
-pub fn explain(seen: &Seen, now: Timestamp) -> Explanation {
-    let cluster = seen.cluster;
-    let ready = condition(cluster, "Ready");
-    let of_now = cluster.status.observed_generation == Some(cluster.generation);
-    let is_ready = of_now && !cluster.deleting && ready.is_some_and(|ready| ready.status == "True");
-    let mut findings = of_operator(seen, now);
-    let deletion_waits = cluster.deleting && !of_now;
+/// Diagnoses a cluster.
+pub fn explain(input: &ExplainInput, now: Timestamp) -> Explanation {
+    let cluster = input.cluster;
+    let ready = cluster.condition("Ready");
+    let is_current = cluster.status.observed_generation == Some(cluster.generation);
+    let is_ready = is_current && !cluster.deleting && ready.is_some_and(|ready| ready.status == "True");
+    let mut findings = operator_findings(input, now);
+    let deletion_waits = cluster.deleting && !is_current;
     // The previous state of a cluster that is being deleted is irrelevant.
     if !deletion_waits {
         let causes = objects::findings(input);
@@ -129,13 +130,9 @@ pub fn of_manifest(loaded: &Result<Validated, Problems>) -> Explanation {
     }
 }
 
-fn condition<'a>(cluster: &'a ClusterFacts, kind: &str) -> Option<&'a Condition> {
-    cluster.status.conditions.iter().find(|condition| condition.kind == kind)
-}
-
-/// The operator may be down: then what it reports is old.
-fn of_operator(seen: &Seen, now: Timestamp) -> Vec<Finding> {
-    let cluster = seen.cluster;
+/// Checks whether the operator is down or behind, in which case the status is stale.
+fn operator_findings(input: &ExplainInput, now: Timestamp) -> Vec<Finding> {
+    let cluster = input.cluster;
     let mut findings = Vec::new();
     let (label, value) = OPERATOR;
     let check_pods = format!("check its pods: kubectl get pods -A -l {label}={value}");
@@ -154,7 +151,7 @@ fn of_operator(seen: &Seen, now: Timestamp) -> Vec<Finding> {
             link: None,
         });
     }
-    let paused = cluster.status.conditions.iter().any(|condition| condition.kind == "Paused");
+    let paused = cluster.condition("Paused").is_some();
     if cluster.deleting && waits {
         findings.push(pending_deletion(cluster, &check_pods));
     } else if waits && !paused {
@@ -222,8 +219,8 @@ fn blocking_rollouts(cluster: &ObservedCluster, others: &[ObservedCluster]) -> V
         let itself = (&other.namespace, &other.name) == (&cluster.namespace, &cluster.name);
         !itself && other.status.rollout.is_some() && !waits_for_others(other)
     };
-    let finding = |other: &ClusterFacts| {
-        let progress = condition(other, "Progressing").or(condition(other, "Ready"));
+    let finding = |other: &ObservedCluster| {
+        let progress = other.condition("Progressing").or(other.condition("Ready"));
         Finding {
             what: format!("RocketMQCluster {}/{}", other.namespace, other.name),
             reason: "RestartsFirst".to_owned(),
@@ -286,12 +283,11 @@ fn condition_findings(cluster: &ObservedCluster, causes: &[Finding]) -> Vec<Find
             ("Available" | "StorageResized" | "ScaleIn" | "CertificatesValid", status, _) => status != "True",
             ("Secured", _, reason) => reason.starts_with("Secret"),
             ("Degraded", status, _) => status != "False",
-            ("Progressing", _, reason) => !["Idle"].contains(&reason),
+            ("Progressing", _, reason) => reason != "Idle",
             ("Paused" | "Stopped" | "Stuck", status, _) => status == "True",
             _ => false,
         }
     };
-    let all = &cluster.status.conditions;
     let order = [
         "SpecAccepted",
         "Paused",
@@ -305,13 +301,10 @@ fn condition_findings(cluster: &ObservedCluster, causes: &[Finding]) -> Vec<Find
         "ScaleIn",
         "Progressing",
     ];
-    let mut found: Vec<&Condition> = order
-        .iter()
-        .filter_map(|kind| all.iter().find(|condition| condition.kind == *kind))
-        .filter(is_trouble)
-        .collect();
-    let ready = condition(cluster, "Ready").filter(|ready| ready.status != "True");
-    if let Some(ready) = ready.filter(|ready| !found.iter().any(|other| says_the_same(ready, other))) {
+    let mut found: Vec<&Condition> =
+        order.iter().filter_map(|kind| cluster.condition(kind)).filter(is_problem).collect();
+    let ready = cluster.condition("Ready").filter(|ready| ready.status != "True");
+    if let Some(ready) = ready.filter(|ready| !found.iter().any(|other| is_duplicate(ready, other))) {
         found.push(ready);
     }
     found.dedup_by(|later, earlier| later.reason == earlier.reason && later.message == earlier.message);
@@ -422,7 +415,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::conditions::REASONS;
+    use crate::status::reasons::REASONS;
 
     pub(super) fn now() -> Timestamp {
         "2030-01-01T00:10:00Z".parse().unwrap()
@@ -540,8 +533,8 @@ mod tests {
 mq: it is not ready (Creating): the master of group 0 is not ready: mq-broker-0-0 is not there
 
 StatefulSet mq-broker-0 NoPriorityClass
-  0 of 2 pods are there: no PriorityClass with name mq-high was found
-  do:    make that PriorityClass, or name another one in `scheduling.priorityClassName`
+  0 of 2 pods exist: no PriorityClass with name mq-high was found
+  do:    create that PriorityClass, or name another one in `scheduling.priorityClassName`
 
 Available=False GroupWithoutMaster
   means: A group takes no messages: its master is not ready. Slaves that are ready serve consumers meanwhile.

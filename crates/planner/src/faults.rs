@@ -37,26 +37,24 @@ pub(crate) fn parse(entry: &str) -> Option<(&str, &str)> {
 
 /// Returns a broker's faults, most severe first, followed by its repairs, which do not block.
 pub(crate) fn of_broker(desired: &Desired, pod: &str) -> Vec<Waiting> {
-    let answer = desired.facts.members.get(pod).and_then(|answer| answer.known());
-    let entries = answer.into_iter().flat_map(|answer| &answer.attention).filter_map(|entry| parse(entry));
+    let entries = desired
+        .broker(pod)
+        .into_iter()
+        .flat_map(|response| &response.warnings)
+        .filter_map(|entry| parse(entry));
     let found =
-        entries.filter_map(|(reason, words)| match OF_BROKERS.iter().find(|known| known.0 == reason) {
-            Some((reason, ..)) => Some(Waiting { reason, message: format!("{pod}: {words}"), blocked: true }),
-            None if reason == LOG_REPAIRED => {
-                Some(Waiting { reason: LOG_REPAIRED, message: format!("{pod}: {words}"), blocked: false })
-            }
+        entries.filter_map(|(reason, text)| match BROKER_FAULTS.iter().find(|known| known.0 == reason) {
+            Some((reason, ..)) => Some(Waiting::blocked(reason, format!("{pod}: {text}"))),
+            None if reason == LOG_REPAIRED => Some(Waiting::pending(LOG_REPAIRED, format!("{pod}: {text}"))),
             None if ADVISORY.contains(&reason) => None,
-            None => {
-                Some(Waiting { reason: UNKNOWN, message: format!("{pod}: {reason}: {words}"), blocked: true })
-            }
+            None => Some(Waiting::blocked(UNKNOWN, format!("{pod}: {reason}: {text}"))),
         });
     worst_first(found.collect())
 }
 
 /// Returns the faults of the whole cluster, most severe first.
 pub(crate) fn all(desired: &Desired, groups: &[GroupStatus], lossy: Option<&LastFailover>) -> Vec<Waiting> {
-    let loss =
-        lossy.map(|lossy| Waiting { reason: POSSIBLE_LOSS, message: describe_loss(lossy), blocked: true });
+    let loss = lossy.map(|lossy| Waiting::blocked(POSSIBLE_LOSS, describe_loss(lossy)));
     let members = groups.iter().flat_map(|group| &group.members);
     worst_first(loss.into_iter().chain(members.flat_map(|member| of_broker(desired, &member.pod))).collect())
 }

@@ -9,11 +9,13 @@ use std::collections::BTreeMap;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::facts::{ClaimFacts, ClusterFacts, Facts, Observed, OnlyHere, PodFacts};
 use crate::labels::FINALIZER;
 use crate::names::{DATA, ordinal_of};
 use crate::object::{Kind, Object, ObjectRef};
-use crate::step::{Action, Order};
+use crate::observed::{
+    ExclusiveMetadata, Observed, ObservedCluster, ObservedObject, ObservedPod, ObservedPvc,
+};
+use crate::step::{Action, ControllerCommand};
 pub use written::Addresses;
 
 mod deployments;
@@ -278,24 +280,25 @@ impl Kubernetes {
         self.objects.insert(reference.clone(), ObservedObject::read(json, &self.cluster.uid));
     }
 
-    /// Makes the pods and claims that are missing and gives up pods that are too many. Those whose template has changed stay
-    /// until somebody evicts them.
-    pub fn run_sets(&mut self) -> Ran {
-        let mut ran = Ran::default();
-        let is_run = |(reference, set): &(&ObjectRef, &Observed)| {
-            reference.kind == Kind::StatefulSet && !set.foreign && !set.deleting
-        };
-        let sets: Vec<ObjectRef> =
-            self.objects.iter().filter(is_run).map(|(reference, _)| reference.clone()).collect();
-        for set in sets {
-            self.run_set(&set, &mut ran);
+    /// Creates missing pods and PVCs, and terminates surplus pods. Outdated StatefulSet pods keep running until they
+    /// are evicted.
+    pub fn run_workload_controllers(&mut self) -> WorkloadChanges {
+        let mut changes = WorkloadChanges::default();
+        for (set, json) in self.workloads(Kind::StatefulSet) {
+            self.run_stateful_set(&set, &json, &mut changes);
         }
         self.run_deployments(&mut changes);
         changes
     }
 
-    fn run_set(&mut self, set: &ObjectRef, ran: &mut Ran) {
-        let Some(json) = self.objects.get(set).map(|observed| observed.json.clone()) else { return };
+    /// Returns the StatefulSets or Deployments that the cluster owns and that are not being deleted.
+    fn workloads(&self, kind: Kind) -> Vec<(ObjectRef, Value)> {
+        let owned = self.objects.iter().filter(|(_, object)| !object.foreign && !object.deleting);
+        let of_kind = owned.filter(|(reference, _)| reference.kind == kind);
+        of_kind.map(|(reference, object)| (reference.clone(), object.json.clone())).collect()
+    }
+
+    fn run_stateful_set(&mut self, set: &ObjectRef, json: &Value, changes: &mut WorkloadChanges) {
         let replicas = json.pointer("/spec/replicas").and_then(Value::as_u64).unwrap_or(0);
         let too_many = |pod: &ObservedPod| {
             belongs_to(&pod.name, &set.name)
@@ -308,14 +311,10 @@ impl Kubernetes {
         for ordinal in 0..replicas {
             let name = format!("{}-{ordinal}", set.name);
             if self.pods.get(&name).is_none_or(|pod| !pod.ready) {
-                self.make_claim(&name, &json, ran);
+                self.create_pvc(&name, json, changes);
             }
             if !self.pods.contains_key(&name) {
-                let (uid, resource_version) = (self.fresh(), self.fresh());
-                let pod = PodFacts { uid, resource_version, ..PodFacts::of_template(&json, &name) };
-                self.pods.insert(name.clone(), pod);
-                ran.pods.push(name);
-                ran.changed = true;
+                self.create_pod(name, json, changes);
             }
         }
         let pods = self.pods.keys().filter(|pod| belongs_to(pod, &set.name)).count();
@@ -335,8 +334,16 @@ impl Kubernetes {
         }
     }
 
-    fn make_claim(&mut self, pod: &str, set: &Value, ran: &mut Ran) {
-        let Some(mut claim) = ClaimFacts::of_template(set, pod) else { return };
+    fn create_pod(&mut self, name: String, workload: &Value, changes: &mut WorkloadChanges) {
+        let (uid, resource_version) = (self.next_id(), self.next_id());
+        let pod = ObservedPod { uid, resource_version, ..ObservedPod::of_template(workload, &name) };
+        self.pods.insert(name.clone(), pod);
+        changes.pods.push(name);
+        changes.changed = true;
+    }
+
+    fn create_pvc(&mut self, pod: &str, set: &Value, changes: &mut WorkloadChanges) {
+        let Some(mut claim) = ObservedPvc::of_template(set, pod) else { return };
         if self.claims.contains_key(&claim.name) {
             return;
         }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use manifest::cluster::Stateless;
+use serde_json::Value;
 
 /// Name of the cluster that an object belongs to.
 pub const CLUSTER: &str = "gantry.rs/cluster";
@@ -115,4 +116,19 @@ pub fn labels(cluster: &str, part: Part, version: &str) -> BTreeMap<String, Stri
             .map(|(name, value)| (format!("app.kubernetes.io/{name}"), value.chars().take(63).collect())),
     );
     labels
+}
+
+/// Returns the hash of a StatefulSet's template, which its pods carry too.
+pub(crate) fn template_hash(set: &Value) -> Option<&str> {
+    annotation(&set["spec"]["template"], TEMPLATE_HASH)
+}
+
+/// Returns the value of an annotation of an object or a pod template.
+pub(crate) fn annotation<'a>(object: &'a Value, name: &str) -> Option<&'a str> {
+    object["metadata"]["annotations"][name].as_str()
+}
+
+/// Returns the index of the broker group that an object belongs to.
+pub(crate) fn group_of(object: &Value) -> Option<u32> {
+    object["metadata"]["labels"][GROUP].as_str()?.parse().ok()
 }

@@ -22,38 +22,24 @@
 //! | `properties` | the format of members' settings files |
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
-pub mod accepted;
 pub mod access;
-mod build;
-mod check;
-pub mod conditions;
-mod desired;
+pub mod desired;
 pub mod documents;
-mod elected;
+pub mod dry_run;
 pub mod explain;
-pub mod facts;
 pub mod faults;
 mod hash;
+pub mod in_memory;
 pub mod labels;
-pub mod manual;
 pub mod names;
 pub mod object;
+pub mod observed;
 mod plan;
 pub mod properties;
-mod read;
-mod refused;
-pub mod rehearse;
-pub mod report;
-pub mod request;
-mod seen;
-mod shape;
-mod stateless;
-mod status;
+mod resources;
+pub mod status;
 pub mod step;
-mod stuck;
-pub mod world;
 
-pub use build::objects;
 pub use k8s_openapi::jiff::Timestamp;
-pub use plan::{closed_window, drift, plan, same_amount};
-pub use refused::refused;
+pub use plan::{closed_window, drift, objects, plan, same_quantity};
+pub use status::invalid::rejected_status;

@@ -40,50 +40,36 @@ impl Kind {
 
     /// Returns the value of an object's `kind` field.
     pub fn as_str(self) -> &'static str {
-        match self {
-            Kind::ServiceAccount => "ServiceAccount",
-            Kind::Secret => "Secret",
-            Kind::ConfigMap => "ConfigMap",
-            Kind::Service => "Service",
-            Kind::StatefulSet => "StatefulSet",
-            Kind::Deployment => "Deployment",
-            Kind::HorizontalPodAutoscaler => "HorizontalPodAutoscaler",
-            Kind::PodDisruptionBudget => "PodDisruptionBudget",
-            Kind::NetworkPolicy => "NetworkPolicy",
-            Kind::PodMonitor => "PodMonitor",
-            Kind::PrometheusRule => "PrometheusRule",
-            Kind::Certificate => "Certificate",
-        }
+        self.api_names().1
     }
 
     /// Returns the value of an object's `apiVersion` field.
     pub fn api_version(self) -> &'static str {
-        match self {
-            Kind::ServiceAccount | Kind::Secret | Kind::ConfigMap | Kind::Service => "v1",
-            Kind::StatefulSet | Kind::Deployment => "apps/v1",
-            Kind::HorizontalPodAutoscaler => "autoscaling/v2",
-            Kind::PodDisruptionBudget => "policy/v1",
-            Kind::NetworkPolicy => "networking.k8s.io/v1",
-            Kind::PodMonitor | Kind::PrometheusRule => "monitoring.coreos.com/v1",
-            Kind::Certificate => "cert-manager.io/v1",
-        }
+        self.api_names().0
     }
 
     /// Returns the resource name used in API paths.
     pub fn plural(self) -> &'static str {
+        self.api_names().2
+    }
+
+    /// Returns the `apiVersion`, the `kind` and the plural resource name.
+    fn api_names(self) -> (&'static str, &'static str, &'static str) {
         match self {
-            Kind::ServiceAccount => "serviceaccounts",
-            Kind::Secret => "secrets",
-            Kind::ConfigMap => "configmaps",
-            Kind::Service => "services",
-            Kind::StatefulSet => "statefulsets",
-            Kind::Deployment => "deployments",
-            Kind::HorizontalPodAutoscaler => "horizontalpodautoscalers",
-            Kind::PodDisruptionBudget => "poddisruptionbudgets",
-            Kind::NetworkPolicy => "networkpolicies",
-            Kind::PodMonitor => "podmonitors",
-            Kind::PrometheusRule => "prometheusrules",
-            Kind::Certificate => "certificates",
+            Kind::ServiceAccount => ("v1", "ServiceAccount", "serviceaccounts"),
+            Kind::Secret => ("v1", "Secret", "secrets"),
+            Kind::ConfigMap => ("v1", "ConfigMap", "configmaps"),
+            Kind::Service => ("v1", "Service", "services"),
+            Kind::StatefulSet => ("apps/v1", "StatefulSet", "statefulsets"),
+            Kind::Deployment => ("apps/v1", "Deployment", "deployments"),
+            Kind::HorizontalPodAutoscaler => {
+                ("autoscaling/v2", "HorizontalPodAutoscaler", "horizontalpodautoscalers")
+            }
+            Kind::PodDisruptionBudget => ("policy/v1", "PodDisruptionBudget", "poddisruptionbudgets"),
+            Kind::NetworkPolicy => ("networking.k8s.io/v1", "NetworkPolicy", "networkpolicies"),
+            Kind::PodMonitor => ("monitoring.coreos.com/v1", "PodMonitor", "podmonitors"),
+            Kind::PrometheusRule => ("monitoring.coreos.com/v1", "PrometheusRule", "prometheusrules"),
+            Kind::Certificate => ("cert-manager.io/v1", "Certificate", "certificates"),
         }
     }
 }
@@ -118,4 +104,15 @@ impl fmt::Display for ObjectRef {
 pub struct Object {
     pub reference: ObjectRef,
     pub json: Value,
+}
+
+/// Whether Kubernetes treats the value as empty and omits it from a stored object.
+pub(crate) fn is_empty(value: &Value) -> bool {
+    match value {
+        Value::Null | Value::Bool(false) => true,
+        Value::Object(map) => map.is_empty(),
+        Value::Array(list) => list.is_empty(),
+        Value::String(text) => text.is_empty(),
+        Value::Bool(true) | Value::Number(_) => false,
+    }
 }

@@ -1,9 +1,20 @@
+//! The observed state of a cluster: its own object, child resources, pods, PVCs and the status that members report. The
+//! operator fills it in.
+//!
+//! A missing response is [`Observation::Unknown`], never a zero, an empty list or a stale value.
+
+pub(crate) mod deployments;
+pub(crate) mod masters;
+pub(crate) mod members;
+pub(crate) mod parse;
+pub mod switchover;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::jiff::Timestamp;
 use manifest::BrokerRole;
 use manifest::cluster::ClusterStatus;
+use manifest::cluster::status::Condition;
 use serde_json::Value;
 
 use crate::names::ordinal_of;
@@ -180,6 +191,11 @@ impl ObservedCluster {
     /// Returns a group's recorded status.
     pub fn group(&self, group: u32) -> Option<&GroupStatus> {
         self.status.brokers.group_statuses.iter().find(|known| u32::try_from(known.index) == Ok(group))
+    }
+
+    /// Returns the recorded condition of a type, such as `Ready`.
+    pub(crate) fn condition(&self, kind: &str) -> Option<&Condition> {
+        self.status.conditions.iter().find(|condition| condition.kind == kind)
     }
 }
 

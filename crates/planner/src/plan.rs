@@ -1,9 +1,3 @@
-//! What to do next: a straight line from facts to steps. Each decision has its own file and knows nothing of the others.
-//!
-//! What disturbs nobody is done at once; of what does, one thing at a time. A plan that nothing comes of is empty: taking
-//! all its steps and planning again ends there.
-
-use std::collections::BTreeMap;
 //! Computes the next steps from the observed state. Each decision is in its own file.
 //!
 //! Non-disruptive steps are planned together, and disruptive steps one at a time. Executing all steps and planning
@@ -11,34 +5,38 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::jiff::Timestamp;
 use manifest::Validated;
+use manifest::cluster::status::GroupState;
 
-use crate::build;
-use crate::check::{check, earlier_self};
 use crate::desired::Desired;
-use crate::facts::Facts;
+use crate::desired::check::{check, predecessor_uid};
+use crate::desired::topology::Topology;
 use crate::labels::FINALIZER;
-use crate::seen::Seen;
-use crate::step::{Action, Class, Plan, Step, Waiting};
-use crate::{faults, status, stuck};
+use crate::object::Object;
+use crate::observed::Observed;
+use crate::observed::members::ObservedMembers;
+use crate::plan::outcome::Outcome;
+use crate::status::{self, stalled};
+use crate::step::{Action, Class, Plan, Step};
+use crate::{faults, resources};
 use children::{delete_leftovers, ensure_children};
 use claims::{adopt_volumes, annotate_claims, grow, recreate_unbound, remove_claims, replace_lost};
 use groups::Records;
 use initialization::RaftRecord;
 use listeners::report_unreachable;
-use manifest::cluster::status::GroupState;
-use members::{copy_metadata, hand_over, label_pods, push};
-use restarts::{Ahead, decide_roll, restart, roll_name_servers, roll_views};
-use scale_in::Progress;
-use shaping::shape;
+use members::{copy_exclusive_metadata, copy_metadata, label_pods, push};
+use restarts::{PriorRestarts, decide_rollout, restart, restart_name_servers, rollout_views};
 use states::decide_groups;
+use topology::decide_topology;
 
 pub use ensure::{drift, same_quantity};
 pub(crate) use restarts::OTHERS_FIRST;
 pub use window::closed_window;
 
 pub(crate) mod access;
+mod applied_config;
 mod children;
 mod claims;
+mod controller_commands;
 pub(crate) mod controllers;
 mod delete;
 mod ensure;
@@ -48,57 +46,26 @@ pub(crate) mod initialization;
 mod listeners;
 mod members;
 mod name_servers;
-mod orders;
+pub(crate) mod outcome;
 mod outdated;
 mod replicas;
 mod restarts;
 mod rollout;
 pub(crate) mod scale_in;
 mod scale_out;
-pub(crate) mod shaping;
+mod service_redirect;
 mod states;
-mod told;
-mod turning;
+pub(crate) mod topology;
 pub(crate) mod volumes;
 mod window;
 
-/// What was found and decided: the status is made of it.
-#[derive(Default)]
-pub(crate) struct Outcome {
-    pub(crate) steps: Vec<Step>,
-    pub(crate) waiting: Vec<Waiting>,
-    pub(crate) records: Records,
-    pub(crate) raft: RaftRecord,
-    /// Of draining groups: the phase and how it stands.
-    pub(crate) drains: BTreeMap<u32, Progress>,
-    /// Name servers that are told of.
-    pub(crate) listed: u32,
-    pub(crate) rollout: Rollout,
-    /// Volumes that grow.
-    pub(crate) resizing: Vec<String>,
-    /// What does not mend by waiting.
-    pub(crate) stuck: Option<stuck::Cause>,
-    /// Why the manifest cannot be applied.
-    pub(crate) refused: Vec<Waiting>,
-}
-
-/// How far restarts are.
-#[derive(Default)]
-pub(crate) struct Rollout {
-    pub(crate) id: String,
-    pub(crate) reason: String,
-    pub(crate) outdated: usize,
-    pub(crate) total: usize,
-    pub(crate) current: Option<String>,
-}
-
 /// Decides what to do next.
-pub fn plan(validated: &Validated, facts: &Facts, now: Timestamp) -> Plan {
-    let desired = Desired::new(validated, facts, now);
-    let seen = Seen::of(&desired);
-    let mut outcome = decide(&desired, &seen);
-    outcome.stuck = stuck::find(&desired, &seen);
-    let status = status::status(&desired, &seen, &outcome);
+pub fn plan(validated: &Validated, observed: &Observed, now: Timestamp) -> Plan {
+    let desired = Desired::new(validated, observed, now);
+    let members = ObservedMembers::of(&desired);
+    let mut outcome = decide(&desired, &members);
+    outcome.stuck = stalled::find(&desired, &members);
+    let status = status::status(&desired, &members, &outcome);
     outcome.waiting.extend(outcome.stuck.and_then(|cause| cause.waiting(&desired)));
     outcome.waiting.extend(faults::all(
         &desired,
@@ -108,16 +75,27 @@ pub fn plan(validated: &Validated, facts: &Facts, now: Timestamp) -> Plan {
     Plan { steps: outcome.steps, waiting: outcome.waiting, status, rejected: !outcome.rejections.is_empty() }
 }
 
-fn decide(desired: &Desired, seen: &Seen) -> Outcome {
-    let facts = desired.facts;
+/// Returns the final objects of a new cluster, with the addresses known so far. For display only: the plan decides what
+/// is applied and when.
+pub fn objects(validated: &Validated, observed: &Observed, now: Timestamp) -> Vec<Object> {
+    let desired = Desired::new(validated, observed, now);
+    let topology = Topology::initial(&desired);
+    [resources::build(&desired, &topology), access::decide(&desired, &topology).objects].concat()
+}
+
+fn decide(desired: &Desired, members: &ObservedMembers) -> Outcome {
+    let observed = desired.observed;
     let mut outcome = Outcome {
         records: Records::read(&observed.cluster.status.brokers),
         raft: RaftRecord::read(&observed.cluster.status),
         listed: desired.effective.name_servers.replicas,
         ..Outcome::default()
     };
-    if desired.ends() {
-        (outcome.steps, outcome.waiting) = delete::decide(desired, seen);
+    if desired.is_terminating() {
+        match delete::decide(desired, members) {
+            Ok(steps) => outcome.steps = steps,
+            Err(waiting) => outcome.waiting.push(waiting),
+        }
         return outcome;
     }
     outcome.waiting.extend(observed.cluster.deleting.then(delete::protected));
@@ -167,10 +145,13 @@ fn decide(desired: &Desired, seen: &Seen) -> Outcome {
 /// Returns the event reason and message for a change of group states, if it warrants an event.
 fn transition_event(before: &Records, after: &Records) -> Option<(&'static str, String)> {
     let entered = |state| {
-        let groups = after.groups.iter().filter(move |(_, record)| record.state == state);
-        let entered =
-            groups.filter(|(index, _)| before.groups.get(index).is_some_and(|before| before.state != state));
-        entered.map(|(index, _)| format!("group {index}")).collect::<Vec<_>>().join(", ")
+        let is_new = |index: &u32| before.groups.get(index).is_some_and(|before| before.state != state);
+        after
+            .in_state(state)
+            .filter(is_new)
+            .map(|index| format!("group {index}"))
+            .collect::<Vec<_>>()
+            .join(", ")
     };
     [
         (GroupState::Removing, "DrainCompleted", "is being removed"),
@@ -234,8 +215,4 @@ fn reconcile(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome
     if !has_other_steps {
         outcome.steps.extend(disruptions.into_iter().take(1));
     }
-}
-
-fn groups_that_run(records: &Records) -> impl Iterator<Item = u32> {
-    records.groups.iter().filter(|(_, record)| record.state != GroupState::Removing).map(|(index, _)| *index)
 }

@@ -7,20 +7,25 @@ use manifest::cluster::status::{
 use manifest::cluster::{FlushMode, ReplicationMode, Stateless};
 use manifest::{BrokerRole, WRITE_STOP_MARGIN_PERCENT};
 
-use crate::build::endpoints::endpoints;
-use crate::conditions::{LONGEST_MESSAGE, ROLLOUT_WAITS, conditions, security};
 use crate::desired::Desired;
-use crate::facts::{MemberFacts, StoreState};
+use crate::desired::topology::READ_WRITE;
 use crate::labels::{Part, ROLE};
-use crate::plan::Outcome;
+use crate::observed::members::{ObservedGroup, ObservedMembers};
+use crate::observed::{ObservedBroker, StoreState, deployments};
 use crate::plan::groups::Record;
+use crate::plan::outcome::Outcome;
 use crate::plan::scale_in::Progress;
-use crate::plan::shaping::expected_store;
-use crate::seen::{Seen, SeenGroup};
-use crate::shape::READ_WRITE;
-use crate::stateless;
+use crate::plan::topology::expected_store;
+use crate::resources::endpoints::endpoints;
+use crate::status::conditions::{conditions, security};
+use crate::status::reasons::{MAX_MESSAGE_CHARS, ROLLOUT_WAITS};
 
+mod condition_state;
+pub mod conditions;
 mod failover;
+pub(crate) mod invalid;
+pub mod reasons;
+pub(crate) mod stalled;
 
 /// Returns the current status with the new group states and Raft identity recorded in it.
 pub(crate) fn recorded(desired: &Desired, outcome: &Outcome) -> ClusterStatus {
@@ -31,13 +36,12 @@ pub(crate) fn recorded(desired: &Desired, outcome: &Outcome) -> ClusterStatus {
         (controllers.identity, controllers.initialized) =
             (outcome.raft.identity.clone(), outcome.raft.initialized);
     }
-    let before = std::mem::take(&mut status.brokers.group_statuses);
-    status.brokers.next_group_index = small(records.next);
+    status.brokers.next_group_index = to_i32(records.next);
     status.brokers.group_statuses = records
         .groups
         .iter()
         .map(|(index, record)| {
-            let known = before.iter().find(|group| group.index == small(*index)).cloned();
+            let known = desired.observed.cluster.group(*index).cloned();
             let mut group = known.unwrap_or_else(|| empty(desired, *index));
             apply_record(&mut group, record);
             group
@@ -59,8 +63,8 @@ pub(crate) fn status(
         .iter()
         .map(|(index, record)| group(desired, observed_members.groups.get(index), *index, record, outcome))
         .collect();
-    let set = seen.name_servers.set.map_or(0, |set| set.replicas);
-    let ready = (0..set).filter(|ordinal| seen.name_servers.is_ready(*ordinal)).count();
+    let set = observed_members.name_servers.replicas();
+    let ready = observed_members.name_servers.ready().count();
     let lossy_failover = failover::lossy_failover(desired, outcome);
     let conditions = conditions(desired, observed_members, outcome, &groups, lossy_failover.as_ref());
     let version = &desired.effective.version;
@@ -132,7 +136,7 @@ pub(crate) fn is_ready(group: &GroupStatus) -> bool {
 /// Whether a group accepts messages.
 pub(crate) fn is_writable(desired: &Desired, group: &GroupStatus) -> bool {
     let master = master(group).filter(|master| master.ready);
-    let answer = master.and_then(|master| desired.facts.members.get(&master.pod)?.known());
+    let response = master.and_then(|master| desired.broker(&master.pod));
     group.state == GroupState::Active
         && response.is_some_and(|response| response.permission == READ_WRITE)
         && full_disk(desired, group).is_none()
@@ -146,8 +150,8 @@ pub(crate) fn master(group: &GroupStatus) -> Option<&MemberStatus> {
 /// Returns the disk usage of a group's master, if it is high enough to reject messages.
 pub(crate) fn full_disk(desired: &Desired, group: &GroupStatus) -> Option<u32> {
     let master = master(group)?;
-    let percent = desired.facts.members.get(&master.pod)?.known()?.disk_used_percent?;
-    (percent >= desired.effective.brokers.disk_full_percent + REFUSING_AFTER_FORCED).then_some(percent)
+    let percent = desired.broker(&master.pod)?.disk_used_percent?;
+    (percent >= desired.effective.brokers.disk_full_percent + WRITE_STOP_MARGIN_PERCENT).then_some(percent)
 }
 
 fn durability(desired: &Desired) -> &'static str {
@@ -199,17 +203,15 @@ fn group(
     let empty_group = ObservedGroup::default();
     let observed = observed.unwrap_or(&empty_group);
     let mut status = empty(desired, index);
-    let before =
-        desired.facts.cluster.status.brokers.group_statuses.iter().find(|group| group.index == small(index));
-    status.drain = before.and_then(|group| group.drain.clone());
-    note(&mut status, record);
+    status.drain = desired.observed.cluster.group(index).and_then(|group| group.drain.clone());
+    apply_record(&mut status, record);
     if let (Some(drain), GroupState::Draining) = (&mut status.drain, record.state) {
         show_drain(desired, index, drain, outcome.drains.get(&index));
     }
-    let present = seen.role.set.map_or(0, |set| set.replicas).max(seen.role.highest());
-    status.members = (0..present).map(|ordinal| member(desired, seen, index, ordinal)).collect();
-    status.in_sync = (0..present).filter(|ordinal| in_sync(seen, *ordinal)).map(small).collect();
-    let master = seen.master().ordinal().and_then(|master| seen.role.pods.get(&master));
+    let present = observed.workload.replicas().max(observed.workload.highest());
+    status.members = (0..present).map(|ordinal| member(desired, observed, index, ordinal)).collect();
+    status.in_sync = (0..present).filter(|ordinal| in_sync(observed, *ordinal)).map(to_i32).collect();
+    let master = observed.master().ordinal().and_then(|master| observed.workload.pods.get(&master));
     status.epoch =
         desired.is_controller_mode(index).then(|| i64::try_from(desired.epoch(index)).unwrap_or(i64::MAX));
     status.master = master.map(|pod| pod.name.clone());
@@ -282,9 +284,7 @@ fn why_not_ready(response: Option<&&ObservedBroker>, failure_reason: Option<Stri
 
 /// Rounds down to a power of ten. Lags change constantly, and exact values would cause a status write every time.
 fn magnitude(bytes: u64) -> i64 {
-    let power = bytes.checked_ilog10().unwrap_or(0);
-    let rounded = if bytes == 0 { 0 } else { 10_u64.saturating_pow(power) };
-    i64::try_from(rounded).unwrap_or(i64::MAX)
+    bytes.checked_ilog10().map_or(0, |power| 10_i64.saturating_pow(power))
 }
 
 fn rollout(outcome: &Outcome) -> Option<RolloutStatus> {
@@ -317,10 +317,7 @@ fn lost(observed_members: &ObservedMembers) -> Vec<String> {
     lost
 }
 
-fn small(number: u32) -> i32 {
-    i32::try_from(number).unwrap_or(i32::MAX)
-}
-
-fn count(number: usize) -> i32 {
-    i32::try_from(number).unwrap_or(i32::MAX)
+/// Converts an unsigned number to the integer type of the status, saturating at its maximum.
+fn to_i32(number: impl TryInto<i32>) -> i32 {
+    number.try_into().unwrap_or(i32::MAX)
 }

@@ -2,13 +2,17 @@
 //! the operator executes it. A member is a name server, controller or broker of the cluster.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use manifest::cluster::ClusterStatus;
 use serde_json::Value;
 
-use crate::access::Issue;
-use crate::facts::OnlyHere;
+use crate::access::SecretWrite;
 use crate::object::{Kind, Object, ObjectRef};
+use crate::observed::{ExclusiveMetadata, ObservedPod};
+
+/// A member that has not been ready for this long is assumed to be unable to start.
+pub(crate) const START_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The steps to execute next. Execute them in order, then observe and plan again.
 ///
@@ -147,15 +151,31 @@ pub(crate) const MIGRATION_EVENT: &str = "GroupMigrates";
 pub(crate) const NOT_ITS_TURN: &str = "NotItsTurn";
 
 impl Waiting {
-    /// Whether people are to hear of it, by an event, when it first appears: they have to do something, or somebody else has.
-    pub fn is_news(&self) -> bool {
+    /// Returns a wait that needs an administrator.
+    pub fn blocked(reason: &'static str, message: impl Into<String>) -> Waiting {
+        Waiting { reason, message: message.into(), blocked: true }
+    }
+
+    /// Returns a wait that ends without an administrator.
+    pub(crate) fn pending(reason: &'static str, message: impl Into<String>) -> Waiting {
+        Waiting { reason, message: message.into(), blocked: false }
+    }
+
+    /// Whether to emit an event when this first appears: it is blocked, it waits for other clusters to restart, or it
+    /// reports a repair.
+    pub fn needs_event(&self) -> bool {
         self.blocked || [NOT_ITS_TURN, crate::faults::LOG_REPAIRED].contains(&self.reason)
     }
 }
 
 impl Action {
-    /// Whether it only tells a member something, which members take over in their own time.
-    pub fn only_tells(&self) -> bool {
+    pub(crate) fn delete_pod(pod: &ObservedPod) -> Action {
+        let (uid, resource_version) = (pod.uid.clone(), pod.resource_version.clone());
+        Action::DeletePod { pod: pod.name.clone(), uid, resource_version }
+    }
+
+    /// Whether the action is only a call to a member, which the member applies asynchronously.
+    pub fn is_member_call(&self) -> bool {
         matches!(
             self,
             Action::PushConfig { .. }
@@ -186,8 +206,26 @@ impl Step {
         self.class != Class::None || is_irreversible
     }
 
-    /// Returns a step that disturbs nobody and makes no event.
-    pub(crate) fn quiet(action: Action, reason: impl Into<String>) -> Step {
-        Step { action, class: Class::None, reason: reason.into(), event: None }
+    /// Returns a non-disruptive step that emits no event.
+    pub(crate) fn non_disruptive(action: Action, reason: impl Into<String>) -> Step {
+        Step::new(Class::None, action, reason)
+    }
+
+    /// Returns a step that emits no event.
+    pub(crate) fn new(class: Class, action: Action, reason: impl Into<String>) -> Step {
+        Step { action, class, reason: reason.into(), event: None }
+    }
+
+    /// Returns the step that sends a command to the controller `pod`. The command determines its class and event.
+    pub(crate) fn command(pod: String, command: ControllerCommand, reason: String) -> Step {
+        let (class, event) = match command {
+            ControllerCommand::Initialize { .. } => (Class::None, "ControllersInitialized"),
+            ControllerCommand::Switchover { .. } => (Class::WritePause, "Switchover"),
+            ControllerCommand::ElectUnclean { .. } => (Class::DataRemoval, "UncleanElection"),
+            ControllerCommand::Forget { .. } | ControllerCommand::ForgetGroup { .. } => {
+                (Class::None, "MemberForgotten")
+            }
+        };
+        Step { action: Action::Command { pod, command }, class, reason, event: Some(event) }
     }
 }

@@ -4,44 +4,34 @@ use manifest::cluster::StorageType;
 use manifest::versions::{ALLOWED_JUMPS, can_jump};
 
 use crate::desired::Desired;
-use crate::facts::ClaimFacts;
+use crate::desired::topology::VolumeTemplate;
 use crate::labels::{ADOPT, CLUSTER_UID};
-use crate::plan::controllers::of_controllers;
-use crate::plan::volumes;
-use crate::seen::{Seen, SeenGroup};
-use crate::shape::VolumeShape;
+use crate::observed::ObservedPvc;
+use crate::observed::members::{ObservedGroup, ObservedMembers};
+use crate::plan::volumes::{self, for_controller_storage};
 use crate::step::Waiting;
 
-/// Returns why the manifest cannot be applied to this cluster; what runs is left as it is then.
-pub(crate) fn check(desired: &Desired, seen: &Seen) -> Vec<Waiting> {
-    let mut problems = version_jump(desired);
-    problems.extend(unknown_groups(desired, seen));
-    problems.extend(volumes_of_another(desired, seen));
-    problems.extend(volumes_of_more_groups(desired, seen));
-    problems.extend(held_by_volumes(desired, seen));
-    problems.extend(held_by_controllers(desired, seen));
+/// Returns the reasons why the manifest cannot be applied to this cluster. If there are any, the running cluster is
+/// left unchanged.
+pub(crate) fn check(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting> {
+    let mut problems = Vec::from_iter(version_jump(desired));
+    problems.extend(unknown_groups(desired, members));
+    problems.extend(foreign_volumes(desired, members));
+    problems.extend(surplus_volumes(desired, members));
+    problems.extend(broker_storage_conflict(desired, members));
+    problems.extend(controller_storage_conflict(desired, members));
     problems
 }
 
-fn refuse(reason: &'static str, message: String) -> Waiting {
-    Waiting { reason, message, blocked: true }
+fn version_jump(desired: &Desired) -> Option<Waiting> {
+    let (from, to) = (desired.observed.cluster.status.version.as_ref()?, &desired.effective.version);
+    let text = format!(
+        "spec.version: \"{to}\" cannot follow {from}, which runs: {ALLOWED_JUMPS}; set it to one that is near"
+    );
+    (!can_jump(from, to)).then(|| Waiting::blocked("UnsupportedVersionJump", text))
 }
 
-fn version_jump(desired: &Desired) -> Vec<Waiting> {
-    let Some(from) = &desired.facts.cluster.status.version else { return Vec::new() };
-    let to = &desired.effective.version;
-    match can_jump(from, to) {
-        true => Vec::new(),
-        false => vec![refuse(
-            "UnsupportedVersionJump",
-            format!(
-                "spec.version: \"{to}\" cannot follow {from}, which runs: {ALLOWED_JUMPS}; set it to one that is near"
-            ),
-        )],
-    }
-}
-
-fn unknown_groups(desired: &Desired, seen: &Seen) -> Vec<Waiting> {
+fn unknown_groups(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting> {
     let known = |index: i32| {
         let recorded = &desired.observed.cluster.status.brokers.group_statuses;
         // The index of an already removed group may stay in the list.
@@ -53,7 +43,7 @@ fn unknown_groups(desired: &Desired, seen: &Seen) -> Vec<Waiting> {
     unknown
         .map(|index| {
             let text = format!("spec.brokers.remove: there is no group {index}; remove it from the list");
-            refuse("UnknownGroupIndex", text)
+            Waiting::blocked("UnknownGroupIndex", text)
         })
         .collect()
 }
@@ -76,14 +66,14 @@ fn foreign_volumes(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting>
                  this cluster with {ADOPT}={uid}; to start empty, delete the claim",
                 claim.name
             );
-            refuse("NameCollision", text)
+            Waiting::blocked("NameCollision", text)
         })
         .collect()
 }
 
-/// Returns all claims that may have messages on them.
-fn claims<'a>(seen: &'a Seen) -> impl Iterator<Item = &'a ClaimFacts> {
-    seen.groups.values().flat_map(|group| group.claims.values().copied()).filter(|claim| !claim.unbound)
+/// Returns all broker PVCs that may contain messages.
+fn claims<'a>(members: &'a ObservedMembers) -> impl Iterator<Item = &'a ObservedPvc> {
+    members.broker_claims().filter(|claim| !claim.unbound)
 }
 
 /// Returns the uid of the deleted cluster that this new cluster recreates, if any.
@@ -117,25 +107,21 @@ fn is_new_cluster(desired: &Desired, members: &ObservedMembers) -> bool {
     recorded.group_statuses.is_empty() && recorded.next_group_index == 0 && !runs
 }
 
-/// A cluster that begins with volumes takes all of them: nobody knows any more which of their groups held messages.
-fn volumes_of_more_groups(desired: &Desired, seen: &Seen) -> Option<Waiting> {
-    let stored: Vec<String> = seen
-        .groups
-        .iter()
-        .filter(|(_, group)| group.has_stored())
-        .map(|(index, _)| index.to_string())
-        .collect();
+/// Rejects a new cluster with fewer groups than its existing volumes. It must adopt them all, because there is no
+/// record of which groups hold messages.
+fn surplus_volumes(desired: &Desired, members: &ObservedMembers) -> Option<Waiting> {
+    let stored: Vec<String> = members.groups_with_data().map(|index| index.to_string()).collect();
     let wanted = desired.spec().brokers.groups;
     let left_out =
         is_new_cluster(desired, members) && i32::try_from(stored.len()).is_ok_and(|stored| stored > wanted);
     left_out.then(|| {
         let text = format!(
             "there are volume claims of groups {}, and spec.brokers.groups is {wanted}: set it to {}, and lower it again \
-             when they run, so that what is on them is read first; or delete the claims of groups that held nothing",
+             once they run, so that they are drained first; or delete the claims of empty groups",
             stored.join(", "),
             stored.len(),
         );
-        refuse("NameCollision", text)
+        Waiting::blocked("NameCollision", text)
     })
 }
 
@@ -145,11 +131,12 @@ fn broker_storage_conflict(desired: &Desired, members: &ObservedMembers) -> Opti
     if storage.kind == StorageType::EmptyDir {
         return None;
     }
-    let wanted = VolumeShape::of(storage);
-    seen.groups.values().find_map(|group| {
-        let made = volumes::made(&group.role.set?.observed.json)?;
-        let (reason, text) = volumes::refusal(&wanted, &made, &volumes::There::of(desired, group))?;
-        Some(refuse(reason, text))
+    let wanted = VolumeTemplate::of(storage);
+    members.groups.values().find_map(|group| {
+        let current = volumes::current_template(&group.workload.set?.object.json)?;
+        let (reason, text) =
+            volumes::check_change(&wanted, &current, &volumes::ExistingVolumes::of(desired, group))?;
+        Some(Waiting::blocked(reason, text))
     })
 }
 
@@ -162,11 +149,13 @@ fn controller_storage_conflict(desired: &Desired, members: &ObservedMembers) -> 
     let Some(spec) = desired.spec().controllers_in_effect() else {
         let text = "spec.brokers.replication.mode: the volume claims are those of a cluster in mode Controller, where the first \
                     member of a group may lack messages; set it to Controller, or delete the claims to start empty";
-        let is_taken_over = all.has_stored() && claims(seen).next().is_some() && begins(desired, seen);
-        return is_taken_over.then(|| refuse("NameCollision", text.to_owned()));
+        let is_adopting =
+            all.may_have_data() && claims(members).next().is_some() && is_new_cluster(desired, members);
+        return is_adopting.then(|| Waiting::blocked("NameCollision", text));
     };
-    let (wanted, made) =
-        (VolumeShape::of_controllers(&spec.storage), volumes::made(&all.role.set?.observed.json)?);
-    let (reason, text) = volumes::refusal(&wanted, &made, &volumes::There::of(desired, all))?;
-    Some(refuse(reason, of_controllers(&text)))
+    let wanted = VolumeTemplate::of_controllers(&spec.storage);
+    let current = volumes::current_template(&all.workload.set?.object.json)?;
+    let (reason, text) =
+        volumes::check_change(&wanted, &current, &volumes::ExistingVolumes::of(desired, all))?;
+    Some(Waiting::blocked(reason, for_controller_storage(&text)))
 }

@@ -1,9 +1,10 @@
 //! The ConfigMap that stores the last accepted manifest. While an edited manifest is rejected, the operator keeps
 //! reconciling the cluster with this one. Plans do not include this ConfigMap.
 
-use crate::facts::ClusterFacts;
 use crate::labels::{Part, labels};
 use crate::object::{Kind, Object, ObjectRef};
+use crate::observed::ObservedCluster;
+use crate::resources::child::owner_reference;
 use serde_json::{Value, json};
 
 /// The key of the manifest in the ConfigMap.
@@ -29,14 +30,7 @@ pub fn object(cluster: &ObservedCluster, spec: &Value) -> Object {
             "name": reference.name,
             "namespace": cluster.namespace,
             "labels": labels(&cluster.name, Part::Cluster, spec["version"].as_str().unwrap_or_default()),
-            "ownerReferences": [{
-                "apiVersion": manifest::API_VERSION,
-                "kind": manifest::KIND,
-                "name": cluster.name,
-                "uid": cluster.uid,
-                "controller": true,
-                "blockOwnerDeletion": true,
-            }],
+            "ownerReferences": [owner_reference(&cluster.name, &cluster.uid)],
         },
         "data": { KEY: spec.to_string(), FORMAT_KEY: FORMAT.to_string() },
     });

@@ -3,13 +3,15 @@
 
 use std::collections::BTreeMap;
 
-use crate::build::live_config;
-use crate::facts::{Answer, ControllerFacts, ElectionFacts, Facts, MemberFacts, PeerFacts, PodFacts};
-use crate::labels::{COMPONENT, CONTROLLED, GROUP, Part};
+use crate::in_memory::Kubernetes;
+use crate::labels::{COMPONENT, CONTROLLER_MODE, GROUP, Part};
 use crate::names::{Names, ordinal_of};
 use crate::object::{Kind, ObjectRef};
-use crate::step::Order;
-use crate::world::Kubernetes;
+use crate::observed::{
+    Observation, Observed, ObservedBroker, ObservedController, ObservedElection, ObservedPeer, ObservedPod,
+};
+use crate::resources::live_config;
+use crate::step::ControllerCommand;
 
 /// The replicated state of the simulated controllers.
 pub(super) struct Controllers {

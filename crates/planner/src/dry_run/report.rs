@@ -8,13 +8,12 @@ use manifest::cluster::status::GroupState;
 use manifest::units::parse_quantity;
 use serde::Serialize;
 
-use crate::build::pod::template_hash;
-use crate::facts::Facts;
-use crate::labels::CLUSTER_UID;
-use crate::names::groups_in_words;
+use crate::dry_run::{DryRun, Pause, TimelineEntry};
+use crate::labels::{CLUSTER_UID, template_hash};
+use crate::names::format_groups;
 use crate::object::{Kind, Object};
-use crate::rehearse::{Moment, Pause, Rehearsal};
-use crate::step::{Action, Class, MIGRATES, Order, Step, Waiting};
+use crate::observed::{Observed, ObservedCluster};
+use crate::step::{Action, Class, ControllerCommand, MIGRATION_EVENT, Step, Waiting};
 use objects::{Change, ObjectChange};
 
 pub mod objects;
@@ -85,9 +84,11 @@ impl Report {
         fields: Vec<FieldChange>,
         objects: Vec<ObjectChange>,
     ) -> Report {
-        let is_refusal = |waiting: &&Waiting| waiting.blocked && REFUSALS.contains(&waiting.reason);
-        let refused = rehearsal.waiting.iter().filter(is_refusal).map(|waiting| waiting.message.clone());
-        let mut refused: Vec<String> = not_accepted(&rehearsal.after.cluster.status).chain(refused).collect();
+        let is_rejection =
+            |waiting: &&Waiting| waiting.blocked && REJECTION_REASONS.contains(&waiting.reason);
+        let refused = dry_run.waiting.iter().filter(is_rejection).map(|waiting| waiting.message.clone());
+        let mut refused: Vec<String> =
+            not_accepted(&dry_run.after.cluster).into_iter().chain(refused).collect();
         refused.dedup();
         Report {
             cluster: initial.cluster.name.clone(),
@@ -108,12 +109,10 @@ impl Report {
     }
 }
 
-/// What the planner refuses before it plans anything.
-fn not_accepted(status: &ClusterStatus) -> impl Iterator<Item = String> + '_ {
-    let refused = |condition: &&manifest::cluster::status::Condition| {
-        condition.kind == "SpecAccepted" && condition.status == "False"
-    };
-    status.conditions.iter().filter(refused).map(|condition| condition.message.clone())
+/// Returns the errors for which the planner rejected the manifest before planning.
+fn not_accepted(cluster: &ObservedCluster) -> Option<String> {
+    let rejected = cluster.condition("SpecAccepted").filter(|condition| condition.status == "False");
+    rejected.map(|condition| condition.message.clone())
 }
 
 fn executed_steps(dry_run: &DryRun) -> impl Iterator<Item = &Step> {
@@ -304,16 +303,14 @@ fn describe_transitions(
     lines
 }
 
-/// What a person has to do on the way, and what never came to its end.
-fn waits(rehearsal: &Rehearsal) -> Vec<Wait> {
-    let on_the_way = rehearsal.moments.iter().filter_map(|moment| match moment {
-        Moment::Waits(waiting) if waiting.blocked => Some(waiting),
-        _ => None,
+/// Returns the waits that need an administrator or a restart window, and those that timed out.
+fn waits(dry_run: &DryRun) -> Vec<Wait> {
+    let recorded = dry_run.timeline.iter().filter_map(|entry| match entry {
+        TimelineEntry::Wait(waiting) => Some(waiting),
+        TimelineEntry::Step(_) => None,
     });
-    let window = rehearsal.moments.iter().filter_map(|moment| match moment {
-        Moment::Waits(waiting) if waiting.message.contains("spec.brokers.rollout.window") => Some(waiting),
-        _ => None,
-    });
+    let blocked = recorded.clone().filter(|waiting| waiting.blocked);
+    let window = recorded.filter(|waiting| waiting.message.contains("spec.brokers.rollout.window"));
     let mut waits: Vec<Wait> = Vec::new();
     for waiting in blocked.chain(window).chain(&dry_run.waiting) {
         let wait = Wait { reason: waiting.reason.to_owned(), message: waiting.message.clone() };

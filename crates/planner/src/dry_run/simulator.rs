@@ -1,6 +1,7 @@
 //! The simulated cluster of a dry run. Models kubelets, members and consumers, assuming that nothing fails.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem::take;
 use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
@@ -10,14 +11,17 @@ use manifest::{Validated, resolve};
 use super::controllers::Controllers;
 use super::start_timed_out;
 use crate::access::Record;
-use crate::build::live_config;
-use crate::facts::{Answer, DrainFacts, ElectionFacts, Facts, Leader, MemberFacts, PodFacts, StoreState};
-use crate::labels::{CONTROLLED, GROUP, STORE_ID};
+use crate::desired::topology::READ_WRITE;
+use crate::in_memory::{Addresses, Kubernetes, MemberCall, StepResult};
+use crate::labels::{CONTROLLER_MODE, GROUP, STORE_ID};
 use crate::names::{DATA, Names, ordinal_of};
 use crate::object::{Kind, ObjectRef};
-use crate::shape::READ_WRITE;
+use crate::observed::{
+    GroupMaster, Observation, Observed, ObservedBroker, ObservedDrain, ObservedElection, ObservedPod,
+    StoreState,
+};
+use crate::resources::live_config;
 use crate::step::{Action, Step};
-use crate::world::{Addresses, Errand, Kubernetes, Taken};
 
 /// Node that pods run on if no nodes are known.
 pub(super) const NODE: &str = "a-node";
@@ -45,40 +49,31 @@ pub(super) struct Simulator {
     starting: BTreeSet<String>,
 }
 
-impl Stage {
-    pub(super) fn new(validated: &Validated, facts: Facts, now: Timestamp) -> Stage {
-        let names = Names::of(validated, &facts.cluster.namespace);
-        let noted = facts
+impl Simulator {
+    pub(super) fn new(validated: &Validated, mut observed: Observed, now: Timestamp) -> Simulator {
+        let names = Names::of(validated, &observed.cluster.namespace);
+        let recorded = observed
             .claims
             .iter()
             .filter_map(|claim| Some((claim.name.clone(), claim.annotations.get(STORE_ID)?.clone())));
-        let said = facts
-            .members
-            .iter()
-            .filter_map(|(pod, answer)| Some((format!("{DATA}-{pod}"), answer.known()?.store_id.clone()?)));
-        let stores = noted.chain(said).collect();
-        let is_stuck =
-            |pod: &&PodFacts| !pod.ready && (pod.trouble.is_some() || is_slow(pod.ready_since, now));
-        let stuck = facts.pods.iter().filter(is_stuck).map(|pod| pod.uid.clone()).collect();
-        let controllers = Controllers::new(&facts);
-        let Facts { cluster, objects, pods, claims, .. } = facts;
-        let mut world = Kubernetes::new(cluster, STORAGE_CLASS, Addresses::OfNames);
-        world.objects = objects;
-        world.pods = pods.into_iter().map(|pod| (pod.name.clone(), pod)).collect();
-        world.claims = claims.into_iter().map(|claim| (claim.name.clone(), claim)).collect();
-        let beside = Facts {
-            operator: facts.operator,
-            members: facts.members,
-            storage_classes: facts.storage_classes,
-            nodes: facts.nodes,
-            drains: facts.drains,
-            copies: facts.copies,
-            secrets: facts.secrets,
-            ..Facts::default()
+        let reported = observed.members.iter().filter_map(|(pod, response)| {
+            Some((format!("{DATA}-{pod}"), response.known()?.store_id.clone()?))
+        });
+        let stores = recorded.chain(reported).collect();
+        let is_stuck = |pod: &&ObservedPod| {
+            !pod.ready && (pod.failure_reason.is_some() || start_timed_out(pod.ready_since, now))
         };
-        let mut stage = Stage {
-            world,
-            beside,
+        let stuck = observed.pods.iter().filter(is_stuck).map(|pod| pod.uid.clone()).collect();
+        let controllers = Controllers::new(&observed);
+        let mut kubernetes = Kubernetes::new(take(&mut observed.cluster), STORAGE_CLASS, Addresses::ByName);
+        kubernetes.objects = take(&mut observed.objects);
+        kubernetes.pods = observed.pods.drain(..).map(|pod| (pod.name.clone(), pod)).collect();
+        kubernetes.claims = observed.claims.drain(..).map(|claim| (claim.name.clone(), claim)).collect();
+        // Each tick computes these two fields.
+        let external = Observed { controllers: BTreeMap::new(), mounted: BTreeMap::new(), ..observed };
+        let mut simulator = Simulator {
+            kubernetes,
+            external,
             names,
             controllers,
             version: validated.cluster().spec.version.clone(),
@@ -329,10 +324,7 @@ impl Stage {
 
     /// Whether the group's recorded state is `Active`.
     pub(super) fn is_active(&self, group: u32) -> bool {
-        let groups = &self.world.cluster.status.brokers.group_statuses;
-        groups
-            .iter()
-            .any(|known| u32::try_from(known.index) == Ok(group) && known.state == GroupState::Active)
+        self.kubernetes.cluster.group(group).is_some_and(|group| group.state == GroupState::Active)
     }
 
     /// Returns the groups that currently accept messages.

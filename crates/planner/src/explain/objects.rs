@@ -34,6 +34,11 @@ fn name(finding: &Finding) -> &str {
     finding.what.split_once(' ').map_or("", |(_, name)| name)
 }
 
+fn object_finding(kind: &str, name: &str, reason: &str, message: String, action: String) -> Finding {
+    let what = format!("{kind} {name}");
+    Finding { what, reason: reason.to_owned(), message, means: String::new(), action, link: None }
+}
+
 /// Whether two findings differ only by the names of their objects, which end in numbers.
 fn has_same_cause(one: &Finding, other: &Finding) -> bool {
     let kind = |finding: &Finding| finding.what.split(' ').next().map(str::to_owned);
@@ -45,16 +50,13 @@ fn has_same_cause(one: &Finding, other: &Finding) -> bool {
         && without_digits(&one.action) == without_digits(&other.action)
 }
 
+/// Remedy for an image that cannot be pulled.
+const CHECK_IMAGE: &str = "check `version`, `image.prefix`, `image.overrides` and `image.pullSecrets`; reverting them fixes the pod";
+
 /// Remedy for each pod failure reason.
 const POD_ACTIONS: [(&str, &str); 11] = [
-    (
-        "ImagePullBackOff",
-        "check `version`, `image.prefix`, `image.overrides` and `image.pullSecrets`; setting them back mends the pod",
-    ),
-    (
-        "ErrImagePull",
-        "check `version`, `image.prefix`, `image.overrides` and `image.pullSecrets`; setting them back mends the pod",
-    ),
+    ("ImagePullBackOff", CHECK_IMAGE),
+    ("ErrImagePull", CHECK_IMAGE),
     (
         "ErrImageNeverPull",
         "`image.pullPolicy` is Never and the node has no such image: load it there, or set another policy",
@@ -101,14 +103,8 @@ fn pod_finding(pod: &Pod, input: &ExplainInput) -> Option<Finding> {
         }
         None => NOT_READY,
     };
-    Some(Finding {
-        what: format!("Pod {name}"),
-        reason,
-        message: with(&message, warning(seen.events, "Pod", name)),
-        means: String::new(),
-        action: action.replace("POD", name),
-        link: None,
-    })
+    let message = with_warning(&message, warning(input.events, "Pod", name));
+    Some(object_finding("Pod", name, &reason, message, action.replace("POD", name)))
 }
 
 fn container_failure(container: &ContainerStatus) -> Option<(String, String)> {
@@ -194,14 +190,7 @@ fn pvc_finding(claim: &PersistentVolumeClaim, input: &ExplainInput) -> Option<Fi
             ),
         ),
     };
-    Some(Finding {
-        what: format!("{kind} {name}"),
-        reason: reason.to_owned(),
-        message: with(&message, warning),
-        means: String::new(),
-        action,
-        link: None,
-    })
+    Some(object_finding(kind, name, reason, with_warning(&message, warning), action))
 }
 
 fn waits_for_its_pod(class: Option<&StorageClass>, events: &[Event], claim: &str) -> bool {
@@ -257,14 +246,8 @@ fn stateful_set_finding(set: &Value, events: &[Event]) -> Option<Finding> {
             "wait; if this persists, kubectl describe statefulset shows why its pods are not created",
         ),
     };
-    Some(Finding {
-        what: format!("StatefulSet {name}"),
-        reason: reason.to_owned(),
-        message: refusal.map_or_else(|| missing.clone(), |why| format!("{missing}: {why}")),
-        means: String::new(),
-        action: action.to_owned(),
-        link: None,
-    })
+    let message = rejection.map_or_else(|| missing.clone(), |why| format!("{missing}: {why}"));
+    Some(object_finding("StatefulSet", name, reason, message, action.to_owned()))
 }
 
 /// Returns the last warning about an object.

@@ -3,21 +3,14 @@
 
 use serde_json::{Value, json};
 
-use super::{Kubernetes, Ran};
-use crate::build::pod::template_hash;
-use crate::facts::PodFacts;
-use crate::labels::TEMPLATE_HASH;
-use crate::object::{Kind, ObjectRef};
+use super::{Kubernetes, WorkloadChanges};
+use crate::labels::{TEMPLATE_HASH, template_hash};
+use crate::object::Kind;
+use crate::observed::ObservedPod;
 
 impl Kubernetes {
-    pub(super) fn run_deployments(&mut self, ran: &mut Ran) {
-        let all = self.objects.iter();
-        let ours = all.filter(|(name, observed)| {
-            name.kind == Kind::Deployment && !observed.foreign && !observed.deleting
-        });
-        let ours: Vec<(ObjectRef, Value)> =
-            ours.map(|(name, observed)| (name.clone(), observed.json.clone())).collect();
-        for (name, json) in ours {
+    pub(super) fn run_deployments(&mut self, changes: &mut WorkloadChanges) {
+        for (name, json) in self.workloads(Kind::Deployment) {
             let replicas =
                 json["spec"]["replicas"].as_u64().and_then(|count| count.try_into().ok()).unwrap_or(0);
             self.add_pods(&name.name, &json, replicas, changes);
@@ -45,13 +38,7 @@ impl Kubernetes {
         let names = (0..replicas).map(|ordinal| format!("{deployment}-{ordinal}"));
         let free: Vec<String> = names.filter(|name| !self.pods.contains_key(name)).take(missing).collect();
         for name in free {
-            let (uid, resource_version) = (self.fresh(), self.fresh());
-            self.pods.insert(
-                name.clone(),
-                PodFacts { uid, resource_version, ..PodFacts::of_template(json, &name) },
-            );
-            ran.pods.push(name);
-            ran.changed = true;
+            self.create_pod(name, json, changes);
         }
     }
 }

@@ -8,10 +8,10 @@ use manifest::cluster::{Stateless, StatelessSpec};
 use serde_json::Value;
 
 use crate::desired::Desired;
-use crate::facts::PodFacts;
 use crate::labels::COMPONENT;
 use crate::object::Kind;
-use crate::seen::child;
+use crate::observed::ObservedPod;
+use crate::observed::members::child;
 
 /// The Deployment and pods of an enabled stateless role.
 pub(crate) struct ObservedDeployment<'a> {

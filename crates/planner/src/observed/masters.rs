@@ -1,26 +1,31 @@
 //! Determines each group's master and epoch from the controllers' leader or, if there is no leader, from the brokers.
 
-use crate::build::live_config;
 use crate::desired::Desired;
-use crate::facts::{ControllerFacts, ElectionFacts, Leader, MemberFacts, PodFacts};
-use crate::labels::{CONTROLLED, GROUP};
+use crate::labels::{CONTROLLER_MODE, GROUP};
 use crate::names::ordinal_of;
 use crate::object::Kind;
-use crate::seen::{SeenSet, child};
+use crate::observed::members::{ObservedStatefulSet, child};
+use crate::observed::{GroupMaster, ObservedBroker, ObservedController, ObservedElection, ObservedPod};
+use crate::resources::live_config;
 
 /// From the controllers' rejection of a broker that has seen a later epoch. Such a broker is not registered, so it reports
 /// this as its reason and no epoch.
 const REJECTED_AS_AHEAD: &str = "their state is outdated";
 
 impl<'a> Desired<'a> {
-    /// Returns what a controller says, if it answers.
-    pub(crate) fn controller(&self, ordinal: u32) -> Option<&'a ControllerFacts> {
-        self.facts.controllers.get(&self.names.controller(ordinal))?.known()
+    /// Returns a broker's status, if it responded.
+    pub(crate) fn broker(&self, pod: &str) -> Option<&'a ObservedBroker> {
+        self.observed.members.get(pod)?.known()
     }
 
-    /// Returns the controllers' leader: its ordinal, and what it says. Of two that say so, the one of the recorded identity
-    /// counts, then the one that knows of more elections.
-    pub(crate) fn leading_controller(&self) -> Option<(u32, &'a ControllerFacts)> {
+    /// Returns a controller's status, if it responded.
+    pub(crate) fn controller(&self, ordinal: u32) -> Option<&'a ObservedController> {
+        self.observed.controllers.get(&self.names.controller(ordinal))?.known()
+    }
+
+    /// Returns the ordinal and status of the controllers' leader. If several claim leadership, prefers the one with the
+    /// recorded identity, then the one that has seen more elections.
+    pub(crate) fn leading_controller(&self) -> Option<(u32, &'a ObservedController)> {
         let recorded =
             self.observed.cluster.status.controllers.as_ref().and_then(|status| status.identity.as_ref());
         let responses = self
@@ -123,8 +128,7 @@ impl<'a> Desired<'a> {
         self.observed.pods.iter().filter(move |pod| pod.labels.get(GROUP) == Some(&label))
     }
 
-    fn answers_of(&self, group: u32) -> impl Iterator<Item = (u32, &'a MemberFacts)> {
-        self.pods_of(group)
-            .filter_map(|pod| Some((ordinal_of(&pod.name)?, self.facts.members.get(&pod.name)?.known()?)))
+    fn responses_of(&self, group: u32) -> impl Iterator<Item = (u32, &'a ObservedBroker)> {
+        self.pods_of(group).filter_map(|pod| Some((ordinal_of(&pod.name)?, self.broker(&pod.name)?)))
     }
 }

@@ -4,12 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use crate::build::pod::template_hash;
 use crate::desired::Desired;
-use crate::facts::{Answer, ClaimFacts, Leader, MemberFacts, Observed, PodFacts, StoreState};
-use crate::labels::{COMPONENT, GROUP, Part};
+use crate::labels::{COMPONENT, GROUP, Part, group_of, template_hash};
 use crate::names::ordinal_of;
 use crate::object::{Kind, ObjectRef};
+use crate::observed::{GroupMaster, ObservedBroker, ObservedObject, ObservedPod, ObservedPvc, StoreState};
 
 /// The StatefulSets, pods and PVCs of all members.
 pub(crate) struct ObservedMembers<'a> {
@@ -73,9 +72,9 @@ impl<'a> ObservedMembers<'a> {
             if reference.name == set_name {
                 name_servers.set = Some(ObservedStatefulSet::of(object));
             } else if reference.name == desired.names.controllers() {
-                controllers.role.set = Some(SeenSet::of(observed));
-            } else if let Some(group) = group_label(observed.json.pointer("/metadata/labels")) {
-                groups.entry(group).or_default().role.set = Some(SeenSet::of(observed));
+                controllers.workload.set = Some(ObservedStatefulSet::of(object));
+            } else if let Some(group) = group_of(&object.json) {
+                groups.entry(group).or_default().workload.set = Some(ObservedStatefulSet::of(object));
             }
         }
         for pod in &state.pods {
@@ -83,10 +82,8 @@ impl<'a> ObservedMembers<'a> {
             match pod.labels.get(GROUP).and_then(|group| group.parse().ok()) {
                 Some(group) => {
                     let group = groups.entry(group).or_default();
-                    group.role.pods.insert(ordinal, pod);
-                    if let Some(Answer::Known(answer)) = facts.members.get(&pod.name) {
-                        group.answers.insert(ordinal, answer);
-                    }
+                    group.workload.pods.insert(ordinal, pod);
+                    group.responses.extend(desired.broker(&pod.name).map(|response| (ordinal, response)));
                 }
                 None if pod.labels.get(COMPONENT).is_some_and(|component| component == "namesrv") => {
                     name_servers.pods.insert(ordinal, pod);
@@ -119,7 +116,17 @@ impl<'a> ObservedMembers<'a> {
 
     /// Whether any broker pod exists.
     pub(crate) fn has_brokers(&self) -> bool {
-        self.groups.values().any(|group| !group.role.pods.is_empty())
+        self.groups.values().any(|group| !group.workload.pods.is_empty())
+    }
+
+    /// Returns the PVCs of all broker groups.
+    pub(crate) fn broker_claims(&self) -> impl Iterator<Item = &'a ObservedPvc> {
+        self.groups.values().flat_map(|group| group.claims.values().copied())
+    }
+
+    /// Returns the indexes of the groups that have a volume that may contain messages.
+    pub(crate) fn groups_with_data(&self) -> impl Iterator<Item = u32> {
+        self.groups.iter().filter(|(_, group)| group.may_have_data()).map(|(index, _)| *index)
     }
 }
 
@@ -154,6 +161,11 @@ impl ObservedWorkload<'_> {
         (0..self.replicas()).filter(|ordinal| self.is_ready(*ordinal))
     }
 
+    /// Returns the ordinals of all ready pods, including surplus ones.
+    pub(crate) fn ready_pods(&self) -> impl Iterator<Item = u32> {
+        self.pods.keys().copied().filter(|ordinal| self.is_ready(*ordinal))
+    }
+
     /// Whether the StatefulSet exists and all its replicas are ready.
     pub(crate) fn all_ready(&self) -> bool {
         self.set.is_some_and(|set| (0..set.replicas).all(|ordinal| self.is_ready(ordinal)))
@@ -161,8 +173,7 @@ impl ObservedWorkload<'_> {
 
     /// Whether all replicas other than `ordinal` are ready.
     pub(crate) fn others_ready(&self, ordinal: u32) -> bool {
-        let replicas = self.set.map_or(0, |set| set.replicas);
-        (0..replicas).filter(|other| *other != ordinal).all(|other| self.is_ready(other))
+        (0..self.replicas()).filter(|other| *other != ordinal).all(|other| self.is_ready(other))
     }
 
     /// Returns the highest pod ordinal plus one, which is the number of members that need addresses.
@@ -234,18 +245,14 @@ impl ObservedGroup<'_> {
         self.responses.get(&ordinal).map(|response| response.store)
     }
 
-    fn asked(&self) -> impl Iterator<Item = u32> {
-        let master = self.leader.ordinal();
-        let ready = self.role.pods.keys().copied().filter(|ordinal| self.role.is_ready(*ordinal));
-        master.into_iter().chain(ready.filter(move |ordinal| Some(*ordinal) != master))
+    fn master_and_ready_members(&self) -> impl Iterator<Item = u32> {
+        let master = self.master.ordinal();
+
+        master.into_iter().chain(self.workload.ready_pods().filter(move |ordinal| Some(*ordinal) != master))
     }
 }
 
-fn group_label(labels: Option<&Value>) -> Option<u32> {
-    labels?.get(GROUP)?.as_str()?.parse().ok()
-}
-
-/// Returns a child that is ours.
-pub(crate) fn child<'a>(desired: &Desired<'a>, kind: Kind, name: &str) -> Option<&'a Observed> {
-    desired.facts.objects.get(&ObjectRef::new(kind, name)).filter(|observed| !observed.foreign)
+/// Returns a child resource, if it exists and the cluster owns it.
+pub(crate) fn child<'a>(desired: &Desired<'a>, kind: Kind, name: &str) -> Option<&'a ObservedObject> {
+    desired.observed.objects.get(&ObjectRef::new(kind, name)).filter(|object| !object.foreign)
 }

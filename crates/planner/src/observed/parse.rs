@@ -5,11 +5,14 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::{ContainerStatus, Node, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::storage::v1::StorageClass;
 use k8s_openapi::jiff::Timestamp;
+use serde::Deserialize;
 use serde_json::Value;
 
 use crate::access::VOLUME;
-use crate::facts::{ClaimFacts, ClusterFacts, NodeFacts, Observed, PodFacts, StorageClassFacts};
 use crate::names::DATA;
+use crate::observed::{
+    ObservedCluster, ObservedNode, ObservedObject, ObservedPod, ObservedPvc, ObservedStorageClass,
+};
 
 const DEFAULT_CLASS: &str = "storageclass.kubernetes.io/is-default-class";
 const ZONE: &str = "topology.kubernetes.io/zone";
@@ -23,7 +26,6 @@ impl ObservedCluster {
     /// Fails if this version cannot parse the status, because a newer operator or a manual edit wrote it.
     pub fn read(json: &Value) -> Result<ObservedCluster, serde_json::Error> {
         let text = |path: &str| json.pointer(path).and_then(Value::as_str).unwrap_or_default().to_owned();
-        let status = json.get("status").filter(|status| !status.is_null());
         let list = json.pointer("/metadata/finalizers").and_then(Value::as_array).into_iter().flatten();
         let annotations =
             json.pointer("/metadata/annotations").and_then(Value::as_object).into_iter().flatten();
@@ -38,10 +40,7 @@ impl ObservedCluster {
                 .collect(),
             finalizers: list.filter_map(|name| name.as_str().map(str::to_owned)).collect(),
             deleting: json.pointer("/metadata/deletionTimestamp").is_some(),
-            status: status
-                .map(|status| serde_json::from_value(status.clone()))
-                .transpose()?
-                .unwrap_or_default(),
+            status: Option::deserialize(&json["status"])?.unwrap_or_default(),
         })
     }
 }
@@ -79,8 +78,8 @@ impl ObservedPod {
             uid: metadata.uid.clone().unwrap_or_default(),
             resource_version: metadata.resource_version.clone().unwrap_or_default(),
             created: metadata.creation_timestamp.as_ref().map(|time| time.0),
-            labels: metadata.labels.clone().unwrap_or_default().into_iter().collect(),
-            annotations: metadata.annotations.clone().unwrap_or_default().into_iter().collect(),
+            labels: metadata.labels.clone().unwrap_or_default(),
+            annotations: metadata.annotations.clone().unwrap_or_default(),
             image: spec.and_then(|spec| spec.containers.first()?.image.clone()).unwrap_or_default(),
             mounts_access: volumes.clone().any(|volume| volume.name == VOLUME),
             config_maps: volumes
@@ -140,8 +139,8 @@ impl ObservedPvc {
             name: metadata.name.clone().unwrap_or_default(),
             uid: metadata.uid.clone().unwrap_or_default(),
             resource_version: metadata.resource_version.clone().unwrap_or_default(),
-            labels: metadata.labels.clone().unwrap_or_default().into_iter().collect(),
-            annotations: metadata.annotations.clone().unwrap_or_default().into_iter().collect(),
+            labels: metadata.labels.clone().unwrap_or_default(),
+            annotations: metadata.annotations.clone().unwrap_or_default(),
             requested: requests.and_then(|all| Some(all.get("storage")?.0.clone())).unwrap_or_default(),
             capacity: status.and_then(|status| Some(status.capacity.as_ref()?.get("storage")?.0.clone())),
             storage_class: spec.and_then(|spec| spec.storage_class_name.clone()),

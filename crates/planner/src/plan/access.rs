@@ -12,13 +12,16 @@ use serde_json::{Value, json};
 
 use super::children::collision;
 use super::ensure;
-use crate::access::{Chain, Entry, Issue, Keys, MEMBER, Posture, Record, SERVER, SUPER_USERS, text};
-use crate::build::{access_files, annotated};
+use crate::access::{
+    Chain, Entry, Keys, MEMBER, Record, SERVER, SUPER_USERS, SecretWrite, SecurityModes, text,
+};
 use crate::desired::Desired;
-use crate::facts::{Observed, SecretFacts};
-use crate::labels::{CONTENTS, Part};
+use crate::desired::topology::Topology;
+use crate::labels::{Part, SECRET_CONTENTS};
 use crate::object::{Kind, Object, ObjectRef};
-use crate::shape::Shape;
+use crate::observed::{ObservedObject, ObservedSecret};
+use crate::resources::access_files;
+use crate::resources::child::annotated;
 use crate::step::{Action, Step, Waiting};
 use modes::Prerequisites;
 
@@ -173,7 +176,7 @@ fn deliver(desired: &Desired, record: &mut Record, decision: &mut Decision) {
             desired.names.access_secret(),
             delivery::DELIVERY_TIMEOUT_S
         );
-        decision.waiting.push(Waiting { reason: "StepFailed", message, blocked: true });
+        decision.waiting.push(Waiting::blocked("StepFailed", message));
     }
 }
 
@@ -187,7 +190,7 @@ fn progress(desired: &Desired, record: &Record, decision: &Decision) -> Option<W
             Some(pod) => format!("{} has to restart before it gets Secret {name}", pod.name),
             None => format!("members load TLS and access control from Secret {name}, step by step"),
         };
-        Waiting { reason: "Securing", message, blocked: false }
+        Waiting::pending("Securing", message)
     })
 }
 
@@ -234,9 +237,10 @@ impl Decision {
             ensure::first_difference(&object.json["metadata"], &observed.json["metadata"], "").is_some()
         });
         if differs || !entries.is_empty() {
-            let over = observed.map(|observed| (observed.uid.clone(), observed.resource_version.clone()));
-            self.steps
-                .push(Step { event, ..Step::quiet(Action::Issue(Issue { object, over, entries }), reason) });
+            let precondition =
+                observed.map(|observed| (observed.uid.clone(), observed.resource_version.clone()));
+            let action = Action::WriteSecret(SecretWrite { object, precondition, entries });
+            self.steps.push(Step { event, ..Step::non_disruptive(action, reason) });
         }
         true
     }
@@ -267,19 +271,12 @@ fn source<'a>(
     field: &str,
     name: &str,
     remedy: &str,
-) -> Result<Option<&'a SecretFacts>, Waiting> {
-    let missing = || Waiting {
-        reason: "SecretMissing",
-        message: format!("{field}: there is no Secret {name}: {remedy}"),
-        blocked: true,
-    };
-    desired.facts.secrets.get(name).map(|found| found.as_ref().ok_or_else(missing)).transpose()
+) -> Result<Option<&'a ObservedSecret>, Waiting> {
+    let missing =
+        || Waiting::blocked("SecretMissing", format!("{field}: there is no Secret {name}: {remedy}"));
+    desired.observed.secrets.get(name).map(|found| found.as_ref().ok_or_else(missing)).transpose()
 }
 
 fn unusable(field: &str, name: &str, why: &str) -> Waiting {
-    Waiting {
-        reason: "SecretUnusable",
-        message: format!("{field}: Secret {name} cannot be used: {why}"),
-        blocked: true,
-    }
+    Waiting::blocked("SecretUnusable", format!("{field}: Secret {name} cannot be used: {why}"))
 }

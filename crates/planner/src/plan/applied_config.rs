@@ -3,12 +3,12 @@
 use k8s_openapi::jiff::Timestamp;
 
 use super::groups::Records;
-use super::groups_that_run;
-use crate::build;
-use crate::build::live_config::{self, told};
 use crate::desired::Desired;
-use crate::labels::PERMISSION_SINCE;
-use crate::seen::Seen;
+use crate::labels::PERMISSION_CHANGED_AT;
+use crate::observed::members::ObservedMembers;
+use crate::plan::outcome::running_groups;
+use crate::resources;
+use crate::resources::live_config::{self, configured};
 
 /// Returns since when all members of a group have had a permission. They must also run the current revision, because a
 /// member on an older one may still apply an intermediate revision with another permission.

@@ -3,18 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::jiff::Timestamp;
+use manifest::cluster::status::GroupState;
 use serde_json::{Value, json};
 
-use super::{Outcome, access, ensure, groups_that_run, volumes};
-use crate::build::secret_keys;
+use super::{access, ensure, volumes};
 use crate::desired::Desired;
-use crate::facts::Observed;
-use crate::labels::GROUP;
+use crate::labels::group_of;
 use crate::object::{Kind, Object, ObjectRef};
-use crate::seen::{Seen, child};
-use crate::stateless::is_disabled;
-use crate::step::{Action, Class, MIGRATES, Step, Waiting};
-use manifest::cluster::status::GroupState;
+use crate::observed::ObservedObject;
+use crate::observed::deployments::is_disabled;
+use crate::observed::members::{ObservedMembers, child};
+use crate::plan::outcome::{Outcome, running_groups};
+use crate::resources::secrets::secret_keys;
+use crate::step::{Action, Class, MIGRATION_EVENT, Step, Waiting};
 
 /// Number of static ConfigMap versions that are retained for a rollback.
 const RETAINED_STATIC_CONFIGS: usize = 3;
@@ -69,14 +70,13 @@ pub(super) fn ensure_children(
             reason: if fewer { format!("{} gets fewer pods", object.reference.name) } else { why },
             event: None,
         };
-        let group = object.json["metadata"]["labels"][GROUP].as_str().and_then(|group| group.parse().ok());
         let migrates = |group: &u32| {
             stops
                 && !desired.spec().stopped
                 && desired.needs_migration(*group)
                 && running_groups(&outcome.records).any(|runs| runs == *group)
         };
-        if let Some(group) = group.filter(migrates) {
+        if let Some(group) = group_of(&object.json).filter(migrates) {
             step.reason = format!("all members of group {group} stop, and start again in mode Controller");
             step.event = Some(MIGRATION_EVENT);
         }
@@ -91,23 +91,19 @@ pub(super) fn ensure_children(
 pub(super) fn collision(reference: &ObjectRef) -> Waiting {
     let message =
         format!("{reference} exists and belongs to someone else; delete it, or name the cluster differently");
-    Waiting { reason: "NameCollision", message, blocked: true }
+    Waiting::blocked("NameCollision", message)
 }
 
 fn create(object: &Object) -> Step {
-    let reason = format!("{} is missing", object.reference);
-    match object.reference.kind {
-        Kind::Secret => Step::quiet(
-            Action::CreateSecret { object: object.clone(), keys: secret_keys(object).to_vec() },
-            reason,
-        ),
-        _ => Step::quiet(Action::Create(object.clone()), reason),
-    }
+    let action = match object.reference.kind {
+        Kind::Secret => Action::CreateSecret { object: object.clone(), keys: secret_keys(object).to_vec() },
+        _ => Action::Create(object.clone()),
+    };
+    Step::non_disruptive(action, format!("{} is missing", object.reference))
 }
 
-fn has_key(secret: &Observed, key: &str) -> bool {
-    let text = secret.json.get("data").and_then(|data| data.get(key)?.as_str());
-    text.is_some_and(|text| !text.is_empty())
+fn has_key(secret: &ObservedObject, key: &str) -> bool {
+    secret.json["data"][key].as_str().is_some_and(|text| !text.is_empty())
 }
 
 /// Whether a StatefulSet must be recreated because its volume claim templates, which are immutable, differ.
@@ -119,11 +115,10 @@ fn needs_recreation(desired: &Desired, object: &Object) -> bool {
         })
 }
 
-/// Whether a StatefulSet that is made anew may be for no pods: those of its group go, or the cluster stops and it has
-/// none. Any other would take pods away that only lost theirs.
-fn may_be_for_none(desired: &Desired, outcome: &Outcome, set: &Object) -> bool {
-    let group = || set.json.pointer("/metadata/labels")?.get(GROUP)?.as_str()?.parse::<u32>().ok();
-    let record = group().and_then(|group| outcome.records.groups.get(&group));
+/// Whether a missing StatefulSet may be created with zero replicas: its group is being removed, or the cluster is
+/// stopped and it has no pods. Otherwise it would terminate pods that were only orphaned.
+fn may_create_empty(desired: &Desired, outcome: &Outcome, set: &Object) -> bool {
+    let record = group_of(&set.json).and_then(|group| outcome.records.groups.get(&group));
     let removed = record.is_some_and(|record| record.state == GroupState::Removing);
     let start = format!("{}-", set.reference.name);
     let has_pods = desired.observed.pods.iter().any(|pod| pod.name.starts_with(&start));
@@ -160,16 +155,16 @@ pub(super) fn delete_leftovers(
                 if set.is_some_and(|set| set.replicas == 0 && set.pods == 0) {
                     obsolete.push(reference);
                 } else if !outcome.waiting.iter().any(|waiting| waiting.reason == "Creating") {
-                    let message = format!("{reference} is of no group; scale it to 0 if it is not needed");
-                    outcome.waiting.push(Waiting { reason: "Blocked", message, blocked: true });
+                    let message =
+                        format!("{reference} belongs to no group; scale it to 0 if it is not needed");
+                    outcome.waiting.push(Waiting::blocked("Blocked", message));
                 }
             }
             Kind::ConfigMap if observed.json.get("immutable") == Some(&json!(true)) => {
                 let prefix = reference.name.rsplit_once('-').map_or("", |(start, _)| start);
                 let still_used = mounted.contains(&reference.name);
-                let group = observed.json.pointer("/metadata/labels").and_then(|all| all.get(GROUP));
-                let known = group.and_then(Value::as_str).and_then(|group| group.parse().ok());
-                let of_removed = known.is_some_and(|group: u32| !outcome.records.groups.contains_key(&group));
+                let group = group_of(&observed.json);
+                let of_removed = group.is_some_and(|group| !outcome.records.groups.contains_key(&group));
                 if (of_removed || is_disabled(desired, &observed.json)) && !still_used {
                     obsolete.push(reference);
                 } else if !still_used {
@@ -184,9 +179,8 @@ pub(super) fn delete_leftovers(
         configs.sort_by_key(|(reference, created)| (std::cmp::Reverse(*created), reference.name.clone()));
         obsolete.extend(configs.iter().skip(RETAINED_STATIC_CONFIGS - 1).map(|(reference, _)| *reference));
     }
-    for reference in gone {
-        let uid =
-            desired.facts.objects.get(reference).map(|observed| observed.uid.clone()).unwrap_or_default();
+    for reference in obsolete {
+        let uid = desired.observed.objects[reference].uid.clone();
         let reason = format!("{reference} is not needed any more");
         outcome.steps.push(Step::non_disruptive(Action::Delete { object: reference.clone(), uid }, reason));
     }

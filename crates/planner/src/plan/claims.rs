@@ -1,23 +1,24 @@
 //! Plans steps that resize, annotate, recreate and delete PVCs.
 
 use manifest::cluster::WhenScaled;
-use serde_json::json;
-
-use super::shaping::{AllVolumes, how_to_give_up, is_given_up};
-use super::{Outcome, volumes};
-use crate::desired::Desired;
-use crate::facts::{ClaimFacts, StoreState};
-use crate::labels::{ADOPT, CLUSTER_UID, STORE_ID};
-use crate::seen::{Seen, SeenGroup};
-use crate::step::{Action, Class, Step, Waiting};
 use manifest::cluster::status::GroupState;
+use serde_json::{Value, json};
+
+use super::topology::{AllVolumes, discard_instructions, is_discarded};
+use super::volumes;
+use crate::desired::Desired;
+use crate::labels::{ADOPT, CLUSTER_UID, STORE_ID};
+use crate::observed::members::{ObservedGroup, ObservedMembers};
+use crate::observed::{ObservedPvc, StoreState};
+use crate::plan::outcome::Outcome;
+use crate::step::{Action, Class, Step, Waiting};
 
 pub(super) fn grow(group: &ObservedGroup, name: String, volumes: &volumes::Volumes, outcome: &mut Outcome) {
     for (name, patch) in &volumes.patches {
         let Some(claim) = group.claims.values().find(|claim| claim.name == *name) else { continue };
-        let action = Action::PatchClaim { claim: name.clone(), uid: claim.uid.clone(), patch: patch.clone() };
-        let reason = format!("volume claim {name} is to be as the manifest says");
-        outcome.steps.push(Step { event: Some("VolumeResized"), ..Step::quiet(action, reason) });
+        let action = patch_claim(claim, patch.clone());
+        let reason = format!("volume claim {name} is updated to match the manifest");
+        outcome.steps.push(Step { event: Some("VolumeResized"), ..Step::non_disruptive(action, reason) });
     }
     let claims = group.claims.values();
     let pending = claims.filter(|claim| {
@@ -47,14 +48,21 @@ pub(super) fn recreate_unbound(group: &ObservedGroup, volumes: &volumes::Volumes
     }
 }
 
-/// Takes the volumes of the cluster of that uid over, before anything else is recorded or made.
-pub(super) fn take_back(desired: &Desired, seen: &Seen, earlier: &str, outcome: &mut Outcome) {
-    let claims = seen.groups.values().flat_map(|group| group.claims.values());
-    for claim in claims.filter(|claim| claim.annotations.get(CLUSTER_UID).is_some_and(|uid| uid == earlier)) {
-        let patch = json!({ "metadata": { "annotations": { CLUSTER_UID: desired.facts.cluster.uid } } });
-        let action = Action::PatchClaim { claim: claim.name.clone(), uid: claim.uid.clone(), patch };
+/// Adopts the volumes of the cluster with uid `predecessor`, before anything else is recorded or created.
+pub(super) fn adopt_volumes(
+    desired: &Desired,
+    members: &ObservedMembers,
+    predecessor: &str,
+    outcome: &mut Outcome,
+) {
+    let claims = members.broker_claims();
+    for claim in
+        claims.filter(|claim| claim.annotations.get(CLUSTER_UID).is_some_and(|uid| uid == predecessor))
+    {
+        let patch = json!({ "metadata": { "annotations": { CLUSTER_UID: desired.observed.cluster.uid } } });
+        let action = patch_claim(claim, patch);
         let reason = format!(
-            "volume claim {} is of the cluster that had this name and shape before (uid {earlier}): it goes on with its \
+            "volume claim {} belongs to the previous cluster with this name and topology (uid {predecessor}): it is adopted with its \
              messages",
             claim.name
         );
@@ -66,17 +74,30 @@ pub(super) fn delete_claim(claim: &ObservedPvc) -> Action {
     Action::DeleteClaim { claim: claim.name.clone(), uid: claim.uid.clone(), resource_version: None }
 }
 
-/// Notes on claims whose they are and which store is on them, so that the next cluster knows.
-pub(super) fn note_on_claims(desired: &Desired, seen: &Seen, volumes: &AllVolumes, outcome: &mut Outcome) {
-    let uid = &desired.facts.cluster.uid;
-    for (index, group) in &seen.groups {
-        let goes = |claim: &ClaimFacts| volumes.get(index).is_some_and(|all| all.anew.contains(&claim.name));
-        for (ordinal, claim) in group.claims.iter().filter(|(_, claim)| !claim.deleting && !goes(claim)) {
-            let mut notes = json!({});
-            let of = claim.annotations.get(CLUSTER_UID);
-            let adopted = of == desired.facts.cluster.annotations.get(ADOPT);
-            if of != Some(uid) && (of.is_none() || adopted || claim.unbound) {
-                notes[CLUSTER_UID] = json!(uid);
+fn patch_claim(claim: &ObservedPvc, patch: Value) -> Action {
+    Action::PatchClaim { claim: claim.name.clone(), uid: claim.uid.clone(), patch }
+}
+
+/// Annotates PVCs with their cluster's uid and their store id, so that a later cluster can identify them.
+pub(super) fn annotate_claims(
+    desired: &Desired,
+    members: &ObservedMembers,
+    volumes: &AllVolumes,
+    outcome: &mut Outcome,
+) {
+    let uid = &desired.observed.cluster.uid;
+    for (index, group) in &members.groups {
+        let is_recreated = |claim: &ObservedPvc| {
+            volumes.get(index).is_some_and(|all| all.recreate_claims.contains(&claim.name))
+        };
+        for (ordinal, claim) in
+            group.claims.iter().filter(|(_, claim)| !claim.deleting && !is_recreated(claim))
+        {
+            let mut annotations = json!({});
+            let owner = claim.annotations.get(CLUSTER_UID);
+            let adopted = owner == desired.observed.cluster.annotations.get(ADOPT);
+            if owner != Some(uid) && (owner.is_none() || adopted || claim.unbound) {
+                annotations[CLUSTER_UID] = json!(uid);
             }
             let response = group
                 .responses
@@ -86,13 +107,12 @@ pub(super) fn note_on_claims(desired: &Desired, seen: &Seen, volumes: &AllVolume
             if store.is_some() && claim.annotations.get(STORE_ID) != store {
                 annotations[STORE_ID] = json!(store);
             }
-            if notes != json!({}) {
-                let action = Action::PatchClaim {
-                    claim: claim.name.clone(),
-                    uid: claim.uid.clone(),
-                    patch: json!({ "metadata": { "annotations": notes } }),
-                };
-                outcome.steps.push(Step::quiet(action, format!("whose volume claim {} is", claim.name)));
+            if annotations != json!({}) {
+                let action = patch_claim(claim, json!({ "metadata": { "annotations": annotations } }));
+                outcome.steps.push(Step::non_disruptive(
+                    action,
+                    format!("volume claim {} is annotated with its owner", claim.name),
+                ));
             }
         }
     }
@@ -123,15 +143,11 @@ pub(super) fn remove_claims(desired: &Desired, members: &ObservedMembers, outcom
             unused && !claim.deleting && claim.annotations.get(CLUSTER_UID) == uid
         });
         if let Some((_, claim)) = claims.next() {
-            return Some(Step {
-                action: delete_claim(claim),
-                class: Class::DataRemoval,
-                reason: format!(
-                    "storage.whenScaled is Delete: volume claim {} goes with its member",
-                    claim.name
-                ),
-                event: None,
-            });
+            let reason = format!(
+                "storage.whenScaled is Delete: volume claim {} is deleted with its member",
+                claim.name
+            );
+            return Some(Step::new(Class::DataRemoval, delete_claim(claim), reason));
         }
     }
     None
@@ -152,27 +168,17 @@ pub(super) fn replace_lost(
                     "the volume of claim {name} is gone; restore it, or discard its data: {}",
                     discard_instructions(desired, group, *index, *ordinal)
                 );
-                outcome.waiting.push(Waiting { reason: "VolumeLost", message, blocked: true });
+                outcome.waiting.push(Waiting::blocked("VolumeLost", message));
                 continue;
             }
             if !claim.deleting {
-                return Some(Step {
-                    action: delete_claim(claim),
-                    class: Class::DataRemoval,
-                    reason: format!("the volume of claim {name} is gone and given up"),
-                    event: None,
-                });
+                let reason = format!("the volume of claim {name} is gone and its data is discarded");
+                return Some(Step::new(Class::DataRemoval, delete_claim(claim), reason));
             }
-            // Kubernetes keeps a claim as long as a pod waits for it.
-            if let Some(pod) = group.role.pods.get(ordinal).filter(|pod| !pod.terminating && !pod.ready) {
-                let (pod, uid, resource_version) =
-                    (pod.name.clone(), pod.uid.clone(), pod.resource_version.clone());
-                return Some(Step {
-                    reason: format!("{pod} waits for a volume that is gone"),
-                    action: Action::DeletePod { pod, uid, resource_version },
-                    class: Class::MemberLoss,
-                    event: None,
-                });
+            // Kubernetes does not remove a PVC while a pod refers to it.
+            if let Some(pod) = group.workload.pods.get(ordinal).filter(|pod| !pod.terminating && !pod.ready) {
+                let reason = format!("{} waits for a volume that is gone", pod.name);
+                return Some(Step::new(Class::MemberLoss, Action::delete_pod(pod), reason));
             }
         }
     }

@@ -4,18 +4,19 @@
 use manifest::cluster::UncleanElection;
 
 use super::groups::Records;
-use super::shaping::expected_store;
-use super::{Outcome, roll};
+use super::rollout;
+use super::topology::expected_store;
 use crate::desired::Desired;
-use crate::facts::{Leader, StoreState};
 use crate::labels::{ELECT_UNCLEAN, SWITCHOVER};
-use crate::request::Request;
-use crate::seen::{Seen, SeenGroup};
-use crate::step::{Action, Class, Order, Step, Waiting};
+use crate::observed::members::{ObservedGroup, ObservedMembers};
+use crate::observed::switchover::Request;
+use crate::observed::{GroupMaster, StoreState};
+use crate::plan::outcome::Outcome;
+use crate::step::{ControllerCommand, Step, Waiting};
 
-fn order(desired: &Desired, order: Order, class: Class, event: &'static str, reason: String) -> Option<Step> {
-    let pod = desired.names.controller(desired.leading_controller()?.0);
-    Some(Step { action: Action::Order { pod, order }, class, reason, event: Some(event) })
+/// Returns the step that sends a command to the controllers' leader, or `None` if there is no leader.
+fn command(desired: &Desired, command: ControllerCommand, reason: String) -> Option<Step> {
+    Some(Step::command(desired.names.controller(desired.leading_controller()?.0), command, reason))
 }
 
 /// Returns the step that switches a group's master over to another member.
@@ -23,7 +24,7 @@ pub(super) fn switchover(desired: &Desired, index: u32, from: u32, to: u32, why:
     let names = &desired.names;
     let reason = format!("{} hands over to {}: {why}", names.broker(index, from), names.broker(index, to));
     let group = manifest::group_name(desired.validated, index);
-    order(desired, Order::Switchover { group, from, to }, Class::WritePause, "Switchover", reason)
+    command(desired, ControllerCommand::Switchover { group, from, to }, reason)
 }
 
 /// Returns the members that can become the master, best first. They must be in sync and not about to be scaled in.
@@ -76,7 +77,7 @@ pub(super) fn requested(desired: &Desired, members: &ObservedMembers, outcome: &
                 Ok(step) => steps.extend(step),
                 Err(why) => {
                     let message = format!("{annotation}={entry}: {why}; change the annotation, or remove it");
-                    outcome.waiting.push(Waiting { reason: "RequestRefused", message, blocked: true });
+                    outcome.waiting.push(Waiting::blocked("RequestRefused", message));
                 }
             }
         }
@@ -135,13 +136,13 @@ fn decide_request(
     let reason =
         format!("{pod} is elected although it may lack acknowledged messages: requested by {ELECT_UNCLEAN}");
     let group = manifest::group_name(desired.validated, index);
-    Ok(order(desired, Order::ElectUnclean { group, member }, Class::DataRemoval, "UncleanElection", reason))
+    Ok(command(desired, ControllerCommand::ElectUnclean { group, member }, reason))
 }
 
 /// Removes deleted groups, removed members and discarded stores from the controllers' state.
 pub(super) fn forget(desired: &Desired, members: &ObservedMembers, records: &Records) -> Vec<Step> {
     let mut steps = Vec::new();
-    let mut tell = |what, reason| steps.extend(order(desired, what, Class::None, "MemberForgotten", reason));
+    let mut send = |what, reason| steps.extend(command(desired, what, reason));
     for (index, election) in (0..records.next).filter_map(|index| Some((index, desired.election(index)?))) {
         let name = manifest::group_name(desired.validated, index);
         if !records.groups.contains_key(&index) {

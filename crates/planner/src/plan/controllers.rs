@@ -1,15 +1,17 @@
 //! Plans the number, settings and restarts of the controllers. The Raft leader adapts the group to the configured peer
 //! list, one member at a time. A pod is removed only after it has left the group.
 
-use super::claims::{delete_claim, grow, make_anew};
-use super::restarts::{Ahead, hold, restart_step, template_of};
-use super::{Outcome, outdated, volumes};
-use crate::build::{self, live_config};
+use super::claims::{delete_claim, grow, recreate_unbound};
+use super::restarts::{PriorRestarts, hash_of_template, hold, restart_step};
+use super::{outdated, volumes};
 use crate::desired::Desired;
-use crate::facts::PeerFacts;
+use crate::desired::topology::{ControllerTopology, VolumeTemplate};
 use crate::object::Kind;
-use crate::seen::{Seen, child};
-use crate::shape::{ControllersShape, VolumeShape};
+use crate::observed::ObservedPeer;
+use crate::observed::members::{ObservedMembers, child};
+use crate::plan::outcome::Outcome;
+use crate::plan::volumes::for_controller_storage;
+use crate::resources::{self, live_config};
 use crate::step::{Class, Step, Waiting};
 
 /// Returns the current controller topology, and adds the steps for the controllers' volumes.
@@ -44,45 +46,37 @@ pub(super) fn topology(
     };
     if replicas > wanted && !desired.spec().stopped {
         let message =
-            format!("controllers go from {replicas} to {wanted} when the others have left the Raft group");
-        outcome.waiting.push(Waiting { reason: "ScalingIn", message, blocked: false });
+            format!("controllers scale from {replicas} to {wanted} when the others have left the Raft group");
+        outcome.waiting.push(Waiting::pending("ScalingIn", message));
     }
-    let made = all.role.set.and_then(|set| volumes::made(&set.observed.json));
-    let volumes = volumes::decide(
-        &VolumeShape::of_controllers(&spec.storage),
-        made,
-        &volumes::There::of(desired, all),
-        desired.now,
-    );
-    make_anew(all, &volumes, outcome);
+    let volumes = volumes::decide_group(desired, all, &VolumeTemplate::of_controllers(&spec.storage));
+    recreate_unbound(all, &volumes, outcome);
     grow(all, desired.names.controllers(), &volumes, outcome);
     outcome.waiting.extend(
         volumes
             .waiting
             .map(|waiting| Waiting { message: for_controller_storage(&waiting.message), ..waiting }),
     );
-    let floor = floor(desired, seen, effective.min_in_sync_replicas);
-    Some(ControllersShape {
+    Some(ControllerTopology {
         replicas,
         peers,
-        addressed: running.max(all.role.highest()),
-        floor,
-        volume: volumes.shape,
+        addressed: running.max(all.workload.highest()),
+        min_in_sync_replicas: min_in_sync(desired, members, effective.min_in_sync_replicas),
+        volume: volumes.template,
     })
 }
 
-/// Returns what is said of brokers' volumes with the fields of controllers: the same rules hold for both.
-pub(crate) fn of_controllers(message: &str) -> String {
-    message.replace("brokers.storage", "controllers.storage")
-}
-
-/// A floor is raised when every group has that many members in sync: until then it would stop their writes.
-fn floor(desired: &Desired, seen: &Seen, wanted: u32) -> u32 {
-    let running = || seen.groups.values().map(|group| &group.role).filter(|role| role.replicas() > 0);
-    let smallest = || running().map(|role| role.replicas()).min().unwrap_or(wanted);
-    let before =
-        told(desired, "minInSyncReplicas").and_then(|floor| floor.parse().ok()).unwrap_or_else(smallest);
-    let in_sync = running().filter_map(|role| u32::try_from(role.ready().count()).ok()).min().unwrap_or(0);
+/// Returns the `minInSyncReplicas` to configure. It is raised only when every group has that many members in sync,
+/// because it would block their writes otherwise.
+fn min_in_sync(desired: &Desired, members: &ObservedMembers, wanted: u32) -> u32 {
+    let running =
+        || members.groups.values().map(|group| &group.workload).filter(|workload| workload.replicas() > 0);
+    let smallest = || running().map(|workload| workload.replicas()).min().unwrap_or(wanted);
+    let before = configured(desired, "minInSyncReplicas")
+        .and_then(|min_in_sync| min_in_sync.parse().ok())
+        .unwrap_or_else(smallest);
+    let in_sync =
+        running().filter_map(|workload| u32::try_from(workload.ready().count()).ok()).min().unwrap_or(0);
     wanted.min(before.max(in_sync)).max(1)
 }
 
@@ -117,8 +111,8 @@ pub(super) fn remove_claim(desired: &Desired, members: &ObservedMembers) -> Opti
         && all.workload.highest() <= wanted
         && raft_group_is_first(desired, wanted);
     let (_, claim) = all.claims.range(wanted..).find(|(_, claim)| have_left && !claim.deleting)?;
-    let reason = format!("volume claim {} goes with its controller; it holds no messages", claim.name);
-    Some(Step { class: Class::MemberLoss, ..Step::quiet(delete_claim(claim), reason) })
+    let reason = format!("volume claim {} is deleted with its controller; it holds no messages", claim.name);
+    Some(Step::new(Class::MemberLoss, delete_claim(claim), reason))
 }
 
 /// Plans controller restarts: one at a time while all others are healthy, and the leader last. `before` is the result
@@ -165,8 +159,8 @@ pub(super) fn plan_restarts(
     if let Some(other) = unhealthy {
         let message =
             format!("{} has not caught up with the other controllers", desired.names.controller(other));
-        outcome.waiting.push(Waiting { reason: "RollingOut", message, blocked: false });
-        return Ahead::Restart(None);
+        outcome.waiting.push(Waiting::pending("RollingOut", message));
+        return PriorRestarts::InProgress(None);
     }
     outcome.rollout.current = Some(pod.name.clone());
     PriorRestarts::InProgress((!pod.terminating).then(|| restart_step(pod, false, Class::MemberLoss, reason)))

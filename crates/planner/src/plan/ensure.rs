@@ -5,16 +5,14 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::facts::Observed;
-use crate::labels::INTENT_HASH;
-use crate::object::Object;
+use crate::labels::{DESIRED_STATE_HASH, annotation};
+use crate::object::{Object, is_empty};
+use crate::observed::ObservedObject;
 
-/// Returns why a child has to be written again.
-pub(crate) fn difference(object: &Object, observed: &Observed) -> Option<String> {
-    let hash =
-        |json: &Value| json.pointer("/metadata/annotations")?.get(INTENT_HASH)?.as_str().map(str::to_owned);
-    if hash(&object.json) != hash(&observed.json) {
-        return Some(format!("{} is to be different", object.reference));
+/// Returns why a child resource must be updated, if it must.
+pub(crate) fn difference(object: &Object, observed: &ObservedObject) -> Option<String> {
+    if annotation(&object.json, DESIRED_STATE_HASH) != annotation(&observed.json, DESIRED_STATE_HASH) {
+        return Some(format!("{} needs an update", object.reference));
     }
     let location = first_difference(&object.json, &observed.json, "")?;
     Some(format!("{}: another writer changed {location}", object.reference))
@@ -65,19 +63,8 @@ fn merge_key(list: &[Value]) -> Option<&'static str> {
     keys.into_iter().find(is_key)
 }
 
-fn is_empty(value: &Value) -> bool {
-    match value {
-        Value::Null => true,
-        Value::Bool(value) => !value,
-        Value::Object(map) => map.is_empty(),
-        Value::Array(list) => list.is_empty(),
-        Value::String(text) => text.is_empty(),
-        Value::Number(_) => false,
-    }
-}
-
-/// Kubernetes writes amounts its own way: `0.5` becomes `500m`, `1024Mi` becomes `1Gi`.
-pub fn same_amount(left: &str, right: &str) -> bool {
+/// Whether two quantities are equal. Kubernetes normalizes them: `0.5` becomes `500m`, and `1024Mi` becomes `1Gi`.
+pub fn same_quantity(left: &str, right: &str) -> bool {
     left == right
         || matches!((thousandths(left), thousandths(right)), (Some(left), Some(right)) if left == right)
 }

@@ -37,6 +37,11 @@ impl Records {
         });
         Records { groups: groups.collect(), next: number(status.next_group_index) }
     }
+
+    /// Returns the indexes of the groups in `state`, in ascending order.
+    pub(crate) fn in_state(&self, state: GroupState) -> impl Iterator<Item = u32> {
+        self.groups.iter().filter(move |(_, record)| record.state == state).map(|(index, _)| *index)
+    }
 }
 
 /// The input of the group state machine.
@@ -67,12 +72,10 @@ pub(crate) fn decide(input: &Input) -> (Records, Vec<Waiting>) {
     let mut records = recover_records(input);
     let mut waiting = Vec::new();
     advance(input, &mut records);
-    let staying = |records: &Records| {
-        let stays = |record: &Record| matches!(record.state, GroupState::Joining | GroupState::Active);
-        u32::try_from(records.groups.values().filter(|record| stays(record)).count()).unwrap_or(u32::MAX)
-    };
-    let missing = input.wanted.saturating_sub(staying(&records));
-    let surplus = staying(&records).saturating_sub(input.wanted);
+    let staying = records.in_state(GroupState::Joining).chain(records.in_state(GroupState::Active)).count();
+    let staying = u32::try_from(staying).unwrap_or(u32::MAX);
+    let missing = input.wanted.saturating_sub(staying);
+    let surplus = staying.saturating_sub(input.wanted);
     add(input, missing, &mut records, &mut waiting);
     remove_surplus(input, surplus, &mut records, &mut waiting);
     (records, waiting)
@@ -113,10 +116,9 @@ fn advance(input: &Input, records: &mut Records) {
     }
 }
 
-/// Groups that drain come back before new ones are made.
-fn add(input: &Input, missing: u32, records: &mut Records, waiting: &mut Vec<Waiting>) {
+/// Adds `missing` groups. Cancels drains before creating new groups.
+fn add(input: &Input, mut missing: u32, records: &mut Records, waiting: &mut Vec<Waiting>) {
     let has_others = !records.groups.is_empty();
-    let mut missing = missing;
     for (_, record) in records.groups.iter_mut().filter(|(_, record)| record.state == GroupState::Draining) {
         if missing > 0 {
             *record = Record { state: GroupState::Active, since: None };
@@ -131,14 +133,10 @@ fn add(input: &Input, missing: u32, records: &mut Records, waiting: &mut Vec<Wai
             *records = Records { groups: all.collect(), next: input.wanted };
             return;
         }
-        if records.next > HIGHEST {
-            waiting.push(Waiting {
-                reason: "Blocked",
-                message: format!(
-                    "groups have numbers up to {HIGHEST}, and all have been used; lower spec.brokers.groups"
-                ),
-                blocked: true,
-            });
+        if records.next > MAX_GROUP_INDEX {
+            waiting.push(Waiting::blocked("Blocked", format!(
+                    "groups have numbers up to {MAX_GROUP_INDEX}, and all have been used; lower spec.brokers.groups"
+                )));
             return;
         }
         let state = if has_others { GroupState::Joining } else { GroupState::Active };
@@ -153,10 +151,9 @@ fn remove_surplus(input: &Input, surplus: u32, records: &mut Records, waiting: &
     if surplus == 0 {
         return;
     }
-    let blocked = |reason, message: &str| Waiting { reason, message: message.to_owned(), blocked: true };
     if input.policy == ScaleInPolicy::Refuse {
         let text = "spec.brokers.scaleIn.policy is Refuse: no group goes; raise spec.brokers.groups again, or set Drain";
-        waiting.push(blocked("Refused", text));
+        waiting.push(Waiting::blocked("Refused", text));
         return;
     }
     let named = |index: u32| i32::try_from(index).is_ok_and(|index| input.remove.contains(&index));
@@ -170,18 +167,16 @@ fn remove_surplus(input: &Input, surplus: u32, records: &mut Records, waiting: &
     for (_, joining, index) in
         candidates.into_iter().rev().take(usize::try_from(surplus).unwrap_or(usize::MAX))
     {
-        let active = records.groups.values().filter(|record| record.state == GroupState::Active).count();
+        let active = records.in_state(GroupState::Active).count();
         if !joining && active <= 1 {
             let text = "the last group that takes messages stays; set spec.brokers.groups to 1, or spec.stopped to true";
-            waiting.push(blocked("LastWritableGroup", text));
+            waiting.push(Waiting::blocked("LastWritableGroup", text));
             return;
         }
-        let stays = |(other, record): (&u32, &Record)| {
-            *other != index && record.state == GroupState::Active && input.writable.contains(other)
-        };
-        if !joining && !records.groups.iter().any(stays) {
-            let message = format!("group {index} goes when another one takes messages");
-            waiting.push(Waiting { reason: "ScalingIn", message, blocked: false });
+        let stays = |other: u32| other != index && input.writable.contains(&other);
+        if !joining && !records.in_state(GroupState::Active).any(stays) {
+            let message = format!("group {index} is removed once another group accepts messages");
+            waiting.push(Waiting::pending("ScalingIn", message));
             return;
         }
         // A joining group has never accepted a message, so it needs no drain.

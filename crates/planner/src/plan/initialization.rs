@@ -7,8 +7,8 @@ use serde_json::json;
 use crate::desired::Desired;
 use crate::hash::hash8;
 use crate::labels::REBUILD_CONTROLLERS;
-use crate::seen::Seen;
-use crate::step::{Action, Order, Step, Waiting};
+use crate::observed::members::ObservedMembers;
+use crate::step::{ControllerCommand, Step, Waiting};
 
 /// The recorded state of the Raft group.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -53,10 +53,9 @@ pub(super) fn initialize(
     recorded: &RaftRecord,
 ) -> Option<Step> {
     let identity =
-        recorded.identity.clone().filter(|_| !recorded.initialized && all_are_empty(desired, seen))?;
-    let reason = format!("the controllers begin Raft group {identity}");
-    let action = Action::Order { pod: desired.names.controller(0), order: Order::Initialize { identity } };
-    Some(Step { event: Some("ControllersInitialized"), ..Step::quiet(action, reason) })
+        recorded.identity.clone().filter(|_| !recorded.initialized && all_are_empty(desired, members))?;
+    let reason = format!("the controllers initialize Raft group {identity}");
+    Some(Step::command(desired.names.controller(0), ControllerCommand::Initialize { identity }, reason))
 }
 
 /// Returns why the controllers cannot replace a failed master. Returns `None` if they can or are not needed.
@@ -76,10 +75,9 @@ pub(crate) fn cannot_elect(
              replaced; bring the current volumes of the controllers back, or empty all of them and rebuild the state from \
              the brokers' logs: gantry controllers rebuild"
         );
-        return Some(Waiting { reason: "StateLost", message, blocked: true });
+        return Some(Waiting::blocked("StateLost", message));
     }
-    let waits =
-        |message: &str| Waiting { reason: "NoControllerLeader", message: message.to_owned(), blocked: false };
+    let waits = |message: &str| Waiting::pending("NoControllerLeader", message);
     let Some(identity) = recorded.identity.as_ref().filter(|_| recorded.initialized) else {
         return Some(waits(
             "the controllers are initialized when all of them run and respond to the operator",
@@ -104,7 +102,7 @@ pub(crate) fn cannot_elect(
     } else {
         return Some(waits("no controller is the leader of a majority: a master that fails is not replaced"));
     };
-    Some(Waiting { reason: "StateLost", message, blocked: true })
+    Some(Waiting::blocked("StateLost", message))
 }
 
 /// Whether every controller reports an empty disk. One that does not respond may have state.

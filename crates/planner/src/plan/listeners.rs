@@ -7,13 +7,13 @@ use std::time::Duration;
 use manifest::cluster::Listener;
 
 use super::scale_in::elapsed;
-use super::{Outcome, groups_that_run};
-use crate::build::addresses::{Missing, of_broker};
-use crate::build::endpoints::of_name_server;
 use crate::desired::Desired;
 use crate::names::INTERNAL;
 use crate::object::{Kind, ObjectRef};
-use crate::seen::Seen;
+use crate::observed::members::ObservedMembers;
+use crate::plan::outcome::{Outcome, running_groups};
+use crate::resources::addresses::{Missing, of_broker};
+use crate::resources::endpoints::of_name_server;
 use crate::step::Waiting;
 
 /// A load balancer that has no address after this time needs an administrator.
@@ -44,12 +44,9 @@ fn missing(
     listener: &Listener,
     port: i32,
 ) -> BTreeSet<Missing> {
-    let ready = groups_that_run(&outcome.records).flat_map(|index| {
-        let group = seen.groups.get(&index).into_iter();
-        group.flat_map(move |group| {
-            let ordinals = group.role.pods.keys().filter(|ordinal| group.role.is_ready(**ordinal));
-            ordinals.map(move |ordinal| (index, *ordinal))
-        })
+    let ready = running_groups(&outcome.records).flat_map(|index| {
+        let group = members.groups.get(&index).into_iter();
+        group.flat_map(move |group| group.workload.ready_pods().map(move |ordinal| (index, ordinal)))
     });
     let brokers = ready.filter_map(|(group, ordinal)| of_broker(desired, group, ordinal, listener).err());
     let listed = (0..outcome.listed)
@@ -67,6 +64,12 @@ fn describe(
 ) -> Option<(String, bool)> {
     let name = &listener.name;
     let field = format!("spec.listeners[{name}]");
+    let names = all.iter().filter_map(|other| match (cause, other) {
+        (Missing::NodeAddress { .. }, Missing::NodeAddress { node: name, .. })
+        | (Missing::Zone { .. }, Missing::Zone { node: name })
+        | (Missing::Balancer { .. }, Missing::Balancer { service: name }) => Some(name.as_str()),
+        _ => None,
+    });
     match cause {
         Missing::NotYet => None,
         Missing::Nodes => {
@@ -74,10 +77,6 @@ fn describe(
             Some((text.to_owned(), true))
         }
         Missing::NodeAddress { kind, .. } => {
-            let nodes = all.iter().filter_map(|missing| match missing {
-                Missing::NodeAddress { node, .. } => Some(node.as_str()),
-                _ => None,
-            });
             let other = if *kind == "ExternalIP" { "InternalIP" } else { "ExternalIP" };
             let text = format!(
                 "{} no {kind}; set its nodePort.addressType: {other}, or give nodes such an address",
@@ -86,10 +85,6 @@ fn describe(
             Some((text, true))
         }
         Missing::Zone { .. } => {
-            let nodes = all.iter().filter_map(|missing| match missing {
-                Missing::Zone { node } => Some(node.as_str()),
-                _ => None,
-            });
             let text = format!(
                 "{} no zone; label nodes with topology.kubernetes.io/zone, or take {{zone}} out of {field}.advertised",
                 subject_and_verb("node", names)
@@ -97,12 +92,8 @@ fn describe(
             Some((text, true))
         }
         Missing::Balancer { .. } => {
-            let services = all.iter().filter_map(|missing| match missing {
-                Missing::Balancer { service } => Some(service.as_str()),
-                _ => None,
-            });
-            let late = services.clone().any(|service| {
-                let observed = desired.facts.objects.get(&ObjectRef::new(Kind::Service, service));
+            let late = names.clone().any(|service| {
+                let observed = desired.observed.objects.get(&ObjectRef::new(Kind::Service, service));
                 let created = observed.and_then(|observed| observed.created);
                 created.is_none_or(|created| elapsed(created, desired.now) >= LOAD_BALANCER_TIMEOUT)
             });

@@ -4,19 +4,20 @@ use std::time::Duration;
 
 use manifest::BrokerRole;
 use manifest::cluster::TopicInheritance;
+use manifest::cluster::status::GroupState;
 use serde_json::json;
 
+use super::ensure;
 use super::scale_in::elapsed;
-use super::{Outcome, ensure};
-use crate::build::live_config;
 use crate::desired::Desired;
-use crate::facts::{Answer, OnlyHere};
 use crate::labels::ROLE;
 use crate::names::format_groups;
 use crate::object::{Kind, Object, ObjectRef};
-use crate::seen::{Seen, SeenGroup, child};
+use crate::observed::members::{ObservedGroup, ObservedMembers, child};
+use crate::observed::{ExclusiveMetadata, Observation};
+use crate::plan::outcome::Outcome;
+use crate::resources::live_config;
 use crate::step::{Action, Step, Waiting};
-use manifest::cluster::status::GroupState;
 
 /// A running member that has not applied its settings after this time is reported.
 const PUSH_TIMEOUT: Duration = Duration::from_secs(60);
@@ -50,7 +51,7 @@ pub(super) fn push(desired: &Desired, members: &ObservedMembers, built: &[Object
                      operator's log",
                     PUSH_TIMEOUT.as_secs()
                 );
-                outcome.waiting.push(Waiting { reason: "StepFailed", message, blocked: true });
+                outcome.waiting.push(Waiting::blocked("StepFailed", message));
             }
             let reason = format!("{pod} applies revision {revision} of its settings");
             let action = Action::PushConfig { pod, revision, properties };
@@ -75,13 +76,13 @@ pub(super) fn label_pods(desired: &Desired, members: &ObservedMembers, outcome: 
     }
 }
 
-/// What only a group has that goes is made on the others as soon as it is known: nobody can send to such a topic meanwhile.
-/// One that is ordered follows when it is read, so that nothing new is read before what is left here.
-pub(super) fn hand_over(desired: &Desired, outcome: &mut Outcome) {
-    let draining = outcome.records.groups.iter().filter(|(_, record)| record.state == GroupState::Draining);
-    for from in draining.map(|(index, _)| *index) {
-        let Some(Answer::Known(found)) = desired.facts.drains.get(&from) else { continue };
-        let OnlyHere { mut topics, groups } = found.only_here.clone();
+/// Copies the topics and subscription groups that only a draining group has to the other groups. This happens
+/// immediately, because producers cannot send to such a topic until then. An ordered topic is copied only after it is
+/// drained, so that new messages are not read before old ones.
+pub(super) fn copy_exclusive_metadata(desired: &Desired, outcome: &mut Outcome) {
+    for from in outcome.records.in_state(GroupState::Draining) {
+        let Some(Observation::Known(found)) = desired.observed.drains.get(&from) else { continue };
+        let ExclusiveMetadata { mut topics, groups } = found.exclusive.clone();
         topics.retain(|topic| !found.unread_ordered.contains(topic));
         let count = topics.len() + groups.len();
         if count > 0 {
@@ -104,18 +105,14 @@ pub(super) fn copy_metadata(desired: &Desired, members: &ObservedMembers, outcom
     if !inherits(desired) {
         return;
     }
-    let ready = |index: &u32| seen.groups.get(index).is_some_and(SeenGroup::master_is_ready);
-    let with = |state| {
-        let groups = outcome.records.groups.iter().filter(move |(_, record)| record.state == state);
-        groups.map(|(index, _)| *index).filter(ready).collect::<Vec<_>>()
-    };
-    // Those that do not run are not waited for: what only they have stays where clients find it.
-    let from = with(GroupState::Active);
+    let ready = |index: &u32| members.groups.get(index).is_some_and(ObservedGroup::master_is_ready);
+    // Do not wait for unavailable groups. Topics that only they have remain there.
+    let from = Vec::from_iter(outcome.records.in_state(GroupState::Active).filter(ready));
     if from.is_empty() {
         return;
     }
-    for to in with(GroupState::Joining) {
-        if let Some(Answer::Known(missing)) = desired.facts.copies.get(&to)
+    for to in outcome.records.in_state(GroupState::Joining).filter(ready) {
+        if let Some(Observation::Known(missing)) = desired.observed.copies.get(&to)
             && *missing > 0
         {
             let others = format_groups(&from);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use k8s_openapi::jiff::Timestamp;
 
 use super::scale_in::elapsed;
-use crate::shape::NameServersShape;
+use crate::desired::topology::NameServerTopology;
 
 /// How long clients may keep using a name server after it is unlisted. They refresh the list every two minutes, and try
 /// the next name server when a connection is refused.

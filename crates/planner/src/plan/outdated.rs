@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::facts::PodFacts;
 use crate::labels::{RESTART, TEMPLATE_HASH};
+use crate::observed::ObservedPod;
 
 /// Returns a message with the reasons, or `None` if the pod is up to date.
 pub(crate) fn reason(pod: &ObservedPod, template: &Value, resize_pending: bool) -> Option<String> {

@@ -5,23 +5,24 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
+use manifest::cluster::status::GroupState;
 use manifest::cluster::{Approval, PrimaryUpdate};
 use serde_json::{Value, json};
 
+use super::applied_config::{configured_permission, permission_since};
 use super::groups::Records;
-use super::roll::{How, Roll};
+use super::rollout::{self, RestartMethod, RolloutDecision};
 use super::scale_in::elapsed;
-use super::told::{permission_since, told_permission};
-use super::{Outcome, groups_that_run, orders, outdated, roll, turning, window};
-use crate::build;
+use super::{controller_commands, outdated, service_redirect, window};
 use crate::desired::Desired;
-use crate::facts::{Leader, PodFacts};
+use crate::desired::topology::{READ_ONLY, READ_WRITE};
 use crate::hash::hash8;
-use crate::labels::APPROVE;
-use crate::seen::{Seen, SeenGroup};
-use crate::shape::{READ_ONLY, READ_WRITE};
+use crate::labels::{APPROVE, TEMPLATE_HASH, annotation};
+use crate::observed::members::{ObservedGroup, ObservedMembers};
+use crate::observed::{GroupMaster, ObservedPod};
+use crate::plan::outcome::{Outcome, running_groups};
+use crate::resources;
 use crate::step::{Action, Class, NOT_ITS_TURN, Step, Waiting};
-use manifest::cluster::status::GroupState;
 
 /// Time for all nodes to route Service traffic to a pod after it becomes ready.
 const ENDPOINT_PROPAGATION_DELAY: Duration = Duration::from_secs(5);
@@ -67,14 +68,10 @@ pub(super) fn decide_rollout(
     let begun = outdated < total || views.iter().any(|group| group.read_only);
     let approved = desired.observed.cluster.annotations.get(APPROVE) == Some(&outcome.rollout.id);
     let hold_masters = match rollout.approval {
-        Approval::Supervised if !approved => Some(Waiting {
-            reason: "AwaitingApproval",
-            message: format!(
-                "masters restart when this cluster has the annotation {APPROVE}={}",
-                outcome.rollout.id
-            ),
-            blocked: true,
-        }),
+        Approval::Supervised if !approved => Some(Waiting::blocked(
+            "AwaitingApproval",
+            format!("masters restart when this cluster has the annotation {APPROVE}={}", outcome.rollout.id),
+        )),
         _ => None,
     };
     let rules = rollout::Rules {
@@ -111,22 +108,17 @@ pub(super) fn hold(desired: &Desired) -> Option<Waiting> {
 }
 
 fn others_restart(desired: &Desired) -> Option<Waiting> {
-    let others = &desired.facts.operator.others_first;
-    (!others.is_empty()).then(|| Waiting {
-        reason: NOT_ITS_TURN,
-        message: format!("{OTHERS_FIRST}: {}", others.join(", ")),
-        blocked: false,
-    })
+    let others = &desired.observed.operator.blocking_clusters;
+    (!others.is_empty())
+        .then(|| Waiting::pending(NOT_ITS_TURN, format!("{OTHERS_FIRST}: {}", others.join(", "))))
 }
 
 fn window_is_closed(desired: &Desired) -> Option<Waiting> {
     let windows = &desired.spec().brokers.rollout.window;
-    let (reason, message) = match window::closed_window(windows, desired.now) {
-        Ok(None) => return None,
-        Ok(Some(text)) => ("WindowClosed", text),
-        Err(text) => ("InvalidSpec", format!("spec.brokers.rollout.window: {text}")),
-    };
-    Some(Waiting { reason, message, blocked: reason == "InvalidSpec" })
+    match window::closed_window(windows, desired.now) {
+        Ok(closed) => closed.map(|text| Waiting::pending("WindowClosed", text)),
+        Err(text) => Some(Waiting::blocked("InvalidSpec", format!("spec.brokers.rollout.window: {text}"))),
+    }
 }
 
 fn rollout_view(
@@ -199,12 +191,8 @@ fn rollout_view(
     }
 }
 
-pub(super) fn template_of(template: &Value) -> &str {
-    let annotations = template.pointer("/metadata/annotations");
-    annotations
-        .and_then(|all| all.get(crate::labels::TEMPLATE_HASH))
-        .and_then(Value::as_str)
-        .unwrap_or_default()
+pub(super) fn hash_of_template(template: &Value) -> &str {
+    annotation(template, TEMPLATE_HASH).unwrap_or_default()
 }
 
 /// The progress of the restarts that precede those of brokers: name servers, then controllers.
@@ -256,19 +244,20 @@ pub(super) fn restart_name_servers(
         if pod.terminating {
             outcome.rollout.current = Some(pod.name.clone());
         }
-        let message = "a name server is not ready, or only since a moment ago".to_owned();
-        outcome.waiting.push(Waiting { reason: "RollingOut", message, blocked: false });
-        return Ahead::Restart(None);
+        let message = "a name server is not ready, or has only just become ready".to_owned();
+        outcome.waiting.push(Waiting::pending("RollingOut", message));
+        return PriorRestarts::InProgress(None);
     }
     let is_last = !(0..set.replicas).any(|other| other != *ordinal && workload.is_ready(other));
     if is_last
         && pod.ready
         && let Some(group) = producers_move(desired, views, outcome)
     {
-        let message =
-            format!("the only name server restarts when producers know whether group {group} takes messages");
-        outcome.waiting.push(Waiting { reason: "RollingOut", message, blocked: false });
-        return Ahead::Restart(None);
+        let message = format!(
+            "the only name server restarts when producers know whether group {group} accepts messages"
+        );
+        outcome.waiting.push(Waiting::pending("RollingOut", message));
+        return PriorRestarts::InProgress(None);
     }
     outcome.rollout.current = Some(pod.name.clone());
     PriorRestarts::InProgress(Some(restart_step(pod, broken, Class::MemberLoss, reason)))
@@ -297,29 +286,32 @@ pub(super) fn restart(
     let template = resources::brokers::template(desired, restart.group);
     if !set.settled || set.template != Some(hash_of_template(&template)) || set.object.deleting {
         let message = format!("{} is not up to date yet", desired.names.group(restart.group));
-        outcome.waiting.push(Waiting { reason: "RollingOut", message, blocked: false });
+        outcome.waiting.push(Waiting::pending("RollingOut", message));
         return None;
     }
     let deleting = group.claims.get(&restart.ordinal).filter(|claim| claim.deleting && !claim.lost);
     if let Some(claim) = deleting {
         let message = format!(
-            "volume claim {} is being deleted and goes with its messages when its pod stops; copy what is on it first, \
+            "volume claim {} is being deleted and its messages are lost when its pod stops; copy its data first, \
              then delete the pod",
             claim.name
         );
-        outcome.waiting.push(Waiting { reason: "VolumeLost", message, blocked: true });
+        outcome.waiting.push(Waiting::blocked("VolumeLost", message));
         return None;
     }
     let (index, ordinal) = (restart.group, restart.ordinal);
-    let pod = group.role.pods.get(&ordinal)?;
-    let turns = desired.is_controlled(index) && group.master() != Leader::Member(ordinal);
-    match restart.how {
-        How::Switchover(heir) => orders::switchover(desired, index, ordinal, heir, "it is to restart"),
-        // That is its StatefulSet's business.
-        How::StopGroup => None,
-        How::Evict if turns && !turning::has_turned(desired, index, ordinal) => {
-            let message = format!("the addresses of {} turn to its master before it restarts", pod.name);
-            outcome.waiting.push(Waiting { reason: "RollingOut", message, blocked: false });
+    let pod = group.workload.pods.get(&ordinal)?;
+    let redirects = desired.is_controller_mode(index) && group.master() != GroupMaster::Member(ordinal);
+    match restart.method {
+        RestartMethod::Switchover(successor) => {
+            controller_commands::switchover(desired, index, ordinal, successor, "it must restart")
+        }
+        // The group's StatefulSet is scaled to zero instead.
+        RestartMethod::StopGroup => None,
+        RestartMethod::Evict if redirects && !service_redirect::is_redirected(desired, index, ordinal) => {
+            let message =
+                format!("the addresses of {} are redirected to its master before it restarts", pod.name);
+            outcome.waiting.push(Waiting::pending("RollingOut", message));
             None
         }
         method => Some(restart_step(pod, method == RestartMethod::Delete, restart.class, &restart.reason)),

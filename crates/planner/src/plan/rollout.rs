@@ -114,20 +114,18 @@ pub(crate) enum RestartMethod {
     StopGroup,
 }
 
-/// Decides for all groups.
-pub(crate) fn decide(groups: &[Group], rules: &Rules) -> Roll {
-    let mut roll = Roll::default();
-    if let Some(restart) = groups.iter().find_map(broken) {
-        roll.restart = Some(restart);
-    }
-    // Who was told to refuse messages takes them again when producers cannot hear of it.
-    let is_heard = |group: &&Group| rules.routes_since.is_some() || !group.is_only_quiet();
-    let kept = groups.iter().filter(|group| group.quiet && !is_done(group, rules));
-    let kept = kept.filter(|group| other_writable(groups, group)).filter(is_heard);
-    roll.quiet.extend(kept.map(|group| group.index));
-    // One that is quiet is disturbed until it takes messages again.
-    let disturbed =
-        |group: &&Group| group.quiet || group.returns || group.members.iter().any(|member| !member.ready);
+/// Decides the next restart and the read-only groups.
+pub(crate) fn decide(groups: &[Group], rules: &Rules) -> RolloutDecision {
+    let mut decision = RolloutDecision { restart: groups.iter().find_map(broken), ..Default::default() };
+    // A read-only group becomes writable again if no name server can announce the change to producers.
+    let can_be_announced = |group: &&Group| rules.routes_since.is_some() || !group.is_read_only_and_ready();
+    let retained = groups.iter().filter(|group| group.read_only && !is_done(group, rules));
+    let retained = retained.filter(|group| other_writable(groups, group)).filter(can_be_announced);
+    decision.read_only.extend(retained.map(|group| group.index));
+    // A read-only group counts as disrupted until it accepts messages again.
+    let is_disrupted = |group: &&Group| {
+        group.read_only || group.resuming || group.members.iter().any(|member| !member.ready)
+    };
     let serving = groups.iter().filter(|group| group.serves);
     let mut busy: BTreeSet<u32> = serving.filter(is_disrupted).map(|group| group.index).collect();
     // Finish groups in progress first, starting with those that have a member down.
@@ -146,11 +144,10 @@ pub(crate) fn decide(groups: &[Group], rules: &Rules) -> Roll {
         };
         let others = groups.iter().filter(|other| other.index != group.index && busy.contains(&other.index));
         let others = others.filter(|other| !waits_itself(other)).count();
-        if others >= rules.most_groups {
-            roll.waiting.push(wait(
-                "RollingOut",
-                format!("group {} waits until another one is complete", group.index),
-            ));
+        if others >= rules.max_groups {
+            decision
+                .waiting
+                .push(rolling_out(format!("group {} waits until another one is complete", group.index)));
             continue;
         }
         let begun =
@@ -206,7 +203,7 @@ fn broken(group: &Group) -> Option<Restart> {
 /// Decides the next action for one group. `read_only` holds the groups already chosen to be read-only.
 fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32>) -> Next {
     let Some(master) = group.master else {
-        return Next::Wait(wait("RollingOut", format!("nobody knows who leads group {}", group.index)));
+        return Next::Wait(rolling_out(format!("the master of group {} is unknown", group.index)));
     };
     let is_outdated = |(ordinal, member): &(u32, &Member)| {
         *ordinal != master && member.outdated.is_some() && !group.migrates
@@ -216,13 +213,13 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32
     let slave = slaves.max_by_key(|(ordinal, member)| (member.lag.unwrap_or(u64::MAX), u32::MAX - ordinal));
     let last = || (0..).zip(&group.members).find(|(ordinal, _)| *ordinal == master);
     let Some((ordinal, member)) = slave.or_else(last) else {
-        return Next::Wait(wait("RollingOut", format!("the master of group {} is not there", group.index)));
+        return Next::Wait(rolling_out(format!("the master of group {} has no pod", group.index)));
     };
     let reason = member.outdated.clone().unwrap_or_default();
     let unready = (0..).zip(&group.members).find(|(other, member)| *other != ordinal && !member.ready);
     if let Some((other, _)) = unready {
         let text = format!("member {other} of group {} is not ready", group.index);
-        return Next::Wait(wait("RollingOut", text));
+        return Next::Wait(rolling_out(text));
     }
     let method = match group.successor.filter(|_| ordinal == master && member.ready) {
         Some(successor) => RestartMethod::Switchover(successor),
@@ -244,14 +241,15 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32
         return restart(Class::WritePause);
     }
     let mut others = groups.iter().filter(|other| other.index != group.index);
-    if !others.clone().any(|other| other.writable && !quiet.contains(&other.index)) {
-        // Whoever is about to take messages again takes them while this one does not.
-        let comes_back = |other: &&Group| other.quiet || other.returns || quiet.contains(&other.index);
-        return match others.find(comes_back) {
-            Some(other) => Next::Wait(wait(
-                "RollingOut",
-                format!("group {} waits until group {} takes messages again", group.index, other.index),
-            )),
+    if !others.clone().any(|other| other.writable && !read_only.contains(&other.index)) {
+        // Wait for a group that is about to accept messages again, so that it can take this group's writes.
+        let is_resuming =
+            |other: &&Group| other.read_only || other.resuming || read_only.contains(&other.index);
+        return match others.find(is_resuming) {
+            Some(other) => Next::Wait(rolling_out(format!(
+                "group {} waits until group {} accepts messages again",
+                group.index, other.index
+            ))),
             None => restart(Class::WritePause),
         };
     }
@@ -262,7 +260,7 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32
             "group {} accepts messages until clients can get other routes from a name server",
             group.index
         );
-        return Next::Stay(wait("RollingOut", text));
+        return Next::Stay(rolling_out(text));
     };
     let mut slaves = (0..).zip(&group.members).filter(|(ordinal, _)| *ordinal != master);
     let behind = slaves.any(|(_, slave)| slave.lag != Some(0));
@@ -282,7 +280,7 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32
         }
         _ => format!("producers leave group {}", group.index),
     };
-    Next::Quiet(wait("RollingOut", text))
+    Next::ReadOnly(rolling_out(text))
 }
 
 /// Whether every client has refreshed its routes since the given time.
@@ -307,9 +305,8 @@ fn hold(groups: &[Group], group: &Group, rules: &Rules) -> Option<Waiting> {
     let others = groups.iter().filter(|other| other.index != group.index);
     let done = others.flat_map(|other| &other.members).filter(|member| member.outdated.is_none());
     let last = done.filter_map(|member| member.ready_since).max()?;
-    (elapsed(last, rules.now) < rules.pause).then(|| {
-        wait("RollingOut", format!("spec.brokers.rollout.pauseBetween before group {}", group.index))
-    })
+    (elapsed(last, rules.now) < rules.pause)
+        .then(|| rolling_out(format!("spec.brokers.rollout.pauseBetween before group {}", group.index)))
 }
 
 /// Whether all members that writes depend on are ready and not about to restart.
@@ -318,19 +315,17 @@ fn is_done(group: &Group, rules: &Rules) -> bool {
     if group.min_in_sync.is_some() && group.members.iter().any(|member| !member.ready) {
         return false;
     }
-    let awaited = (0..).zip(&group.members).filter(|(ordinal, _)| pauses_writes(group, *ordinal, rules));
+    let mut awaited = (0..).zip(&group.members).filter(|(ordinal, _)| pauses_writes(group, *ordinal, rules));
     let is_held = |ordinal: u32| group.master == Some(ordinal) && rules.hold_masters.is_some();
-    awaited
-        .into_iter()
-        .all(|(ordinal, member)| member.ready && (member.outdated.is_none() || is_held(ordinal)))
+    awaited.all(|(ordinal, member)| member.ready && (member.outdated.is_none() || is_held(ordinal)))
 }
 
 fn other_writable(groups: &[Group], group: &Group) -> bool {
     groups.iter().any(|other| other.index != group.index && other.writable)
 }
 
-fn wait(reason: &'static str, message: String) -> Waiting {
-    Waiting { reason, message, blocked: false }
+fn rolling_out(message: String) -> Waiting {
+    Waiting::pending("RollingOut", message)
 }
 
 #[cfg(test)]
@@ -655,10 +650,16 @@ mod tests {
         type Row = (&'static str, Vec<Group>, Rules, Option<(u32, u32, Class)>, Vec<u32>);
         let cases: Vec<Row> = vec![
             ("its producers leave first", vec![of(old(), old()), other()], two(), None, vec![0]),
-            ("which takes a while", vec![quiet(of(old(), old()), Some(41)), other()], two(), None, vec![0]),
             (
-                "then it goes, however far behind it is",
-                vec![quiet(of(old(), Member { lag: Some(9), ..old() }), Some(40)), other()],
+                "which takes a while",
+                vec![read_only(of(old(), old()), Some(41)), other()],
+                two(),
+                None,
+                vec![0],
+            ),
+            (
+                "then it restarts, regardless of its lag",
+                vec![read_only(of(old(), Member { lag: Some(9), ..old() }), Some(40)), other()],
                 two(),
                 Some((0, 1, MemberLoss)),
                 vec![0],

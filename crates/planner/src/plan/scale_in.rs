@@ -83,7 +83,7 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
     }
     let Observation::Known(observed) = drain.observed else {
         let remedy = "start its master, and let the operator reach its port for clients; scaleIn.policy Force skips the whole \
-                      drain: messages that nobody read stay behind or are deleted";
+                      drain: unread messages stay behind or are deleted";
         let text = "what its consumers have read is not known yet";
         return until_timeout("ObservationFailed", "WriteDisabled", text, remedy);
     };

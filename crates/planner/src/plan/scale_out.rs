@@ -4,13 +4,13 @@
 //! A consumer without an offset may start at the end of a queue, and a broadcasting consumer stores its offsets
 //! locally. Both skip messages unless they discover the queue while it is still empty.
 
-use super::Outcome;
+use super::applied_config::{configured_permission, is_confirmed, permission_since};
 use super::members::inherits;
-use super::told::{is_confirmed, permission_since, told_permission};
 use crate::desired::Desired;
-use crate::facts::Answer;
-use crate::seen::Seen;
-use crate::shape::{HIDDEN, READ_ONLY};
+use crate::desired::topology::{HIDDEN, READ_ONLY};
+use crate::observed::Observation;
+use crate::observed::members::ObservedMembers;
+use crate::plan::outcome::Outcome;
 use crate::step::Waiting;
 
 /// Whether the group can become active.
@@ -37,7 +37,7 @@ pub(super) fn permission(
     let message = format!(
         "group {group} is read-only for {time}, so that consumers find its queues first (spec.brokers.scaleOut.readOnlyTime)"
     );
-    outcome.waiting.push(Waiting { reason: "ScalingOut", message, blocked: false });
+    outcome.waiting.push(Waiting::pending("ScalingOut", message));
     READ_ONLY
 }
 

@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use super::rollout::{RestartMethod, RolloutDecision};
 use super::scale_in::elapsed;
-use crate::build::broker_services::{can_turn, turned_since};
 use crate::desired::Desired;
-use crate::seen::SeenGroup;
+use crate::observed::members::ObservedGroup;
+use crate::resources::broker_services::{can_redirect, redirected_since};
 
 /// Time for all nodes to apply a Service redirect. It includes a margin, because times are recorded in whole seconds.
 const PROPAGATION_DELAY: Duration = Duration::from_secs(3);

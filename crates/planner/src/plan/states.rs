@@ -2,27 +2,28 @@
 
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::WhenScaled;
-
-use super::scale_in::Progress;
-use super::scale_out::has_joined;
-use super::told::{permission_since, told_permission, unconfirmed};
-use super::{Outcome, groups, scale_in};
-use crate::desired::Desired;
-use crate::facts::Answer;
-use crate::seen::{Seen, SeenGroup};
-use crate::shape::{READ_ONLY, READ_WRITE};
-use crate::step::Waiting;
 use manifest::cluster::status::GroupState;
 
-pub(super) fn decide_groups(desired: &Desired, seen: &Seen, outcome: &mut Outcome) {
+use super::applied_config::{configured_permission, permission_since, unconfirmed};
+use super::groups;
+use super::scale_in::{self, Progress};
+use super::scale_out::has_joined;
+use crate::desired::Desired;
+use crate::desired::topology::{READ_ONLY, READ_WRITE};
+use crate::observed::Observation;
+use crate::observed::members::{ObservedGroup, ObservedMembers};
+use crate::plan::outcome::Outcome;
+use crate::step::Waiting;
+
+pub(super) fn decide_groups(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome) {
     let brokers = &desired.spec().brokers;
     let recorded = &outcome.records;
-    let with_state =
-        |state: GroupState| recorded.groups.iter().filter(move |(_, record)| record.state == state);
-    for (index, record) in with_state(GroupState::Draining) {
-        let progress = drain(desired, seen, *index, record.since);
-        outcome.drains.insert(*index, progress);
+    for index in recorded.in_state(GroupState::Draining) {
+        outcome.drains.insert(index, drain(desired, members, index, recorded.groups[&index].since));
     }
+    let select = |state, predicate: fn(&Desired, &ObservedMembers, u32) -> bool| {
+        recorded.in_state(state).filter(|index| predicate(desired, members, *index)).collect()
+    };
     let drained = outcome.drains.iter().filter(|(_, progress)| **progress == Progress::Drained);
     let input = groups::Input {
         wanted: brokers.groups.unsigned_abs(),
@@ -34,20 +35,11 @@ pub(super) fn decide_groups(desired: &Desired, seen: &Seen, outcome: &mut Outcom
             .filter(|(_, group)| group.workload.set.is_some())
             .map(|(index, _)| *index)
             .collect(),
-        stored: seen.groups.iter().filter(|(_, group)| group.has_stored()).map(|(index, _)| *index).collect(),
-        writable: with_state(GroupState::Active)
-            .map(|(i, _)| *i)
-            .filter(|i| takes_messages(desired, seen, *i))
-            .collect(),
-        joined: with_state(GroupState::Joining)
-            .map(|(i, _)| *i)
-            .filter(|i| has_joined(desired, seen, *i))
-            .collect(),
+        stored: members.groups_with_data().collect(),
+        writable: select(GroupState::Active, is_writable),
+        joined: select(GroupState::Joining, has_joined),
         drained: drained.map(|(index, _)| *index).collect(),
-        gone: with_state(GroupState::Removing)
-            .map(|(i, _)| *i)
-            .filter(|i| is_gone(desired, seen, *i))
-            .collect(),
+        deleted: select(GroupState::Removing, is_deleted),
         recorded: recorded.clone(),
         now: desired.now,
     };

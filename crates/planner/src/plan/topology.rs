@@ -3,21 +3,22 @@
 use std::collections::BTreeMap;
 
 use manifest::BrokerRole;
+use manifest::cluster::status::GroupState;
 use manifest::cluster::{LostVolume, StorageType};
 
-use super::name_servers::NameServers;
-use super::replicas::Replicas;
-use super::roll::{How, Roll};
-use super::told::{name_servers_since, permission_since};
-use super::{Outcome, controllers, identity, name_servers, replicas, scale_out, turning, volumes};
-use crate::build::{self, live_config};
+use super::applied_config::{name_servers_since, permission_since};
+use super::name_servers::{self, NameServers};
+use super::replicas::{self, Replicas};
+use super::rollout::{RestartMethod, RolloutDecision};
+use super::{controllers, identity, scale_out, service_redirect, volumes};
 use crate::desired::Desired;
-use crate::facts::{Leader, StoreState};
+use crate::desired::topology::{GroupTopology, READ_ONLY, READ_WRITE, Topology, VolumeTemplate};
 use crate::labels::{REPLACE, STORE_ID};
-use crate::seen::{Seen, SeenGroup};
-use crate::shape::{GroupShape, READ_ONLY, READ_WRITE, Shape, VolumeShape};
+use crate::observed::members::{ObservedGroup, ObservedMembers};
+use crate::observed::{GroupMaster, StoreState};
+use crate::plan::outcome::Outcome;
+use crate::resources::{self, live_config};
 use crate::step::Waiting;
-use manifest::cluster::status::GroupState;
 
 pub(super) type AllVolumes = BTreeMap<u32, volumes::Volumes>;
 
@@ -66,9 +67,11 @@ pub(super) fn decide_topology(
                 let (next, waits) = for_elections(desired, group, index, next).unwrap_or((next, waits));
                 grows |= current.is_some_and(|current| current > 0 && current < wanted);
                 if let Some(waits) = waits {
-                    let message =
-                        format!("group {index} goes from {} to {wanted} members: {waits}", now.unwrap_or(0));
-                    outcome.waiting.push(Waiting { reason: "ScalingOut", message, blocked: false });
+                    let message = format!(
+                        "group {index} scales from {} to {wanted} members: {waits}",
+                        current.unwrap_or(0)
+                    );
+                    outcome.waiting.push(Waiting::pending("ScalingOut", message));
                 }
                 next
             }
@@ -76,8 +79,8 @@ pub(super) fn decide_topology(
         let addressed = replicas.max(pods).max(if record.state == GroupState::Removing { 0 } else { wanted });
         if replicas > current.unwrap_or(0) && !has_addresses(desired, index, replicas) {
             let message = format!("services of group {index} get their addresses");
-            outcome.waiting.push(Waiting { reason: "Creating", message, blocked: false });
-            replicas = now.unwrap_or(0);
+            outcome.waiting.push(Waiting::pending("Creating", message));
+            replicas = current.unwrap_or(0);
         }
         let volumes = group_volumes(desired, group);
         outcome.waiting.extend(volumes.waiting.clone());
@@ -141,26 +144,26 @@ pub(super) fn stopped_replicas(
             "volume claim {} is being deleted and its messages are lost when its pod stops; copy its data first",
             claim.name
         );
-        outcome.waiting.push(Waiting { reason: "VolumeLost", message, blocked: true });
-        return now;
+        outcome.waiting.push(Waiting::blocked("VolumeLost", message));
+        return current;
     }
     let is_flushed =
         permission_since(desired, members, index, READ_ONLY).is_some() && group.slaves_caught_up();
     if current == 0 || is_flushed || !group.master_is_ready() {
         return 0;
     }
-    let message = format!("group {index} stops taking messages and its slaves get the last ones");
-    outcome.waiting.push(Waiting { reason: "Stopped", message, blocked: false });
-    now
+    let message = format!("group {index} stops accepting messages and its slaves catch up");
+    outcome.waiting.push(Waiting::pending("Stopped", message));
+    current
 }
 
 pub(super) fn name_server_topology(
     desired: &Desired,
     members: &ObservedMembers,
     outcome: &mut Outcome,
-) -> crate::shape::NameServersShape {
-    let role = &seen.name_servers;
-    let now = role.set.map(|set| set.replicas);
+) -> crate::desired::topology::NameServerTopology {
+    let workload = &members.name_servers;
+    let current = workload.set.map(|set| set.replicas);
     let full = desired.effective.name_servers.replicas;
     let servers = NameServers {
         current,
@@ -175,7 +178,7 @@ pub(super) fn name_server_topology(
         topology.replicas = if members.has_brokers() { current.unwrap_or(0) } else { 0 };
         topology.listed = full;
     } else if let Some(waits) = waits {
-        outcome.waiting.push(Waiting { reason: "ScalingIn", message: waits.to_owned(), blocked: false });
+        outcome.waiting.push(Waiting::pending("ScalingIn", waits));
     }
     topology
 }
@@ -199,8 +202,7 @@ pub(super) fn group_volumes(desired: &Desired, group: &ObservedGroup) -> volumes
     if storage.kind == StorageType::EmptyDir {
         return volumes::Volumes { template: wanted, ..volumes::Volumes::default() };
     }
-    let made = group.role.set.and_then(|set| volumes::made(&set.observed.json));
-    volumes::decide(&wanted, made, &volumes::There::of(desired, group), desired.now)
+    volumes::decide_group(desired, group, &wanted)
 }
 
 /// Returns the expected store id of each member, and reports members with a missing or different store.
@@ -215,14 +217,12 @@ pub(super) fn stores(
     if desired.spec().brokers.storage.kind == StorageType::EmptyDir {
         return stores;
     }
-    let observed = live_config::observed(desired, index);
-    for ordinal in 0..members {
+    for ordinal in 0..addressed {
         let pod = desired.names.broker(index, ordinal);
-        let told =
-            observed.and_then(|observed| live_config::read(&observed.json, &pod)?.remove("expectedStoreId"));
-        let answer = group.answers.get(&ordinal);
-        let state = answer.map(|answer| answer.store);
-        let given_up = is_given_up(desired, group, index, ordinal);
+        let configured = live_config::of_member(desired, index, ordinal, "expectedStoreId");
+        let response = group.responses.get(&ordinal);
+        let state = response.map(|response| response.store);
+        let discarded = is_discarded(desired, group, index, ordinal);
         let store = identity::Store {
             configured: configured.as_deref(),
             annotated: group
@@ -250,7 +250,7 @@ pub(super) fn stores(
                 failure.1,
                 discard_instructions(desired, group, index, ordinal)
             );
-            outcome.waiting.push(Waiting { reason: trouble.0, message, blocked: true });
+            outcome.waiting.push(Waiting::blocked(failure.0, message));
         }
     }
     stores
@@ -280,11 +280,8 @@ pub(crate) fn expected_store(
     index: u32,
     ordinal: u32,
 ) -> Option<String> {
-    let pod = desired.names.broker(index, ordinal);
-    let observed = live_config::observed(desired, index);
-    let told =
-        observed.and_then(|observed| live_config::read(&observed.json, &pod)?.remove("expectedStoreId"));
-    told.or_else(|| group.claims.get(&ordinal)?.annotations.get(STORE_ID).cloned())
+    let configured = live_config::of_member(desired, index, ordinal, "expectedStoreId");
+    configured.or_else(|| group.claims.get(&ordinal)?.annotations.get(STORE_ID).cloned())
 }
 
 /// Returns instructions for discarding a member's store.

@@ -12,10 +12,10 @@ use serde_json::{Value, json};
 
 use super::scale_in::elapsed;
 use crate::desired::Desired;
-use crate::facts::{ClaimFacts, StorageClassFacts};
-use crate::labels::ATTRIBUTES_ASKED;
-use crate::seen::SeenGroup;
-use crate::shape::VolumeShape;
+use crate::desired::topology::VolumeTemplate;
+use crate::labels::ATTRIBUTES_REQUESTED;
+use crate::observed::members::ObservedGroup;
+use crate::observed::{ObservedPvc, ObservedStorageClass};
 use crate::step::Waiting;
 
 /// Interval for requesting a VolumeAttributesClass that Kubernetes ignored. It may have been upgraded since.
@@ -77,6 +77,12 @@ impl<'a> ExistingVolumes<'a> {
     }
 }
 
+/// Calls [`decide`] with the observed StatefulSet and PVCs of a broker group or of the controllers.
+pub(super) fn decide_group(desired: &Desired, group: &ObservedGroup, wanted: &VolumeTemplate) -> Volumes {
+    let current = group.workload.set.and_then(|set| current_template(&set.object.json));
+    decide(wanted, current, &ExistingVolumes::of(desired, group), desired.now)
+}
+
 /// Plans the volume changes of one group. `current` is `None` if its StatefulSet does not exist.
 pub(crate) fn decide(
     wanted: &VolumeTemplate,
@@ -95,7 +101,7 @@ pub(crate) fn decide(
             "volumes of storage class {class} cannot grow; set its allowVolumeExpansion, or spec.brokers.storage.size \
              back to what it was"
         );
-        return keep(Some(Waiting { reason: "ExpansionUnsupported", message, blocked: true }));
+        return keep(Some(Waiting::blocked("ExpansionUnsupported", message)));
     }
     let is_lower = current.as_ref().is_some_and(|current| self::bytes(current.size.as_deref()) > Some(bytes));
     let mut patches = Vec::new();
@@ -163,7 +169,7 @@ pub(crate) fn check_change(
         None => conflict("size", &current.size, &wanted.size)?,
         // The PVC has a pending request for a larger size.
         Some(has) => format!(
-            "spec.brokers.storage.size: {:?}: volume claim {} has {has}, and Kubernetes takes back what it could not get only \
+            "spec.brokers.storage.size: {:?}: volume claim {} has {has}, and Kubernetes can lower a pending expansion only \
              to more than that; set it to more than {has}",
             wanted.size.as_deref().unwrap_or_default(),
             claim.name
@@ -213,6 +219,11 @@ pub(crate) fn current_template(set: &Value) -> Option<VolumeTemplate> {
 
 fn bytes(text: Option<&str>) -> Option<u64> {
     text.and_then(parse_quantity).map(|size| size.0)
+}
+
+/// Rewrites a message about broker volumes to name the controllers' fields. The same rules apply to both.
+pub(crate) fn for_controller_storage(message: &str) -> String {
+    message.replace("brokers.storage", "controllers.storage")
 }
 
 #[cfg(test)]
@@ -292,15 +303,9 @@ mod tests {
                 None,
                 ("10Gi", 0, false, ""),
             ),
+            ("manually enlarged", Some("10Gi"), vec![claim("20Gi", "10Gi")], None, ("10Gi", 0, false, "")),
             (
-                "one that somebody made larger",
-                Some("10Gi"),
-                vec![claim("20Gi", "10Gi")],
-                None,
-                ("10Gi", 0, false, ""),
-            ),
-            (
-                "less than was asked for in vain",
+                "less than a failed expansion",
                 Some("1Pi"),
                 vec![claim("1Pi", "5Gi")],
                 None,

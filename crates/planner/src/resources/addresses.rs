@@ -10,8 +10,8 @@ use manifest::cluster::{AddressType, Advertised, Listener, ListenerType};
 
 use super::live_config;
 use crate::desired::Desired;
-use crate::facts::{NodeFacts, PodFacts};
 use crate::object::{Kind, ObjectRef};
+use crate::observed::{ObservedNode, ObservedPod};
 
 /// A host and a port.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -95,10 +95,9 @@ pub(crate) fn lost_ip(desired: &Desired, group: u32, ordinal: u32, listener: &Li
     if exists || listener.advertised.is_some() {
         return None;
     }
-    let live = live_config::observed(desired, group)?;
-    let settings = live_config::read(&live.json, &desired.names.broker(group, ordinal))?;
-    let mut told = settings.get("listeners")?.split(',').filter_map(|pair| pair.split_once('='));
-    let (_, address) = told.find(|(name, _)| *name == listener.name)?;
+    let listeners = live_config::of_member(desired, group, ordinal, "listeners")?;
+    let mut advertised_pairs = listeners.split(',').filter_map(|pair| pair.split_once('='));
+    let (_, address) = advertised_pairs.find(|(name, _)| *name == listener.name)?;
     let ip = address.parse::<SocketAddr>().ok()?.ip();
     Some(ip.to_string())
 }
@@ -163,25 +162,16 @@ pub(crate) struct Vars {
 
 impl Vars {
     pub(crate) fn of(desired: &Desired, group: u32, ordinal: u32) -> Vars {
-        let name = desired.names.broker(group, ordinal);
-        let pod = desired.facts.pods.iter().find(|pod| pod.name == name);
-        Vars::new(desired, Some(group), ordinal, name, pod)
+        Vars::new(desired, Some(group), ordinal, desired.names.broker(group, ordinal))
     }
 
     /// Returns the values for a name server, which has no `{group}`.
     pub(crate) fn of_name_server(desired: &Desired, ordinal: u32) -> Vars {
-        let name = desired.names.name_server(ordinal);
-        let pod = desired.facts.pods.iter().find(|pod| pod.name == name);
-        Vars::new(desired, None, ordinal, name, pod)
+        Vars::new(desired, None, ordinal, desired.names.name_server(ordinal))
     }
 
-    fn new(
-        desired: &Desired,
-        group: Option<u32>,
-        ordinal: u32,
-        name: String,
-        pod: Option<&PodFacts>,
-    ) -> Vars {
+    fn new(desired: &Desired, group: Option<u32>, ordinal: u32, name: String) -> Vars {
+        let pod = desired.observed.pods.iter().find(|pod| pod.name == name);
         let node = pod.and_then(|pod| pod.node.clone()).ok_or(Missing::NotYet);
         let zone = pod.ok_or(Missing::NotYet).and_then(|pod| {
             let (name, node) = node_of(desired, pod)?;

@@ -10,14 +10,15 @@ use manifest::cluster::{Listener, ListenerType, LoadBalancer};
 use serde_json::{Value, json};
 
 use super::addresses::{Vars, fill, lost_ip};
-use super::service::{cluster_ip, headless, port};
-use super::{annotated, live_config, object};
+use super::live_config;
+use super::service::{cluster_ip, external, headless, port};
 use crate::desired::Desired;
-use crate::labels::{CLUSTER, POD_NAME, Part, TURNED_SINCE};
+use crate::desired::topology::Topology;
+use crate::labels::{CLUSTER, POD_NAME, Part, REDIRECTED_SINCE};
 use crate::names::{INTERNAL, ordinal_of};
 use crate::object::{Kind, Object};
-use crate::seen::child;
-use crate::shape::Shape;
+use crate::observed::members::child;
+use crate::resources::child::{annotated, object};
 
 pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     let mut objects = vec![headless_service(desired)];
@@ -65,8 +66,8 @@ fn pod_service(
 ) -> Option<Object> {
     let ports = both_ports(desired, group, listener);
     let name = desired.names.broker_listener(group, ordinal, &listener.name);
-    let turned = turned.filter(|_| can_turn(listener));
-    let selector = pod_selector(desired, group, turned.unwrap_or(ordinal));
+    let redirect = redirect.filter(|_| can_redirect(listener));
+    let selector = pod_selector(desired, desired.names.broker(group, redirect.unwrap_or(ordinal)));
     let mut annotations = json!({});
     let part = Part::Group(group);
     let body = match listener.kind {
@@ -108,15 +109,12 @@ fn master(desired: &Desired, group: u32) -> Object {
         unreachable!("a validated manifest has a listener named {INTERNAL}")
     };
     let ports = both_ports(desired, group, internal).to_vec();
-    let body = cluster_ip(&pod_selector(desired, group, master), ports, false);
+    let body = cluster_ip(&pod_selector(desired, desired.names.broker(group, master)), ports, false);
     object(desired, Part::Group(group), Kind::Service, &name, body)
 }
 
-fn pod_selector(desired: &Desired, group: u32, ordinal: u32) -> BTreeMap<String, String> {
-    BTreeMap::from([
-        (CLUSTER.to_owned(), desired.names.cluster.clone()),
-        (POD_NAME.to_owned(), desired.names.broker(group, ordinal)),
-    ])
+pub(super) fn pod_selector(desired: &Desired, pod: String) -> BTreeMap<String, String> {
+    BTreeMap::from([(CLUSTER.to_owned(), desired.names.cluster.clone()), (POD_NAME.to_owned(), pod)])
 }
 
 /// Returns the remoting and fast ports. Clients derive the fast port by subtracting 2, so it must not bypass TLS.
@@ -134,13 +132,7 @@ pub(super) fn node_port(selector: &BTreeMap<String, String>, mut port: Value, fi
     if let Some(fixed) = fixed {
         port["nodePort"] = json!(fixed);
     }
-    json!({ "spec": {
-        "type": "NodePort",
-        "selector": selector,
-        "ports": [port],
-        "externalTrafficPolicy": "Local",
-        "publishNotReadyAddresses": true,
-    } })
+    external("NodePort", selector, vec![port])
 }
 
 /// Returns a LoadBalancer Service for one pod. It preserves client IPs, so that network policies and logs see clients
@@ -150,13 +142,7 @@ pub(super) fn balancer(
     ports: Vec<Value>,
     settings: &LoadBalancer,
 ) -> Value {
-    let mut body = json!({ "spec": {
-        "type": "LoadBalancer",
-        "selector": selector,
-        "ports": ports,
-        "externalTrafficPolicy": "Local",
-        "publishNotReadyAddresses": true,
-    } });
+    let mut body = external("LoadBalancer", selector, ports);
     if let Some(class) = &settings.class {
         body["spec"]["loadBalancerClass"] = json!(class);
     }

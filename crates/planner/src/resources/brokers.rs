@@ -3,16 +3,18 @@
 use manifest::cluster::{AccessMode, StorageType};
 use serde_json::{Value, json};
 
+use super::access_files;
 use super::container::{self, Container};
 use super::name_servers::stateful_set;
 use super::pod::{self, Pod};
-use super::static_config::{self, INTERNAL_FOLDER};
-use super::{SECRET_KEYS, access_files, object};
+use super::static_config::{self, INTERNAL_DIR};
 use crate::desired::Desired;
-use crate::labels::{CLUSTER_UID, CONTROLLED, Part};
+use crate::desired::topology::{GroupTopology, VolumeTemplate};
+use crate::labels::{CLUSTER_UID, CONTROLLER_MODE, Part};
 use crate::names::DATA;
 use crate::object::{Kind, Object};
-use crate::shape::{GroupShape, VolumeShape};
+use crate::resources::child::object;
+use crate::resources::secrets::SECRET_KEYS;
 
 /// A subdirectory, because the file system may have its own entries in the volume's root.
 const STORE: &str = "/data/store";
@@ -21,12 +23,8 @@ pub(super) fn build(desired: &Desired, group: u32, topology: &GroupTopology) -> 
     let spec = &desired.spec().brokers;
     let part = Part::Group(group);
     let template = template(desired, group);
-    let access_mode = match spec.storage.access_mode {
-        AccessMode::ReadWriteOnce => "ReadWriteOnce",
-        AccessMode::ReadWriteOncePod => "ReadWriteOncePod",
-    };
     let claim = (spec.storage.kind == StorageType::PersistentVolumeClaim)
-        .then(|| claim_template(desired, part, access_mode, &shape.volume));
+        .then(|| claim_template(desired, part, spec.storage.access_mode, &topology.volume));
     let headless = desired.names.brokers_headless();
     let body = stateful_set(desired, part, topology.replicas, &headless, template, claim);
     object(desired, part, Kind::StatefulSet, &desired.names.group(group), body)
@@ -127,8 +125,8 @@ fn volumes(desired: &Desired, group: u32) -> Vec<Value> {
 pub(super) fn claim_template(
     desired: &Desired,
     part: Part,
-    access_mode: &str,
-    volume: &VolumeShape,
+    access_mode: AccessMode,
+    volume: &VolumeTemplate,
 ) -> Value {
     let mut claim = json!({
         "apiVersion": "v1",

@@ -6,13 +6,14 @@ use std::net::IpAddr;
 use manifest::cluster::Stateless;
 use serde_json::json;
 
-use super::addresses::{OWN_POD, balancer_host, cluster_ip, of_broker};
-use super::{endpoints, object};
+use super::addresses::{POD_IP_PLACEHOLDER, balancer_host, cluster_ip, of_broker};
+use super::endpoints;
 use crate::desired::Desired;
+use crate::desired::topology::Topology;
 use crate::labels::Part;
 use crate::object::{Kind, Object};
-use crate::seen::child;
-use crate::shape::Shape;
+use crate::observed::members::child;
+use crate::resources::child::object;
 
 /// Returns all known advertised hosts and Service names. Pod IPs are excluded, because they change with every restart.
 pub(crate) fn names(desired: &Desired, topology: &Topology) -> BTreeSet<String> {

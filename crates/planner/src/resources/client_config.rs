@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
-use super::{endpoints, object};
+use super::endpoints;
 use crate::access::{SERVER, text};
 use crate::desired::Desired;
+use crate::desired::topology::Topology;
 use crate::labels::Part;
 use crate::object::{Kind, Object};
-use crate::seen::child;
-use crate::shape::Shape;
+use crate::observed::members::child;
+use crate::resources::child::object;
 
 /// Builds the ConfigMap. `namesrvAddr` has DNS names, `namesrvAddr.ips` has IPs, and `namesrvAddr.<listener>` covers
 /// other listeners. TLS adds `ca.crt`, proxies add `endpoints`, and gateways add `mqtt` and `amqp`.

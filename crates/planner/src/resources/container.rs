@@ -1,6 +1,6 @@
 //! The parts of the main container that all roles share: image, environment, probes and a restrictive security context.
 
-use manifest::cluster::{PullPolicy, Resources};
+use manifest::cluster::Resources;
 use serde_json::{Value, json};
 
 use crate::desired::Desired;
@@ -20,17 +20,12 @@ pub(super) struct Container<'a> {
 }
 
 pub(super) fn build(desired: &Desired, container: &Container) -> Value {
-    let pull_policy = match desired.spec().image.pull_policy {
-        PullPolicy::Always => "Always",
-        PullPolicy::IfNotPresent => "IfNotPresent",
-        PullPolicy::Never => "Never",
-    };
     let ports = container.ports.iter();
     let mounts = container.mounts.iter();
     let mut json = json!({
         "name": container.component,
         "image": image(desired, container),
-        "imagePullPolicy": pull_policy,
+        "imagePullPolicy": desired.spec().image.pull_policy,
         "args": container.args,
         "env": [
             from_pod("POD_NAME", "metadata.name"),

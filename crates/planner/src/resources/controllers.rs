@@ -1,6 +1,6 @@
 //! The controllers' StatefulSet, headless Service and settings.
 
-use manifest::cluster::Controllers;
+use manifest::cluster::{AccessMode, Controllers};
 use serde_json::Value;
 
 use super::brokers::{arguments, claim_template, mounts, settings_volumes};
@@ -8,11 +8,12 @@ use super::container::{self, Container};
 use super::name_servers::stateful_set;
 use super::pod::{self, Pod};
 use super::service::{headless, port};
-use super::{live_config, object, static_config};
+use super::{live_config, static_config};
+use crate::desired::topology::Topology;
 use crate::desired::{ADMIN, CONTROLLER, Desired, HEALTH};
 use crate::labels::Part;
 use crate::object::{Kind, Object};
-use crate::shape::Shape;
+use crate::resources::child::object;
 
 /// Termination grace period. A controller has nothing to flush, because everything that it acknowledged is on disk.
 const GRACE_S: u64 = 30;
@@ -24,17 +25,12 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     let (part, names) = (Part::Controllers, &desired.names);
     // Controllers become ready by connecting to each other, so they need DNS names before they are ready.
     let service = headless(&desired.selector(part), vec![port("remoting", CONTROLLER, CONTROLLER)]);
-    let claim = claim_template(desired, part, "ReadWriteOnce", &shape.volume);
-    let set = stateful_set(
-        desired,
-        part,
-        shape.replicas,
-        &names.controllers_headless(),
-        template(desired, spec),
-        Some(claim),
-    );
+    let claim = claim_template(desired, part, AccessMode::ReadWriteOnce, &topology.volume);
+    let service_name = names.controllers_headless();
+    let set =
+        stateful_set(desired, part, topology.replicas, &service_name, template(desired, spec), Some(claim));
     vec![
-        object(desired, part, Kind::Service, &names.controllers_headless(), service),
+        object(desired, part, Kind::Service, &service_name, service),
         static_config::controllers(desired),
         live_config::controllers(desired, topology),
         object(desired, part, Kind::StatefulSet, &names.controllers(), set),

@@ -3,11 +3,11 @@
 
 use serde_json::{Value, json};
 
-use super::object;
 use crate::desired::Desired;
 use crate::hash::hash8;
 use crate::labels::Part;
 use crate::object::{Kind, Object};
+use crate::resources::child::object;
 
 const DASHBOARD: &str = include_str!("../../../../deploy/dashboards/gantry.json");
 /// The label that Grafana's sidecar watches by default.

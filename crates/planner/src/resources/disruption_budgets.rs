@@ -6,11 +6,11 @@
 
 use serde_json::{Value, json};
 
-use super::object;
 use crate::desired::Desired;
+use crate::desired::topology::{HIDDEN, Topology};
 use crate::labels::{GROUP, Part};
 use crate::object::{Kind, Object};
-use crate::shape::{HIDDEN, Shape};
+use crate::resources::child::object;
 
 pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     if !desired.spec().pod_disruption_budget.enabled {
@@ -60,8 +60,8 @@ fn without_hidden_groups(topology: &Topology, mut selector: Value) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::facts::Facts;
-    use crate::shape::Shape;
+    use crate::desired::topology::Topology;
+    use crate::observed::Observed;
 
     /// Returns the name and selector of each budget.
     fn budgets(brokers: &str, hide: Option<u32>) -> Vec<(String, Value)> {

@@ -13,15 +13,16 @@ use manifest::config_keys::{BROKER_KEYS, KeyClass};
 use serde_json::{Value, json};
 
 use super::static_config::{broker, file_name};
-use super::{addresses, annotated, controllers, endpoints, object};
+use super::{addresses, controllers, endpoints};
 use crate::desired::Desired;
-use crate::facts::{Answer, Leader, Observed};
-use crate::labels::{NAME_SERVERS_SINCE, PERMISSION_SINCE, Part};
+use crate::desired::topology::{ControllerTopology, GroupTopology, READ_WRITE, Topology};
+use crate::labels::{NAME_SERVERS_CHANGED_AT, PERMISSION_CHANGED_AT, Part};
 use crate::names::INTERNAL;
-use crate::object::{Kind, Object, ObjectRef};
+use crate::object::{Kind, Object};
+use crate::observed::members::child;
+use crate::observed::{GroupMaster, ObservedObject};
 use crate::properties;
-use crate::seen::child;
-use crate::shape::{ControllersShape, GroupShape, READ_WRITE, Shape};
+use crate::resources::child::{annotated, object};
 
 /// Live settings that are set by dedicated manifest fields.
 const LIVE_FIELDS: &[&str] = &[
@@ -166,10 +167,9 @@ fn settings(desired: &Desired, topology: &Topology, group: u32, ordinal: u32) ->
     settings
 }
 
-/// Returns a group's live settings as the API server has them.
-pub(crate) fn observed<'a>(desired: &Desired<'a>, group: u32) -> Option<&'a Observed> {
-    let reference = ObjectRef::new(Kind::ConfigMap, desired.names.live_config(group));
-    desired.facts.objects.get(&reference).filter(|observed| !observed.foreign)
+/// Returns the stored ConfigMap with a group's live settings.
+pub(crate) fn observed<'a>(desired: &Desired<'a>, group: u32) -> Option<&'a ObservedObject> {
+    child(desired, Kind::ConfigMap, &desired.names.live_config(group))
 }
 
 /// Returns the stored live settings of member 0. Use it only for settings that all members of the group share.
@@ -177,11 +177,15 @@ pub(crate) fn configured(desired: &Desired, group: u32) -> Option<BTreeMap<Strin
     read(&observed(desired, group)?.json, &desired.names.broker(group, 0))
 }
 
-/// Returns the revision that a member says it runs with.
-pub(crate) fn taken_over(desired: &Desired, pod: &str) -> Option<u64> {
-    let of_broker =
-        desired.facts.members.get(pod).and_then(Answer::known).map(|member| member.config_revision);
-    of_broker.or_else(|| Some(desired.facts.controllers.get(pod)?.known()?.config_revision))
+/// Returns one of a member's stored live settings.
+pub(crate) fn of_member(desired: &Desired, group: u32, ordinal: u32, key: &str) -> Option<String> {
+    read(&observed(desired, group)?.json, &desired.names.broker(group, ordinal))?.remove(key)
+}
+
+/// Returns the settings revision that a member reports.
+pub(crate) fn applied_revision(desired: &Desired, pod: &str) -> Option<u64> {
+    let of_broker = desired.broker(pod).map(|member| member.config_revision);
+    of_broker.or_else(|| Some(desired.observed.controllers.get(pod)?.known()?.config_revision))
 }
 
 /// Returns one pod's settings from a ConfigMap.

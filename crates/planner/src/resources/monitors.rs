@@ -4,13 +4,13 @@
 
 use serde_json::{Value, json};
 
-use super::object;
 use crate::access::SERVERS;
 use crate::desired::Desired;
 use crate::faults::{self, LOSS_REPORTED_S};
 use crate::labels::Part;
-use crate::manual;
 use crate::object::{Kind, Object};
+use crate::resources::child::object;
+use crate::status::reasons;
 
 pub(super) fn build(desired: &Desired) -> Vec<Object> {
     if !desired.observed.operator.monitoring_kinds {
@@ -183,15 +183,8 @@ fn alerts(desired: &Desired) -> Value {
     alerts.extend(access_alerts(desired));
     let summary = format!("no name server of {namespace}/{cluster} is ready: clients find no routes");
     if !desired.spec().stopped {
-        alerts.push(Alert {
-            name: "GantryNoNameServer",
-            reason: "NoNameServer",
-            severity: "critical",
-            after: "1m",
-            expression: format!("(sum({}) or vector(0)) == 0", ready(&name_servers)),
-            summary: &summary,
-        });
-        alerts.extend(controllers.iter().flat_map(|pods| of_failover(namespace, pods, &ready(pods))));
+        alerts.push(none_ready("GantryNoNameServer", "NoNameServer", &ready(&name_servers), &summary));
+        alerts.extend(controllers.iter().flat_map(|pods| failover_alerts(namespace, pods, &ready(pods))));
         alerts.extend(controllers.iter().filter_map(|pods| state_lost(desired, pods, &of_brokers("epoch"))));
         let pods_of = |role: &str| format!("{cluster}-{role}-[a-z0-9]+-[a-z0-9]{{5}}");
         if desired.spec().proxy.enabled {
@@ -313,21 +306,26 @@ fn state_lost(desired: &Desired, controllers: &str, broker_epochs: &str) -> Opti
     })
 }
 
-fn of_proxies(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 2] {
+/// Returns the alert for a component that has no ready pod.
+fn none_ready<'a>(name: &'a str, reason: &'a str, ready: &str, summary: &'a str) -> Alert<'a> {
+    // A sum over no pods is empty and would not fire, hence `or vector(0)`.
+    let expression = format!("(sum({ready}) or vector(0)) == 0");
+    Alert { name, reason, severity: "critical", after: "1m", expression, summary }
+}
+
+fn proxy_alerts(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 2] {
     let calls = |codes: &str| {
         format!(
             "sum by (pod) (rate(gantry_proxy_requests_total{{namespace=\"{namespace}\",pod=~\"{pods}\"{codes}}}[5m]))"
         )
     };
     [
-        Alert {
-            name: "GantryNoProxy",
-            reason: "NoProxy",
-            severity: "critical",
-            after: "1m",
-            expression: format!("(sum({ready}) or vector(0)) == 0"),
-            summary: "no proxy is ready: gRPC clients can neither send nor receive",
-        },
+        none_ready(
+            "GantryNoProxy",
+            "NoProxy",
+            ready,
+            "no proxy is ready: gRPC clients can neither send nor receive",
+        ),
         Alert {
             name: "GantryProxyRequestsFail",
             reason: "ProxyRequestsFail",
@@ -346,14 +344,12 @@ fn gateway_alerts(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 
     let rate = |name, more| format!("sum by (pod) (rate({}[5m]))", metric(name, more));
     let (failed, stored) = (rate("send_failures_total", ""), rate("messages_total", ",direction=\"in\""));
     [
-        Alert {
-            name: "GantryNoGateway",
-            reason: "NoGateway",
-            severity: "critical",
-            after: "1m",
-            expression: format!("(sum({ready}) or vector(0)) == 0"),
-            summary: "no gateway is ready: MQTT and AMQP clients cannot connect",
-        },
+        none_ready(
+            "GantryNoGateway",
+            "NoGateway",
+            ready,
+            "no gateway is ready: MQTT and AMQP clients cannot connect",
+        ),
         Alert {
             name: "GantryGatewaySendsFail",
             reason: "GatewaySendsFail",

@@ -4,11 +4,12 @@ use serde_json::{Value, json};
 
 use super::container::{self, Container};
 use super::pod::{self, Pod};
-use super::{access_files, object, static_config};
+use super::{access_files, static_config};
+use crate::desired::topology::Topology;
 use crate::desired::{Desired, HEALTH};
 use crate::labels::Part;
 use crate::object::{Kind, Object};
-use crate::shape::Shape;
+use crate::resources::child::object;
 
 /// Termination grace period. A name server has no state to save.
 const GRACE_S: u64 = 30;

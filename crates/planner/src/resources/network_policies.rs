@@ -4,11 +4,12 @@
 use manifest::cluster::StatelessSpec;
 use serde_json::{Value, json};
 
-use super::{object, stateless};
+use super::stateless;
+use crate::desired::topology::Topology;
 use crate::desired::{ADMIN, CONTROLLER, Desired, HEALTH, Ports};
 use crate::labels::Part;
 use crate::object::{Kind, Object};
-use crate::shape::Shape;
+use crate::resources::child::object;
 
 pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     if !desired.spec().network_policy.enabled {

@@ -6,11 +6,11 @@ use serde_json::{Value, json};
 
 use super::{pod_template, scheduling, service_account};
 use crate::desired::Desired;
-use crate::facts::PodFacts;
 use crate::hash::hash;
-use crate::labels::{self, Part, RESTART, TEMPLATE_HASH};
+use crate::labels::{Part, RESTART, TEMPLATE_HASH};
 use crate::object::Kind;
-use crate::seen::child;
+use crate::observed::ObservedPod;
+use crate::observed::members::child;
 
 /// The non-root user and group id of all containers.
 const NON_ROOT_ID: i64 = 65_532;
@@ -100,11 +100,6 @@ fn request_to_restart<'a>(desired: &Desired<'a>, part: Part) -> Option<&'a str> 
     let of_part = |pod: &&ObservedPod| selector.iter().all(|(key, value)| pod.labels.get(key) == Some(value));
     let last = observed.pods.iter().filter(of_part).max_by_key(|pod| pod.created)?;
     last.annotations.get(RESTART).map(String::as_str)
-}
-
-/// Returns the hash of a StatefulSet's template, which its pods carry too.
-pub(crate) fn template_hash(set: &Value) -> Option<&str> {
-    set.pointer("/spec/template/metadata/annotations")?.get(labels::TEMPLATE_HASH)?.as_str()
 }
 
 fn pull_secrets(desired: &Desired) -> Vec<Value> {

@@ -1,7 +1,7 @@
 //! Pod scheduling: anti-affinity, zones and the manifest's scheduling fields.
 
 use manifest::cluster::{Scheduling, Spread};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use crate::desired::Desired;
 use crate::labels::Part;
@@ -112,11 +112,10 @@ fn zone_spread(spread: Spread, selector: &Value) -> Vec<Value> {
         Spread::Preferred => "ScheduleAnyway",
         Spread::Disabled => return Vec::new(),
     };
-    let constraint: Map<String, Value> = Map::from_iter([
-        ("maxSkew".to_owned(), json!(1)),
-        ("topologyKey".to_owned(), json!(ZONE)),
-        ("whenUnsatisfiable".to_owned(), json!(unsatisfiable)),
-        ("labelSelector".to_owned(), selector.clone()),
-    ]);
-    vec![constraint.into()]
+    vec![json!({
+        "maxSkew": 1,
+        "topologyKey": ZONE,
+        "whenUnsatisfiable": unsatisfiable,
+        "labelSelector": selector,
+    })]
 }

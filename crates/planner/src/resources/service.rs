@@ -25,11 +25,15 @@ pub(super) fn cluster_ip(
 
 /// Returns a headless Service that gives each pod a DNS name, even if it is not ready.
 pub(super) fn headless(selector: &BTreeMap<String, String>, ports: Vec<Value>) -> Value {
-    json!({ "spec": {
-        "type": "ClusterIP",
-        "clusterIP": "None",
-        "selector": selector,
-        "ports": ports,
-        "publishNotReadyAddresses": true,
-    } })
+    let mut body = cluster_ip(selector, ports, true);
+    body["spec"]["clusterIP"] = json!("None");
+    body
+}
+
+/// Returns a Service of type `NodePort` or `LoadBalancer` that routes only to pods on the receiving node.
+pub(super) fn external(kind: &str, selector: &BTreeMap<String, String>, ports: Vec<Value>) -> Value {
+    let mut body = cluster_ip(selector, ports, true);
+    body["spec"]["type"] = json!(kind);
+    body["spec"]["externalTrafficPolicy"] = json!("Local");
+    body
 }

@@ -2,10 +2,10 @@
 
 use serde_json::json;
 
-use super::object;
 use crate::desired::Desired;
 use crate::labels::Part;
 use crate::object::{Kind, Object};
+use crate::resources::child::object;
 
 /// Returns the ServiceAccount. It is created even if the manifest names another one to use.
 pub(super) fn build(desired: &Desired) -> Object {

@@ -5,12 +5,13 @@ use manifest::cluster::{Autoscaling, Spread, Stateless, StatelessSpec};
 use serde_json::{Value, json};
 
 use super::pod::{self, Pod};
-use super::{annotated, console, endpoints, frontend, object, service};
+use super::{console, endpoints, frontend, service};
 use crate::desired::Desired;
+use crate::desired::topology::Topology;
 use crate::labels::Part;
 use crate::object::{Kind, Object};
-use crate::seen::child;
-use crate::shape::Shape;
+use crate::observed::members::child;
+use crate::resources::child::{annotated, object};
 
 /// The name and number of a port.
 pub(super) type Port = (&'static str, i32);

@@ -10,14 +10,15 @@ use manifest::units::parse_quantity;
 use serde_json::json;
 
 use super::live_config::is_live;
-use super::{access_files, controllers, object};
+use super::{access_files, controllers};
 use crate::desired::{ADMIN, CONTROLLER, Desired, HEALTH};
-use crate::facts::Leader;
 use crate::hash::hash8;
 use crate::labels::Part;
 use crate::names::INTERNAL;
 use crate::object::{Kind, Object};
+use crate::observed::GroupMaster;
 use crate::properties;
+use crate::resources::child::object;
 
 const MAX_MEMBERS: u32 = 5;
 const MAX_CONTROLLERS: u32 = 5;

@@ -6,13 +6,13 @@ use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::status::{ControllerMember, ControllersStatus, LastFailover};
 use manifest::units::{format_duration, parse_duration};
 
-use super::{count, small};
+use super::to_i32;
 use crate::desired::Desired;
-use crate::facts::FailoverFacts;
 use crate::faults::LOSS_REPORTED_S;
-use crate::plan::Outcome;
-use crate::plan::controllers::is_sound;
-use crate::seen::Seen;
+use crate::observed::ObservedFailover;
+use crate::observed::members::ObservedMembers;
+use crate::plan::controllers::is_healthy;
+use crate::plan::outcome::Outcome;
 
 pub(super) fn controllers(
     desired: &Desired,

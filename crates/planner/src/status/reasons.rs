@@ -3,7 +3,143 @@
 
 use std::fmt::Write;
 
-use crate::conditions::REASONS;
+use crate::step::NOT_ITS_TURN;
+
+/// The reasons of each condition. Each reason has a troubleshooting entry. `Stuck` is followed by its cause, as in
+/// `Stuck:Unschedulable`.
+pub const REASONS: &[(&str, &[&str])] = &[
+    (
+        "SpecAccepted",
+        &[
+            "Accepted",
+            "FieldIgnored",
+            "InvalidSpec",
+            "UnknownConfigKey",
+            "ForbiddenConfigKey",
+            "UnsupportedVersionJump",
+            "UnknownGroupIndex",
+            "ShrinkRefused",
+            "NameCollision",
+        ],
+    ),
+    (
+        "Ready",
+        &[
+            "AllInSync",
+            "Creating",
+            "Stuck",
+            "RollingOut",
+            "Migrating",
+            "ScalingOut",
+            "ScalingIn",
+            "ResizingStorage",
+            "Securing",
+            "AwaitingApproval",
+            "Degraded",
+            "Unavailable",
+            "Paused",
+            "Stopped",
+            "InvalidSpec",
+            "Deleting",
+            "ObservationFailed",
+        ],
+    ),
+    (
+        "Available",
+        &[
+            "AllGroupsWritable",
+            "GroupWithoutMaster",
+            "NoNameServer",
+            "StoragePressure",
+            "Stopped",
+            "ObservationFailed",
+        ],
+    ),
+    (
+        "Progressing",
+        &[
+            "Creating",
+            "RollingOut",
+            "ScalingOut",
+            "ScalingIn",
+            "Upgrading",
+            "Migrating",
+            "ResizingStorage",
+            "Securing",
+            "Stuck",
+            "Idle",
+            "Blocked",
+        ],
+    ),
+    (
+        "Degraded",
+        &[
+            "ReplicaOutOfSync",
+            "MemberNotReady",
+            "VolumeLost",
+            "StoreIdentityMismatch",
+            "ListenerWithoutAddress",
+            "NoControllerLeader",
+            "NoProxy",
+            "NoGateway",
+            "StateLost",
+            "RequestRefused",
+            "PossibleLoss",
+            "LogDamaged",
+            "DiskFailing",
+            "TableDamaged",
+            "LogIncomplete",
+            "ClockSkew",
+            "ConnectionLimit",
+            "TableNearLimit",
+            "BrokerFault",
+            "AsExpected",
+            "ObservationFailed",
+        ],
+    ),
+    (
+        "Redundant",
+        &[
+            "AllGroupsRedundant",
+            "SingleReplica",
+            "AsyncReplication",
+            "EphemeralStorage",
+            "ReplicaOutOfSync",
+            "ObservationFailed",
+        ],
+    ),
+    (
+        "ScaleIn",
+        &[
+            "Draining",
+            "OrderedTopic",
+            "IdleGroup",
+            "LastWritableGroup",
+            "TimedOut",
+            "Refused",
+            "Done",
+            "ObservationFailed",
+        ],
+    ),
+    (
+        "StorageResized",
+        &["Matches", "ResizePending", "FileSystemResizePending", "ExpansionUnsupported", "ShrinkRefused"],
+    ),
+    ("Secured", &["Protected", "PartlyOpen", "Securing", "SecretMissing", "SecretUnusable"]),
+    (
+        "CertificatesValid",
+        &["Valid", "Expiring", "CARotation", "Securing", "SecretMissing", "SecretUnusable"],
+    ),
+    ("Stuck", &["NoVolume", "PodDoesNotRun", "NoPod"]),
+    ("Paused", &["Requested"]),
+    ("Stopped", &["Requested"]),
+];
+
+/// Wait reasons of a rolling restart.
+pub(crate) const ROLLOUT_WAITS: [&str; 4] = ["RollingOut", NOT_ITS_TURN, "WindowClosed", "AwaitingApproval"];
+
+/// Maximum length of a condition message.
+pub(crate) const MAX_MESSAGE_CHARS: usize = 1_024;
 
 /// The troubleshooting entry of a reason. `NAME` is a placeholder for the cluster's name, and code is in backticks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -178,8 +314,8 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "EphemeralStorage",
-        "Messages are kept in the pod and go with it (`brokers.storage.type: EmptyDir`).",
-        "Nothing, if it is a test. The type cannot change: for messages that stay make a cluster with \
+        "Messages are kept in the pod and are lost with it (`brokers.storage.type: EmptyDir`).",
+        "Nothing, if it is a test. The type cannot change: to persist messages, create a cluster with \
          `PersistentVolumeClaim`.",
     ),
     entry(
@@ -203,7 +339,7 @@ pub const MANUAL: &[Reason] = &[
         "FileSystemResizePending",
         "Volumes have grown, and the file systems on them have not yet. Most grow while they are mounted; after three \
          minutes the operator restarts the pods of the others, one by one and each once.",
-        "Wait. If it stays, the events of the volume claim say what fails; a restart is asked for with the annotation \
+        "Wait. If this persists, check the events of the volume claim. You can request a restart with the annotation \
          `gantry.rs/restart`.",
     ),
     entry(
@@ -238,8 +374,8 @@ pub const MANUAL: &[Reason] = &[
     entry("Idle", "Nothing is to be done.", "Nothing."),
     entry(
         "IdleGroup",
-        "A group that goes has messages for a consumer group of which nobody runs.",
-        "Start its consumers, or delete the consumer group if nobody needs the messages, or set `brokers.scaleIn.idleGroups: \
+        "A draining group has unread messages for a consumer group that has no consumers.",
+        "Start its consumers, or delete the consumer group if the messages are not needed, or set `brokers.scaleIn.idleGroups: \
          Drop` with `ignoreIdleGroupsAfter`.",
     ),
     entry(
@@ -296,7 +432,7 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "NameCollision",
-        "An object that the cluster needs exists and belongs to someone else, or volumes are left of an earlier cluster of \
+        "An object that the cluster needs exists and belongs to someone else, or volumes remain from an earlier cluster of \
          this name with other groups or fewer members.",
         "For an object: delete or rename it, or rename the cluster. For volumes: to keep their messages, \
          annotate the cluster with `gantry.rs/adopt` and the uid from the message; to start empty, delete the claims.",
@@ -331,7 +467,7 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "NotItsTurn",
-        "Pods have to restart, and those of other clusters do: an operator restarts pods of few clusters at a time \
+        "Pods must restart, but other clusters are restarting theirs: the operator restarts only a few clusters at a time \
          (`rollout.maxClusters` of its chart). The message names them.",
         "Wait. A cluster that makes no progress for five minutes, because a pod does not become ready, loses its turn; `gantry \
          explain` shows what to fix in that cluster.",
@@ -349,11 +485,11 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "OrderedTopic",
-        "A group that goes has unread messages of a topic whose messages are in order, or the order configuration of a topic \
+        "A draining group has unread messages of an ordered topic, or the order configuration of a topic \
          names the group. Messages with one key that are sent meanwhile go to another group, where they may be read before \
          those that are left.",
-        "Stop the topic's producers until everything is read; then the group goes by itself, and they can start again. To \
-         keep the order throughout, stop them before you lower `brokers.groups`. If the message speaks of the order \
+        "Stop the topic's producers until everything is read; then the group is removed automatically, and they can start again. To \
+         keep the order throughout, stop them before you lower `brokers.groups`. If the message mentions the order \
          configuration, put it again without the group: `mqadmin updateOrderConf -m put`. `brokers.scaleIn.policy: Force` \
          skips the whole drain: unread messages of all topics stay behind on the group's volumes, or are deleted with them.",
     ),
@@ -479,8 +615,8 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "StateLost",
-        "The volumes of all controllers, or of a majority, are empty although they had begun: nobody knows which members \
-         are in sync, so nobody is elected. The same holds when the volumes were restored from a backup, and brokers have seen \
+        "The volumes of all or most controllers are empty although they were initialized. It is unknown which members \
+         are in sync, so no master is elected. The same applies if the volumes were restored from a backup and brokers have seen \
          a later epoch than the controllers know.",
         "Bring the current volumes back. If that is impossible, empty those that are left and run `gantry controllers rebuild \
          --cluster NAME`: each group then waits for all of its members and elects the longest log, which loses nothing that was \
@@ -500,15 +636,15 @@ pub const MANUAL: &[Reason] = &[
     entry(
         "StoragePressure",
         "A master's disk is so full that it refuses messages. In the message of a member and in `gantry status`: its disk reached \
-         `brokers.storage.diskFullPercent`, and the oldest messages were deleted before their time to make room.",
+         `brokers.storage.diskFullPercent`, and the oldest messages were deleted early to free space.",
         "Raise `brokers.storage.size`, or keep messages for less time (`brokers.storage.fileReservedTime`); both need no \
          restart of producers.",
     ),
     entry(
         "StoreIdentityMismatch",
         "A member's volume has the store of another member: volumes were swapped or restored to the wrong place. The member \
-         runs and serves nobody, and its volume is not touched.",
-        "Bring its own volume back. Only if that is impossible, give up what was on it: `gantry replace-store NAME POD --yes`, \
+         runs but serves no clients, and its volume is not touched.",
+        "Restore its own volume. Only if that is impossible, discard its data: `gantry replace-store NAME POD --yes`, \
          then delete the pod and its volume claim, which has the other member's messages on it.",
     ),
     entry(
@@ -535,8 +671,8 @@ pub const MANUAL: &[Reason] = &[
         "A group drains for longer than `brokers.scaleIn.drainTimeout` (with policy `Force`, a minute): consumers have \
          messages to read, or a member or a name server does not respond. Nothing is removed.",
         "The message names what is missing: start the consumers that `gantry status NAME` names, or the member; or raise \
-         `brokers.groups` to take the group back. A group whose master is gone for good goes with `brokers.scaleIn.policy: \
-         Force`, which gives up what is on it.",
+         `brokers.groups` to cancel the drain. To remove a group whose master is permanently lost, set `brokers.scaleIn.policy: \
+         Force`, which discards its data.",
     ),
     entry(
         "TransactionsUndecided",
@@ -593,10 +729,10 @@ pub const MANUAL: &[Reason] = &[
 ];
 
 const HEAD: &str =
-    "<!-- Generated from planner/src/manual.rs by `make generate`; a test fails when it is stale. -->
+    "<!-- Generated from crates/planner/src/status/reasons.rs by `make generate`; a test fails when it is stale. -->
 # Troubleshooting
 
-A cluster says by itself what is wrong and what to do:
+A cluster's status reports what is wrong and what to do:
 
 ```bash
 kubectl get rktmq                      # READY, and in STATUS the reason why not
@@ -605,7 +741,7 @@ kubectl describe rktmq NAME            # all conditions, and the events
 ```
 
 `STATUS` is the reason of the condition `Ready`. `NAME` is the cluster's name, fields are
-those of `spec` in [manifest.md](manifest.md). Where the operator itself is in doubt:
+those of `spec` in [manifest.md](manifest.md). To check the operator itself:
 
 ```bash
 kubectl logs -n gantry-system -l app.kubernetes.io/name=gantry-operator --prefix --tail=100

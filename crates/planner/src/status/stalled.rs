@@ -9,14 +9,13 @@ use std::time::Duration;
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::status::Condition;
 
-use crate::conditions::LONGEST_MESSAGE;
 use crate::desired::Desired;
-use crate::facts::{ClaimFacts, PodFacts};
-use crate::plan::controllers::of_controllers;
+use crate::observed::deployments::{ObservedDeployment, deployments};
+use crate::observed::members::{ObservedGroup, ObservedMembers, ObservedWorkload};
+use crate::observed::{ObservedPod, ObservedPvc};
 use crate::plan::scale_in::elapsed;
-use crate::plan::volumes::There;
-use crate::seen::{Seen, SeenGroup, SeenRole};
-use crate::stateless::{SeenDeployment, deployments};
+use crate::plan::volumes::{ExistingVolumes, for_controller_storage};
+use crate::status::condition_state::state;
 use crate::step::Waiting;
 
 /// The condition type. Other conditions use it as a reason prefix.
@@ -99,49 +98,42 @@ fn no_pod(workload: &ObservedWorkload) -> Option<Cause> {
     let name = set.object.json.pointer("/metadata/name")?.as_str()?;
     let missing = (0..set.replicas).find(|ordinal| !workload.pods.contains_key(ordinal))?;
     let message = format!(
-        "{name}-{missing} is not there: Kubernetes does not let StatefulSet {name} make it, because of a quota, a policy, its \
+        "{name}-{missing} is missing: Kubernetes does not let StatefulSet {name} create it, because of a quota, a policy, its \
          template or a PriorityClass; its events say why (kubectl describe statefulset {name})"
     );
     Some(Cause { reason: "NoPod", detail: "NoPod".to_owned(), message })
 }
 
 impl Cause {
-    /// Adds the condition, and says the cause where something only takes long, if it is one for long enough.
-    pub(crate) fn tell(&self, desired: &Desired, conditions: &mut Vec<Condition>) {
-        let lasts = self.lasts(desired);
-        let before = desired.facts.cluster.status.conditions.iter().find(|known| known.kind == STUCK);
-        let status = if lasts { "True" } else { "False" };
-        let same = before.filter(|before| before.status == status);
-        let message: String = self.message.chars().take(LONGEST_MESSAGE).collect();
-        let reason: String = format!("{STUCK}:{}", self.word).chars().take(LONGEST_REASON).collect();
-        for condition in conditions.iter_mut().filter(|_| lasts) {
+    /// Adds the `Stuck` condition. If the cause is persistent, it also replaces in-progress reasons of `Ready` and
+    /// `Progressing`.
+    pub(crate) fn add_to_conditions(&self, desired: &Desired, conditions: &mut Vec<Condition>) {
+        let is_persistent = self.is_persistent(desired);
+        let status = if is_persistent { "True" } else { "False" };
+        let stuck = state(status, self.reason, &self.message).into_condition(
+            STUCK,
+            &desired.observed.cluster,
+            desired.now,
+        );
+        let reason: String = format!("{STUCK}:{}", self.detail).chars().take(MAX_REASON_CHARS).collect();
+        for condition in conditions.iter_mut().filter(|_| is_persistent) {
             if ["Ready", "Progressing"].contains(&condition.kind.as_str())
                 && IN_PROGRESS_REASONS.contains(&condition.reason.as_str())
             {
-                (condition.reason, condition.message) = (reason.clone(), message.clone());
+                (condition.reason, condition.message) = (reason.clone(), stuck.message.clone());
             }
         }
-        conditions.push(Condition {
-            kind: STUCK.to_owned(),
-            status: status.to_owned(),
-            reason: self.reason.to_owned(),
-            message,
-            last_transition_time: same
-                .map_or_else(|| desired.now.to_string(), |same| same.last_transition_time.clone()),
-            observed_generation: Some(desired.facts.cluster.generation),
-        });
+        conditions.push(stuck);
     }
 
     /// Returns the cause as a blocking wait, if it is persistent.
     pub(crate) fn waiting(&self, desired: &Desired) -> Option<Waiting> {
-        let waiting = || Waiting { reason: STUCK, message: self.message.clone(), blocked: true };
-        self.lasts(desired).then(waiting)
+        self.is_persistent(desired).then(|| Waiting::blocked(STUCK, &self.message))
     }
 
-    /// Whether there has been a cause for a while, this one or another.
-    fn lasts(&self, desired: &Desired) -> bool {
-        let before = desired.facts.cluster.status.conditions.iter().find(|known| known.kind == STUCK);
-        before.is_some_and(|before| {
+    /// Whether this or another cause has been present for at least [`STUCK_AFTER`].
+    fn is_persistent(&self, desired: &Desired) -> bool {
+        desired.observed.cluster.condition(STUCK).is_some_and(|before| {
             let since = before.last_transition_time.parse::<Timestamp>();
             before.status == "True" || since.is_ok_and(|since| elapsed(since, desired.now) >= STUCK_AFTER)
         })

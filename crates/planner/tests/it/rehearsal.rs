@@ -4,8 +4,8 @@
 mod stateless;
 
 use manifest::Validated;
-use planner::facts::{Facts, OperatorSettings};
-use planner::rehearse::{Moment, Pause, Rehearsal, rehearse, settled};
+use planner::dry_run::{DryRun, Pause, TimelineEntry, settled, simulate};
+use planner::observed::{Observed, OperatorSettings};
 use planner::step::Action;
 use serde_json::{Value, json};
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::jiff::Timestamp;
 use manifest::Validated;
-use planner::facts::{Answer, ClusterFacts, Facts, NodeFacts, Observed, PodFacts};
 use planner::object::{Kind, Object, ObjectRef};
+use planner::observed::{Observation, Observed, ObservedCluster, ObservedNode, ObservedObject, ObservedPod};
 use serde_json::json;
 
 pub fn now() -> Timestamp {

@@ -5,10 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::facts::Observed;
-use crate::labels::{CONTENTS, INTENT_HASH, NAME_SERVERS_SINCE, PERMISSION_SINCE, TEMPLATE_HASH};
-use crate::object::ObjectRef;
-use crate::{properties, same_amount};
+use crate::labels::{
+    DESIRED_STATE_HASH, NAME_SERVERS_CHANGED_AT, PERMISSION_CHANGED_AT, SECRET_CONTENTS, TEMPLATE_HASH,
+};
+use crate::object::{ObjectRef, is_empty};
+use crate::observed::ObservedObject;
+use crate::{properties, same_quantity};
 
 type Objects = BTreeMap<ObjectRef, ObservedObject>;
 
@@ -92,10 +94,9 @@ fn diff_object(before: &Value, after: &Value, owned: &Value, paths: &mut Vec<Pat
     }
     let fields: BTreeSet<&String> =
         [before, after].into_iter().filter_map(Value::as_object).flat_map(|object| object.keys()).collect();
-    let others = ["apiVersion", "kind", "metadata", "status"];
-    for field in fields.into_iter().filter(|field| !others.contains(&field.as_str())) {
-        let of = |json: &Value| json.get(field).cloned().unwrap_or_default();
-        differ(field, &of(before), &of(after), &of(owned), paths);
+    let skipped_fields = ["apiVersion", "kind", "metadata", "status"];
+    for field in fields.into_iter().filter(|field| !skipped_fields.contains(&field.as_str())) {
+        diff_value(field, &before[field], &after[field], &owned[field], paths);
     }
 }
 
@@ -108,15 +109,13 @@ fn diff_value(path: &str, before: &Value, after: &Value, owned: &Value, paths: &
         (Value::String(before), Value::String(after)) if same_quantity(before, after) => {}
         (Value::Object(old), Value::Object(new)) => {
             let names: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
-            for name in names.into_iter().filter(|name| !BOOKKEEPING.contains(&name.as_str())) {
-                let of = |json: &Value| json.get(name).cloned().unwrap_or_default();
-                differ(&child(path, name), &of(before), &of(after), &of(owned), paths);
+            for name in names.into_iter().filter(|name| !IGNORED_ANNOTATIONS.contains(&name.as_str())) {
+                diff_value(&child_path(path, name), &before[name], &after[name], &owned[name], paths);
             }
         }
         (Value::Array(old), Value::Array(new)) if old.len() == new.len() => {
-            for (place, (old, new)) in old.iter().zip(new).enumerate() {
-                let owned = owned.get(place).cloned().unwrap_or_default();
-                differ(&format!("{path}[{place}]"), old, new, &owned, paths);
+            for (index, (old, new)) in old.iter().zip(new).enumerate() {
+                diff_value(&format!("{path}[{index}]"), old, new, &owned[index], paths);
             }
         }
         // A field that Kubernetes added.
@@ -132,18 +131,8 @@ fn diff_value(path: &str, before: &Value, after: &Value, owned: &Value, paths: &
     }
 }
 
-fn is_empty(value: &Value) -> bool {
-    match value {
-        Value::Null | Value::Bool(false) => true,
-        Value::Object(map) => map.is_empty(),
-        Value::Array(list) => list.is_empty(),
-        Value::String(text) => text.is_empty(),
-        Value::Bool(true) | Value::Number(_) => false,
-    }
-}
-
-/// A file of settings, key by key.
-fn of_settings(path: &str, before: &str, after: &str, paths: &mut Vec<PathChange>) {
+/// Compares two settings files key by key.
+fn diff_settings(path: &str, before: &str, after: &str, paths: &mut Vec<PathChange>) {
     let (before, after) = (properties::read(before), properties::read(after));
     let (before, after) = (before.unwrap_or_default(), after.unwrap_or_default());
     let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();

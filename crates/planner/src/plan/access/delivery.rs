@@ -5,11 +5,10 @@ use serde_json::json;
 
 use crate::access::{Record, is_server};
 use crate::desired::Desired;
-use crate::facts::{Answer, PodFacts};
 use crate::labels::REFRESHED;
+use crate::observed::{Observation, ObservedPod};
 use crate::plan::scale_in::elapsed;
-use crate::rehearse::SLOWEST_START;
-use crate::step::{Action, Step};
+use crate::step::{Action, START_TIMEOUT, Step};
 
 /// Members reconnect within this time after loading a revision.
 const RECONNECT_S: i64 = 3;

@@ -8,10 +8,10 @@ use serde_json::json;
 use super::chain::Origin;
 use super::{Decision, lacks, secret, source, unusable};
 use crate::access::{Entry, MEMBER_NAME, SERVER};
-use crate::build::certificates;
 use crate::desired::Desired;
-use crate::labels::CONTENTS;
-use crate::shape::Shape;
+use crate::desired::topology::Topology;
+use crate::labels::{SECRET_CONTENTS, annotation};
+use crate::resources::certificates;
 use crate::step::{Action, Step, Waiting};
 
 /// A CA's validity as a multiple of the certificate validity. The CA is renewed at half of it, because clients keep
@@ -87,12 +87,12 @@ fn authority(
     decision: &mut Decision,
 ) -> Option<Origin> {
     let observed = secret(desired, &name);
-    let (now, life) = (desired.now.as_second(), AUTHORITY_LIVES * desired.validity_s());
-    let noted = observed.filter(|observed| !lacks(observed, SERVER.certificate)).and_then(|observed| {
-        observed.json["metadata"]["annotations"][CONTENTS].as_str()?.parse::<i64>().ok()
-    });
-    let lasting = noted.filter(|until| until - now > life / 2);
-    let until = lasting.unwrap_or(now + life);
+    let (now, validity_s) = (desired.now.as_second(), CA_VALIDITY_FACTOR * desired.validity_s());
+    let recorded = observed
+        .filter(|observed| !lacks(observed, SERVER.certificate))
+        .and_then(|observed| annotation(&observed.json, SECRET_CONTENTS)?.parse::<i64>().ok());
+    let lasting = recorded.filter(|until| until - now > validity_s / 2);
+    let until = lasting.unwrap_or(now + validity_s);
     let object = super::object(desired, &name, &json!(until));
     if let Some(broken) = observed.filter(|it| !it.foreign && !it.deleting && lacks(it, SERVER.key)) {
         let action = Action::Delete { object: object.reference, uid: broken.uid.clone() };

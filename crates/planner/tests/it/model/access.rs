@@ -6,9 +6,9 @@ use manifest::Validated;
 use manifest::cluster::{Enforcement, TlsMode};
 use planner::Timestamp;
 use planner::access::{INNER_USERS, Record, text};
-use planner::facts::{CertificateFacts, SecretFacts};
-use planner::labels::{CONTENTS, REFRESHED};
+use planner::labels::{REFRESHED, SECRET_CONTENTS};
 use planner::object::{Kind, ObjectRef};
+use planner::observed::{ObservedCertificate, ObservedSecret};
 use planner::step::Action;
 use serde_json::{Value, json};
 

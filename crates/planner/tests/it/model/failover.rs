@@ -5,15 +5,15 @@ use std::sync::LazyLock;
 
 use manifest::Validated;
 use planner::Timestamp;
-use planner::explain::{Explanation, Seen, explain};
-use planner::facts::{
-    Answer, ClusterFacts, ControllerFacts, ElectionFacts, Facts, FailoverFacts, MemberFacts, NodeFacts,
-    OperatorSettings, StoreState,
-};
+use planner::dry_run::{DryRun, TimelineEntry, new_cluster, simulate};
+use planner::explain::{ExplainInput, Explanation, explain};
 use planner::labels::{ELECT_UNCLEAN, POD_NAME, REBUILD_CONTROLLERS, ROLE, SWITCHOVER};
 use planner::object::Kind;
-use planner::rehearse::{Moment, Rehearsal, new_cluster, rehearse};
-use planner::step::{Action, Class, Order, Plan, Step};
+use planner::observed::{
+    Observation, Observed, ObservedBroker, ObservedCluster, ObservedController, ObservedElection,
+    ObservedFailover, ObservedNode, OperatorSettings, StoreState,
+};
+use planner::step::{Action, Class, ControllerCommand, Plan, Step};
 use serde_json::{Value, json};
 
 const NOTHING: [&str; 0] = [];

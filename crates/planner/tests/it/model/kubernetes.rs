@@ -8,14 +8,14 @@ use k8s_openapi::jiff::Timestamp;
 use manifest::Validated;
 use manifest::cluster::{ClusterSpec, DeletionPolicy, StorageType};
 use planner::access::Record;
-use planner::facts::{
-    Answer, ClaimFacts, ClusterFacts, DrainFacts, Facts, MemberFacts, NodeFacts, OnlyHere, OperatorSettings,
-    SecretFacts, StorageClassFacts, StoreState,
-};
+use planner::in_memory::{Addresses, Kubernetes};
 use planner::labels::CLUSTER_UID;
 use planner::object::{Kind, ObjectRef};
+use planner::observed::{
+    ExclusiveMetadata, Observation, Observed, ObservedBroker, ObservedCluster, ObservedDrain, ObservedNode,
+    ObservedPvc, ObservedSecret, ObservedStorageClass, OperatorSettings, StoreState,
+};
 use planner::step::{Plan, Waiting};
-use planner::world::{Addresses, Kubernetes};
 use serde_json::{Value, json};
 
 use crate::model::Random;

@@ -5,11 +5,11 @@ use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::status::ClusterStatus;
 use manifest::cluster::status::GroupState::{self, Active, Draining, Removing};
 use manifest::cluster::{Approval, DeletionPolicy, LostVolume, ReplicationMode, ScaleInPolicy};
-use planner::conditions::REASONS;
+use planner::in_memory::{MemberCall, StepResult};
 use planner::labels::{APPROVE, REPLACE, TEMPLATE_HASH};
 use planner::object::{Kind, ObjectRef};
+use planner::status::reasons::REASONS;
 use planner::step::{Action, Class, Step};
-use planner::world::{Errand, Taken};
 use serde_json::Value;
 
 use crate::model::Random;
@@ -105,14 +105,16 @@ fn execute(world: &mut World, step: &Step, read_at: &str) -> Result<bool, String
         _ => check_safety(world, step)?,
     }
     let now = world.now;
-    match world.take(&step.action, now) {
-        Taken::Done => {}
-        Taken::TooLate => return Ok(false),
-        Taken::Freed(claim) => drop(world.stores.remove(&claim)),
-        Taken::Asks(Errand::Push { pod, properties }) => world.hand_over(&pod, properties),
-        Taken::Asks(Errand::Order { order, .. }) => panic!("{order:?} in a fixed mode"),
-        Taken::Asks(Errand::HandOver { from, .. }) => drop(world.handed_over.insert(from)),
-        Taken::Asks(Errand::CopyMetadata { to, .. }) => *world.topics.entry(to).or_default() += 3,
+    match world.execute(&step.action, now) {
+        StepResult::Done => {}
+        StepResult::Conflict => return Ok(false),
+        StepResult::PvcDeleted(claim) => drop(world.stores.remove(&claim)),
+        StepResult::Call(MemberCall::Push { pod, properties }) => world.apply_settings(&pod, properties),
+        StepResult::Call(MemberCall::Command { command, .. }) => panic!("{command:?} in a fixed mode"),
+        StepResult::Call(MemberCall::CopyExclusiveMetadata { from, .. }) => {
+            world.handed_over.insert(from);
+        }
+        StepResult::Call(MemberCall::CopyMetadata { to, .. }) => *world.topics.entry(to).or_default() += 3,
     }
     Ok(true)
 }

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::ClusterStatus;
 use manifest::cluster::status::{Condition, GroupState};
-use planner::facts::{Answer, ClaimFacts, NodeFacts, Observed};
 use planner::labels::{ADOPT, CLUSTER_UID, REPLACE, RESTART, ROLE};
 use planner::object::{Kind, ObjectRef};
+use planner::observed::{Observation, ObservedNode, ObservedObject, ObservedPvc};
 use planner::step::{Action, Plan, Step, Waiting};
 use serde_json::json;
 

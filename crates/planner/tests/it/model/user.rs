@@ -392,7 +392,11 @@ fn edit_child(world: &mut World, random: &mut Random) {
             // The operator's next write may remove values under `spec`.
             if !pointer.starts_with("/spec") {
                 let of = reference.clone();
-                world.foreign.push(Foreign { of, uid, place: format!("{place}/theirs") });
+                world.external_edits.push(ExternalEdit {
+                    object: of,
+                    uid,
+                    pointer: format!("{pointer}/theirs"),
+                });
             }
             pointer.to_owned()
         }

@@ -1,10 +1,10 @@
 //! Tests that proxies, gateways and the console are added, changed and removed without affecting the brokers.
 
-use planner::facts::{Facts, OperatorSettings};
+use planner::dry_run::report::Report;
+use planner::dry_run::{settled, simulate};
 use planner::object::{Kind, ObjectRef};
+use planner::observed::{Observed, OperatorSettings};
 use planner::plan;
-use planner::rehearse::{rehearse, settled};
-use planner::report::Report;
 use serde_json::{Value, json};
 
 use super::{assert_is_ready, change, manifest, now, restarts};

@@ -1,0 +1,85 @@
+//! Builds the status conditions. Each has a reason and a message that says what happens next or what to do.
+
+use manifest::cluster::status::{Condition, GroupState, GroupStatus, LastFailover};
+
+use crate::desired::Desired;
+use crate::observed::members::ObservedMembers;
+use crate::plan::outcome::Outcome;
+use crate::status::condition_state::{ConditionState, state};
+use crate::status::is_observed;
+use crate::step::Waiting;
+
+mod accepted;
+mod available;
+mod capacity;
+mod degraded;
+mod progressing;
+mod ready;
+mod redundant;
+pub(crate) mod security;
+
+/// Returns all conditions. A condition whose status is unchanged keeps its transition time.
+pub(crate) fn conditions(
+    desired: &Desired,
+    observed_members: &ObservedMembers,
+    outcome: &Outcome,
+    groups: &[GroupStatus],
+    lossy: Option<&LastFailover>,
+) -> Vec<Condition> {
+    let view = View { desired, observed_members, outcome, groups, lossy };
+    let mut all = vec![
+        ("SpecAccepted", view.spec_accepted()),
+        ("Ready", view.ready()),
+        ("Available", view.available()),
+        ("Progressing", view.progressing()),
+        ("Degraded", view.degraded()),
+        ("Redundant", view.redundant()),
+        ("StorageResized", view.storage_resized()),
+    ];
+    all.extend(view.scale_in().map(|condition| ("ScaleIn", condition)));
+    all.extend(view.secured().map(|condition| ("Secured", condition)));
+    all.extend(view.certificates_valid().map(|condition| ("CertificatesValid", condition)));
+    if desired.is_paused() {
+        let text = "spec.paused is true: nothing is written; members keep running";
+        all.push(("Paused", state("True", "Requested", text)));
+    }
+    if desired.spec().stopped {
+        all.push(("Stopped", state("True", "Requested", "spec.stopped is true: members stop, volumes stay")));
+    }
+    let cluster = &desired.observed.cluster;
+    let conditions = all.into_iter().map(|(kind, state)| {
+        let mut condition = state.into_condition(kind, cluster, desired.now);
+        if !is_observed(desired, outcome) {
+            condition.observed_generation =
+                cluster.condition(kind).and_then(|before| before.observed_generation);
+        }
+        condition
+    });
+    let mut conditions: Vec<Condition> = conditions.collect();
+    if let Some(cause) = &outcome.stuck {
+        cause.add_to_conditions(desired, &mut conditions);
+    }
+    conditions
+}
+
+struct View<'a, 'b> {
+    desired: &'a Desired<'b>,
+    observed_members: &'a ObservedMembers<'b>,
+    outcome: &'a Outcome,
+    groups: &'a [GroupStatus],
+    lossy: Option<&'a LastFailover>,
+}
+
+impl View<'_, '_> {
+    fn waiting(&self, reasons: &[&str]) -> Option<&Waiting> {
+        self.outcome.waiting.iter().find(|waiting| reasons.contains(&waiting.reason))
+    }
+}
+
+fn first_blocking_fault(faults: Vec<Waiting>) -> Option<ConditionState> {
+    faults.into_iter().find(|fault| fault.blocked).map(|fault| state("True", fault.reason, fault.message))
+}
+
+fn is_leaving(group: &GroupStatus) -> bool {
+    matches!(group.state, GroupState::Draining | GroupState::Removing)
+}

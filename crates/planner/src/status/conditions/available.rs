@@ -1,0 +1,77 @@
+//! The `Available` condition: whether every broker group accepts messages.
+
+use manifest::WRITE_STOP_MARGIN_PERCENT;
+use manifest::cluster::status::{GroupState, GroupStatus};
+
+use crate::observed::GroupMaster;
+use crate::status::conditions::{ConditionState, View, state};
+use crate::status::{full_disk, is_writable, master};
+
+impl View<'_, '_> {
+    pub(super) fn available(&self) -> ConditionState {
+        if self.desired.spec().stopped {
+            return state("False", "Stopped", "spec.stopped is true");
+        }
+        if self.observed_members.name_servers.ready_pods().next().is_none() {
+            return state("False", "NoNameServer", "no name server is ready: clients find no routes");
+        }
+        let active = || self.groups.iter().filter(|group| group.state == GroupState::Active);
+        let master_is_ready = |group: &GroupStatus| master(group).is_some_and(|master| master.ready);
+        if let Some(group) = active().find(|group| !master_is_ready(group)) {
+            if let Some(condition) = self.missing_master(group) {
+                return condition;
+            }
+            let why = master(group).and_then(|master| master.message.as_deref());
+            let text = format!(
+                "the master of group {} is not ready: {}",
+                group.index,
+                why.unwrap_or("it has no pod yet")
+            );
+            return state("False", "GroupWithoutMaster", text);
+        }
+        if let Some((group, percent)) =
+            active().find_map(|group| Some((group, full_disk(self.desired, group)?)))
+        {
+            let storage = &self.desired.effective.brokers;
+            let text = format!(
+                "the disk of group {}'s master is {percent}% full, and from {}% on it accepts no messages: lower \
+                 spec.brokers.storage.fileReservedTime ({}) or make spec.brokers.storage.size larger",
+                group.index,
+                storage.disk_full_percent + WRITE_STOP_MARGIN_PERCENT,
+                self.desired.spec().brokers.storage.file_reserved_time,
+            );
+            return state("False", "StoragePressure", text);
+        }
+        let responds = |group| master(group).is_some_and(|master| self.desired.broker(&master.pod).is_some());
+        if let Some(group) = active().find(|group| !responds(group)) {
+            let text = format!("the master of group {} does not respond to the operator", group.index);
+            return state("Unknown", "ObservationFailed", text);
+        }
+        if let Some(group) = active().find(|group| !is_writable(self.desired, group)) {
+            let text = format!("group {} temporarily accepts no messages", group.index);
+            // Other groups accept the messages while this group's master restarts.
+            return match active().any(|group| is_writable(self.desired, group)) {
+                true => state("True", "AllGroupsWritable", text),
+                false => state("False", "GroupWithoutMaster", text),
+            };
+        }
+        state("True", "AllGroupsWritable", "every group accepts messages")
+    }
+
+    /// Returns the `Available` state of a group in mode `Controller` that has no known master.
+    fn missing_master(&self, group: &GroupStatus) -> Option<ConditionState> {
+        let index = group.index.unsigned_abs();
+        let why = match self.desired.master(index) {
+            GroupMaster::Member(_) => return None,
+            GroupMaster::Vacant => {
+                let why = self.desired.election(index).and_then(|election| election.waiting_for.as_deref());
+                why.unwrap_or("controllers have not elected one yet")
+            }
+            GroupMaster::Unknown => match self.unresponsive_member(group) {
+                Some(unknown) => return Some(unknown),
+                None => "the controllers have no leader that could elect one",
+            },
+        };
+        Some(state("False", "GroupWithoutMaster", format!("group {index} has no master: {why}")))
+    }
+}

@@ -1,0 +1,42 @@
+//! The `ScaleIn` and `StorageResized` conditions: the progress of removing broker groups and of expanding volumes.
+
+use crate::status::conditions::{ConditionState, View, is_leaving, state};
+use crate::step::Action;
+
+impl View<'_, '_> {
+    pub(super) fn scale_in(&self) -> Option<ConditionState> {
+        if let Some(waiting) = self.waiting(&["ObservationFailed"]) {
+            return Some(state("Unknown", waiting.reason, waiting.message.clone()));
+        }
+        let requested = ["Draining", "OrderedTopic", "IdleGroup", "LastWritableGroup", "TimedOut", "Refused"];
+        if let Some(waiting) = self.waiting(&requested) {
+            return Some(state("False", waiting.reason, waiting.message.clone()));
+        }
+        if self.groups.iter().any(is_leaving) {
+            return Some(state("False", "Draining", "a drained group is removed"));
+        }
+        let was_requested = self.desired.observed.cluster.condition("ScaleIn").is_some();
+        was_requested.then(|| state("True", "Done", "all surplus groups are removed"))
+    }
+
+    pub(super) fn storage_resized(&self) -> ConditionState {
+        let rejection = self.outcome.rejections.iter().find(|rejection| rejection.reason == "ShrinkRefused");
+        if let Some(waiting) = rejection.or_else(|| self.waiting(&["ExpansionUnsupported"])) {
+            return state("False", waiting.reason, waiting.message.clone());
+        }
+        let patches = self.outcome.steps.iter().any(|step| {
+            matches!(&step.action, Action::OrphanStatefulSet { .. }) || step.event == Some("VolumeResized")
+        });
+        if self.observed_members.broker_claims().any(|claim| claim.file_system_resize_pending.is_some()) {
+            return state(
+                "False",
+                "FileSystemResizePending",
+                "volumes have grown; file systems grow when pods restart",
+            );
+        }
+        match patches || !self.outcome.resizing.is_empty() {
+            true => state("False", "ResizePending", "volumes grow"),
+            false => state("True", "Matches", "volumes are as the manifest says"),
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! The `Degraded` condition: the most serious fault of a running cluster.
+
+use manifest::cluster::status::{GroupState, GroupStatus};
+
+use crate::faults;
+use crate::observed::deployments::deployments;
+use crate::plan::controllers::is_healthy;
+use crate::plan::initialization::cannot_elect;
+use crate::status::conditions::{ConditionState, View, first_blocking_fault, state};
+use crate::status::is_ready;
+
+impl View<'_, '_> {
+    pub(super) fn degraded(&self) -> ConditionState {
+        if let Some(waiting) = self.waiting(&["StoreIdentityMismatch", "VolumeLost"]) {
+            return state("True", waiting.reason, waiting.message.clone());
+        }
+        if self.desired.spec().stopped {
+            return state("False", "AsExpected", "spec.stopped is true");
+        }
+        let cannot_elect = cannot_elect(self.desired, self.observed_members, &self.outcome.raft);
+        if let Some(waiting) = cannot_elect.as_ref().or_else(|| self.waiting(&["RequestRefused"])) {
+            return state("True", waiting.reason, waiting.message.clone());
+        }
+        let wanted = usize::try_from(self.desired.replicas_per_group()).unwrap_or(usize::MAX);
+        for group in self.groups.iter().filter(|group| group.state == GroupState::Active) {
+            if let Some(member) = group.members.iter().find(|member| !member.ready) {
+                if let Some(cause) = first_blocking_fault(faults::of_broker(self.desired, &member.pod)) {
+                    return cause;
+                }
+                let why = member.message.as_deref().unwrap_or_default();
+                return state("True", "MemberNotReady", format!("{} is not ready: {why}", member.pod));
+            }
+            if group.members.len() < wanted {
+                let text = format!("group {} has {} of {wanted} members", group.index, group.members.len());
+                return state("True", "MemberNotReady", text);
+            }
+        }
+        let controllers = self.desired.effective.controllers.as_ref().map_or(0, |wanted| wanted.replicas);
+        if let Some(ordinal) =
+            (0..controllers).find(|ordinal| !is_healthy(self.desired, self.observed_members, *ordinal))
+        {
+            let pod = self.desired.names.controller(ordinal);
+            return state(
+                "True",
+                "MemberNotReady",
+                format!("{pod} is not ready, or has not caught up with the other controllers"),
+            );
+        }
+        if let Some(fault) = first_blocking_fault(faults::all(self.desired, self.groups, self.lossy)) {
+            return fault;
+        }
+        let mut name_servers = 0..self.desired.effective.name_servers.replicas;
+        if let Some(ordinal) =
+            name_servers.find(|ordinal| !self.observed_members.name_servers.is_ready(*ordinal))
+        {
+            let text = format!("{} is not ready", self.desired.names.name_server(ordinal));
+            return state("True", "MemberNotReady", text);
+        }
+        if let Some(waiting) = self.waiting(&["ListenerWithoutAddress"]) {
+            return state("True", waiting.reason, waiting.message.clone());
+        }
+        for group in self.groups.iter().filter(|group| group.state == GroupState::Active && is_ready(group)) {
+            if let Some(unknown) = self.unresponsive_member(group) {
+                return unknown;
+            }
+            if group.in_sync.len() < group.members.len() {
+                let text = format!("a slave of group {} is not in sync with its master", group.index);
+                return state("True", "ReplicaOutOfSync", text);
+            }
+        }
+        if let Some((reason, text)) = deployments(self.desired).find_map(|deployment| deployment.shortage()) {
+            return state("True", reason, text);
+        }
+        state("False", "AsExpected", "every member is ready and in sync")
+    }
+
+    /// Returns an `Unknown` state if a ready member does not respond, because it may or may not be in sync.
+    pub(super) fn unresponsive_member(&self, group: &GroupStatus) -> Option<ConditionState> {
+        let responds = |pod: &str| self.desired.broker(pod).is_some();
+        let unresponsive = group.members.iter().find(|member| member.ready && !responds(&member.pod))?;
+        Some(state(
+            "Unknown",
+            "ObservationFailed",
+            format!("{} does not respond to the operator", unresponsive.pod),
+        ))
+    }
+}

@@ -1,0 +1,90 @@
+//! The `Progressing` condition: which change is being applied, or what blocks it.
+
+use manifest::cluster::status::{GroupState, GroupStatus};
+
+use crate::observed::deployments::deployments;
+use crate::status::conditions::{ConditionState, View, is_leaving, state};
+use crate::status::is_ready;
+use crate::status::reasons::ROLLOUT_WAITS;
+
+impl View<'_, '_> {
+    pub(super) fn progressing(&self) -> ConditionState {
+        let outcome = self.outcome;
+        if self.desired.spec().stopped && !outcome.waiting.iter().any(|waiting| waiting.blocked) {
+            return match self.groups.iter().any(|group| !group.members.is_empty()) {
+                true => state("True", "ScalingIn", "spec.stopped is true: members stop"),
+                false => state("False", "Idle", "spec.stopped is true: no member runs"),
+            };
+        }
+        if let Some(group) = outcome.records.groups.keys().find(|group| self.desired.needs_migration(**group))
+        {
+            let waits = self.waiting(&["NoControllerLeader"]).or_else(|| self.waiting(&ROLLOUT_WAITS));
+            let waits =
+                waits.map_or("its members restart together, when all are ready", |waiting| &waiting.message);
+            return state(
+                "True",
+                "Migrating",
+                format!("group {group} still runs in its fixed mode; {waits}"),
+            );
+        }
+        if outcome.rollout.outdated > 0 {
+            let upgrade = self.desired.observed.cluster.status.version.as_deref()
+                != Some(&self.desired.effective.version);
+            let reason = if upgrade { "Upgrading" } else { "RollingOut" };
+            let done = outcome.rollout.total - outcome.rollout.outdated;
+            let waits = self.waiting(&ROLLOUT_WAITS).map_or("one restarts", |waiting| &waiting.message);
+            let text = format!("{done} of {} pods are up to date; {waits}", outcome.rollout.total);
+            return state("True", reason, text);
+        }
+        if let Some(group) = self.groups.iter().find(|group| is_leaving(group)) {
+            let waits =
+                self.waiting(&["Draining", "ObservationFailed", "TimedOut", "IdleGroup", "OrderedTopic"]);
+            let text = waits.map_or_else(
+                || format!("group {} is being removed", group.index),
+                |waiting| waiting.message.clone(),
+            );
+            return state("True", "ScalingIn", text);
+        }
+        let wanted = i32::try_from(self.desired.replicas_per_group()).unwrap_or(i32::MAX);
+        let members = |group: &GroupStatus| i32::try_from(group.members.len()).unwrap_or(i32::MAX);
+        let known = self.desired.observed.cluster.status.version.is_some();
+        if let Some(group) = self
+            .groups
+            .iter()
+            .find(|group| group.state == GroupState::Joining || (known && members(group) < wanted))
+        {
+            let text = format!(
+                "group {} gets its members, then its topics, then consumers, then messages",
+                group.index
+            );
+            return state("True", "ScalingOut", text);
+        }
+        if let Some(group) = self.groups.iter().find(|group| members(group) > wanted) {
+            return state(
+                "True",
+                "ScalingIn",
+                format!("group {} has more members than it should", group.index),
+            );
+        }
+        if !outcome.resizing.is_empty() {
+            return state("True", "ResizingStorage", format!("growing: {}", outcome.resizing.join(", ")));
+        }
+        if let Some(waiting) = self.waiting(&["ScalingIn", "ScalingOut"]) {
+            return state("True", waiting.reason, waiting.message.clone());
+        }
+        if let Some(text) =
+            deployments(self.desired).find_map(|deployment| deployment.rollout()).filter(|_| known)
+        {
+            return state("True", "RollingOut", text);
+        }
+        let is_starting = !known && !self.groups.iter().all(is_ready);
+        if let Some(waiting) = self.waiting(&["Securing"]).filter(|_| !is_starting) {
+            return state("True", waiting.reason, waiting.message.clone());
+        }
+        match outcome.waiting.iter().find(|waiting| waiting.blocked) {
+            Some(blocked) => state("False", "Blocked", blocked.message.clone()),
+            None if is_starting => state("True", "Creating", "members start for the first time"),
+            None => state("False", "Idle", "nothing is to be done"),
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! The `Ready` condition: whether the cluster matches its spec and every member is ready.
+
+use crate::status::conditions::{ConditionState, View, state};
+
+impl View<'_, '_> {
+    /// Returns the `Ready` condition, with the most important difference from the desired state.
+    pub(super) fn ready(&self) -> ConditionState {
+        let spec = self.desired.spec();
+        let available = self.available();
+        let degraded = self.degraded();
+        if self.desired.observed.cluster.deleting {
+            let text = self.waiting(&["Deleting"]).map_or("it is being deleted", |waiting| &waiting.message);
+            return state("False", "Deleting", text);
+        }
+        if self.desired.is_paused() {
+            return state("False", "Paused", "spec.paused is true: the cluster is not reconciled");
+        }
+        if let Some(rejection) = self.outcome.rejections.first() {
+            return state(
+                "False",
+                "InvalidSpec",
+                format!("the running cluster is left unchanged: {}", rejection.message),
+            );
+        }
+        if spec.stopped {
+            return state("False", "Stopped", "set spec.stopped to false to start it");
+        }
+        if available.status == "Unknown" {
+            return state("Unknown", "ObservationFailed", available.message);
+        }
+        let created = self.desired.observed.cluster.status.version.is_some();
+        if !created && (available.status != "True" || degraded.status == "True") {
+            let cause = if available.status == "True" { degraded } else { available };
+            return state("False", "Creating", cause.message);
+        }
+        if let Some(waiting) = self.waiting(&["AwaitingApproval"]) {
+            return state("False", "AwaitingApproval", waiting.message.clone());
+        }
+        let progress = self.progressing();
+        match progress.reason {
+            "Upgrading" => return state("False", "RollingOut", progress.message),
+            "Migrating" | "RollingOut" | "ScalingOut" | "ScalingIn" | "ResizingStorage" | "Securing" => {
+                return state("False", progress.reason, progress.message);
+            }
+            _ => {}
+        }
+        if available.status != "True" {
+            return state("False", "Unavailable", available.message);
+        }
+        if degraded.status == "True" {
+            return state("False", "Degraded", degraded.message);
+        }
+        if let Some(blocked) = self.outcome.waiting.iter().find(|waiting| waiting.blocked) {
+            return state("False", "Degraded", blocked.message.clone());
+        }
+        if degraded.status == "Unknown" {
+            return degraded;
+        }
+        state("True", "AllInSync", "everything is as the manifest says and in sync")
+    }
+}
