@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::admin_status::{self, AdminStatus};
+use client::format::error_chain;
 use client::tls::Connector;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Bytes;
@@ -200,19 +201,8 @@ fn convert_status(status: AdminStatus) -> ObservedBroker {
     }
 }
 
-fn words(body: &[u8]) -> String {
-    String::from_utf8_lossy(body).trim().chars().take(LONGEST_REFUSAL).collect()
-}
-
-/// Returns an error with everything behind it: "connection error" alone helps nobody.
-fn causes(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        text = format!("{text}: {error}");
-        cause = error.source();
-    }
-    text
+fn error_text(body: &[u8]) -> String {
+    String::from_utf8_lossy(body).trim().chars().take(MAX_ERROR_CHARS).collect()
 }
 
 #[cfg(test)]

@@ -3,13 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::broker::{self, Found as Pulled, Queue};
+use client::broker::{self, PullStatus, Queue};
 use client::{Client, RequestError, replica};
 use protocol::names;
-use protocol::requests::{PULL_SUBSCRIPTION, PullMessage};
+use protocol::requests::PullMessage;
 
-use crate::held::{Bounds, Found, Kind, held, kind};
-use crate::look::{LookError, look_at};
+use crate::drain::remaining::{Bounds, Kind, Snapshot, kind, outstanding};
+use crate::drain::{QueryError, take_snapshot};
 
 /// Java's revive log of popped messages: a checkpoint for each POP, and the acknowledgements.
 const REVIVE_PREFIX: &str = "rmq_sys_REVIVE_LOG_";
@@ -112,19 +112,9 @@ async fn skip_acknowledgements(
 ) -> Result<i64, RequestError> {
     while next < end {
         let request = PullMessage {
-            consumer_group: "TOOLS_CONSUMER".into(),
-            topic: queue.topic.into(),
-            queue_id: queue.id,
-            queue_offset: next,
-            max_msg_nums: 1,
-            sys_flag: PULL_SUBSCRIPTION,
-            commit_offset: 0,
-            suspend_timeout_millis: 0,
             subscription: Some(CHECKPOINT_TAG.into()),
-            sub_version: 0,
             expression_type: Some("TAG".into()),
-            max_msg_bytes: None,
-            lite_topic: None,
+            ..PullMessage::new("TOOLS_CONSUMER", queue.topic, queue.id, next, 1)
         };
         let pulled = broker::pull(master, &request, broker::TIMEOUT).await?;
         if pulled.status == PullStatus::Messages || pulled.next_offset <= next {
@@ -157,7 +147,7 @@ fn count(mut snapshot: Snapshot, scope: Scope<'_>) -> Backlog {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::held::Topic;
+    use crate::drain::remaining::Topic;
 
     #[test]
     fn offline_groups_count_unless_excluded() {

@@ -11,9 +11,9 @@ use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
 
 use crate::accounts::{self, Account};
-use crate::held::{Kind, is_retry, is_system_group, kind};
-use crate::look::{LookError, each, open};
-use crate::{Copying, Draining, Master};
+use crate::drain::remaining::{Kind, is_retry, is_system_group, kind};
+use crate::drain::{QueryError, open, open_all, try_join_limited};
+use crate::{DrainTarget, Master, MetadataCopy};
 
 /// The entries that are missing or different on the target broker.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -29,6 +29,14 @@ impl Missing {
     pub(crate) fn count(&self) -> u32 {
         u32::try_from(self.topics.len() + self.groups.len() + self.modes.len() + self.accounts.len())
             .unwrap_or(u32::MAX)
+    }
+
+    /// Creates or replaces the entries on a master.
+    async fn create_on(&self, master: &Client) -> Result<(), QueryError> {
+        try_join_limited(self.topics.iter().map(|topic| broker::create_topic(master, topic))).await?;
+        try_join_limited(self.groups.iter().map(|group| broker::create_group(master, group))).await?;
+        try_join_limited(self.modes.iter().map(|mode| broker::set_request_mode(master, mode))).await?;
+        try_join_limited(self.accounts.iter().map(|account| account.put(master))).await.map(drop)
     }
 
     /// Returns the first few names, for error messages.
@@ -76,10 +84,7 @@ pub(crate) async fn copy(connections: &Connections, copying: &MetadataCopy) -> R
     let from = read_sources(connections, copying).await?;
     let to = open(connections, &copying.to).await?;
     let wanted = compare(&from, &read_inherited(&to, copying).await?);
-    each(wanted.topics.iter().map(|topic| broker::create_topic(&to, topic))).await?;
-    each(wanted.groups.iter().map(|group| broker::create_group(&to, group))).await?;
-    each(wanted.modes.iter().map(|mode| broker::set_request_mode(&to, mode))).await?;
-    each(wanted.accounts.iter().map(|account| account.put(&to))).await?;
+    wanted.create_on(&to).await?;
     let left = compare(&from, &read_inherited(&to, copying).await?);
     match left.count() {
         0 => Ok(wanted.count()),
@@ -107,23 +112,23 @@ pub(crate) async fn copy_exclusive_metadata(
     wanted.topics.retain(|topic| what.topics.contains(&topic.topic_name));
     wanted.groups.retain(|group| what.groups.contains(&group.group_name));
     wanted.modes.retain(|mode| what.topics.contains(&mode.topic));
-    let heirs = each(draining.heirs.iter().map(|heir| open(connections, heir))).await?;
-    for heir in &heirs {
-        each(wanted.topics.iter().map(|topic| broker::create_topic(heir, topic))).await?;
-        each(wanted.groups.iter().map(|group| broker::create_group(heir, group))).await?;
-        each(wanted.modes.iter().map(|mode| broker::set_request_mode(heir, mode))).await?;
+    for successor in &open_all(connections, &draining.successors).await? {
+        wanted.create_on(successor).await?;
     }
     Ok(wanted.count())
 }
 
-async fn read_all(connections: &Connections, masters: &[Master]) -> Result<Vec<Lists>, LookError> {
-    let clients = each(masters.iter().map(|master| open(connections, master))).await?;
-    each(clients.iter().map(read)).await
+async fn read_all(connections: &Connections, masters: &[Master]) -> Result<Vec<BrokerMetadata>, QueryError> {
+    let clients = open_all(connections, masters).await?;
+    try_join_limited(clients.iter().map(read)).await
 }
 
-async fn read_sources(connections: &Connections, copying: &Copying) -> Result<Vec<Lists>, LookError> {
-    let clients = each(copying.from.iter().map(|master| open(connections, master))).await?;
-    each(clients.iter().map(|client| read_inherited(client, copying))).await
+async fn read_sources(
+    connections: &Connections,
+    copying: &MetadataCopy,
+) -> Result<Vec<BrokerMetadata>, QueryError> {
+    let clients = open_all(connections, &copying.from).await?;
+    try_join_limited(clients.iter().map(|client| read_inherited(client, copying))).await
 }
 
 /// Reads the metadata that a joining (newly added) broker group inherits.
@@ -152,21 +157,19 @@ fn compare(from: &[BrokerMetadata], to: &BrokerMetadata) -> Missing {
         |name: &str| from.iter().chain([to]).any(|metadata| metadata.system_topics.contains(name));
     let mut topics = BTreeMap::new();
     let mut groups = BTreeMap::new();
-    for lists in from {
-        for (name, topic) in &lists.topics {
-            if kind(name) == Kind::Read && !is_retry(name) && !is_own(name) {
+    let mut modes = BTreeMap::new();
+    for metadata in from {
+        for (name, topic) in &metadata.topics {
+            if kind(name) == Kind::Consumable && !is_retry(name) && !is_system(name) {
                 topics.entry(name).or_insert(topic);
             }
         }
         for (name, group) in metadata.groups.iter().filter(|(name, _)| !is_system_group(name)) {
             groups.entry(name).or_insert(group);
         }
-    }
-    let mut modes = BTreeMap::new();
-    for mode in
-        from.iter().flat_map(|lists| lists.modes.message_request_mode_map.values()).flat_map(BTreeMap::values)
-    {
-        modes.entry((&mode.topic, &mode.consumer_group)).or_insert(mode);
+        for mode in metadata.modes.message_request_mode_map.values().flat_map(BTreeMap::values) {
+            modes.entry((&mode.topic, &mode.consumer_group)).or_insert(mode);
+        }
     }
     modes.retain(|(topic, group), mode| {
         let existing = to.modes.message_request_mode_map.get(*topic).and_then(|modes| modes.get(*group));
@@ -182,14 +185,16 @@ fn compare(from: &[BrokerMetadata], to: &BrokerMetadata) -> Missing {
     }
 }
 
-/// Returns what people made on these and none of the heirs has, whatever it is like there.
-fn held_by_none(from: &[Lists], heirs: &[Lists]) -> Lacking {
-    let own = heirs.iter().flat_map(|heir| &heir.own).cloned().collect();
-    let mut lacking = compare(from, &Lists { own, ..Lists::default() });
-    lacking.topics.retain(|topic| !heirs.iter().any(|heir| heir.topics.contains_key(&topic.topic_name)));
-    lacking.groups.retain(|group| !heirs.iter().any(|heir| heir.groups.contains_key(&group.group_name)));
-    lacking.modes.retain(|mode| lacking.topics.iter().any(|topic| topic.topic_name == mode.topic));
-    lacking
+/// Returns the user-created entries of `from` that no successor has, regardless of their settings there.
+fn missing_on_all(from: &[BrokerMetadata], successors: &[BrokerMetadata]) -> Missing {
+    let system_topics = successors.iter().flat_map(|successor| &successor.system_topics).cloned().collect();
+    let mut missing = compare(from, &BrokerMetadata { system_topics, ..BrokerMetadata::default() });
+    for successor in successors {
+        missing.topics.retain(|topic| !successor.topics.contains_key(&topic.topic_name));
+        missing.groups.retain(|group| !successor.groups.contains_key(&group.group_name));
+    }
+    missing.modes.retain(|mode| missing.topics.iter().any(|topic| topic.topic_name == mode.topic));
+    missing
 }
 
 /// Returns whether an existing topic matches the wanted one. Attributes that the broker added are ignored.

@@ -17,8 +17,8 @@ use rand::distr::{Alphanumeric, SampleString};
 use tokio::time::{sleep, timeout};
 use tracing::debug;
 
-use crate::held::is_system_group;
-use crate::look::{LookError, open};
+use crate::drain::remaining::is_system_group;
+use crate::drain::{QueryError, open};
 use crate::{Group, Groups};
 
 mod wire;
@@ -304,12 +304,15 @@ impl MasterState {
     /// Creates or updates a user. It is enabled only after its ACL is in place, because a `Deny` may be its only
     /// restriction.
     async fn put_user(&self, name: &str, user: &User) -> Result<(), RequestError> {
-        let found = self.users.get(name);
-        let meanwhile =
-            User { enabled: user.enabled && found.is_some_and(|found| found.enabled), ..user.clone() };
-        match found {
-            None => users::create_user(&self.client, &wire::user_info(name, &meanwhile), TIMEOUT).await?,
-            Some(_) => users::update_user(&self.client, &wire::user_info(name, &meanwhile), TIMEOUT).await?,
+        let existing = self.users.get(name);
+        let intermediate = User {
+            enabled: user.enabled && existing.is_some_and(|existing| existing.enabled),
+            ..user.clone()
+        };
+        let info = wire::user_info(name, &intermediate);
+        match existing {
+            None => users::create_user(&self.client, &info, TIMEOUT).await?,
+            Some(_) => users::update_user(&self.client, &info, TIMEOUT).await?,
         }
         if existing.is_none_or(|existing| existing.acl != user.acl) {
             users::set_acl(&self.client, &wire::acl_info(name, &user.acl), TIMEOUT).await?;

@@ -1,3 +1,7 @@
+//! Queries brokers and name servers for the state of a draining group. `drain/remaining.rs` turns the result into
+//! message counts.
+
+pub(crate) mod remaining;
 
 use std::collections::BTreeSet;
 
@@ -11,8 +15,8 @@ use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::codes::ResponseCode;
 use protocol::names::BENCHMARK_TOPIC;
 
-use crate::held::{Bounds, Connected, Found, Kind, Topic, kind};
-use crate::{Draining, Master};
+use crate::drain::remaining::{Bounds, Connected, Kind, Snapshot, Topic, kind};
+use crate::{DrainTarget, Master};
 
 /// The maximum number of concurrent requests of one check.
 pub(crate) const MAX_CONCURRENT_REQUESTS: usize = 16;
@@ -50,18 +54,26 @@ pub(crate) async fn open(connections: &Connections, master: &Master) -> Result<C
     Err(QueryError::WrongBroker { name: master.name.clone(), address: master.address.clone() })
 }
 
-/// Finds out what the group's master holds and for whom.
-pub(crate) async fn look(connections: &Connections, draining: &Draining) -> Result<Seen, LookError> {
-    let master = open(connections, &draining.master).await?;
-    let others = each(draining.other_masters.iter().map(|other| open(connections, other))).await?;
-    let begin = replica::log_bounds(&master).await?.end;
-    let found = look_at(master.clone(), others).await?;
-    let moved = replica::log_bounds(&master).await?.end != begin;
-    Ok(Seen { found, moved })
+/// Connects to several masters and verifies their broker names.
+pub(crate) async fn open_all(pool: &Connections, masters: &[Master]) -> Result<Vec<Client>, QueryError> {
+    try_join_limited(masters.iter().map(|master| open(pool, master))).await
 }
 
-/// Asks a master and all other masters; whether messages moved meanwhile is not looked at.
-pub(crate) async fn look_at(master: Client, others: Vec<Client>) -> Result<Found, LookError> {
+/// Takes a snapshot of a draining master and detects whether its commit log grew meanwhile.
+pub(crate) async fn inspect(
+    connections: &Connections,
+    draining: &DrainTarget,
+) -> Result<Inspection, QueryError> {
+    let master = open(connections, &draining.master).await?;
+    let others = open_all(connections, &draining.other_masters).await?;
+    let begin = replica::log_bounds(&master).await?.end;
+    let snapshot = take_snapshot(master.clone(), others).await?;
+    let log_grew = replica::log_bounds(&master).await?.end != begin;
+    Ok(Inspection { snapshot, log_grew })
+}
+
+/// Collects a master's queues and offsets, and the consumer groups of all masters. Does not detect concurrent writes.
+pub(crate) async fn take_snapshot(master: Client, others: Vec<Client>) -> Result<Snapshot, QueryError> {
     let all: Vec<Client> = std::iter::once(master.clone()).chain(others).collect();
 
     let mut snapshot =

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::held::Idle;
+use crate::drain::remaining::Idle;
 
 /// The idle time resets if two checks are further apart than this.
 const MAX_CHECK_GAP: Duration = Duration::from_secs(300);

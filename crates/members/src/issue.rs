@@ -69,16 +69,18 @@ fn generate<'a>(
         }
         // The account with which the cluster's servers call each other. An existing password is kept.
         Entry::InnerUser => {
-            let drawn: String = draw(SECRET_BYTES)?.iter().map(|byte| format!("{byte:02x}")).collect();
-            vec![(INNER_USERS, kept(INNER_USERS).map_or(format!("{INNER_USER}:{drawn}\n"), str::to_owned))]
+            let password: String =
+                rand::random::<[u8; SECRET_BYTES]>().iter().map(|byte| format!("{byte:02x}")).collect();
+            vec![(
+                INNER_USERS,
+                existing(INNER_USERS).map_or(format!("{INNER_USER}:{password}\n"), str::to_owned),
+            )]
         }
         Entry::SuperUser { from } => vec![(SUPER_USERS, secret(from)?.user()?)],
         Entry::Authority { name, until } => {
-            let made = authority(params(name, &BTreeSet::new(), now, *until)?, kept(SERVER.key));
-            [SERVER.certificate, SERVER.key]
-                .into_iter()
-                .zip(made.map_err(|error| damaged(own, error))?)
-                .collect()
+            let generated = authority(params(name, &BTreeSet::new(), now, *until)?, existing(SERVER.key));
+            let [certificate, key] = generated.map_err(|error| signing_error(own, error))?;
+            vec![(SERVER.certificate, certificate), (SERVER.key, key)]
         }
         Entry::Certificate { keys, authority, names, until } => {
             let mut params = params(own, names, now, *until)?;
@@ -86,11 +88,9 @@ fn generate<'a>(
             params.extended_key_usages =
                 if *keys == MEMBER { vec![ServerAuth, ClientAuth] } else { vec![ServerAuth] };
             let signer = secret(authority)?;
-            let made = signed(params, signer.get(SERVER.certificate)?, signer.get(SERVER.key)?);
-            [keys.certificate, keys.key]
-                .into_iter()
-                .zip(made.map_err(|error| damaged(authority, error))?)
-                .collect()
+            let generated = signed(params, signer.get(SERVER.certificate)?, signer.get(SERVER.key)?);
+            let [certificate, key] = generated.map_err(|error| signing_error(authority, error))?;
+            vec![(keys.certificate, certificate), (keys.key, key)]
         }
     })
 }
@@ -106,7 +106,7 @@ fn params(
     let mut params =
         CertificateParams::new(Vec::from_iter(names.clone())).map_err(|error| error.to_string())?;
     params.distinguished_name.push(DnType::CommonName, subject);
-    params.serial_number = Some(draw(SERIAL_BYTES)?.into());
+    params.serial_number = Some(rand::random::<[u8; SERIAL_BYTES]>().to_vec().into());
     (params.not_before, params.not_after) = (time(now.as_second() - BACKDATED_S), time(until));
     Ok(params)
 }
@@ -131,13 +131,6 @@ fn signed(
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.use_authority_key_identifier_extension = true;
     Ok([params.signed_by(&key, &issuer)?.pem(), key.serialize_pem()])
-}
-
-fn draw(count: usize) -> Result<Vec<u8>, String> {
-    let mut bytes = vec![0; count];
-    let random = rustls::crypto::ring::default_provider().secure_random;
-    random.fill(&mut bytes).map_err(|_| "the system gives no random numbers".to_owned())?;
-    Ok(bytes)
 }
 
 #[cfg(test)]

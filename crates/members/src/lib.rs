@@ -24,13 +24,13 @@ mod caller;
 mod controllers;
 mod copying;
 pub mod documents;
+mod drain;
+#[cfg(feature = "testing")]
 pub mod fake;
-mod held;
 mod idle;
 pub mod issue;
-mod look;
-mod questions;
-pub mod real;
+mod probe;
+pub mod remote;
 mod secret;
 
 use std::collections::BTreeMap;
@@ -42,10 +42,10 @@ use planner::observed::{ExclusiveMetadata, Observation, ObservedBroker, Observed
 use planner::step::ControllerCommand;
 
 pub use caller::Caller;
-pub use held::is_system_group;
-pub use look::{LookError, each, is_ordered, route};
-pub use questions::{Answers, Group, Groups, Questions};
-pub use real::Real;
+pub use drain::remaining::is_system_group;
+pub use drain::{QueryError, is_ordered, route, try_join_limited};
+pub use probe::{Group, Groups, ProbeResults, Probes};
+pub use remote::RemoteMembers;
 pub use secret::Secret;
 
 /// The admin port of a broker or controller, with the credentials for it.

@@ -112,43 +112,34 @@ impl Groups {
         self.copying(&from, to).filter(|copying| !copying.from.is_empty())
     }
 
-    /// Returns who knows what the group of this number still holds, and who is to have what only it has.
-    pub fn draining_of(&self, index: u32) -> Option<Draining> {
-        self.draining(self.groups.iter().find(|group| group.index == index)?)
-    }
-
-    /// Returns who knows what a group still holds. One that cannot be asked would make consumers look idle, so then nobody
-    /// is.
-    fn draining(&self, group: &Group) -> Option<Draining> {
+    /// Returns the drain target for a group, or `None` if any remaining master has no address: consumers connected to
+    /// it would look idle.
+    pub fn draining_of(&self, index: u32) -> Option<DrainTarget> {
+        let group = self.groups.iter().find(|group| group.index == index)?;
         let stays = |other: &&Group| other.index != group.index && other.state != GroupState::Removing;
         let others = || self.groups.iter().filter(stays);
-        let masters = |of: Vec<&Group>| of.into_iter().map(|other| other.master.clone()).collect();
-        let other_masters: Option<Vec<Master>> = masters(others().collect());
-        let heirs: Option<Vec<Master>> =
-            masters(others().filter(|other| other.state == GroupState::Active).collect());
-        Some(Draining {
+        let active = others().filter(|other| other.state == GroupState::Active);
+        Some(DrainTarget {
             cluster: self.cluster.clone(),
             master: group.master.clone()?,
-            other_masters: other_masters?,
-            heirs: heirs?,
+            other_masters: others().map(|other| other.master.clone()).collect::<Option<_>>()?,
+            successors: active.map(|other| other.master.clone()).collect::<Option<_>>()?,
             name_servers: self.name_servers.clone(),
             caller: self.caller.clone(),
         })
     }
 }
 
-impl Questions {
-    /// Returns what there is to ask these brokers, by name, and groups.
-    pub fn of(brokers: Vec<(String, Option<AdminPort>)>, of: &Groups) -> Questions {
-        let in_state = |state| of.groups.iter().filter(move |group| group.state == state);
-        Questions {
+impl Probes {
+    /// Returns the queries for these brokers, by name, and for the draining and joining groups.
+    pub fn of(brokers: Vec<(String, Option<AdminPort>)>, groups: &Groups) -> Probes {
+        let in_state =
+            |state| groups.groups.iter().filter(move |group| group.state == state).map(|group| group.index);
+        Probes {
             status: brokers,
-            mounted: Vec::new(),
-            controllers: Vec::new(),
-            drains: in_state(GroupState::Draining).map(|group| (group.index, of.draining(group))).collect(),
-            copies: in_state(GroupState::Joining)
-                .map(|group| (group.index, of.copying_to(group.index)))
-                .collect(),
+            drains: in_state(GroupState::Draining).map(|index| (index, groups.draining_of(index))).collect(),
+            copies: in_state(GroupState::Joining).map(|index| (index, groups.copying_to(index))).collect(),
+            ..Probes::default()
         }
     }
 

@@ -20,10 +20,10 @@ use tracing::debug;
 
 use crate::admin_port::AdminPorts;
 use crate::copying::{self, CopyError};
-use crate::held::{Held, held};
+use crate::drain::remaining::{Outstanding, outstanding};
+use crate::drain::{self, Inspection, ProducerRoutes, QueryError};
 use crate::idle::IdleTimes;
-use crate::look::{self, Led, LookError, Seen};
-use crate::{AdminPort, Caller, Copying, Draining, Members, TellError};
+use crate::{AdminPort, Caller, DrainTarget, Members, MetadataCopy, UpdateError};
 
 /// The timeout of a drain check or a metadata comparison, including the wait for a permit.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
@@ -67,9 +67,9 @@ impl RemoteMembers {
         time_limit: Duration,
         work: impl AsyncFnOnce(Connections) -> T,
     ) -> Result<T, String> {
-        let turn = async {
-            let _turn = self.looks.acquire().await.map_err(|error| error.to_string())?;
-            Ok(work(Connections::new(caller.options())).await)
+        let task = async {
+            let _permit = self.checks.acquire().await.map_err(|error| error.to_string())?;
+            Ok(work(caller.connections()).await)
         };
         timeout(time_limit, task).await.map_err(|_| format!("not done within {}s", time_limit.as_secs()))?
     }
@@ -137,10 +137,9 @@ where
     Err(QueryError::LogKeptGrowing { checks: MAX_EMPTY_CHECKS })
 }
 
-impl Members for Real {
-    fn status(&self, at: &AdminPort) -> BoxFuture<'_, Answer<MemberFacts>> {
-        let at = at.clone();
-        self.ports.status(at).boxed()
+impl Members for RemoteMembers {
+    fn status(&self, at: &AdminPort) -> BoxFuture<'_, Observation<ObservedBroker>> {
+        self.ports.status(at.clone()).boxed()
     }
 
     fn secret_revision(&self, at: SocketAddr) -> BoxFuture<'_, Observation<i64>> {
@@ -241,7 +240,7 @@ fn is_rejection(error: &CopyError) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::held::{Bounds, Found, Topic};
+    use crate::drain::remaining::{Bounds, Snapshot, Topic};
 
     /// Uses delayed messages, which count regardless of consumers.
     fn inspection(delayed: i64, log_grew: bool) -> Inspection {

@@ -87,7 +87,7 @@ pub(super) fn user(info: &UserInfo, acl: Option<&AclInfo>) -> User {
             current: text(&info.password).unwrap_or_default(),
             previous: text(&info.previous_password).zip(info.previous_until_ms),
         },
-        rights,
+        acl: permissions,
     }
 }
 
