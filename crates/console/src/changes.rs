@@ -16,9 +16,9 @@ use serde::Serialize;
 use tokio::task::spawn_local;
 use tokio::time::timeout;
 
+use crate::context::RequestContext;
 use crate::problem::{Problem, Result};
 use crate::sessions::random_token;
-use crate::visit::Visit;
 
 mod messages;
 mod offsets;

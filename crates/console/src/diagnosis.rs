@@ -101,11 +101,11 @@ pub fn diagnose(group: &GroupDescription, members: &Members, now_ms: i64) -> Vec
     causes
 }
 
-/// Returns the consumer of a queue. One that pops holds queue -1, which stands for all of a broker.
-pub fn holder<'a>(members: &'a Members, at: &Position) -> Option<&'a str> {
-    let queue =
-        |queue_id| MessageQueue { topic: at.topic.clone(), broker_name: at.broker_name.clone(), queue_id };
-    members.holder(&queue(at.queue_id)).or_else(|| members.holder(&queue(-1)))
+/// Returns the consumer that a queue is assigned to. A POP consumer has queue -1, which means all queues of a broker.
+pub fn assigned_consumer<'a>(members: &'a Members, at: &Position) -> Option<&'a str> {
+    members
+        .assigned_consumer(&at.queue())
+        .or_else(|| members.assigned_consumer(&MessageQueue { queue_id: -1, ..at.queue() }))
 }
 
 #[cfg(test)]

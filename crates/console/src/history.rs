@@ -102,10 +102,6 @@ pub fn per_second(counter: &[Point]) -> Vec<Point> {
     counter.windows(2).filter_map(rate).collect()
 }
 
-pub fn now_ms() -> i64 {
-    planner::Timestamp::now().as_millisecond()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -18,6 +18,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod changes;
+mod context;
 mod diagnosis;
 mod history;
 pub mod kubernetes;
@@ -32,7 +33,6 @@ mod run;
 mod sessions;
 mod url;
 mod view;
-mod visit;
 
 pub use daemon::signals::Shutdown;
 pub use login::{Login, StartError, ticket};

@@ -8,12 +8,13 @@ use std::time::Duration;
 
 use client::admin::Admin;
 use client::broker_groups::{self, BrokerGroup};
+use client::now_ms;
 use client::routes::Routes;
 use client::{Connections, Credentials};
 use protocol::bodies::cluster_info::ClusterInfo;
 use tokio::sync::{Mutex, Semaphore};
 
-use crate::history::{History, Point, Roll, Series, now_ms};
+use crate::history::{History, MembershipHistory, Point, Series};
 use crate::options::FindExpected;
 use crate::problem::{Problem, Result};
 

@@ -14,12 +14,12 @@ use maud::Markup;
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
+use crate::context::{Page, RequestContext, Session};
 use crate::origin::{check_host, check_origin};
 use crate::problem::{Problem, Result};
 use crate::run::Console;
 use crate::url::{self, Fields};
 use crate::view::frame;
-use crate::visit::{Page, Session, Visit};
 use crate::{Login, changes, pages};
 
 type Response = hyper::Response<Full<Bytes>>;

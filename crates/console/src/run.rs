@@ -16,9 +16,9 @@ use tokio::sync::{Mutex, Semaphore};
 use tokio::task::{LocalSet, spawn_local};
 use tokio::time::{sleep, timeout};
 
+use crate::context::Session;
 use crate::reading::Reader;
 use crate::sessions::{Attempts, Sessions};
-use crate::visit::Session;
 use crate::{Options, Shutdown, StartError, router};
 
 const MAX_CONNECTIONS: usize = 256;

@@ -5,7 +5,6 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
-use ring::rand::{SecureRandom, SystemRandom};
 
 const MAX_AGE: Duration = Duration::from_secs(8 * 3_600);
 const MAX_IDLE: Duration = Duration::from_secs(30 * 60);
@@ -17,9 +16,7 @@ const MAX_ADDRESSES: usize = 4_096;
 
 /// Returns 144 random bits, encoded to be safe in URLs and cookies.
 pub fn random_token() -> String {
-    let mut bytes = [0; 18];
-    SystemRandom::new().fill(&mut bytes).expect("the kernel has random numbers");
-    BASE64_URL_SAFE_NO_PAD.encode(bytes)
+    BASE64_URL_SAFE_NO_PAD.encode(rand::random::<[u8; 18]>())
 }
 
 /// Sessions by their cookies.

@@ -2,7 +2,8 @@
 
 use std::str::FromStr;
 
-use planner::Timestamp;
+use client::format::parse_utc;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use crate::problem::{Problem, Result};
 
@@ -12,9 +13,8 @@ pub struct Fields(Vec<(String, String)>);
 
 impl Fields {
     pub fn parse(text: &str) -> Fields {
-        let text = text.replace('+', " ");
-        let pairs = text.split('&').filter_map(|pair| pair.split_once('='));
-        Fields(pairs.map(|(name, value)| (decode(name), decode(value))).collect())
+        let pairs = text.split('&').filter(|pair| pair.contains('='));
+        Fields(pairs.flat_map(|pair| form_urlencoded::parse(pair.as_bytes()).into_owned()).collect())
     }
 
     pub fn all(&self, name: &str) -> Vec<&str> {
@@ -51,9 +51,9 @@ impl Fields {
     /// Parses a field as a time in Unix milliseconds. Without a time zone it is UTC.
     pub fn time(&self, name: &str) -> Result<Option<i64>> {
         let Some(text) = self.get(name) else { return Ok(None) };
-        match text.parse::<Timestamp>().or_else(|_| format!("{text}Z").parse()) {
-            Ok(time) => Ok(Some(time.as_millisecond().max(0))),
-            Err(_) => {
+        match parse_utc(text) {
+            Some(ms) => Ok(Some(ms.max(0))),
+            None => {
                 Err(Problem::invalid(format!("{name} is {text:?}; write a time such as 2026-11-21T13:27")))
             }
         }
@@ -77,24 +77,12 @@ pub fn path(segments: &[&str]) -> String {
 }
 
 pub fn encode(text: &str) -> String {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-    text.bytes()
-        .map(|byte| if is_plain(byte) { char::from(byte).into() } else { format!("%{byte:02X}") })
-        .collect()
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+    utf8_percent_encode(text, ESCAPED).to_string()
 }
 
 pub fn decode(text: &str) -> String {
-    let (mut bytes, mut rest) = (Vec::new(), text.as_bytes());
-    while let [first, others @ ..] = rest {
-        let digit = |at: usize| char::from(*others.get(at)?).to_digit(16);
-        let (byte, length) = match (first, digit(0), digit(1)) {
-            (b'%', Some(high), Some(low)) => ((high * 16 + low) as u8, 3),
-            _ => (*first, 1),
-        };
-        bytes.push(byte);
-        rest = &rest[length..];
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
+    percent_decode_str(text).decode_utf8_lossy().into_owned()
 }
 
 #[cfg(test)]
@@ -102,7 +90,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn any_text_survives_a_query() {
+    fn name_without_a_value_is_ignored() {
+        assert_eq!(Fields::parse("topic&topic=T").all("topic"), ["T"]);
+    }
+
+    #[test]
+    fn any_text_round_trips_through_a_query() {
         for text in ["%DLQ%ab", "a+b c&d=e", "é/?#\"<", "%", "%4"] {
             assert_eq!(Fields::parse(&Fields::parse("q=old").with("q", text)[1..]).all("q"), [text]);
         }

@@ -1,9 +1,9 @@
 //! HTML components and value formatting shared by the pages.
 
-use client::words;
+use client::format;
+use client::now_ms;
 use maud::{Markup, Render, html};
 
-use crate::history::now_ms;
 use crate::url;
 
 pub mod body;

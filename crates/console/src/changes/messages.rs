@@ -1,22 +1,22 @@
 //! Changes that send messages: a test message, a copy of a stored message, or copies of dead letters.
 
-use client::again::{again, check, copy_id};
 use client::broker::Durability;
-use client::message::{Message, Received, unique_key};
+use client::format;
+use client::message::{Message, ReceivedMessage, unique_key};
 use client::producer::{Producer, ProducerOptions};
+use client::resend::{check, copy_id, to_new_message};
 use client::search::Search;
-use client::system_topics::is_system_topic;
-use client::words;
 use protocol::names::{DLQ_PREFIX, MAX_GROUP, SCHEDULE_TOPIC, TIMER_TOPIC, dlq_topic};
 
+use super::topics::ensure_user_topic;
 use super::{Change, Outcome, Preview, name};
+use crate::context::RequestContext;
 use crate::problem::{Problem, Result};
 use crate::reading::Reader;
 use crate::reading::browse::Filter;
 use crate::reading::messages::Summary;
 use crate::url::{self, Fields, number};
-use crate::view::counted;
-use crate::visit::Visit;
+use crate::view::pluralize;
 
 /// Maximum number of dead letters that one change scans. `gantry dead-letters resend` has no such limit.
 const MAX_LETTERS: usize = 1_024;
@@ -169,9 +169,7 @@ async fn load_stored(ctx: &RequestContext, topic: &str, location: &str) -> Resul
 
 /// Rejects system topics, and missing topics, which a send would create automatically.
 async fn check_target(reader: &Reader, topic: &str) -> Result<()> {
-    if is_system_topic(topic, &reader.cluster().await?.info) {
-        return Err(Problem::invalid(format!("topic {topic} belongs to the brokers; choose another")));
-    }
+    ensure_user_topic(reader, topic).await?;
     match reader.routes.refresh(topic).await {
         Err(error @ client::routes::RouteError::NoTopic(_)) => Err(Problem::not_found(error.to_string())),
         route => Ok(route.map(drop)?),

@@ -1,10 +1,11 @@
 //! Changes to a consumer group's offsets: reset them, or copy them from another group.
 
 use client::broker::{Queue, commit_offset};
+use client::format::utc;
 use client::groups::Groups;
-use client::groups::moves::{Goal, Move, Plan, Wish};
 use client::groups::requests::{self, Target};
-use client::words::utc;
+use client::groups::reset::{OffsetChange, Plan, ResetRequest, ResetTarget};
+use client::now_ms;
 use protocol::codes::ResponseCode;
 use protocol::names::MAX_GROUP;
 
@@ -13,8 +14,7 @@ use crate::context::RequestContext;
 use crate::problem::{Problem, Result};
 use crate::reading::Reader;
 use crate::url;
-use crate::view::{counted, digits};
-use crate::visit::Visit;
+use crate::view::{pluralize, with_separators};
 
 pub async fn reset(ctx: &RequestContext) -> Result<Change> {
     let (group, reader) = (name(ctx, "group", MAX_GROUP)?, ctx.reader().clone());
@@ -32,11 +32,11 @@ pub async fn reset(ctx: &RequestContext) -> Result<Change> {
         ("time", Some(ms)) => (ResetTarget::Time(ms), Target::Time(ms), utc(ms)),
         _ => return Err(Problem::invalid("give a time, or reset to earliest or latest")),
     };
-    let topic = visit.fields.get("topic").map(str::to_owned);
-    let wish = Wish { group: group.clone(), goal, topic, broker_name: None, queue_id: None, retries: false };
-    let plan = Groups::new(reader.routes.clone()).plan_reset(&wish).await?;
-    let mut preview = preview(format!("Reset {group} to {words}"), &group, &plan)?;
-    if goal == Goal::Latest {
+    let topic = ctx.fields.get("topic").map(str::to_owned);
+    let request = ResetRequest::new(&group, reset_target, topic);
+    let plan = Groups::new(reader.routes.clone()).plan_reset(&request).await?;
+    let mut preview = preview(format!("Reset {group} to {description}"), &group, &plan)?;
+    if reset_target == ResetTarget::Latest {
         preview.dangerous = true;
         preview.effects.push("Messages that arrive before you confirm are skipped too.".to_owned());
     }
@@ -49,12 +49,12 @@ pub async fn reset(ctx: &RequestContext) -> Result<Change> {
             let offsets = reset_topic(&reader, &group, moves, target).await;
             for change in moves {
                 let missing = || Problem::conflict("the broker did not move this queue");
-                outcomes.push(outcome(
-                    one,
-                    offsets
-                        .clone()
-                        .and_then(|offsets| offsets.get(&one.from.queue_id).copied().ok_or_else(missing)),
-                ));
+                let offset = offsets
+                    .clone()
+                    .and_then(|offsets| offsets.get(&change.from.queue_id).copied().ok_or_else(missing));
+                // The old offset is included, so that the change can be reverted from the audit log.
+                let detail = offset.map(|offset| format!("from {} to {offset}", change.from.next()));
+                outcomes.push(Outcome::of(&queue_label(change), detail));
             }
         }
         outcomes.extend(skipped_brokers(&plan));
@@ -144,12 +144,7 @@ fn preview(title: String, group: &str, plan: &Plan) -> Result<Preview> {
     })
 }
 
-/// Names the old offset too: whoever regrets the change finds it in the audit log.
-fn outcome(one: &Move, offset: Result<i64>) -> Outcome {
-    Outcome::of(&place(one), offset.map(|offset| format!("from {} to {offset}", one.from.next())))
-}
-
-fn left_out(plan: &Plan) -> impl Iterator<Item = Outcome> {
+fn skipped_brokers(plan: &Plan) -> impl Iterator<Item = Outcome> {
     plan.without_master
         .iter()
         .map(|broker| Outcome::of(broker, Err::<&str, _>(Problem::conflict("it has no master"))))

@@ -3,9 +3,9 @@
 use std::rc::Rc;
 
 use super::{Change, Outcome, Preview};
+use crate::context::{RequestContext, Session};
 use crate::kubernetes::{Kubernetes, Resource};
 use crate::problem::{Problem, Result};
-use crate::visit::{Session, Visit};
 
 pub async fn restart(ctx: &RequestContext) -> Result<Change> {
     let (kubernetes, resource) = load_resource(ctx).await?;

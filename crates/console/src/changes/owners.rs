@@ -5,17 +5,21 @@ use std::io::ErrorKind;
 
 use serde_json::Value;
 
+use crate::context::RequestContext;
 use crate::problem::{Problem, Result};
-use crate::visit::Visit;
 
 /// A table name in the owners file, and the kind of the documents that it lists.
 pub type Kind = (&'static str, &'static str);
 pub const TOPIC: Kind = ("topics", "RocketMQTopic");
 pub const USER: Kind = ("users", "RocketMQUser");
 
-/// Returns the kind and `namespace/name` of the document that owns something.
-pub fn owner(visit: &Visit, (table, kind): Kind, name: &str) -> Result<Option<String>> {
-    let Some(file) = &visit.console.options.owners_file else { return Ok(None) };
+/// Explains how to delete a topic or user that a document manages.
+pub const HOW_TO_DELETE: &str =
+    "set this line there, then delete the document:\nspec:\n  reclaimPolicy: Delete";
+
+/// Returns the kind and `namespace/name` of the document that manages `name`, if any.
+pub fn owner(ctx: &RequestContext, (table, kind): Kind, name: &str) -> Result<Option<String>> {
+    let Some(file) = &ctx.console.options.owners_file else { return Ok(None) };
     match std::fs::read(file).and_then(|json| Ok(serde_json::from_slice::<Value>(&json)?)) {
         Ok(owners) => Ok(owners[table][name].as_str().map(|document| format!("{kind} {document}"))),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),

@@ -6,12 +6,13 @@ use client::{broker, namesrv};
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::names::MAX_TOPIC;
 
-use super::owners::{TOPIC, refuse_owned};
+use super::owners::{HOW_TO_DELETE, TOPIC, ensure_unmanaged};
 use super::{Change, Outcome, Preview, State, all_masters, name};
+use crate::context::RequestContext;
 use crate::problem::{Problem, Result};
+use crate::reading::Reader;
 use crate::url;
-use crate::view::{counted, digits};
-use crate::visit::Visit;
+use crate::view::{pluralize, with_separators};
 
 pub const MAX_QUEUES: i32 = 1_024;
 pub const TYPE_ATTRIBUTE: &str = "message.type";
@@ -25,8 +26,9 @@ pub fn permission(config: &TopicConfig) -> &'static str {
     PERMISSIONS.iter().find(|(_, bits)| config.perm & READ_WRITE == *bits).map_or("None", |(word, _)| word)
 }
 
-pub async fn put(visit: &Visit, is_new: bool) -> Result<Change> {
-    let (topic, reader) = (user_topic(visit).await?, visit.reader().clone());
+pub async fn put(ctx: &RequestContext, is_new: bool) -> Result<Change> {
+    let (topic, reader) = (name(ctx, "topic", MAX_TOPIC)?, ctx.reader().clone());
+    ensure_user_topic(&reader, &topic).await?;
     let mut found = Vec::new();
     for broker in all_masters(ctx).await? {
         let find = async |client| find_topic(&client, &topic).await;
@@ -94,16 +96,12 @@ pub async fn put(visit: &Visit, is_new: bool) -> Result<Change> {
     })
 }
 
-pub async fn delete(visit: &Visit) -> Result<Change> {
-    let (topic, reader) = (user_topic(visit).await?, visit.reader().clone());
-    refuse_owned(
-        visit,
-        TOPIC,
-        &topic,
-        "set this line there, then delete the document:\nspec:\n  reclaimPolicy: Delete",
-    )?;
-    let (brokers, found) = (all_masters(visit).await?, reader.topic(&topic).await?);
-    if let Some(gap) = found.gaps.first() {
+pub async fn delete(ctx: &RequestContext) -> Result<Change> {
+    let (topic, reader) = (name(ctx, "topic", MAX_TOPIC)?, ctx.reader().clone());
+    ensure_user_topic(&reader, &topic).await?;
+    ensure_unmanaged(ctx, TOPIC, &topic, HOW_TO_DELETE)?;
+    let (brokers, found) = (all_masters(ctx).await?, reader.topic(&topic).await?);
+    if let Some(gap) = found.warnings.first() {
         return Err(Problem::upstream(gap));
     }
     let message_count = |broker: &str| {
@@ -142,30 +140,22 @@ pub async fn delete(visit: &Visit) -> Result<Change> {
         // Keep the route while any broker still has the topic, because its consumers need it.
         if outcomes.iter().all(|outcome| outcome.state == State::Done) {
             for address in reader.routes.name_servers() {
-                let delete = async {
-                    namesrv::delete_topic(
-                        &reader.connections().to(address).await?,
-                        &topic,
-                        reader.routes.cluster(),
-                    )
-                    .await
-                };
-                outcomes.push(Outcome::of(
-                    &format!("name server {address}"),
-                    delete.await.map(|()| "route removed"),
-                ));
+                let delete =
+                    async |client| namesrv::delete_topic(&client, &topic, reader.routes.cluster()).await;
+                let result = reader.connections().call(address, delete).await.map(|()| "route removed");
+                outcomes.push(Outcome::of(&format!("name server {address}"), result));
             }
         }
         outcomes
     })
 }
 
-async fn user_topic(visit: &Visit) -> Result<String> {
-    let topic = name(visit, "topic", MAX_TOPIC)?;
-    if is_system_topic(&topic, &visit.reader().cluster().await?.info) {
+/// Fails for a system topic, which users may not change or send to.
+pub async fn ensure_user_topic(reader: &Reader, topic: &str) -> Result<()> {
+    if is_system_topic(topic, &reader.cluster().await?.info) {
         return Err(Problem::invalid(format!("topic {topic} belongs to the brokers; choose another")));
     }
-    Ok(topic)
+    Ok(())
 }
 
 /// Builds the topic config for one broker. Fields that the form omits keep their value.

@@ -2,15 +2,13 @@
 
 use client::broker::TIMEOUT;
 use client::{Client, RequestError, Secret, users};
-use protocol::bodies::acl::{
-    ALLOW, AclInfo, CUSTOM, DENY, DISABLE, ENABLE, EntryInfo, NORMAL, PolicyInfo, SUPER, UserInfo, subject,
-};
+use protocol::bodies::acl::{ALLOW, DENY, DISABLE, ENABLE, EntryInfo, NORMAL, SUPER, UserInfo};
 use serde_json::json;
 
-use super::owners::{USER, refuse_owned};
+use super::owners::{HOW_TO_DELETE, USER, ensure_unmanaged};
 use super::{Change, Outcome, Preview, all_masters};
+use crate::context::RequestContext;
 use crate::problem::{Problem, Result};
-use crate::visit::Visit;
 
 pub const ACTIONS: [&str; 8] = ["Pub", "Sub", "Get", "List", "Create", "Update", "Delete", "All"];
 
@@ -45,14 +43,9 @@ pub async fn put(ctx: &RequestContext) -> Result<Change> {
     on_all_masters(ctx, format!("{verb} user {name} ({set})"), effect, exists, put).await
 }
 
-pub async fn delete(visit: &Visit) -> Result<Change> {
-    let name = visit.fields.required("user")?.to_owned();
-    refuse_owned(
-        visit,
-        USER,
-        &name,
-        "set this line there, then delete the document:\nspec:\n  reclaimPolicy: Delete",
-    )?;
+pub async fn delete(ctx: &RequestContext) -> Result<Change> {
+    let name = ctx.fields.required("user")?.to_owned();
+    ensure_unmanaged(ctx, USER, &name, HOW_TO_DELETE)?;
     let title = format!("Delete user {name}");
     let delete = async move |client: Client| users::delete_user(&client, &name, TIMEOUT).await;
     on_all_masters(ctx, title, "Clients that sign as this user are rejected from then on.", true, delete)
@@ -80,10 +73,7 @@ pub async fn grant(ctx: &RequestContext) -> Result<Change> {
     let from = if source_ips.is_empty() { "anywhere".to_owned() } else { source_ips.join(", ") };
     let (title, denies) =
         (format!("{decision} {name} {} on {resource} from {from}", actions.join(", ")), decision == DENY);
-    let acl = AclInfo {
-        subject: subject(name),
-        policies: vec![PolicyInfo { policy_type: Some(CUSTOM.to_owned()), entries: vec![entry] }],
-    };
+    let acl = users::custom_acl(name, entry);
     let put = async move |client: Client| users::put_acl(&client, &acl, TIMEOUT).await;
     on_all_masters(
         ctx,

@@ -5,12 +5,12 @@ use protocol::bodies::acl::{ALLOW, DENY, DISABLE, ENABLE, NORMAL, SUPER};
 use serde_json::json;
 
 use crate::changes::users::ACTIONS;
+use crate::context::{Page, RequestContext};
 use crate::problem::Result;
 use crate::reading::users::User;
 use crate::view::forms::{change, change_card, input, required, select};
 use crate::view::paging::{filter, paged};
 use crate::view::{Tone, badge, card, notice, table};
-use crate::visit::{Page, Visit};
 
 pub async fn show(ctx: &RequestContext) -> Result<Page> {
     let Some(all) = ctx.optional(ctx.reader().users().await) else {

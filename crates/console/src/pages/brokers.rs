@@ -1,17 +1,17 @@
 //! The broker list, and the page of one broker with its producers and settings.
 
+use client::format;
 use client::health::Row;
-use client::words;
 use maud::{Markup, html};
 use protocol::bodies::route::MASTER_ID;
 use serde_json::json;
 
 use super::{overview, resource};
+use crate::context::{Page, RequestContext};
 use crate::problem::{Problem, Result};
 use crate::reading::brokers::{Properties, rate_in, rate_out};
 use crate::url;
-use crate::view::{Tone, age, badge, card, disk, known, notice, paging, pairs, rate, table, tiles};
-use crate::visit::{Page, Visit};
+use crate::view::{Tone, age, badge, card, disk, notice, or_unknown, paging, pairs, rate, table, tiles};
 
 pub async fn list(ctx: &RequestContext) -> Page {
     let (health, resource) = tokio::join!(ctx.reader().health(), resource::read(ctx));

@@ -4,10 +4,10 @@ use maud::{Markup, html};
 use serde_json::json;
 
 use crate::changes::{Outcome, State};
+use crate::context::{Page, RequestContext};
 use crate::problem::Result;
 use crate::url;
 use crate::view::{Tone, badge, notice, table};
-use crate::visit::{Page, Visit};
 
 pub fn show(ctx: &RequestContext, token: &str) -> Result<Page> {
     let change = ctx.session.changes.find(token)?;

@@ -6,13 +6,13 @@ use protocol::names::{DLQ_PREFIX, dlq_topic};
 use serde_json::json;
 
 use super::messages::{excerpt, older};
+use crate::context::{Page, RequestContext};
 use crate::problem::Result;
 use crate::reading::browse::Filter;
 use crate::reading::topics::TopicSize;
 use crate::view::forms::change;
 use crate::view::paging::paged;
-use crate::view::{Tone, age, badge, count, known, link, table, time};
-use crate::visit::{Page, Visit};
+use crate::view::{Tone, age, badge, count, link, or_unknown, table, time};
 
 pub fn group_of(size: &TopicSize) -> &str {
     size.topic.strip_prefix(DLQ_PREFIX).unwrap_or(&size.topic)

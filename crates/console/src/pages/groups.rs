@@ -3,22 +3,22 @@
 use std::collections::BTreeSet;
 
 use client::groups::members::{Member, Members};
-use client::groups::{Described, Position};
+use client::groups::{GroupDescription, Position};
+use client::now_ms;
 use maud::{Markup, html};
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::names::RETRY_PREFIX;
 use serde_json::{Value, json};
 
-use crate::diagnosis::{diagnose, holder};
-use crate::history::now_ms;
+use crate::context::{Page, RequestContext};
+use crate::diagnosis::{assigned_consumer, diagnose};
 use crate::problem::Result;
 use crate::reading::groups::GroupSummary;
 use crate::url::encode;
 use crate::view::chart::chart;
 use crate::view::forms::{change_card, input, required, select};
 use crate::view::paging::{filter, paged};
-use crate::view::{Tone, age, badge, card, count, known, link, notice, table, tiles};
-use crate::visit::{Page, Visit};
+use crate::view::{Tone, age, badge, card, count, link, notice, or_unknown, table, tiles};
 
 pub async fn list(ctx: &RequestContext) -> Result<Page> {
     let all = ctx.reader().groups().await?;

@@ -2,18 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use client::again::way;
+use client::format;
+use client::resend::describe_origin;
 use client::tracks::{State, Track};
-use client::words;
 use maud::html;
 use serde_json::json;
 
+use crate::context::{Page, RequestContext};
 use crate::problem::Result;
 use crate::reading::messages::Summary;
 use crate::url::{encode, number};
 use crate::view::forms::change;
-use crate::view::{Tone, badge, body, card, known, link, notice, pairs, table, time};
-use crate::visit::{Page, Visit};
+use crate::view::{Tone, badge, body, card, link, notice, or_unknown, pairs, table, time};
 
 pub async fn show(ctx: &RequestContext, topic: &str, broker: &str, log_offset: &str) -> Result<Page> {
     let message = ctx.reader().message(topic, broker, number("offset", log_offset)?).await?;

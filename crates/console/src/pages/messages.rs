@@ -4,12 +4,12 @@ use client::format;
 use maud::{Markup, html};
 use serde_json::json;
 
+use crate::context::{Page, RequestContext};
 use crate::problem::{Problem, Result};
 use crate::reading::browse::Filter;
 use crate::reading::messages::{SearchResults, Summary};
 use crate::view::forms::input;
 use crate::view::{card, link, table, time};
-use crate::visit::{Page, Visit};
 
 /// Maximum number of topics that the form suggests.
 const MAX_SUGGESTED: usize = 500;

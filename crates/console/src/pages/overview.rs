@@ -7,13 +7,13 @@ use maud::{Markup, html};
 use serde_json::json;
 
 use super::{brokers, dead_letters, groups, resource};
+use crate::context::{Page, RequestContext};
 use crate::history::Point;
 use crate::kubernetes::Resource;
 use crate::problem::Problem;
 use crate::reading::brokers::Health;
 use crate::view::chart::chart;
-use crate::view::{Tone, age, card, count, counted, disk, known, link, notice, rate, table, tiles};
-use crate::visit::{Page, Visit};
+use crate::view::{Tone, age, card, count, disk, link, notice, or_unknown, pluralize, rate, table, tiles};
 
 /// Rows of each list.
 const TOP: usize = 5;

@@ -4,10 +4,10 @@ use std::rc::Rc;
 
 use maud::{Markup, html};
 
+use crate::context::RequestContext;
 use crate::kubernetes::Resource;
 use crate::view::forms::change;
 use crate::view::{Tone, age, badge, card, notice, table};
-use crate::visit::Visit;
 
 /// Reads the `RocketMQCluster`. A logged-in user may see it only if a broker lets them read the cluster's state.
 pub async fn read(ctx: &RequestContext) -> Option<Rc<Resource>> {

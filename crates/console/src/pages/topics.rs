@@ -7,13 +7,13 @@ use serde_json::json;
 
 use crate::changes::owners::{TOPIC, owner};
 use crate::changes::topics::{MAX_QUEUES, PERMISSIONS, TYPE_ATTRIBUTE, TYPES, permission};
+use crate::context::{Page, RequestContext};
 use crate::problem::Result;
 use crate::url::encode;
 use crate::view::chart::chart;
 use crate::view::forms::{change, change_card, input, required, select};
 use crate::view::paging::{filter, paged};
 use crate::view::{Tone, age, badge, card, count, link, table, tiles};
-use crate::visit::{Page, Visit};
 
 pub async fn list(ctx: &RequestContext) -> Result<Page> {
     let (names, system) = (ctx.reader().topic_names().await?, ctx.fields.get("system").is_some());

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use client::health::{Status, assess, observe};
+use client::now_ms;
 use client::{replica, survey};
 use protocol::bodies::connection::ProducerTableInfo;
 use protocol::bodies::route::MASTER_ID;
 use protocol::codes::ResponseCode;
 
-use super::{LIST_LASTS, Reader, VALUE_LASTS};
-use crate::history::{Point, Series, now_ms};
+use super::{LIST_TTL, Reader, VALUE_TTL};
+use crate::history::{Point, Series};
 use crate::kubernetes::{Kubernetes, Resource};
 use crate::problem::{Problem, Result};
 

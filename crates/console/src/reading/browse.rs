@@ -4,12 +4,13 @@ use std::ops::Range;
 
 use client::broker::{self, Queue, TIMEOUT};
 use client::broker_groups::BrokerGroup;
-use client::message::{Received, each_record};
-use protocol::requests::{PULL_SUBSCRIPTION, PullMessage};
+use client::groups::TOOLS_GROUP;
+use client::message::{ReceivedMessage, each_record};
+use client::now_ms;
+use protocol::requests::PullMessage;
 
 use super::Reader;
-use super::messages::{Found, MAX_MESSAGES, Summary};
-use crate::history::now_ms;
+use super::messages::{MAX_MESSAGES, SearchResults, Summary};
 use crate::problem::{Problem, Result};
 use crate::url::{Fields, number};
 
@@ -18,8 +19,6 @@ const MAX_SCANNED: usize = 10_000;
 const MAX_SCANNED_BYTES: usize = 32 << 20;
 const MAX_BATCH: i64 = 32;
 const MAX_PULL_BYTES: i32 = 1 << 20;
-/// A group that every broker has; nothing is committed for it.
-const GROUP: &str = "TOOLS_CONSUMER";
 
 /// A sort key that orders all messages of a cluster: store time, physical offset, broker group.
 type SortKey<'a> = (i64, i64, &'a str);
@@ -39,13 +38,16 @@ pub struct Filter<'a> {
 
 impl<'a> Filter<'a> {
     pub fn read(fields: &'a Fields) -> Result<Filter<'a>> {
-        let before = match fields.get("before").map(|rank| Vec::from_iter(rank.splitn(3, '.'))).as_deref() {
-            None => fields.time("until")?.map(|until| (until, i64::MAX, "")),
-            Some([time, offset, broker]) => {
-                Some((number("before", time)?, number("before", offset)?, *broker))
-            }
-            Some(_) => return Err(Problem::invalid("before is not what a page gave as next; leave it out")),
-        };
+        let before =
+            match fields.get("before").map(|sort_key| Vec::from_iter(sort_key.splitn(3, '.'))).as_deref() {
+                None => fields.time("until")?.map(|until| (until, i64::MAX, "")),
+                Some([time, offset, broker]) => {
+                    Some((number("before", time)?, number("before", offset)?, *broker))
+                }
+                Some(_) => {
+                    return Err(Problem::invalid("before is not what a page gave as next; leave it out"));
+                }
+            };
         Ok(Filter {
             since_ms: fields.time("since")?,
             before,
@@ -174,19 +176,10 @@ fn sort_key(message: &Summary) -> SortKey<'_> {
 }
 
 fn pull<'a>(queue: Queue<'a>, offsets: &Range<i64>) -> PullMessage<'a> {
+    let count = (offsets.end - offsets.start) as i32;
     PullMessage {
-        consumer_group: GROUP.into(),
-        topic: queue.topic.into(),
-        queue_id: queue.id,
-        queue_offset: offsets.start,
-        max_msg_nums: (offsets.end - offsets.start) as i32,
-        sys_flag: PULL_SUBSCRIPTION,
-        commit_offset: 0,
-        suspend_timeout_millis: 0,
-        subscription: Some("*".into()),
         sub_version: now_ms(),
-        expression_type: None,
         max_msg_bytes: Some(MAX_PULL_BYTES),
-        lite_topic: None,
+        ..PullMessage::new(TOOLS_GROUP, queue.topic, queue.id, offsets.start, count)
     }
 }

@@ -9,7 +9,6 @@ use client::groups::{GroupDescription, Groups, is_system_group};
 use client::replica;
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::message_queue::MessageQueue;
-use protocol::names::RETRY_PREFIX;
 use serde::Serialize;
 
 use super::{LIST_TTL, Reader, VALUE_TTL};
@@ -47,15 +46,14 @@ impl Reader {
         self.cached("groups", "", LIST_TTL, async {
             let (all, _) = Groups::new(self.routes.clone()).list().await?;
             let listed =
-                all.into_iter().filter(|(name, _)| !is_system_group(name)).map(|(group, summary)| Listed {
-                    group,
-                    topics: summary
-                        .topics
-                        .into_iter()
-                        .filter(|topic| !topic.starts_with(RETRY_PREFIX))
-                        .collect(),
-                    consumers: summary.members.len(),
-                    lag: (summary.message_model != Some(MessageModel::Broadcasting)).then_some(summary.lag),
+                all.into_iter().filter(|(name, _)| !is_system_group(name)).map(|(group, summary)| {
+                    GroupSummary {
+                        group,
+                        topics: summary.user_topics(),
+                        consumers: summary.members.len(),
+                        lag: (summary.message_model != Some(MessageModel::Broadcasting))
+                            .then_some(summary.lag),
+                    }
                 });
             let mut groups: Vec<GroupSummary> = listed.collect();
             groups.sort_by_key(|group| std::cmp::Reverse(group.lag));
@@ -129,14 +127,9 @@ impl Reader {
         let names = self.cached("group names", "", LIST_TTL, async {
             let mut names = BTreeSet::new();
             for broker in &cluster.brokers {
-                let ask = |client| async move { replica::groups(&client).await };
-                names.extend(
-                    broker
-                        .ask(self.connections(), "list consumer groups", ask)
-                        .await?
-                        .subscription_group_table
-                        .into_keys(),
-                );
+                let request = |client| async move { replica::groups(&client).await };
+                let groups = broker.call(self.connections(), "list consumer groups", request).await?;
+                names.extend(groups.subscription_group_table.into_keys());
             }
             Ok(names)
         });

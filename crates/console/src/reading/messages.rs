@@ -4,15 +4,14 @@
 use std::cmp::Reverse;
 use std::ops::RangeInclusive;
 
-use client::again::{copy_id, first_topic};
-use client::message::{Received, each_record};
-use client::search::{self, KeyOf, MOST_OF_A_BROKER, Search, Wanted};
+use client::message::{ReceivedMessage, each_record};
+use client::resend::{copy_id, original_topic};
+use client::search::{self, MAX_RESULTS_PER_BROKER, Search, SearchKey};
 use client::tracks::{self, Tracks};
 use protocol::codes::ResponseCode;
 use protocol::message::read_offset_msg_id;
 use protocol::names::{SCHEDULE_TOPIC, TRACE_TOPIC};
 use protocol::properties::names;
-use protocol::requests::QueryMessage;
 use serde::Serialize;
 
 use super::Reader;
@@ -117,12 +116,9 @@ impl Reader {
     pub async fn was_resent(&self, search: &Search, letter: &Summary) -> Result<bool> {
         let _permit = self.permits.acquire().await;
         let topics = Vec::from_iter(letter.first_topic.clone());
-        let found = search
-            .by_key(&Wanted { topics, key: KeyOf::Message(letter.copy_id.clone()), times: 0..=i64::MAX })
-            .await;
-        match found.silent.into_iter().next() {
-            Some(silent) if found.messages.is_empty() => Err(Problem { may_be_done: false, ..silent.into() }),
-            _ => Ok(!found.messages.is_empty()),
+        match search.by_unique_key(&letter.copy_id, topics).await.into_messages() {
+            Ok(copies) => Ok(!copies.is_empty()),
+            Err(unreachable) => Err(Problem { may_be_done: false, ..unreachable.into() }),
         }
     }
 
@@ -152,17 +148,21 @@ impl Reader {
                 .warnings
                 .push(format!("only {MAX_TOPICS} of {} topics were searched; name the topic", topics.len()));
         }
-        let mut is_cut = false;
+        // Brokers store ids and keys in one index, so this query finds both.
+        let key = SearchKey::Application(term.to_owned());
+        let mut is_truncated = false;
         for broker in &cluster.brokers {
             let mut failed = None;
             for topic in topics.iter().take(MAX_TOPICS) {
-                let query = &query(topic, word, &times);
-                let ask = |client| async move { search::query(&client, query).await };
-                match broker.ask(self.connections(), "search", ask).await.map_err(Problem::from) {
+                let query = &key.header(topic, &times);
+                let request = |client| async move { search::query(&client, query).await };
+                match broker.call(self.connections(), "search", request).await.map_err(Problem::from) {
                     Ok(records) => {
                         for (index, message) in each_record(&records, &broker.name).flatten().enumerate() {
-                            is_cut |= index + 1 >= MOST_OF_A_BROKER;
-                            if is_named(&message, word) && times.contains(&message.store_timestamp) {
+                            is_truncated |= index + 1 >= MAX_RESULTS_PER_BROKER;
+                            // The key index also returns hash collisions.
+                            let is_match = message.id == term || message.has_key(term);
+                            if is_match && times.contains(&message.store_timestamp) {
                                 found.messages.push(Summary::of(&message));
                             }
                         }
@@ -186,23 +186,4 @@ impl Reader {
         );
         Ok(found)
     }
-}
-
-/// Brokers keep ids and keys in one index.
-fn query<'a>(topic: &'a str, word: &'a str, times: &RangeInclusive<i64>) -> QueryMessage<'a> {
-    QueryMessage {
-        topic: topic.into(),
-        key: word.into(),
-        max_num: MOST_OF_A_BROKER as i32,
-        begin_timestamp: *times.start(),
-        end_timestamp: *times.end(),
-        unique_key_query: None,
-        index_type: None,
-    }
-}
-
-/// The index has hashes, so it finds others too.
-fn is_named(message: &Received, word: &str) -> bool {
-    message.id == word
-        || message.property(names::KEYS).is_some_and(|keys| keys.split(' ').any(|key| key == word))
 }

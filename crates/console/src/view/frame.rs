@@ -4,8 +4,8 @@ use hyper::StatusCode;
 use maud::{DOCTYPE, Markup, html};
 use serde_json::json;
 
+use crate::context::{Page, RequestContext};
 use crate::problem::Problem;
-use crate::visit::{Page, Visit};
 
 /// Path, name and icon.
 const SECTIONS: [(&str, &str, &str); 7] = [
