@@ -8,15 +8,14 @@ use kube::api::{ApiResource, DeleteParams, DynamicObject, Patch, PatchParams, Po
 use kube::{Api, Client};
 use manifest::cluster::ClusterStatus;
 use planner::Timestamp;
-use planner::facts::ClusterFacts;
 use planner::labels::{FINALIZER, OPERATED_BY};
 use planner::object::{Kind, Object, ObjectRef};
+use planner::observed::ObservedCluster;
 use planner::step::Action;
-use rand::Rng;
 use serde_json::{Value, json};
 
-use crate::api::{self, CHILD_MANAGER, CLUSTER_MANAGER, REQUEST_TIMEOUT, STATUS_MANAGER};
-use crate::caches::{Caches, ClusterKey, Entry};
+use crate::api::{self, CHILD_MANAGER, CLUSTER_MANAGER, STATUS_MANAGER};
+use crate::caches::{Cache, Cacheable, Caches, ClusterKey, Entry};
 use crate::failure::Failure;
 use crate::leader::Leadership;
 use crate::members::Members;
@@ -113,15 +112,12 @@ impl Executor {
                 self.evict(view, pod, uid, resource_version).await
             }
             Action::DeletePod { pod, uid, resource_version } => {
-                let only = Preconditions {
-                    uid: Some(uid.clone()),
-                    resource_version: Some(resource_version.clone()),
-                };
                 let pods = self.objects(view, &api::pods());
-                let params = DeleteParams::default().preconditions(only);
-                let what = format!("delete pod {pod}");
-                Failure::within(REQUEST_TIMEOUT, &what, pods.delete(pod, &params)).await?;
-                Ok(Taken::Done)
+                let params =
+                    DeleteParams::default().preconditions(preconditions(uid, Some(resource_version)));
+                let operation = format!("delete pod {pod}");
+                Failure::request(&operation, pods.delete(pod, &params)).await?;
+                Ok(StepOutcome::Done)
             }
             Action::PatchPod { pod, uid, patch } => self.merge(view, &api::pods(), pod, uid, patch).await,
             Action::PatchClaim { claim, uid, patch } => {
@@ -129,17 +125,15 @@ impl Executor {
             }
             Action::DeleteClaim { claim, uid, resource_version } => {
                 let claims = self.objects(view, &api::claims());
-                let only =
-                    Preconditions { uid: Some(uid.clone()), resource_version: resource_version.clone() };
-                let params = DeleteParams::default().preconditions(only);
-                let what = format!("delete volume claim {claim}");
-                let answer = Failure::within(REQUEST_TIMEOUT, &what, claims.delete(claim, &params)).await?;
+                let params =
+                    DeleteParams::default().preconditions(preconditions(uid, resource_version.as_deref()));
+                let operation = format!("delete volume claim {claim}");
+                let response = Failure::request(&operation, claims.delete(claim, &params)).await?;
                 let cluster = &view.addresses.cluster;
                 // A PVC that is in use stays until its pods are deleted.
                 match response.left() {
                     Some(object) if object.metadata.deletion_timestamp.is_some() => {
-                        let key = ClusterKey::new(&cluster.namespace, &cluster.name);
-                        keep(&self.caches.claims, &key, claim, object);
+                        cache_object(&self.caches.claims, cluster, claim, object);
                     }
                     _ => drop(self.caches.claims.remove(&cluster.namespace, claim, uid, None)),
                 }
@@ -153,8 +147,9 @@ impl Executor {
         api::objects(&self.client, resource, Some(&view.addresses.cluster.namespace))
     }
 
-    fn may_write(&self) -> Result<(), Failure> {
-        if self.leads.now() { Ok(()) } else { Err(Failure::NotLeading) }
+    /// Fails unless this pod is the leader. Call it before each write.
+    pub fn ensure_leader(&self) -> Result<(), Failure> {
+        if self.leadership.is_leader() { Ok(()) } else { Err(Failure::NotLeader) }
     }
 
     async fn set_finalizer(&self, view: &ClusterView, present: bool) -> Result<StepOutcome, Failure> {
@@ -164,15 +159,8 @@ impl Executor {
             true => finalizers.insert(FINALIZER.to_owned()),
             false => finalizers.remove(FINALIZER),
         };
-        let patch = json!({ "metadata": {
-            "resourceVersion": cluster.resource_version,
-            "finalizers": finalizers,
-        } });
-        let params =
-            PatchParams { field_manager: Some(CLUSTER_MANAGER.to_owned()), ..PatchParams::default() };
-        let clusters = self.objects(view, &api::clusters());
-        let what = format!("set finalizers of {}", cluster.name);
-        let patched = send(&clusters, &cluster.name, &params, Patch::Merge(patch), &what).await?;
+        let patched =
+            self.patch_cluster(cluster, json!({ "finalizers": finalizers }), "set finalizers of").await?;
         if finalizers.is_empty() && cluster.deleting {
             self.caches.clusters.remove(&cluster.namespace, &cluster.name, &cluster.uid, None);
         } else {
@@ -181,31 +169,43 @@ impl Executor {
         Ok(StepOutcome::Done)
     }
 
-    /// Writes on a cluster that it is this operator's.
+    /// Annotates a cluster as managed by `operator`.
     ///
     /// # Errors
-    /// The cluster's object is another by now, perhaps another operator's, or the API server did not take it.
-    pub async fn own(&self, cluster: &ClusterFacts, operator: &str) -> Result<(), Failure> {
-        self.may_write()?;
-        let patch = json!({ "metadata": {
-            "resourceVersion": cluster.resource_version,
-            "annotations": { OPERATED_BY: operator },
-        } });
-        let params =
-            PatchParams { field_manager: Some(CLUSTER_MANAGER.to_owned()), ..PatchParams::default() };
-        let clusters = api::objects(&self.client, &api::clusters(), Some(&cluster.namespace));
-        let what = format!("take over {}", cluster.name);
-        let patched = send(&clusters, &cluster.name, &params, Patch::Merge(patch), &what).await?;
-        self.keep_cluster(cluster, patched);
+    /// The cluster has changed since it was read (another operator may have claimed it), or the API server rejected the
+    /// patch.
+    pub async fn claim_cluster(&self, cluster: &ObservedCluster, operator: &str) -> Result<(), Failure> {
+        self.ensure_leader()?;
+        let metadata = json!({ "annotations": { OPERATED_BY: operator } });
+        let patched = self.patch_cluster(cluster, metadata, "take over").await?;
+        self.cache_cluster(cluster, patched);
         Ok(())
     }
 
-    /// Writes the status over the one that was read.
+    /// Patches a cluster's metadata, provided that the cluster has not changed since it was read.
+    async fn patch_cluster(
+        &self,
+        cluster: &ObservedCluster,
+        mut metadata: Value,
+        operation: &str,
+    ) -> Result<DynamicObject, Failure> {
+        metadata["resourceVersion"] = json!(cluster.resource_version);
+        let clusters = api::objects(&self.client, &api::clusters(), Some(&cluster.namespace));
+        let operation = format!("{operation} {}", cluster.name);
+        send_patch(&clusters, &cluster.name, CLUSTER_MANAGER, json!({ "metadata": metadata }), &operation)
+            .await
+    }
+
+    /// Replaces the status, provided that the cluster has not changed since it was read.
     ///
     /// # Errors
-    /// The cluster's object is another by now, or the API server did not take it.
-    pub async fn replace_status(&self, view: &View, status: &ClusterStatus) -> Result<Taken, Failure> {
-        self.may_write()?;
+    /// The cluster has changed, or the API server rejected the write.
+    pub async fn replace_status(
+        &self,
+        view: &ClusterView,
+        status: &ClusterStatus,
+    ) -> Result<StepOutcome, Failure> {
+        self.ensure_leader()?;
         let cluster = &view.addresses.cluster;
         let resource = api::clusters();
         let mut object = DynamicObject::new(&cluster.name, &resource).within(&cluster.namespace);
@@ -216,8 +216,8 @@ impl Executor {
         let clusters = self.objects(view, &resource);
         let operation = format!("write status of {}", cluster.name);
         let replaced = clusters.replace_status(&cluster.name, &params, &object);
-        self.keep_cluster(cluster, Failure::within(REQUEST_TIMEOUT, &what, replaced).await?);
-        Ok(Taken::Done)
+        self.cache_cluster(cluster, Failure::request(&operation, replaced).await?);
+        Ok(StepOutcome::Done)
     }
 
     async fn create(
@@ -228,11 +228,10 @@ impl Executor {
     ) -> Result<StepOutcome, Failure> {
         let objects = self.objects(view, &api::resource(reference.kind));
         let params = PostParams { field_manager: Some(CHILD_MANAGER.to_owned()), ..PostParams::default() };
-        let what = format!("create {reference}");
-        let without = without_former_address(&json).map(dynamic).transpose()?;
-        let object = dynamic(json)?;
-        let create =
-            async |object| Failure::in_time(REQUEST_TIMEOUT, &what, objects.create(&params, object)).await;
+        let operation = format!("create {reference}");
+        let fallback = without_cluster_ip(&json).map(to_dynamic_object).transpose()?;
+        let object = to_dynamic_object(json)?;
+        let create = async |object| Failure::with_timeout(&operation, objects.create(&params, object)).await;
         let mut created = create(&object).await?;
         if let Some(fallback) = fallback {
             for _ in 1..CLUSTER_IP_ATTEMPTS {
@@ -271,20 +270,24 @@ impl Executor {
         let operation = format!("apply {reference}");
         let mut attempts_left = MAX_APPLY_ATTEMPTS;
         loop {
-            tries -= 1;
-            let live = Failure::within(REQUEST_TIMEOUT, &what, objects.get(&reference.name)).await?;
+            attempts_left -= 1;
+            let live = Failure::request(&operation, objects.get(&reference.name)).await?;
             let version = live.metadata.resource_version.as_deref();
             if live.metadata.uid.as_deref() != Some(uid)
                 || resource_version.is_some_and(|read| version != Some(read))
             {
-                return Err(Failure::Conflict { what, why: "it is another by now".to_owned() });
+                return Err(Failure::Conflict {
+                    what: operation,
+                    why: "the object has changed since it was read".to_owned(),
+                });
             }
-            let patch = Patch::Merge(whole::patch(object, &live));
-            match send(&objects, &reference.name, &by_merge(), patch, &what).await {
-                // Its controller writes its status just now.
-                Err(Failure::Conflict { .. }) if resource_version.is_none() && tries > 0 => {}
-                // Someone set a field that excludes one of ours. Nobody misses it until the next look makes it again.
-                Err(Failure::Refused { .. }) if REMADE.contains(&reference.kind) => {
+            let patch = patch::patch(object, &live);
+            match send_patch(&objects, &reference.name, CHILD_MANAGER, patch, &operation).await {
+                // The object's controller is probably updating its status. Retry.
+                Err(Failure::Conflict { .. }) if resource_version.is_none() && attempts_left > 0 => {}
+                // Another writer set a field that is incompatible with ours. Delete the object, and the next reconcile
+                // recreates it.
+                Err(Failure::Rejected { .. }) if RECREATABLE_KINDS.contains(&reference.kind) => {
                     return self.delete(view, reference, uid, DeleteParams::background()).await;
                 }
                 written => {
@@ -303,12 +306,12 @@ impl Executor {
         params: DeleteParams,
     ) -> Result<StepOutcome, Failure> {
         let objects = self.objects(view, &api::resource(reference.kind));
-        let what = format!("delete {reference}");
-        let params = params.preconditions(of_uid(uid));
-        let answer =
-            Failure::within(REQUEST_TIMEOUT, &what, objects.delete(&reference.name, &params)).await?;
-        // Others answer with the object, which stays until its finalizers are gone, or for its pods' grace period.
-        match answer.left() {
+        let operation = format!("delete {reference}");
+        let params = params.preconditions(preconditions(uid, None));
+        let response = Failure::request(&operation, objects.delete(&reference.name, &params)).await?;
+        // The response may be the object itself, which stays until its finalizers are removed or its pods' grace period
+        // ends.
+        match response.left() {
             Some(object) if object.metadata.deletion_timestamp.is_some() => {
                 self.cache_child(view, reference, object);
             }
@@ -338,11 +341,13 @@ impl Executor {
         let params = PostParams::default();
         // `Api::evict` does not send preconditions.
         let request = pods.create_subresource::<_, Value>("eviction", pod, &params, &eviction);
-        match Failure::in_time(REQUEST_TIMEOUT, &what, request).await? {
-            Ok(_) => Ok(Taken::Done),
-            // The disruption budget says no: someone else disturbs the group just now.
-            Err(kube::Error::Api(status)) if status.code == 429 => Ok(Taken::NotYet(status.message)),
-            Err(error) => Err(Failure::of(&what, error)),
+        match Failure::with_timeout(&operation, request).await? {
+            Ok(_) => Ok(StepOutcome::Done),
+            // The PodDisruptionBudget blocks the eviction, because the group is already disrupted.
+            Err(kube::Error::Api(status)) if status.code == 429 => {
+                Ok(StepOutcome::RetryLater(status.message))
+            }
+            Err(error) => Err(Failure::from_kube(&operation, error)),
         }
     }
 
@@ -357,12 +362,11 @@ impl Executor {
         let objects = self.objects(view, resource);
         let mut patch = patch.clone();
         patch["metadata"]["uid"] = json!(uid);
-        let what = format!("patch {} {name}", resource.kind);
-        let patched = send(&objects, name, &by_merge(), Patch::Merge(patch), &what).await?;
-        let key = ClusterKey::new(&view.addresses.cluster.namespace, &view.addresses.cluster.name);
+        let operation = format!("patch {} {name}", resource.kind);
+        let patched = send_patch(&objects, name, CHILD_MANAGER, patch, &operation).await?;
         match resource.kind.as_str() {
-            "Pod" => keep(&self.caches.pods, &key, name, patched),
-            _ => keep(&self.caches.claims, &key, name, patched),
+            "Pod" => cache_object(&self.caches.pods, &view.addresses.cluster, name, patched),
+            _ => cache_object(&self.caches.claims, &view.addresses.cluster, name, patched),
         }
         Ok(StepOutcome::Done)
     }
@@ -370,53 +374,48 @@ impl Executor {
     /// Caches a written child resource, so that the next reconcile sees it before the watch event arrives.
     fn cache_child(&self, view: &ClusterView, reference: &ObjectRef, object: DynamicObject) {
         let object = api::typed(object, &api::resource(reference.kind));
-        let key = ClusterKey::new(&view.addresses.cluster.namespace, &view.addresses.cluster.name);
-        keep(self.caches.children_of(reference.kind), &key, &reference.name, object);
-    }
-
-    fn keep_cluster(&self, cluster: &ClusterFacts, object: DynamicObject) {
-        let object = api::typed(object, &api::clusters());
-        keep(
-            &self.caches.clusters,
-            &ClusterKey::new(&cluster.namespace, &cluster.name),
-            &cluster.name,
+        cache_object(
+            self.caches.children_of(reference.kind),
+            &view.addresses.cluster,
+            &reference.name,
             object,
         );
     }
+
+    fn cache_cluster(&self, cluster: &ObservedCluster, object: DynamicObject) {
+        let object = api::typed(object, &api::clusters());
+        cache_object(&self.caches.clusters, cluster, &cluster.name, object);
+    }
 }
 
-fn keep<F: crate::caches::Facts>(
-    shelf: &crate::caches::Shelf<F>,
-    key: &ClusterKey,
+fn cache_object<T: Cacheable>(
+    cache: &Cache<T>,
+    cluster: &ObservedCluster,
     name: &str,
     object: DynamicObject,
 ) {
     // Ignore a parse error here. The watch receives the same object and logs the error.
     if let Ok(entry) = Entry::read(object) {
-        shelf.put(key, name, entry);
+        cache.put(&ClusterKey::new(&cluster.namespace, &cluster.name), name, entry);
     }
 }
 
 async fn send_patch(
     objects: &Api<DynamicObject>,
     name: &str,
-    params: &PatchParams,
-    patch: Patch<Value>,
-    what: &str,
+    manager: &str,
+    patch: Value,
+    operation: &str,
 ) -> Result<DynamicObject, Failure> {
-    Failure::within(REQUEST_TIMEOUT, what, objects.patch(name, params, &patch)).await
+    let params = PatchParams { field_manager: Some(manager.to_owned()), ..PatchParams::default() };
+    Failure::request(operation, objects.patch(name, &params, &Patch::Merge(patch))).await
 }
 
-/// Returns the parameters of a merge patch of a child.
-fn by_merge() -> PatchParams {
-    PatchParams { field_manager: Some(CHILD_MANAGER.to_owned()), ..PatchParams::default() }
+fn preconditions(uid: &str, resource_version: Option<&str>) -> Preconditions {
+    Preconditions { uid: Some(uid.to_owned()), resource_version: resource_version.map(str::to_owned) }
 }
 
-fn of_uid(uid: &str) -> Preconditions {
-    Preconditions { uid: Some(uid.to_owned()), resource_version: None }
-}
-
-fn dynamic(json: Value) -> Result<DynamicObject, Failure> {
+pub fn to_dynamic_object(json: Value) -> Result<DynamicObject, Failure> {
     serde_json::from_value(json).map_err(|error| Failure::Unreadable(error.to_string()))
 }
 
@@ -437,8 +436,7 @@ fn without_cluster_ip(json: &Value) -> Option<Value> {
 fn with_tokens(object: &Object, keys: &[&'static str]) -> Value {
     let mut json = object.json.clone();
     for key in keys {
-        let mut bytes = [0_u8; TOKEN_BYTES];
-        rand::rng().fill(&mut bytes);
+        let bytes: [u8; TOKEN_BYTES] = rand::random();
         let text: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
         json["stringData"][*key] = json!(text);
     }

@@ -7,14 +7,13 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim, Pod};
-use k8s_openapi::api::storage::v1::StorageClass;
+use k8s_openapi::api::core::v1::Pod;
 use kube::api::DynamicObject;
 use manifest::LAST_APPLIED;
 use parking_lot::{Mutex, RwLock};
-use planner::facts::{ClaimFacts, NodeFacts, PodFacts, StorageClassFacts};
-use planner::labels::INTENT_HASH;
+use planner::labels::DESIRED_STATE_HASH;
 use planner::object::Kind;
+use planner::observed::{ObservedNode, ObservedPod, ObservedPvc, ObservedStorageClass};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -56,16 +55,18 @@ pub struct Entry<T> {
     pub value: T,
 }
 
-/// What planning needs of a kind of object.
-pub trait Facts: Send + Sync + Sized + 'static {
+/// The cached representation of one kind of object.
+pub trait Cacheable: PartialEq + Send + Sync + Sized + 'static {
     /// Converts an API object to its cached representation.
     ///
     /// # Errors
     /// The object cannot be parsed.
     fn read(object: DynamicObject) -> Result<Self, String>;
 
-    /// Whether planning could come to something else.
-    fn differs(&self, other: &Self) -> bool;
+    /// Returns whether the difference could change the plan.
+    fn differs(&self, other: &Self) -> bool {
+        self != other
+    }
 
     /// Returns whether the desired state differs. Status updates do not count.
     fn spec_differs(&self, other: &Self) -> bool {
@@ -255,13 +256,9 @@ impl Cacheable for Json {
         Ok(Json(text.into_boxed_slice()))
     }
 
-    fn differs(&self, other: &Json) -> bool {
-        self != other
-    }
-
-    fn asks_otherwise(&self, other: &Json) -> bool {
-        let asked = |json: &Json| {
-            let mut tree = json.tree();
+    fn spec_differs(&self, other: &Json) -> bool {
+        let desired_state = |json: &Json| {
+            let mut tree = json.to_value();
             tree["status"] = Value::Null;
             tree["metadata"]["resourceVersion"] = Value::Null;
             tree
@@ -299,9 +296,9 @@ impl Cacheable for PodEntry {
     }
 }
 
-impl Facts for ClaimFacts {
-    fn read(object: DynamicObject) -> Result<ClaimFacts, String> {
-        Ok(ClaimFacts::read(&typed::<PersistentVolumeClaim>(object)?))
+impl Cacheable for ObservedPvc {
+    fn read(object: DynamicObject) -> Result<ObservedPvc, String> {
+        Ok(ObservedPvc::read(&typed(object)?))
     }
 
     /// Ignores the resource version, which changes with every update from the storage driver.
@@ -311,29 +308,20 @@ impl Facts for ClaimFacts {
     }
 }
 
-impl Facts for NodeFacts {
-    fn read(object: DynamicObject) -> Result<NodeFacts, String> {
-        Ok(NodeFacts::read(&typed::<Node>(object)?))
-    }
-
-    fn differs(&self, other: &NodeFacts) -> bool {
-        self != other
+impl Cacheable for ObservedNode {
+    fn read(object: DynamicObject) -> Result<ObservedNode, String> {
+        Ok(ObservedNode::read(&typed(object)?))
     }
 }
 
-impl Facts for StorageClassFacts {
-    fn read(object: DynamicObject) -> Result<StorageClassFacts, String> {
-        Ok(StorageClassFacts::read(&typed::<StorageClass>(object)?))
-    }
-
-    fn differs(&self, other: &StorageClassFacts) -> bool {
-        self != other
+impl Cacheable for ObservedStorageClass {
+    fn read(object: DynamicObject) -> Result<ObservedStorageClass, String> {
+        Ok(ObservedStorageClass::read(&typed(object)?))
     }
 }
 
 fn typed<K: DeserializeOwned>(object: DynamicObject) -> Result<K, String> {
-    let json = serde_json::to_value(object).map_err(|error| error.to_string())?;
-    serde_json::from_value(json).map_err(|error| error.to_string())
+    serde_json::to_value(object).and_then(serde_json::from_value).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]

@@ -72,12 +72,12 @@ pub fn decide(
     Decision { plan, accepted: false }
 }
 
-/// What makes the event: a person has to mend the manifest, and may not look at its conditions.
-fn ignored(refusal: &ClusterStatus) -> Waiting {
-    let said = refusal.conditions.iter().find(|said| said.kind == "SpecAccepted");
-    let why = said.map_or("", |said| said.message.as_str());
-    let message = format!("the manifest is not applied, and what runs is left as it is: {why}");
-    Waiting { reason: "SpecIgnored", message, blocked: true }
+/// Builds the `SpecIgnored` event. An administrator must fix the manifest and may not check the conditions.
+fn spec_ignored_event(rejected: &ClusterStatus) -> Waiting {
+    let reported = rejected.conditions.iter().find(|reported| reported.kind == "SpecAccepted");
+    let why = reported.map_or("", |reported| reported.message.as_str());
+    let message = format!("the manifest is not applied, and the running cluster is left unchanged: {why}");
+    Waiting::blocked("SpecIgnored", message)
 }
 
 fn is_protected(cluster: &Value) -> bool {

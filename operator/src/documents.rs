@@ -28,13 +28,13 @@ use crate::observe::Addresses;
 use crate::owner::Ownership;
 use crate::queue::{Queue, ReconcileResult};
 use crate::reconcile::Reconciler;
-use crate::watch::Synced;
+use crate::watch::InitialSync;
+use caches::DocumentEntry;
+pub use caches::{DocumentCaches, cache_key, cluster_of};
 use objects::Objects;
-use shelves::Cached;
-pub use shelves::{Shelves, cluster_of, shelf_key};
 
+mod caches;
 mod objects;
-mod shelves;
 mod triggers;
 
 /// Number of clusters reconciled concurrently, and of concurrent API server requests for each.
@@ -85,11 +85,9 @@ impl DocumentReconciler {
             tokio::time::sleep(DEBOUNCE_DELAY).await;
             let result = self.reconcile(&key).await.unwrap_or_else(|failure| {
                 self.clusters.counters.failed(failure.reason());
-                match failure {
-                    Failure::Conflict { .. } | Failure::Ending { .. } | Failure::NotLeading => {
-                        tracing::debug!(cluster = %key, "documents: {failure}")
-                    }
-                    _ => tracing::warn!(cluster = %key, "documents: {failure}; tried again"),
+                match failure.is_expected() {
+                    true => tracing::debug!(cluster = %key, "documents: {failure}"),
+                    false => tracing::warn!(cluster = %key, "documents: {failure}; retrying"),
                 }
                 ReconcileResult::Failed
             });
@@ -125,10 +123,10 @@ impl DocumentReconciler {
         let is_stopped = snapshot.target.groups.iter().all(|group| group.master.is_none());
         let connections = addresses.groups().caller.connections();
         let (session, mut plan) =
-            Session::plan(connections, setting.target, &mut facts, Timestamp::now()).await;
-        objects.keep_record(&addresses.cluster, &record, &plan).await?;
-        objects.may_write()?;
-        let failures = session.carry_out(&mut plan).await;
+            Session::plan(connections, snapshot.target, &mut input, Timestamp::now()).await;
+        objects.write_record(&addresses.cluster, &record, &plan).await?;
+        self.clusters.executor.ensure_leader()?;
+        let failures = session.execute(&mut plan).await;
         match (failures.first(), plan.calls.first()) {
             (Some((entity, error)), _) => {
                 tracing::warn!(cluster = %key, failed = failures.len(), "documents: {entity}: {error}; retrying")
@@ -150,8 +148,7 @@ impl DocumentReconciler {
     }
 
     fn objects(&self) -> Objects<'_> {
-        let executor = &self.clusters.executor;
-        Objects { client: &executor.client, leads: &executor.leads, shelves: &self.shelves }
+        Objects { executor: &self.clusters.executor, caches: &self.caches }
     }
 
     /// Returns the cached state of a cluster, or `None` if it does not exist.

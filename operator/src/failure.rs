@@ -1,9 +1,7 @@
 //! The error type of a reconcile and its steps.
 
-use std::future::Future;
-use std::time::Duration;
-
-use crate::members::TellError;
+use crate::api::REQUEST_TIMEOUT;
+use crate::members::UpdateError;
 
 /// A reconcile error. Every variant is retryable.
 #[derive(Debug, thiserror::Error)]
@@ -53,8 +51,13 @@ impl Failure {
         }
     }
 
-    /// Sorts an error of the client by what can be done about it.
-    pub fn of(what: &str, error: kube::Error) -> Failure {
+    /// Whether the failure is part of normal operation, and so needs no warning.
+    pub fn is_expected(&self) -> bool {
+        matches!(self, Failure::Conflict { .. } | Failure::NamespaceTerminating { .. } | Failure::NotLeader)
+    }
+
+    /// Classifies a Kubernetes client error.
+    pub fn from_kube(what: &str, error: kube::Error) -> Failure {
         let what = what.to_owned();
         match error {
             kube::Error::Api(status) => {
@@ -74,28 +77,23 @@ impl Failure {
         }
     }
 
-    /// Waits for an answer of the API server.
+    /// Awaits an API server request for at most [`REQUEST_TIMEOUT`], and classifies its error.
     ///
     /// # Errors
-    /// It refused, or did not answer in time.
-    pub async fn within<T>(
-        limit: Duration,
+    /// The request failed or timed out.
+    pub async fn request<T>(
         what: &str,
-        request: impl Future<Output = Result<T, kube::Error>>,
+        request: impl Future<Output = kube::Result<T>>,
     ) -> Result<T, Failure> {
-        Failure::in_time(limit, what, request).await?.map_err(|error| Failure::of(what, error))
+        Failure::with_timeout(what, request).await?.map_err(|error| Failure::from_kube(what, error))
     }
 
-    /// Waits for an answer of the API server, whatever it says.
+    /// Awaits an API server request for at most [`REQUEST_TIMEOUT`], and returns its result unchanged.
     ///
     /// # Errors
-    /// It did not answer in time.
-    pub async fn in_time<T>(
-        limit: Duration,
-        what: &str,
-        request: impl Future<Output = T>,
-    ) -> Result<T, Failure> {
-        tokio::time::timeout(limit, request).await.map_err(|_| Failure::Unanswered {
+    /// The request timed out.
+    pub async fn with_timeout<T>(what: &str, request: impl Future<Output = T>) -> Result<T, Failure> {
+        tokio::time::timeout(REQUEST_TIMEOUT, request).await.map_err(|_| Failure::Unavailable {
             what: what.to_owned(),
             why: format!("no response within {REQUEST_TIMEOUT:?}"),
         })

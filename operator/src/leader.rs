@@ -5,7 +5,6 @@
 //! unchanged, not by its timestamps. Steps still carry preconditions, because a process that is paused and resumed may
 //! write once more before it notices the loss.
 
-use std::fmt;
 use std::time::Duration;
 
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
@@ -236,29 +235,20 @@ pub async fn run(
 struct Election {
     leases: Api<Lease>,
     candidate: Candidate,
-    memory: Memory,
-    /// The lease as this process wrote it last: it is renewed without reading it again, unless that fails.
-    held: Option<Observed>,
-}
-
-/// Why an attempt came to nothing; the next one may.
-struct NotNow(String);
-
-impl fmt::Display for NotNow {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
+    state: ElectionState,
+    /// The lease as this process last wrote it. A renewal uses it instead of reading the lease, unless the previous
+    /// renewal failed.
+    held: Option<ObservedLease>,
 }
 
 impl Election {
     /// Makes one attempt to acquire or renew the lease. A holder's attempt times out no later than its renew deadline.
     async fn attempt(&mut self) -> Result<Decision, String> {
         let sent = Instant::now();
-        let until = self.leads_until().map_or(sent + ATTEMPT, |until| until.min(sent + ATTEMPT));
-        let outcome = timeout_at(until, self.look_and_act(sent)).await;
-        outcome
-            .map_err(|_| NotNow("no answer in time".to_owned()))?
-            .map_err(|error| NotNow(error.to_string()))
+        let until =
+            self.leader_until().map_or(sent + ATTEMPT_TIMEOUT, |until| until.min(sent + ATTEMPT_TIMEOUT));
+        let outcome = timeout_at(until, self.acquire_or_renew(sent)).await;
+        outcome.map_err(|_| "request timed out")?.map_err(|error| error.to_string())
     }
 
     async fn acquire_or_renew(&mut self, sent: Instant) -> Result<Decision, kube::Error> {

@@ -28,18 +28,16 @@ mod elections;
 mod events;
 mod failure;
 pub mod leader;
-mod memory;
 pub mod metrics;
 mod observe;
 mod owner;
+mod patch;
 pub mod queue;
 mod reconcile;
+mod rollout_limit;
 pub mod run;
 pub mod settings;
-mod slots;
-#[cfg(test)]
-mod testing;
+mod state;
 mod watch;
-mod whole;
 
 pub use members;

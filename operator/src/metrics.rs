@@ -9,24 +9,27 @@ use http::Uri;
 use manifest::cluster::ClusterStatus;
 use parking_lot::Mutex;
 use planner::step::Action;
-use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::histogram::Histogram;
 
 use crate::caches::ClusterKey;
 
-/// Upper bounds in seconds: a look at the caches takes milliseconds, one that waits for members seconds.
-const BOUNDS: [f64; 11] = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1.0, 5.0, 30.0];
+/// Histogram buckets in seconds. A reconcile from the caches takes milliseconds, and one that waits for members takes
+/// seconds.
+const RECONCILE_BUCKETS: [f64; 11] = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1.0, 5.0, 30.0];
+
+/// The name and value of a metric label.
+type Label = (&'static str, &'static str);
 
 /// The operator's metrics. Clones share the same values.
 #[derive(Clone)]
 pub struct Counters {
-    reconciles: Family<Reconciled, Histogram, fn() -> Histogram>,
-    errors: Family<Reason, Counter>,
-    steps: Family<Step, Counter>,
-    requests: Family<Request, Counter>,
-    shown: Arc<Mutex<BTreeMap<ClusterKey, Shown>>>,
+    reconciles: Family<[Label; 2], Histogram, fn() -> Histogram>,
+    errors: Family<[Label; 1], Counter>,
+    steps: Family<[Label; 1], Counter>,
+    requests: Family<[(&'static str, String); 2], Counter>,
+    statuses: Arc<Mutex<BTreeMap<ClusterKey, StatusGauges>>>,
 }
 
 /// The parts of a cluster's status that are exported as gauges.
@@ -34,28 +37,6 @@ pub struct Counters {
 struct StatusGauges {
     conditions: Vec<(String, String)>,
     remaining: Vec<(i32, i64)>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Reconciled {
-    kind: &'static str,
-    result: &'static str,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Reason {
-    reason: &'static str,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Step {
-    step: &'static str,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Request {
-    verb: &'static str,
-    kind: String,
 }
 
 impl Default for Counters {
@@ -120,26 +101,26 @@ impl Counters {
         });
     }
 
-    /// Counts one look.
-    pub fn reconciled(&self, result: &'static str, took: Duration) {
-        let labels = Reconciled { kind: manifest::KIND, result };
-        self.reconciles.get_or_create(&labels).observe(took.as_secs_f64());
+    /// Records the result and duration of one reconcile.
+    pub fn reconciled(&self, result: &'static str, elapsed: Duration) {
+        let labels = [("kind", manifest::KIND), ("result", result)];
+        self.reconciles.get_or_create(&labels).observe(elapsed.as_secs_f64());
     }
 
     /// Counts a failure.
     pub fn failed(&self, reason: &'static str) {
-        self.errors.get_or_create(&Reason { reason }).inc();
+        self.errors.get_or_create(&[("reason", reason)]).inc();
     }
 
     /// Counts a step of a plan.
     pub fn planned(&self, action: &Action) {
-        self.steps.get_or_create(&Step { step: name(action) }).inc();
+        self.steps.get_or_create(&[("step", name(action))]).inc();
     }
 
     /// Counts a request to the API server.
     pub fn request(&self, method: &str, uri: &Uri) {
         let (verb, kind) = verb_and_kind(method, uri.path(), uri.query().unwrap_or_default());
-        self.requests.get_or_create(&Request { verb, kind: kind.to_owned() }).inc();
+        self.requests.get_or_create(&[("verb", verb.to_owned()), ("kind", kind.to_owned())]).inc();
     }
 
     /// Updates the gauges from a cluster's status.
@@ -154,10 +135,7 @@ impl Counters {
                 .filter_map(|group| Some((group.index, group.drain.as_ref()?.remaining_messages)))
                 .collect(),
         };
-        let mut all = self.shown.lock();
-        if all.get(key) != Some(&shown) {
-            all.insert(key.clone(), shown);
-        }
+        self.statuses.lock().insert(key.clone(), statuses);
     }
 
     /// Removes a cluster from the gauges.

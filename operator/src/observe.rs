@@ -8,18 +8,19 @@ use std::sync::Arc;
 use k8s_openapi::ByteString;
 use kube::Client;
 use kube::api::{ApiResource, DynamicObject, ListParams};
-use planner::accepted;
 use planner::access::{Record, is_server, sources};
-use planner::facts::{
-    Answer, ClaimFacts, ClusterFacts, Facts, NodeFacts, Observed, OperatorSettings, StorageClassFacts,
-};
+use planner::desired::last_accepted;
 use planner::labels::{CLUSTER, COMPONENT, Part};
 use planner::names::Names;
 use planner::object::{Kind, ObjectRef};
+use planner::observed::{
+    Observation, Observed, ObservedCluster, ObservedNode, ObservedObject, ObservedPvc, ObservedStorageClass,
+    OperatorSettings,
+};
 use serde_json::Value;
 
-use crate::api::{self, REQUEST_TIMEOUT};
-use crate::caches::{self, Caches, ClusterKey, Entry, Json, PodEntry};
+use crate::api::{self};
+use crate::caches::{Cache, Cacheable, Caches, ClusterKey, Entry, Json, PodEntry};
 use crate::failure::Failure;
 use crate::members::{AdminPort, Caller, Groups, Members, ProbeResults, Probes, Secret, Token};
 
@@ -39,6 +40,8 @@ pub struct Observer {
     pub storage: bool,
 }
 
+/// A cluster's members, with the addresses and credentials needed to reach them.
+#[derive(Default)]
 pub struct Addresses {
     pub cluster: ObservedCluster,
     token: Option<Token>,
@@ -50,8 +53,9 @@ pub struct Addresses {
     pods: BTreeMap<String, Arc<Entry<PodEntry>>>,
 }
 
-/// Everything the API server says of a cluster.
-pub struct View {
+/// The Kubernetes state of one cluster.
+#[derive(Default)]
+pub struct ClusterView {
     /// The `RocketMQCluster` object.
     pub json: Value,
     pub addresses: Addresses,
@@ -112,11 +116,9 @@ impl Observer {
     /// A request failed, the cluster's status cannot be parsed, or a newer operator version has managed the cluster.
     pub async fn live(&self, key: &ClusterKey) -> Result<Option<ClusterView>, Failure> {
         let clusters = api::objects(&self.client, &api::clusters(), Some(&key.namespace));
-        let found = Failure::within(REQUEST_TIMEOUT, "read the cluster", clusters.get_opt(&key.name)).await?;
+        let found = Failure::request("read the cluster", clusters.get_opt(&key.name)).await?;
         let Some(cluster) = found else { return Ok(None) };
-        let read =
-            |object| Entry::<Json>::read(object).map(|entry| entry.facts.tree()).map_err(Failure::Unreadable);
-        let mut view = self.view(read(cluster)?)?;
+        let mut view = self.view(to_json(cluster)?)?;
         for kind in api::kinds(self.settings.monitoring_kinds, self.settings.certificate_kind) {
             let resource = api::resource(kind);
             for object in self.list(key, &resource).await? {
@@ -129,7 +131,7 @@ impl Observer {
             view.addresses.pods.insert(name, Arc::new(Entry::read(object).map_err(Failure::Unreadable)?));
         }
         for object in self.list(key, &api::claims()).await? {
-            let claim = <ClaimFacts as caches::Facts>::read(object).map_err(Failure::Unreadable)?;
+            let claim = <ObservedPvc as Cacheable>::read(object).map_err(Failure::Unreadable)?;
             view.claims.push(claim);
         }
         view.check_format_version().map(Some)
@@ -139,7 +141,7 @@ impl Observer {
         let objects = api::objects(&self.client, resource, Some(&key.namespace));
         let params = ListParams::default().labels(&format!("{CLUSTER}={}", key.name));
         let what = format!("list {}", resource.plural);
-        Ok(Failure::within(REQUEST_TIMEOUT, &what, objects.list(&params)).await?.items)
+        Ok(Failure::request(&what, objects.list(&params)).await?.items)
     }
 
     /// Reads an object by name from the API server, regardless of its owner.
@@ -150,10 +152,8 @@ impl Observer {
         let resource = api::resource(reference.kind);
         let objects = api::objects(&self.client, &resource, Some(namespace));
         let what = format!("read {reference}");
-        let found = Failure::within(REQUEST_TIMEOUT, &what, objects.get_opt(&reference.name)).await?;
-        let Some(object) = found else { return Ok(None) };
-        let read = Entry::<Json>::read(api::typed(object, &resource)).map_err(Failure::Unreadable)?;
-        Ok(Some(read.facts.tree()))
+        let found = Failure::request(&what, objects.get_opt(&reference.name)).await?;
+        found.map(|object| to_json(api::typed(object, &resource))).transpose()
     }
 
     /// Adds the Secrets that the current and the last accepted manifest reference. Each reconcile fetches them by name,
@@ -180,22 +180,13 @@ impl Observer {
         Ok(())
     }
 
-    fn view(&self, json: Value) -> Result<View, Failure> {
-        let nobody = ClusterKey::nobody();
-        let nodes =
-            || self.caches.nodes.of(&nobody).into_iter().map(|(name, node)| (name, node.facts.clone()));
-        let classes =
-            || self.caches.storage_classes.of(&nobody).into_iter().map(|(name, class)| (name, class.facts));
-        Ok(View {
+    fn view(&self, json: Value) -> Result<ClusterView, Failure> {
+        Ok(ClusterView {
             addresses: Addresses::of(&json)?,
             json,
-            objects: BTreeMap::new(),
-            kept: None,
-            secrets: BTreeMap::new(),
-            sources: BTreeSet::new(),
-            claims: Vec::new(),
-            nodes: if self.nodes { Answer::Known(nodes().collect()) } else { Answer::Unknown },
-            storage_classes: if self.storage { Answer::Known(classes().collect()) } else { Answer::Unknown },
+            nodes: cluster_scoped(&self.caches.nodes, self.nodes),
+            storage_classes: cluster_scoped(&self.caches.storage_classes, self.storage),
+            ..ClusterView::default()
         })
     }
 
@@ -229,12 +220,12 @@ impl Observer {
     }
 }
 
-impl View {
-    /// Refuses a cluster that a later operator has kept: whatever this one wrote could lose what it does not know.
-    fn known(self) -> Result<View, Failure> {
-        let kept = self.kept.as_ref().filter(|kept| !kept.foreign);
-        match kept.and_then(|kept| accepted::later(&kept.json)) {
-            Some(why) => Err(Failure::Unreadable(why)),
+impl ClusterView {
+    /// Rejects a cluster that a newer operator version has managed, because a write by this version could drop data
+    /// that it does not know.
+    fn check_format_version(self) -> Result<ClusterView, Failure> {
+        match self.own_accepted_config_map().and_then(last_accepted::newer_format_error) {
+            Some(error) => Err(Failure::Unreadable(error)),
             None => Ok(self),
         }
     }
@@ -263,19 +254,20 @@ impl View {
 
     /// Returns the last accepted spec, if there is one.
     pub fn accepted(&self) -> Option<Value> {
-        accepted::spec(&self.kept.as_ref().filter(|kept| !kept.foreign)?.json)
+        last_accepted::spec(self.own_accepted_config_map()?)
+    }
+
+    fn own_accepted_config_map(&self) -> Option<&Value> {
+        self.accepted_config_map.as_ref().filter(|object| !object.foreign).map(|object| &object.json)
     }
 }
 
 impl Addresses {
     fn of(cluster: &Value) -> Result<Addresses, Failure> {
         Ok(Addresses {
-            cluster: cluster_facts(cluster)?,
-            token: None,
-            caller: Caller::default(),
-            delivers: false,
+            cluster: parse_cluster(cluster)?,
             only_users: cluster["spec"]["brokers"]["topicInheritance"] == "None",
-            pods: BTreeMap::new(),
+            ..Addresses::default()
         })
     }
 
@@ -352,6 +344,20 @@ impl Addresses {
         let ip: IpAddr = pod.ip?;
         Some(SocketAddr::new(ip, *pod.ports.get(port)?))
     }
+}
+
+/// Returns the cached objects of a kind that has no namespace. They are unknown if the kind is not watched.
+fn cluster_scoped<T: Cacheable + Clone>(
+    cache: &Cache<T>,
+    is_watched: bool,
+) -> Observation<BTreeMap<String, T>> {
+    let all = cache.list(&ClusterKey::unowned()).into_iter().map(|(name, entry)| (name, entry.value.clone()));
+    if is_watched { Observation::Known(all.collect()) } else { Observation::Unknown }
+}
+
+/// Converts an object that was read from the API server to the form that a cache would return.
+fn to_json(object: DynamicObject) -> Result<Value, Failure> {
+    Ok(Json::read(object).map_err(Failure::Unreadable)?.to_value())
 }
 
 fn token(secret: &Value) -> Option<Token> {

@@ -15,7 +15,6 @@ use kube::{Api, Client};
 use planner::labels::OPERATED_BY;
 use tokio::time::Instant;
 
-use crate::api::REQUEST_TIMEOUT;
 use crate::failure::Failure;
 
 /// An operator is considered uninstalled if its lease has not been renewed for this long. An upgrade takes less.
@@ -68,7 +67,7 @@ impl Owner {
         let Some((namespace, lease)) = owner.split_once('/') else { return false };
         let leases: Api<Lease> = Api::namespaced(self.client.clone(), namespace);
         let what = format!("read the lease of operator {owner}");
-        match Failure::within(REQUEST_TIMEOUT, &what, leases.get_opt(lease)).await {
+        match Failure::request(&what, leases.get_opt(lease)).await {
             Ok(lease) => is_abandoned(lease.as_ref(), Timestamp::now()),
             Err(failure) => {
                 tracing::debug!("{failure}; assuming that the operator is still running");

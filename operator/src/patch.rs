@@ -141,9 +141,12 @@ fn without_exclusive_paths(kind: Kind, entry: &Value) -> Option<Value> {
     Some(entry)
 }
 
-/// Takes a place out, and with it what held nothing else: an empty map would mean the thing itself.
-fn take_out(fields: &mut Value, place: &[&str]) {
-    let (Some(fields), Some((first, rest))) = (fields.as_object_mut(), place.split_first()) else { return };
+/// Removes a path from a `fieldsV1` tree, along with parents that become empty. An empty map would claim the parent
+/// field itself.
+fn remove_path(fields: &mut Value, field_path: &[&str]) {
+    let (Some(fields), Some((first, rest))) = (fields.as_object_mut(), field_path.split_first()) else {
+        return;
+    };
     let key = format!("f:{first}");
     let Some(nested) = fields.get_mut(&key) else { return };
     if !rest.is_empty() {

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 use parking_lot::Mutex;
-use planner::accepted;
-use planner::facts::ClusterFacts;
+use planner::desired::last_accepted;
+use planner::observed::ObservedCluster;
 use planner::step::{Action, Class, Plan, Step, Waiting};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -19,13 +19,13 @@ use crate::decide::{Decision, decide};
 use crate::elections::{self, ElectionWatcher};
 use crate::events::{EventMessage, EventRecorder, pod_of};
 use crate::failure::Failure;
-use crate::members::Answers;
-use crate::memory::Memory;
+use crate::members::ProbeResults;
 use crate::metrics::{self, Counters};
-use crate::observe::{Observer, View};
-use crate::owner::{Owner, RESTS, Rest, Whose};
-use crate::queue::{Ended, Queue};
-use crate::slots::{self, Slots};
+use crate::observe::{ClusterView, Observer};
+use crate::owner::{OWNER_CHECK_INTERVAL, OtherOwnerState, Owner, Ownership};
+use crate::queue::{Queue, ReconcileResult};
+use crate::rollout_limit::{self, RolloutSlots};
+use crate::state::ClusterState;
 
 /// Requeue intervals: for a cluster that is ready, one that is progressing, and one whose members are applying an
 /// update.
@@ -76,12 +76,9 @@ impl Reconciler {
             Ok(ended) => ("ok", ended),
             Err(failure) => {
                 self.counters.failed(failure.reason());
-                match failure {
-                    // In the usual course of things.
-                    Failure::Conflict { .. } | Failure::Ending { .. } | Failure::NotLeading => {
-                        tracing::debug!(cluster = %key, "{failure}")
-                    }
-                    _ => tracing::warn!(cluster = %key, "{failure}; tried again"),
+                match failure.is_expected() {
+                    true => tracing::debug!(cluster = %key, "{failure}"),
+                    false => tracing::warn!(cluster = %key, "{failure}; retrying"),
                 }
                 ("error", ReconcileResult::Failed)
             }
@@ -118,12 +115,11 @@ impl Reconciler {
                 )
             })
         });
-        drop(questions);
-        // Nobody closes it.
-        let _turn = self.turns.acquire().await;
-        let Some(mut view) = self.observer.cached(key)? else { return Ok(Ended::Gone) };
-        self.add_strays(&mut view, memory).await?;
-        self.observer.add_sources(&mut view).await?;
+        drop(queries);
+        // The semaphore is never closed.
+        let _permit = self.permits.acquire().await;
+        let Some(mut view) = self.observer.cached(key)? else { return Ok(ReconcileResult::Done) };
+        self.add_uncached_objects(&mut view, state).await?;
         let now = Timestamp::now();
         let Decision { plan, accepted } = self.plan(key, &mut view, responses, now);
         for step in &plan.steps {
@@ -133,27 +129,27 @@ impl Reconciler {
         if accepted && outcome.failure.is_none() {
             outcome.failure = self.store_accepted(&view).await.err();
         }
-        self.tell(&view, &outcome.done, &memory.news(&plan.waiting)).await;
-        let ended = match outcome.cluster_was_written {
-            true => Ended::Again(Duration::ZERO),
-            false => self.report(key, &view, memory, &plan.status).await?,
+        self.publish_events(&view, &outcome.done, &state.unreported(&plan.waiting)).await;
+        let delay = match outcome.cluster_was_written {
+            true => Duration::ZERO,
+            false => self.update_status(key, &view, state, &plan.status).await?,
         };
         if let Some(failure) = outcome.failure.or(outcome.member_failure) {
             return Err(failure);
         }
         let done: Vec<Action> = outcome.done.into_iter().map(|step| step.action).collect();
-        let (nothing_done, only_told) = (done.is_empty(), done.iter().all(Action::only_tells));
+        let delay = match done.is_empty() {
+            true if outcome.retry_later => delay.min(PROGRESSING_INTERVAL),
+            true => delay,
+            false if done.iter().all(Action::is_member_call) => delay.min(MEMBER_UPDATE_INTERVAL),
+            false => Duration::ZERO,
+        };
         let steps: Vec<&str> = done.iter().map(metrics::name).collect();
         let steps = steps.join(", ");
         if let Some(times) = state.repeated(done) {
             return Err(Failure::NoEffect { times, steps });
         }
-        Ok(match (nothing_done, only_told, ended) {
-            (false, false, _) => Ended::Again(Duration::ZERO),
-            (false, true, Ended::Again(after)) => Ended::Again(after.min(TELLING)),
-            (true, _, Ended::Again(after)) if outcome.not_yet => Ended::Again(after.min(PROGRESSING)),
-            (_, _, ended) => ended,
-        })
+        Ok(ReconcileResult::RequeueAfter(delay))
     }
 
     /// Returns `None` if this operator manages the cluster, and otherwise the delay until the next check. Claims a
@@ -203,8 +199,8 @@ impl Reconciler {
                 view.add_child(reference.kind, reference.name.clone(), json.clone());
             }
         }
-        memory.strays.retain(|_, known| known.is_some());
-        Ok(())
+        state.uncached_objects.retain(|_, known| known.is_some());
+        self.observer.add_referenced_secrets(view).await
     }
 
     /// Plans the next steps, and acquires or releases a rollout slot as needed.
@@ -334,11 +330,10 @@ impl Reconciler {
         if self.owner.ownership(&view.addresses.cluster.annotations) != Ownership::Ours {
             return Ok(None);
         }
-        self.add_strays(&mut view, memory).await?;
-        self.observer.add_sources(&mut view).await?;
-        let answers = view.addresses.questions().ask(&*self.observer.members).await;
-        let facts = self.observer.facts(&mut view, answers, self.slots.others_first(key));
-        let plan = decide(&view.json, view.accepted().as_ref(), &facts, now).plan;
+        self.add_uncached_objects(&mut view, state).await?;
+        let responses = view.addresses.queries().run(&*self.observer.members).await;
+        let observed = self.observer.observed_state(&mut view, responses, self.slots.blockers(key));
+        let plan = decide(&view.json, view.accepted().as_ref(), &observed, now).plan;
         Ok(Some((view, plan)))
     }
 
@@ -357,9 +352,8 @@ impl Reconciler {
         }
         for (reason, (step, notes)) in notes {
             let (note, action) = (notes.join("; "), metrics::name(&step.action));
-            self.events
-                .say(&view.addresses.cluster, &Said { warning: false, reason, note: &note, action })
-                .await;
+            let message = EventMessage { warning: false, reason, note: &note, action };
+            self.events.publish(&view.addresses.cluster, &message).await;
         }
         for waiting in waiting {
             let (warning, note) = (waiting.blocked, &waiting.message);
@@ -375,17 +369,18 @@ impl Reconciler {
         view: &ClusterView,
         state: &mut ClusterState,
         status: &manifest::cluster::ClusterStatus,
-    ) -> Result<Ended, Failure> {
-        self.counters.show(key, status);
-        let settled = status.conditions.iter().any(|said| said.kind == "Ready" && said.status == "True");
-        let usual = if settled { SETTLED } else { PROGRESSING };
-        match memory.status_is_due(&view.addresses.cluster.status, status, Instant::now()) {
-            None => Ok(Ended::Again(usual)),
-            Some(rest) if !rest.is_zero() => Ok(Ended::Again(usual.min(rest))),
+    ) -> Result<Duration, Failure> {
+        self.counters.record_status(key, status);
+        let settled =
+            status.conditions.iter().any(|condition| condition.kind == "Ready" && condition.status == "True");
+        let interval = if settled { READY_INTERVAL } else { PROGRESSING_INTERVAL };
+        match state.status_write_delay(&view.addresses.cluster.status, status, Instant::now()) {
+            None => Ok(interval),
+            Some(delay) if !delay.is_zero() => Ok(interval.min(delay)),
             Some(_) => {
                 self.executor.replace_status(view, status).await?;
-                memory.status_was_written(Instant::now());
-                Ok(Ended::Again(usual))
+                state.status_was_written(Instant::now());
+                Ok(interval)
             }
         }
     }

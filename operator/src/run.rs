@@ -10,8 +10,8 @@ use daemon::signals::Shutdown;
 use k8s_openapi::api::coordination::v1::Lease;
 use kube::{Api, Client};
 use parking_lot::Mutex;
-use planner::facts::OperatorSettings;
 use planner::object::Kind;
+use planner::observed::OperatorSettings;
 use rand::Rng;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
@@ -27,8 +27,8 @@ use crate::observe::Observer;
 use crate::owner::Owner;
 use crate::queue::Queue;
 use crate::reconcile::Reconciler;
+use crate::rollout_limit::RolloutSlots;
 use crate::settings::RunArguments;
-use crate::slots::Slots;
 use crate::{api, watch};
 
 /// Number of concurrent reconciles. They mostly wait for responses from members.

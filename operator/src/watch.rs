@@ -10,7 +10,7 @@ use daemon::signals::Shutdown;
 use futures::StreamExt;
 use kube::api::{ApiResource, DynamicObject};
 use kube::runtime::watcher::{self, Event};
-use kube::{Api, Client};
+use kube::{Api, Client, ResourceExt};
 use planner::labels::CLUSTER;
 use rand::Rng;
 use tokio::sync::Notify;
@@ -256,12 +256,8 @@ impl<T: Cacheable> Watch<T> {
         match event {
             Event::Init => self.listed = Some(HashSet::new()),
             Event::InitApply(object) => {
-                let metadata = &object.metadata;
-                let place = (
-                    metadata.namespace.clone().unwrap_or_default(),
-                    metadata.name.clone().unwrap_or_default(),
-                );
-                self.listed.get_or_insert_default().insert(place);
+                let id = (object.namespace().unwrap_or_default(), object.name_any());
+                self.listed.get_or_insert_default().insert(id);
                 self.put(object);
             }
             Event::InitDone => self.on_listed(),

@@ -16,9 +16,9 @@ use crate::caches::{Cache, Cacheable, ClusterKey, Entry};
 /// Blocks deletion of a document until the topic, group or user that it declares is deleted.
 pub(super) const FINALIZER: &str = "gantry.rs/reclaim";
 
-/// A document as it was last seen.
-#[derive(Debug)]
-pub struct Seen {
+/// A cached document and its finalizers.
+#[derive(Debug, PartialEq)]
+pub struct CachedDocument {
     pub document: Document,
     pub finalizers: Vec<String>,
 }

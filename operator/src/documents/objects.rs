@@ -4,19 +4,19 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::ByteString;
+use kube::Api;
 use kube::api::{ApiResource, DeleteParams, DynamicObject, Patch, PatchParams, PostParams};
-use kube::{Api, Client};
 use manifest::documents::{Document, SecretData, Status};
 use planner::documents::{Claims, OWNERS, Plan, SecretChange, record_name};
-use planner::facts::ClusterFacts;
 use planner::object::Kind;
+use planner::observed::ObservedCluster;
 use serde_json::{Value, json};
 
-use super::shelves::{Cached, FINALIZER, Shelves, shelf_key};
-use crate::api::{self, REQUEST_TIMEOUT};
+use super::caches::{DocumentCaches, DocumentEntry, FINALIZER, cache_key};
+use crate::api::{self};
+use crate::apply::{Executor, to_dynamic_object};
 use crate::caches::{ClusterKey, Entry};
 use crate::failure::Failure;
-use crate::leader::Leads;
 
 const CLAIMS: &str = "claims";
 /// A ConfigMap is limited to 1 MiB. Above this size the owners, which are only informational, are dropped in favor of
@@ -24,9 +24,8 @@ const CLAIMS: &str = "claims";
 const MAX_RECORD_BYTES: usize = 1_000_000;
 
 pub(super) struct Objects<'a> {
-    pub client: &'a Client,
-    pub leads: &'a Leads,
-    pub shelves: &'a Shelves,
+    pub executor: &'a Executor,
+    pub caches: &'a DocumentCaches,
 }
 
 /// A cluster's ConfigMap of claims and owners, or JSON null if it does not exist.
@@ -48,10 +47,6 @@ struct ObjectHandle {
 }
 
 impl Objects<'_> {
-    pub fn may_write(&self) -> Result<(), Failure> {
-        if self.leads.now() { Ok(()) } else { Err(Failure::NotLeading) }
-    }
-
     /// Returns the labels of a namespace, if it exists.
     pub async fn labels(&self, namespace: &str) -> Result<Option<BTreeMap<String, String>>, Failure> {
         let existing = self.get(self.handle(api::namespaces(), None, namespace)).await?;
@@ -79,9 +74,9 @@ impl Objects<'_> {
         if existing["data"][CLAIMS] == claims && existing["data"][OWNERS] == owners {
             return Ok(());
         }
-        let (place, data) =
-            (self.record_place(&cluster.namespace, &cluster.name), json!({ CLAIMS: claims, OWNERS: owners }));
-        if found.is_null() {
+        let handle = self.record_handle(&cluster.namespace, &cluster.name);
+        let data = json!({ CLAIMS: claims, OWNERS: owners });
+        if existing.is_null() {
             let owner = json!({ "apiVersion": manifest::API_VERSION, "kind": manifest::KIND, "name": cluster.name, "uid": cluster.uid });
             return self
                 .create(&handle, json!({ "metadata": { "ownerReferences": [owner] }, "data": data }))
@@ -162,7 +157,12 @@ impl Objects<'_> {
     fn handle(&self, resource: ApiResource, namespace: Option<&str>, name: &str) -> ObjectHandle {
         let within = namespace.map(|namespace| format!("{namespace}/")).unwrap_or_default();
         let title = format!("{} {within}{name}", resource.kind);
-        Place { api: api::objects(self.client, &resource, namespace), resource, name: name.to_owned(), title }
+        ObjectHandle {
+            api: api::objects(&self.executor.client, &resource, namespace),
+            resource,
+            name: name.to_owned(),
+            title,
+        }
     }
 
     fn document_handle(&self, document: &Document) -> ObjectHandle {
@@ -173,9 +173,8 @@ impl Objects<'_> {
         self.handle(api::resource(Kind::ConfigMap), Some(namespace), &record_name(cluster))
     }
 
-    async fn get(&self, place: Place) -> Result<Option<DynamicObject>, Failure> {
-        Failure::within(REQUEST_TIMEOUT, &format!("read {}", place.title), place.api.get_opt(&place.name))
-            .await
+    async fn get(&self, handle: ObjectHandle) -> Result<Option<DynamicObject>, Failure> {
+        Failure::request(&format!("read {}", handle.title), handle.api.get_opt(&handle.name)).await
     }
 
     async fn create(&self, handle: &ObjectHandle, fields: Value) -> Result<(), Failure> {
@@ -195,8 +194,8 @@ impl Objects<'_> {
         request: impl Future<Output = kube::Result<T>>,
     ) -> impl Future<Output = Result<T, Failure>> {
         Box::pin(async move {
-            self.may_write()?;
-            Failure::within(REQUEST_TIMEOUT, &format!("write {}", place.title), request).await
+            self.executor.ensure_leader()?;
+            Failure::request(&format!("write {}", handle.title), request).await
         })
     }
 }
@@ -204,8 +203,6 @@ impl Objects<'_> {
 impl ObjectHandle {
     fn object(&self, mut fields: Value) -> Result<DynamicObject, Failure> {
         fields["metadata"]["name"] = json!(self.name);
-        let object =
-            serde_json::from_value(fields).map_err(|error| Failure::Unreadable(error.to_string()))?;
-        Ok(api::typed(object, &self.resource))
+        Ok(api::typed(to_dynamic_object(fields)?, &self.resource))
     }
 }

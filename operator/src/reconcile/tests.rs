@@ -4,16 +4,16 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use kube::api::DynamicObject;
-use planner::facts::OperatorSettings;
 use planner::object::{Kind, ObjectRef};
+use planner::observed::OperatorSettings;
 use serde_json::{Value, json};
+use testkit::kubernetes::{SharedServer, router};
 
 use super::*;
 use crate::api;
 use crate::caches::{Caches, Entry};
 use crate::leader;
-use crate::members::fake::Fake;
-use crate::testing::{self, Shared};
+use crate::members::fake::FakeMembers;
 
 const CLUSTERS: &str = "/apis/gantry.rs/v1alpha1/namespaces/ns/rocketmqclusters";
 
@@ -25,12 +25,12 @@ struct Fixture {
     leadership: tokio::sync::watch::Sender<Option<Instant>>,
 }
 
-fn trial() -> Trial {
-    let server = Shared::default();
-    let client = testing::client(&server);
-    let (caches, members) = (Arc::new(Caches::default()), Arc::new(Fake::default()));
-    let (leads, leading) = leader::channel();
-    leads.send_replace(Some(Instant::now() + Duration::from_secs(3_600)));
+fn new_fixture() -> Fixture {
+    let server = SharedServer::default();
+    let client = kube::Client::new(router(&server), "default");
+    let (caches, members) = (Arc::new(Caches::default()), Arc::new(FakeMembers::default()));
+    let (leadership, leading) = leader::channel();
+    leadership.send_replace(Some(Instant::now() + Duration::from_secs(3_600)));
     let reconciler = Reconciler {
         observer: Observer {
             client: client.clone(),
@@ -104,7 +104,8 @@ impl Fixture {
     /// Returns all writes except events.
     fn writes(&self) -> Vec<String> {
         let server = self.server.lock();
-        server.writes.iter().filter(|write| !write.contains("/events")).cloned().collect()
+        let writes = server.requests.iter().filter(|request| request.is_write());
+        writes.map(ToString::to_string).filter(|write| !write.contains("/events")).collect()
     }
 
     fn status(&self, name: &str) -> Value {
@@ -343,8 +344,16 @@ async fn eviction_sends_preconditions_and_may_be_blocked_by_a_disruption_budget(
         uid: "u".to_owned(),
         resource_version: "7".to_owned(),
     };
-    assert_eq!(trial.reconciler.executor.take(&view, &evict).await.unwrap(), Taken::Done);
-    let sent = trial.server.lock().evictions[0].clone();
+    assert_eq!(fixture.reconciler.executor.execute(&view, &evict).await.unwrap(), StepOutcome::Done);
+    let sent = fixture
+        .server
+        .lock()
+        .requests
+        .iter()
+        .find(|request| request.path.ends_with("/eviction"))
+        .unwrap()
+        .body
+        .clone();
     assert_eq!(sent["deleteOptions"]["preconditions"], json!({ "uid": "u", "resourceVersion": "7" }));
     let write = "POST /api/v1/namespaces/ns/pods/c-broker-0-0/eviction";
     for (code, expected) in [(429, "not yet"), (409, "Conflict"), (403, "Forbidden"), (500, "Unanswered")] {

@@ -1,7 +1,6 @@
 //! Measures the cost of an idle operator. It first creates 100 clusters, each with three groups of three members,
 //! against an in-process API server.
 
-mod api_server;
 mod documents;
 mod kubelet;
 
@@ -12,11 +11,9 @@ use std::process::{Child, Command};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
+use testkit::kubernetes::{self, Request, SharedServer};
 use testkit::ports::Slot;
 use testkit::timed::is_timed;
-use tokio::net::TcpListener;
-
-use crate::idle::api_server::Shared;
 
 const CLUSTERS: usize = 100;
 const NAMESPACE: &str = "idle";
@@ -50,39 +47,41 @@ fn limits() -> Limits {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_hundred_settled_clusters_cost_no_write_few_requests_and_little_memory() {
-    let members = TcpListener::bind("0.0.0.0:0").await.unwrap();
-    let (address, store) = api_server::start(members.local_addr().unwrap().port()).await;
-    tokio::spawn(kubelet::answer_for_members(members, store.clone()));
-    declare(&store);
-    let folder = tempfile::tempdir().unwrap();
-    let operator = Operator::start(folder.path(), address).await;
+async fn hundred_idle_clusters_need_no_writes_few_requests_and_little_memory() {
+    let (address, store) = start_kubernetes().await;
+    create_clusters(&store);
+    let dir = tempfile::tempdir().unwrap();
+    let operator = Operator::start(dir.path(), address).await;
 
-    let begun = Instant::now();
-    let made = settle(&store, &operator).await;
-    let writes = store.lock().writes();
-    println!("made {CLUSTERS} clusters with {writes} writes in {:.1?}", made.duration_since(begun));
+    let started = Instant::now();
+    let created = settle(&store, &operator).await;
+    let writes = count_writes(&store);
+    println!("made {CLUSTERS} clusters with {writes} writes in {:.1?}", created.duration_since(started));
     assert_eq!(count(&store, "pods"), CLUSTERS * 12);
     assert_eq!(count(&store, "persistentvolumeclaims"), CLUSTERS * 9);
 
     let requests = store.lock().requests.len();
     let (reconciles, time) = (operator.reconciles().await, operator.cpu());
     tokio::time::sleep(WINDOW).await;
-    let asked = difference(&store.lock().requests, &requests);
-    let total: u64 = asked.values().sum();
-    let looks = looks.until(&operator.looks().await);
-    let (p99, resident, own) = (looks.p99(), operator.memory("VmRSS"), operator.memory("RssAnon"));
+    let new_requests = tally(&store.lock().requests[requests..]);
+    let total: u64 = new_requests.values().sum();
+    let reconciles = reconciles.until(&operator.reconciles().await);
+    let (p99, resident, own) = (reconciles.p99(), operator.memory("VmRSS"), operator.memory("RssAnon"));
     let busy = (operator.cpu() - time).as_secs_f64() / WINDOW.as_secs_f64();
     println!(
         "in {WINDOW:?}: {} writes, {total} requests {new_requests:?}, {} reconciles with p99 <= {p99} s, {:.1} % of a core; \
          {resident} MiB resident, {own} of them not code",
-        store.lock().writes() - writes,
-        looks.count(),
+        count_writes(&store) - writes,
+        reconciles.count(),
         busy * 100.0,
     );
-    assert_eq!(store.lock().writes(), writes, "{asked:?}");
-    assert!(total <= MOST_REQUESTS, "{total} requests: {asked:?}");
-    assert!(looks.count() >= CLUSTERS as u64, "each was looked at: {}", looks.count());
+    assert_eq!(count_writes(&store), writes, "{new_requests:?}");
+    assert!(total <= MAX_REQUESTS, "{total} requests: {new_requests:?}");
+    assert!(
+        reconciles.count() >= CLUSTERS as u64,
+        "every cluster must be reconciled: {}",
+        reconciles.count()
+    );
     let limits = limits();
     assert!(
         p99 <= limits.p99 || !is_timed(),
@@ -95,8 +94,21 @@ async fn a_hundred_settled_clusters_cost_no_write_few_requests_and_little_memory
     operator.assert_quiet();
 }
 
-/// Declares the clusters, as their users would.
-fn declare(store: &Shared) {
+/// Starts an API server whose StatefulSets get pods.
+async fn start_kubernetes() -> (std::net::SocketAddr, SharedServer) {
+    let store = SharedServer::default();
+    store.lock().tracks_generations = true;
+    kubelet::start(&store).await;
+    (kubernetes::listen(&store), store)
+}
+
+/// Returns the path of one of Gantry's custom resources.
+fn path(plural: &str, name: &str) -> String {
+    format!("/apis/{}/namespaces/{NAMESPACE}/{plural}/{name}", manifest::API_VERSION)
+}
+
+/// Creates the `RocketMQCluster` objects.
+fn create_clusters(store: &SharedServer) {
     for index in 0..CLUSTERS {
         let name = format!("c{index:02}");
         let cluster = json!({
@@ -110,7 +122,7 @@ fn declare(store: &Shared) {
                 },
             },
         });
-        store.lock().put(&("rocketmqclusters".to_owned(), NAMESPACE.to_owned(), name), cluster);
+        store.lock().put(&path("rocketmqclusters", &name), cluster);
     }
 }
 
@@ -121,7 +133,7 @@ async fn settle(store: &SharedServer, operator: &Operator) -> Instant {
     loop {
         assert!(started.elapsed() < CREATION_TIMEOUT, "not settled: {}\n{}", unready(store), operator.log());
         tokio::time::sleep(Duration::from_millis(200)).await;
-        let now = store.lock().writes();
+        let now = count_writes(store);
         if now != writes {
             (writes, since) = (now, Instant::now());
         }
@@ -133,7 +145,7 @@ async fn settle(store: &SharedServer, operator: &Operator) -> Instant {
 
 fn unready(store: &SharedServer) -> String {
     let store = store.lock();
-    let clusters = store.objects.iter().filter(|(key, _)| key.0 == "rocketmqclusters");
+    let clusters = store.all("rocketmqclusters");
     let is_ready = |cluster: &Value| {
         let conditions = cluster["status"]["conditions"].as_array();
         conditions
@@ -141,28 +153,31 @@ fn unready(store: &SharedServer) -> String {
             .flatten()
             .any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
     };
-    let others: Vec<String> = clusters
-        .filter(|(_, cluster)| !is_ready(cluster))
-        .map(|(_, cluster)| cluster["status"].to_string())
-        .collect();
+    let others: Vec<String> =
+        clusters.filter(|cluster| !is_ready(cluster)).map(|cluster| cluster["status"].to_string()).collect();
     match others.first() {
         Some(first) => format!("{} not ready, one of them: {first}", others.len()),
         None => "0 not ready".to_owned(),
     }
 }
 
-fn count(store: &Shared, kind: &str) -> usize {
-    store.lock().objects.keys().filter(|key| key.0 == kind).count()
+fn count(store: &SharedServer, kind: &str) -> usize {
+    store.lock().all(kind).count()
 }
 
-type Requests = BTreeMap<(String, String), u64>;
+/// Counts all writes except those of the operator's own lease.
+fn count_writes(store: &SharedServer) -> usize {
+    let store = store.lock();
+    store.requests.iter().filter(|request| request.is_write() && !request.path.contains("/leases")).count()
+}
 
-fn difference(after: &Requests, before: &Requests) -> Requests {
-    let more = |(what, count): (&(String, String), &u64)| {
-        let more = count - before.get(what).copied().unwrap_or(0);
-        (more > 0).then(|| (what.clone(), more))
-    };
-    after.iter().filter_map(more).collect()
+/// Counts requests by method and resource.
+fn tally(requests: &[Request]) -> BTreeMap<String, u64> {
+    let mut counts = BTreeMap::new();
+    for request in requests {
+        *counts.entry(format!("{} {}", request.method, request.location().plural)).or_default() += 1;
+    }
+    counts
 }
 
 /// The operator, running as a child process.

@@ -1,26 +1,19 @@
 //! Tests an operator for which only one of the three document kinds is available.
 
 use serde_json::{Value, json};
-use tokio::net::TcpListener;
 use tokio::time::{Duration, Instant, sleep};
 
-use crate::idle::api_server::{self, Key};
-use crate::idle::{MAKING, NAMESPACE, Operator, kubelet, unready};
-
-fn key(kind: &str, name: &str) -> Key {
-    (kind.to_owned(), NAMESPACE.to_owned(), name.to_owned())
-}
+use crate::idle::{CREATION_TIMEOUT, NAMESPACE, Operator, path, start_kubernetes, tally, unready};
 
 fn object(kind: &str, name: &str, spec: Value) -> Value {
     json!({ "apiVersion": manifest::API_VERSION, "kind": kind, "metadata": { "name": name, "namespace": NAMESPACE }, "spec": spec })
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn missing_kinds_stop_nothing_and_a_document_without_a_cluster_is_written_once_and_let_go() {
-    let members = TcpListener::bind("0.0.0.0:0").await.unwrap();
-    let (address, store) = api_server::start(members.local_addr().unwrap().port()).await;
-    tokio::spawn(kubelet::answer_for_members(members, store.clone()));
-    store.lock().refused = [("rocketmqusers", 404), ("rocketmqconsumergroups", 403)].into();
+async fn missing_kinds_are_ignored_and_document_without_a_cluster_is_written_once_and_released() {
+    let (address, store) = start_kubernetes().await;
+    store.lock().failures =
+        [("rocketmqusers".to_owned(), 404), ("rocketmqconsumergroups".to_owned(), 403)].into();
     let cluster = json!({ "version": "0.1.0", "brokers": { "storage": { "size": "10Gi" } } });
     store.lock().put(&path("rocketmqclusters", "c"), object(manifest::KIND, "c", cluster));
     for name in ["stays", "goes"] {
@@ -36,7 +29,7 @@ async fn missing_kinds_stop_nothing_and_a_document_without_a_cluster_is_written_
             sleep(Duration::from_millis(50)).await;
         }
     };
-    let topic = || store.lock().objects[&key("rocketmqtopics", "goes")].as_ref().clone();
+    let topic = || store.lock().objects[&path("rocketmqtopics", "goes")].clone();
     until(&|| unready(&store) == "0 not ready").await;
     until(&|| topic()["status"]["conditions"][0]["reason"] == "ClusterNotReady").await;
 
@@ -45,5 +38,5 @@ async fn missing_kinds_stop_nothing_and_a_document_without_a_cluster_is_written_
     deleted["metadata"]["deletionTimestamp"] = json!("2030-01-01T00:00:00Z");
     store.lock().put(&path("rocketmqtopics", "goes"), deleted);
     until(&|| topic()["metadata"]["finalizers"] == json!([])).await;
-    assert_eq!(store.lock().requests[&("PUT".to_owned(), "rocketmqtopics".to_owned())], 2);
+    assert_eq!(tally(&store.lock().requests)["PUT rocketmqtopics"], 2);
 }

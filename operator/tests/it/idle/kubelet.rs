@@ -5,55 +5,66 @@ use std::collections::HashMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use serde_json::{Value, json};
+use testkit::kubernetes::{Location, SharedServer, Store};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::idle::api_server::{Key, Shared, Store};
+use crate::idle::NAMESPACE;
 
-/// Pods have addresses of the loopback, all with one port: who is asked shows in the address.
-pub struct Addresses {
+/// Address allocation. All pods share one port, so a pod is identified by its loopback address.
+struct Addresses {
     admin: u16,
-    services: u32,
-    pods: HashMap<IpAddr, Key>,
+    pods: Mutex<HashMap<IpAddr, String>>,
 }
 
 impl Addresses {
-    pub fn new(admin: u16) -> Addresses {
-        Addresses { admin, services: 0, pods: HashMap::new() }
-    }
-
-    pub fn of_service(&mut self) -> IpAddr {
-        self.services += 1;
-        Ipv4Addr::from_bits(u32::from(Ipv4Addr::new(10, 96, 0, 0)) + self.services).into()
-    }
-
-    fn of_pod(&mut self, pod: &Key) -> IpAddr {
-        let number = 1 + self.pods.len() as u32;
+    fn of_pod(&self, pod: &str) -> IpAddr {
+        let mut pods = self.pods.lock();
+        let number = 1 + pods.len() as u32;
         let address = Ipv4Addr::from_bits(u32::from(Ipv4Addr::new(127, 1, 0, 0)) + number).into();
-        self.pods.insert(address, pod.clone());
+        pods.insert(address, pod.to_owned());
         address
     }
 }
 
-/// Makes the pods and claims of a StatefulSet that are not there, and says that all run.
-pub fn run_set(store: &mut Store, key: &Key) {
+/// Runs every StatefulSet that is written to the store, and serves the admin port of its pods.
+pub async fn start(store: &SharedServer) {
+    let listener = TcpListener::bind("0.0.0.0:0").await.unwrap();
+    let members =
+        Arc::new(Addresses { admin: listener.local_addr().unwrap().port(), pods: Mutex::default() });
+    tokio::spawn(serve_members(listener, store.clone(), members.clone()));
+    store.lock().on_write = Some(Arc::new(move |store: &mut Store, path: &str| {
+        if Location::parse(path).plural == "statefulsets" {
+            run_set(store, path, &members);
+        }
+    }));
+}
+
+/// Returns the path of an object of the core API group.
+fn core_path(plural: &str, name: &str) -> String {
+    format!("/api/v1/namespaces/{NAMESPACE}/{plural}/{name}")
+}
+
+/// Creates the missing pods and PVCs of a StatefulSet, and reports all replicas as ready.
+fn run_set(store: &mut Store, key: &str, members: &Addresses) {
     let set = store.objects[key].clone();
     let replicas = set["spec"]["replicas"].as_u64().unwrap_or(0);
     for ordinal in 0..replicas {
-        let name = format!("{}-{ordinal}", key.2);
+        let name = format!("{}-{ordinal}", set["metadata"]["name"].as_str().unwrap());
         for template in set["spec"]["volumeClaimTemplates"].as_array().into_iter().flatten() {
             let claim = format!("{}-{name}", template["metadata"]["name"].as_str().unwrap());
-            let place = ("persistentvolumeclaims".to_owned(), key.1.clone(), claim);
-            if !store.objects.contains_key(&place) {
-                store.put(&place, claim_of(&set, template, &place));
+            let object_key = core_path("persistentvolumeclaims", &claim);
+            if !store.objects.contains_key(&object_key) {
+                store.put(&object_key, claim_of(&set, template, &claim));
             }
         }
-        let place = ("pods".to_owned(), key.1.clone(), name);
-        if !store.objects.contains_key(&place) {
-            let address = store.members.of_pod(&place);
-            let pod = pod_of(&set, &place, ordinal, address, store.members.admin);
-            store.put(&place, pod);
+        let object_key = core_path("pods", &name);
+        if !store.objects.contains_key(&object_key) {
+            let address = members.of_pod(&name);
+            let pod = pod_of(&set, &name, ordinal, address, members.admin);
+            store.put(&object_key, pod);
         }
     }
     let status = json!({
@@ -62,7 +73,7 @@ pub fn run_set(store: &mut Store, key: &Key) {
         "currentRevision": "1", "updateRevision": "1",
     });
     if set["status"] != status {
-        let mut set = set.as_ref().clone();
+        let mut set = set;
         set["status"] = status;
         store.put(key, set);
     }
@@ -70,8 +81,8 @@ pub fn run_set(store: &mut Store, key: &Key) {
 
 fn claim_of(set: &Value, template: &Value, name: &str) -> Value {
     let mut claim = template.clone();
-    claim["metadata"]["name"] = json!(place.2);
-    claim["metadata"]["namespace"] = json!(place.1);
+    claim["metadata"]["name"] = json!(name);
+    claim["metadata"]["namespace"] = json!(NAMESPACE);
     for (label, value) in set["spec"]["selector"]["matchLabels"].as_object().unwrap() {
         claim["metadata"]["labels"][label] = value.clone();
     }
@@ -83,10 +94,10 @@ fn claim_of(set: &Value, template: &Value, name: &str) -> Value {
 fn pod_of(set: &Value, name: &str, ordinal: u64, address: IpAddr, admin: u16) -> Value {
     let template = &set["spec"]["template"];
     let mut pod = json!({ "metadata": template["metadata"], "spec": template["spec"] });
-    pod["metadata"]["name"] = json!(place.2);
-    pod["metadata"]["namespace"] = json!(place.1);
+    pod["metadata"]["name"] = json!(name);
+    pod["metadata"]["namespace"] = json!(NAMESPACE);
     pod["metadata"]["labels"]["apps.kubernetes.io/pod-index"] = json!(ordinal.to_string());
-    pod["metadata"]["labels"]["statefulset.kubernetes.io/pod-name"] = json!(place.2);
+    pod["metadata"]["labels"]["statefulset.kubernetes.io/pod-name"] = json!(name);
     pod["spec"]["nodeName"] = json!("node-1");
     for port in pod["spec"]["containers"][0]["ports"].as_array_mut().unwrap() {
         if port["name"] == "admin" {
@@ -102,16 +113,16 @@ fn pod_of(set: &Value, name: &str, ordinal: u64, address: IpAddr, admin: u16) ->
     pod
 }
 
-/// Answers for all members, on every address.
-pub async fn answer_for_members(listener: TcpListener, store: Shared) {
+/// Serves the admin port of all members.
+async fn serve_members(listener: TcpListener, store: SharedServer, members: Arc<Addresses>) {
     loop {
         let (stream, _) = listener.accept().await.unwrap();
-        tokio::spawn(answer(stream, store.clone()));
+        let pod = members.pods.lock()[&stream.local_addr().unwrap().ip()].clone();
+        tokio::spawn(serve_connection(stream, store.clone(), pod));
     }
 }
 
-async fn answer(mut stream: TcpStream, store: Shared) {
-    let pod = store.lock().members.pods[&stream.local_addr().unwrap().ip()].clone();
+async fn serve_connection(mut stream: TcpStream, store: SharedServer, pod: String) {
     let (mut request, mut buffer) = (Vec::new(), [0; 4096]);
     while let Ok(read @ 1..) = stream.read(&mut buffer).await {
         request.extend_from_slice(&buffer[..read]);
@@ -137,17 +148,17 @@ fn request_length(bytes: &[u8]) -> Option<usize> {
     (bytes.len() >= length).then_some(length)
 }
 
-/// What a broker says that runs as its group's live settings want.
-fn status(store: &Shared, pod: &Key) -> Value {
-    let (set, ordinal) = pod.2.rsplit_once('-').unwrap();
+/// Returns the status of a broker that has applied its group's live settings.
+fn status(store: &SharedServer, pod: &str) -> Value {
+    let (set, ordinal) = pod.rsplit_once('-').unwrap();
     let ordinal: i64 = ordinal.parse().unwrap();
     let (live, uid) = {
         let store = store.lock();
         let name = format!("{set}-live");
-        let live = store.objects.get(&("configmaps".to_owned(), pod.1.clone(), name)).cloned();
-        (live, store.objects[pod]["metadata"]["uid"].clone())
+        let live = store.objects.get(&core_path("configmaps", &name)).cloned();
+        (live, store.objects[&core_path("pods", pod)]["metadata"]["uid"].clone())
     };
-    let file = live.as_ref().map(|live: &Arc<Value>| live["data"][format!("{}.properties", pod.2)].clone());
+    let file = live.as_ref().map(|live| live["data"][format!("{pod}.properties")].clone());
     let text = file.as_ref().and_then(Value::as_str).unwrap_or_default();
     let number = |key: &str| {
         let value = text.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('='));
