@@ -35,19 +35,12 @@ impl Child {
         if placement.forwards() {
             kept_ports::send(&stdin, &ports)?;
         }
-        let log = open_log(&placement.log_file())?;
-        let mut command = Command::new(gantry_bin);
+        let mut command = command(gantry_bin, child_end, &placement.log_file())?;
         command.arg("member").arg(placement.role.as_str()).arg("--config").arg(placement.properties_file());
         if let Some(store) = &placement.store {
             command.arg("--live").arg(placement.live_file()).arg("--store").arg(store);
         }
-        let process = command
-            .stdin(OwnedFd::from(its_end))
-            .stdout(log.try_clone()?)
-            .stderr(log)
-            // Its own group: Ctrl-C reaches only us, and members stop in our order.
-            .process_group(0)
-            .spawn()?;
+        let process = command.spawn()?;
         let pid = process.id().ok_or_else(|| io::Error::other("the process has no id"))?;
         Ok(Child { process, pid, stdin })
     }
@@ -99,9 +92,14 @@ pub(crate) fn last_log_line(log: &Path) -> Option<String> {
     end.lines().map(str::trim).rfind(|line| !line.is_empty()).map(str::to_owned)
 }
 
-pub(crate) fn open_log(path: &Path) -> io::Result<File> {
-    if path.metadata().is_ok_and(|file| file.len() >= LARGEST_LOG) {
+/// Returns a command whose output is appended to the log at `path`. Rotates a large log first.
+pub(crate) fn command(gantry_bin: &Path, stdin: UnixStream, path: &Path) -> io::Result<Command> {
+    if path.metadata().is_ok_and(|file| file.len() >= MAX_LOG_BYTES) {
         std::fs::rename(path, path.with_extension("1"))?;
     }
-    OpenOptions::new().create(true).append(true).open(path)
+    let log = OpenOptions::new().create(true).append(true).open(path)?;
+    let mut command = Command::new(gantry_bin);
+    // Use a separate process group, so that Ctrl-C reaches only the runner, which stops the members in order.
+    command.stdin(OwnedFd::from(stdin)).stdout(log.try_clone()?).stderr(log).process_group(0);
+    Ok(command)
 }

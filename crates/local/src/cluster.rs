@@ -15,12 +15,12 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use crate::board::{Board, MemberFailed};
-use crate::control::Call;
-use crate::documents::{Declared, Keeper};
+use crate::control::ControlRequest;
+use crate::documents::{Declared, DocumentReconciler};
 use crate::event::Event;
-use crate::machine::Machine;
+use crate::member_states::{MemberFailed, MemberStates};
 use crate::options::LocalOptions;
+use crate::runner::Runner;
 use crate::start_error::StartError;
 use crate::supervisor::Listener;
 
@@ -71,23 +71,17 @@ impl Cluster {
         // The members inherit the raised limit.
         daemon::open_files::raise_limit();
         let listener: Listener = Arc::new(listener);
-        let board = Board::new();
-        let (calls, called) = mpsc::channel(1);
-        let machine = Machine::start(
-            manifest,
-            options,
-            board.clone(),
-            Arc::clone(&listener),
-            Arc::new(members::Real::new()),
-            calls,
-        )?;
-        let (data, access) = (machine.data().to_owned(), machine.access_folder());
-        let console = machine.console_link();
-        let (orders, told) = watch::channel(Orders::default());
-        let (declared, (done, applied)) = (watch::Sender::new(machine.declared()), watch::channel(false));
-        let keeper = Keeper::open(data.join(record_name(manifest.name())), Arc::clone(&listener));
-        let keeper = tokio::spawn(keeper.run(declared.subscribe(), done));
-        let owner = tokio::spawn(look_after(machine, told, called, declared));
+        let states = MemberStates::new();
+        let (calls, calls_rx) = mpsc::channel(1);
+        let runner = Runner::start(manifest, options, states.clone(), Arc::clone(&listener), calls)?;
+        let (data, access) = (runner.data().to_owned(), runner.access_dir());
+        let console = runner.console_link();
+        let (commands, commands_rx) = watch::channel(Commands::default());
+        let (declared, (done, applied)) = (watch::Sender::new(runner.declared()), watch::channel(false));
+        let documents_task =
+            DocumentReconciler::open(data.join(record_name(manifest.name())), Arc::clone(&listener));
+        let documents_task = tokio::spawn(documents_task.run(declared.subscribe(), done));
+        let reconcile_task = tokio::spawn(reconcile_loop(runner, commands_rx, calls_rx, declared));
         Ok(Cluster {
             states,
             console,

@@ -16,18 +16,17 @@ use anyhow::Context;
 use planner::access::CONSOLE_TLS;
 use planner::documents::{OWNERS, record_name};
 use tokio::net::TcpStream;
-use tokio::process::Command;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
 use crate::child::{command, last_log_line};
 use crate::event::Event;
-use crate::placement::Site;
+use crate::model::ClusterModel;
+use crate::placement::HostLayout;
 use crate::ports::{CONSOLE, loopback};
 use crate::supervisor::Listener;
-use crate::world::World;
-use crate::{files, kept_file, kept_ports};
+use crate::{files, kept_ports, state_file};
 
 /// Delay before the console can restart after it has exited.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
@@ -64,7 +63,7 @@ impl Console {
         let socket = TcpListener::bind(loopback(CONSOLE.saturating_add(layout.offset)))
             .or_else(|_| TcpListener::bind(loopback(0)))?;
         socket.set_nonblocking(true)?;
-        let key = kept_file::draw_token()?;
+        let key = state_file::generate_token();
         // Include the key even if viewers log in as users, because an edit may disable access control.
         let link = format!("http://{}/?key={key}", socket.local_addr()?);
         let (args, args_rx) = watch::channel(args(model, layout));
@@ -150,14 +149,9 @@ impl Activator {
         files::write_token(&self.dir.join("key"), &self.key)?;
         let (stdin, child_end) = UnixStream::pair()?;
         kept_ports::send(&stdin, &[&self.socket])?;
-        let log = open_log(&self.folder.join("log"))?;
-        let mut process = Command::new(&self.gantry_bin)
+        let mut process = command(&self.gantry_bin, child_end, &self.dir.join("log"))?
             .args(["console", "--inherit-socket"])
             .args(args)
-            .stdin(OwnedFd::from(its_end))
-            .stdout(log.try_clone()?)
-            .stderr(log)
-            .process_group(0)
             .kill_on_drop(true)
             .spawn()
             .with_context(|| format!("start {}", self.gantry_bin.display()))?;

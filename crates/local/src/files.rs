@@ -70,8 +70,7 @@ pub(crate) fn write_live(placement: &Placement) -> Result<(), StartError> {
 }
 
 fn write_settings(path: &Path, member: &str, settings: &Settings) -> Result<(), StartError> {
-    let pairs: Vec<(String, String)> =
-        settings.iter().map(|(key, value)| (key.clone(), value.clone())).collect();
+    let pairs = Vec::from_iter(settings.clone());
     let text = format!(
         "# {member}: written by gantry up; edit the manifest instead.\n{}",
         daemon::config::write(&pairs)

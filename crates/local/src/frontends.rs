@@ -2,9 +2,9 @@
 //! depends on them, so a taken port is replaced by the next free one.
 
 use crate::free_ports::is_free;
-use crate::placement::Site;
+use crate::model::{ClusterModel, role};
+use crate::placement::HostLayout;
 use crate::ports::{GatewayPorts, Ports};
-use crate::world::{World, role};
 
 /// Number of consecutive ports to try, starting at the default.
 const TRIES: usize = 100;

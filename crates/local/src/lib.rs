@@ -34,7 +34,6 @@
 //! | `member.rs` | the entry point of a member's process |
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
-mod board;
 mod child;
 mod cluster;
 pub mod console;
@@ -45,26 +44,27 @@ mod files;
 mod free_ports;
 mod frontends;
 mod health;
-mod kept_file;
 mod kept_ports;
-mod machine;
 pub mod member;
+mod member_queries;
+mod member_states;
+mod model;
 mod options;
 pub mod placement;
 mod port_holder;
 pub mod ports;
 mod progress;
 pub mod restart;
+mod runner;
 mod secrets;
 mod settings;
 mod start_error;
+mod state_file;
 mod supervisor;
-mod told;
-mod world;
 
-pub use board::MemberFailed;
 pub use cluster::Cluster;
 pub use event::{Event, Ready};
+pub use member_states::MemberFailed;
 pub use options::LocalOptions;
 pub use port_holder::PortHolder;
 pub use start_error::{PortInUse, StartError};

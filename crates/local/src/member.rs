@@ -5,12 +5,12 @@ use std::io::Read;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::Context;
-use broker::settings::live_file::Basis;
-use broker::{Doors, Sockets};
+use broker::settings::live_file::BaseConfig;
+use broker::{AdminListeners, Sockets};
 use daemon::config::ConfigErrors;
 use daemon::logs::{LOG_FORMATS, LogFormat};
 use daemon::signals::Shutdown;
+use daemon::startup::Startup;
 use manifest::Role;
 
 use crate::kept_ports::InheritedSockets;
@@ -46,13 +46,10 @@ pub fn run(member: &Member) -> anyhow::Result<()> {
         let key = if member.role == Role::Controller { "controllerStorePath" } else { "storePathRootDir" };
         settings.push((key.to_owned(), store.display().to_string()));
     }
-    start_logging(&settings)?;
-    let role = member.role;
-    runtime(role, &settings).context("start the runtime")?.block_on(async {
-        let shutdown = Shutdown::on_signals().context("listen for signals")?;
-        let ports = Inheritance::from_runner();
+    startup(member.role, &settings).run(async |shutdown| {
+        let ports = InheritedSockets::from_runner();
         stop_with_the_runner(shutdown.clone());
-        match role {
+        match member.role {
             Role::NameServer => run_name_server(&settings, shutdown).await,
             #[cfg(feature = "controller")]
             Role::Controller => run_controller(&settings, member.live.clone(), shutdown).await,
@@ -65,30 +62,22 @@ pub fn run(member: &Member) -> anyhow::Result<()> {
     })
 }
 
-/// The threads of a server's own command: brokers, proxies and gateways work, the others wait for the disk now and then.
-fn runtime(role: Role, settings: &[(String, String)]) -> std::io::Result<tokio::runtime::Runtime> {
-    let mut builder = tokio::runtime::Builder::new_multi_thread();
-    if role == Role::Proxy {
-        builder
-            .worker_threads(proxy::Config::from_properties(settings).unwrap_or_else(unusable).worker_threads);
-    } else if role == Role::Gateway {
-        builder.worker_threads(
-            gateway::Config::from_properties(settings).unwrap_or_else(unusable).worker_threads,
-        );
-    } else if role != Role::Broker {
-        builder.worker_threads(2);
-    }
-    builder.enable_all().build()
-}
-
-fn start_logging(settings: &[(String, String)]) -> anyhow::Result<()> {
+/// Returns the log settings and the thread count. Invalid settings are reported later, once logging has started.
+fn startup(role: Role, settings: &[(String, String)]) -> Startup {
     let given = |key| settings.iter().rev().find(|(name, _)| name == key).map(|(_, value)| value.as_str());
     let format = LOG_FORMATS.iter().find(|(name, _)| Some(*name) == given("logFormat"));
-    daemon::logs::init(
-        format.map_or(LogFormat::Text, |(_, format)| *format),
-        given("logLevel").unwrap_or("info"),
-    )?;
-    Ok(())
+    let worker_threads = match role {
+        Role::Broker => None,
+        Role::Proxy => proxy::Config::from_properties(settings).ok().map(|config| config.worker_threads),
+        Role::Gateway => gateway::Config::from_properties(settings).ok().map(|config| config.worker_threads),
+        // These do little besides occasional disk I/O.
+        Role::NameServer | Role::Controller => Some(2),
+    };
+    Startup {
+        log_format: format.map_or(LogFormat::Text, |(_, format)| *format),
+        log_level: given("logLevel").unwrap_or("info").to_owned(),
+        worker_threads,
+    }
 }
 
 async fn run_name_server(settings: &[(String, String)], shutdown: Shutdown) -> anyhow::Result<()> {

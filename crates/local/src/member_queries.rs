@@ -6,9 +6,9 @@ use members::{AdminPort, Caller, Groups, Probes, Token};
 use planner::access::is_server;
 use planner::observed::ObservedPod;
 
-use crate::placement::Site;
+use crate::model::{ClusterModel, role};
+use crate::placement::HostLayout;
 use crate::ports::loopback;
-use crate::world::{World, role};
 
 /// Returns the queries to send to the members in this reconcile.
 pub(crate) fn member_queries(model: &ClusterModel, layout: &HostLayout) -> Probes {

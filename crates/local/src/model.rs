@@ -7,12 +7,12 @@ use manifest::{BrokerRole, Problems, Role, Validated};
 use members::issue::{IssueError, fill};
 use members::{ProbeResults, Secret};
 use planner::access::{Record, sources};
-use planner::facts::{Answer, Facts, OperatorSettings, PodFacts, StorageClassFacts};
+use planner::in_memory::{MemberCall, StepResult};
 use planner::labels::{COMPONENT, GROUP};
 use planner::names::{Names, ordinal_of};
 use planner::object::{Kind, ObjectRef};
+use planner::observed::{Observation, Observed, ObservedPod, ObservedStorageClass, OperatorSettings};
 use planner::step::{Action, Plan, Waiting};
-use planner::world::{Errand, Taken};
 use planner::{Timestamp, plan};
 use serde_json::{Value, json};
 
@@ -113,12 +113,12 @@ impl ClusterModel {
         Ok(())
     }
 
-    /// Follows plans until nothing comes of them. Pods that are to be or to go are so afterwards; starting and stopping
-    /// them is the caller's.
-    pub(crate) fn settle(&mut self, answers: &Answers, now: Timestamp) -> Settled {
-        let mut settled = Settled::default();
-        for _ in 0..MOST_ROUNDS {
-            let mut plan = plan(&self.manifest, &self.facts(answers), now);
+    /// Plans and applies steps until nothing changes. Afterwards pods are created or marked as terminating; the caller
+    /// starts and stops their processes.
+    pub(crate) fn converge(&mut self, responses: &ProbeResults, now: Timestamp) -> Converged {
+        let mut converged = Converged::default();
+        for _ in 0..MAX_ROUNDS {
+            let mut plan = plan(&self.manifest, &self.observed(&self.manifest, responses), now);
             let mut wrote = false;
             for step in &plan.steps {
                 let result = self.execute(&step.action, now).unwrap_or_else(|error| {
@@ -135,12 +135,12 @@ impl ClusterModel {
                         converged.deleted_stores.push(claim.trim_start_matches("data-").to_owned());
                         true
                     }
-                    // The member reads its file every second; it says already what is to be taken over.
-                    Taken::TooLate | Taken::Asks(Errand::Push { .. }) => false,
-                    Taken::Asks(errand) => {
-                        settled
-                            .errands
-                            .extend(Some(errand).filter(|errand| !settled.errands.contains(errand)));
+                    // No push is needed: the member rereads its live settings file every second.
+                    StepResult::Conflict | StepResult::Call(MemberCall::Push { .. }) => false,
+                    StepResult::Call(call) => {
+                        if !converged.member_calls.contains(&call) {
+                            converged.member_calls.push(call);
+                        }
                         false
                     }
                 };
@@ -161,9 +161,12 @@ impl ClusterModel {
         converged
     }
 
-    fn take(&mut self, action: &Action, now: Timestamp) -> Result<Taken, IssueError> {
-        let Action::Issue(issue) = action else { return Ok(self.kept.world.take(action, now)) };
-        let own = self.kept.world.objects.iter().filter(|(reference, _)| reference.kind == Kind::Secret);
+    fn execute(&mut self, action: &Action, now: Timestamp) -> Result<StepResult, IssueError> {
+        let Action::WriteSecret(write) = action else {
+            return Ok(self.persisted.kubernetes.execute(action, now));
+        };
+        let own =
+            self.persisted.kubernetes.objects.iter().filter(|(reference, _)| reference.kind == Kind::Secret);
         let mut secrets = self.secrets.clone();
         secrets
             .extend(own.map(|(reference, secret)| (reference.name.clone(), Secret::from_json(&secret.json))));
@@ -177,9 +180,8 @@ impl ClusterModel {
 
     /// Returns the client ConfigMap's data, which has Kubernetes addresses.
     pub(crate) fn client_config(&self) -> BTreeMap<String, String> {
-        let object =
-            self.kept.world.objects.get(&ObjectRef::new(Kind::ConfigMap, self.names().client_config()));
-        object.and_then(|object| serde_json::from_value(object.json["data"].clone()).ok()).unwrap_or_default()
+        let object = self.object(Kind::ConfigMap, &self.names().client_config());
+        object.and_then(|object| serde_json::from_value(object["data"].clone()).ok()).unwrap_or_default()
     }
 
     /// Returns whether some member may not have loaded the current access Secret yet.
@@ -188,15 +190,21 @@ impl ClusterModel {
     }
 
     fn access_json(&self) -> Option<&Value> {
-        Some(&self.kept.world.objects.get(&ObjectRef::new(Kind::Secret, self.names().access_secret()))?.json)
+        self.object(Kind::Secret, &self.names().access_secret())
     }
 
-    /// Makes pods and gives them up, each with a place for its ports. Returns whether anything changed.
-    fn run_sets(&mut self) -> bool {
-        let ran = self.kept.world.run_sets();
-        let made: BTreeSet<String> = ran.pods.into_iter().collect();
-        // By number: the first broker has the first ports.
-        let new = self.pods_in_order().into_iter().filter(|pod| is_broker(pod) && made.contains(&pod.name));
+    fn object(&self, kind: Kind, name: &str) -> Option<&Value> {
+        self.persisted.kubernetes.objects.get(&ObjectRef::new(kind, name)).map(|object| &object.json)
+    }
+
+    /// Creates and deletes pods as the StatefulSet controller would, and assigns port slots to new brokers. Returns
+    /// whether anything changed.
+    fn run_workload_controllers(&mut self) -> bool {
+        let ran = self.persisted.kubernetes.run_workload_controllers();
+        let created: BTreeSet<String> = ran.pods.into_iter().collect();
+        // Assign in order, so that the first broker gets the first ports.
+        let new =
+            self.pods_in_order().into_iter().filter(|pod| is_broker(pod) && created.contains(&pod.name));
         let new: Vec<String> = new.map(|pod| pod.name.clone()).collect();
         new.into_iter().for_each(|pod| self.assign_port_slot(pod));
         let kubernetes = &self.persisted.kubernetes;
@@ -225,14 +233,10 @@ impl ClusterModel {
         Names::of(&self.manifest, NAMESPACE)
     }
 
-    pub(crate) fn facts(&self, answers: &Answers) -> Facts {
-        self.facts_for(&self.manifest, answers)
-    }
-
-    fn facts_for(&self, manifest: &Validated, answers: &Answers) -> Facts {
-        let class = StorageClassFacts { can_expand: true, is_default: true };
-        let mut facts = self.kept.world.facts();
-        facts.operator =
+    fn observed(&self, manifest: &Validated, responses: &ProbeResults) -> Observed {
+        let class = ObservedStorageClass { can_expand: true, is_default: true };
+        let mut observed = self.persisted.kubernetes.observed();
+        observed.operator =
             OperatorSettings { version: env!("CARGO_PKG_VERSION").to_owned(), ..OperatorSettings::default() };
         observed.cluster.name = manifest.name().to_owned();
         observed.cluster.annotations = self.annotations(manifest);
@@ -323,11 +327,10 @@ impl ClusterModel {
         }
     }
 
-    fn file_of(&self, config_map: &str, pod: &PodFacts) -> Option<String> {
-        let object = self.kept.world.objects.get(&ObjectRef::new(Kind::ConfigMap, config_map))?;
-        let whose = if role(pod).is_frontend() { role(pod).as_str() } else { &pod.name };
-        let text = object.json.get("data")?.get(format!("{whose}.properties")).and_then(Value::as_str);
-        text.map(str::to_owned)
+    fn file_of(&self, config_map: &str, pod: &ObservedPod) -> Option<String> {
+        let object = self.object(Kind::ConfigMap, config_map)?;
+        let file_stem = if role(pod).is_frontend() { role(pod).as_str() } else { &pod.name };
+        object["data"][format!("{file_stem}.properties")].as_str().map(str::to_owned)
     }
 }
 

@@ -8,8 +8,8 @@ use manifest::cluster::{Stateless, StorageType};
 use manifest::{BrokerRole, Role, Validated};
 use members::ProbeResults;
 use planner::Timestamp;
-use planner::facts::PodFacts;
 use planner::names::ordinal_of;
+use planner::observed::ObservedPod;
 
 use crate::model::{ClusterModel, PersistedState, Rejected, ordinal, role};
 use crate::ports::{PortSlot, PortTooLarge, Ports, loopback, ports};

@@ -95,56 +95,31 @@ pub fn ports(slot: PortSlot, offset: u16) -> Result<Ports, PortTooLarge> {
         let port = u32::from(base).saturating_add(index).saturating_add(u32::from(offset));
         u16::try_from(port).map_err(|_| PortTooLarge { port, offset })
     };
-    match seat {
-        Seat::NameServer(number) => Ok(Ports {
-            remoting: place(NAME_SERVER, number)?,
-            health: place(NAME_SERVER_HEALTH, number)?,
-            admin: None,
-            of_broker: None,
-            of_gateway: None,
-        }),
-        Seat::Proxy(number) => Ok(Ports {
-            remoting: place(PROXY, number)?,
-            health: place(PROXY - HEALTH_BELOW, number)?,
-            admin: None,
-            of_broker: None,
-            of_gateway: None,
-        }),
-        Seat::Gateway(number) => Ok(Ports {
-            remoting: place(MQTT, number)?,
-            health: place(MQTT - HEALTH_BELOW, number)?,
-            admin: None,
-            of_broker: None,
-            of_gateway: Some(GatewayPorts {
-                mqtt_tls: place(GATEWAY.mqtt_tls, number)?,
-                amqp: place(GATEWAY.amqp, number.saturating_mul(2))?,
-                amqp_tls: place(GATEWAY.amqp_tls, number.saturating_mul(2))?,
-            }),
-        }),
-        Seat::Controller(number) => {
-            let index = CONTROLLER_STEP.saturating_mul(number);
-            Ok(Ports {
-                remoting: place(CONTROLLER, index)?,
-                health: place(CONTROLLER - 2, index)?,
-                admin: Some(place(CONTROLLER - 1, index)?),
-                of_broker: None,
-                of_gateway: None,
-            })
+    let (main, health, index) = match slot {
+        PortSlot::NameServer(number) => (NAME_SERVER, NAME_SERVER_HEALTH, number),
+        PortSlot::Proxy(number) => (PROXY, PROXY - HEALTH_PORT_DISTANCE, number),
+        PortSlot::Gateway(number) => (MQTT, MQTT - HEALTH_PORT_DISTANCE, number),
+        PortSlot::Controller(number) => (CONTROLLER, CONTROLLER - 2, CONTROLLER_STEP.saturating_mul(number)),
+        PortSlot::Broker(number) => (BROKER, BROKER + 3, BROKER_STEP.saturating_mul(number)),
+    };
+    let (remoting, health) = (port_at(main, index)?, port_at(health, index)?);
+    let mut ports = Ports { remoting, health, admin: None, broker: None, gateway: None };
+    match slot {
+        PortSlot::NameServer(_) | PortSlot::Proxy(_) => {}
+        PortSlot::Gateway(_) => {
+            ports.gateway = Some(GatewayPorts {
+                mqtt_tls: port_at(GATEWAY.mqtt_tls, index)?,
+                amqp: port_at(GATEWAY.amqp, index.saturating_mul(2))?,
+                amqp_tls: port_at(GATEWAY.amqp_tls, index.saturating_mul(2))?,
+            });
         }
-        Seat::Broker(number) => {
-            let index = BROKER_STEP.saturating_mul(number);
-            Ok(Ports {
-                remoting: place(BROKER, index)?,
-                health: place(BROKER + 3, index)?,
-                admin: Some(place(BROKER + 4, index)?),
-                of_gateway: None,
-                of_broker: Some(BrokerPorts {
-                    fast: place(BROKER - 2, index)?,
-                    ha: place(BROKER + 1, index)?,
-                }),
-            })
+        PortSlot::Controller(_) => ports.admin = Some(remoting - 1),
+        PortSlot::Broker(_) => {
+            ports.admin = Some(port_at(BROKER + 4, index)?);
+            ports.broker = Some(BrokerPorts { fast: remoting - 2, ha: remoting + 1 });
         }
     }
+    Ok(ports)
 }
 
 /// Returns the loopback address of a port.

@@ -4,20 +4,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::SystemTime;
 
 use manifest::Validated;
 use manifest::documents::Documents;
 use manifest::units::ByteSize;
 use members::documents::Target;
-use members::{Answers, Members, Secret};
+use members::{Members, ProbeResults, RemoteMembers, Secret};
 use planner::Timestamp;
 use planner::in_memory::MemberCall;
 use planner::observed::Observation;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
-use crate::board::{Board, Standing};
 use crate::console::Console;
 use crate::control::{Annotation, ControlRequest, Socket};
 use crate::documents::Declared;
@@ -26,16 +24,17 @@ use crate::files::{self, DataDir};
 use crate::free_ports::ports_in_use;
 use crate::frontends;
 use crate::health;
-use crate::kept_file;
+use crate::member_queries::{admin_port, groups, member_queries};
+use crate::member_states::{MemberState, MemberStates};
+use crate::model::{ClusterModel, Rejected, is_broker};
 use crate::options::LocalOptions;
 use crate::placement::{HostLayout, Placement, store};
 use crate::ports::{NAME_SERVER, loopback};
-use crate::questions::{admin_port, groups, questions};
+use crate::progress::ProgressReporter;
 use crate::secrets;
 use crate::start_error::StartError;
+use crate::state_file;
 use crate::supervisor::{Listener, Supervisor};
-use crate::told::Told;
-use crate::world::{Refused, World, is_broker};
 
 /// The status of a pod whose process has failed permanently and is not restarted.
 const CRASH_LOOP_BACK_OFF: &str = "CrashLoopBackOff";
@@ -52,9 +51,9 @@ pub(crate) struct Runner {
     options: Arc<LocalOptions>,
     states: MemberStates,
     listener: Listener,
-    members: Arc<dyn Members>,
-    /// What members said when they were asked last.
-    answers: Answers,
+    members: RemoteMembers,
+    /// The members' latest status responses.
+    responses: ProbeResults,
     /// Current contents of the directory from which members read their certificates and users.
     mounted: Secret,
     running: BTreeMap<String, Running>,
@@ -92,13 +91,12 @@ impl Runner {
         options: LocalOptions,
         states: MemberStates,
         listener: Listener,
-        members: Arc<dyn Members>,
-        calls: mpsc::Sender<Call>,
-    ) -> Result<Machine, StartError> {
-        let data = DataFolder::open(options.data.as_deref(), manifest.name())?;
-        let refused = |Refused(why)| StartError::Refused(why);
-        let here = manifest.elsewhere().map_err(|problems| refused(problems.into()))?;
-        let (kept, note) = kept_file::load(&data, &here)?;
+        calls: mpsc::Sender<ControlRequest>,
+    ) -> Result<Runner, StartError> {
+        let data = DataDir::open(options.data.as_deref(), manifest.name())?;
+        let rejected = |Rejected(why)| StartError::Rejected(why);
+        let local_manifest = manifest.outside_kubernetes().map_err(|problems| rejected(problems.into()))?;
+        let (persisted, note) = state_file::load(&data, &local_manifest)?;
         note.into_iter().for_each(|note| listener(Event::Note(note)));
         let progress = ProgressReporter::new(&persisted, local_manifest.cluster());
         let model = ClusterModel::new(local_manifest, persisted, now()).map_err(rejected)?;
@@ -116,8 +114,8 @@ impl Runner {
             options: Arc::new(options),
             states,
             listener,
-            members,
-            answers: Answers::default(),
+            members: RemoteMembers::new(),
+            responses: ProbeResults::default(),
             mounted: Secret::default(),
             running: BTreeMap::new(),
             supervisors: JoinSet::new(),
@@ -130,13 +128,11 @@ impl Runner {
             console: None,
             last_command_error: None,
         };
-        match machine.begin(manifest, calls) {
-            Ok(()) => Ok(machine),
-            Err(error) => {
-                machine.data.remove_if_temporary();
-                Err(error)
-            }
+        if let Err(error) = runner.begin(manifest, calls) {
+            runner.data.remove_if_temporary();
+            return Err(error);
         }
+        Ok(runner)
     }
 
     fn begin(&mut self, manifest: &Validated, calls: mpsc::Sender<ControlRequest>) -> Result<(), StartError> {
@@ -159,8 +155,8 @@ impl Runner {
         files::write_token(&self.layout.token_file(manifest.name()), &self.model.persisted.token)?;
         self.persist()?;
         self.mount()?;
-        if let Some(note) = self.small_disk() {
-            (self.listener)(Event::Note(note));
+        if let Some(note) = self.disk_space_warning() {
+            self.note(note);
         }
         placements.iter().try_for_each(files::prepare)?;
         placements.into_iter().for_each(|placement| self.spawn(placement, true));
@@ -173,7 +169,7 @@ impl Runner {
     /// unfinished work.
     pub(crate) async fn reconcile(&mut self) -> bool {
         let probes = self.probe_name_servers();
-        self.answers = questions(&self.world, &self.site).ask(&*self.members).await;
+        self.responses = member_queries(&self.model, &self.layout).run(&self.members).await;
         self.observe(&probes.join_all().await.into_iter().flatten().collect());
         self.model.secrets = self.user_secrets();
         let converged = self.model.converge(&self.responses, now());
@@ -254,11 +250,9 @@ impl Runner {
         }
     }
 
-    fn forget(&mut self, name: &str) {
-        if let Some(running) = self.running.remove(name)
-            && let Err(error) = files::remove_ephemeral(&running.placement)
-        {
-            self.note(error.to_string());
+    fn remove_member(&mut self, name: &str) {
+        if let Some(running) = self.running.remove(name) {
+            self.note_error(files::remove_ephemeral(&running.placement));
         }
         self.states.remove(name);
         self.model.on_pod_exit(name);
@@ -272,12 +266,12 @@ impl Runner {
         if let Some(console) = self.console.take() {
             console.close().await;
         }
-        for duty in LEAVING {
-            let crew = self.running.values().filter(|running| running.placement.duty() == duty);
-            crew.for_each(|running| {
+        for role_label in STOP_ORDER {
+            let has_role = |running: &&Running| running.placement.role_label() == role_label;
+            for running in self.running.values().filter(has_role) {
                 running.stop.send_replace(true);
-            });
-            while self.running.values().any(|running| running.placement.duty() == duty && !running.ended) {
+            }
+            while self.running.values().filter(has_role).any(|running| !running.ended) {
                 let Some(ended) = self.supervisors.join_next().await else { break };
                 let Ok(name) = ended else { continue };
                 if let Some(running) = self.running.get_mut(&name) {
@@ -286,15 +280,11 @@ impl Runner {
             }
         }
         for running in self.running.values() {
-            if let Err(error) = files::remove_ephemeral(&running.placement) {
-                (self.listener)(Event::Note(error.to_string()));
-            }
+            self.note_error(files::remove_ephemeral(&running.placement));
         }
-        if let Err(error) = self.keep() {
-            self.note(error.to_string());
-        }
+        self.note_error(self.persist());
         if let Some(left) = self.data.remove_if_temporary() {
-            (self.listener)(Event::Note(format!("temporary folder {} could not be removed", left.display())));
+            self.note(format!("temporary directory {} could not be removed", left.display()));
         }
     }
 
@@ -454,8 +444,7 @@ impl Runner {
     }
 
     fn write_live_files(&mut self) {
-        let mut notes = Vec::new();
-        for pod in self.world.pods().values() {
+        for pod in self.model.pods().values() {
             let Some(running) = self.running.get_mut(&pod.name) else { continue };
             let Ok(placed) = self.layout.place(&self.model, pod) else { continue };
             if placed.live == running.placement.live || pod.terminating {
@@ -463,25 +452,20 @@ impl Runner {
             }
             match files::write_live(&placed) {
                 Ok(()) => running.placement.live = placed.live,
-                Err(error) => notes.push(error.to_string()),
+                Err(error) => self.note(error.to_string()),
             }
         }
-        notes.into_iter().for_each(|note| self.note(note));
     }
 
-    async fn run_errand(&mut self, errand: Errand) {
-        match errand {
-            Errand::HandOver { from, what } => {
-                let Some(draining) = groups(&self.world, &self.site).draining_of(from) else { return };
-                if let Err(error) = self.members.hand_over(&draining, &what).await {
-                    self.note(error.to_string());
-                }
+    async fn run_member_call(&mut self, call: MemberCall) {
+        match call {
+            MemberCall::CopyExclusiveMetadata { from, what } => {
+                let Some(draining) = groups(&self.model, &self.layout).draining_of(from) else { return };
+                self.note_error(self.members.copy_exclusive_metadata(&draining, &what).await);
             }
-            Errand::CopyMetadata { from, to } => {
-                let Some(copying) = groups(&self.world, &self.site).copying(&from, to) else { return };
-                if let Err(error) = self.members.copy_metadata(&copying).await {
-                    self.note(error.to_string());
-                }
+            MemberCall::CopyMetadata { from, to } => {
+                let Some(copying) = groups(&self.model, &self.layout).copying(&from, to) else { return };
+                self.note_error(self.members.copy_metadata(&copying).await);
             }
             MemberCall::Command { pod, command } => {
                 let Some(at) = admin_port(&self.model, &self.layout, &pod) else { return };
@@ -497,9 +481,7 @@ impl Runner {
     }
 
     fn remove_store(&self, pod: &str) {
-        if let Err(error) = files::remove_folder(&store(&self.site.folder(pod), false)) {
-            self.note(error.to_string());
-        }
+        self.note_error(files::remove_dir(&store(&self.layout.member_dir(pod), false)));
     }
 
     fn persist(&self) -> Result<(), StartError> {
@@ -510,8 +492,15 @@ impl Runner {
         (self.listener)(Event::Note(text));
     }
 
-    fn small_disk(&self) -> Option<String> {
-        let effective = manifest::resolve(self.world.manifest());
+    /// Reports the error of an operation whose failure does not stop the cluster.
+    fn note_error<T>(&self, result: Result<T, impl ToString>) {
+        if let Err(error) = result {
+            self.note(error.to_string());
+        }
+    }
+
+    fn disk_space_warning(&self) -> Option<String> {
+        let effective = manifest::resolve(self.model.manifest());
         let brokers = &effective.brokers;
         let members = self.model.pods().values().filter(|pod| is_broker(pod)).count() as u64;
         let wanted = brokers.storage_size?.0.saturating_mul(members);
@@ -529,7 +518,5 @@ impl Runner {
 
 /// Returns the current time in whole seconds, the precision of timestamps in Kubernetes.
 pub(crate) fn now() -> Timestamp {
-    let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    Timestamp::from_second(i64::try_from(since.as_secs()).unwrap_or(i64::MAX))
-        .unwrap_or(Timestamp::UNIX_EPOCH)
+    Timestamp::from_second(Timestamp::now().as_second()).unwrap_or(Timestamp::UNIX_EPOCH)
 }

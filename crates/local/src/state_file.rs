@@ -1,16 +1,16 @@
 //! Loads and saves a cluster's state file, and rebuilds the state from existing stores if the file is missing.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
-use std::io::{ErrorKind, Read};
+use std::fs;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use daemon::files::{Mode, replace};
 use manifest::Validated;
 
-use crate::files::{DataFolder, failed};
+use crate::files::{DataDir, file_error};
+use crate::model::PersistedState;
 use crate::start_error::StartError;
-use crate::world::Kept;
 
 /// Number of random bytes in a token.
 const TOKEN_BYTES: usize = 32;
@@ -47,8 +47,8 @@ fn path(data: &DataDir, cluster: &str) -> PathBuf {
     data.path.join(format!("{cluster}-cluster.json"))
 }
 
-fn found(data: &Path, manifest: &Validated) -> Result<(Kept, Option<String>), StartError> {
-    let mut kept = Kept { token: draw_token()?, ..Kept::default() };
+fn adopt_stores(data: &Path, manifest: &Validated) -> Result<(PersistedState, Option<String>), StartError> {
+    let mut state = PersistedState { token: generate_token(), ..PersistedState::default() };
     let mut groups = BTreeSet::new();
     let entries = fs::read_dir(data).map_err(|source| file_error("read directory", data, source))?;
     for name in entries.flatten().filter_map(|entry| entry.file_name().into_string().ok()) {
@@ -82,13 +82,8 @@ fn group_of(dir: &str, cluster: &str) -> Option<u32> {
     group.parse().ok()
 }
 
-pub(crate) fn draw_token() -> Result<String, StartError> {
-    let source = Path::new("/dev/urandom");
-    let mut bytes = [0; TOKEN_BYTES];
-    File::open(source)
-        .and_then(|mut file| file.read_exact(&mut bytes))
-        .map_err(|error| failed("read", source, error))?;
-    Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
+pub(crate) fn generate_token() -> String {
+    rand::random::<[u8; TOKEN_BYTES]>().iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 #[cfg(test)]

@@ -12,10 +12,10 @@ use rustix::process::Signal;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use crate::board::{Board, MemberFailed, Standing};
-use crate::child::{Child, last_words};
+use crate::child::{Child, last_log_line};
 use crate::event::{Event, Ready};
 use crate::health::{NotReady, wait_until_ready};
+use crate::member_states::{MemberFailed, MemberState, MemberStates};
 use crate::options::LocalOptions;
 use crate::placement::Placement;
 use crate::ports::loopback;
@@ -41,14 +41,8 @@ pub(crate) struct Supervisor {
     pub(crate) ran_before: bool,
 }
 
-/// Why a member's run ended.
-enum RunEnd {
-    Stopped,
-    Died(Death),
-}
-
-/// The end of a process that nobody asked for.
-struct Death {
+/// An unexpected exit of a member's process.
+struct Crash {
     how: String,
     /// How long it had been ready, or `None` if it never was.
     ready_for: Option<Duration>,
@@ -68,14 +62,11 @@ impl Supervisor {
         let mut ran_before = self.ran_before;
         let mut ports = Vec::new();
         loop {
-            let death = match self.run_once(ran_before, &mut ports).await {
-                RunEnd::Stopped => return,
-                RunEnd::Died(death) => death,
-            };
-            ran_before |= death.ready_for.is_some();
-            let decision = failures.decide_restart(&self.options.restart, death.ready_for);
-            let (member, how, log) = (self.name(), death.how, self.placement.log_file());
-            let last_words = if death.knew { last_words(&log) } else { None };
+            let Err(crash) = self.run_once(ran_before, &mut ports).await else { return };
+            ran_before |= crash.ready_for.is_some();
+            let decision = failures.decide_restart(&self.options.restart, crash.ready_for);
+            let (member, how, log) = (self.name(), crash.how, self.placement.log_file());
+            let last_line = if crash.logged_cause { last_log_line(&log) } else { None };
             match decision {
                 Decision::RestartIn(restart_in) if !crash.permanent => {
                     // Keep the ports open for one immediate restart only, so that clients do not wait on a member that
@@ -84,16 +75,16 @@ impl Supervisor {
                         ports.clear();
                     }
                     let restart_in = if ports.is_empty() { restart_in } else { Duration::ZERO };
-                    self.tell(Event::Died { member, how, last_words, log, restart_in });
+                    self.emit(Event::Died { member, how, last_log_line: last_line, log, restart_in });
                     tokio::select! {
                         () = sleep(restart_in) => {}
                         () = stopped(&mut self.stop) => return,
                     }
                 }
                 _ => {
-                    let failed = MemberFailed { member, how, last_words, log };
-                    if !self.from_the_start {
-                        self.tell(Event::Note(failed.to_string()));
+                    let failed = MemberFailed { member, how, last_log_line: last_line, log };
+                    if !self.is_initial {
+                        self.emit(Event::Note(failed.to_string()));
                     }
                     self.update(|state| state.failed = Some(failed));
                     return;
@@ -114,14 +105,15 @@ impl Supervisor {
         }
     }
 
-    /// The process gets `ports`, and leaves its own there.
-    async fn run_once(&mut self, ran_before: bool, ports: &mut Vec<OwnedFd>) -> RunEnd {
+    /// Runs the process until it is stopped or crashes. It inherits `ports`, which afterwards holds the sockets that it
+    /// passed back.
+    async fn run_once(&mut self, ran_before: bool, ports: &mut Vec<OwnedFd>) -> Result<(), Crash> {
         let started = Instant::now();
         let mut child = match Child::spawn(&self.options.gantry_bin, &self.placement, std::mem::take(ports)) {
             Ok(child) => child,
             Err(error) => {
                 let how = format!("start {}: {error}", self.options.gantry_bin.display());
-                return RunEnd::Died(Death { how, ready_for: None, hopeless: true, knew: false });
+                return Err(Crash { how, ready_for: None, permanent: true, logged_cause: false });
             }
         };
         self.update(|state| state.pid = Some(child.pid()));
@@ -134,7 +126,7 @@ impl Supervisor {
         end
     }
 
-    async fn watch(&mut self, child: &mut Child, started: Instant, ran_before: bool) -> RunEnd {
+    async fn watch(&mut self, child: &mut Child, started: Instant, ran_before: bool) -> Result<(), Crash> {
         let health = loopback(self.placement.ports.health);
         let mut last = NotReady::default();
         let mut stop = self.stop.clone();
@@ -145,8 +137,8 @@ impl Supervisor {
             ready = self.ready_in_time(health, &mut last) => if !ready {
                 child.kill();
                 let _ = child.wait().await;
-                let how = format!("not ready after {:?}: {}", self.options.ready_within, last.reason);
-                return RunEnd::Died(Death { how, ready_for: None, hopeless: false, knew: true });
+                let how = format!("not ready after {:?}: {}", self.options.ready_timeout, last.reason);
+                return Err(Crash { how, ready_for: None, permanent: false, logged_cause: true });
             },
         }
         let ready_since = Instant::now();
@@ -203,7 +195,7 @@ impl Supervisor {
         }
     }
 
-    async fn stop_child(&self, child: &mut Child) -> RunEnd {
+    async fn stop_child(&self, child: &mut Child) -> Result<(), Crash> {
         let limit = match self.placement.role {
             Role::NameServer | Role::Controller => self.options.name_server_stop_timeout,
             Role::Broker | Role::Proxy | Role::Gateway => self.options.broker_stop_timeout,
@@ -217,7 +209,7 @@ impl Supervisor {
             let _ = child.wait().await;
             self.emit(Event::Killed { member: self.name(), after: limit });
         }
-        RunEnd::Stopped
+        Ok(())
     }
 
     fn update(&self, change: impl FnOnce(&mut MemberState)) {
@@ -233,9 +225,9 @@ impl Supervisor {
     }
 }
 
-fn died(end: std::io::Result<ExitStatus>, ready_for: Option<Duration>) -> RunEnd {
-    RunEnd::Died(match end {
-        Ok(status) => Death {
+fn died(end: std::io::Result<ExitStatus>, ready_for: Option<Duration>) -> Result<(), Crash> {
+    Err(match end {
+        Ok(status) => Crash {
             how: status.to_string(),
             ready_for,
             permanent: status.code() == Some(EXIT_INVALID_SETTINGS) && ready_for.is_none(),

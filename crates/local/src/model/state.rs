@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use manifest::cluster::RocketMQCluster;
 use manifest::cluster::status::ClusterStatus;
-use planner::facts::{ClaimFacts, ClusterFacts, Observed};
+use planner::in_memory::{Addresses, Kubernetes};
 use planner::object::{Kind, ObjectRef};
-use planner::world::{Addresses, Kubernetes};
+use planner::observed::{ObservedCluster, ObservedObject, ObservedPvc};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -68,7 +68,8 @@ struct StateFile {
     status: ClusterStatus,
     objects: Vec<Value>,
     claims: BTreeMap<String, Claim>,
-    places: BTreeMap<String, u32>,
+    #[serde(rename = "places")]
+    port_slots: BTreeMap<String, u32>,
     token: String,
     last: u64,
 }

@@ -39,7 +39,7 @@ fn settings(keys: &[ConfigKey]) -> Vec<(String, String)> {
 
 #[test]
 fn the_name_server_accepts_what_a_manifest_may_set() {
-    for setting in settings(NAME_SERVER_KEYS) {
+    for setting in settings(&NAME_SERVER_KEYS) {
         let config = namesrv::Config::from_properties(std::slice::from_ref(&setting)).unwrap();
         assert_eq!(config.unknown, [], "{setting:?}");
     }
@@ -55,7 +55,7 @@ fn every_key_of_the_name_server_is_in_the_manifests_table() {
 
 #[test]
 fn the_proxy_accepts_what_a_manifest_may_set() {
-    for setting in settings(PROXY_KEYS) {
+    for setting in settings(&PROXY_KEYS) {
         let settings = [("namesrvAddr".to_owned(), "127.0.0.1:9876".to_owned()), setting];
         assert_eq!(proxy::Config::from_properties(&settings).unwrap().unknown, [], "{settings:?}");
     }
@@ -63,7 +63,7 @@ fn the_proxy_accepts_what_a_manifest_may_set() {
 
 #[test]
 fn the_gateway_accepts_what_a_manifest_may_set() {
-    for setting in settings(GATEWAY_KEYS) {
+    for setting in settings(&GATEWAY_KEYS) {
         let settings = [("namesrvAddr".to_owned(), "127.0.0.1:9876".to_owned()), setting];
         assert_eq!(gateway::Config::from_properties(&settings).unwrap().unknown, [], "{settings:?}");
     }
@@ -71,7 +71,7 @@ fn the_gateway_accepts_what_a_manifest_may_set() {
 
 #[test]
 fn the_broker_accepts_what_a_manifest_may_set() {
-    for setting in settings(BROKER_KEYS) {
+    for setting in settings(&BROKER_KEYS) {
         let mut settings = vec![setting];
         // Satisfy constraints between keys: a segment must hold the largest message, and the housekeeping interval must
         // exceed the heartbeat interval.
