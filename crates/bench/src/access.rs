@@ -40,7 +40,8 @@ pub struct Access {
 struct Round {
     plain: Run,
     tls: Run,
-    rights: Run,
+    #[serde(rename = "rights")]
+    acl: Run,
 }
 
 #[derive(Debug, Serialize)]
@@ -84,20 +85,15 @@ impl Access {
         println!("{HEADINGS}");
         println!("{}", row("plain", &runs(|round| &round.plain)));
         println!("{}", row("tls", &runs(|round| &round.tls)));
-        println!("{}", row("rights", &runs(|round| &round.rights)));
+        println!("{}", row("acl", &runs(|round| &round.acl)));
+        let acl_cpu_us = median_of(|round| round.acl.cpu_us - round.plain.cpu_us);
+        let tls_cpu_us = median_of(|round| round.tls.cpu_us - round.plain.cpu_us);
+        let tls_throughput = median_of(|round| round.tls.per_second / round.plain.per_second);
         let served = f64::from(!self.withdrawal.master_refuses_next_request);
-        for (what, value, bar) in [
-            (
-                "rights: more CPU per send, us",
-                middle(|round| round.rights.cpu_us - round.plain.cpu_us),
-                "<= 1",
-            ),
-            ("TLS: more CPU per send, us", middle(|round| round.tls.cpu_us - round.plain.cpu_us), "<= 1.5"),
-            (
-                "TLS: share of plain throughput",
-                middle(|round| round.tls.per_second / round.plain.per_second),
-                ">= 0.6",
-            ),
+        for (what, value, threshold) in [
+            ("ACL: more CPU per send, us", acl_cpu_us, "<= 1"),
+            ("TLS: more CPU per send, us", tls_cpu_us, "<= 1.5"),
+            ("TLS: share of plain throughput", tls_throughput, ">= 0.6"),
             ("TLS: idle connection, KiB", self.idle_connection_kib, "<= 24"),
             ("new certificate: failed sends", self.renewal.failed_sends as f64, "0"),
             ("new certificate: in use after, s", self.renewal.seconds, "<= 5"),
@@ -129,8 +125,9 @@ fn idle_connection_kib(server: &Server) -> Result<f64> {
 }
 
 fn renew(server: &Server, sends: &Scenario) -> Result<Renewal> {
-    let (messages, shape) = (pairs::messages(sends), Shape { pace: Pace::PerSecond(RATE), ..sends.shape });
-    let goal = Goal::Time { warm_up: Duration::from_secs(1), measured: Duration::from_secs(5) };
+    let profile = LoadProfile { pace: Pace::PerSecond(RATE), ..sends.profile };
+    let sender = |i| Sender::new(&sends.messages, i);
+    let stop = StopCondition::Time { warm_up: Duration::from_secs(1), measured: Duration::from_secs(5) };
     let replace = || {
         let target = server.replace_certificate()?;
         seconds_until(|| Ok(target.connect(TIMEOUT).is_ok()))
@@ -141,7 +138,7 @@ fn renew(server: &Server, sends: &Scenario) -> Result<Renewal> {
             replacing.get_or_insert_with(|| scope.spawn(replace));
             Ok(())
         };
-        let outcome = load::run(server.target.clone(), shape, goal, |i| Sender::new(&messages, i), begin)?;
+        let outcome = load::run(server.target.clone(), profile, stop, sender, begin)?;
         let seconds =
             replacing.context("the load never began")?.join().map_err(|_| anyhow!("a thread panicked"))??;
         Ok(Renewal { sends: outcome.messages, failed_sends: outcome.errors, seconds })

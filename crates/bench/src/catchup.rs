@@ -7,14 +7,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
-use protocol::header::Serialization;
 use serde::Serialize;
 
-use crate::load::{self, Goal, Messages, Outcome, Pace, Sender, Shape, Writes};
+use crate::load::{self, LoadProfile, LoadResult, Pace, Sender, StopCondition};
 use crate::mock::Ack;
 use crate::options::Options;
-use crate::scenarios::{QUEUES, TOPIC};
-use crate::servers::{Group, Place, create_topic, log_end};
+use crate::servers::{Environment, Group, create_topic, log_end};
 
 /// Options of the `catchup` benchmark.
 #[derive(Args, Clone, Copy, Debug)]
@@ -92,16 +90,23 @@ fn measure_one(env: &Environment, options: &Options, throttle_mib: Option<u64>) 
     let mut master = group.start_master(Ack::Written, Command::new(&env.program))?;
     let address = group.master_address();
     create_topic(address)?;
-    let producer = Producer { options, address };
-    producer.write_backlog()?;
-    let before = producer.send_steadily(options.warm_up(), options.measured())?;
+    let messages = options.message_format();
+    let send = |pace, stop| {
+        let profile = LoadProfile { pace, ..LoadProfile::pipelined(1, WINDOW) };
+        load::run(address, profile, stop, |i| Sender::new(&messages, i), || Ok(()))?.ensure_no_errors()
+    };
+    let rate = Pace::PerSecond(options.catch_up.rate);
+    let send_steadily = |warm_up, measured| send(rate, StopCondition::Time { warm_up, measured });
+    let records = (options.catch_up.backlog * MIB).div_ceil(u64::from(options.body) + RECORD_OVERHEAD);
+    send(Pace::Window, StopCondition::Requests(records))?;
+    let before = send_steadily(options.warm_up(), options.measured())?;
     let backlog = log_end(address)?;
     let mut slave = group.start_slave()?;
     let (progress, during) = std::thread::scope(|scope| {
         let watch = scope.spawn(|| watch(group.slave_address(), backlog));
         let mut during = LoadResult::empty();
         while !watch.is_finished() {
-            let lap = producer.send_steadily(Duration::ZERO, LAP)?;
+            let lap = send_steadily(Duration::ZERO, LOAD_INTERVAL)?;
             during.elapsed += lap.elapsed;
             during.add(lap);
         }
@@ -118,35 +123,6 @@ fn measure_one(env: &Environment, options: &Options, throttle_mib: Option<u64>) 
         before: Sends::of(&before),
         during: Sends::of(&during),
     })
-}
-
-struct Producer<'a> {
-    options: &'a Options,
-    address: SocketAddr,
-}
-
-impl Producer<'_> {
-    fn write_backlog(&self) -> Result<()> {
-        let record = u64::from(self.options.body) + BESIDE_THE_BODY;
-        let records = (self.options.catch_up.backlog * MIB).div_ceil(record);
-        self.send(Pace::Window, Goal::Requests(records)).map(drop)
-    }
-
-    fn send_steadily(&self, warm_up: Duration, measured: Duration) -> Result<Outcome> {
-        self.send(Pace::PerSecond(self.options.catch_up.rate), Goal::Time { warm_up, measured })
-    }
-
-    fn send(&self, pace: Pace, goal: Goal) -> Result<Outcome> {
-        let header: Serialization = self.options.header.into();
-        let body = self.options.body as usize;
-        let messages = Messages { topic: TOPIC.to_owned(), queues: QUEUES, body, header };
-        let shape = Shape { connections: 1, window: WINDOW, writes: Writes::Coalesced, pace };
-        let outcome = load::run(self.address, shape, goal, |i| Sender::new(&messages, i), || Ok(()))?;
-        match &outcome.first_error {
-            Some(refusal) => bail!("{} sends were refused, the first with {refusal}", outcome.errors),
-            None => Ok(outcome),
-        }
-    }
 }
 
 struct Progress {

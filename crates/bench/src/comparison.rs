@@ -29,8 +29,9 @@ pub struct ScenarioResults {
     pub name: &'static str,
     /// Paired measurements.
     pub comparisons: Vec<Comparison>,
-    /// Single figures, by a description with the unit.
-    pub facts: Vec<(&'static str, f64)>,
+    /// Standalone measurements, each with a description that includes the unit.
+    #[serde(rename = "facts")]
+    pub measurements: Vec<(&'static str, f64)>,
 }
 
 /// Medians over the pairs that other processes did not disturb, or over all pairs if every one was disturbed.
@@ -45,7 +46,8 @@ pub struct Comparison {
     ratio: f64,
     min: f64,
     max: f64,
-    bar: Option<f64>,
+    #[serde(rename = "bar")]
+    threshold: Option<f64>,
     verdict: Option<Verdict>,
 }
 

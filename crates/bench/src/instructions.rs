@@ -8,7 +8,7 @@ use anyhow::{Context, Result, bail};
 use protocol::header::Serialization;
 use serde::Serialize;
 
-use crate::load::{self, Goal, Messages, Pace, Sender, Shape, Writes};
+use crate::load::{self, LoadProfile, Messages, Sender, StopCondition};
 use crate::mock::Ack;
 use crate::scenarios::{QUEUES, TOPIC};
 use crate::servers::{Environment, start_gantry};
@@ -42,9 +42,8 @@ pub fn measure(env: &Environment) -> Result<Instructions> {
     Ok(Instructions { per_send, fixed: short as f64 - per_send * SENDS as f64 })
 }
 
-fn count(place: &Place, sends: u64) -> Result<u64> {
-    let mut command = Command::new("valgrind");
-    if command.arg("--version").output().is_err() {
+fn count(env: &Environment, sends: u64) -> Result<u64> {
+    if Command::new("valgrind").arg("--version").output().is_err() {
         bail!("valgrind is not installed: apt-get install valgrind");
     }
     let mut command = Command::new("valgrind");
@@ -52,15 +51,12 @@ fn count(place: &Place, sends: u64) -> Result<u64> {
     command.args(["--tool=callgrind", &profile]).arg(&env.program);
     // Disable the scrub: its work depends on the duration of the run, not on the number of sends.
     command.env("GANTRY_SCRUB_BYTES_PER_SECOND", "0");
-    let server = Server::start_gantry(Ack::Written, place, command)?;
+    let server = start_gantry(Ack::Written, env, command)?;
     let messages =
         Messages { topic: TOPIC.to_owned(), queues: QUEUES, body: 1024, header: Serialization::Binary };
-    let shape = Shape { connections: 1, window: WINDOW, writes: Writes::Coalesced, pace: Pace::Window };
+    let (load_profile, stop) = (LoadProfile::pipelined(1, WINDOW), StopCondition::Requests(sends));
     let sender = |i| Sender::new(&messages, i);
-    let outcome = load::run(server.target.clone(), shape, Goal::Requests(sends), sender, || Ok(()))?;
-    if let Some(refusal) = outcome.first_error {
-        bail!("{} of {sends} sends were refused, the first with {refusal}", outcome.errors);
-    }
+    load::run(server.target.clone(), load_profile, stop, sender, || Ok(()))?.ensure_no_errors()?;
     let log = server.stop()?;
     collected(&log).with_context(|| format!("read what callgrind counted from\n{log}"))
 }

@@ -3,9 +3,9 @@
 //! control, statistics, indexes or long polling. Its log is a ring file whose pages are already resident.
 
 mod connection;
+mod deferred;
 mod flusher;
-mod held;
-mod leader;
+mod master;
 mod replica;
 mod request;
 mod ring;
@@ -17,10 +17,10 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result};
 
+pub use deferred::AckPolicy;
 pub use flusher::Flusher;
-pub use held::Hold;
-pub use leader::Leader;
-pub use ring::{Pieces, Ring};
+pub use master::Master;
+pub use ring::{ChunkSize, Ring};
 
 /// Size of the ring; pages of it stay in memory.
 pub const RING_BYTES: u64 = 768 << 20;

@@ -8,8 +8,10 @@ use clap::{Args, Subcommand, ValueEnum};
 use protocol::header::Serialization;
 
 use crate::catchup::CatchUpOptions;
+use crate::load::Messages;
 use crate::mock::Ack;
-use crate::servers::Protection;
+use crate::scenarios::{QUEUES, TOPIC};
+use crate::servers::Security;
 
 /// Benchmark a running cluster, or compare a broker with a minimal mock.
 ///
@@ -162,6 +164,12 @@ impl Options {
         } else {
             self.names.clone()
         }
+    }
+
+    /// Returns the messages to send to the benchmark topic.
+    pub fn message_format(&self) -> Messages {
+        let (body, header) = (self.body as usize, self.header.into());
+        Messages { topic: TOPIC.to_owned(), queues: QUEUES, body, header }
     }
 
     /// Returns the warm-up time of each run.

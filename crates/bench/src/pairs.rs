@@ -3,14 +3,14 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
 use serde::Serialize;
 
-use crate::load::{self, Goal, Messages, Outcome, Pace, Puller, Sender, Shape, Writes};
+use crate::load::{self, LoadProfile, LoadResult, Puller, Sender, StopCondition};
 use crate::options::{Against, Options};
 use crate::procfs::{self, Usage};
-use crate::scenarios::{Kind, QUEUES, Scenario, TOPIC};
-use crate::servers::{Place, Server, Side};
+use crate::scenarios::{Kind, Scenario, TOPIC};
+use crate::servers::{Environment, Server, Side};
 
 /// Messages that are sent before a pull scenario: few enough to stay in any cache of recent messages.
 const PULLED_MESSAGES: u64 = 48_000;
@@ -98,15 +98,15 @@ pub(crate) fn run(side: Side, scenario: &Scenario, env: &Environment, options: &
         snapshots.push(UsageSnapshot::take(&pids)?);
         Ok(())
     };
+    let sender = |i| Sender::new(&scenario.messages, i);
     let outcome = match scenario.kind {
-        Kind::Send => {
-            let messages = messages(scenario);
-            load::run(server.target.clone(), scenario.shape, goal, |i| Sender::new(&messages, i), &mut read)?
-        }
+        Kind::Send => load::run(server.target.clone(), scenario.profile, stop, sender, &mut read)?,
         Kind::Pull => {
-            fill(&server, scenario)?;
-            let puller = |_| Puller::new(TOPIC, scenario.header, scenario.shape.window);
-            load::run(server.target.clone(), scenario.shape, goal, puller, &mut read)?
+            let (profile, count) = (LoadProfile::pipelined(1, 64), StopCondition::Requests(PULLED_MESSAGES));
+            let sent = load::run(server.target.clone(), profile, count, sender, || Ok(()))?;
+            sent.ensure_no_errors().context("send the messages to be pulled")?;
+            let puller = |_| Puller::new(TOPIC, scenario.messages.header, scenario.profile.window);
+            load::run(server.target.clone(), scenario.profile, stop, puller, &mut read)?
         }
     };
     let [begin, end] = &snapshots[..] else { bail!("the load did not report its start and end") };
@@ -118,23 +118,8 @@ pub(crate) fn run(side: Side, scenario: &Scenario, env: &Environment, options: &
     Ok(result)
 }
 
-pub(crate) fn messages(scenario: &Scenario) -> Messages {
-    Messages { topic: TOPIC.to_owned(), queues: QUEUES, body: scenario.body, header: scenario.header }
-}
-
-fn fill(server: &Server, scenario: &Scenario) -> Result<()> {
-    let messages = messages(scenario);
-    let shape = Shape { connections: 1, window: 64, writes: Writes::Coalesced, pace: Pace::Window };
-    let goal = Goal::Requests(PULLED_MESSAGES);
-    let outcome = load::run(server.target.clone(), shape, goal, |i| Sender::new(&messages, i), || Ok(()))?;
-    match outcome.first_error {
-        None => Ok(()),
-        Some(refusal) => bail!("send the messages to be pulled: {refusal}"),
-    }
-}
-
-/// Everything that is counted up by the system, at one moment.
-pub(crate) struct Reading {
+/// A snapshot of the operating system's resource counters.
+pub(crate) struct UsageSnapshot {
     at: Instant,
     members: Vec<Usage>,
     load: Usage,

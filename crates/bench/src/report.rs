@@ -3,7 +3,6 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, bail};
 use serde::{Deserialize, Serialize};
@@ -20,7 +19,7 @@ use crate::scenarios::{Scenario, Threshold};
 use crate::topics::ManyTopics;
 
 /// Everything that was measured.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 pub struct Report {
     machine: String,
     version: &'static str,
@@ -56,8 +55,9 @@ pub struct Ratio {
     pub min: f64,
     /// Largest.
     pub max: f64,
-    /// The bar in words.
-    pub bar: Option<String>,
+    /// Description of the threshold.
+    #[serde(rename = "bar")]
+    pub threshold: Option<String>,
     /// Whether the threshold is met.
     pub verdict: Option<Verdict>,
 }
@@ -83,21 +83,14 @@ struct StoredThresholds {
 impl Report {
     /// Begins a report.
     pub fn new(options: &Options) -> Self {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH);
         Self {
             machine: procfs::describe_machine(),
             version: env!("CARGO_PKG_VERSION"),
-            unix_seconds: now.map_or(0, |since| since.as_secs()),
+            unix_seconds: client::now_ms() as u64 / 1_000,
             pairs: options.pairs,
             seconds: options.secs,
             warm_up_seconds: options.warm_up,
-            scenarios: Vec::new(),
-            catch_ups: Vec::new(),
-            topics: None,
-            findings: Vec::new(),
-            access: None,
-            instructions: None,
-            limits: Vec::new(),
+            ..Self::default()
         }
     }
 

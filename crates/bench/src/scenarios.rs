@@ -25,14 +25,12 @@ pub struct Scenario {
     pub profile: LoadProfile,
     /// The condition for acknowledging a send.
     pub ack: Ack,
-    /// Bytes of each body.
-    pub body: usize,
-    /// How the load writes its headers.
-    pub header: Serialization,
-    /// Whether Gantry uses TLS and rights; the mock never does.
-    pub protection: Protection,
-    /// What Gantry has to reach; `None` where figures are only reported.
-    pub bar: Option<Bar>,
+    /// The size and encoding of the messages.
+    pub messages: Messages,
+    /// Whether Gantry uses TLS and ACLs; the mock never does.
+    pub security: Security,
+    /// The threshold that Gantry must meet, or `None` if results are only reported.
+    pub threshold: Option<Threshold>,
 }
 
 /// What the load does.
@@ -56,21 +54,13 @@ pub enum Threshold {
 struct Row {
     name: Benchmark,
     id: &'static str,
-    kind: Kind,
     connections: usize,
     window: usize,
-    ack: Ack,
-    bar: Option<Bar>,
+    threshold: Option<Threshold>,
 }
 
-const fn row(name: Name, id: &'static str, window: usize, bar: Option<Bar>) -> Row {
-    let kind = if matches!(name, Name::E) { Kind::Pull } else { Kind::Send };
-    let ack = match name {
-        Name::C => Ack::Flushed,
-        Name::D => Ack::Replicated,
-        _ => Ack::Written,
-    };
-    Row { name, id, kind, connections: 1, window, ack, bar }
+const fn row(name: Benchmark, id: &'static str, window: usize, threshold: Option<Threshold>) -> Row {
+    Row { name, id, connections: 1, window, threshold }
 }
 
 const ROWS: [Row; 15] = [
@@ -102,13 +92,16 @@ impl Scenario {
         let writes = if options.per_frame { Writes::PerFrame } else { Writes::Coalesced };
         let scenario = |row: &Row| Scenario {
             id: row.id,
-            kind: row.kind,
-            shape: Shape { connections: row.connections, window: row.window, writes, pace: Pace::Window },
-            ack: row.ack,
-            body: options.body as usize,
-            header: options.header.into(),
-            protection: options.protection,
-            bar: row.bar.filter(|_| options.has_standard_load()),
+            kind: if row.name == Benchmark::E { Kind::Pull } else { Kind::Send },
+            profile: LoadProfile { writes, ..LoadProfile::pipelined(row.connections, row.window) },
+            ack: match row.name {
+                Benchmark::C => Ack::Flushed,
+                Benchmark::D => Ack::Replicated,
+                _ => Ack::Written,
+            },
+            messages: options.message_format(),
+            security: options.security,
+            threshold: row.threshold.filter(|_| options.has_standard_load()),
         };
         let is_wanted = |row: &&Row| options.only.is_empty() || options.only.iter().any(|id| id == row.id);
         ROWS.iter().filter(|row| names.contains(&row.name)).filter(is_wanted).map(scenario).collect()
@@ -125,7 +118,7 @@ impl Scenario {
             Ack::Flushed => ("sync", "none"),
             Ack::Replicated => ("async", "sync"),
         };
-        let header = match self.header {
+        let header = match self.messages.header {
             Serialization::Binary => "binary",
             Serialization::Json => "json",
         };
@@ -138,7 +131,7 @@ impl Scenario {
         format!(
             "{}: {what} body={} inflight={} conns={} flush={flush} repl={replication} header={header} \
              writes={writes}{tls}{signed}",
-            self.id, self.body, self.shape.window, self.shape.connections
+            self.id, self.messages.body, self.profile.window, self.profile.connections
         )
     }
 }

@@ -18,8 +18,8 @@ use anyhow::{Context, Result};
 use crate::cpu;
 use crate::load::Target;
 use crate::mock::Ack;
-pub use ask::{create_topic, exchange, log_end, put, queue_end};
-pub use gantry::Group;
+pub use admin::{create_topic, exchange, log_end, max_offset, put};
+pub use gantry::{Group, start as start_gantry};
 pub use process::Process;
 pub use security::{Security, set_acl};
 
@@ -96,14 +96,9 @@ impl Server {
     /// Starts one side and creates the topic.
     pub fn start(side: Side, ack: Ack, env: &Environment) -> Result<Self> {
         match side {
-            Side::Gantry => Self::start_gantry(ack, place, Command::new(&place.program)),
-            Side::Mock => mock::start(ack, place),
+            Side::Gantry => start_gantry(ack, env, Command::new(&env.program)),
+            Side::Mock => mock::start(ack, env),
         }
-    }
-
-    /// Starts Gantry's broker, its command line behind what `command` holds already.
-    pub fn start_gantry(ack: Ack, place: &Place, command: Command) -> Result<Self> {
-        gantry::start(ack, place, command)
     }
 
     /// Returns the processes that are measured: the one that serves clients, then its replica if it has one.

@@ -179,9 +179,9 @@ fn cpu_us(
     options: &Options,
     spread: impl Fn(Sender) -> Sender,
 ) -> Result<f64> {
-    let (body, header) = (options.body as usize, options.header.into());
-    let messages = Messages { topic: topic_name(0), queues: QUEUES, body, header };
-    let shape = if options.per_frame { Shape { writes: Writes::PerFrame, ..SHAPE } } else { SHAPE };
+    let messages = Messages { topic: topic_name(0), ..options.message_format() };
+    let profile =
+        if options.per_frame { LoadProfile { writes: Writes::PerFrame, ..PROFILE } } else { PROFILE };
     let sender = |_| spread(Sender::new(&messages, 0));
     let before = procfs::usage(broker.pid())?;
     let sent = load::run(address, profile, StopCondition::Requests(options.sends), sender, || Ok(()))?

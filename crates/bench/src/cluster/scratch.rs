@@ -1,7 +1,6 @@
 //! The temporary topic and consumer group of one run. Their name is always random, so a run never modifies or deletes
 //! existing data.
 
-use std::hash::{BuildHasher, RandomState};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
@@ -53,7 +52,7 @@ impl Scratch {
             usize::from(consumers) <= queues,
             "{consumers} consumers cannot share {queues} queues; raise --queues"
         );
-        let name = format!("gantry-bench-{:016x}", RandomState::new().hash_one(std::process::id()));
+        let name = format!("gantry-bench-{:016x}", rand::random::<u64>());
         let brokers = brokers.into_iter().map(|broker| broker.name).collect();
         Ok(Self { name, routes, load, brokers, topic_may_exist: false, group_may_exist: false })
     }

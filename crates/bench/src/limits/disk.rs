@@ -19,10 +19,11 @@ const BLOCK: usize = 4096;
 
 pub fn measure(directory: &Path) -> Result<Vec<Limit>> {
     let fresh = open(directory, "fresh")?;
-    let new_pages = new_pages(&fresh)?;
+    let new_pages = fill(&fresh, "append to new pages, 1 MiB")?;
+    fresh.sync_all()?;
     Ok(vec![
         new_pages,
-        resident_pages(&fresh)?,
+        fill(&fresh, "overwrite resident pages, 1 MiB")?,
         Limit::of_median("pwrite of 1,152 B, resident", &write_records(&fresh)?),
         record_in_batch(&fresh)?,
         Limit::of_median("fdatasync 4 KiB, prewritten file", &sync_blocks(&prewritten(directory)?)?),
@@ -55,15 +56,6 @@ fn fallocated(directory: &Path) -> Result<File> {
     rustix::fs::fallocate(&file, FallocateFlags::empty(), 0, FILE as u64).context("fallocate")?;
     file.sync_all()?;
     Ok(file)
-}
-
-fn new_pages(file: &File) -> Result<Limit> {
-    fill(file, "append to new pages, 1 MiB")
-}
-
-fn resident_pages(file: &File) -> Result<Limit> {
-    file.sync_all()?;
-    fill(file, "overwrite resident pages, 1 MiB")
 }
 
 fn fill(file: &File, operation: &'static str) -> Result<Limit> {

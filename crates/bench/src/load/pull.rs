@@ -1,13 +1,9 @@
-//! The pulling load: each place of the window reads one queue from its first to its last message, over
-//! and over.
-
-use std::borrow::Cow;
 //! The pull workload. Each window slot repeatedly reads one queue from start to end.
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{self, CommandHead, FrameView};
 use protocol::header::Serialization;
-use protocol::requests::{DecodeExt, PULL_SUBSCRIPTION, PullMessage, PullMessageReply};
+use protocol::requests::{DecodeExt, PullMessage, PullMessageReply};
 
 use super::{Slot, Workload};
 
@@ -59,22 +55,7 @@ impl Workload for Puller {
 
 /// Returns the fields of a pull that neither commits nor waits.
 pub fn pull_header(topic: &str, queue: usize, offset: i64) -> PullMessage<'_> {
-    PullMessage {
-        consumer_group: Cow::Borrowed("BenchmarkConsumer"),
-        topic: Cow::Borrowed(topic),
-        queue_id: queue as i32,
-        queue_offset: offset,
-        max_msg_nums: BATCH,
-        // Only the subscription is valid: no commit, no waiting.
-        sys_flag: PULL_SUBSCRIPTION,
-        commit_offset: 0,
-        suspend_timeout_millis: 0,
-        subscription: Some(Cow::Borrowed("*")),
-        sub_version: 0,
-        expression_type: None,
-        max_msg_bytes: None,
-        lite_topic: None,
-    }
+    PullMessage::new("BenchmarkConsumer", topic, queue as i32, offset, BATCH)
 }
 
 pub(super) fn count_records(mut body: &[u8]) -> Option<u64> {

@@ -2,8 +2,8 @@
 //! little more than a copy.
 
 use std::borrow::Cow;
-use std::time::{SystemTime, UNIX_EPOCH};
 
+use client::now_ms;
 use protocol::codes::RequestCode;
 use protocol::frame::{self, CommandHead, FrameView};
 use protocol::header::{FieldValue, Serialization};
@@ -155,10 +155,6 @@ fn write_digits(digits: &mut [u8], mut value: u32, base: u32) {
 fn position(bytes: &[u8], wanted: &[u8]) -> usize {
     let found = bytes.windows(wanted.len()).position(|window| window == wanted);
     found.expect("every frame is written with an opaque id, a topic and a key")
-}
-
-fn now_ms() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64)
 }
 
 #[cfg(test)]

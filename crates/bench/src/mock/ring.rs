@@ -5,7 +5,6 @@ use std::io::Write;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, ensure};
 use parking_lot::Mutex;
@@ -83,7 +82,7 @@ impl Ring {
         if tail.position % self.size + length > self.size {
             tail.position += self.size - tail.position % self.size;
         }
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64);
+        let now = client::now_ms();
         for send in sends {
             let queue = send.queue_id.rem_euclid(QUEUES as i32) as usize;
             let physical = (tail.position + tail.batch.len() as u64) as i64;

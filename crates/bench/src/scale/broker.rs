@@ -14,8 +14,8 @@ use crate::mock::Ack;
 use crate::options::Options;
 use crate::pairs::UsageSnapshot;
 use crate::procfs;
-use crate::scenarios::{QUEUES, TOPIC};
-use crate::servers::{self, Group, Place, Process};
+use crate::scenarios::QUEUES;
+use crate::servers::{self, Environment, Group, Process};
 
 /// Time to wait after the last response, because flushing continues and its CPU time belongs to the run.
 pub const SETTLE_TIME: Duration = Duration::from_millis(300);
@@ -58,9 +58,7 @@ impl<'a> Broker<'a> {
         let process = group.start_master(Ack::Written, Command::new(&env.program))?;
         let address = group.master_address();
         servers::create_topic(address)?;
-        let (body, header) = (options.body as usize, options.header.into());
-        let messages = Messages { topic: TOPIC.to_owned(), queues: QUEUES, body, header };
-        Ok(Self { process, group, address, messages })
+        Ok(Self { process, group, address, messages: options.message_format() })
     }
 
     /// Kills the broker and restarts it with extra environment variables. Also returns the seconds until it was ready.

@@ -74,7 +74,8 @@ impl<'a> Group<'a> {
         if let Some(limit) = self.catch_up_bytes_per_second {
             settings.push(("haCatchUpBytesPerSecond", limit.to_string()));
         }
-        let mut master = self.start_broker("broker", self.ports.master, settings, command)?;
+        let member = Member { name: "broker", role: "broker", health_port: self.ports.master.health() };
+        let mut master = member.start(self.env, &self.directory, settings, command)?;
         master.wait_until_ready()?;
         Ok(master)
     }
@@ -87,7 +88,8 @@ impl<'a> Group<'a> {
         settings.push(("brokerRole", "SLAVE".to_owned()));
         settings.push(("brokerId", "1".to_owned()));
         settings.push(("haMasterAddress", master.to_string()));
-        self.start_broker("slave", self.ports.slave, settings, Command::new(&self.place.program))
+        let member = Member { name: "slave", role: "broker", health_port: self.ports.slave.health() };
+        member.start(self.env, &self.directory, settings, Command::new(&self.env.program))
     }
 
     /// Returns the master's store directory.
@@ -123,17 +125,6 @@ impl<'a> Group<'a> {
             ("autoCreateSubscriptionGroup", "true".to_owned()),
             ("diskMaxUsedSpaceRatio", "95".to_owned()),
         ]
-    }
-
-    fn start_broker(
-        &self,
-        name: &'static str,
-        ports: BrokerPorts,
-        settings: Settings,
-        command: Command,
-    ) -> Result<Process> {
-        let member = Member { name, role: "broker", health_port: ports.health() };
-        member.start(self.place, &self.directory, settings, command)
     }
 }
 

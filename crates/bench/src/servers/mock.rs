@@ -4,19 +4,16 @@ use std::net::Ipv4Addr;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, bail};
+use clap::ValueEnum;
 
 use super::{Directory, Environment, Process, Server};
 use crate::mock::Ack;
 
-/// Starts the mock, and its replica if that has to have the records as well.
-pub fn start(ack: Ack, place: &Place) -> Result<Server> {
-    let directory = Directory(place.fresh_directory("mock")?);
-    let name = match ack {
-        Ack::Written => "written",
-        Ack::Flushed => "flushed",
-        Ack::Replicated => "replicated",
-    };
-    let (mock, ports) = start_one(place, &directory, &["mock", "--ack", name])?;
+/// Starts the mock, and its replica if `ack` requires one.
+pub fn start(ack: Ack, env: &Environment) -> Result<Server> {
+    let directory = Directory(env.fresh_directory("mock")?);
+    let ack = ack.to_possible_value().expect("every variant has a command-line name");
+    let (mock, ports) = start_one(env, &directory, &["mock", "--ack", ack.get_name()])?;
     let mut members = vec![mock];
     if let Some(port) = ports.get(1) {
         let master = format!("{}:{port}", Ipv4Addr::LOCALHOST);

@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Ipv4Addr, TcpStream};
 use std::path::PathBuf;
-use std::process::{Child, ChildStdin};
+use std::process::Child;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -19,7 +19,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// A child that ends when its standard input does, and is killed when it is dropped.
 pub struct Process {
     child: Child,
-    stdin: Option<ChildStdin>,
     health: Option<Health>,
 }
 
@@ -30,9 +29,9 @@ struct Health {
 }
 
 impl Process {
-    /// Takes over a child, with its standard input if that is piped.
-    pub fn new(mut child: Child) -> Self {
-        Self { stdin: child.stdin.take(), child, health: None }
+    /// Wraps a child process whose standard input is piped.
+    pub fn new(child: Child) -> Self {
+        Self { child, health: None }
     }
 
     /// Sets the health port, and the log file to show if the process never becomes ready.
@@ -78,8 +77,8 @@ impl Process {
 
     /// Closes the process's standard input and waits for it to exit.
     pub fn stop(&mut self) -> Result<()> {
-        self.stdin.take();
-        let deadline = Instant::now() + STOP_LIMIT;
+        self.child.stdin.take();
+        let deadline = Instant::now() + STOP_TIMEOUT;
         while Instant::now() < deadline {
             if self.child.try_wait()?.is_some() {
                 return Ok(());
