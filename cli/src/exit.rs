@@ -13,9 +13,9 @@ use crate::output;
 /// Shown below the help of every command.
 pub const HELP: &str = "\
 Exit status:
-  0  done, or stopped as asked
+  0  done, or stopped on request
   1  failed; standard error says why
-  2  wrong use of the command
+  2  invalid usage
   3  the manifest has problems; standard error lists them
   4  the cluster cannot start here: a port, the data directory, the version
   5  a member died too often
@@ -55,12 +55,20 @@ pub const MEMBER_FAILED: u8 = 5;
 /// The cluster responds, but is degraded.
 pub const DEGRADED: u8 = 6;
 
-/// Says how the command is used.
-pub fn wrong_use(wrong: &clap::Error) -> ExitCode {
-    // Where nobody reads it, nobody misses it.
-    let _ = wrong.print();
-    let of_plan = std::env::args_os().nth(1).is_some_and(|command| command == "plan");
-    match wrong.exit_code() {
+/// Fails with status [`DEGRADED`] and lists the problems, if there are any.
+pub fn ensure_healthy(problems: &[String]) -> anyhow::Result<()> {
+    if problems.is_empty() {
+        return Ok(());
+    }
+    Err(Failure::with_status(DEGRADED, format!("the cluster is degraded:{}", output::indented(problems))))
+}
+
+/// Prints a usage error or the help, and returns the exit status.
+pub fn usage_error(error: &clap::Error) -> ExitCode {
+    // A failed write cannot be reported anywhere.
+    let _ = error.print();
+    let is_plan = std::env::args_os().nth(1).is_some_and(|command| command == "plan");
+    match error.exit_code() {
         0 => ExitCode::SUCCESS,
         // For `plan`, status 2 means that there are changes.
         _ if is_plan => ExitCode::FAILURE,
@@ -68,13 +76,8 @@ pub fn wrong_use(wrong: &clap::Error) -> ExitCode {
     }
 }
 
-/// Says what went wrong and what to do, and returns the exit status.
-pub fn report(result: anyhow::Result<()>) -> ExitCode {
-    report_status(result.map(|()| 0))
-}
-
-/// The same for a command that ends well with more than one status.
-pub fn report_status(result: anyhow::Result<u8>) -> ExitCode {
+/// Prints an error and its remedy, if any, and returns the exit status.
+pub fn report(result: anyhow::Result<u8>) -> ExitCode {
     let error = match result {
         Ok(status) => return ExitCode::from(status),
         Err(error) => error,

@@ -1,16 +1,18 @@
 //! Access to Kubernetes through the kubeconfig, as in kubectl. Commands that do not need it never touch it, and builds
 //! without the `kubernetes` feature exclude it.
 
+use anyhow::Context;
 use clap::Args;
 use kube::core::params::ListParams;
+use planner::observed::ObservedCluster;
 
 #[cfg(feature = "kubernetes")]
 mod api;
 #[cfg(feature = "kubernetes")]
 pub mod forward;
-#[cfg(not(feature = "kubernetes"))]
-mod left_out;
 pub mod operator_settings;
+#[cfg(not(feature = "kubernetes"))]
+mod stubs;
 pub mod view;
 
 #[cfg(feature = "kubernetes")]
@@ -43,9 +45,26 @@ impl KubeOptions {
     pub fn name_server(&self) -> Option<&str> {
         self.namespace.as_deref().filter(|given| given.contains(':'))
     }
+
+    /// Loads the kubeconfig, and returns the client with `name`, or else with the name of the namespace's only cluster.
+    pub async fn select_cluster(&self, name: Option<String>) -> anyhow::Result<(Kubernetes, String)> {
+        let kubernetes = self.kubernetes(None).await?;
+        let name = match name {
+            Some(name) => name,
+            None => kubernetes.only_cluster().await?,
+        };
+        Ok((kubernetes, name))
+    }
 }
 
-/// Selects what belongs to a cluster.
-pub fn of_cluster(name: &str) -> ListParams {
-    ListParams::default().labels(&format!("{}={name}", planner::labels::CLUSTER)).limit(MOST_OBJECTS)
+/// Returns list parameters that select a cluster's objects by label.
+pub fn cluster_selector(name: &str) -> ListParams {
+    ListParams::default().labels(&format!("{}={name}", planner::labels::CLUSTER)).limit(MAX_OBJECTS)
+}
+
+/// Parses a `RocketMQCluster` that the API server returned.
+pub fn parse_cluster(json: &serde_json::Value) -> anyhow::Result<ObservedCluster> {
+    ObservedCluster::read(json).context(
+        "read the cluster's status: another version of the operator wrote it, or it was edited manually",
+    )
 }

@@ -17,42 +17,22 @@
 
 use std::process::ExitCode;
 
+use anyhow::Context;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
-mod access;
-mod bench;
-mod completions;
-mod console;
-mod consume;
-mod controllers;
-mod dead_letters;
+mod commands;
+mod credentials;
 mod exit;
 mod expected;
-mod explain;
-mod group;
 mod kubernetes;
 mod managed_cluster;
 mod manifest_file;
-mod manual;
-mod member;
-mod message;
-mod migrate;
 mod name_server;
-mod operated;
 mod output;
-mod plan;
-mod produce;
-mod requests;
 mod scan;
-mod status;
-mod store;
-mod switchover;
 mod table;
-mod topic;
-mod transaction;
-mod up;
-mod utc;
-mod whom;
+mod target;
+mod time;
 
 /// Less memory and fewer page faults than the system's allocator under a broker's load.
 #[global_allocator]
@@ -68,32 +48,32 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    Up(up::Arguments),
-    Plan(plan::Arguments),
-    Explain(explain::Arguments),
-    Console(console::Arguments),
-    Produce(produce::Arguments),
-    Consume(consume::Arguments),
-    Message(message::Arguments),
-    DeadLetters(dead_letters::Arguments),
-    Topic(topic::Arguments),
-    Group(group::Arguments),
-    Access(access::Arguments),
-    Transaction(transaction::Arguments),
-    Status(status::Arguments),
-    Switchover(switchover::Arguments),
-    Controllers(controllers::Arguments),
-    Migrate(migrate::Arguments),
-    Restart(requests::Restart),
-    Approve(requests::Approve),
-    ReplaceStore(requests::ReplaceStore),
+    Up(commands::up::Arguments),
+    Plan(commands::plan::Arguments),
+    Explain(commands::explain::Arguments),
+    Console(commands::console::Arguments),
+    Produce(commands::produce::Arguments),
+    Consume(commands::consume::Arguments),
+    Message(commands::message::Arguments),
+    DeadLetters(commands::dead_letters::Arguments),
+    Topic(commands::topic::Arguments),
+    Group(commands::group::Arguments),
+    Access(commands::access::Arguments),
+    Transaction(commands::transaction::Arguments),
+    Status(commands::status::Arguments),
+    Switchover(commands::switchover::Arguments),
+    Controllers(commands::controllers::Arguments),
+    Migrate(commands::migrate::Arguments),
+    Restart(commands::annotate::Restart),
+    Approve(commands::annotate::Approve),
+    ReplaceStore(commands::annotate::ReplaceStore),
     #[command(subcommand)]
-    Store(store::Command),
-    Bench(bench::Arguments),
-    Completions(completions::Arguments),
-    Man(manual::Arguments),
+    Store(commands::store::Command),
+    Bench(commands::bench::Arguments),
+    Completions(commands::completions::Arguments),
+    Man(commands::man::Arguments),
     #[command(hide = true)]
-    Member(member::Arguments),
+    Member(commands::member::Arguments),
 }
 
 fn main() -> ExitCode {
@@ -102,32 +82,32 @@ fn main() -> ExitCode {
         Err(error) => return exit::usage_error(&error),
     };
     let result = match command {
-        Command::Up(arguments) => up::run(&arguments),
-        Command::Plan(arguments) => return exit::report_status(plan::run(&arguments)),
-        Command::Console(arguments) => console::run(&arguments),
-        Command::Produce(arguments) => produce::run(&arguments),
-        Command::Consume(arguments) => consume::run(&arguments),
-        Command::Message(arguments) => message::run(&arguments),
-        Command::DeadLetters(arguments) => dead_letters::run(&arguments),
-        Command::Topic(arguments) => topic::run(&arguments),
-        Command::Group(arguments) => group::run(&arguments),
-        Command::Access(arguments) => access::run(&arguments),
-        Command::Transaction(arguments) => transaction::run(&arguments),
-        Command::Status(arguments) => status::run(&arguments),
-        Command::Explain(arguments) => explain::run(&arguments),
-        Command::Switchover(arguments) => switchover::run(&arguments),
-        Command::Controllers(arguments) => controllers::run(&arguments),
-        Command::Migrate(arguments) => migrate::run(&arguments),
-        Command::Restart(arguments) => requests::restart(&arguments),
-        Command::Approve(arguments) => requests::approve(&arguments),
-        Command::ReplaceStore(arguments) => requests::replace_store(&arguments),
-        Command::Store(command) => store::run(&command),
-        Command::Bench(arguments) => bench::run(&arguments),
-        Command::Completions(arguments) => completions::run(&arguments, &mut Arguments::command()),
-        Command::Man(arguments) => manual::run(&arguments, Arguments::command()),
-        Command::Member(arguments) => member::run(&arguments),
+        Command::Up(arguments) => commands::up::run(&arguments),
+        Command::Plan(arguments) => return exit::report(commands::plan::run(&arguments)),
+        Command::Console(arguments) => block_on(commands::console::run(&arguments)),
+        Command::Produce(arguments) => block_on(commands::produce::run(&arguments)),
+        Command::Consume(arguments) => block_on(commands::consume::run(&arguments)),
+        Command::Message(arguments) => block_on(commands::message::run(&arguments)),
+        Command::DeadLetters(arguments) => block_on(commands::dead_letters::run(&arguments)),
+        Command::Topic(arguments) => block_on(commands::topic::run(&arguments)),
+        Command::Group(arguments) => block_on(commands::group::run(&arguments)),
+        Command::Access(arguments) => block_on(commands::access::run(&arguments)),
+        Command::Transaction(arguments) => block_on(commands::transaction::run(&arguments)),
+        Command::Status(arguments) => block_on(commands::status::run(&arguments)),
+        Command::Explain(arguments) => block_on(commands::explain::run(&arguments)),
+        Command::Switchover(arguments) => block_on(commands::switchover::run(&arguments)),
+        Command::Controllers(arguments) => block_on(commands::controllers::run(&arguments)),
+        Command::Migrate(arguments) => block_on(commands::migrate::run(&arguments)),
+        Command::Restart(arguments) => block_on(commands::annotate::restart(&arguments)),
+        Command::Approve(arguments) => block_on(commands::annotate::approve(&arguments)),
+        Command::ReplaceStore(arguments) => block_on(commands::annotate::replace_store(&arguments)),
+        Command::Store(command) => commands::store::run(&command),
+        Command::Bench(arguments) => commands::bench::run(&arguments),
+        Command::Completions(arguments) => commands::completions::run(&arguments, &mut Arguments::command()),
+        Command::Man(arguments) => commands::man::run(&arguments, Arguments::command()),
+        Command::Member(arguments) => commands::member::run(&arguments),
     };
-    exit::report(result)
+    exit::report(result.map(|()| 0))
 }
 
 fn arguments() -> Result<Arguments, clap::Error> {
@@ -136,4 +116,10 @@ fn arguments() -> Result<Arguments, clap::Error> {
         false => Arguments::command(),
     };
     Arguments::from_arg_matches(&command.try_get_matches()?)
+}
+
+/// Runs an async command. One thread is enough, because commands mostly wait for I/O.
+fn block_on<T>(command: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    runtime.context("start the runtime")?.block_on(command)
 }

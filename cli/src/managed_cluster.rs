@@ -59,16 +59,12 @@ impl ManagedCluster {
     }
 
     /// Finds and reads a cluster.
-    pub async fn reach(whom: Whom) -> anyhow::Result<(Operated, ClusterFacts)> {
-        let (operated, named) = match whom {
-            Whom::NameServer { address, cluster } => (Operated::here(&address)?, cluster),
-            Whom::Kubernetes { name, place } => {
-                let kubernetes = Box::new(place.kubernetes(None).await?);
-                let name = match name {
-                    Some(name) => name,
-                    None => kubernetes.only_cluster().await?,
-                };
-                (Operated::Kubernetes { kubernetes, name }, None)
+    pub async fn connect(target: Target) -> anyhow::Result<(ManagedCluster, ObservedCluster)> {
+        let (managed, named) = match target {
+            Target::NameServer { address, cluster } => (ManagedCluster::local(&address)?, cluster),
+            Target::Kubernetes { name, kube_options } => {
+                let (kubernetes, name) = kube_options.select_cluster(name).await?;
+                (ManagedCluster::Kubernetes { kubernetes: Box::new(kubernetes), name }, None)
             }
         };
         let cluster = managed.read().await?;

@@ -3,10 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use anyhow::Context;
 use client::admin::Admin;
 use client::routes::{Route, RouteError, Routes};
-use tokio::runtime::Runtime;
 use tokio::time::{sleep, timeout};
 
 use crate::output;
@@ -19,27 +17,21 @@ const ROUTE_UPDATE_TIMEOUT: Duration = Duration::from_secs(2);
 const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// Starts the runtime of a command. One thread: a command waits more than it
-/// works.
-pub fn runtime() -> anyhow::Result<Runtime> {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().context("start the runtime")
-}
-
-/// Waits until a name server knows a topic: a broker that has just made one announces it a moment later,
-/// and whoever makes a topic uses it next.
+/// Waits until a name server knows a topic. A broker registers a new topic shortly after creating it, and the user is
+/// likely to use it next.
 pub async fn wait_until_known(routes: &Routes, topic: &str) -> anyhow::Result<()> {
-    let known = timeout(KNOWN_WITHIN, shown(routes, topic, |_| true)).await;
-    known.map_err(|_| anyhow::anyhow!("no name server knows topic {topic} after {KNOWN_WITHIN:?}"))
+    let known = timeout(NEW_TOPIC_TIMEOUT, poll_route(routes, topic, |_| true)).await;
+    known.map_err(|_| anyhow::anyhow!("no name server knows topic {topic} after {NEW_TOPIC_TIMEOUT:?}"))
 }
 
-/// Waits a moment for a name server to show a topic as it is to be; whether it does is not certain.
-pub async fn wait_until_shown(routes: &Routes, topic: &str, is_so: impl Fn(&Route) -> bool) {
-    let _ = timeout(SHOWN_WITHIN, shown(routes, topic, is_so)).await;
+/// Waits briefly for a topic's route to satisfy `is_expected`. Best effort: a timeout is ignored.
+pub async fn wait_for_route(routes: &Routes, topic: &str, is_expected: impl Fn(&Route) -> bool) {
+    let _ = timeout(ROUTE_UPDATE_TIMEOUT, poll_route(routes, topic, is_expected)).await;
 }
 
-async fn shown(routes: &Routes, topic: &str, is_so: impl Fn(&Route) -> bool) {
-    while !routes.refresh(topic).await.is_ok_and(|route| is_so(&route)) {
-        sleep(ASK_AGAIN).await;
+async fn poll_route(routes: &Routes, topic: &str, is_expected: impl Fn(&Route) -> bool) {
+    while !routes.refresh(topic).await.is_ok_and(|route| is_expected(&route)) {
+        sleep(POLL_INTERVAL).await;
     }
 }
 

@@ -1,5 +1,6 @@
 //! Text and JSON output.
 
+use std::fmt::Display;
 use std::io::{self, Write};
 
 use clap::ValueEnum;
@@ -29,4 +30,9 @@ pub fn note(text: &str) {
 /// Writes a value as one line of JSON.
 pub fn json(value: &impl Serialize) -> io::Result<()> {
     line(&serde_json::to_string(value)?)
+}
+
+/// Puts each item on a new, indented line, to follow a heading.
+pub fn indented(items: &[impl Display]) -> String {
+    items.iter().map(|item| format!("\n  {item}")).collect()
 }

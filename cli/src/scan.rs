@@ -2,15 +2,15 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeSet, VecDeque};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use client::admin::{Admin, QueueBounds};
-use client::broker::{self, Found};
-use client::message::{Received, read_records};
+use client::broker::{self, PullStatus};
+use client::groups::TOOLS_GROUP;
+use client::message::{ReceivedMessage, read_records};
 use client::routes::{RoutedQueue, Routes};
-use protocol::requests::{PULL_SUBSCRIPTION, PullMessage};
+use protocol::requests::PullMessage;
 
-use crate::consume::GROUP;
 use crate::output;
 
 const BATCH: i32 = 32;
@@ -148,20 +148,9 @@ impl Scan {
 }
 
 fn request<'a>(topic: &'a str, tags: &'a str, queue: &Queue) -> PullMessage<'a> {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     PullMessage {
-        consumer_group: Cow::Borrowed(GROUP),
-        topic: Cow::Borrowed(topic),
-        queue_id: queue.place.queue.queue_id,
-        queue_offset: queue.next_offset,
-        max_msg_nums: BATCH,
-        sys_flag: PULL_SUBSCRIPTION,
-        commit_offset: 0,
-        suspend_timeout_millis: 0,
         subscription: Some(Cow::Borrowed(tags)),
-        sub_version: i64::try_from(now.as_millis()).unwrap_or(i64::MAX),
-        expression_type: None,
-        max_msg_bytes: None,
-        lite_topic: None,
+        sub_version: client::now_ms(),
+        ..PullMessage::new(TOOLS_GROUP, topic, queue.bounds.queue.queue_id, queue.next_offset, BATCH)
     }
 }

@@ -5,8 +5,8 @@ use client::Connections;
 use client::admin::Admin;
 use client::routes::Routes;
 
-use crate::kubernetes::{Place, forward, is_plugin};
-use crate::login;
+use crate::credentials;
+use crate::kubernetes::{KubeOptions, forward, is_plugin};
 
 #[derive(Args, Default)]
 #[group(skip)]
@@ -126,12 +126,8 @@ impl Arguments {
                 Admin::new(routes.clone()).cluster_info_with(&cluster).await?;
                 Ok(routes.for_cluster(&cluster))
             }
-            Whom::Kubernetes { name, place } => {
-                let kubernetes = place.kubernetes(None).await?;
-                let name = match name {
-                    Some(name) => name,
-                    None => kubernetes.only_cluster().await?,
-                };
+            Target::Kubernetes { name, kube_options } => {
+                let (kubernetes, name) = kube_options.select_cluster(name).await?;
                 forward::routes(kubernetes, &name, self.login.options()?).await
             }
         }

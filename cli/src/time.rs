@@ -1,32 +1,25 @@
 //! Parses and formats times such as `2026-11-21T13:27:45.123Z`.
 
-pub use client::words::utc as format;
-use planner::Timestamp;
+use std::time::Duration;
+
+use client::format::parse_utc;
+pub use client::format::utc as format;
+use manifest::units::parse_duration_with_days;
 
 /// Parses a time into Unix milliseconds: a timestamp as [`format()`] writes it, optionally shortened or with another
 /// zone, or a duration ago such as `90m`.
 pub fn parse(text: &str, now_ms: i64) -> Result<i64, String> {
-    if let Some(ms) = span(text) {
-        return Ok(now_ms.saturating_sub(ms));
-    }
-    let forms = [text.to_owned(), format!("{text}Z"), format!("{text}T00:00:00Z")];
-    let time = forms.iter().find_map(|form| form.parse::<Timestamp>().ok());
-    time.map(Timestamp::as_millisecond).ok_or_else(|| {
+    let ago = duration(text).ok().and_then(|ago| i64::try_from(ago.as_millis()).ok());
+    ago.map(|ms| now_ms.saturating_sub(ms)).or_else(|| parse_utc(text)).ok_or_else(|| {
         "must be a time in UTC, as 2026-11-21T13:27:45Z or 2026-11-21, or how long ago, as 90m, 2h or 3d"
             .to_owned()
     })
 }
 
-/// Reads a length of time, such as `90m`, as ms.
-pub fn span(text: &str) -> Option<i64> {
-    let unit = match text.chars().last()? {
-        's' => 1_000,
-        'm' => 60_000,
-        'h' => 3_600_000,
-        'd' => 86_400_000,
-        _ => return None,
-    };
-    text[..text.len() - 1].parse::<u32>().ok().map(|count| i64::from(count) * unit)
+/// Parses the value of a duration flag, such as `90s`, `1h30m` or `3d`.
+pub fn duration(text: &str) -> Result<Duration, &'static str> {
+    parse_duration_with_days(text.strip_prefix('+').unwrap_or(text))
+        .ok_or("must be a duration of whole numbers with ms, s, m, h or d, such as 90s, 1h30m or 3d")
 }
 
 #[cfg(test)]
@@ -58,6 +51,7 @@ mod tests {
             ("2026-11-21", Some(1_795_219_200_000)),
             ("90m", Some(now - 5_400_000)),
             ("3d", Some(now - 259_200_000)),
+            ("1h30m", Some(now - 5_400_000)),
             ("yesterday", None),
             ("-2h", None),
             ("é", None),
@@ -65,6 +59,48 @@ mod tests {
         ];
         for (text, expected) in cases {
             assert_eq!(parse(text, now).ok(), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn durations_combine_units_from_ms_to_days() {
+        let cases = [
+            ("500ms", Some(500)),
+            ("+5m", Some(300_000)),
+            ("1h30m", Some(5_400_000)),
+            ("1d12h", Some(129_600_000)),
+            ("5", None),
+            ("-5m", None),
+            ("1.5h", None),
+            ("1w", None),
+            ("99999999999999999d", None),
+            ("", None),
+        ];
+        for (text, ms) in cases {
+            assert_eq!(duration(text).ok(), ms.map(Duration::from_millis), "{text}");
+        }
+    }
+
+    #[test]
+    fn all_flags_accept_the_same_durations_and_times() {
+        let durations = ["500ms", "1h30m", "1d"];
+        let times = ["2026-11-21", "2026-11-21T13:27", "2026-11-21T14:27:45+01:00"];
+        let both = [durations, times].concat();
+        let cases: [(&str, &[&str]); 7] = [
+            ("produce T --delay", &durations),
+            ("migrate check --timeout", &durations),
+            ("migrate check --route-time", &durations),
+            ("access update app --rotate --overlap", &durations),
+            ("produce T --deliver-at", &times),
+            ("group reset G --to", &both),
+            ("message find --key K --since", &both),
+        ];
+        for (flag, values) in cases {
+            for value in values {
+                let line = format!("gantry {flag} {value}");
+                let parsed = <crate::Arguments as clap::Parser>::try_parse_from(line.split(' '));
+                assert_eq!(parsed.err().map(|error| error.to_string()), None, "{line}");
+            }
         }
     }
 }

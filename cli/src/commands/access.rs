@@ -1,7 +1,7 @@
 //! `gantry access`: manages users and their ACLs on every master.
 
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use anyhow::Context;
 use clap::{ArgGroup, Args, Subcommand};
@@ -12,13 +12,12 @@ use client::{Client, RequestError, Secret, users};
 use manifest::documents::{check_resource, check_source, plain_acl};
 use members::documents::generate_password;
 use planner::Timestamp;
-use protocol::bodies::acl::{self, AclInfo, EntryInfo, PolicyInfo, UserInfo};
+use protocol::bodies::acl::{self, EntryInfo, UserInfo};
 use serde_json::json;
 
 use crate::exit::{BAD_MANIFEST, Failure};
-use crate::name_server::runtime;
 use crate::output::{self, Format};
-use crate::{login, manifest_file, whom};
+use crate::{credentials, manifest_file, target, time};
 
 mod apply;
 mod list;
@@ -95,8 +94,8 @@ struct Update {
     /// Generates a new password and prints it
     #[arg(long, groups = ["change", "password"])]
     rotate: bool,
-    /// Keeps the previous password valid for this long, such as 1h; without it, that ends at once
-    #[arg(long, value_name = "DURATION", requires = "password", value_parser = duration)]
+    /// Keeps the previous password valid for this long, such as 1h; otherwise it expires immediately
+    #[arg(long, value_name = "DURATION", requires = "password", value_parser = time::duration)]
     overlap: Option<Duration>,
     /// Whether it is a super user, with all permissions
     #[arg(long = "super", value_name = "BOOL", group = "change")]
@@ -121,37 +120,26 @@ struct Policy {
     from: Vec<String>,
 }
 
-pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
+pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let format = arguments.output;
-    runtime()?.block_on(async {
-        let routes = arguments.whom.routes();
-        match &arguments.command {
-            Command::Import { file } => import(file, arguments.whom.cluster().unwrap_or("quickstart")),
-            Command::Apply { file, dry_run } => {
-                apply::apply(apply::read(file)?, &routes.await?, *dry_run, format).await
-            }
-            Command::Users => list::users(&routes.await?, format).await,
-            Command::Rights { name } => list::rights(&routes.await?, name.as_deref(), format).await,
-            Command::Create { name, password_file, is_super } => {
-                Subject { routes: routes.await?, name, format }
-                    .create(password_file.as_deref(), *is_super)
-                    .await
-            }
-            Command::Update(wish) => {
-                Subject { routes: routes.await?, name: &wish.name, format }.update(wish).await
-            }
-            Command::Delete { name } => Subject { routes: routes.await?, name, format }.delete().await,
-            Command::Allow(policy) => {
-                Subject { routes: routes.await?, name: &policy.name, format }.put(policy, acl::ALLOW).await
-            }
-            Command::Deny(policy) => {
-                Subject { routes: routes.await?, name: &policy.name, format }.put(policy, acl::DENY).await
-            }
-            Command::Revoke { name, resource } => {
-                Subject { routes: routes.await?, name, format }.revoke(resource).await
-            }
+    let routes = || arguments.target.routes();
+    let user = async |name| anyhow::Ok(Subject { routes: routes().await?, name, format });
+    match &arguments.command {
+        Command::Import { file } => import(file, arguments.target.cluster().unwrap_or("quickstart")),
+        Command::Apply { file, dry_run } => {
+            apply::apply(apply::read(file)?, &routes().await?, *dry_run, format).await
         }
-    })
+        Command::Users => list::users(&routes().await?, format).await,
+        Command::Rights { name } => list::rights(&routes().await?, name.as_deref(), format).await,
+        Command::Create { name, password_file, is_super } => {
+            user(name).await?.create(password_file.as_deref(), *is_super).await
+        }
+        Command::Update(update) => user(&update.name).await?.update(update).await,
+        Command::Delete { name } => user(name).await?.delete().await,
+        Command::Allow(policy) => user(&policy.name).await?.put(policy, acl::ALLOW).await,
+        Command::Deny(policy) => user(&policy.name).await?.put(policy, acl::DENY).await,
+        Command::Revoke { name, resource } => user(name).await?.revoke(resource).await,
+    }
 }
 
 /// The user that a command changes.
@@ -195,9 +183,9 @@ impl Subject<'_> {
                 .enabled
                 .map(|enabled| if enabled { acl::ENABLE } else { acl::DISABLE }.to_owned()),
             previous_password: None,
-            previous_until_ms: wish
-                .overlap
-                .map(|overlap| now().checked_add(overlap).unwrap_or(Timestamp::MAX).as_millisecond()),
+            previous_until_ms: update.overlap.map(|overlap| {
+                Timestamp::now().checked_add(overlap).unwrap_or(Timestamp::MAX).as_millisecond()
+            }),
         };
         let generated = user.password.as_ref().filter(|_| update.rotate);
         let on = self
@@ -223,10 +211,11 @@ impl Subject<'_> {
             source_ips: policy.from.clone(),
             decision: decision.to_owned(),
         };
-        let policies = vec![PolicyInfo { policy_type: Some(acl::CUSTOM.to_owned()), entries: vec![entry] }];
-        let acl = AclInfo { subject: acl::subject(self.name), policies };
-        let on = self.tell(async |client| users::put_acl(client, &acl, TIMEOUT).await.map(|()| true)).await?;
-        self.say(&format!("policy for {} set", policy.resource), &on, None)
+        let acl = users::custom_acl(self.name, entry);
+        let on = self
+            .apply_on_masters(async |client| users::put_acl(client, &acl, TIMEOUT).await.map(|()| true))
+            .await?;
+        self.print_result(&format!("policy for {} set", policy.resource), &on, None)
     }
 
     async fn revoke(&self, resource: &str) -> anyhow::Result<()> {
@@ -326,12 +315,4 @@ fn password(file: Option<&Path>) -> anyhow::Result<Secret> {
 
 fn user_type(is_super: bool) -> String {
     if is_super { acl::SUPER } else { acl::NORMAL }.to_owned()
-}
-
-fn duration(text: &str) -> Result<Duration, &'static str> {
-    manifest::units::parse_duration(text).ok_or(manifest::units::DURATION_FORM)
-}
-
-fn now() -> Timestamp {
-    Timestamp::UNIX_EPOCH + SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default()
 }

@@ -3,13 +3,12 @@
 use clap::Args;
 use manifest::Validated;
 use manifest::cluster::Approval;
-use planner::facts::ClusterFacts;
 use planner::labels::{APPROVE, REPLACE, RESTART};
+use planner::observed::ObservedCluster;
 use planner::{Timestamp, closed_window};
 
-use crate::kubernetes::Place;
-use crate::name_server::runtime;
-use crate::operated::Operated;
+use crate::kubernetes::KubeOptions;
+use crate::managed_cluster::ManagedCluster;
 use crate::output;
 
 /// Restarts all members of a cluster in Kubernetes, one by one, slaves first.
@@ -51,18 +50,16 @@ pub struct ReplaceStore {
     kube_options: KubeOptions,
 }
 
-pub fn restart(arguments: &Restart) -> anyhow::Result<()> {
-    runtime()?.block_on(async {
-        let kubernetes = arguments.place.kubernetes(None).await?;
-        let name = &arguments.name;
-        let cluster = kubernetes.the_cluster(name).await?;
-        let now = Timestamp::from_second(Timestamp::now().as_second())?;
-        kubernetes.annotate(name, RESTART, Some(&now.to_string())).await?;
-        // Of a manifest that cannot be read nothing is known, and what ran goes on.
-        let waits = manifest::read(&cluster).ok().and_then(|manifest| restart_waits(&manifest, now));
-        let text = waits.unwrap_or_else(|| "its members restart one by one".to_owned());
-        Ok(output::line(&format!("{name}: {text}; gantry status {name} shows how far they are"))?)
-    })
+pub async fn restart(arguments: &Restart) -> anyhow::Result<()> {
+    let kubernetes = arguments.kube_options.kubernetes(None).await?;
+    let name = &arguments.name;
+    let cluster = kubernetes.require_cluster(name).await?;
+    let now = Timestamp::from_second(Timestamp::now().as_second())?;
+    kubernetes.annotate(name, RESTART, Some(&now.to_string())).await?;
+    // An unreadable manifest gives no reason to wait.
+    let waits = manifest::read(&cluster).ok().and_then(|manifest| restart_blocker(&manifest, now));
+    let text = waits.unwrap_or_else(|| "its members restart one by one".to_owned());
+    Ok(output::line(&format!("{name}: {text}; gantry status {name} shows the progress"))?)
 }
 
 /// Describes what delays the restart of some or all members, if anything does.
@@ -86,30 +83,26 @@ pub fn restart_blocker(manifest: &Validated, now: Timestamp) -> Option<String> {
     }
 }
 
-pub fn approve(arguments: &Approve) -> anyhow::Result<()> {
-    runtime()?.block_on(async {
-        let (operated, cluster) = Operated::at(&arguments.place, Some(&arguments.name)).await?;
-        let id = rollout_to_approve(&cluster)?;
-        operated.annotate(APPROVE, Some(&id)).await?;
-        done(&cluster, &format!("the masters of rollout {id} restart"))
-    })
+pub async fn approve(arguments: &Approve) -> anyhow::Result<()> {
+    let (managed, cluster) = ManagedCluster::at(&arguments.kube_options, Some(&arguments.name)).await?;
+    let id = rollout_to_approve(&cluster)?;
+    managed.annotate(APPROVE, Some(&id)).await?;
+    done(&cluster, &format!("the masters of rollout {id} restart"))
 }
 
-pub fn replace_store(arguments: &ReplaceStore) -> anyhow::Result<()> {
-    runtime()?.block_on(async {
-        let (operated, cluster) = Operated::at(&arguments.place, Some(&arguments.name)).await?;
-        let Some(pod) = &arguments.pod else {
-            operated.annotate(REPLACE, None).await?;
-            return done(&cluster, "no store is given up any more");
-        };
-        let named = named(&cluster, pod, arguments.yes)?;
-        operated.annotate(REPLACE, Some(&named)).await?;
-        let text = format!(
-            "{pod} begins anew if its volume is lost; to take that back: gantry replace-store {} --clear",
-            cluster.name
-        );
-        done(&cluster, &text)
-    })
+pub async fn replace_store(arguments: &ReplaceStore) -> anyhow::Result<()> {
+    let (managed, cluster) = ManagedCluster::at(&arguments.kube_options, Some(&arguments.name)).await?;
+    let Some(pod) = &arguments.pod else {
+        managed.annotate(REPLACE, None).await?;
+        return done(&cluster, "store replacement requests cleared");
+    };
+    let named = replace_annotation(&cluster, pod, arguments.yes)?;
+    managed.annotate(REPLACE, Some(&named)).await?;
+    let text = format!(
+        "{pod} starts with an empty store if its volume is lost; to undo: gantry replace-store {} --clear",
+        cluster.name
+    );
+    done(&cluster, &text)
 }
 
 fn done(cluster: &ObservedCluster, text: &str) -> anyhow::Result<()> {

@@ -11,8 +11,7 @@ use tokio::net::TcpListener;
 
 #[cfg(not(feature = "kubernetes"))]
 use crate::kubernetes::forward as forwarded;
-use crate::name_server::runtime;
-use crate::{expected, output, whom};
+use crate::{expected, output, target};
 
 #[cfg(feature = "kubernetes")]
 mod forwarded;
@@ -69,12 +68,8 @@ enum LoginAs {
     Users,
 }
 
-pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
+pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     tracing_subscriber::fmt().with_ansi(false).with_writer(std::io::stderr).init();
-    runtime()?.block_on(serve(arguments))
-}
-
-async fn serve(arguments: &Arguments) -> anyhow::Result<()> {
     if let Some(name) = &arguments.name
         && let target::Target::Kubernetes { kube_options, .. } =
             target::resolve(&arguments.target, Some(name))?

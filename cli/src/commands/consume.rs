@@ -3,21 +3,21 @@
 
 use clap::{Args, ValueEnum};
 use client::consumer::{Consumer, ConsumerOptions, Start};
-use client::message::Received;
+use client::format::one_line;
+use client::groups::TOOLS_GROUP;
+use client::message::ReceivedMessage;
 use client::routes::Routes;
 use protocol::properties::names;
 use serde_json::{Map, Value, json};
 
 use crate::expected::warn_if_partial;
-use crate::name_server::{find_topic, masters_away, runtime};
+use crate::name_server::{find_topic, warn_without_master};
 use crate::output::{self, Format};
 use crate::scan::Scan;
 use crate::{target, time};
 
-/// A group that every broker knows from its start; nothing is ever committed for it.
-pub const GROUP: &str = "TOOLS_CONSUMER";
-/// How many characters of a body people see.
-const LONGEST_BODY: usize = 300;
+/// Maximum number of body characters in text output.
+const MAX_BODY_CHARS: usize = 300;
 
 /// Shows the messages of a topic; offsets of consumer groups stay as they are.
 #[derive(Args)]
@@ -49,24 +49,22 @@ enum From {
     Latest,
 }
 
-pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
+pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     if arguments.count == Some(0) {
         return Ok(());
     }
-    runtime()?.block_on(async {
-        let routes = arguments.whom.routes().await?;
-        warn_if_partial(&arguments.whom, &routes).await;
-        find_topic(&routes, &arguments.topic).await?;
-        masters_away(routes.get(&arguments.topic).await?.without_master());
-        if arguments.follow || arguments.from == From::Latest {
-            tokio::select! {
-                followed = follow(arguments, routes) => followed,
-                interrupted = tokio::signal::ctrl_c() => Ok(interrupted?),
-            }
-        } else {
-            scan(arguments, routes).await
+    let routes = arguments.target.routes().await?;
+    warn_if_partial(&arguments.target, &routes).await;
+    find_topic(&routes, &arguments.topic).await?;
+    warn_without_master(routes.get(&arguments.topic).await?.without_master());
+    if arguments.follow || arguments.from == From::Latest {
+        tokio::select! {
+            followed = follow(arguments, routes) => followed,
+            interrupted = tokio::signal::ctrl_c() => Ok(interrupted?),
         }
-    })
+    } else {
+        scan(arguments, routes).await
+    }
 }
 
 /// Prints the existing messages of all queues, ordered by store time.
@@ -142,28 +140,18 @@ fn text(message: &ReceivedMessage) -> String {
 /// Formats a body as one line, with control characters escaped and long text truncated.
 fn body_text(body: &[u8]) -> String {
     let Ok(text) = std::str::from_utf8(body) else { return format!("({} bytes)", body.len()) };
-    let mut shown: String = text.chars().take(LONGEST_BODY).flat_map(escaped).collect();
-    if text.chars().count() > LONGEST_BODY {
+    let mut shown = one_line(&String::from_iter(text.chars().take(MAX_BODY_CHARS)));
+    if text.chars().count() > MAX_BODY_CHARS {
         shown.push_str(&format!("... ({} bytes)", body.len()));
     }
     shown
 }
 
-/// Escapes what could disturb a terminal.
-pub fn escaped(letter: char) -> impl Iterator<Item = char> {
-    let control = letter.is_control().then(|| letter.escape_default());
-    let plain = (!letter.is_control()).then_some(letter);
-    control.into_iter().flatten().chain(plain)
-}
-
-/// Returns a message for scripts.
-pub fn to_json(message: &Received) -> Value {
+/// Converts a message for JSON output.
+pub fn to_json(message: &ReceivedMessage) -> Value {
     let properties: Map<String, Value> =
         message.properties.iter().map(|(name, value)| (name.clone(), Value::from(value.as_str()))).collect();
-    let body = match std::str::from_utf8(&message.body) {
-        Ok(text) => json!(text),
-        Err(_) => Value::Null,
-    };
+    let body = std::str::from_utf8(&message.body).ok();
     let hex: Option<String> =
         body.is_none().then(|| message.body.iter().map(|byte| format!("{byte:02x}")).collect());
     let mut shown = json!({

@@ -6,13 +6,12 @@ use std::time::Duration;
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use manifest::cluster::status::{ControllersStatus, GroupStatus, LastFailover};
-use planner::facts::ClusterFacts;
 use planner::labels::REBUILD_CONTROLLERS;
+use planner::observed::ObservedCluster;
 use serde_json::{Value, json};
 
-use crate::exit::{DEGRADED, Failure};
-use crate::name_server::runtime;
-use crate::operated::{Operated, condition};
+use crate::exit::ensure_healthy;
+use crate::managed_cluster::{ManagedCluster, condition};
 use crate::output::{self, Format};
 use crate::table::table;
 use crate::target;
@@ -46,23 +45,16 @@ enum Command {
 const STATE_LOST: &str = "StateLost";
 const REBUILD_TIMEOUT: Duration = Duration::from_secs(120);
 
-pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    let cluster = runtime()?.block_on(async {
-        let (operated, cluster) = Operated::find(&arguments.whom).await?;
-        match arguments.command {
-            None | Some(Command::Show) => Ok(cluster),
-            Some(Command::Rebuild) => rebuild(&operated, &cluster).await,
-        }
-    })?;
+pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    let (managed, mut cluster) = ManagedCluster::find(&arguments.target).await?;
+    if let Some(Command::Rebuild) = arguments.command {
+        cluster = rebuild(&managed, &cluster).await?;
+    }
     match arguments.output {
         Format::Json => output::json(&as_json(&cluster))?,
         Format::Text => output::line(&text(&cluster))?,
     }
-    let lines: String = problems(&cluster).iter().map(|problem| format!("\n  {problem}")).collect();
-    match lines.is_empty() {
-        true => Ok(()),
-        false => Err(Failure::because(DEGRADED, format!("not all is as it should be:{lines}"))),
-    }
+    ensure_healthy(&problems(&cluster))
 }
 
 /// Formats a table with one row per controller.

@@ -4,17 +4,18 @@ use std::collections::BTreeSet;
 
 use clap::{Args, Subcommand};
 use client::admin::{Admin, AdminError};
-use client::again::first_topic;
-use client::message::Received;
+use client::message::ReceivedMessage;
+use client::resend::{copy_id, original_topic};
 use client::routes::{RouteError, Routes};
+use client::search::Search;
 use protocol::names::{DLQ_PREFIX, dlq_topic};
 use protocol::properties::names;
 use serde_json::json;
 
-use crate::exit::in_words;
+use crate::commands::message::one_line;
+use crate::exit::format_error;
 use crate::expected::warn_if_partial;
-use crate::message::one_line;
-use crate::name_server::{masters_away, runtime};
+use crate::name_server::warn_without_master;
 use crate::output::{self, Format};
 use crate::scan::Scan;
 use crate::table::table;
@@ -70,17 +71,15 @@ enum Command {
     Resend(resend::Resend),
 }
 
-pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
+pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let format = arguments.output;
-    runtime()?.block_on(async {
-        let routes = arguments.whom.routes().await?;
-        warn_if_partial(&arguments.whom, &routes).await;
-        match &arguments.command {
-            Command::List => list(&routes, format).await,
-            Command::Show { group, max } => show(&routes, group, *max, format).await,
-            Command::Resend(wish) => wish.run(&routes, format).await,
-        }
-    })
+    let routes = arguments.target.routes().await?;
+    warn_if_partial(&arguments.target, &routes).await;
+    match &arguments.command {
+        Command::List => list(&routes, format).await,
+        Command::Show { group, max } => show(&routes, group, *max, format).await,
+        Command::Resend(resend) => resend.run(&routes, format).await,
+    }
 }
 
 /// Parses a group name. Also accepts the name of the group's dead letter topic.
@@ -156,11 +155,8 @@ async fn list(routes: &Routes, format: Format) -> anyhow::Result<()> {
         })?,
         Format::Text => {
             let header = ["GROUP", "TOPICS", "OLDEST", "NEWEST", "LETTERS", "SENT AGAIN"];
-            let mut table = table(header, 4);
-            for (group, summary) in &rows {
-                table.add_row(summary.row(group));
-            }
-            output::line(&table.trim_fmt())?;
+            let rows = rows.iter().map(|(group, summary)| summary.row(group));
+            output::line(&table(header, 4).add_rows(rows).trim_fmt())?;
         }
     }
     Ok(())
@@ -197,9 +193,9 @@ async fn summary(routes: &Routes, search: &Search, group: &str) -> anyhow::Resul
         let batch = newest.up_to(CONCURRENCY).await?;
         let Some(last) = batch.last() else { return Ok(Some(summary)) };
         summary.newest_ms = last.store_timestamp;
-        summary.read += some.len() as u64;
-        summary.topics.extend(some.iter().filter_map(first_topic).map(str::to_owned));
-        let sent = copies.sent(&some).await;
+        summary.read += batch.len() as u64;
+        summary.topics.extend(batch.iter().filter_map(original_topic).map(str::to_owned));
+        let sent = were_resent(search, &batch).await;
         summary.sent_again += sent.iter().filter(|sent| matches!(sent, Ok(true))).count() as u64;
     }
 }
@@ -213,8 +209,8 @@ async fn show(routes: &Routes, group: &str, max: u32, format: Format) -> anyhow:
     let mut letters = scan.newest(max).up_to(usize::MAX).await?;
     let letters = letters.split_off(letters.len().saturating_sub(max as usize));
     let mut sent = Vec::new();
-    for some in letters.chunks(AT_ONCE) {
-        sent.extend(copies.sent(some).await);
+    for batch in letters.chunks(CONCURRENCY) {
+        sent.extend(were_resent(&search, batch).await);
     }
     let letters: Vec<(ReceivedMessage, Sent)> = letters.into_iter().zip(sent).collect();
     match format {
@@ -223,11 +219,8 @@ async fn show(routes: &Routes, group: &str, max: u32, format: Format) -> anyhow:
         }
         Format::Text => {
             let header = ["ID", "TOPIC", "GIVEN UP", "TAG", "KEYS", "SENT AGAIN", "FAILED"];
-            let mut table = table(header, 6);
-            for (letter, sent) in &letters {
-                table.add_row(row(letter, sent));
-            }
-            output::line(&table.trim_fmt())?;
+            let rows = letters.iter().map(|(letter, sent)| row(letter, sent));
+            output::line(&table(header, 6).add_rows(rows).trim_fmt())?;
             output::line(&format!("{} of {all} dead letters of group {group}", letters.len()))?;
         }
     }
@@ -242,7 +235,7 @@ fn to_json(group: &str, letter: &ReceivedMessage, sent: &Sent) -> serde_json::Va
         "given_up_ms": letter.store_timestamp, "sent_ms": letter.born_timestamp, "tag": letter.tag(),
         "keys": letter.property(names::KEYS), "first_offset_id": letter.property(names::ORIGIN_MESSAGE_ID),
         "broker": letter.broker_name, "queue": letter.queue_id, "offset": letter.queue_offset,
-        "sent_again": sent.as_ref().ok(), "new_id": copies::id(letter),
+        "sent_again": sent.as_ref().ok(), "new_id": copy_id(letter),
     })
 }
 

@@ -1,24 +1,22 @@
 //! `gantry explain`: reports why a cluster is not ready, and how to fix it.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use anyhow::Context;
 use clap::Args;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{Event, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::storage::v1::StorageClass;
 use kube::core::params::ListParams;
 use planner::Timestamp;
-use planner::explain::{self, Explanation, Seen, explain};
-use planner::facts::ClusterFacts;
+use planner::explain::{self, ExplainInput, Explanation, explain};
 use planner::labels::OPERATOR;
 use planner::object::Kind;
+use planner::observed::ObservedCluster;
 
 use crate::exit::{BAD_MANIFEST, DEGRADED, Failure};
-use crate::kubernetes::{Kubernetes, Place, of_cluster};
+use crate::kubernetes::{KubeOptions, Kubernetes, cluster_selector, parse_cluster};
+use crate::managed_cluster::ManagedCluster;
 use crate::manifest_file;
-use crate::name_server::runtime;
-use crate::operated::Operated;
 use crate::output::{self, Format};
 
 /// Explains why a cluster in Kubernetes is not ready and how to fix it; exits with status 6 when it is not ready.
@@ -43,43 +41,35 @@ const MAX_EVENTS: u32 = 2_000;
 /// Default name of the operator's Lease in the Helm chart. Used for older operators, whose Lease has no label.
 const LEASE: &str = "gantry-operator";
 
-pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    let explanation = match (&arguments.file, &arguments.name) {
-        (Some(file), _) => return of_file(file, arguments.output),
-        (None, name) if arguments.place.name_server().is_some() => {
-            runtime()?.block_on(look_here(&arguments.place, name.as_deref()))?
+pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    let Arguments { name, file, kube_options, .. } = arguments;
+    let explanation = match file {
+        Some(file) => explain::of_manifest(&manifest::load(&manifest_file::read(file)?)),
+        None if kube_options.name_server().is_some() => explain_local(kube_options, name.as_deref()).await?,
+        None => {
+            let (kubernetes, name) = kube_options.select_cluster(name.clone()).await?;
+            examine(&kubernetes, &name).await?.explanation
         }
-        (None, name) => runtime()?.block_on(look(&arguments.place, name.as_deref()))?,
     };
-    show(&explanation, arguments.output)?;
-    match explanation.ready {
-        true => Ok(()),
-        false => Err(Failure::because(DEGRADED, format!("{} is not ready", explanation.cluster))),
+    match arguments.output {
+        Format::Json => output::json(&explanation)?,
+        Format::Text => output::line(explain::text(&explanation).trim_end())?,
     }
+    if explanation.ready {
+        return Ok(());
+    }
+    Err(match file {
+        Some(file) => {
+            Failure::with_status(BAD_MANIFEST, format!("manifest {} cannot be used", file.display()))
+        }
+        None => Failure::with_status(DEGRADED, format!("{} is not ready", explanation.cluster)),
+    })
 }
 
-fn show(explanation: &Explanation, format: Format) -> std::io::Result<()> {
-    match format {
-        Format::Json => output::json(explanation),
-        Format::Text => output::line(explain::text(explanation).trim_end()),
-    }
-}
-
-/// What the operator would say with SpecAccepted=False.
-fn of_file(file: &Path, format: Format) -> anyhow::Result<()> {
-    let loaded = manifest::load(&manifest_file::read(file)?);
-    let explanation = explain::of_manifest(&loaded);
-    show(&explanation, format)?;
-    match explanation.ready {
-        true => Ok(()),
-        false => Err(Failure::because(BAD_MANIFEST, format!("manifest {} cannot be used", file.display()))),
-    }
-}
-
-/// Of `gantry up` there is only the status.
-async fn look_here(place: &Place, name: Option<&str>) -> anyhow::Result<Explanation> {
-    let (_, cluster) = &Operated::at(place, name).await?;
-    let seen = Seen {
+/// Explains a cluster of `gantry up`, for which only the status is available.
+async fn explain_local(kube_options: &KubeOptions, name: Option<&str>) -> anyhow::Result<Explanation> {
+    let (_, cluster) = &ManagedCluster::at(kube_options, name).await?;
+    let observed = ExplainInput {
         cluster,
         pods: &[],
         claims: &[],
@@ -89,16 +79,7 @@ async fn look_here(place: &Place, name: Option<&str>) -> anyhow::Result<Explanat
         lease: None,
         others: &[],
     };
-    Ok(explain(&seen, Timestamp::now()))
-}
-
-async fn look(place: &Place, name: Option<&str>) -> anyhow::Result<Explanation> {
-    let kubernetes = place.kubernetes(None).await?;
-    let name = match name {
-        Some(name) => name,
-        None => &kubernetes.only_cluster().await?,
-    };
-    Ok(examine(&kubernetes, name).await?.explanation)
+    Ok(explain(&observed, Timestamp::now()))
 }
 
 /// A cluster in Kubernetes, with the explanation of its state.
@@ -112,14 +93,13 @@ pub struct Examined {
 
 /// Fetches a cluster and its related objects, and explains its state.
 pub async fn examine(kubernetes: &Kubernetes, name: &str) -> anyhow::Result<Examined> {
-    let json = kubernetes.the_cluster(name).await?;
-    let cluster = ClusterFacts::read(&json).context(
-        "read the cluster's status: another version of the operator wrote it, or somebody by hand",
-    )?;
-    let pods: Vec<Pod> = kubernetes.list("pods", &of_cluster(name)).await?;
-    let claims: Vec<PersistentVolumeClaim> = kubernetes.list("volume claims", &of_cluster(name)).await?;
-    let sets = kubernetes.children(Kind::StatefulSet, name).await?.unwrap_or_default();
-    let events: Vec<Event> = kubernetes.list("events", &ListParams::default().limit(MOST_EVENTS)).await?;
+    let json = kubernetes.require_cluster(name).await?;
+    let cluster = parse_cluster(&json)?;
+    let pods: Vec<Pod> = kubernetes.list("pods", &cluster_selector(name)).await?;
+    let claims: Vec<PersistentVolumeClaim> =
+        kubernetes.list("volume claims", &cluster_selector(name)).await?;
+    let sets = kubernetes.owned_objects(Kind::StatefulSet, name).await?.unwrap_or_default();
+    let events: Vec<Event> = kubernetes.list("events", &ListParams::default().limit(MAX_EVENTS)).await?;
     let classes: Option<Vec<StorageClass>> =
         kubernetes.list_everywhere("storage classes", &ListParams::default()).await?;
     let others = match explain::waits_for_others(&cluster) {

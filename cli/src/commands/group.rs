@@ -1,9 +1,3 @@
-//! `gantry group`: shows consumer groups, and has them go on elsewhere.
-//!
-//! - `goal.rs`: where, as people write it; `moves.rs`: reset, skip, copy; `clients.rs`: who is in a group
-//! - `settings.rs`: create, delete
-
-use std::time::{SystemTime, UNIX_EPOCH};
 //! `gantry group`: shows and manages consumer groups and their offsets.
 //!
 //! - `reset_target.rs`: parsing of `--to`; `offsets.rs`: reset, skip, copy; `clients.rs`: a group's members
@@ -11,17 +5,15 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::bail;
 use clap::{Args, Subcommand};
+use client::format;
 use client::groups::members::Members;
-use client::groups::moves::{Goal, Wish};
-use client::groups::{Described, Groups, Position, Summary, is_system_group};
-use client::words;
-use protocol::bodies::message_queue::MessageQueue;
+use client::groups::reset::{ResetRequest, ResetTarget};
+use client::groups::{GroupDescription, Groups, Position, is_system_group};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
-use protocol::names::RETRY_PREFIX;
 use serde_json::{Value, json};
 
 use crate::expected::warn_if_partial;
-use crate::name_server::{masters_away, runtime};
+use crate::name_server::warn_without_master;
 use crate::output::{self, Format};
 use crate::table::table;
 use crate::target;
@@ -109,45 +101,33 @@ struct Preview {
     dry_run: bool,
 }
 
-pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
+pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let format = arguments.output;
-    runtime()?.block_on(async {
-        let routes = arguments.whom.routes().await?;
-        warn_if_partial(&arguments.whom, &routes).await;
-        let groups = Groups::new(routes.clone());
-        match &arguments.command {
-            Command::List { all } => list(&groups, *all, format).await,
-            Command::Create { group, changes } => settings::create(&groups, group, changes, format).await,
-            Command::Delete { group } => settings::delete(&groups, group, format).await,
-            Command::Describe { group } => describe(&groups, group, format).await,
-            Command::Clients { group } => clients::show(&groups, group, format).await,
-            Command::Reset { group, to, topic, broker, queue, preview } => {
-                let wish = Wish {
-                    group: group.clone(),
-                    goal: *to,
-                    topic: topic.clone(),
-                    broker_name: broker.clone(),
-                    queue_id: *queue,
-                    retries: false,
-                };
-                moves::reset(&routes, &wish, preview.dry_run, format).await
-            }
-            Command::Skip { group, topic, preview } => {
-                let wish = Wish {
-                    group: group.clone(),
-                    goal: Goal::Latest,
-                    topic: topic.clone(),
-                    broker_name: None,
-                    queue_id: None,
-                    retries: true,
-                };
-                moves::reset(&routes, &wish, preview.dry_run, format).await
-            }
-            Command::Copy { from, to, topic, preview } => {
-                moves::copy(&routes, (from, to), topic.as_deref(), preview.dry_run, format).await
-            }
+    let routes = arguments.target.routes().await?;
+    warn_if_partial(&arguments.target, &routes).await;
+    let groups = Groups::new(routes.clone());
+    match &arguments.command {
+        Command::List { all } => list(&groups, *all, format).await,
+        Command::Create { group, changes } => settings::create(&groups, group, changes, format).await,
+        Command::Delete { group } => settings::delete(&groups, group, format).await,
+        Command::Describe { group } => describe(&groups, group, format).await,
+        Command::Clients { group } => clients::show(&groups, group, format).await,
+        Command::Reset { group, to, topic, broker, queue, preview } => {
+            let all_queues = ResetRequest::new(group, *to, topic.clone());
+            let request = ResetRequest { broker_name: broker.clone(), queue_id: *queue, ..all_queues };
+            offsets::reset(&routes, &request, preview.dry_run, format).await
         }
-    })
+        Command::Skip { group, topic, preview } => {
+            let request = ResetRequest {
+                retries: true,
+                ..ResetRequest::new(group, ResetTarget::Latest, topic.clone())
+            };
+            offsets::reset(&routes, &request, preview.dry_run, format).await
+        }
+        Command::Copy { from, to, topic, preview } => {
+            offsets::copy(&routes, (from, to), topic.as_deref(), preview.dry_run, format).await
+        }
+    }
 }
 
 async fn list(groups: &Groups, all: bool, format: Format) -> anyhow::Result<()> {
@@ -157,7 +137,7 @@ async fn list(groups: &Groups, all: bool, format: Format) -> anyhow::Result<()> 
     match format {
         Format::Json => groups.iter().try_for_each(|(name, group)| {
             output::json(&json!({
-                "group": name, "topics": topics(group), "members": group.members.len(), "unread": group.lag,
+                "group": name, "topics": group.user_topics(), "members": group.members.len(), "unread": group.lag,
                 "settings": group.settings.as_ref().map(settings_json),
             }))
         })?,
@@ -165,7 +145,7 @@ async fn list(groups: &Groups, all: bool, format: Format) -> anyhow::Result<()> 
             let mut table = table(["GROUP", "TOPICS", "MEMBERS", "UNREAD"], 2);
             for (name, group) in &groups {
                 let (members, unread) = (group.members.len().to_string(), group.lag.to_string());
-                table.add_row([name.as_str(), &topics(group).join(","), &members, &unread]);
+                table.add_row([name.as_str(), &group.user_topics().join(","), &members, &unread]);
             }
             output::line(&table.trim_fmt())?;
         }
@@ -173,28 +153,22 @@ async fn list(groups: &Groups, all: bool, format: Format) -> anyhow::Result<()> 
     Ok(())
 }
 
-/// What a group reads of its own will.
-fn topics(group: &Summary) -> Vec<&str> {
-    group.topics.iter().map(String::as_str).filter(|topic| !topic.starts_with(RETRY_PREFIX)).collect()
-}
-
-async fn describe(groups: &Groups, group: &str, format: Format) -> anyhow::Result<()> {
+/// Returns the state of a group. Fails if no broker knows it.
+async fn require_group(groups: &Groups, group: &str) -> anyhow::Result<GroupDescription> {
     let described = groups.describe(group).await?;
     if described.settings.is_empty() && described.queues.is_empty() {
         bail!("consumer group {group} does not exist; gantry group list shows those that do");
     }
+    Ok(described)
+}
+
+async fn describe(groups: &Groups, group: &str, format: Format) -> anyhow::Result<()> {
+    let described = require_group(groups, group).await?;
     let members = groups.members(group).await?;
-    masters_away(described.without_master.iter().map(String::as_str));
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as i64;
-    let waits = |since: &Option<i64>| since.map(|since| (now - since).max(0));
-    let holder = |at: &Position| {
-        let queue = MessageQueue {
-            broker_name: at.broker_name.clone(),
-            queue_id: at.queue_id,
-            topic: at.topic.clone(),
-        };
-        members.holder(&queue).map(str::to_owned)
-    };
+    warn_without_master(described.without_master.iter().map(String::as_str));
+    let now = client::now_ms();
+    let age_ms = |since: &Option<i64>| since.map(|since| (now - since).max(0));
+    let assigned_consumer = |at: &Position| members.assigned_consumer(&at.queue()).map(str::to_owned);
     match format {
         Format::Json => described.queues.iter().try_for_each(|(at, since)| {
             output::json(&json!({

@@ -1,27 +1,26 @@
 //! `gantry message`: finds individual messages, shows their consumption state, and resends them.
 
 use clap::{Args, Subcommand};
-use client::again::{again, check, first_topic, is_on_its_way};
-use client::message::{Message, Received};
+use client::message::{Message, ReceivedMessage};
 use client::producer::{Producer, ProducerOptions};
+use client::resend::{check, is_in_internal_topic, original_topic, to_new_message};
 use client::routes::Routes;
 use client::search::Search;
 use client::tracks::{self, State, Track};
 use serde_json::json;
 
 use crate::expected::warn_if_partial;
-use crate::name_server::{masters_away, runtime};
+use crate::name_server::warn_without_master;
 use crate::output::{self, Format};
 use crate::table::table;
-use crate::whom;
 
+mod selector;
 mod target;
 mod text;
-mod which;
 
+use selector::Selector;
 pub use target::Targets;
 pub use text::one_line;
-use which::Which;
 
 /// Finds messages by id, key or offset, shows which groups have consumed them, and resends them.
 #[derive(Args)]
@@ -32,7 +31,7 @@ pub struct Arguments {
     #[arg(long, value_enum, default_value_t = Format::Text, global = true)]
     output: Format,
     #[command(flatten, next_help_heading = "Which cluster")]
-    whom: whom::Arguments,
+    target: crate::target::Arguments,
 }
 
 #[derive(Subcommand)]
@@ -62,56 +61,36 @@ enum Command {
     },
 }
 
-pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
+pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let format = arguments.output;
-    runtime()?.block_on(async {
-        let routes = arguments.whom.routes().await?;
-        warn_if_partial(&arguments.whom, &routes).await;
-        let search = Search::start(&routes).await?;
-        masters_away(search.without_master());
-        match &arguments.command {
-            Command::Find(which) => find(&which.find(&routes, &search).await?, format),
-            Command::Show(which) => show(&which.find(&routes, &search).await?, format),
-            Command::Consumers(which) => {
-                consumers(&search, &which.find(&routes, &search).await?, format).await
-            }
-            Command::Resend { which, to, dry_run } => {
-                let found = which.find(&routes, &search).await?;
-                let sending = Sending { routes, to: to.as_deref(), dry_run: *dry_run, format };
-                sending.resend(&found).await
-            }
+    let routes = arguments.target.routes().await?;
+    warn_if_partial(&arguments.target, &routes).await;
+    let search = Search::start(&routes).await?;
+    warn_without_master(search.without_master());
+    let (Command::Find(selector)
+    | Command::Show(selector)
+    | Command::Consumers(selector)
+    | Command::Resend { selector, .. }) = &arguments.command;
+    let found = selector.find(&routes, &search).await?;
+    match &arguments.command {
+        Command::Find(_) | Command::Show(_) if format == Format::Json => {
+            found.iter().try_for_each(|message| output::json(&text::to_json(message)))?
         }
-    })
-}
-
-fn find(messages: &[Received], format: Format) -> anyhow::Result<()> {
-    match format {
-        Format::Json => messages.iter().try_for_each(|message| output::json(&text::to_json(message)))?,
-        Format::Text => {
+        Command::Find(_) => {
             let header = ["ID", "STORED", "TOPIC", "TAG", "KEYS", "BROKER", "QUEUE", "OFFSET"];
-            let mut table = table(header, 6);
-            messages.iter().for_each(|message| {
-                table.add_row(text::row(message));
-            });
-            output::line(&table.trim_fmt())?;
+            output::line(&table(header, 6).add_rows(found.iter().map(text::row)).trim_fmt())?;
+        }
+        Command::Show(_) => output::line(&Vec::from_iter(found.iter().map(text::details)).join("\n\n"))?,
+        Command::Consumers(_) => consumers(&search, &found, format).await?,
+        Command::Resend { to, dry_run, .. } => {
+            resend(routes, &found, to.as_deref(), *dry_run, format).await?
         }
     }
     Ok(())
 }
 
-fn show(messages: &[Received], format: Format) -> anyhow::Result<()> {
-    match format {
-        Format::Json => messages.iter().try_for_each(|message| output::json(&text::to_json(message)))?,
-        Format::Text => {
-            let all: Vec<String> = messages.iter().map(text::everything).collect();
-            output::line(&all.join("\n\n"))?;
-        }
-    }
-    Ok(())
-}
-
-async fn consumers(search: &Search, found: &[Received], format: Format) -> anyhow::Result<()> {
-    for message in sent_ones(found) {
+async fn consumers(search: &Search, found: &[ReceivedMessage], format: Format) -> anyhow::Result<()> {
+    for message in original_records(found) {
         let tracks = tracks::tracks(search, message, found).await?;
         for unreachable in &tracks.unreachable {
             output::note(&format!("gantry: {unreachable}; retries on it are unknown"));
@@ -174,52 +153,45 @@ fn tracks_text(message: &ReceivedMessage, tracks: &[Track]) -> String {
     format!("{place}\n{}", table.trim_fmt())
 }
 
-/// A message that is to be sent again.
-struct Sending<'a> {
+async fn resend(
     routes: Routes,
-    to: Option<&'a str>,
+    found: &[ReceivedMessage],
+    to: Option<&str>,
     dry_run: bool,
     format: Format,
-}
-
-impl Sending<'_> {
-    async fn resend(&self, found: &[Received]) -> anyhow::Result<()> {
-        let message = the_one(found)?;
-        let id = one_line(&message.id);
-        let Some(topic) = self.to.or(first_topic(message)) else {
-            anyhow::bail!(
-                "message {id} in topic {} does not say which topic it was sent to; name one with --to TOPIC",
-                message.topic
-            );
-        };
-        Targets::start(&self.routes).await?.check(topic).await?;
-        let new = again(message, topic);
-        if self.format == Format::Text {
-            output::line(&in_words(message, &new, if self.dry_run { "would send" } else { "sending" }))?;
-        }
-        if self.dry_run {
-            return match self.format {
-                Format::Text => Ok(()),
-                Format::Json => {
-                    Ok(output::json(&json!({ "id": message.id, "topic": topic, "sent": false }))?)
-                }
-            };
-        }
-        let options = ProducerOptions { group: PRODUCER_GROUP.to_owned(), ..ProducerOptions::default() };
-        let receipt = Producer::new(self.routes.clone(), options).send(&new).await?;
-        let (broker, queue, offset) =
-            (&receipt.broker_name, receipt.sent.queue_id, receipt.sent.queue_offset);
-        match self.format {
-            Format::Text => {
-                output::line(&format!("stored {} in {broker} queue {queue} at {offset}", receipt.id))?
-            }
-            Format::Json => output::json(&json!({
-                "id": message.id, "topic": topic, "sent": true, "new_id": receipt.id, "broker": broker,
-                "queue": queue, "offset": offset,
-            }))?,
-        }
-        Ok(())
+) -> anyhow::Result<()> {
+    let message = single_message(found)?;
+    let id = one_line(&message.id);
+    let Some(topic) = to.or(original_topic(message)) else {
+        anyhow::bail!(
+            "message {id} in topic {} does not say which topic it was sent to; name one with --to TOPIC",
+            message.topic
+        );
+    };
+    Targets::start(&routes).await?.check(topic).await?;
+    let new = to_new_message(message, topic);
+    if format == Format::Text {
+        output::line(&describe_resend(message, &new, if dry_run { "would send" } else { "sending" }))?;
     }
+    if dry_run {
+        return match format {
+            Format::Text => Ok(()),
+            Format::Json => Ok(output::json(&json!({ "id": message.id, "topic": topic, "sent": false }))?),
+        };
+    }
+    let options = ProducerOptions { group: PRODUCER_GROUP.to_owned(), ..ProducerOptions::default() };
+    let receipt = Producer::new(routes, options).send(&new).await?;
+    let (broker, queue, offset) = (&receipt.broker_name, receipt.sent.queue_id, receipt.sent.queue_offset);
+    match format {
+        Format::Text => {
+            output::line(&format!("stored {} in {broker} queue {queue} at {offset}", receipt.id))?
+        }
+        Format::Json => output::json(&json!({
+            "id": message.id, "topic": topic, "sent": true, "new_id": receipt.id, "broker": broker,
+            "queue": queue, "offset": offset,
+        }))?,
+    }
+    Ok(())
 }
 
 /// Producer group of resent messages, as shown in the brokers' producer lists.

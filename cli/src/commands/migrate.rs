@@ -10,6 +10,7 @@
 //! | `reopen.rs` | `drain --undo`, which needs only the old cluster |
 //! | `declare.rs` | edits the manifest, in Kubernetes or in a file |
 
+mod acl;
 #[cfg(test)]
 mod cases;
 mod check;
@@ -17,13 +18,12 @@ mod consumers;
 mod copy;
 mod declare;
 mod drain;
-mod facts;
 mod join;
 mod observe;
 mod ordered;
 mod reopen;
-mod rights;
 mod runner;
+mod snapshot;
 mod status;
 mod step;
 
@@ -33,13 +33,12 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use client::Connections;
 
-use crate::login::Login;
-use crate::name_server::runtime;
-use crate::whom;
+use crate::credentials::Login;
+use crate::{target, time};
 use declare::Manifest;
-use facts::{Choices, Membership, Side};
 use observe::{Observer, OldCluster};
 use runner::Runner;
+use snapshot::{Registration, Side, StageOptions};
 
 /// Replaces a running RocketMQ cluster with this one, without touching its clients.
 ///
@@ -71,10 +70,10 @@ pub struct Arguments {
     #[arg(long, value_name = "NAME", global = true, value_delimiter = ',')]
     abandon: Vec<String>,
     /// How long clients need to act on a new route: 30 s to fetch it and 20 s to rebalance, by default
-    #[arg(long, value_name = "DURATION", global = true, default_value = "60s", value_parser = duration)]
+    #[arg(long, value_name = "DURATION", global = true, default_value = "60s", value_parser = time::duration)]
     route_time: Duration,
-    /// When a stage stops waiting and fails; nothing is undone then
-    #[arg(long, value_name = "DURATION", global = true, default_value = "24h", value_parser = duration)]
+    /// How long a stage waits before it fails; nothing is rolled back
+    #[arg(long, value_name = "DURATION", global = true, default_value = "24h", value_parser = time::duration)]
     timeout: Duration,
     #[command(flatten)]
     target: target::Arguments,
@@ -114,14 +113,10 @@ enum Stage {
     Status,
 }
 
-pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    runtime()?.block_on(run_stage(arguments))
-}
-
-async fn run_stage(arguments: &Arguments) -> anyhow::Result<()> {
-    let (old, choices) = (arguments.old_cluster()?, arguments.choices()?);
-    let is_ordered = !choices.ordered.is_empty();
-    let new = arguments.whom.routes_of_cluster();
+pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    let (old, options) = (arguments.old_cluster()?, arguments.options()?);
+    let is_ordered = !options.ordered.is_empty();
+    let new = arguments.target.routes_of_cluster();
     if matches!(arguments.stage, Stage::Drain { undo: true }) && !is_ordered {
         return reopen::reopen(&old, new).await;
     }
@@ -183,8 +178,4 @@ impl Arguments {
             route_time: self.route_time,
         })
     }
-}
-
-fn duration(text: &str) -> Result<Duration, String> {
-    manifest::units::parse_duration(text).ok_or_else(|| "give a duration such as 90s, 10m or 2h".to_owned())
 }

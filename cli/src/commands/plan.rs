@@ -8,20 +8,18 @@ use clap::Args;
 use manifest::documents::Documents;
 use manifest::{Bundle, Problems, Validated};
 use planner::Timestamp;
-use planner::access::Issue;
-use planner::facts::{Facts, Observed, OperatorSettings};
-use planner::object::ObjectRef;
-use planner::rehearse::{Moment, Rehearsal, new_cluster, rehearse, settled};
-use planner::report::{Report, objects};
+use planner::access::SecretWrite;
+use planner::dry_run::report::{Report, objects};
+use planner::dry_run::{DryRun, TimelineEntry, new_cluster, settled, simulate};
+use planner::observed::{Observed, ObservedObject, OperatorSettings};
 use planner::step::Action;
 use serde_json::{Value, json};
 
-use crate::exit::in_words;
-use crate::kubernetes::view::View;
-use crate::kubernetes::{Kubernetes, Place};
-use crate::manifest_file;
-use crate::name_server::runtime;
+use crate::exit::format_error;
+use crate::kubernetes::view::observe;
+use crate::kubernetes::{KubeOptions, Kubernetes};
 use crate::output::{self, Format};
+use crate::{block_on, manifest_file};
 
 mod documents;
 mod effective;
@@ -71,29 +69,24 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<u8> {
 fn plan(arguments: &Arguments) -> anyhow::Result<u8> {
     let Bundle { cluster: after, documents } = match load(&arguments.file)? {
         Ok(after) => after,
-        Err(problems) => return refuse(arguments, &problems),
+        Err(problems) => return show(arguments, &rejection_report(&problems)),
     };
     if arguments.effective {
         effective::show(&after, arguments.output)?;
         return Ok(0);
     }
-    let now = now()?;
+    let now = Timestamp::from_second(Timestamp::now().as_second())?;
     let mut former = Documents::default();
     let mut report = if arguments.live {
-        runtime()?.block_on(live(arguments, after, now))?
+        block_on(live(arguments, after, now))?
+    } else if let Some(old) = &arguments.from {
+        let before = load(old)?.map_err(|problems| {
+            anyhow::anyhow!("manifest {} cannot be used:{}", old.display(), output::indented(&problems.0))
+        })?;
+        former = before.documents;
+        plan_change(&before.cluster, &after, now)?
     } else {
-        match &arguments.from {
-            Some(old) => match load(old)? {
-                Ok(before) => {
-                    former = before.documents;
-                    from(&before.cluster, &after, now)?
-                }
-                Err(problems) => {
-                    anyhow::bail!("manifest {} cannot be used:{}", old.display(), lines(&problems))
-                }
-            },
-            None => anew(&after, now),
-        }
+        plan_creation(&after, now)
     };
     if arguments.live && documents != former {
         report.notes.push(
@@ -113,18 +106,14 @@ fn show(arguments: &Arguments, report: &Report) -> anyhow::Result<u8> {
         Format::Text => {}
     }
     if !report.refused.is_empty() {
-        let refused: String = report.refused.iter().map(|text| format!("\n  {text}")).collect();
+        let refused = output::indented(&report.refused);
         output::note(&format!("gantry: {} is refused:{refused}", arguments.file.display()));
         return Ok(REJECTED);
     }
     Ok(if report.is_empty() { 0 } else { CHANGES })
 }
 
-fn refuse(arguments: &Arguments, problems: &Problems) -> anyhow::Result<u8> {
-    show(arguments, &refused(problems))
-}
-
-fn refused(problems: &Problems) -> Report {
+fn rejection_report(problems: &Problems) -> Report {
     let refused = problems.0.iter().map(ToString::to_string).collect();
     Report { refused, ..Report::default() }
 }
@@ -133,28 +122,17 @@ fn load(file: &Path) -> anyhow::Result<Result<Bundle, Problems>> {
     Ok(manifest::load_all(&manifest_file::read(file)?))
 }
 
-fn lines(problems: &Problems) -> String {
-    problems.0.iter().map(|problem| format!("\n  {problem}")).collect()
-}
-
-/// The clock, for windows of restarts and revisions of settings.
-fn now() -> anyhow::Result<Timestamp> {
-    let since =
-        std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).context("read the clock")?;
-    Timestamp::from_second(i64::try_from(since.as_secs())?).context("read the clock")
-}
-
-/// An operator as it usually is, where nobody is asked.
-fn usual_operator() -> OperatorSettings {
+/// Operator settings assumed for offline plans.
+fn default_operator() -> OperatorSettings {
     OperatorSettings { monitoring_kinds: true, certificate_kind: true, ..OperatorSettings::default() }
 }
 
-/// A cluster that is made anew.
-fn anew(after: &Validated, now: Timestamp) -> Report {
-    let facts = new_cluster(after, &usual_operator());
-    let rehearsal = rehearse(after, &facts, now);
-    let objects = changed(&facts, &rehearsal, &BTreeMap::new());
-    without_kubernetes(finish(after, Report::of(&facts, &rehearsal, Vec::new(), objects)))
+/// Plans the creation of a new cluster.
+fn plan_creation(after: &Validated, now: Timestamp) -> Report {
+    let observed = new_cluster(after, &default_operator());
+    let dry_run = simulate(after, &observed, now);
+    let objects = objects::changes(&observed.objects, &dry_run.after.objects, &BTreeMap::new());
+    add_offline_notes(finish(after, Report::of(&observed, &dry_run, Vec::new(), objects)))
 }
 
 /// Plans the change from a cluster that runs the manifest `before`.
@@ -173,11 +151,11 @@ fn plan_change(before: &Validated, after: &Validated, now: Timestamp) -> anyhow:
     if before.cluster().spec.stopped {
         observed = simulate(before, &observed, now).after;
     }
-    facts.cluster.generation += 1;
-    facts.cluster.annotations = after.cluster().metadata.annotations.clone().unwrap_or_default();
-    let rehearsal = rehearse(after, &facts, now);
-    let owned = facts.objects.iter().map(|(reference, observed)| (reference.clone(), observed.json.clone()));
-    let objects = changed(&facts, &rehearsal, &owned.collect());
+    observed.cluster.generation += 1;
+    observed.cluster.annotations = after.cluster().metadata.annotations.clone().unwrap_or_default();
+    let dry_run = simulate(after, &observed, now);
+    let owned = observed.objects.iter().map(|(reference, object)| (reference.clone(), object.json.clone()));
+    let objects = objects::changes(&observed.objects, &dry_run.after.objects, &owned.collect());
     let fields = manifest::changes(before, after);
     Ok(add_offline_notes(finish(after, Report::of(&observed, &dry_run, fields, objects))))
 }
@@ -230,15 +208,14 @@ async fn live(arguments: &Arguments, after: Validated, now: Timestamp) -> anyhow
     {
         return Ok(rejection_report(&problems));
     }
-    let view = View::read(&kubernetes, &json).await?;
-    let mut facts = view.facts();
+    let (mut observed, accepted) = observe(&kubernetes, &json).await?;
     let fields = before.as_ref().map(|before| manifest::changes(before, &after)).unwrap_or_default();
     if !fields.is_empty() || before.is_err() {
         observed.cluster.generation += 1;
     }
-    facts.cluster.annotations.extend(after.cluster().metadata.annotations.clone().unwrap_or_default());
-    // What runs is of the last manifest that was accepted.
-    let running = view.accepted.as_ref().map(|spec| json!({ "metadata": json["metadata"], "spec": spec }));
+    observed.cluster.annotations.extend(after.cluster().metadata.annotations.clone().unwrap_or_default());
+    // The running objects come from the last accepted manifest.
+    let running = accepted.as_ref().map(|spec| json!({ "metadata": json["metadata"], "spec": spec }));
     let running = running.and_then(|json| manifest::read(&json).ok()).or(before.ok());
     let owned = running.map(|running| planner::objects(&running, &observed, now)).unwrap_or_default();
     let owned = owned.into_iter().map(|object| (object.reference, object.json)).collect();
@@ -246,8 +223,9 @@ async fn live(arguments: &Arguments, after: Validated, now: Timestamp) -> anyhow
     if find_name_conflicts(&kubernetes, &mut observed, &dry_run).await? {
         dry_run = simulate(&after, &observed, now);
     }
-    let mut report = Report::of(&facts, &rehearsal, fields, changed(&facts, &rehearsal, &owned));
-    if facts.cluster.deleting {
+    let objects = objects::changes(&observed.objects, &dry_run.after.objects, &owned);
+    let mut report = Report::of(&observed, &dry_run, fields, objects);
+    if observed.cluster.deleting {
         report.notes.push("the cluster is being deleted".to_owned());
     }
     let ready = observed.cluster.status.conditions.iter().find(|condition| condition.kind == "Ready");
@@ -290,14 +268,6 @@ async fn find_name_conflicts(
         }
     }
     Ok(found)
-}
-
-fn changed(
-    facts: &Facts,
-    rehearsal: &Rehearsal,
-    owned: &BTreeMap<ObjectRef, Value>,
-) -> Vec<objects::ObjectChange> {
-    objects::changes(&facts.objects, &rehearsal.after.objects, owned)
 }
 
 /// Adds notes about settings that affect how the plan is carried out.

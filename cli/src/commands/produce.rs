@@ -1,6 +1,6 @@
 //! `gantry produce`: sends messages sequentially and prints where each was stored.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use clap::Args;
 use client::broker::Durability;
@@ -9,7 +9,7 @@ use client::producer::{Producer, ProducerOptions, Receipt};
 use protocol::properties::names;
 use serde_json::json;
 
-use crate::name_server::{runtime, wait_until_known};
+use crate::name_server::wait_until_known;
 use crate::output::{self, Format};
 use crate::{target, time};
 
@@ -40,8 +40,8 @@ pub struct Arguments {
     #[arg(long = "property", value_name = "NAME=VALUE", value_parser = property)]
     properties: Vec<(String, String)>,
     /// Delivers each message this long after it was sent: 30s, 90m, 2h, 3d
-    #[arg(long, value_name = "DURATION", value_parser = delay)]
-    delay: Option<i64>,
+    #[arg(long, value_name = "DURATION", value_parser = time::duration)]
+    delay: Option<Duration>,
     /// Delivers the messages at this time, in UTC: 2027-01-31T09:00:00Z
     #[arg(long, value_name = "TIME", conflicts_with = "delay", value_parser = time)]
     deliver_at: Option<i64>,
@@ -52,27 +52,25 @@ pub struct Arguments {
     output: Format,
 }
 
-pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    runtime()?.block_on(async {
-        let options = ProducerOptions { group: "gantry-produce".to_owned(), ..ProducerOptions::default() };
-        let routes = arguments.whom.routes().await?;
-        let producer = Producer::new(routes.clone(), options);
-        let started = Instant::now();
-        for number in 1..=arguments.count {
-            let receipt = producer.send(&message(arguments, number)).await?;
-            report(arguments, &receipt)?;
-        }
-        let seconds = started.elapsed().as_secs_f64();
-        if arguments.count > 0 {
-            // The first message may have made the topic.
-            wait_until_known(&routes, &arguments.topic).await?;
-        }
-        if arguments.output == Format::Text && arguments.count > 1 {
-            let rate = arguments.count as f64 / seconds.max(0.001);
-            output::line(&format!("{} messages in {seconds:.2} s, {rate:.0} per second", arguments.count))?;
-        }
-        Ok(())
-    })
+pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    let options = ProducerOptions { group: "gantry-produce".to_owned(), ..ProducerOptions::default() };
+    let routes = arguments.target.routes().await?;
+    let producer = Producer::new(routes.clone(), options);
+    let started = Instant::now();
+    for number in 1..=arguments.count {
+        let receipt = producer.send(&message(arguments, number)).await?;
+        report(arguments, &receipt)?;
+    }
+    let seconds = started.elapsed().as_secs_f64();
+    if arguments.count > 0 {
+        // The first message may have auto-created the topic.
+        wait_until_known(&routes, &arguments.topic).await?;
+    }
+    if arguments.output == Format::Text && arguments.count > 1 {
+        let rate = arguments.count as f64 / seconds.max(0.001);
+        output::line(&format!("{} messages in {seconds:.2} s, {rate:.0} per second", arguments.count))?;
+    }
+    Ok(())
 }
 
 fn message(arguments: &Arguments, number: u64) -> Message {
@@ -80,7 +78,8 @@ fn message(arguments: &Arguments, number: u64) -> Message {
         Some(size) => vec![b'x'; size as usize],
         None => arguments.body.replace("{n}", &number.to_string()).into_bytes(),
     };
-    let times = [(names::TIMER_DELAY_MS, arguments.delay), (names::TIMER_DELIVER_MS, arguments.deliver_at)];
+    let delay_ms = arguments.delay.map(|delay| i64::try_from(delay.as_millis()).unwrap_or(i64::MAX));
+    let times = [(names::TIMER_DELAY_MS, delay_ms), (names::TIMER_DELIVER_MS, arguments.deliver_at)];
     let time = times.into_iter().find_map(|(name, ms)| Some((name.to_owned(), ms?.to_string())));
     Message {
         tag: arguments.tag.clone(),
@@ -106,10 +105,10 @@ fn report(arguments: &Arguments, receipt: &Receipt) -> std::io::Result<()> {
         Format::Text if arguments.count <= MAX_LINES || caveat.is_some() => {
             let caveat = caveat.map(|caveat| format!(", but {caveat}")).unwrap_or_default();
             let (queue, offset) = (sent.queue_id, sent.queue_offset);
-            // A timer gets its offset in the queue when it is delivered.
-            let place = match arguments.delay.or(arguments.deliver_at) {
-                Some(_) => format!("for queue {queue}"),
-                None => format!("queue {queue} at {offset}"),
+            // A timer message gets its queue offset when it is delivered.
+            let place = match arguments.delay.is_some() || arguments.deliver_at.is_some() {
+                true => format!("for queue {queue}"),
+                false => format!("queue {queue} at {offset}"),
             };
             output::line(&format!("stored {id} in {broker_name} {place}{caveat}"))
         }
@@ -117,12 +116,8 @@ fn report(arguments: &Arguments, receipt: &Receipt) -> std::io::Result<()> {
     }
 }
 
-fn delay(text: &str) -> Result<i64, &'static str> {
-    utc::span(text).ok_or("must be a number and a unit, as 30s, 90m, 2h or 3d")
-}
-
 fn time(text: &str) -> Result<i64, &'static str> {
-    let time = utc::parse(text, 0).ok().filter(|_| utc::span(text).is_none());
+    let time = client::format::parse_utc(text);
     time.ok_or("must be a time in UTC, as 2027-01-31T09:00:00Z; for a duration use --delay")
 }
 

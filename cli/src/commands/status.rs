@@ -7,9 +7,8 @@ use client::routes::Routes;
 use client::{Connections, format};
 use comfy_table::CellAlignment;
 
-use crate::exit::{DEGRADED, Failure};
+use crate::exit::ensure_healthy;
 use crate::expected;
-use crate::name_server::runtime;
 use crate::output::{self, Format};
 use crate::table::table;
 use crate::target::{self, Target};
@@ -35,14 +34,14 @@ pub struct Arguments {
     output: Format,
 }
 
-pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    match whom::whom(&arguments.whom, arguments.name.as_ref())? {
-        Whom::NameServer { address, cluster } => {
-            let routes = Routes::new(Connections::new(arguments.whom.login.options()?), &address);
-            runtime()?.block_on(by_name_server(&routes, cluster.as_deref(), arguments.output))
+pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    match target::resolve(&arguments.target, arguments.name.as_ref())? {
+        Target::NameServer { address, cluster } => {
+            let routes = Routes::new(Connections::new(arguments.target.login.options()?), &address);
+            by_name_server(&routes, cluster.as_deref(), arguments.output).await
         }
-        Whom::Kubernetes { name, place } => {
-            runtime()?.block_on(cluster::show(&place, name.as_deref(), arguments.watch, arguments.output))
+        Target::Kubernetes { name, kube_options } => {
+            cluster::show(&kube_options, name.as_deref(), arguments.watch, arguments.output).await
         }
     }
 }
@@ -69,11 +68,7 @@ async fn by_name_server(routes: &Routes, cluster: Option<&str>, format: Format) 
     let frontends = local_status.iter().filter(|_| format == Format::Text).flat_map(cluster::frontends);
     frontends.for_each(|line| output::note(&line));
     status.attention.iter().for_each(|found| output::note(&format!("gantry: {found}")));
-    if status.problems.is_empty() {
-        return Ok(());
-    }
-    let lines = status.problems.iter().map(|problem| format!("\n  {problem}")).collect::<String>();
-    Err(Failure::because(DEGRADED, format!("not all is as it should be:{lines}")))
+    ensure_healthy(&status.problems)
 }
 
 fn write_table(status: &Status) -> std::io::Result<()> {

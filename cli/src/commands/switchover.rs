@@ -5,14 +5,13 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use clap::Args;
 use manifest::cluster::status::GroupStatus;
-use planner::facts::ClusterFacts;
 use planner::labels::{ELECT_UNCLEAN, SWITCHOVER};
-use planner::request::Request;
+use planner::observed::ObservedCluster;
+use planner::observed::switchover::Request;
 use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::name_server::runtime;
-use crate::operated::{Operated, condition};
+use crate::managed_cluster::{ManagedCluster, condition};
 use crate::output::{self, Format};
 use crate::target;
 
@@ -54,16 +53,14 @@ struct Outcome<'a> {
     changed: bool,
 }
 
-pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    runtime()?.block_on(async {
-        let (operated, cluster) = Operated::find(&arguments.whom).await?;
-        let before = find_group(&cluster, &arguments.group)?;
-        let after = match decide_request(before, arguments)? {
-            Some(request) => carry_out(&operated, &cluster, request, arguments).await?,
-            None => before.clone(),
-        };
-        Ok(show(before, &after, arguments.output)?)
-    })
+pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    let (managed, cluster) = ManagedCluster::find(&arguments.target).await?;
+    let before = find_group(&cluster, &arguments.group)?;
+    let after = match decide_request(before, arguments)? {
+        Some(request) => execute(&managed, &cluster, request, arguments).await?,
+        None => before.clone(),
+    };
+    Ok(show(before, &after, arguments.output)?)
 }
 
 fn find_group<'a>(cluster: &'a ObservedCluster, given: &str) -> anyhow::Result<&'a GroupStatus> {

@@ -12,7 +12,7 @@ use protocol::names::{MAX_TOPIC, illegal_character};
 use serde_json::json;
 
 use crate::expected::warn_if_partial;
-use crate::name_server::{find_topic, masters_away, runtime, wait_until_known, wait_until_shown};
+use crate::name_server::{find_topic, wait_for_route, wait_until_known, warn_without_master};
 use crate::output::{self, Format};
 use crate::table::table;
 use crate::target;
@@ -51,20 +51,18 @@ enum Command {
     Describe { topic: String },
 }
 
-pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
+pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let format = arguments.output;
-    runtime()?.block_on(async {
-        let routes = arguments.whom.routes().await?;
-        warn_if_partial(&arguments.whom, &routes).await;
-        match &arguments.command {
-            Command::List { all } => list(&routes, *all, format).await,
-            Command::Create { topic, queues } => {
-                create(&routes, &TopicWish { topic: topic.clone(), queues: *queues }, format).await
-            }
-            Command::Delete { topic } => delete(&routes, topic, format).await,
-            Command::Describe { topic } => describe(&routes, topic, format).await,
+    let routes = arguments.target.routes().await?;
+    warn_if_partial(&arguments.target, &routes).await;
+    match &arguments.command {
+        Command::List { all } => list(&routes, *all, format).await,
+        Command::Create { topic, queues } => {
+            create(&routes, &TopicUpdate { topic: topic.clone(), queues: *queues }, format).await
         }
-    })
+        Command::Delete { topic } => delete(&routes, topic, format).await,
+        Command::Describe { topic } => describe(&routes, topic, format).await,
+    }
 }
 
 fn scope(routes: &Routes) -> Scope {

@@ -1,18 +1,17 @@
 //! `gantry transaction`: shows open transactions, and those that the broker discarded after too many checks.
 
 use std::collections::BTreeMap;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::bail;
 use clap::{Args, Subcommand};
-use client::transactions::{GivenUp, Open, Transactions};
-use client::words;
+use client::format;
+use client::now_ms;
+use client::transactions::{DiscardedTransaction, Open, Transactions};
 use protocol::bodies::open_transactions::{OpenTransaction, OpenTransactionsOfGroup};
 use protocol::properties::names;
 use serde_json::{Value, json};
 
 use crate::expected::warn_if_partial;
-use crate::name_server::runtime;
 use crate::output::{self, Format};
 use crate::table::table;
 use crate::{target, time};
@@ -54,19 +53,17 @@ enum Command {
     },
 }
 
-pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
+pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let format = arguments.output;
-    runtime()?.block_on(async {
-        let routes = arguments.whom.routes().await?;
-        warn_if_partial(&arguments.whom, &routes).await;
-        let transactions = Transactions::new(routes);
-        match &arguments.command {
-            Command::List { group: None, .. } => count_all(&transactions, format).await,
-            Command::List { group: Some(group), count } => list(&transactions, group, *count, format).await,
-            Command::Describe { id } => describe(&transactions, id, format).await,
-            Command::Check { id } => check(&transactions, id, format).await,
-        }
-    })
+    let routes = arguments.target.routes().await?;
+    warn_if_partial(&arguments.target, &routes).await;
+    let transactions = Transactions::new(routes);
+    match &arguments.command {
+        Command::List { group: None, .. } => count_all(&transactions, format).await,
+        Command::List { group: Some(group), count } => list(&transactions, group, *count, format).await,
+        Command::Describe { id } => describe(&transactions, id, format).await,
+        Command::Check { id } => check(&transactions, id, format).await,
+    }
 }
 
 /// A transaction and its current state.
@@ -295,7 +292,7 @@ async fn find_one(transactions: &Transactions, id: &str) -> anyhow::Result<Trans
     match find(transactions, None).await?.into_iter().find(|transaction| transaction.has_id(id)) {
         Some(found) => Ok(found),
         None => bail!(
-            "no transaction {id} is open or was given up: it has a verdict, or there never was one; gantry transaction \
+            "no transaction {id} is open or was given up: it is resolved, or it never existed; gantry transaction \
              list shows those that there are"
         ),
     }
@@ -363,10 +360,6 @@ async fn check(transactions: &Transactions, id: &str, format: Format) -> anyhow:
         ));
     }
     Ok(())
-}
-
-fn now_ms() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as i64
 }
 
 fn since(ms: i64, now_ms: i64) -> String {

@@ -17,9 +17,8 @@ use manifest::{Bundle, Validated};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::exit::{BAD_MANIFEST, CANNOT_START, Failure, MEMBER_FAILED};
-use crate::manifest_file;
-use crate::name_server::runtime;
 use crate::output::{self, Format};
+use crate::{block_on, manifest_file};
 use lines::{Line, Summary, longest_name};
 use watched::WatchedFile;
 
@@ -74,7 +73,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     options.data = arguments.data.clone();
     options.secrets = arguments.secrets.iter().cloned().collect();
     options.port_offset = arguments.port_offset;
-    runtime()?.block_on(run_cluster(&manifest, file, options, arguments))
+    block_on(run_cluster(&manifest, file, options, arguments))
 }
 
 fn parse_named_dir(text: &str) -> Result<(String, PathBuf), &'static str> {
@@ -84,8 +83,8 @@ fn parse_named_dir(text: &str) -> Result<(String, PathBuf), &'static str> {
 
 fn read_manifest(which: &str, text: &str) -> anyhow::Result<Bundle> {
     manifest::load_all(text).map_err(|problems| {
-        let lines = problems.0.iter().map(|problem| format!("\n  {problem}")).collect::<String>();
-        Failure::because(BAD_MANIFEST, format!("manifest {which} cannot be used:{lines}"))
+        let lines = output::indented(&problems.0);
+        Failure::with_status(BAD_MANIFEST, format!("manifest {which} cannot be used:{lines}"))
     })
 }
 

@@ -22,6 +22,11 @@ const MANAGER: &str = "gantry-cli";
 /// Remedy shown when no kubeconfig is usable.
 const REMEDY: &str = "set KUBECONFIG to a kubeconfig, or choose one of its contexts with --context";
 
+/// A built-in Kubernetes kind that can be listed.
+pub trait BuiltIn: kube::Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug {}
+
+impl<K: kube::Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug> BuiltIn for K {}
+
 /// An API server client, bound to a namespace.
 #[derive(Clone)]
 pub struct Kubernetes {
@@ -102,9 +107,7 @@ impl Kubernetes {
     pub async fn clusters_where_allowed(&self) -> anyhow::Result<Vec<Value>> {
         let everywhere: Api<DynamicObject> = Api::all_with(self.client.clone(), &clusters());
         match self.list_if_allowed(everywhere, "clusters", &ListParams::default()).await? {
-            Some(list) => {
-                list.iter().map(|object| serde_json::to_value(object).context("read a cluster")).collect()
-            }
+            Some(list) => to_json(&list).context("read a cluster"),
             None => self.clusters().await,
         }
     }
@@ -112,8 +115,8 @@ impl Kubernetes {
     /// Returns all clusters of the namespace.
     pub async fn clusters(&self) -> anyhow::Result<Vec<Value>> {
         let list = self.api(&clusters()).list(&ListParams::default()).await;
-        let list = list.map_err(|error| self.in_words("list clusters", error))?;
-        list.items.iter().map(|object| serde_json::to_value(object).context("read a cluster")).collect()
+        let list = list.map_err(|error| self.describe_error("list clusters", error))?;
+        to_json(&list.items).context("read a cluster")
     }
 
     /// Fetches a cluster. Returns `None` if it does not exist.
@@ -163,18 +166,14 @@ impl Kubernetes {
     /// Lists a cluster's owned objects of one kind. Returns `None` if the API server does not know the kind.
     pub async fn owned_objects(&self, kind: Kind, cluster: &str) -> anyhow::Result<Option<Vec<Value>>> {
         let resource = resource(kind.api_version(), kind.as_str(), kind.plural());
-        let (api, params) = (self.api(&resource), of_cluster(cluster));
-        let to_json = |object: Result<Value, serde_json::Error>| object.context("read a child");
-        // Nobody needs what is in them.
-        let listed: Result<Vec<_>, _> = match kind {
-            Kind::Secret => api
-                .list_metadata(&params)
-                .await
-                .map(|list| list.items.iter().map(serde_json::to_value).collect()),
-            _ => api.list(&params).await.map(|list| list.items.iter().map(serde_json::to_value).collect()),
+        let (api, params) = (self.api(&resource), cluster_selector(cluster));
+        // Only the metadata of Secrets is needed.
+        let listed = match kind {
+            Kind::Secret => api.list_metadata(&params).await.map(|list| to_json(&list.items)),
+            _ => api.list(&params).await.map(|list| to_json(&list.items)),
         };
         match listed {
-            Ok(objects) => Ok(Some(objects.into_iter().map(to_json).collect::<Result<_, _>>()?)),
+            Ok(objects) => objects.map(Some).context("read an owned object"),
             Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),
             // Few clusters have a Certificate, and the user's RBAC role need not cover cert-manager.
             Err(kube::Error::Api(status)) if status.code == 403 && kind == Kind::Certificate => Ok(None),
@@ -201,10 +200,7 @@ impl Kubernetes {
     /// Lists objects of a built-in kind in the namespace.
     pub async fn list<K>(&self, what: &str, params: &ListParams) -> anyhow::Result<Vec<K>>
     where
-        K: kube::Resource<DynamicType = (), Scope = NamespaceResourceScope>
-            + Clone
-            + DeserializeOwned
-            + Debug,
+        K: BuiltIn<Scope = NamespaceResourceScope>,
     {
         let api: Api<K> = Api::namespaced(self.client.clone(), &self.namespace);
         let listed = api.list(params).await;
@@ -214,7 +210,7 @@ impl Kubernetes {
     /// Lists objects cluster-wide. Returns `None` if that is forbidden.
     pub async fn list_everywhere<K>(&self, what: &str, params: &ListParams) -> anyhow::Result<Option<Vec<K>>>
     where
-        K: kube::Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug,
+        K: BuiltIn,
     {
         self.list_if_allowed(Api::all(self.client.clone()), what, params).await
     }
@@ -222,10 +218,7 @@ impl Kubernetes {
     /// Lists objects in all namespaces, or in this one if that is forbidden. Returns an empty list if both are.
     pub async fn list_where_allowed<K>(&self, what: &str, params: &ListParams) -> anyhow::Result<Vec<K>>
     where
-        K: kube::Resource<DynamicType = (), Scope = NamespaceResourceScope>
-            + Clone
-            + DeserializeOwned
-            + Debug,
+        K: BuiltIn<Scope = NamespaceResourceScope>,
     {
         if let Some(all) = self.list_everywhere(what, params).await? {
             return Ok(all);
@@ -292,4 +285,8 @@ fn clusters() -> ApiResource {
 fn resource(api_version: &str, kind: &str, plural: &str) -> ApiResource {
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
     ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(group, version, kind), plural)
+}
+
+fn to_json(objects: &[impl serde::Serialize]) -> serde_json::Result<Vec<Value>> {
+    objects.iter().map(serde_json::to_value).collect()
 }

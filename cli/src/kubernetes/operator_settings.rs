@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use manifest::cluster::ClusterStatus;
-use planner::facts::{Observed, OperatorSettings};
 use planner::object::{Kind, ObjectRef};
+use planner::observed::{ObservedObject, OperatorSettings};
 use serde_json::Value;
 
 /// Returns the inferred settings, with defaults for those that cannot be inferred.

@@ -7,8 +7,8 @@ mod laptop;
 use std::process::Output;
 
 use api_server::{ApiServer, CLUSTERS};
-use planner::facts::{Facts, OperatorSettings};
-use planner::rehearse::settled;
+use planner::dry_run::settled;
+use planner::observed::{Observed, OperatorSettings};
 use serde_json::{Value, json};
 
 fn document(edits: &[(&str, Value)]) -> Value {
@@ -76,13 +76,13 @@ fn live_plan_matches_offline_plan() {
             assert_eq!(live.1[part], offline.1[part], "{edit:?} {part}");
         }
     }
-    let asked = server.asked.lock().unwrap();
-    assert!(asked.iter().all(|(request, _)| request.starts_with("GET ")), "a plan only reads");
-    let of_secrets = || asked.iter().filter(|(request, _)| request.contains("/secrets"));
+    let requests = server.store.lock().requests.clone();
+    assert!(requests.iter().all(|request| request.method == "GET"), "a plan only reads");
+    let of_secrets = || requests.iter().filter(|request| request.path.contains("/secrets"));
     assert!(of_secrets().count() > 0);
     assert!(
-        of_secrets().all(|(_, what)| what.contains("PartialObjectMetadata")),
-        "nobody looks into secrets"
+        of_secrets().all(|request| request.accept.contains("PartialObjectMetadata")),
+        "only the metadata of Secrets is read"
     );
 }
 
@@ -102,9 +102,9 @@ fn live_plan_rejects_a_name_conflict() {
     let server = server();
     let services = "/api/v1/namespaces/messaging/services/mq-broker-2-0";
     server
-        .objects
+        .store
         .lock()
-        .unwrap()
+        .objects
         .insert(services.to_owned(), json!({ "metadata": { "name": "mq-broker-2-0" } }));
     server.file("new.yaml", &document(&[("brokers.groups", json!(3))]));
     let output = server.gantry(&["plan", "new.yaml", "--live"]);
@@ -152,6 +152,7 @@ fn status_shows_conditions_groups_and_members() {
 fn explain_finds_a_down_operator_by_its_lease() {
     const EVERYWHERE: &str = "/apis/coordination.k8s.io/v1/leases";
     const HERE: &str = "/apis/coordination.k8s.io/v1/namespaces/messaging/leases";
+    const OF_OPERATORS: &str = "/apis/coordination.k8s.io/v1/namespaces/operators/leases";
     let lease = |name: &str, labels: Value, renewed: &str| {
         json!({ "metadata": { "name": name, "namespace": "operators", "labels": labels }, "spec": {
             "holderIdentity": "x", "leaseDurationSeconds": 15, "renewTime": format!("{renewed}T00:00:00.000000Z"),
@@ -176,14 +177,21 @@ fn explain_finds_a_down_operator_by_its_lease() {
     ];
     for (name, place, leases, expected) in cases {
         let server = server();
-        let forbidden = json!({ "kind": "Status", "status": "Failure", "code": 403, "reason": "Forbidden", "message": "no" });
-        let mut objects = server.objects.lock().unwrap();
-        objects.insert(EVERYWHERE.to_owned(), forbidden);
-        objects.insert(place.to_owned(), json!({ "kind": "List", "metadata": {}, "items": leases }));
-        drop(objects);
-        let words = said(&server.gantry(&["explain", "mq"]));
-        assert_eq!(words.contains("OperatorDown"), expected.is_some(), "{name}: {words}");
-        assert!(words.contains(expected.unwrap_or_default()), "{name}: {words}");
+        let mut store = server.store.lock();
+        store.objects.retain(|path, _| !path.contains("/leases/"));
+        if place == HERE {
+            store.failures.insert(format!("GET {EVERYWHERE}"), 403);
+        }
+        for lease in leases {
+            let collection = if place == HERE { HERE } else { OF_OPERATORS };
+            store
+                .objects
+                .insert(format!("{collection}/{}", lease["metadata"]["name"].as_str().unwrap()), lease);
+        }
+        drop(store);
+        let output_text = combined_output(&server.gantry(&["explain", "mq"]));
+        assert_eq!(output_text.contains("OperatorDown"), expected.is_some(), "{name}: {output_text}");
+        assert!(output_text.contains(expected.unwrap_or_default()), "{name}: {output_text}");
     }
 }
 
@@ -236,11 +244,11 @@ fn omitted_cluster_name_lists_the_candidates() {
     let of = |name: &str| json!({ "apiVersion": "gantry.rs/v1alpha1", "kind": "RocketMQCluster", "metadata": { "name": name } });
     let cases = [
         (vec![], "gantry: there is no cluster in namespace messaging (-n names another)\n"),
-        (vec![of("a"), of("b")], "gantry: name one of the clusters in namespace messaging: a, b\n"),
+        (vec!["a", "b"], "gantry: name one of the clusters in namespace messaging: a, b\n"),
     ];
     for (clusters, expected) in cases {
-        let list = json!({ "apiVersion": "v1", "kind": "List", "metadata": {}, "items": clusters });
-        server.objects.lock().unwrap().insert(CLUSTERS.to_owned(), list);
+        server.store.lock().objects =
+            clusters.iter().map(|name| (format!("{CLUSTERS}/{name}"), of(name))).collect();
         let output = server.gantry(&["explain"]);
         assert_eq!((output.status.code(), text(&output.stderr).as_str()), (Some(1), expected));
     }
@@ -249,6 +257,8 @@ fn omitted_cluster_name_lists_the_candidates() {
 #[test]
 fn not_found_errors_list_what_exists() {
     let server = server();
+    // Context `other` stands for a Kubernetes without the CRD.
+    server.store.lock().failures.insert(format!("GET {}/mq", CLUSTERS.replace("messaging", "other")), 404);
     let cases: [(&[&str], &str); 3] = [
         (
             &["explain", "other"],
@@ -281,12 +291,12 @@ fn requests_are_annotations_of_the_cluster() {
     assert_eq!(server.gantry(&["replace-store", "mq", "--clear"]).status.code(), Some(0));
     let approve = server.gantry(&["approve", "mq"]);
     assert_eq!(text(&approve.stderr), "gantry: mq has no rollout: nothing waits for approval\n");
-    let asked = server.asked.lock().unwrap();
+    let requests = server.store.lock().requests.clone();
     let write = format!("PATCH {CLUSTERS}/mq");
     let patches: Vec<Value> = requests
         .iter()
-        .filter(|(request, _)| *request == write)
-        .map(|(_, body)| serde_json::from_str(body).unwrap())
+        .filter(|request| request.to_string() == write)
+        .map(|request| request.body.clone())
         .collect();
     assert_eq!(patches.len(), 3);
     let annotation = |patch: &Value, key: &str| patch["metadata"]["annotations"][key].clone();
@@ -322,12 +332,11 @@ fn switchover_without_an_operator_is_withdrawn() {
     let (server, observed) = server_with_controllers();
     let output = server.gantry(&["switchover", "1", "--to", "1", "--timeout", "1", "-n", "messaging"]);
     assert_eq!(output.status.code(), Some(1));
-    assert!(said(&output).contains("the request is withdrawn"), "{}", said(&output));
-    let asked = server.asked.lock().unwrap();
-    let patches = asked.iter().filter(|(request, _)| request.starts_with("PATCH"));
-    let written: Value =
-        patches.map(|(_, body)| body.parse::<Value>().unwrap()["metadata"]["annotations"].take()).collect();
-    let request = format!("1@{}=1", facts.cluster.group(1).unwrap().epoch.unwrap());
+    assert!(combined_output(&output).contains("the request is withdrawn"), "{}", combined_output(&output));
+    let requests = server.store.lock().requests.clone();
+    let patches = requests.iter().filter(|request| request.method == "PATCH");
+    let written: Value = patches.map(|request| request.body["metadata"]["annotations"].clone()).collect();
+    let request = format!("1@{}=1", observed.cluster.group(1).unwrap().epoch.unwrap());
     assert_eq!(written, json!([{ "gantry.rs/switchover": request }, { "gantry.rs/switchover": null }]));
 }
 

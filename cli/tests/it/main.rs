@@ -3,9 +3,9 @@
 
 mod edits;
 mod first_minute;
+mod fixture;
 mod kubernetes;
 mod packages;
-mod place;
 mod plan;
 mod status;
 mod up;

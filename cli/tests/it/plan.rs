@@ -255,7 +255,7 @@ fn planning_errors_exit_with_1_and_a_reason() {
         (&["bad.yaml"], "gantry: bad.yaml is refused:\n  spec.brokers.groups: \"many\": must be an integer"),
         (
             &["mq.yaml", "--live"],
-            "gantry: --live asks Kubernetes, --from OLD would ask nobody: find a Kubernetes: failed to read kubeconfig from \
+            "gantry: --live needs Kubernetes, --from OLD works offline: load the kubeconfig: failed to read kubeconfig from \
              '\"none\"': No such file or directory (os error 2); set KUBECONFIG to a kubeconfig, or choose one of its contexts \
              with --context\n",
         ),

@@ -65,8 +65,8 @@ pub async fn apply(
     };
     let mut input = PlanInput::of_file(documents);
     let (session, mut plan) =
-        Session::plan(routes.connections().clone(), target, &mut facts, super::now()).await;
-    for master in &facts.masters {
+        Session::plan(routes.connections().clone(), target, &mut input, planner::Timestamp::now()).await;
+    for master in &input.masters {
         master
             .tables
             .as_ref()

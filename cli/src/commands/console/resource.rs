@@ -5,10 +5,10 @@ use console::kubernetes::{ApiFuture, Event, Resource};
 use planner::Timestamp;
 use planner::labels::{APPROVE, RESTART};
 
-use crate::exit::in_words;
-use crate::explain::{Examined, examine};
-use crate::kubernetes::{Kubernetes, Place};
-use crate::requests::{restart_waits, rollout_to_approve};
+use crate::commands::annotate::{restart_blocker, rollout_to_approve};
+use crate::commands::explain::{Examined, examine};
+use crate::exit::format_error;
+use crate::kubernetes::{KubeOptions, Kubernetes};
 
 const MAX_EVENTS: usize = 30;
 

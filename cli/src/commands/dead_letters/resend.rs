@@ -6,20 +6,21 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
 use clap::Args;
-use client::again::{again, first_topic};
-use client::message::{Received, WRONG_CHECKSUM};
+use client::message::{ReceivedMessage, WRONG_CHECKSUM};
+use client::parallel::spawn_all;
 use client::producer::{Producer, ProducerOptions, Receipt, SendError};
+use client::resend::{copy_id, original_topic, to_new_message};
 use client::routes::Routes;
 use client::search::Search;
 use indicatif::{ProgressBar, ProgressStyle};
 use protocol::names::dlq_topic;
 use serde_json::json;
 
-use super::copies::{self, Copies};
-use super::{AT_ONCE, group_name, open};
-use crate::exit::in_words;
-use crate::message::{PRODUCER_GROUP, Targets, one_line};
-use crate::name_server::masters_away;
+use super::copies::were_resent;
+use super::{CONCURRENCY, group_name, open};
+use crate::commands::message::{PRODUCER_GROUP, Targets, one_line};
+use crate::exit::format_error;
+use crate::name_server::warn_without_master;
 use crate::output::{self, Format};
 use crate::scan::Scan;
 
@@ -126,7 +127,9 @@ impl Resend {
         }
         let mut chosen = Vec::new();
         for id in &self.ids {
-            let found = copies.letters(&dlq_topic(group), id).await?;
+            let mut found = search.by_id(id, vec![dlq_topic(group)]).await;
+            found.messages.retain(|message| message.topic == dlq_topic(group));
+            let found = found.into_messages()?;
             if found.is_empty() {
                 let id = one_line(id);
                 anyhow::bail!(
@@ -199,10 +202,10 @@ impl Run<'_> {
         totals: &mut Totals,
     ) -> anyhow::Result<()> {
         let mut to_send = Vec::new();
-        for (letter, sent) in letters.iter().zip(self.copies.sent(&letters).await) {
-            if sent.context("nobody can say whether a letter was sent before")? {
-                sum.sent_before += 1;
-                self.tell(letter, "sent_before", None)?;
+        for (letter, sent) in letters.iter().zip(were_resent(&self.search, &letters).await) {
+            if sent.context("cannot determine whether a dead letter was already resent")? {
+                totals.sent_before += 1;
+                self.print_result(letter, "sent_before", None)?;
             } else if let Err(why) = self.check(letter).await {
                 let why = format_error(&why);
                 self.print_result(letter, "cannot_be_sent", Some(&why))?;
@@ -239,14 +242,14 @@ impl Run<'_> {
         self.targets.check(topic).await
     }
 
-    fn send(&self, letter: &Received) -> impl Future<Output = Result<Receipt, SendError>> + use<> {
-        let message = again(letter, first_topic(letter).unwrap_or_default());
-        let (producer, id) = (self.producer.clone(), copies::id(letter));
+    fn send(&self, letter: &ReceivedMessage) -> impl Future<Output = Result<Receipt, SendError>> + use<> {
+        let message = to_new_message(letter, original_topic(letter).unwrap_or_default());
+        let (producer, id) = (self.producer.clone(), copy_id(letter));
         async move { producer.send_as(id, &message).await }
     }
 
-    fn tell(&self, letter: &Received, result: &str, why: Option<&str>) -> std::io::Result<()> {
-        let (topic, copy) = (first_topic(letter), copies::id(letter));
+    fn print_result(&self, letter: &ReceivedMessage, result: &str, why: Option<&str>) -> std::io::Result<()> {
+        let (topic, copy) = (original_topic(letter), copy_id(letter));
         match self.format {
             Format::Json => output::json(&json!({
                 "id": letter.id, "group": self.arguments.group, "topic": topic, "result": result, "why": why, "new_id": copy,

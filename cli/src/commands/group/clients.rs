@@ -1,7 +1,6 @@
 //! `gantry group clients`: lists a group's members. Warns about inconsistent subscriptions, because brokers apply the
 //! latest one to the whole group and the other members lose messages.
 
-use anyhow::bail;
 use client::groups::Groups;
 use client::groups::members::{Member, Members, RunningInfo};
 use protocol::bodies::heartbeat::{ConsumeType, MessageModel};
@@ -13,10 +12,7 @@ use crate::table::table;
 pub async fn show(groups: &Groups, group: &str, format: Format) -> anyhow::Result<()> {
     let members = groups.members(group).await?;
     if members.members.is_empty() {
-        let described = groups.describe(group).await?;
-        if described.settings.is_empty() && described.queues.is_empty() {
-            bail!("consumer group {group} does not exist; gantry group list shows those that do");
-        }
+        super::require_group(groups, group).await?;
     }
     match format {
         Format::Json => members.members.iter().try_for_each(|member| {
@@ -29,9 +25,8 @@ pub async fn show(groups: &Groups, group: &str, format: Format) -> anyhow::Resul
         Format::Text => {
             output::line(&summary_line(&members))?;
             if !members.members.is_empty() {
-                let mut table = table(["CLIENT", "ADDRESS", "LANGUAGE", "VERSION", "SUBSCRIPTIONS", "QUEUES"], 5);
-                members.members.iter().for_each(|member| _ = table.add_row(row(member)));
-                output::line(&table.trim_fmt())?;
+                let header = ["CLIENT", "ADDRESS", "LANGUAGE", "VERSION", "SUBSCRIPTIONS", "QUEUES"];
+output::line(&table(header, 5).add_rows(members.members.iter().map(row)).trim_fmt())?;
             }
         }
     }

@@ -7,7 +7,7 @@ use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::names::{dlq_topic, retry_topic};
 use serde_json::json;
 
-use super::{settings_json, settings_text};
+use super::{require_group, settings_json, settings_text};
 use crate::output::{self, Format};
 
 #[derive(Args)]
@@ -48,10 +48,7 @@ pub async fn create(groups: &Groups, group: &str, changes: &Changes, format: For
 
 pub async fn delete(groups: &Groups, group: &str, format: Format) -> anyhow::Result<()> {
     check_not_system(group)?;
-    let described = groups.describe(group).await?;
-    if described.settings.is_empty() && described.queues.is_empty() {
-        bail!("consumer group {group} does not exist; gantry group list shows those that do");
-    }
+    require_group(groups, group).await?;
     // Without offsets, a member that takes over a queue may skip its backlog.
     if !groups.members(group).await?.members.is_empty() {
         bail!("consumer group {group} has members; stop them first, gantry group clients {group} lists them");

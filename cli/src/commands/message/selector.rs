@@ -1,7 +1,6 @@
 //! Message selection options, shared by all `gantry message` subcommands.
 
 use std::ops::RangeInclusive;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use client::admin::Admin;
@@ -49,8 +48,7 @@ pub struct Selector {
 }
 
 fn time(text: &str) -> Result<i64, String> {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    utc::parse(text, i64::try_from(now.as_millis()).unwrap_or(i64::MAX))
+    time::parse(text, client::now_ms())
 }
 
 impl Selector {
@@ -148,7 +146,7 @@ mod tests {
     use clap::Parser;
 
     use super::*;
-    use crate::message::text::tests::stored;
+    use crate::commands::message::text::tests::stored;
 
     #[derive(Parser)]
     struct Command {
@@ -181,15 +179,18 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_of_a_range_of_time_are_kept() {
-        let all =
-            || (1..=5).map(|time| Received { store_timestamp: time, ..stored("T", "") }).collect::<Vec<_>>();
-        let kept = |line: &str, since, until| -> Vec<i64> {
-            let which = Which { since, until, ..read(line).unwrap() };
-            which.choose(all()).iter().map(|message| message.store_timestamp).collect()
+    fn newest_messages_in_the_time_range_are_selected() {
+        let all = || {
+            (1..=5)
+                .map(|time| ReceivedMessage { store_timestamp: time, ..stored("T", "") })
+                .collect::<Vec<_>>()
         };
-        assert_eq!(kept("ID", None, None), [1, 2, 3, 4, 5]);
-        assert_eq!(kept("ID --max 2", None, Some(4)), [3, 4]);
-        assert_eq!(kept("ID", Some(2), Some(3)), [2, 3]);
+        let selected = |line: &str, since, until| -> Vec<i64> {
+            let selector = Selector { since, until, ..read(line).unwrap() };
+            selector.choose(all()).iter().map(|message| message.store_timestamp).collect()
+        };
+        assert_eq!(selected("ID", None, None), [1, 2, 3, 4, 5]);
+        assert_eq!(selected("ID --max 2", None, Some(4)), [3, 4]);
+        assert_eq!(selected("ID", Some(2), Some(3)), [2, 3]);
     }
 }

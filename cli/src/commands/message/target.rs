@@ -4,7 +4,7 @@ use client::admin::Admin;
 use client::routes::Routes;
 use protocol::bodies::cluster_info::ClusterInfo;
 
-use crate::topic::is_system_topic;
+use crate::commands::topic::is_system_topic;
 
 /// Checks which topics may be sent to.
 pub struct Targets {

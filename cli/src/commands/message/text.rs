@@ -1,15 +1,15 @@
 //! Formats a message as text or JSON. No I/O.
 
-use client::again::first_topic;
-pub use client::again::way;
-use client::message::Received;
-pub use client::words::one_line;
-use client::words::times;
+pub use client::format::one_line;
+use client::format::times;
+use client::message::ReceivedMessage;
+pub use client::resend::describe_origin;
+use client::resend::original_topic;
 use protocol::properties::names;
 use serde_json::{Value, json};
 
-use crate::consume::{self, escaped};
-use crate::utc;
+use crate::commands::consume;
+use crate::time;
 
 /// Maximum number of body characters in text output.
 const MAX_BODY_CHARS: usize = 10_000;
@@ -72,9 +72,9 @@ fn content(message: &ReceivedMessage) -> String {
     if text.is_empty() {
         return String::new();
     }
-    let plain = |letter: char| if letter == '\n' { "\n".to_owned() } else { escaped(letter).collect() };
-    let mut shown: String = text.chars().take(LONGEST_BODY).map(plain).collect();
-    if text.chars().count() > LONGEST_BODY {
+    let start: String = text.chars().take(MAX_BODY_CHARS).collect();
+    let mut shown = Vec::from_iter(start.split('\n').map(one_line)).join("\n");
+    if text.chars().count() > MAX_BODY_CHARS {
         shown.push_str("... --output json has all of it");
     }
     format!("\n\n{}", shown.trim_end_matches('\n'))

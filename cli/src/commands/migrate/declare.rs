@@ -35,12 +35,8 @@ impl Manifest {
                 .canonicalize()
                 .map(Manifest::File)
                 .with_context(|| format!("read manifest {}", file.display())),
-            (Whom::Kubernetes { name, place }, None) => {
-                let kubernetes = place.kubernetes(None).await?;
-                let name = match name {
-                    Some(name) => name,
-                    None => kubernetes.only_cluster().await?,
-                };
+            (Target::Kubernetes { name, kube_options }, None) => {
+                let (kubernetes, name) = kube_options.select_cluster(name).await?;
                 Ok(Manifest::Kubernetes(Box::new(kubernetes), name))
             }
             (Target::NameServer { .. }, None) => anyhow::bail!(

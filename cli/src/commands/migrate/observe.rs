@@ -18,10 +18,10 @@ use protocol::codes::ResponseCode;
 use protocol::json::JsonBody;
 use protocol::names::{RETRY_PREFIX, TRACE_TOPIC};
 
+use super::acl;
 use super::consumers::Consumers;
-use super::facts::{Choices, EXTERNAL, Facts, Group, NameServer, Side};
-use super::rights;
-use super::step::some_of;
+use super::snapshot::{EXTERNAL, Group, NameServer, Side, Snapshot, StageOptions};
+use super::step::abbreviate_list;
 
 /// Connection details of the old cluster.
 pub struct OldCluster {
@@ -168,17 +168,17 @@ impl Observer {
         let mut groups = Vec::new();
         for known in known {
             let group = read_group(self.connections(side), known).await;
-            let refusal =
-                group.as_ref().err().and_then(|error| error.downcast_ref::<RequestError>()?.refusal());
-            let flag = if side == Side::Old {
-                " (--from-profile names a super user)"
-            } else {
-                " (--user names a super user)"
+            let response_code =
+                group.as_ref().err().and_then(|error| error.downcast_ref::<RequestError>()?.response_code());
+            let hint = match (response_code, side) {
+                (Some(ResponseCode::NO_PERMISSION), Side::Old) => " (--from-profile names a super user)",
+                (Some(ResponseCode::NO_PERMISSION), Side::New) => " (--user names a super user)",
+                _ => "",
             };
-            let hint = if refusal == Some(ResponseCode::NO_PERMISSION) { flag } else { "" };
-            groups.push(
-                group.with_context(|| format!("ask {} broker {}{hint}", side.word(), known.broker_name))?,
-            );
+            groups
+                .push(group.with_context(|| {
+                    format!("query {} broker {}{hint}", side.as_str(), known.broker_name)
+                })?);
         }
         Ok(groups)
     }

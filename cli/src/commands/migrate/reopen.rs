@@ -8,8 +8,8 @@ use client::admin::Admin;
 use client::routes::Routes;
 use client::{broker, replica};
 
-use super::facts::{EXTERNAL, PERMISSION, setting};
 use super::observe::OldCluster;
+use super::snapshot::{EXTERNAL, PERMISSION, setting};
 use crate::{exit, output};
 
 /// Timeout for listing the new cluster's broker groups, which are then skipped.

@@ -8,9 +8,9 @@ use client::{RequestError, users};
 use manifest::units::format_duration;
 
 use super::declare::Manifest;
-use super::facts::{Choices, Facts, Membership, PERMISSION, Side};
 use super::observe::Observer;
-use super::step::{Action, Change, Step, Stopwatch, some_of};
+use super::snapshot::{PERMISSION, Registration, Side, Snapshot, StageOptions};
+use super::step::{Action, Change, Step, Stopwatch, abbreviate_list};
 use crate::{exit, output};
 
 /// The poll interval is a fifth of the route time, within these bounds.

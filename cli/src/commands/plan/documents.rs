@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use manifest::documents::{Document, Documents, Entity, ROTATE, Spec};
-use planner::report::Report;
-use planner::report::objects::{Change, ObjectChange, PathChange, differences};
+use planner::dry_run::report::Report;
+use planner::dry_run::report::objects::{Change, ObjectChange, PathChange, differences};
 use serde_json::{Value, json};
 
 /// Adds the differences to a report.

@@ -2,27 +2,26 @@
 
 use std::fmt::Write;
 
-use planner::report::objects::{Change, ObjectChange};
-use planner::report::{Report, count};
+use planner::dry_run::report::objects::{Change, ObjectChange};
+use planner::dry_run::report::{Report, count};
 use serde_json::Value;
 
-/// Places of one object that are listed; JSON has all.
-const MOST_PATHS: usize = 6;
-/// The longest value that is shown whole.
-const LONGEST_VALUE: usize = 48;
+use crate::output::indented;
+
+/// Maximum number of changed paths listed per object. JSON output has all of them.
+const MAX_PATHS: usize = 6;
+/// Maximum number of characters shown of a value.
+const MAX_VALUE_CHARS: usize = 48;
 /// Characters of a truncated value shown after its first difference.
 const CONTEXT: usize = 40;
 
 /// Formats a report.
 pub fn text(report: &Report) -> String {
-    let mut out = String::new();
     let [created, changed, removed] = count(&report.objects);
-    if report.is_empty() {
-        out.push_str(&format!("{}: nothing to do\n", report.cluster));
-    } else {
-        let _ = writeln!(
-            out,
-            "{}: {} changed; {created} to create, {changed} to change, {removed} to remove; {}, {}",
+    let mut out = match report.is_empty() {
+        true => format!("{}: nothing to do\n", report.cluster),
+        false => format!(
+            "{}: {} changed; {created} to create, {changed} to change, {removed} to remove; {}, {}\n",
             report.cluster,
             plural(report.fields.len(), "field"),
             plural(report.restarts.len(), "restart"),
@@ -46,13 +45,9 @@ pub fn text(report: &Report) -> String {
 }
 
 fn section(out: &mut String, title: &str, lines: impl IntoIterator<Item = String>) {
-    let mut lines = lines.into_iter().peekable();
-    if lines.peek().is_none() {
-        return;
-    }
-    let _ = writeln!(out, "\n{title}");
-    for line in lines {
-        let _ = writeln!(out, "  {line}");
+    let lines = Vec::from_iter(lines);
+    if !lines.is_empty() {
+        let _ = writeln!(out, "\n{title}{}", indented(&lines));
     }
 }
 

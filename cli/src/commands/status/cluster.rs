@@ -3,8 +3,7 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-use anyhow::Context;
-use client::words;
+use client::format;
 use manifest::cluster::ClusterStatus;
 use manifest::cluster::status::{Condition, GroupStatus, MemberStatus};
 use planner::Timestamp;
@@ -12,9 +11,9 @@ use planner::observed::ObservedCluster;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::controllers;
-use crate::exit::{DEGRADED, Failure};
-use crate::kubernetes::{Kubernetes, Place};
+use crate::commands::controllers;
+use crate::exit::{DEGRADED, Failure, ensure_healthy};
+use crate::kubernetes::{KubeOptions, Kubernetes, parse_cluster};
 use crate::output::{self, Format};
 use crate::table::table;
 
@@ -64,13 +63,7 @@ async fn read(kubernetes: &Kubernetes, name: Option<&str>) -> anyhow::Result<Vec
         Some(name) => vec![kubernetes.require_cluster(name).await?],
         None => kubernetes.clusters().await?,
     };
-    let read = |json: &Value| {
-        let cluster = ClusterFacts::read(json);
-        cluster.context(
-            "read the cluster's status: another version of the operator wrote it, or somebody by hand",
-        )
-    };
-    found.iter().map(read).collect()
+    found.iter().map(parse_cluster).collect()
 }
 
 fn render(clusters: &[ObservedCluster], one: bool, format: Format) -> anyhow::Result<String> {
@@ -98,15 +91,10 @@ fn ensure_ready(clusters: &[ObservedCluster], namespace: &str) -> anyhow::Result
     if clusters.is_empty() {
         return Err(Failure::with_status(DEGRADED, format!("there is no cluster in namespace {namespace}")));
     }
-    let not_ready: Vec<&ClusterFacts> = clusters.iter().filter(|cluster| !is_ready(cluster)).collect();
-    if not_ready.is_empty() {
-        return Ok(());
-    }
-    let lines: String = not_ready
-        .iter()
-        .map(|cluster| format!("\n  {}: {} (gantry explain {0} says more)", cluster.name, headline(cluster)))
-        .collect();
-    Err(Failure::because(DEGRADED, format!("not all is as it should be:{lines}")))
+    let describe = |cluster: &ObservedCluster| {
+        format!("{}: {} (gantry explain {0} says more)", cluster.name, headline(cluster))
+    };
+    ensure_healthy(&Vec::from_iter(clusters.iter().filter(|cluster| !is_ready(cluster)).map(describe)))
 }
 
 /// Returns whether the operator reports Ready for the current generation.
@@ -373,7 +361,7 @@ Group 1 drains for 3 m 5 s (Draining): 1234 messages to read
   h on t: 34
 
 Rollout abc: 3 of 5 done; mq-broker-0-0 restarts: image x
-  at work: mq-broker-0-0
+  in progress: mq-broker-0-0
   waits: producers leave group 0
 
 Volumes that grow: data-mq-broker-0-0

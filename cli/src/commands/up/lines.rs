@@ -208,12 +208,9 @@ impl Line {
             Line::Event(Event::Elected { member, group, epoch }) => {
                 format!("{member:width$}  elected    master of {group} in epoch {epoch}")
             }
-            Line::Event(Event::EditAccepted) => {
-                "edit: the cluster becomes what the manifest says now".to_owned()
-            }
-            Line::Event(Event::EditRefused { problems }) => {
-                let lines: String = problems.iter().map(|problem| format!("\n  {problem}")).collect();
-                format!("edit: not followed, the cluster goes on as it is:{lines}")
+            Line::Event(Event::EditAccepted) => "edit: applying the new manifest".to_owned(),
+            Line::Event(Event::EditRejected { problems }) => {
+                format!("edit: rejected, the cluster is unchanged:{}", output::indented(problems))
             }
             Line::Event(Event::Step { text, .. }) => format!("edit: {text}"),
             Line::Event(Event::Waiting { text, blocked: false, reason })

@@ -1,48 +1,30 @@
 //! The fake API server, seeded with one cluster and its owned objects as the planner would have created them.
 
-use std::collections::BTreeMap;
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{TcpListener, TcpStream};
 use std::path::PathBuf;
 use std::process::{Command, Output};
-use std::sync::{Arc, Mutex};
 
-use planner::facts::{Answer, ClaimFacts, Facts, PodFacts};
+use planner::object::Kind;
+use planner::observed::{Observation, Observed, ObservedPod, ObservedPvc};
 use serde_json::{Value, json};
 use tempfile::TempDir;
-
-mod port_forward;
-
-/// Its objects by path: lists at the path of the kind, others at their own.
-type Objects = BTreeMap<String, Value>;
+use testkit::kubernetes::{SharedServer, Store, listen};
 
 pub struct ApiServer {
     address: String,
-    pub objects: Arc<Mutex<Objects>>,
-    /// Method and path of every request, and the bodies of writes; of reads what was asked for.
-    pub asked: Arc<Mutex<Vec<(String, String)>>>,
-    folder: TempDir,
+    pub store: SharedServer,
+    dir: TempDir,
 }
 
 const NAMESPACE: &str = "messaging";
 pub const CLUSTERS: &str = "/apis/gantry.rs/v1alpha1/namespaces/messaging/rocketmqclusters";
+pub const PODS: &str = "/api/v1/namespaces/messaging/pods";
 
 impl ApiServer {
-    /// Starts one with a cluster of this manifest; its status and children are those of the facts.
-    pub fn start(manifest: &Value, facts: &Facts) -> ApiServer {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let address = format!("http://{}", listener.local_addr().unwrap());
-        let objects = Arc::new(Mutex::new(objects(manifest, facts)));
-        let asked = Arc::new(Mutex::new(Vec::new()));
-        let (known, heard) = (objects.clone(), asked.clone());
-        // It ends with the process of the test.
-        std::thread::spawn(move || {
-            for connection in listener.incoming() {
-                // One that goes away before its answer is nobody's loss.
-                let _ = answer(&connection.unwrap(), &known, &heard);
-            }
-        });
-        ApiServer { address, objects, asked, folder: tempfile::tempdir().unwrap() }
+    /// Starts a server with a cluster of this manifest. Its status and owned objects come from `observed`.
+    pub fn start(manifest: &Value, observed: &Observed) -> ApiServer {
+        let store = SharedServer::default();
+        seed(&mut store.lock(), manifest, observed);
+        ApiServer { address: format!("http://{}", listen(&store)), store, dir: tempfile::tempdir().unwrap() }
     }
 
     pub fn gantry(&self, arguments: &[&str]) -> Output {
@@ -81,85 +63,16 @@ impl ApiServer {
     }
 }
 
-fn answer(
-    connection: &TcpStream,
-    objects: &Mutex<Objects>,
-    asked: &Mutex<Vec<(String, String)>>,
-) -> std::io::Result<()> {
-    let mut reader = BufReader::new(connection);
-    let mut line = String::new();
-    reader.read_line(&mut line)?;
-    let mut words = line.split(' ');
-    let (method, target) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
-    let (path, query) = target.split_once('?').unwrap_or((target, ""));
-    let (path, query) = (path.to_owned(), query.replace("%2F", "/").replace("%3D", "="));
-    let (mut length, mut accepted, mut key) = (0, String::new(), String::new());
-    loop {
-        let mut header = String::new();
-        reader.read_line(&mut header)?;
-        let Some((name, value)) = header.trim().split_once(':') else { break };
-        if name.eq_ignore_ascii_case("content-length") {
-            length = value.trim().parse().unwrap();
-        } else if name.eq_ignore_ascii_case("accept") {
-            accepted = value.trim().to_owned();
-        } else if name.eq_ignore_ascii_case("sec-websocket-key") {
-            key = value.trim().to_owned();
-        }
+fn seed(store: &mut Store, manifest: &Value, observed: &Observed) {
+    // The Prometheus operator is not installed.
+    for kind in Kind::ALL.into_iter().filter(|kind| kind.api_version() == "monitoring.coreos.com/v1") {
+        store.failures.insert(kind.plural().to_owned(), 404);
     }
-    if path.ends_with("/portforward") {
-        let port = query.split('&').find_map(|word| word.strip_prefix("ports=")).unwrap();
-        let (client, port) = (connection.try_clone()?, port.parse().unwrap());
-        // It lasts as long as the command likes, and others are answered meanwhile.
-        std::thread::spawn(move || port_forward::serve(client, &key, port));
-        return Ok(());
-    }
-    let mut body = vec![0; length];
-    reader.read_exact(&mut body)?;
-    let body = String::from_utf8(body).unwrap();
-    let what = if method == "GET" { accepted } else { body };
-    asked.lock().unwrap().push((format!("{method} {path}"), what));
-    let objects = objects.lock().unwrap();
-    let (status, answer) = match objects.get(&path) {
-        Some(found) if found["code"] == 403 => ("403 Forbidden", found.clone()),
-        Some(found) => ("200 OK", selected(found, &query)),
-        // As the real one: of a kind that it does not know it has no details.
-        None => {
-            let (kind, name) = path.rsplit_once('/').unwrap();
-            ("404 Not Found", not_found(name, objects.contains_key(kind)))
-        }
+    let mut add = |collection: &str, object: Value| {
+        store
+            .objects
+            .insert(format!("{collection}/{}", object["metadata"]["name"].as_str().unwrap()), object);
     };
-    let text = answer.to_string();
-    let mut out = connection;
-    write!(
-        out,
-        "HTTP/1.1 {status}\r\nContent-Type: application/json\r\nContent-Length: {}\r\nConnection: close\r\n\r\n{text}",
-        text.len()
-    )
-}
-
-/// Returns what a list has left of it for a selector of one label or of a name.
-fn selected(found: &Value, query: &str) -> Value {
-    let mut found = found.clone();
-    let value = |name: &str| query.split('&').find_map(|word| word.strip_prefix(name)?.split_once('='));
-    if let Some(items) = found["items"].as_array_mut() {
-        items.retain(|item| {
-            let labelled =
-                value("labelSelector=").is_none_or(|(key, value)| item["metadata"]["labels"][key] == value);
-            labelled && value("fieldSelector=").is_none_or(|(_, name)| item["metadata"]["name"] == name)
-        });
-    }
-    found
-}
-
-fn not_found(name: &str, is_of_known_kind: bool) -> Value {
-    json!({
-        "kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure", "code": 404, "reason": "NotFound",
-        "message": format!("{name} not found"), "details": is_of_known_kind.then(|| json!({ "name": name })),
-    })
-}
-
-fn objects(manifest: &Value, facts: &Facts) -> Objects {
-    let mut objects = Objects::new();
     let mut cluster = manifest.clone();
     cluster["metadata"] = json!({
         "name": observed.cluster.name, "namespace": NAMESPACE, "uid": observed.cluster.uid, "resourceVersion": "7",
@@ -168,15 +81,8 @@ fn objects(manifest: &Value, facts: &Facts) -> Objects {
     let mut status = observed.cluster.status.clone();
     status.observed_generation = Some(observed.cluster.generation);
     cluster["status"] = json!(status);
-    objects.insert(format!("{CLUSTERS}/{}", facts.cluster.name), cluster.clone());
-    objects.insert(CLUSTERS.to_owned(), list(vec![cluster]));
-    let mut children: BTreeMap<String, Vec<Value>> = BTreeMap::new();
-    for kind in
-        planner::object::Kind::ALL.into_iter().filter(|kind| kind.api_version() != "monitoring.coreos.com/v1")
-    {
-        children.insert(of_kind(kind.api_version(), kind.plural()), Vec::new());
-    }
-    for (reference, observed) in &facts.objects {
+    add(CLUSTERS, cluster);
+    for (reference, owned) in &observed.objects {
         let place = of_kind(reference.kind.api_version(), reference.kind.plural());
         let mut json = owned.json.clone();
         json["metadata"]["uid"] = json!(owned.uid);
@@ -185,34 +91,26 @@ fn objects(manifest: &Value, facts: &Facts) -> Objects {
         if json["kind"] == "StatefulSet" {
             json["spec"]["minReadySeconds"] = json!(0);
         }
-        objects.insert(format!("{place}/{}", reference.name), json.clone());
-        children.get_mut(&place).unwrap().push(json);
+        add(&place, json);
     }
-    children.insert(of_kind("v1", "pods"), facts.pods.iter().map(pod).collect());
-    children.insert(of_kind("v1", "persistentvolumeclaims"), facts.claims.iter().map(claim).collect());
-    children.insert(of_kind("v1", "events"), Vec::new());
-    children.insert("/apis/coordination.k8s.io/v1/leases".to_owned(), vec![lease()]);
-    let Answer::Known(nodes) = &facts.nodes else { panic!("nodes are known") };
+    observed.pods.iter().for_each(|item| add(PODS, pod(item)));
+    observed.claims.iter().for_each(|item| add(&of_kind("v1", "persistentvolumeclaims"), claim(item)));
+    add("/apis/coordination.k8s.io/v1/namespaces/gantry-system/leases", lease());
+    let Observation::Known(nodes) = &observed.nodes else { panic!("nodes are known") };
     let nodes = nodes.iter().map(|(name, node)| {
         json!({ "metadata": { "name": name }, "status": { "addresses": [
             { "type": "ExternalIP", "address": node.external_ip }, { "type": "InternalIP", "address": node.internal_ip },
         ] } })
     });
-    children.insert("/api/v1/nodes".to_owned(), nodes.collect());
+    nodes.for_each(|node| add("/api/v1/nodes", node));
     let class =
         json!({ "metadata": { "name": "the-default" }, "provisioner": "x", "allowVolumeExpansion": true });
-    children.insert("/apis/storage.k8s.io/v1/storageclasses".to_owned(), vec![class]);
-    objects.extend(children.into_iter().map(|(place, items)| (place, list(items))));
-    objects
+    add("/apis/storage.k8s.io/v1/storageclasses", class);
 }
 
 fn of_kind(api_version: &str, plural: &str) -> String {
     let root = if api_version == "v1" { "api" } else { "apis" };
     format!("/{root}/{api_version}/namespaces/{NAMESPACE}/{plural}")
-}
-
-fn list(items: Vec<Value>) -> Value {
-    json!({ "apiVersion": "v1", "kind": "List", "metadata": { "resourceVersion": "7" }, "items": items })
 }
 
 fn lease() -> Value {

@@ -70,9 +70,16 @@ fn the_console_shows_the_resource_and_annotates_it_only_when_confirmed() {
     for (form, annotation) in
         [("do=approve", format!("{APPROVE}\":\"r7\"")), ("do=restart", format!("{RESTART}\":\"20"))]
     {
-        let writes =
-            || server.asked.lock().unwrap().iter().filter(|(_, body)| body.contains(&annotation)).count();
-        let confirm = format!("POST {}", header(&ask("POST /changes", cookie, form), "location: "));
+        let writes = || {
+            server
+                .store
+                .lock()
+                .requests
+                .iter()
+                .filter(|request| request.body.to_string().contains(&annotation))
+                .count()
+        };
+        let confirm = format!("POST {}", header(&send("POST /changes", cookie, form), "location: "));
         assert_eq!(writes(), 0);
         send(&confirm, cookie, "");
         assert_eq!(writes(), 1, "{form}");

@@ -11,8 +11,8 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 use testkit::wait::DEADLINE;
 
-use crate::kubernetes::api_server::{ApiServer, CLUSTERS};
-use crate::place::{Place, Up};
+use crate::fixture::{ClusterDir, Up};
+use crate::kubernetes::api_server::{ApiServer, CLUSTERS, PODS};
 
 /// Starts a local cluster, and a mock API server that presents its members as pods.
 fn start(more: &str) -> (Up, ApiServer, ClusterDir) {
@@ -32,22 +32,18 @@ fn start(more: &str) -> (Up, ApiServer, ClusterDir) {
         let config = observed.objects.get_mut(&ObjectRef::new(Kind::ConfigMap, "mq-client")).unwrap();
         config.json["data"]["ca.crt"] = json!(std::fs::read_to_string(file).unwrap());
     }
-    let server = ApiServer::start(&json!(manifest.cluster()), &facts);
-    let mut objects = server.objects.lock().unwrap();
+    let server = ApiServer::start(&json!(manifest.cluster()), &observed);
+    let mut store = server.store.lock();
+    let objects = &mut store.objects;
     for event in events.iter().filter(|event| event["event"] == "ready") {
         let (member, address) = (&event["member"], event["address"].as_str().unwrap());
         let port: u16 = address.rsplit_once(':').unwrap().1.parse().unwrap();
         if member == "mq-namesrv-0" {
-            for place in [CLUSTERS.to_owned(), format!("{CLUSTERS}/mq")] {
-                let cluster = objects.get_mut(&place).unwrap();
-                let cluster = if cluster["items"].is_array() { &mut cluster["items"][0] } else { cluster };
-                cluster["status"]["endpoints"]["nameServers"] =
-                    json!(format!("mq-namesrv-0.messaging.svc:{port}"));
-            }
+            let cluster = objects.get_mut(&format!("{CLUSTERS}/mq")).unwrap();
+            cluster["status"]["endpoints"]["nameServers"] =
+                json!(format!("mq-namesrv-0.messaging.svc:{port}"));
         }
-        let pods = objects.get_mut("/api/v1/namespaces/messaging/pods").unwrap();
-        let pod =
-            pods["items"].as_array_mut().unwrap().iter_mut().find(|pod| pod["metadata"]["name"] == *member);
+        let pod = objects.get_mut(&format!("{PODS}/{}", member.as_str().unwrap()));
         pod.unwrap()["spec"]["containers"][0]["ports"] =
             json!([{ "name": "remoting", "containerPort": port }]);
     }
@@ -122,14 +118,15 @@ fn console_link_logs_in_a_user_who_may_read_the_password() {
     let (_pod, port, _) = Console::start(&server, &["--password-file=password", "-n", &place.name_server()]);
 
     let secret = "/api/v1/namespaces/messaging/secrets/dev-console";
-    let mut objects = server.objects.lock().unwrap();
+    let mut store = server.store.lock();
+    let objects = &mut store.objects;
     objects.get_mut(secret).unwrap()["data"]["password"] = json!("b3BlbiBzZXNhbWU=");
     let mut spec = objects["/apis/apps/v1/namespaces/messaging/deployments/dev-console"]["spec"]["template"]
         ["spec"]
         .clone();
     spec["containers"][0]["ports"][0]["containerPort"] = json!(port);
-    objects.get_mut("/api/v1/namespaces/messaging/pods").unwrap()["items"][0]["spec"] = spec;
-    drop(objects);
+    objects.get_mut(&format!("{PODS}/{}", observed.pods[0].name)).unwrap()["spec"] = spec;
+    drop(store);
 
     let logs_in = || {
         let (_forward, port, path) = Console::start(&server, &["dev"]);
@@ -142,6 +139,6 @@ fn console_link_logs_in_a_user_who_may_read_the_password() {
         head.iter().any(|line| line.starts_with("set-cookie:"))
     };
     assert!(logs_in());
-    server.objects.lock().unwrap().remove(secret);
+    server.store.lock().objects.remove(secret);
     assert!(!logs_in());
 }
