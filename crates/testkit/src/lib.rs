@@ -10,6 +10,8 @@
 //! - [`tools`]: the programs that `tests/setup` installs
 
 pub mod http;
+#[cfg(feature = "kubernetes")]
+pub mod kubernetes;
 pub mod ports;
 pub mod random;
 pub mod setting;
