@@ -1,7 +1,7 @@
-# Sources of programs, and progress output, for tests/setup and tests/kube. Sourced; the caller sets $log.
+# Download and progress helpers for tests/setup and tests/kube. Sourced; the caller sets $log.
 
 failed=
-# missing WHAT REMEDY: reports it and sets $failed, so that one run names everything.
+# missing WHAT REMEDY: reports a missing prerequisite and sets $failed. It does not exit, so that one run lists them all.
 missing() { echo "missing: $1. install with: $2" >&2; failed=1; }
 
 # step TITLE COMMAND...: runs COMMAND with its output in $log. Prints a dot every five seconds, and the log's end on failure.

@@ -8,7 +8,7 @@ mod generator;
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, ChildStdout, Stdio};
 
-use broker::reads::filter::Program;
+use broker::filter::Program;
 use testkit::random::Random;
 use testkit::setting::setting;
 use tests::java;

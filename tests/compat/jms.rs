@@ -19,8 +19,8 @@ use testkit::wait::DEADLINE;
 use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::command::{output, script};
+use tests::connection::{Connection, Response};
 use tests::gateway::Gateway;
-use tests::talk::{Answer, Talk};
 use tls::testing::Authority;
 
 struct Fixture {

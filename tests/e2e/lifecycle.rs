@@ -6,7 +6,7 @@ use crate::cluster::{Cluster, LONG, Manifest, condition, pod_name};
 use crate::kube::{Kube, during, until};
 use crate::load::Options;
 use crate::say;
-use crate::tools::{gantry, words as words_of};
+use crate::tools::{combined_output as words_of, gantry};
 
 /// How long to check that nothing changes.
 const OBSERVATION_TIME: Duration = Duration::from_secs(10);

@@ -9,6 +9,7 @@ mod access;
 mod addresses;
 mod children;
 mod cluster;
+mod diagnostics;
 mod documents;
 mod drains;
 mod examples;
@@ -30,7 +31,6 @@ mod scaling;
 mod takeover;
 mod tools;
 mod volumes;
-mod words;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;

@@ -1,6 +1,6 @@
 //! Fuzz targets: one per public decoder, with valid seed inputs.
 
-use broker::reads::filter::{Program, parse};
+use broker::filter::{Program, parse};
 use protocol::codes::RequestCode;
 use protocol::header::{ExtFields, Serialization};
 use protocol::json::JsonBody;

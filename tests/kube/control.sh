@@ -1,17 +1,17 @@
-# The control plane: etcd, API server, controller manager, scheduler and CoreDNS in a network of their own, which is also the
-# switch between the nodes. This host hangs on the switch with one cable, `gantry0`; its own network is not touched.
+# The control plane: etcd, API server, controller manager, scheduler and CoreDNS. Its network namespace also contains the
+# bridge between the nodes. The host connects to the bridge through the veth `gantry0`; its other interfaces are unchanged.
 #
-#   10.197.0.1    control plane and names       10.198.0.0/16  services
+#   10.197.0.1    control plane and DNS         10.198.0.0/16  services
 #   10.197.0.1N   node N                        10.199.N.0/24  pods of node N
 #   10.197.0.254  this host
 #
-# Not the usual 10.96 and 10.244: this host may be a pod of some other Kubernetes.
+# The usual ranges 10.96 and 10.244 are avoided, because the host may be a pod in another Kubernetes cluster.
 
 net=10.197.0
 api=$net.1
 services=10.198
 pods=10.199
-# ours: routes of this host that lead there already
+# routes_taken: prints the first host route that conflicts with these ranges.
 routes_taken() { ip -4 route show root 10.196.0.0/14 | grep -v gantry0 | head -n 1; }
 
 certificates() {
@@ -81,7 +81,7 @@ control_up() {
   for user in admin controller-manager scheduler proxy coredns; do kubeconfig $user "$run/$user.kubeconfig"; done
   start etcd control control etcd --data-dir "$run/etcd" --unsafe-no-fsync
   apiserver_up
-  # A node that is cut off is NotReady after 20 s instead of 40. Nothing here reads the deprecated Endpoints objects.
+  # A disconnected node is NotReady after 20 s instead of 40. Nothing here reads the deprecated Endpoints objects.
   start kube-controller-manager control control "$bin/kube-controller-manager" --kubeconfig="$run/controller-manager.kubeconfig" \
     --service-account-private-key-file="$run/pki/sa.key" --root-ca-file="$run/pki/ca.crt" --use-service-account-credentials --leader-elect=false \
     --bind-address=127.0.0.1 --node-monitor-grace-period=20s --node-monitor-period=2s --flex-volume-plugin-dir="$run/flex" \

@@ -1,4 +1,4 @@
-# What tests do to the cluster. Nothing here needs the API server, because it may be what was taken away.
+# Fault injection. These functions do not use the API server, because a test may have stopped it.
 
 node_link() { # N down|up
   [ $# = 2 ] && { [ "$2" = up ] || [ "$2" = down ]; } || die "usage: kube node N down|up"
@@ -20,7 +20,7 @@ run_in() { # N|control COMMAND...
   if [ "$network" = control ]; then in_network control "$@"; else in_network "node$network" "$@"; fi
 }
 
-# container NAMESPACE POD CONTAINER: prints the pid of its process. CONTAINER may be empty if the pod has but one.
+# container NAMESPACE POD CONTAINER: prints the pid of its process. CONTAINER may be empty if the pod has only one.
 container() {
   local i id filter="labels.\"io.kubernetes.pod.namespace\"==$1,labels.\"io.kubernetes.pod.name\"==$2,labels.\"io.cri-containerd.kind\"==container"
   [ -z "$3" ] || filter="$filter,labels.\"io.kubernetes.container.name\"==$3"
@@ -30,7 +30,7 @@ container() {
     done
   done
 }
-# options NAMESPACE, SIGNAL, POD and CONTAINER from the arguments
+# options ARGUMENT...: parses the namespace, signal, pod and container.
 options() {
   namespace=default signal=KILL
   while getopts n:s: option; do

@@ -1,4 +1,4 @@
-# A node: a network of its own with containerd, kubelet and kube-proxy in it.
+# A node is a network namespace that runs containerd, kubelet and kube-proxy.
 
 on_containerd() { local i=$1; shift; ctr -a "$run/node$i/containerd.sock" -n k8s.io "$@"; }
 
@@ -10,13 +10,13 @@ node_up() {
   (cd "$run/pki" && certificate "node$i" "/O=system:nodes/CN=system:node:node$i" "DNS:node$i,IP:$address") 2>>"$run/log/openssl.log"
   kubeconfig "node$i" "$dir/kubeconfig"
 
-  # ptp: pods hang on the node by a cable each and not on a bridge, so all they send passes the node's iptables.
+  # ptp connects each pod through a veth pair instead of a bridge, so all pod traffic passes the node's iptables.
   cat >"$dir/cni/10-pods.conflist" <<Y
 {"cniVersion": "0.4.0", "name": "gantry-kube", "plugins": [
   {"type": "ptp", "ipMasq": false, "ipam": {"type": "host-local", "dataDir": "$dir/ipam", "ranges": [[{"subnet": "$pods.$i.0/24"}]], "routes": [{"dst": "0.0.0.0/0"}]}},
   {"type": "portmap", "capabilities": {"portMappings": true}}]}
 Y
-  # restrict_oom_score_adj: without CAP_SYS_RESOURCE runc cannot start a container that asks for a better score.
+  # restrict_oom_score_adj: without CAP_SYS_RESOURCE runc cannot start a container that requests a lower OOM score.
   cat >"$dir/containerd.toml" <<Y
 version = 2
 root = "$dir/containerd"
@@ -90,7 +90,7 @@ node_network() {
   ip route add "$pods.$i.0/24" via "$net.1$i"
 }
 
-# join_nodes COUNT: each node's way to the pods of the others, and this host's way to services, through node 1.
+# join_nodes COUNT: adds routes from each node to the other nodes' pods, and from the host to Services through node 1.
 join_nodes() {
   local i j
   for i in $(seq "$1"); do for j in $(seq "$1"); do
@@ -99,5 +99,5 @@ join_nodes() {
   ip route add $services.0.0/16 via $net.11
 }
 
-# Overlay does not work upon overlay, as in a container.
+# overlayfs cannot be stacked on overlayfs, which is the usual file system in a container.
 snapshotter() { if [ "$(stat -f -c %T "$run")" = overlayfs ]; then echo native; else echo overlayfs; fi; }

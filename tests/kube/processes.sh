@@ -1,16 +1,16 @@
-# Every process of the cluster lives in one tree of control groups, so ending the cluster is ending that tree: containers,
-# shims and daemons alike, whatever became of their parents. Also undoes what they leave in shared places.
+# Process management and cleanup of the host. All containers, shims and daemons run in one cgroup tree, so that shutdown
+# finds every process, including orphans.
 
-# tracking: the hierarchy in which daemons are kept together. With cgroup v1 any will do; memory also counts.
+# tracking: prints the cgroup hierarchy that tracks the daemons. With v1 any would work; `memory` also reports their usage.
 tracking() { if [ -f /sys/fs/cgroup/cgroup.controllers ]; then echo /sys/fs/cgroup; else echo /sys/fs/cgroup/memory; fi; }
-# hierarchies: all in which runc places containers: the one of cgroup v2, or those of v1 (some with a second name, a link).
+# hierarchies: prints the hierarchies that runc uses: the unified one of cgroup v2, or all of v1 (some have symlinked aliases).
 hierarchies() {
   local dir
   if [ -f /sys/fs/cgroup/cgroup.controllers ]; then echo /sys/fs/cgroup; return; fi
   for dir in /sys/fs/cgroup/*/; do [ ! -f "$dir/cgroup.procs" ] || echo "${dir%/}"; done
 }
 
-# make_group NAME: the group gantry-kube/NAME in every hierarchy, ready to have children.
+# make_group NAME: creates the cgroup gantry-kube/NAME in every hierarchy, and prepares it for child cgroups.
 make_group() {
   local dir above part
   for dir in $(hierarchies); do
@@ -18,18 +18,18 @@ make_group() {
     for part in gantry-kube "$1"; do
       if [ -f /sys/fs/cgroup/cgroup.controllers ]; then hand_on_controllers "$above"; fi
       mkdir -p "$above/$part"
-      if [ -f "$above/cpuset.mems" ] && [ ! -f /sys/fs/cgroup/cgroup.controllers ]; then # v1: a new group has neither
+      if [ -f "$above/cpuset.mems" ] && [ ! -f /sys/fs/cgroup/cgroup.controllers ]; then # v1: a new cpuset is empty
         cat "$above/cpuset.cpus" >"$above/$part/cpuset.cpus"
         cat "$above/cpuset.mems" >"$above/$part/cpuset.mems"
       fi
       above=$above/$part
     done
-    # v1: all pods together would otherwise weigh as much as one daemon, and their clients would time out while daemons are busy.
+    # v1: all pods together would otherwise get the CPU share of one daemon, and their clients would time out while daemons are busy.
     [ ! -f "$dir/gantry-kube/cpu.shares" ] || echo 8192 >"$dir/gantry-kube/cpu.shares"
   done
 }
-# v2: a group has the controllers its parent hands on, and a parent that does has no processes of its own. The root of a
-# container has; they move to a group beside ours.
+# v2: a parent cgroup must delegate controllers to its children, and can do so only if it has no processes. A container's
+# root cgroup has processes, so they are moved to a sibling of our cgroup.
 hand_on_controllers() {
   local controller pid
   if [ -f "$1/cgroup.type" ] && [ -s "$1/cgroup.procs" ]; then
@@ -39,18 +39,18 @@ hand_on_controllers() {
   for controller in $(cat "$1/cgroup.controllers"); do echo "+$controller" >"$1/cgroup.subtree_control" 2>/dev/null || true; done
 }
 
-# start NAME GROUP NETWORK COMMAND...: a daemon in a control group and a network; its log and pid get NAME.
+# start NAME GROUP NETWORK COMMAND...: starts a daemon in a cgroup and a network namespace. NAME names its log and pid files.
 start() {
   local name=$1 group=$2 network=$3; shift 3
   mkdir -p "$(tracking)/gantry-kube/$group"
   ( exec 9>&-; echo $BASHPID >"$(tracking)/gantry-kube/$group/cgroup.procs"
-    # A dozen Go daemons share few cores: one thread each and fewer collections cost far less CPU time.
+    # A dozen Go daemons share few cores: one thread each and fewer garbage collections cost far less CPU time.
     export GOMAXPROCS=1 GOGC=400 GOMEMLIMIT=1GiB
     exec setsid nsenter --net="/run/netns/gantry-$network" "$@" ) >>"$run/log/$name.log" 2>&1 </dev/null &
   echo $! >"$run/pid/$name"
-  disown # the shell has nothing to say about its end
+  disown # suppresses the shell's message when the daemon is killed
 }
-# stop NAME: ends one daemon at once, as a crash does.
+# stop NAME: kills one daemon immediately, to simulate a crash.
 stop() {
   local pid; pid=$(cat "$run/pid/$1" 2>/dev/null) || return 0
   rm -f "$run/pid/$1"
@@ -65,14 +65,14 @@ processes_down() {
   local dir pids group
   for _ in $(seq 1200); do
     pids=$(group_pids) && [ -n "$pids" ] || break
-    kill -9 $pids 2>/dev/null || true # those that die meanwhile are no error
+    kill -9 $pids 2>/dev/null || true # some may have exited already
     sleep 0.05
   done
   [ -z "$(group_pids)" ] || die "down: processes $(group_pids | tr '\n' ' ')do not end"
   for dir in $(hierarchies); do
     [ -d "$dir/gantry-kube" ] || continue
     find "$dir/gantry-kube" -depth -type d | while read -r group; do
-      for _ in $(seq 100); do rmdir "$group" 2>/dev/null && break; sleep 0.02; done # the kernel needs a moment after the last process
+      for _ in $(seq 100); do rmdir "$group" 2>/dev/null && break; sleep 0.02; done # the cgroup stays busy briefly after its last process exits
     done
   done
 }
@@ -81,9 +81,9 @@ network_down() {
   local n
   ip link del gantry0 2>/dev/null || true
   for n in $(ip netns list 2>/dev/null | sed -n 's/^\(gantry-[a-z0-9]*\).*/\1/p'); do ip netns del "$n"; done
-  # the mount that the first `ip netns add` of a host makes
+  # Remove the mount that the first `ip netns add` on a host creates.
   if grep -qsx /run/netns "$run/made" && [ -d /run/netns ] && [ -z "$(ls -A /run/netns)" ]; then
-    umount /run/netns 2>/dev/null || true # ip mounts it, but not everywhere
+    umount /run/netns 2>/dev/null || true # not a mount point on every host
     rmdir /run/netns
   fi
 }
@@ -93,7 +93,7 @@ mounts_down() {
   awk -v under="$run/" 'index($2, under) == 1 {print $2}' /proc/mounts | sort -r | while read -r m; do umount -l "$m" 2>/dev/null || true; done
 }
 
-# What daemons put in places of their own choice, and what the kubelet sets for the whole kernel.
+# Host state to restore: the kernel parameters that the kubelet sets, and the fixed paths that the daemons write to.
 tunables="vm/overcommit_memory vm/panic_on_oom kernel/panic kernel/panic_on_oops kernel/keys/root_maxkeys kernel/keys/root_maxbytes"
 keep_tunables() {
   local t
@@ -112,7 +112,7 @@ strays_down() {
   done
   [ ! -d /var/log/containers ] || find /var/log/containers -lname "$run/*" -delete
   [ ! -d /var/lib/cni/results ] || { grep -rlF "$run/" /var/lib/cni/results || true; } | xargs -r rm -f
-  # folders that were not there before: gone again if they hold nothing but sockets of dead kubelets
+  # Remove the directories that the cluster created, if they contain only stale kubelet sockets.
   if [ -f "$run/made" ]; then
     while read -r t; do
       [ -d "$t" ] || continue

@@ -1,4 +1,4 @@
-# Local volumes: folders on this host, made beforehand, bound when a pod is placed. Nothing provisions them, as on bare metal.
+# Local volumes are host directories that are bound when a pod is scheduled. They are provisioned statically, as on bare metal.
 
 storage_classes() {
   kubectl create -f - >/dev/null <<'Y'
@@ -23,9 +23,8 @@ volumeBindingMode: WaitForFirstConsumer
 Y
 }
 
-# volumes COUNT SIZE: COUNT free volumes per node and class; expandable ones have 1Gi, so that claims can grow beyond them;
-# movable ones are reached from all nodes, as on a network.
-# Released ones are wiped and offered again.
+# volumes COUNT SIZE: provides COUNT free volumes per node and class. Expandable volumes have 1Gi, so that PVCs can outgrow them.
+# Movable volumes are accessible from all nodes, like network storage. Released volumes are wiped and reused.
 volumes() {
   local count=$1 size=$2 name phase i class free k
   local -A taken=() available=()
@@ -66,8 +65,8 @@ spec:
 Y
 }
 
-# What a storage driver does when a claim grows: the volume first, then the claim, which waits for the node's file system.
-# A claim that has changed meanwhile, because the kubelet was done, is left alone.
+# Simulates a storage driver's volume expansion: updates the volume, then marks the PVC as waiting for the file system resize.
+# Skips a PVC that the kubelet has updated in the meantime.
 resize() {
   local namespace claim volume wanted has version
   kubectl get pvc -A -o jsonpath='{range .items[?(@.spec.storageClassName=="expandable")]}{.metadata.namespace}{" "}{.metadata.name}{" "}{.spec.volumeName}{" "}{.spec.resources.requests.storage}{" "}{.status.capacity.storage}{" "}{.metadata.resourceVersion}{" "}{.status.conditions[*].type}{"\n"}{end}' |

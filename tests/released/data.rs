@@ -10,8 +10,8 @@ use protocol::requests::Fields;
 use serde_json::Value;
 use testkit::http;
 use tests::cluster::Cluster;
+use tests::connection::Connection;
 use tests::ledger::{bound, pull};
-use tests::talk::Talk;
 
 /// Returns the data of every master, and the requests and metrics of a broker and a name server.
 pub fn snapshot(cluster: &Cluster) -> BTreeSet<String> {

@@ -25,9 +25,9 @@ pub fn current() -> BTreeSet<String> {
         let schema: Value = serde_json::from_str(&fs::read_to_string(file).unwrap()).unwrap();
         fields(&format!("value {chart} "), &schema, &schema, &mut names);
     }
-    // These are the fields of the manifest once more.
-    words.retain(|word| !word.starts_with("value gantry-cluster spec."));
-    for (who, keys) in [("broker", BROKER_KEYS), ("name server", NAME_SERVER_KEYS)] {
+    // These duplicate the manifest fields.
+    names.retain(|word| !word.starts_with("value gantry-cluster spec."));
+    for (who, keys) in [("broker", &BROKER_KEYS), ("name server", &NAME_SERVER_KEYS)] {
         let settable = keys.iter().filter(|key| key.class.form().is_some());
         names.extend(settable.map(|key| format!("setting {who} {}", key.name)));
     }

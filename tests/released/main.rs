@@ -17,8 +17,8 @@
 
 mod data;
 mod elections;
+mod interface;
 mod scheduled;
-mod words;
 
 use std::collections::BTreeSet;
 use std::fs;

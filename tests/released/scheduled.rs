@@ -7,8 +7,8 @@ use protocol::codes::RequestCode;
 use testkit::http::metric;
 use testkit::wait::until;
 use tests::cluster::Cluster;
+use tests::connection::Connection;
 use tests::ledger::bound;
-use tests::talk::Talk;
 
 use crate::{STATES, start};
 

@@ -3,16 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
-}
+use crate::layers::{root, workspace};
 
 fn pages() -> Vec<PathBuf> {
-    let mut pages = vec![root().join("README.md"), root().join("STYLE.md")];
-    for folder in ["docs", "docs/decisions"] {
-        let entries = fs::read_dir(root().join(folder)).unwrap().map(|entry| entry.unwrap().path());
+    let mut pages = vec![root().join("README.md")];
+    for dir in ["docs", "docs/decisions"] {
+        let entries = fs::read_dir(root().join(dir)).unwrap().map(|entry| entry.unwrap().path());
         pages.extend(entries.filter(|path| path.extension().is_some_and(|extension| extension == "md")));
     }
     pages
@@ -76,8 +74,8 @@ fn named_files<'a>(page: &'a str, top: &BTreeSet<String>) -> Vec<&'a str> {
     words.filter(|word| is_source(word) || in_top_level_dir(word)).collect()
 }
 
-/// Every file and folder of the repository, from its root; what git ignores is left out.
-fn files() -> BTreeSet<String> {
+/// Returns the relative path of every file and directory in the repository, except `target` and `.git`.
+pub fn files() -> BTreeSet<String> {
     let mut files = BTreeSet::new();
     let mut dirs = vec![root()];
     while let Some(dir) = dirs.pop() {
@@ -130,33 +128,8 @@ fn every_arrow_of_the_style_guide_points_at_a_file_or_a_command() {
     }
 }
 
-/// Comments cite facts of RocketMQ's protocol by section: `P\u{a7}4.1`.
-#[test]
-fn every_section_of_the_protocol_that_is_cited_exists() {
-    let page = fs::read_to_string(root().join("docs/protocol.md")).unwrap();
-    let headings = page.lines().filter_map(|line| line.strip_prefix("## ").or(line.strip_prefix("### ")));
-    let sections: BTreeSet<&str> = headings
-        .filter_map(|heading| heading.split(' ').next())
-        .map(|number| number.trim_end_matches('.'))
-        .collect();
-    let (mut cited, mut missing) = (0, BTreeSet::new());
-    for file in files().iter().filter(|file| [".rs", ".md"].iter().any(|ending| file.ends_with(ending))) {
-        let text = fs::read_to_string(root().join(file)).unwrap();
-        for rest in text.split("P\u{a7}").skip(1) {
-            let number: String = rest.chars().take_while(|c| c.is_ascii_digit() || *c == '.').collect();
-            let number = number.trim_end_matches('.');
-            cited += 1;
-            if !number.is_empty() && !sections.contains(number) {
-                missing.insert(format!("{file}: {number}"));
-            }
-        }
-    }
-    assert!(cited > 50, "{cited}");
-    assert_eq!(missing, BTreeSet::new());
-}
-
-/// The rows of the page on architecture: folders, and the crates of ours that each uses.
-fn folders_of_the_page() -> BTreeMap<String, BTreeSet<String>> {
+/// Parses the table in docs/architecture.md into directories and their workspace dependencies.
+fn documented_dependencies() -> BTreeMap<String, BTreeSet<String>> {
     let page = fs::read_to_string(root().join("docs/architecture.md")).unwrap();
     let table = page.split("| Contents | Uses |").nth(1).unwrap().split("\n\n").next().unwrap().to_owned();
     let code = |cell: &str| -> BTreeSet<String> {
@@ -171,20 +144,20 @@ fn folders_of_the_page() -> BTreeMap<String, BTreeSet<String>> {
 }
 
 #[test]
-fn the_page_on_architecture_has_every_crate_with_those_it_uses() {
-    let workspace = fs::read_to_string(root().join("Cargo.toml")).unwrap();
-    let crates = workspace.split("members = [").nth(1).unwrap().split(']').next().unwrap();
-    let crates: BTreeSet<&str> = crates.split('"').skip(1).step_by(2).collect();
-    let mut rows = folders_of_the_page();
-    for name in &crates {
-        let listed = rows.remove(*name).unwrap_or_else(|| panic!("{name} has no row"));
-        let cargo = fs::read_to_string(root().join(name).join("Cargo.toml")).unwrap();
-        let used =
-            cargo.split("[dependencies]").nth(1).unwrap_or_default().split("\n[").next().unwrap().to_owned();
-        let used = used.lines().filter_map(|line| line.split(['.', ' ', '=']).next());
-        let used: BTreeSet<String> = used.filter(|used| crates.contains(used)).map(str::to_owned).collect();
+fn architecture_page_lists_every_crate_with_its_dependencies() {
+    let mut rows = documented_dependencies();
+    let members = workspace();
+    for member in &members {
+        let directory = member.dir.strip_prefix(root()).unwrap().to_str().unwrap();
+        let listed = rows.remove(directory).unwrap_or_else(|| panic!("{directory} has no row"));
+        let names = members.iter().map(|other| other.name.clone());
+        let used: BTreeSet<String> =
+            names.filter(|name| member.shipped_dependencies.contains(name)).collect();
         // Tests may use everything.
-        assert!(*name == "tests" || listed == used, "{name} uses {used:?}, the page says {listed:?}");
+        assert!(
+            directory == "tests" || listed == used,
+            "{directory} uses {used:?}, the page says {listed:?}"
+        );
     }
     for dir in rows.keys() {
         assert!(root().join(dir).is_dir(), "{dir}");

@@ -10,20 +10,21 @@ use std::process::Command;
 const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("protocol", &[]),
     ("tls", &[]),
-    ("daemon", &["protocol", "access", "tls"]),
-    ("manifest", &[]),
+    ("settings", &[]),
+    ("daemon", &["settings", "protocol", "access", "tls"]),
+    ("manifest", &["settings"]),
     ("access", &["protocol"]),
     ("remoting", &["protocol", "tls"]),
     ("store", &["protocol"]),
     ("planner", &["manifest"]),
     ("client", &["protocol", "remoting"]),
     ("replication", &["protocol", "tls", "store"]),
-    ("namesrv", &["protocol", "access", "remoting", "daemon"]),
-    ("controller", &["protocol", "access", "remoting", "daemon"]),
-    ("broker", &["protocol", "access", "remoting", "store", "replication", "client", "daemon"]),
-    ("frontend", &["protocol", "access", "remoting", "daemon"]),
-    ("proxy", &["protocol", "access", "tls", "remoting", "client", "frontend", "daemon"]),
-    ("gateway", &["protocol", "access", "tls", "remoting", "client", "frontend", "daemon"]),
+    ("namesrv", &["settings", "protocol", "access", "remoting", "daemon"]),
+    ("controller", &["settings", "protocol", "access", "remoting", "daemon"]),
+    ("broker", &["settings", "protocol", "access", "remoting", "store", "replication", "client", "daemon"]),
+    ("frontend", &["settings", "protocol", "access", "remoting", "daemon"]),
+    ("proxy", &["settings", "protocol", "access", "tls", "remoting", "client", "frontend", "daemon"]),
+    ("gateway", &["settings", "protocol", "access", "tls", "remoting", "client", "frontend", "daemon"]),
     ("members", &["protocol", "planner", "client"]),
     ("console", &["protocol", "access", "manifest", "planner", "client", "members", "daemon"]),
     ("operator", &["manifest", "planner", "client", "members", "daemon"]),
@@ -51,14 +52,13 @@ const RESTRICTED_CRATES: &[(&str, &[&str])] = &[
     ("k8s-openapi", &["operator", "cli", "manifest", "planner"]),
     ("openraft*", &["controller"]),
     ("redb", &["controller"]),
-    ("tonic*", &["proxy"]),
     ("prost*", &["proxy"]),
     ("mqtt-proto", &["gateway", "tests"]),
     ("axum", &["daemon", "testkit"]),
     ("maud", &["console"]),
     ("serde-saphyr", &["manifest"]),
     ("socket2", &["remoting", "bench"]),
-    ("clap", &["cli", "bench", "namesrv", "broker", "controller", "proxy", "gateway", "operator", "daemon"]),
+    ("clap", &["cli", "bench", "broker", "controller", "proxy", "operator", "daemon"]),
     ("mimalloc", &["cli", "namesrv", "broker", "controller", "proxy", "gateway", "operator"]),
     (
         "anyhow",
@@ -78,8 +78,9 @@ const RESTRICTED_CRATES: &[(&str, &[&str])] = &[
     ),
 ];
 
-/// Crates without I/O, clock, randomness and async, and what none of them may depend on or say.
-const PURE: &[&str] = &["protocol", "access", "manifest", "planner"];
+/// Crates without I/O, clock, randomness or async. The next two tables list the dependencies and APIs they must not
+/// use.
+const PURE: &[&str] = &["protocol", "access", "settings", "manifest", "planner"];
 const IMPURE_CRATES: &[&str] =
     &["tokio*", "futures", "rustix", "socket2", "hyper*", "rand", "parking_lot", "tracing*"];
 const IMPURE_WORDS: &[&str] = &[
@@ -106,9 +107,10 @@ const UNSAFE_CRATE: &str = "store";
 fn programs_are_at_the_root_and_libraries_in_crates() {
     let known: BTreeSet<&str> = ALLOWED_DEPENDENCIES.iter().map(|(name, _)| *name).collect();
     for member in workspace() {
-        assert!(known.contains(member.name.as_str()), "{} has no line in ARROWS", member.name);
-        let parent = if member.name == TESTKIT { root().join("crates") } else { root() };
-        assert_eq!(member.folder, parent.join(&member.name), "{} lives elsewhere", member.name);
+        assert!(known.contains(member.name.as_str()), "{} has no line in ALLOWED_DEPENDENCIES", member.name);
+        let parent =
+            if member.has_program || member.name == "tests" { root() } else { root().join("crates") };
+        assert_eq!(member.dir, parent.join(&member.name), "{} lives elsewhere", member.name);
         // `cargo install --git URL gantry` finds the command by its package.
         let package = if member.name == "cli" { "gantry" } else { &member.name };
         assert_eq!(member.package, package, "the package in {} has another name", member.name);
@@ -250,7 +252,9 @@ fn forbidden_dependencies(members: &[Member]) -> Vec<String> {
     for member in members {
         let to = allowed.get(member.name.as_str()).copied().unwrap_or_default();
         for dependency in member.dependencies.iter().filter(|name| ours.contains(name.as_str())) {
-            let is_for_tests = dependency == TESTKIT && !member.shipped_dependencies.contains(dependency);
+            // A crate names itself to enable its `testing` feature in its own tests.
+            let is_helper = dependency == TESTKIT || *dependency == member.name;
+            let is_for_tests = is_helper && !member.shipped_dependencies.contains(dependency);
             if !is_for_tests && !to.contains(&"*") && !to.contains(&dependency.as_str()) {
                 wrong.push(format!("{} -> {dependency}", member.name));
             }
@@ -272,15 +276,15 @@ fn misplaced_restricted_crates(members: &[Member]) -> Vec<String> {
     wrong
 }
 
-struct Member {
-    /// That of its folder.
-    name: String,
+pub struct Member {
+    /// Name of the crate's directory.
+    pub name: String,
     package: String,
-    folder: PathBuf,
+    pub dir: PathBuf,
     /// Normal, build and dev dependencies.
     dependencies: BTreeSet<String>,
-    /// Without those of tests.
-    shipped_dependencies: BTreeSet<String>,
+    /// Normal and build dependencies.
+    pub shipped_dependencies: BTreeSet<String>,
     /// Whether its library, or its program where it has no library, is built as a test.
     has_unit_tests: bool,
     has_integration_tests: bool,
@@ -288,7 +292,7 @@ struct Member {
 }
 
 /// The members of the workspace as their `Cargo.toml` files declare them.
-fn workspace() -> Vec<Member> {
+pub fn workspace() -> Vec<Member> {
     let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".into());
     let output = Command::new(cargo)
         .args(["metadata", "--no-deps", "--format-version=1"])
@@ -340,7 +344,7 @@ fn fake_member(name: &str, dependencies: &[&str]) -> Member {
     }
 }
 
-fn root() -> PathBuf {
+pub fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_path_buf()
 }
 

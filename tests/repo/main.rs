@@ -5,3 +5,4 @@ mod charts;
 mod docs;
 mod layers;
 mod setup;
+mod vocabulary;

@@ -19,13 +19,13 @@
 
 mod controllers;
 mod faults;
-mod follower;
 mod ledger;
 mod log;
 mod master;
 mod member;
 mod mutants;
 mod network;
+mod slave;
 mod storage;
 mod world;
 

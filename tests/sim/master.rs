@@ -9,11 +9,11 @@ use replication::sync_set::{LocalOffsets, SetChange, SyncSet};
 use replication::wire::Hello;
 use store::Epoch;
 
-use crate::follower::SILENCE_MS;
 use crate::ledger::{Checked, Failure};
 use crate::log::{Log, whole};
 use crate::mutants::Mutant;
-use crate::network::{Message, ToFollower, ToMaster};
+use crate::network::{Message, ToMaster, ToSlave};
+use crate::slave::IDLE_TIMEOUT_MS;
 use crate::world::Env;
 
 /// Maximum frame size in bytes. Small, so that catching up takes a while.

@@ -16,12 +16,12 @@ use store::{RoleGeneration, Scrub};
 
 use crate::controllers::GROUP;
 use crate::faults::{self, Fault};
-use crate::follower::Follower;
 use crate::ledger::{Checked, ensure};
 use crate::log::Log;
 use crate::master::Master;
 use crate::mutants::Mutant;
-use crate::network::{CONTROLLERS, Call, Message, Request, ToFollower};
+use crate::network::{CONTROLLERS, Call, Message, Request, ToSlave};
+use crate::slave::Slave;
 use crate::storage;
 use crate::world::{Env, YEAR_MS};
 
@@ -363,9 +363,11 @@ impl Process {
         if let Role::Master(master) = &mut self.role
             && master.set.epoch() == response.group.epoch
         {
-            master.on_assignment(answer.clone(), sent, env);
-            if was_heartbeat && let Some(SetChange { epoch, version, set, level }) = master.ask(env) {
-                let request = AlterSet { from, epoch, version, set, level };
+            master.on_assignment(response.clone(), sent, env);
+            if was_heartbeat
+                && let Some(SetChange { epoch, version, set, caught_up }) = master.request_set_change(env)
+            {
+                let request = AlterSyncStateSet { from, epoch, version, set, level: caught_up };
                 faults::on_alter_set(&request, env);
                 self.send_request(Request::AlterSet(request), env);
             } else if was_heartbeat && let Some(to) = response.switchover {

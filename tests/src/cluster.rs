@@ -21,12 +21,12 @@ use testkit::ports::Slot;
 use testkit::wait::DEADLINE;
 use testkit::wait::until;
 
-use crate::command::{self, Surroundings};
+use crate::command::{self, Environment};
+use crate::connection::Connection;
 use crate::options::Options;
+use crate::pending_messages::now_ms;
 use crate::process::Process;
 use crate::replica::{Replica, assert_identical};
-use crate::talk::Talk;
-use crate::waiting::now_ms;
 
 /// A running `gantry up`.
 pub struct Cluster {

@@ -8,8 +8,8 @@ use std::time::Duration;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
 
+use crate::connection::Connection;
 use crate::ledger::{messages, pull};
-use crate::talk::Talk;
 
 /// A single-member consumer group whose offsets are stored on the broker.
 #[derive(Debug)]
@@ -88,17 +88,8 @@ pub fn committed(
 }
 
 /// Sets a group's offset in a queue and waits until the broker has it.
-pub fn commit(talk: &mut Talk, group: &str, topic: &str, queue: i32, offset: i64) -> std::io::Result<()> {
-    let [queue, offset] = [queue.to_string(), offset.to_string()];
-    let fields = [("consumerGroup", group), ("topic", topic), ("queueId", &queue), ("commitOffset", &offset)];
-    let answer = talk.call(RequestCode::UPDATE_CONSUMER_OFFSET, &Fields(&fields), b"")?;
-    assert_eq!(answer.code, ResponseCode::SUCCESS, "a commit is refused: {}", answer.remark);
-    Ok(())
-}
-
-/// Sets a group's offset in a queue as official clients do: without waiting for an answer.
-pub fn tell_offset(
-    talk: &mut Talk,
+pub fn commit(
+    connection: &mut Connection,
     group: &str,
     topic: &str,
     queue: i32,
@@ -106,5 +97,20 @@ pub fn tell_offset(
 ) -> std::io::Result<()> {
     let [queue, offset] = [queue.to_string(), offset.to_string()];
     let fields = [("consumerGroup", group), ("topic", topic), ("queueId", &queue), ("commitOffset", &offset)];
-    talk.tell(RequestCode::UPDATE_CONSUMER_OFFSET, &Fields(&fields), b"")
+    let response = connection.call(RequestCode::UPDATE_CONSUMER_OFFSET, &Fields(&fields), b"")?;
+    assert_eq!(response.code, ResponseCode::SUCCESS, "a commit was rejected: {}", response.remark);
+    Ok(())
+}
+
+/// Commits a group's offset with a one-way request, as official clients do.
+pub fn commit_oneway(
+    connection: &mut Connection,
+    group: &str,
+    topic: &str,
+    queue: i32,
+    offset: i64,
+) -> std::io::Result<()> {
+    let [queue, offset] = [queue.to_string(), offset.to_string()];
+    let fields = [("consumerGroup", group), ("topic", topic), ("queueId", &queue), ("commitOffset", &offset)];
+    connection.send_oneway(RequestCode::UPDATE_CONSUMER_OFFSET, &Fields(&fields), b"")
 }

@@ -137,7 +137,7 @@ impl Group {
         let slaves = (1..=setup.slaves).map(slave).collect();
         names.start_and_wait();
         master.start_and_wait();
-        Group { slaves, master, requests, names, _folder: folder, _slot: slot }
+        Group { slaves, master, requests, name_server: names, _dir: dir, _slot: slot }
     }
 
     /// Returns the first slave.

@@ -10,8 +10,8 @@ use protocol::requests::Fields;
 use testkit::timed::bound;
 use testkit::wait::until;
 
+use crate::connection::Connection;
 use crate::ledger::{messages, pull, send};
-use crate::talk::Talk;
 
 /// The longest that one round may take while other clients misbehave.
 const SERVED_WITHIN: Duration = Duration::from_secs(3);

@@ -12,8 +12,8 @@ use protocol::header::FieldValue;
 use protocol::message::{self, Decoded};
 use protocol::requests::{Fields, SendMessage};
 
+use crate::connection::{Connection, Response};
 use crate::sizes::Sizes;
-use crate::talk::{Answer, Talk};
 
 /// Position in a topic: queue id and queue offset.
 pub type Position = (i32, i64);

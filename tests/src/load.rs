@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use crate::connection::Connection;
 use crate::ledger::Ledger;
 use crate::sizes::Sizes;
-use crate::talk::Talk;
 
 /// Delay after a send that was not acknowledged.
 const FAILURE_BACKOFF: Duration = Duration::from_millis(50);

@@ -12,8 +12,8 @@ use protocol::message::{Decoded, decode};
 use protocol::requests::Fields;
 use testkit::wait::until;
 
+use crate::connection::{Connection, Response, tester};
 use crate::ledger::{bound, pull};
-use crate::talk::{Answer, Talk, tester};
 
 /// Broker settings for this load: delays of one or two seconds, and frequent transaction checks.
 pub const CONFIG: &[(&str, &str)] = &[

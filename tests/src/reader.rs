@@ -12,9 +12,9 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
 use protocol::requests::Fields;
 
-use crate::consumer::{committed, tell_offset};
-use crate::ledger::{Place, messages, pull};
-use crate::talk::Talk;
+use crate::connection::Connection;
+use crate::consumer::{commit_oneway, committed};
+use crate::ledger::{Position, messages, pull};
 
 /// A single-member consumer group.
 #[derive(Debug)]

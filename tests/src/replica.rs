@@ -10,8 +10,8 @@ use protocol::json::JsonBody;
 use protocol::requests::Fields;
 use testkit::wait::until;
 
+use crate::connection::Connection;
 use crate::logs::{Log, compare};
-use crate::talk::Talk;
 
 /// A running member and the location of its commit log.
 #[derive(Clone, Debug)]

@@ -12,10 +12,10 @@ use testkit::http;
 use testkit::wait::DEADLINE;
 use testkit::wait::{until, until_within};
 
-use crate::command::Surroundings;
+use crate::command::Environment;
+use crate::connection::Connection;
 use crate::process::Process;
 use crate::replica::{Replica, bounds};
-use crate::talk::Talk;
 use crate::{command, java};
 
 /// Generous, because a debug build starts slowly on a busy machine.

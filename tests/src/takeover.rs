@@ -10,9 +10,11 @@ use protocol::names::HALF_TOPIC;
 use protocol::requests::Fields;
 use testkit::wait::until;
 
+use crate::connection::{Connection, Response};
 use crate::ledger::bound;
-use crate::talk::{Answer, Talk};
-use crate::waiting::{StopAtEnd, end, is_committed, keep_answering, now_ms, physical, pop, put, read};
+use crate::pending_messages::{
+    StopOnDrop, end_transaction, is_committed, now_ms, physical, pop, put, read, serve_transaction_checks,
+};
 
 /// Settings of both brokers.
 pub const CONFIG: &[(&str, &str)] = &[

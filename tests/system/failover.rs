@@ -21,6 +21,7 @@
 //! The harness: `group` and `quorum` run the processes, `traffic` runs their clients, `fault` and `damage` inject
 //! faults, and `run` combines them.
 
+mod acl;
 mod clocks;
 mod controllers;
 pub mod damage;
@@ -32,7 +33,6 @@ mod masters;
 mod mix;
 mod quorum;
 mod replies;
-mod rights;
 mod run;
 mod single_disk;
 mod slaves;

@@ -2,8 +2,8 @@
 //!
 //! `MIGRATE_FROM` lists the Java versions, `5.3` and `4.9`, with commas. More variables: `tests/src/migration.rs`.
 
+mod acl;
 mod printed;
-mod rights;
 
 use std::process::Command;
 use std::time::Duration;

@@ -2,13 +2,13 @@
 //!
 //! `MQTT_KILLS` and `MQTT_PACKETS` make it longer, `MQTT_SEED` chooses the faults, `GANTRY_GATEWAY` names another binary.
 
+mod acl;
 mod bars;
 mod client;
 mod delivery;
 mod faults;
-mod refusals;
-mod rig;
-mod rights;
+mod fixture;
+mod rejections;
 mod sessions;
 
 use tests::command::script;

@@ -4,9 +4,9 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::NoFields;
 use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit, setrlimit};
 use testkit::wait::until;
+use tests::connection::Connection;
 use tests::ledger::Ledger;
 use tests::lone_broker::LoneBroker;
-use tests::talk::Talk;
 
 /// Segments that hold two messages of [`BODY`] bytes each.
 const SMALL_FILES: [(&str, &str); 2] = [("mappedFileSizeCommitLog", "131072"), ("maxMessageSize", "61440")];

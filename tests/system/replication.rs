@@ -27,6 +27,8 @@ use tests::sizes::Sizes;
 
 const TOPIC: &str = "Ledger";
 const QUEUES: u32 = 4;
+/// SIGKILL can end a write between two pages. Recovery then warns about the incomplete record.
+const TORN_WRITE: &[&str] = &["setting aside what follows the last intact record"];
 
 /// Small segments, so that faults also hit a segment rollover. The timeouts are too long for a slow machine to reach; a
 /// test that needs one shortens it.

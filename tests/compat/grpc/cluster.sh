@@ -1,7 +1,7 @@
-# Starts and stops what `check` and `bars` need. Sourced, not run.
+# Starts and stops the servers for `check` and `bars`. Sourced, not run.
 #   GANTRY_BIN  the command gantry (default: target/$profile/gantry in the repository)
 #   PROXY_BIN, LOAD_BIN  default: gantry-proxy and examples/load beside it
-# Everything runs in a network with nothing but loopback: ports are fixed, and Java's proxy listens on all addresses.
+# Everything runs in a loopback-only network namespace, because ports are fixed and Java's proxy listens on all addresses.
 set -euo pipefail
 if [ -z "${GRPC_ISOLATED:-}" ]; then
   : "${GANTRY_BIN:=$here/../../../target/$profile/gantry}"
@@ -49,7 +49,7 @@ start_proxy() {
 # owner PORT: prints the pid of the process that listens there.
 owner() { ss -Hltnp "sport = :$1" | grep -oPm1 'pid=\K\d+'; }
 
-# failovers N: kills the master N times under load, each time once the group is whole again.
+# failovers N: kills the master N times under load, and waits for the group to recover between kills.
 failovers() {
   start_gantry "$here/failover.yaml"
   start_proxy

@@ -1,5 +1,5 @@
 # The common part of the `run` scripts of clients, grpc and security. Sourced, not run.
-# Each run has its own directory, in $ACCEPTANCE_TMP if that is set. It is kept there, and after a failure.
+# Each run has its own directory. It is retained after a failure, or if $ACCEPTANCE_TMP is set, which then contains it.
 set -euo pipefail
 [ -z "${ACCEPTANCE_TMP:-}" ] || mkdir -p "$ACCEPTANCE_TMP"
 work=$(mktemp -d -p "${ACCEPTANCE_TMP:-${TMPDIR:-/tmp}}" gantry-checks-XXXXXX)

@@ -1,4 +1,4 @@
-# api-server: spec.acl.superUserSecretRef: without a super user nobody could administer the cluster
+# api-server: spec.acl.superUserSecretRef: the cluster cannot be administered without a super user
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata: { name: acl-without-a-super-user }

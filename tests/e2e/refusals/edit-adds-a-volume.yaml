@@ -1,4 +1,4 @@
-# api-server: spec.brokers.storage.commitLog: cannot be added or removed: messages would stay behind
+# api-server: spec.brokers.storage.commitLog: cannot be added or removed: stored messages would be left on the old volume
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata: { name: edit-adds-a-volume }

@@ -1,4 +1,4 @@
-# api-server: spec.brokers.storage.type: cannot change: messages would stay behind
+# api-server: spec.brokers.storage.type: cannot change: stored messages would be left on the old volume
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata: { name: edit-changes-storage-type }

@@ -1,4 +1,4 @@
-# api-server: spec.listeners: needs spec.tls, which says who issues certificates
+# api-server: spec.listeners: needs spec.tls, which configures the certificate issuer
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata: { name: listener-tls-without-an-issuer }

@@ -1,4 +1,4 @@
-# api-server: metadata.name: go on with lower-case letters, digits and dashes
+# api-server: metadata.name: continue with lower-case letters, digits and dashes
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata: { name: a.b }

@@ -1,4 +1,4 @@
-# operator InvalidSpec: spec.listeners[1].advertised.portTemplate: must make a port from 1 to 65535
+# operator InvalidSpec: spec.listeners[1].advertised.portTemplate: must produce a port from 1 to 65535
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata: { name: port-template-beyond-all-ports }

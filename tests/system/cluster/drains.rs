@@ -13,9 +13,9 @@ use protocol::requests::{EncodeExt, Fields, NoFields};
 use testkit::ports::reserve;
 use testkit::wait::until;
 use tests::cluster::Cluster;
+use tests::connection::{Connection, Response as BrokerResponse};
 use tests::ledger::Ledger;
 use tests::options::Options;
-use tests::talk::{Answer as Said, Talk};
 
 const TOPIC: &str = "Held";
 const READERS: &str = "readers";

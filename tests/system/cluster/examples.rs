@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use tests::cluster::Cluster;
+use tests::connection::Connection;
 use tests::ledger::Ledger;
-use tests::talk::Talk;
 
 #[test]
 fn every_example_manifest_becomes_a_cluster_that_serves_and_stops_cleanly() {

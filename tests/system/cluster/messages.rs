@@ -15,10 +15,10 @@ use serde_json::{Value, json};
 use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::command::gantry;
+use tests::connection::Connection;
 use tests::consumer::commit;
 use tests::ledger::pull;
 use tests::options::Options;
-use tests::talk::Talk;
 
 const GROUP: &str = "billing";
 

@@ -3,10 +3,10 @@
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
 use tests::cluster::Cluster;
+use tests::connection::Connection;
 use tests::consumer::{commit, committed};
 use tests::ledger::Ledger;
 use tests::options::Options;
-use tests::talk::Talk;
 
 #[test]
 fn messages_topics_groups_offsets_and_name_server_keys_survive_a_clean_restart() {

@@ -4,9 +4,9 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
 use testkit::wait::until;
 use tests::cluster::Cluster;
+use tests::connection::Connection;
 use tests::ledger::Ledger;
 use tests::options::Options;
-use tests::talk::Talk;
 
 const TOPIC: &str = "Both";
 

@@ -7,9 +7,9 @@ use testkit::timed::bound;
 use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::command::gantry;
+use tests::connection::Connection;
 use tests::ledger::Ledger;
 use tests::options::Options;
-use tests::talk::Talk;
 
 #[test]
 fn a_message_sent_with_the_command_line_is_read_back_with_it() {

@@ -3,10 +3,10 @@
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
 use testkit::wait::until;
+use tests::connection::{Connection, Response};
 use tests::ledger::pull;
 use tests::lone_broker::LoneBroker;
 use tests::takeover::{pop_once, send};
-use tests::talk::{Answer, Talk};
 
 use crate::failover::damage::corrupt;
 

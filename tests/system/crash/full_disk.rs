@@ -8,9 +8,9 @@ use std::path::PathBuf;
 use protocol::codes::ResponseCode;
 use testkit::wait::until;
 use tests::cluster::Cluster;
+use tests::connection::Connection;
 use tests::ledger::Ledger;
 use tests::options::Options;
-use tests::talk::Talk;
 
 const TOPIC: &str = "Ledger";
 

@@ -9,10 +9,10 @@ use testkit::random::Random;
 use testkit::setting::setting;
 use testkit::wait::until;
 use tests::cluster::Cluster;
+use tests::connection::Connection;
 use tests::consumer::{Consumer, commit, committed};
 use tests::ledger::{Ledger, bound};
 use tests::options::Options;
-use tests::talk::Talk;
 
 const QUEUES: i32 = 4;
 const TOPIC: &str = "Ledger";

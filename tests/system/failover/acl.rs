@@ -14,9 +14,9 @@ use testkit::http;
 use testkit::setting::setting;
 use testkit::wait::DEADLINE;
 use testkit::wait::until;
+use tests::connection::{Connection, Response, tester};
 use tests::server::Server;
-use tests::talk::{Answer, Talk, tester};
-use tests::{ledger, replies, requests, waiting};
+use tests::{ledger, pending_messages, replies, requests};
 
 use crate::failover::group::{Group, Setup};
 

@@ -5,9 +5,9 @@ use std::time::SystemTime;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
 use testkit::wait::until;
+use tests::connection::Connection;
+use tests::pending_messages;
 use tests::server::Server;
-use tests::talk::Talk;
-use tests::waiting;
 
 use crate::failover::fault::Fault::*;
 use crate::failover::fault::switch_over;

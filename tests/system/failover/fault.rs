@@ -80,16 +80,19 @@ impl Fault {
         let links = &group.members[master];
         let power_cut = |broker: &Server| damage::cut_power(&[broker], group.sync_flush);
         match self {
-            MasterKilled => scene.take_down(master, Server::kill),
-            MasterRestarted => scene.restart_damaged(master, |_, _| {}),
-            MasterTerminated => scene.take_down(master, |broker| assert!(broker.stop(), "an unclean exit")),
-            MasterSuspended => scene.suspend(master),
-            MasterIsolated => scene.depose(master, || links.links().for_each(Relay::stall_both)),
-            MasterMute => scene.depose(master, || links.mute()),
-            MasterDeaf => scene.partition(master, || links.deafen()),
-            MasterCutFromControllers => {
-                scene.depose(master, || links.to_controllers.iter().for_each(Relay::stall_both))
+            MasterKilled => injector.take_down(master, Server::kill),
+            MasterRestarted => injector.restart_damaged(master, |_, _| {}),
+            MasterTerminated => {
+                injector.take_down(master, |broker| assert!(broker.stop(), "an unclean exit"))
             }
+            MasterSuspended => injector.suspend(master),
+            MasterIsolated => {
+                injector.partition_until_election(master, || links.links().for_each(Relay::stall_both))
+            }
+            MasterMute => injector.partition_until_election(master, || links.mute()),
+            MasterDeaf => injector.partition(master, || links.deafen()),
+            MasterCutFromControllers => injector
+                .partition_until_election(master, || links.to_controllers.iter().for_each(Relay::stall_both)),
             MasterCutFromSlaves => {
                 injector.partition(master, || links.from_members.iter().for_each(Relay::stall_both))
             }

@@ -9,10 +9,10 @@ use serde_json::{Value, json};
 use testkit::setting::setting;
 use testkit::timed::is_timed;
 use testkit::wait::until;
+use tests::connection::{Connection, Response};
 use tests::ledger;
 use tests::replica::runtime_info;
 use tests::server::Server;
-use tests::talk::{Answer, Talk};
 
 use crate::failover::TOPIC;
 use crate::failover::group::{Group, Setup};

@@ -10,8 +10,8 @@ use protocol::json::JsonBody;
 use protocol::requests::{Fields, NoFields};
 use testkit::setting::setting;
 use testkit::wait::until;
+use tests::connection::Connection;
 use tests::relay::Relay;
-use tests::talk::Talk;
 
 use crate::failover::TOPIC;
 use crate::failover::fault::Fault::*;

@@ -5,8 +5,8 @@ use std::io::Result;
 
 use protocol::codes::ResponseCode;
 use testkit::wait::until;
+use tests::connection::Connection;
 use tests::replies::{expect, reply, request, take};
-use tests::talk::Talk;
 
 use crate::failover::TOPIC;
 use crate::failover::fault::switch_over;

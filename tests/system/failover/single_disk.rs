@@ -11,10 +11,10 @@ use protocol::requests::Fields;
 use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
 use testkit::timed::is_timed;
 use testkit::wait::until;
+use tests::connection::Connection;
 use tests::ledger::{Ledger, pull};
 use tests::replica::{assert_identical, runtime_info};
 use tests::server::Server;
-use tests::talk::Talk;
 
 use crate::failover::damage;
 use crate::failover::fault::switch_over;

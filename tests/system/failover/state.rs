@@ -10,11 +10,11 @@ use protocol::requests::Fields;
 use serde_json::{Value, json};
 use testkit::setting::setting;
 use testkit::wait::until;
+use tests::connection::{Connection, Response};
 use tests::ledger::{self, Ledger};
+use tests::pending_messages::{self, PendingMessages};
 use tests::relay::Relay;
 use tests::replica::assert_identical;
-use tests::talk::{Answer, Talk};
-use tests::waiting::{self, Waiting};
 
 use crate::failover::TOPIC;
 use crate::failover::fault::switch_over;

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 use protocol::codes::ResponseCode;
 use testkit::setting::setting;
 use testkit::wait::until;
+use tests::connection::Connection;
 use tests::ledger::{Ledger, messages, pull};
-use tests::talk::Talk;
 
 use crate::failover::{QUEUES, TOPIC};
 

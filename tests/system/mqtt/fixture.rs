@@ -6,9 +6,9 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
 use testkit::wait::until;
 use tests::cluster::Cluster;
+use tests::connection::Connection;
 use tests::gateway::Gateway;
 use tests::options::Options;
-use tests::talk::Talk;
 
 use crate::mqtt::client::Client;
 

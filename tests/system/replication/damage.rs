@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use testkit::http;
 use testkit::wait::until;
+use tests::connection::Connection;
 use tests::group::{Group, Setup};
 use tests::ledger::{Ledger, pull};
 use tests::server::Server;
-use tests::talk::Talk;
 
 use crate::failover::damage::corrupt;
 use crate::replication::{CONFIG, TOPIC, assert_has_everything, send};

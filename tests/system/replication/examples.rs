@@ -8,8 +8,8 @@ use serde_json::Value;
 use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::command::gantry;
+use tests::connection::Connection;
 use tests::ledger::Ledger;
-use tests::talk::Talk;
 
 /// A topic that every broker has, whether or not topics are created by sends.
 const TOPIC: &str = "BenchmarkTest";

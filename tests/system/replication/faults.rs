@@ -18,8 +18,8 @@ use tests::load::{Load, Plan};
 use tests::relay::Direction;
 
 use crate::replication::{
-    CONFIG, SHORT_HOUSEKEEPING, SHORT_SLAVE_TIMEOUT, SLAVE_IS_SILENT, SLAVE_TIMEOUT, SLOWNESS,
-    assert_has_everything, plan,
+    CONFIG, LATENCY_MARGIN, SHORT_HOUSEKEEPING, SHORT_SLAVE_TIMEOUT, SLAVE_IS_SILENT, SLAVE_TIMEOUT,
+    TORN_WRITE, assert_has_everything, plan,
 };
 
 /// Allowed memory growth of the master during a slave fault. Caches fill up, but nothing is buffered for slaves.
@@ -35,7 +35,8 @@ fn a_killed_slave_catches_up_when_it_is_back() {
             group.slave().kill();
             None
         },
-        mend: |group| group.slave().start_and_wait(),
+        repair: |group| group.slave().start_and_wait(),
+        expected_warnings: TORN_WRITE,
         ..Fault::default()
     });
 }

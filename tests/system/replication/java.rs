@@ -8,12 +8,12 @@ use std::time::Duration;
 use protocol::codes::{RequestCode, ResponseCode};
 use testkit::setting::setting;
 use testkit::wait::{until, until_within};
-use tests::group::{Group, Maker, Setup};
+use tests::connection::Connection;
+use tests::group::{Group, Implementation, Setup};
 use tests::ledger::{Ledger, Report, bound, pull};
 use tests::load::{Load, Plan};
 use tests::server::Server;
 use tests::sizes::Sizes;
-use tests::talk::Talk;
 
 use crate::replication::{QUEUES, TOPIC, assert_has_everything, assert_is_complete, plan};
 

@@ -12,7 +12,7 @@ use tests::load::{Load, Plan};
 use tests::relay::Direction;
 use tests::sizes::Sizes;
 
-use crate::replication::{CONFIG, QUEUES, TOPIC, assert_has_everything, plan};
+use crate::replication::{CONFIG, QUEUES, TOPIC, TORN_WRITE, assert_has_everything, plan};
 
 /// The master's metric for a slave's lag.
 const LAG: &str = "gantry_broker_follower_lag_bytes";
@@ -98,7 +98,7 @@ fn a_slave_killed_again_and_again_while_it_catches_up_ends_with_the_same_bytes()
     let compared = group.assert_logs_identical();
     println!("killed at {reached:?}, {compared} bytes identical");
     assert_has_everything(&ledger, &group.slave().addr());
-    assert_eq!(group.complaints(&[]), Vec::<String>::new());
+    assert_eq!(group.logged_warnings(TORN_WRITE), Vec::<String>::new());
 }
 
 /// Lets the load run until a random moment.
@@ -129,5 +129,5 @@ fn finish(group: &Group, ledger: &Arc<Ledger>, load: Load) {
         assert_has_everything(ledger, &member.addr());
     }
     println!("{} acknowledged, {compared} bytes identical", ledger.acknowledged());
-    assert_eq!(group.complaints(&[]), Vec::<String>::new());
+    assert_eq!(group.logged_warnings(TORN_WRITE), Vec::<String>::new());
 }

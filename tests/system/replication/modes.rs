@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
+use tests::connection::Connection;
 use tests::group::{Group, Setup};
 use tests::ledger::{Ledger, send};
-use tests::talk::Talk;
 
 use crate::replication::{CONFIG, TOPIC, assert_has_everything};
 

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use testkit::wait::until;
+use tests::connection::Connection;
 use tests::consumer::committed;
 use tests::group::{Group, Setup};
 use tests::ledger::Ledger;
 use tests::load::Load;
 use tests::reader::Reader;
-use tests::talk::Talk;
 
 use crate::replication::{CONFIG, QUEUES, TOPIC, assert_has_everything, plan, send};
 

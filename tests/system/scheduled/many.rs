@@ -13,10 +13,10 @@ use protocol::names::retry_topic;
 use protocol::requests::Fields;
 use testkit::setting::setting;
 use testkit::wait::{until, until_within};
+use tests::connection::{Connection, Response};
 use tests::group::{Group, Setup};
 use tests::ledger::{bound, pull};
-use tests::talk::{Answer, Talk};
-use tests::waiting::{end, is_committed, message, now_ms};
+use tests::pending_messages::{end_transaction, is_committed, message, now_ms};
 
 /// Maximum number of pipelined requests on a connection.
 const WINDOW: u64 = 256;

@@ -4,10 +4,10 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
 use testkit::setting::setting;
 use testkit::wait::until;
+use tests::connection::Connection;
 use tests::group::{Group, Setup};
+use tests::pending_messages::pop;
 use tests::server::Server;
-use tests::talk::Talk;
-use tests::waiting::pop;
 
 use crate::scheduled::many::send_pipelined;
 

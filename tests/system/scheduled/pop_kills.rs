@@ -16,9 +16,9 @@ use testkit::random::Random;
 use testkit::setting::setting;
 use testkit::wait::until;
 use tests::cluster::Cluster;
+use tests::connection::Connection;
 use tests::options::Options;
-use tests::talk::Talk;
-use tests::waiting::{StopAtEnd, message, now_ms, pop};
+use tests::pending_messages::{StopOnDrop, message, now_ms, pop};
 
 const MAY_REPEAT_MS: i64 = 5_000;
 

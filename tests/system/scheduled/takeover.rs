@@ -10,12 +10,12 @@ use protocol::requests::NoFields;
 use rustix::fs::{Mode, OFlags};
 use testkit::wait::until;
 use tests::cluster::Cluster;
-use tests::command::{Surroundings, member};
-use tests::group::{Group, Maker, Setup};
+use tests::command::{Environment, member};
+use tests::connection::Connection;
+use tests::group::{Group, Implementation, Setup};
 use tests::options::Options;
 use tests::server::Server;
-use tests::takeover::{CONFIG, JAVA, Pending, pop_once, send};
-use tests::talk::Talk;
+use tests::takeover::{CONFIG, JAVA_CONFIG, Pending, pop_once, send};
 
 const POSITION: &str = "config/takeover.json";
 const NAMES: &[(&str, &str)] = &[("brokerName", "broker-a"), ("brokerClusterName", "shop")];

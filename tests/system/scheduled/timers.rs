@@ -14,11 +14,11 @@ use protocol::requests::Fields;
 use testkit::setting::setting;
 use testkit::timed::is_timed;
 use testkit::wait::until_within;
+use tests::connection::Connection;
 use tests::group::{Group, Setup};
 use tests::ledger::{bound, pull};
+use tests::pending_messages::{message, now_ms};
 use tests::server::Server;
-use tests::talk::Talk;
-use tests::waiting::{message, now_ms};
 
 use crate::scheduled::many::{BULK_TIMEOUT, send_pipelined};
 

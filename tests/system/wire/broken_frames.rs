@@ -6,10 +6,10 @@ use std::time::Duration;
 use protocol::frame::{Decoded, decode};
 use testkit::random::Random;
 use testkit::setting::setting;
+use tests::connection::Connection;
 use tests::healthy::Healthy;
 use tests::mutate::mutate;
-use tests::requests::{Sample, frames, mend_lengths, to_a_broker, to_a_name_server};
-use tests::talk::Talk;
+use tests::requests::{Sample, fix_lengths, frames, to_a_broker, to_a_name_server};
 
 use crate::wire::{Memory, cluster};
 

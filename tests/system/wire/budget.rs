@@ -5,10 +5,10 @@ use protocol::codes::RequestCode;
 use protocol::header::Serialization;
 use protocol::requests::Fields;
 use testkit::wait::until;
+use tests::connection::Connection;
 use tests::healthy::Healthy;
 use tests::ledger::send;
 use tests::requests::frame;
-use tests::talk::Talk;
 
 use crate::wire::{Memory, cluster};
 

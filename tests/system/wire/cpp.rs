@@ -4,9 +4,9 @@
 
 use protocol::codes::{RequestCode, ResponseCode};
 use serde_json::json;
+use tests::connection::{Connection, Response};
 use tests::ledger;
 use tests::lone_broker::LoneBroker;
-use tests::talk::{Answer, Talk};
 
 use crate::wire::dotnet::texts;
 use crate::wire::framed;

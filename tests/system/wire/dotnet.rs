@@ -4,8 +4,8 @@
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::{self, BatchItem};
 use serde_json::{Value, json};
+use tests::connection::{Connection, Response};
 use tests::lone_broker::LoneBroker;
-use tests::talk::{Answer, Talk};
 
 use crate::wire::framed;
 

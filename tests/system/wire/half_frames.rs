@@ -8,9 +8,9 @@ use protocol::header::Serialization;
 use protocol::requests::NoFields;
 use testkit::timed::bound;
 use testkit::wait::{until, until_within};
+use tests::connection::Connection;
 use tests::healthy::Healthy;
 use tests::requests::{frame, to_a_broker};
-use tests::talk::Talk;
 
 use crate::wire::{Memory, cluster, cluster_with_frame_timeout};
 

@@ -3,8 +3,8 @@
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
+use tests::connection::Connection;
 use tests::ledger::send;
-use tests::talk::Talk;
 
 use crate::wire::cluster;
 

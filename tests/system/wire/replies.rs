@@ -5,9 +5,9 @@ use std::io::Result;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::properties;
 use protocol::requests::Fields;
+use tests::connection::Connection;
 use tests::lone_broker::LoneBroker;
 use tests::replies::{reply, request, take};
-use tests::talk::Talk;
 
 const REQUESTS: &str = protocol::names::BENCHMARK_TOPIC;
 const REPLIES: &str = "DefaultCluster_REPLY_TOPIC";
