@@ -8,6 +8,9 @@ NEXTEST = $(GANTRY_CACHE)/bin/cargo-nextest nextest run --workspace
 # The filter goes through the environment, so that it may contain quotes.
 export ONLY
 
+# Only with the Rust version that CI uses: the lints of a newer clippy must not fail a user's `make test`.
+DENY_WARNINGS = $(if $(filter 1.95.%,$(shell cargo --version)),-D warnings)
+
 MANIFEST = deploy/quickstart.yaml
 # Raft and its store take long to compile, so they are built only for a manifest that mentions controllers.
 FEATURES = $(shell grep -qsi '^[^#]*controller' '$(MANIFEST)' && echo controller)
@@ -35,7 +38,7 @@ check: ## formatting, lints, layering; never writes
 lint: ## the linters of all languages
 	@tests/setup check
 	cargo fmt --check
-	cargo clippy --workspace --all-targets -- -D warnings
+	cargo clippy --workspace --all-targets -- $(DENY_WARNINGS)
 	cargo deny --log-level error check bans licenses sources
 	tests/lint
 
@@ -82,7 +85,7 @@ chaos: ## the fault tests and the models with many more faults and seeds, then t
 	tests/compat/grpc/check gantry
 	GRPC_FAILOVERS=50 SECURITY_GROUPS=all JMS_KILLS=50 JMS_FRAMES=10000 $(CHAOS) 'binary(compat) & test(/^(grpc|security|jms)::/)'
 	MQTT_KILLS=50 MQTT_PACKETS=20000 $(CHAOS) 'binary(system) & test(/^mqtt::faults::/)'
-	STORE_SEEDS=3000 LIVES_SEEDS=120 $(CHAOS) '(binary_id(store::it) | binary_id(replication::it)) & test(/^(model|pair|lives)::/)'
+	STORE_SEEDS=3000 LIVES_SEEDS=120 $(CHAOS) '(binary_id(store::it) | binary_id(replication::it)) & test(/^(model|pair|randomized)::/)'
 	MODEL_SEEDS=2000 FIELDS=all $(CHAOS) 'binary_id(planner::it) & test(/^(model|fields)::/)'
 	@tests/setup images
 	E2E=kills,migrate E2E_ROUNDS=6 E2E_IMAGES=release $(MAKE) --no-print-directory e2e
@@ -99,11 +102,11 @@ generate: ## the definitions of the kinds and their references; the page on trou
 	@tests/setup generate
 	@mkdir -p target
 	cargo run --quiet --package manifest --example definition > target/definition.yaml
-	mv target/definition.yaml manifest/crds/rocketmqclusters.yaml
+	mv target/definition.yaml crates/manifest/crds/rocketmqclusters.yaml
 	cargo run --quiet --package manifest --example reference > target/page.md
 	mv target/page.md docs/manifest.md
 	cargo run --quiet --package manifest --example definition documents > target/definition.yaml
-	mv target/definition.yaml manifest/crds/documents.yaml
+	mv target/definition.yaml crates/manifest/crds/documents.yaml
 	cargo run --quiet --package manifest --example reference documents > target/page.md
 	mv target/page.md docs/document-fields.md
 	cargo run --quiet --package planner --example troubleshooting > target/page.md

@@ -1,5 +1,5 @@
-{{- /* What charts/generate makes gantry-cluster's values.schema.json of: the kind's own schema, with no field that it does
-       not know. */}}
+{{- /* charts/generate renders this template into gantry-cluster's values.schema.json. The result is the CRD's schema,
+       changed to reject unknown fields. */}}
 {{- define "closed" -}}
 {{- $schema := . }}
 {{- if and (hasKey . "properties") (not (get . "x-kubernetes-preserve-unknown-fields")) }}{{ $_ := set . "additionalProperties" false }}{{ end }}
@@ -14,7 +14,7 @@
 {{- $version := first (.Files.Get "kind.yaml" | fromYaml).spec.versions }}
 {{- $spec := $version.schema.openAPIV3Schema.properties.spec }}
 {{- include "closed" $spec }}
-{{- /* By default the chart's. */}}
+{{- /* The version is optional, because it defaults to the chart's appVersion. */}}
 {{- $_ := set $spec "required" (without $spec.required "version") }}
 {{- $name := dict "type" "string" "pattern" "^$|^[a-z]([-a-z0-9]{0,34}[a-z0-9])?$" }}
 {{- dict "$schema" "http://json-schema.org/draft-07/schema#" "type" "object" "additionalProperties" false "required" (list "spec")

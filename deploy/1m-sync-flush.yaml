@@ -1,4 +1,4 @@
-# A single master that answers a send only when the message is on disk: an acknowledged message
+# A single master that acknowledges a send only when the message is on disk: an acknowledged message
 # survives a power loss. Topics are created by an administrator.
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster

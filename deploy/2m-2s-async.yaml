@@ -1,5 +1,5 @@
-# Two masters with a slave each, replicated asynchronously, two name servers: consumers read on from the
-# slave when a master is down. Fast; what a master had not sent to its slave may be lost with its host.
+# Two masters with a slave each, asynchronous replication and two name servers. Consumers continue on the slave while
+# a master is down. This is fast, but messages that are not yet replicated may be lost if the master's host fails.
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata:

@@ -1,5 +1,5 @@
-# Two masters without slaves, two name servers: each topic has queues on both brokers, and sends go on
-# with one of them down. Fast; the last half second of messages may be lost with the host.
+# Two masters without slaves, and two name servers. Each topic has queues on both brokers, so sends continue
+# while one is down. This is fast, but the last half second of messages may be lost if a host fails.
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata:

@@ -1,4 +1,4 @@
-# Two masters without slaves, two name servers, every acknowledged message on disk. Messages are kept
+# Two masters without slaves, and two name servers. Every acknowledged message is on disk. Messages are retained
 # for a week or until the disk is 80 percent full.
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster

@@ -1,5 +1,5 @@
-# Two groups of three, and three controllers that replace a master when it fails. An acknowledged message is stored by
-# all members in sync, at least two, and only those are elected: it survives the loss of any one member.
+# Two groups of three brokers, and three controllers that replace a failed master. An acknowledged message survives the
+# loss of any one member, because all in-sync members (at least two) store it and only they can be elected.
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata:

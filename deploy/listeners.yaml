@@ -1,6 +1,6 @@
-# Clients inside and outside of Kubernetes at once. Inside they use <cluster>-namesrv-0.<namespace>.svc:9876 and get service
-# addresses; outside they use what status.endpoints.byListener.external says, a port of the nodes that name servers are on,
-# and get a port of the node that a broker is on.
+# Serves clients both inside and outside Kubernetes. Internal clients connect to <cluster>-namesrv-0.<namespace>.svc:9876 and
+# get routes with Service addresses. External clients connect to the name servers' node ports, which are listed in
+# status.endpoints.byListener.external, and get routes with a port on each broker's node.
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata:
@@ -15,7 +15,7 @@ spec:
     replication: { mode: Sync }
     storage: { size: 100Gi }
   listeners:
-    # All listeners lead to the same port of a broker: if one of them had no peers, brokers would be open to everybody.
+    # All listeners target the same broker port, so one listener without peers would open the brokers to all sources.
     - name: internal
       type: PodService
       port: 10911

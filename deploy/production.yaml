@@ -1,5 +1,5 @@
-# Three groups of three with automatic failover, on a storage class of their own: an acknowledged message is on at least two
-# disks, and no two members of a group share a node. Restarts that can wait do so until Saturday night.
+# Three groups of three brokers with automatic failover, on a dedicated storage class. An acknowledged message is on at least
+# two disks, and no two members of a group share a node. Non-urgent restarts wait for the window on Saturday at 02:00.
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata:

@@ -1,5 +1,5 @@
-# One name server, one broker, one proxy, one gateway, topics created by the first send: to try Gantry out.
-#   gantry up, which has it built in, or gantry up deploy/quickstart.yaml
+# A cluster for trying Gantry, with one name server, broker, proxy and gateway. The first send to a topic creates it.
+# `gantry up` uses a built-in copy of this file. To use the file itself, run `gantry up deploy/quickstart.yaml`.
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata:

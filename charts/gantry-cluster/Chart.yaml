@@ -1,6 +1,6 @@
 apiVersion: v2
 name: gantry-cluster
-description: One RocketMQCluster, for those who keep their clusters as Helm releases.
+description: One RocketMQCluster, managed as a Helm release.
 type: application
 version: 0.1.0
 appVersion: "0.1.0"

@@ -1,7 +1,7 @@
-# The cluster's name: at most 36 lower-case letters, digits and dashes, a letter first. Default: the release's.
+# The cluster's name: at most 36 lower-case letters, digits and dashes, starting with a letter. Default: the release name.
 name: ""
 
-# The spec of the RocketMQCluster, every field of it; `version` is the chart's appVersion unless given.
+# The spec of the RocketMQCluster. All its fields are supported. `version` defaults to the chart's appVersion.
 spec:
   brokers:
     storage:

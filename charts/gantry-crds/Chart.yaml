@@ -1,6 +1,6 @@
 apiVersion: v2
 name: gantry-crds
-description: The kinds of Gantry, as templates, so that an upgrade updates them; uninstalling keeps them. Who may use them.
+description: Gantry's CRDs, admission policies and user-facing roles. Upgrading updates the CRDs, and uninstalling keeps them.
 type: application
 version: 0.1.0
 appVersion: "0.1.0"

@@ -1,45 +1,45 @@
-# The operator. What a value means is said here; what it may be, in values.schema.json.
+# Default values for the operator. See values.schema.json for the allowed values.
 
 image:
-  # Put before gantry-operator, gantry-broker, gantry-namesrv: a registry and a path with a slash at the end, such as
-  # "registry.example.com/mq/". Also the default for the clusters' images.
+  # Prefix of image names such as gantry-operator and gantry-broker: a registry and a path with a trailing slash, such as
+  # "registry.example.com/mq/". It is also the default for the clusters' images.
   prefix: ""
   # Default: the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
-  # Names of secrets, for the operator and as the default for clusters: [{name: registry}]
+  # Image pull secrets for the operator, and the default for clusters. Example: [{name: registry}]
   pullSecrets: []
 
-# One works, the others wait to take over.
+# One replica is the leader, and the others are on standby.
 replicas: 2
 
 watch:
-  # All namespaces; Own, the release's alone; List, those below. Rights are given accordingly.
+  # The namespaces to watch: All, Own (the release's namespace) or List (those in `namespaces`). RBAC is scoped to match.
   mode: All
   namespaces: []
 
 crds:
-  # Also installs the chart gantry-crds. Off when someone else does.
+  # Installs the gantry-crds subchart. Disable it if the CRDs are installed separately.
   enabled: true
-# The values of that chart: what the API server refuses, and the roles of people.
+# Values for the gantry-crds subchart: admission policies and user-facing roles.
 gantry-crds: {}
 
 rbac:
   create: true
-  # Reads nodes: for NodePort addresses and zones.
+  # Allows reading nodes, for NodePort addresses and zones.
   nodes: true
-  # Reads storage classes: to say beforehand whether a volume can grow.
+  # Allows reading storage classes, to check in advance whether a volume can be expanded.
   storage: true
-  # Reads the labels of namespaces: for a spec.allowedNamespaces that selects by more than their names.
+  # Allows reading namespaces. Required if spec.allowedNamespaces selects by labels other than the name.
   namespaces: false
-  # Makes PodMonitors and PrometheusRules for clusters that ask for them.
+  # Allows managing PodMonitors and PrometheusRules, for clusters that enable them.
   monitoring: true
-  # Makes cert-manager's Certificates for clusters that have it as their issuer.
+  # Allows managing Certificates, for clusters that use cert-manager as their issuer.
   certificates: true
 
 serviceAccount:
   create: true
-  # Default: the release's name.
+  # Default: the release name.
   name: ""
   annotations: {}
 
@@ -47,7 +47,7 @@ logging:
   level: info
   format: Json
 
-# For the Prometheus operator. Alerts are about what the operator says of itself and of all its clusters.
+# Resources for the Prometheus operator. The alerts cover the operator itself and the status of all its clusters.
 metrics:
   podMonitor:
     enabled: false
@@ -57,22 +57,22 @@ metrics:
     labels: {}
 
 rollout:
-  # How many clusters may be restarting pods at a time, after an upgrade of the operator for instance.
+  # Maximum number of clusters in a rolling restart at the same time, for example after an operator upgrade.
   maxClusters: 1
 
 leaderElection:
-  # How long a lease holds after its last renewal, how long the holder tries to renew it before it gives up,
-  # and how often everyone tries.
+  # How long the Lease is valid after its last renewal, how long the leader retries a renewal before it steps down,
+  # and the interval between attempts to acquire or renew the Lease.
   leaseDuration: 15s
   renewDeadline: 10s
   retryPeriod: 2s
 
 networkPolicy:
-  # Lets in nobody but who asks for metrics and health.
+  # Restricts ingress to the metrics and health ports.
   enabled: true
 
-# Who sets the user and group of the operator's pods: Fixed, 65532; Platform, nobody here, as OpenShift wants it. Clusters
-# say it with spec.userIds.
+# User and group ids of the operator's pods. Fixed uses 65532. Platform leaves them unset, as OpenShift requires.
+# For clusters, set spec.userIds.
 userIds: Fixed
 
 resources:
@@ -84,9 +84,9 @@ podAnnotations: {}
 priorityClassName: ""
 nodeSelector: {}
 tolerations: []
-# Default: not on one node with each other, if possible.
+# Default: replicas prefer different nodes.
 affinity: {}
 topologySpreadConstraints: []
 
-# Default: the release's name; what all objects are called.
+# The base name of the chart's objects. Default: the release name.
 fullnameOverride: ""

@@ -11,8 +11,8 @@ rules:
 - { apiGroups: [gantry.rs], resources: [rocketmqclusters], verbs: [get, list] }
 - { apiGroups: [""], resources: [pods, persistentvolumeclaims, events], verbs: [list] }
 - { apiGroups: [apps], resources: [statefulsets], verbs: [list] }
-# Restarts and approvals are annotations. This right covers the whole manifest: narrow it to one cluster with resourceNames, or
-# remove it for a console that only looks.
+# Restarts and approvals are annotations. This permission covers the whole manifest. Restrict it to one cluster with
+# resourceNames, or remove it for a read-only console.
 - { apiGroups: [gantry.rs], resources: [rocketmqclusters], verbs: [patch] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -105,7 +105,7 @@ rules:
   resources: [podmonitors, prometheusrules]
   verbs: [get, list, watch, create, patch, delete]
 ---
-# What belongs to no namespace: read only.
+# Read-only access to cluster-scoped resources.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -126,7 +126,7 @@ rules:
 - apiGroups: [storage.k8s.io]
   resources: [storageclasses]
   verbs: [list, watch]
-# Whether another operator is still there that has clusters.
+# Used to check whether another operator that manages a cluster is still running.
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   verbs: [get]
@@ -175,7 +175,7 @@ subjects:
   name: gantry-operator
   namespace: gantry-system
 ---
-# Who of the operator's pods works: one lease, beside them.
+# Leader election uses one Lease in the operator's namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

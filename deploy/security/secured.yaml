@@ -1,4 +1,4 @@
-# Everything encrypted, and every client signs in. Certificates are issued and renewed for you; the super user is yours:
+# Requires TLS and authentication. Certificates are issued and renewed automatically. You provide the super user:
 #
 #   mkdir admin && echo admin > admin/username && openssl rand -hex 16 > admin/password
 #   kubectl create secret generic admin --from-file=admin && kubectl apply -f secured.yaml

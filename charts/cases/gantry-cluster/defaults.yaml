@@ -1,1 +1,1 @@
-# As it comes.
+# Default values.

@@ -1,4 +1,4 @@
-# Without quotes, as in any Deployment.
+# Numbers need no quotes, as in a Deployment.
 name: orders
 spec:
   brokers:

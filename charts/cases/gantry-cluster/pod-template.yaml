@@ -1,4 +1,4 @@
-# Fields of others are not looked into.
+# The schema does not validate the fields of embedded Kubernetes types.
 spec:
   nameServers: { podTemplate: { spec: { hostAliases: [] } } }
   brokers:

@@ -1,4 +1,4 @@
-# Every value away from its default.
+# Every value differs from its default.
 image:
   prefix: registry.example.com/mq/
   tag: "0.2.0-rc.1"

@@ -1,4 +1,4 @@
-# Rights and account are made by someone else.
+# The RBAC objects and the service account are managed outside the chart.
 rbac: { create: false }
 serviceAccount: { create: false, name: made-elsewhere }
 gantry-crds: { roles: { enabled: false } }

@@ -1,4 +1,4 @@
-# What may be taken away.
+# The values that may be null.
 image: { prefix: null, tag: null, pullSecrets: null }
 watch: { namespaces: null }
 serviceAccount: { name: null, annotations: null }

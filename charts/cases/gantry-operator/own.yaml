@@ -1,4 +1,4 @@
-# One namespace, and nothing that belongs to none.
+# One namespace, and no cluster-scoped objects.
 watch: { mode: Own }
 rbac: { nodes: false, storage: false, monitoring: false, certificates: false }
 crds: { enabled: false }

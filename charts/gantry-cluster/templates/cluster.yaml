@@ -1,6 +1,6 @@
 {{- $name := .Values.name | default .Release.Name }}
 {{- if not (regexMatch "^[a-z]([-a-z0-9]{0,34}[a-z0-9])?$" $name) }}
-{{- fail (printf "name %s: a cluster's name has at most 36 lower-case letters, digits and dashes and begins with a letter; set `name`" $name) }}
+{{- fail (printf "name %s: a cluster's name must have at most 36 lower-case letters, digits and dashes and begin with a letter; set `name`" $name) }}
 {{- end }}
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster

@@ -19,7 +19,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 
-{{- /* The namespaces clusters may be in, as a list; empty for all. */}}
+{{- /* The watched namespaces as a JSON list. An empty list means all namespaces. */}}
 {{- define "gantry-operator.namespaces" -}}
 {{- if eq .Values.watch.mode "Own" }}{{ list .Release.Namespace | toJson }}
 {{- else if eq .Values.watch.mode "List" }}{{ .Values.watch.namespaces | toJson }}

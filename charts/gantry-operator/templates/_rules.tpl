@@ -1,4 +1,4 @@
-{{- /* What the operator may do where clusters are: a ClusterRole, or a Role per namespace. */}}
+{{- /* The operator's permissions in the watched namespaces, for a ClusterRole or for one Role per namespace. */}}
 {{- define "gantry-operator.rules" -}}
 - apiGroups: [gantry.rs]
   resources: [rocketmqclusters]
@@ -13,7 +13,7 @@
   resources: [rocketmqtopics/status, rocketmqconsumergroups/status, rocketmqusers/status]
   verbs: [update]
 {{- if .Values.rbac.namespaces }}
-{{- /* For spec.allowedNamespaces. In a Role it means that namespace alone. */}}
+{{- /* Needed for spec.allowedNamespaces. In a Role, this rule covers only the Role's own namespace. */}}
 - apiGroups: [""]
   resources: [namespaces]
   verbs: [get]

@@ -48,7 +48,7 @@ spec:
         {{- range .Values.image.pullSecrets }}
         - --image-pull-secret={{ .name }}
         {{- end }}
-        {{- /* Without the rights there is nothing to watch. */}}
+        {{- /* The operator must not watch resources that it has no permission to read. */}}
         - --observe-nodes={{ .Values.rbac.nodes }}
         - --observe-storage={{ .Values.rbac.storage }}
         - --max-rolling-clusters={{ .Values.rollout.maxClusters }}

@@ -13,6 +13,6 @@ spec:
   podMetricsEndpoints:
   - port: metrics
     path: /metrics
-    # A cluster's namespace stays what the operator says, and does not become that of the operator.
+    # Keeps the `namespace` label of per-cluster metrics, which Prometheus would replace with the operator's namespace.
     honorLabels: true
 {{- end }}

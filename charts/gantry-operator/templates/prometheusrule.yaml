@@ -12,13 +12,13 @@ spec:
   groups:
   - name: gantry-operator
     rules:
-    # A sum of no pods is nothing and would be no alert.
+    # Without pods the sum is empty, so vector(0) is needed for the alert to fire.
     - alert: GantryOperatorWithoutLeader
       expr: (sum(gantry_operator_leader{ {{- $pods -}} }) or vector(0)) == 0
       for: 5m
       labels: { severity: critical }
-      annotations: { summary: "no operator acts: clusters go on, and nobody mends or changes them" }
-    {{- /* TYPE, how long, how bad; clusters that are stopped are neither ready nor available and are not meant. */}}
+      annotations: { summary: "no operator is active: clusters keep running, but are not reconciled" }
+    {{- /* Condition type, duration and severity. Stopped clusters are neither ready nor available, so they are subtracted. */}}
     {{- range list (list "Ready" "30m" "warning") (list "Available" "5m" "critical") }}
     - alert: GantryClusterNot{{ first . }}
       expr: >-
@@ -32,5 +32,5 @@ spec:
     - alert: GantryDrainStandsStill
       expr: {{ $left }} > 0 and {{ $left }} >= {{ $left | replace "messages)" "messages offset 1h)" }}
       labels: { severity: warning }
-      annotations: { summary: "group {{ "{{ $labels.group }} of {{ $labels.namespace }}/{{ $labels.cluster }}" }} drains and nobody reads: {{ "{{ $value }}" }} messages; see kubectl gantry status" }
+      annotations: { summary: "group {{ "{{ $labels.group }} of {{ $labels.namespace }}/{{ $labels.cluster }}" }} is draining, but its backlog has not decreased for an hour: {{ "{{ $value }}" }} messages; see kubectl gantry status" }
 {{- end }}

@@ -1,6 +1,6 @@
 {{- if .Values.rbac.create }}
 {{- $name := include "gantry-operator.name" . }}
-{{- /* Releases of one name in two namespaces must not share what belongs to none. */}}
+{{- /* Cluster-scoped names include the namespace, so that releases with the same name do not collide. */}}
 {{- $global := printf "%s-%s" .Release.Namespace $name }}
 {{- $labels := include "gantry-operator.labels" . | nindent 4 }}
 {{- $subject := printf "- kind: ServiceAccount\n  name: %s\n  namespace: %s" (include "gantry-operator.serviceAccount" .) .Release.Namespace }}
@@ -50,7 +50,7 @@ subjects:
 {{ $subject }}
 ---
 {{- end }}
-# Who of the operator's pods works: one lease, beside them.
+# Leader election uses one Lease in the operator's namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -80,7 +80,7 @@ subjects:
 {{ $subject }}
 {{- if or .Values.rbac.nodes .Values.rbac.storage }}
 ---
-# What belongs to no namespace: read only.
+# Read-only access to cluster-scoped resources.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -97,7 +97,7 @@ rules:
   resources: [storageclasses]
   verbs: [list, watch]
 {{- end }}
-# Whether another operator is still there that has clusters.
+# Used to check whether another operator that manages a cluster is still running.
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   verbs: [get]

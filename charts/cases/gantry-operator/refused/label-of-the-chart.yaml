@@ -1,2 +1,2 @@
-# says: podLabels: the chart sets app.kubernetes.io/name itself, by which pods are found: take it out
+# says: podLabels: the label app.kubernetes.io/name is set by the chart; remove it
 podLabels: { app.kubernetes.io/name: mine }

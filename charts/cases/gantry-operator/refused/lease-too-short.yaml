@@ -1,2 +1,2 @@
-# says: leaderElection: leaseDuration 5s must be longer than renewDeadline 10s, and that at least twice retryPeriod 2s
+# says: leaderElection: leaseDuration 5s must be longer than renewDeadline 10s, which must be at least twice retryPeriod 2s
 leaderElection: { leaseDuration: 5s }

@@ -1,2 +1,2 @@
-# says: leaderElection: leaseDuration 1m30s must be longer than renewDeadline 90000ms, and that at least twice retryPeriod 2s
+# says: leaderElection: leaseDuration 1m30s must be longer than renewDeadline 90000ms, which must be at least twice retryPeriod 2s
 leaderElection: { leaseDuration: 1m30s, renewDeadline: 90000ms }

@@ -1,8 +1,8 @@
-# The kinds are the same everywhere. What a value means is said here; what it may be, in values.schema.json.
+# The CRDs themselves are not configurable. See values.schema.json for the allowed values.
 
 deletionProtection:
-  # Lets the API server refuse `kubectl delete` of a cluster with spec.deletion.protection. Without it such a cluster is marked
-  # as being deleted, which cannot be taken back, and goes as soon as the protection is off.
+  # Lets the API server reject `kubectl delete` of a cluster with spec.deletion.protection. Without it the cluster is
+  # irreversibly marked for deletion, and is deleted as soon as its protection is disabled.
   enabled: true
 
 keyValidation:
@@ -11,5 +11,5 @@ keyValidation:
   enabled: true
 
 roles:
-  # Lets the roles view, edit and admin of Kubernetes reach to clusters of Gantry.
+  # Adds permissions for Gantry's resources to the built-in view, edit and admin roles.
   enabled: true

@@ -1,5 +1,5 @@
 {{- if .Values.deletionProtection.enabled }}
-# A deletion that has begun cannot be taken back, so the API server refuses to begin that of a protected cluster.
+# A deletion cannot be cancelled once it has started, so the API server rejects requests to delete a protected cluster.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

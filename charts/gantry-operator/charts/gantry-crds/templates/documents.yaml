@@ -1,4 +1,4 @@
-# Generated from manifest/src/documents by `make generate`; a test fails when it is stale.
+# Generated from crates/manifest/src/documents by `make generate`; a test fails when it is stale.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -49,12 +49,12 @@ spec:
                 description: The cluster. Immutable.
                 properties:
                   name:
-                    description: Its name.
+                    description: The name of the cluster.
                     maxLength: 36
                     minLength: 1
                     type: string
                   namespace:
-                    description: "Its namespace; the cluster's `spec.allowedNamespaces` must select the document's. Default: the document's."
+                    description: "The namespace of the cluster, whose `spec.allowedNamespaces` must select the document's namespace. Default: the document's."
                     maxLength: 63
                     minLength: 1
                     type: string
@@ -86,7 +86,7 @@ spec:
                 type: string
               permission:
                 default: ReadWrite
-                description: What clients may do.
+                description: The operations that clients may perform.
                 enum:
                 - ReadWrite
                 - Read
@@ -96,7 +96,7 @@ spec:
                 default:
                   groups: []
                   type: All
-                description: Which broker groups take its messages.
+                description: The broker groups that store the topic's messages.
                 properties:
                   groups:
                     default: []
@@ -156,8 +156,8 @@ spec:
             - message: messageType cannot change; create another document
               rule: "has(self.messageType) ? has(oldSelf.messageType) && self.messageType == oldSelf.messageType : !has(oldSelf.messageType)"
             - message: >-
-                writeQueues must not exceed readQueues, or messages go to queues that nobody
-                reads
+                writeQueues must not exceed readQueues, or messages go to queues that no
+                consumer reads
               rule: self.writeQueues <= self.readQueues
             - message: placement.groups is required with type Groups, and not allowed with type All
               rule: (self.placement.type == 'Groups') == (size(self.placement.groups) > 0)
@@ -167,24 +167,24 @@ spec:
             description: How the brokers compare with the document.
             properties:
               conditions:
-                description: "`Ready`."
+                description: The `Ready` condition.
                 items:
-                  description: Something that holds or does not, as Kubernetes has it.
+                  description: A standard Kubernetes condition.
                   properties:
                     lastTransitionTime:
-                      description: Since when, RFC 3339.
+                      description: The time of the last status change, RFC 3339.
                       maxLength: 64
                       type: string
                     message:
-                      description: Why, in words, and what to do.
+                      description: A human-readable explanation, with the next action.
                       maxLength: 1024
                       type: string
                     observedGeneration:
-                      description: The generation of the spec it is about.
+                      description: The generation of the spec that the condition describes.
                       format: int64
                       type: integer
                     reason:
-                      description: Why, in one word.
+                      description: The reason, in one CamelCase word.
                       maxLength: 63
                       minLength: 1
                       type: string
@@ -194,7 +194,7 @@ spec:
                       pattern: ^(True|False|Unknown)$
                       type: string
                     type:
-                      description: What.
+                      description: The type of the condition.
                       maxLength: 63
                       minLength: 1
                       type: string
@@ -208,13 +208,13 @@ spec:
                 maxItems: 64
                 type: array
               drainingSince:
-                description: When producers were led away from a topic's surplus queues, RFC 3339.
+                description: When writes to a topic's surplus queues were stopped, RFC 3339.
                 maxLength: 1024
                 type: string
               drift:
                 description: >-
-                  With `Observe`, what differs; with `Managed`, what was last changed behind the
-                  document's back and set back.
+                  With `Observe`, the differences from the brokers; with `Managed`, the last
+                  changes made outside the document, which were reverted.
                 items:
                   maxLength: 1024
                   type: string
@@ -226,7 +226,7 @@ spec:
                   description: A topic on one broker group.
                   properties:
                     index:
-                      description: The broker group.
+                      description: The index of the broker group.
                       format: int64
                       type: integer
                     readQueues:
@@ -249,7 +249,7 @@ spec:
                 maxLength: 1024
                 type: string
               observedGeneration:
-                description: The generation of the spec that this is about.
+                description: The generation of the spec that this status describes.
                 format: int64
                 type: integer
               secretName:
@@ -312,12 +312,12 @@ spec:
                 description: The cluster. Immutable.
                 properties:
                   name:
-                    description: Its name.
+                    description: The name of the cluster.
                     maxLength: 36
                     minLength: 1
                     type: string
                   namespace:
-                    description: "Its namespace; the cluster's `spec.allowedNamespaces` must select the document's. Default: the document's."
+                    description: "The namespace of the cluster, whose `spec.allowedNamespaces` must select the document's namespace. Default: the document's."
                     maxLength: 63
                     minLength: 1
                     type: string
@@ -390,24 +390,24 @@ spec:
             description: How the brokers compare with the document.
             properties:
               conditions:
-                description: "`Ready`."
+                description: The `Ready` condition.
                 items:
-                  description: Something that holds or does not, as Kubernetes has it.
+                  description: A standard Kubernetes condition.
                   properties:
                     lastTransitionTime:
-                      description: Since when, RFC 3339.
+                      description: The time of the last status change, RFC 3339.
                       maxLength: 64
                       type: string
                     message:
-                      description: Why, in words, and what to do.
+                      description: A human-readable explanation, with the next action.
                       maxLength: 1024
                       type: string
                     observedGeneration:
-                      description: The generation of the spec it is about.
+                      description: The generation of the spec that the condition describes.
                       format: int64
                       type: integer
                     reason:
-                      description: Why, in one word.
+                      description: The reason, in one CamelCase word.
                       maxLength: 63
                       minLength: 1
                       type: string
@@ -417,7 +417,7 @@ spec:
                       pattern: ^(True|False|Unknown)$
                       type: string
                     type:
-                      description: What.
+                      description: The type of the condition.
                       maxLength: 63
                       minLength: 1
                       type: string
@@ -431,13 +431,13 @@ spec:
                 maxItems: 64
                 type: array
               drainingSince:
-                description: When producers were led away from a topic's surplus queues, RFC 3339.
+                description: When writes to a topic's surplus queues were stopped, RFC 3339.
                 maxLength: 1024
                 type: string
               drift:
                 description: >-
-                  With `Observe`, what differs; with `Managed`, what was last changed behind the
-                  document's back and set back.
+                  With `Observe`, the differences from the brokers; with `Managed`, the last
+                  changes made outside the document, which were reverted.
                 items:
                   maxLength: 1024
                   type: string
@@ -449,7 +449,7 @@ spec:
                   description: A topic on one broker group.
                   properties:
                     index:
-                      description: The broker group.
+                      description: The index of the broker group.
                       format: int64
                       type: integer
                     readQueues:
@@ -472,7 +472,7 @@ spec:
                 maxLength: 1024
                 type: string
               observedGeneration:
-                description: The generation of the spec that this is about.
+                description: The generation of the spec that this status describes.
                 format: int64
                 type: integer
               secretName:
@@ -522,21 +522,21 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: A user and its rights.
+        description: A user and its permissions.
         properties:
           spec:
-            description: A user and its rights.
+            description: A user and its permissions.
             properties:
               clusterRef:
                 description: The cluster. Immutable.
                 properties:
                   name:
-                    description: Its name.
+                    description: The name of the cluster.
                     maxLength: 36
                     minLength: 1
                     type: string
                   namespace:
-                    description: "Its namespace; the cluster's `spec.allowedNamespaces` must select the document's. Default: the document's."
+                    description: "The namespace of the cluster, whose `spec.allowedNamespaces` must select the document's namespace. Default: the document's."
                     maxLength: 63
                     minLength: 1
                     type: string
@@ -560,7 +560,7 @@ spec:
                     properties:
                       length:
                         default: 32
-                        description: Letters and digits in the next password.
+                        description: The number of letters and digits in the next password.
                         format: int32
                         maximum: 128
                         minimum: 16
@@ -597,14 +597,14 @@ spec:
                 type: object
               policies:
                 default: []
-                description: All of its rights; others are removed.
+                description: The complete list of the user's permissions; any others are removed.
                 items:
-                  description: What a user may or may not do with a resource.
+                  description: Allows or denies actions on a resource.
                   properties:
                     actions:
                       description: At least one action.
                       items:
-                        description: What is done with a resource.
+                        description: An action on a resource.
                         enum:
                         - All
                         - Pub
@@ -660,14 +660,14 @@ spec:
                 type: string
               state:
                 default: Enabled
-                description: A disabled user is refused.
+                description: Requests of a disabled user are rejected.
                 enum:
                 - Enabled
                 - Disabled
                 type: string
               type:
                 default: Normal
-                description: A super user may do everything, whatever its policies say.
+                description: A super user may do everything, regardless of its policies.
                 enum:
                 - Normal
                 - Super
@@ -691,24 +691,24 @@ spec:
             description: How the brokers compare with the document.
             properties:
               conditions:
-                description: "`Ready`."
+                description: The `Ready` condition.
                 items:
-                  description: Something that holds or does not, as Kubernetes has it.
+                  description: A standard Kubernetes condition.
                   properties:
                     lastTransitionTime:
-                      description: Since when, RFC 3339.
+                      description: The time of the last status change, RFC 3339.
                       maxLength: 64
                       type: string
                     message:
-                      description: Why, in words, and what to do.
+                      description: A human-readable explanation, with the next action.
                       maxLength: 1024
                       type: string
                     observedGeneration:
-                      description: The generation of the spec it is about.
+                      description: The generation of the spec that the condition describes.
                       format: int64
                       type: integer
                     reason:
-                      description: Why, in one word.
+                      description: The reason, in one CamelCase word.
                       maxLength: 63
                       minLength: 1
                       type: string
@@ -718,7 +718,7 @@ spec:
                       pattern: ^(True|False|Unknown)$
                       type: string
                     type:
-                      description: What.
+                      description: The type of the condition.
                       maxLength: 63
                       minLength: 1
                       type: string
@@ -732,13 +732,13 @@ spec:
                 maxItems: 64
                 type: array
               drainingSince:
-                description: When producers were led away from a topic's surplus queues, RFC 3339.
+                description: When writes to a topic's surplus queues were stopped, RFC 3339.
                 maxLength: 1024
                 type: string
               drift:
                 description: >-
-                  With `Observe`, what differs; with `Managed`, what was last changed behind the
-                  document's back and set back.
+                  With `Observe`, the differences from the brokers; with `Managed`, the last
+                  changes made outside the document, which were reverted.
                 items:
                   maxLength: 1024
                   type: string
@@ -750,7 +750,7 @@ spec:
                   description: A topic on one broker group.
                   properties:
                     index:
-                      description: The broker group.
+                      description: The index of the broker group.
                       format: int64
                       type: integer
                     readQueues:
@@ -773,7 +773,7 @@ spec:
                 maxLength: 1024
                 type: string
               observedGeneration:
-                description: The generation of the spec that this is about.
+                description: The generation of the spec that this status describes.
                 format: int64
                 type: integer
               secretName:

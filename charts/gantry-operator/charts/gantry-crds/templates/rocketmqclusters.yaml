@@ -1,4 +1,4 @@
-# Generated from manifest/src/cluster by `make generate`; a test fails when it is stale.
+# Generated from crates/manifest/src/cluster by `make generate`; a test fails when it is stale.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -60,10 +60,10 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: "A RocketMQ-compatible cluster: name servers, broker groups, and how they keep messages."
+        description: "A RocketMQ-compatible cluster: name servers, broker groups, and their storage."
         properties:
           spec:
-            description: What the cluster should be.
+            description: The desired state of the cluster.
             properties:
               acl:
                 default: {}
@@ -71,18 +71,18 @@ spec:
                 properties:
                   defaultPolicy:
                     default: Deny
-                    description: "What holds where no policy says anything. Default: `Deny`. Live."
+                    description: "The decision for topics and groups that no policy matches. Default: `Deny`. Live."
                     enum:
                     - Deny
                     - Allow
                     type: string
                   enabled:
                     default: false
-                    description: "Whether clients must say who they are. Default: false. Live."
+                    description: "Whether clients must authenticate. Default: false. Live."
                     type: boolean
                   enforcement:
                     default: Enforce
-                    description: "Whether requests without the right are refused (`Enforce`), or logged, counted and served (`Report`). Default: `Enforce`. Live."
+                    description: "Whether unauthorized requests are rejected (`Enforce`), or logged, counted and served (`Report`). Default: `Enforce`. Live."
                     enum:
                     - Report
                     - Enforce
@@ -93,7 +93,7 @@ spec:
                       enabled. Live.
                     properties:
                       name:
-                        description: Its name.
+                        description: The name of the Secret.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -102,7 +102,7 @@ spec:
                     type: object
                   version:
                     default: V2
-                    description: "The generation of RocketMQ's access control; `V1` is refused, `gantry access import` converts its files. Default: `V2`. Fixed."
+                    description: "The version of RocketMQ's ACL; `V1` is rejected, but `gantry access import` converts its files. Default: `V2`. Fixed."
                     enum:
                     - V1
                     - V2
@@ -129,22 +129,22 @@ spec:
                       nullable: true
                       x-kubernetes-int-or-string: true
                     default: {}
-                    description: More settings of the broker by key, at most 128. Live or restart, by key.
+                    description: Additional broker settings by key, at most 128. Live or restart, by key.
                     maxProperties: 128
                     type: object
                   fenced:
-                    description: Members that run without traffic. Live.
+                    description: Members that keep running but receive no traffic. Live.
                     items:
-                      description: A member that runs without traffic.
+                      description: A member that keeps running but receives no traffic.
                       properties:
                         group:
-                          description: The number of its group, 0 to 999.
+                          description: The index of the member's group, 0 to 999.
                           format: int32
                           maximum: 999
                           minimum: 0
                           type: integer
                         ordinal:
-                          description: Its place in the group, 0 to 4.
+                          description: The member's ordinal in the group, 0 to 4.
                           format: int32
                           maximum: 4
                           minimum: 0
@@ -157,7 +157,7 @@ spec:
                     type: array
                   flush:
                     default: {}
-                    description: When a message counts as on disk.
+                    description: Flushing of messages to disk.
                     properties:
                       interval:
                         default: 500ms
@@ -167,7 +167,7 @@ spec:
                         type: string
                       mode:
                         default: Async
-                        description: "Whether an acknowledgement waits for the disk: `Async`: no, acknowledged messages survive the process but the last ones may not survive the host; `Sync`: yes, they survive a power loss. Default: `Async`. Live."
+                        description: "Whether a message is flushed to disk before it is acknowledged. `Async`: no, acknowledged messages survive a process crash, but a host failure may lose the latest ones. `Sync`: yes, they survive a power loss. Default: `Async`. Live."
                         enum:
                         - Async
                         - Sync
@@ -175,12 +175,12 @@ spec:
                     type: object
                   groupNameTemplate:
                     default: "{cluster}-broker-{group}"
-                    description: "The broker name of a group, with `{cluster}` (`metadata.name`) and `{group}` (its number) or `{letter}` (`a` for group 0, `aa` for group 26). Default: `{cluster}-broker-{group}`. Fixed."
+                    description: "The broker name of a group, with `{cluster}` (`metadata.name`) and `{group}` (its index) or `{letter}` (`a` for group 0, `aa` for group 26). Default: `{cluster}-broker-{group}`. Fixed."
                     maxLength: 127
                     type: string
                   groups:
                     default: 2
-                    description: "How many groups, 0 to 64. Default: 2. Staged."
+                    description: "The number of broker groups, 0 to 64. Default: 2. Staged."
                     format: int32
                     maximum: 64
                     minimum: 0
@@ -192,7 +192,7 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   remove:
-                    description: "Numbers of the groups that go first when `groups` becomes smaller. Default: the highest. Operator."
+                    description: "Indexes of the groups to remove first when `groups` decreases. Default: the highest. Operator."
                     items:
                       format: int32
                       maximum: 999
@@ -210,31 +210,31 @@ spec:
                     type: integer
                   replication:
                     default: {}
-                    description: How a group's members keep the same messages.
+                    description: Replication between the members of a group.
                     properties:
                       allAckInSyncStateSet:
                         description: "Whether all members in sync store a message before it is acknowledged; only with mode `Controller`, and false is not supported yet. Default: true. Live."
                         type: boolean
                       catchUpBytesPerSecond:
-                        description: "How fast a master reads old messages from its disk for slaves that are behind, in bytes per second and in all, a quantity between 64Ki and 64Gi. Default: unlimited. Live."
+                        description: "The total rate at which a master reads old messages from disk for lagging slaves, in bytes per second, a quantity between 64Ki and 64Gi. Default: unlimited. Live."
                         maxLength: 32
                         pattern: ^\+?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]iB?|[kMGTPE]|[eE]\+?[0-9]+)?$
                         x-kubernetes-int-or-string: true
                       maxSlaveLag:
                         default: 15s
-                        description: "How long ago a slave may last have had all of the master's log to count as in sync, a duration between 1s and 1h. Default: `15s`. Live."
+                        description: "The longest time since a slave was last caught up with the master for it to count as in sync, a duration between 1s and 1h. Default: `15s`. Live."
                         maxLength: 32
                         pattern: ^([0-9]+(ms|s|m|h))+$
                         type: string
                       minInSyncReplicas:
-                        description: "How many members must be in sync for a message to be taken, 1 to 5; only with mode `Controller`. Default: 1 with up to 2 members per group, else 2. Live."
+                        description: "How many members must be in sync for a message to be accepted, 1 to 5; only with mode `Controller`. Default: 1 with up to 2 members per group, else 2. Live."
                         format: int32
                         maximum: 5
                         minimum: 1
                         type: integer
                       mode:
                         default: Async
-                        description: "Who leads a group and what an acknowledgement means: `Async`: the first member leads, an acknowledged message is stored by it; `Sync`: the first member leads, an acknowledged message is stored by `requiredAcks` members; `Controller`: controllers elect the master and replace it when it fails, an acknowledged message is stored by all members in sync. Default: `Async`. Live between `Async` and `Sync`; the change to `Controller` restarts each group as a whole and cannot be taken back."
+                        description: "How the master is chosen and when a message is acknowledged. `Async`: the first member is the master and acknowledges once it has stored the message. `Sync`: the first member is the master and acknowledges once `requiredAcks` members have stored it. `Controller`: controllers elect the master and replace it when it fails, and it acknowledges once all in-sync members have stored the message. Default: `Async`. Live between `Async` and `Sync`; the change to `Controller` restarts each group as a whole and cannot be reverted."
                         enum:
                         - Async
                         - Sync
@@ -256,7 +256,7 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: What it may use at most.
+                        description: The maximum amounts by resource.
                         maxProperties: 64
                         type: object
                       requests:
@@ -264,24 +264,24 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: "What is set aside for it: amounts by resource, such as `cpu: 500m`."
+                        description: "The requested amounts by resource, such as `cpu: 500m`."
                         maxProperties: 64
                         type: object
                     type: object
                   rollout:
                     default: {}
-                    description: How members restart.
+                    description: Settings for rolling restarts.
                     properties:
                       approval:
                         default: Automatic
-                        description: "`Supervised`: masters wait for a person. Default: `Automatic`. Operator."
+                        description: "With `Supervised`, masters restart only after an administrator approves. Default: `Automatic`. Operator."
                         enum:
                         - Automatic
                         - Supervised
                         type: string
                       maxGroupsInParallel:
                         default: 1
-                        description: "How many groups may have a member down for a restart at once, 1 to 8; with more than 1 nodes that are drained may take a member of each. Default: 1. Live."
+                        description: "How many groups may have a member down for a restart at once, 1 to 8; above 1, node drains may evict one member of every group. Default: 1. Live."
                         format: int32
                         maximum: 8
                         minimum: 1
@@ -294,30 +294,30 @@ spec:
                         type: string
                       preferredMaster:
                         default: Any
-                        description: "`Any`, or the ordinal that should lead: after a rollout the master moves back to it. Default: `Any`. Operator."
+                        description: "`Any`, or the ordinal of the preferred master: after a rollout the master role moves back to it. Default: `Any`. Operator."
                         maxLength: 3
                         pattern: ^(Any|[0-4])$
                         type: string
                       primaryUpdate:
                         default: Switchover
-                        description: "Whether a master hands over before it restarts; fixed modes always restart it. Default: `Switchover`. Operator."
+                        description: "Whether a switchover precedes the restart of a master; modes `Async` and `Sync` always restart it in place. Default: `Switchover`. Operator."
                         enum:
                         - Switchover
                         - Restart
                         type: string
                       window:
                         default: []
-                        description: "When restarts that are not urgent may happen, at most 8. Default: always. Operator."
+                        description: "Maintenance windows for restarts that are not urgent, at most 8. Default: always. Operator."
                         items:
-                          description: A time in which restarts that are not urgent may happen.
+                          description: A maintenance window for restarts that are not urgent.
                           properties:
                             duration:
-                              description: How long it lasts, a duration.
+                              description: The length of the window, a duration.
                               maxLength: 32
                               pattern: ^([0-9]+(ms|s|m|h))+$
                               type: string
                             schedule:
-                              description: "When it begins, in cron's five fields, UTC: `0 3 * * 6`."
+                              description: "The start of the window, as a five-field cron expression in UTC: `0 3 * * 6`."
                               maxLength: 64
                               minLength: 9
                               type: string
@@ -330,40 +330,40 @@ spec:
                     type: object
                   scaleIn:
                     default: {}
-                    description: How groups go.
+                    description: Settings for removing groups.
                     properties:
                       drainTimeout:
                         default: 24h
-                        description: "After how long a drain is reported as blocked, a duration; nothing is removed then. Default: `24h`. Operator."
+                        description: "The time after which a drain is reported as blocked, a duration; the timeout removes nothing. Default: `24h`. Operator."
                         maxLength: 32
                         pattern: ^([0-9]+(ms|s|m|h))+$
                         type: string
                       idleGroups:
                         default: Block
-                        description: "What a consumer group that nobody runs does to a drain. Default: `Block`. Operator."
+                        description: "How a drain treats a consumer group without running consumers. Default: `Block`. Operator."
                         enum:
                         - Block
                         - Drop
                         type: string
                       ignoreIdleGroupsAfter:
                         default: 0s
-                        description: "After how long `Drop` gives up an idle group, a duration; 0s is never. Default: `0s`. Operator."
+                        description: "The time after which `Drop` ignores an idle consumer group, a duration; 0s means never. Default: `0s`. Operator."
                         maxLength: 32
                         pattern: ^([0-9]+(ms|s|m|h))+$
                         type: string
                       migrateRemaining:
                         default: false
-                        description: "Whether what nobody read is sent again to other groups. Default: false. Operator."
+                        description: "Whether unread messages are resent to the remaining broker groups. Default: false. Operator."
                         type: boolean
                       minDrainTime:
                         default: 60s
-                        description: "How long a drained group stays, a duration: clients look for routes every 30 s. Default: `60s`. Operator."
+                        description: "The minimum duration of a drain, because clients refresh their routes only every 30 s. Default: `60s`. Operator."
                         maxLength: 32
                         pattern: ^([0-9]+(ms|s|m|h))+$
                         type: string
                       policy:
                         default: Drain
-                        description: "`Drain`: a group goes when its consumers have read everything; `Refuse`: none goes; `Force`: one goes at once, with what was not read. Default: `Drain`. Operator."
+                        description: "`Drain`: a group is removed once its consumers have read everything; `Refuse`: no group is removed; `Force`: a group is removed at once, including its unread messages. Default: `Drain`. Operator."
                         enum:
                         - Drain
                         - Refuse
@@ -372,11 +372,11 @@ spec:
                     type: object
                   scaleOut:
                     default: {}
-                    description: How groups are added.
+                    description: Settings for adding groups.
                     properties:
                       readOnlyTime:
                         default: 60s
-                        description: "How long a new group is readable before it takes messages, a duration up to `1h`. A consumer may start at the end of a queue that is new to it, and needs up to 50 s to find one. Default: `60s`. Operator."
+                        description: "How long a new group stays read-only before it accepts messages, a duration up to `1h`. A consumer needs up to 50 s to discover a new queue and may start at its end, which would skip earlier messages. Default: `60s`. Operator."
                         maxLength: 32
                         pattern: ^([0-9]+(ms|s|m|h))+$
                         type: string
@@ -385,10 +385,10 @@ spec:
                     default:
                       antiAffinity: Preferred
                       zoneSpread: Preferred
-                    description: Where members run. Restart.
+                    description: Pod scheduling of the members. Restart.
                     properties:
                       affinity:
-                        description: Affinity of the pods, beside the above.
+                        description: Affinity of the pods, in addition to `antiAffinity` and `zones`.
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                       antiAffinity:
@@ -430,7 +430,7 @@ spec:
                         maxItems: 64
                         type: array
                       topologySpreadConstraints:
-                        description: Topology spread constraints of the pods, beside the above.
+                        description: Topology spread constraints of the pods, in addition to `zoneSpread`.
                         items:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
@@ -438,14 +438,14 @@ spec:
                         type: array
                       zoneSpread:
                         default: Preferred
-                        description: "Whether they run in different zones. Default: `Preferred`."
+                        description: "Whether members are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
                         type: string
                       zones:
-                        description: "Zones: group g runs wholly in the one numbered g modulo their count. Needs `zoneSpread: Disabled`."
+                        description: "Pins each group to one zone: group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
                         items:
                           maxLength: 63
                           minLength: 1
@@ -462,7 +462,7 @@ spec:
                     description: "Whether consumers read from a slave while the master is down or too far ahead of them. Default: true. Live."
                     type: boolean
                   storage:
-                    description: Where messages are kept and for how long; required.
+                    description: Message storage and retention; required.
                     properties:
                       accessMode:
                         default: ReadWriteOnce
@@ -472,15 +472,15 @@ spec:
                         - ReadWriteOncePod
                         type: string
                       commitLog:
-                        description: A second volume for the log itself; adding or removing it later is refused.
+                        description: A separate volume for the commit log; it cannot be added or removed later.
                         properties:
                           size:
-                            description: Its size, a quantity. Staged, and only grows.
+                            description: The size of the volume, a quantity. Staged; volumes only grow.
                             maxLength: 32
                             pattern: ^\+?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]iB?|[kMGTPE]|[eE]\+?[0-9]+)?$
                             x-kubernetes-int-or-string: true
                           storageClassName:
-                            description: "Its storage class. Default: the Kubernetes cluster's. Fixed."
+                            description: "The storage class of the volume. Default: the Kubernetes cluster's. Fixed."
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -493,20 +493,20 @@ spec:
                           rule: "!has(self.size) || !has(oldSelf.size) || (type(self.size) == int ? quantity('0').add(self.size) : quantity(self.size.replace('B', ''))).compareTo((type(oldSelf.size) == int ? quantity('0').add(oldSelf.size) : quantity(oldSelf.size.replace('B', '')))) >= 0"
                       diskFullPercent:
                         default: 85
-                        description: "Disk use in percent, 50 to 94, from which old messages go early; 5 higher, writes stop. Default: 85. Live."
+                        description: "The disk usage in percent, 50 to 94, above which old messages are deleted early; writes stop 5 points higher. Default: 85. Live."
                         format: int32
                         maximum: 94
                         minimum: 50
                         type: integer
                       fileReservedTime:
                         default: 72h
-                        description: "How long messages are kept, a duration of whole hours, at least 1h. Default: `72h`. Live."
+                        description: "How long messages are retained, a duration of whole hours, at least 1h. Default: `72h`. Live."
                         maxLength: 32
                         pattern: ^([0-9]+(ms|s|m|h))+$
                         type: string
                       onLostVolume:
                         default: Block
-                        description: "What happens when a volume is gone: `Block`: wait for a person; `Replace`: copy from other members. Default: `Block`. Operator."
+                        description: "The reaction to a lost volume: `Block` waits for an administrator; `Replace` copies the data from other members. Default: `Block`. Operator."
                         enum:
                         - Block
                         - Replace
@@ -525,7 +525,7 @@ spec:
                         type: string
                       type:
                         default: PersistentVolumeClaim
-                        description: "Whether messages outlive the member: `PersistentVolumeClaim`: kept until deleted explicitly; `EmptyDir`: gone when the member is, for tests, needs `flush.mode: Async`. Default: `PersistentVolumeClaim`. Fixed."
+                        description: "The kind of volume: `PersistentVolumeClaim` is retained until deleted explicitly; `EmptyDir` is deleted with the pod, is meant for tests and requires `flush.mode: Async`. Default: `PersistentVolumeClaim`. Fixed."
                         enum:
                         - PersistentVolumeClaim
                         - EmptyDir
@@ -533,13 +533,13 @@ spec:
                       volumeAttributesClassName:
                         description: >-
                           The volume attributes class of the volumes; Kubernetes before 1.34 ignores it
-                          unless told otherwise. Live.
+                          unless the feature is enabled. Live.
                         maxLength: 253
                         minLength: 1
                         type: string
                       whenScaled:
                         default: Retain
-                        description: "What becomes of the volumes of members that were scaled in. Default: `Retain`. Operator."
+                        description: "Whether the volumes of members removed by a scale-in are retained. Default: `Retain`. Operator."
                         enum:
                         - Retain
                         - Delete
@@ -550,7 +550,7 @@ spec:
                       message: required with storage.type PersistentVolumeClaim, for example 10Gi
                       rule: self.type != 'PersistentVolumeClaim' || has(self.size)
                     - fieldPath: .type
-                      message: "cannot change: messages would stay behind"
+                      message: "cannot change: stored messages would be left on the old volume"
                       rule: >-
                         has(self.type) == has(oldSelf.type) && (!has(self.type) || self.type ==
                         oldSelf.type)
@@ -560,7 +560,7 @@ spec:
                         has(self.accessMode) == has(oldSelf.accessMode) && (!has(self.accessMode) ||
                         self.accessMode == oldSelf.accessMode)
                     - fieldPath: .commitLog
-                      message: "cannot be added or removed: messages would stay behind"
+                      message: "cannot be added or removed: stored messages would be left on the old volume"
                       rule: has(self.commitLog) == has(oldSelf.commitLog)
                   terminationGracePeriod:
                     default: 120s
@@ -570,7 +570,7 @@ spec:
                     type: string
                   topicInheritance:
                     default: CopyUnmanaged
-                    description: "Which topics a new group starts with; users and their rights are copied in any case. Default: `CopyUnmanaged`. Operator."
+                    description: "The topics that a new group starts with; users and their ACLs are always copied. Default: `CopyUnmanaged`. Operator."
                     enum:
                     - None
                     - CopyUnmanaged
@@ -602,14 +602,14 @@ spec:
                     self.groupNameTemplate.contains('{group}') ||
                     self.groupNameTemplate.contains('{letter}')
                 - fieldPath: .flush.mode
-                  message: "Sync needs storage.type PersistentVolumeClaim: what is lost with the member need not be flushed"
+                  message: "Sync needs storage.type PersistentVolumeClaim: data that is lost with the pod need not be flushed"
                   rule: self.storage.type != 'EmptyDir' || self.flush.mode == 'Async'
                 - fieldPath: .config
                   message: >-
-                    keys that say who a member is cannot be set; remove them. Instead of
+                    keys that define a member's identity cannot be set; remove them. Instead of
                     flushDiskType set brokers.flush.mode, of brokerRole brokers.replication.mode, of
-                    brokerClusterName clusterName, of brokerName brokers.groupNameTemplate, of listenPort and
-                    brokerIP1 listeners
+                    brokerClusterName clusterName, of brokerName brokers.groupNameTemplate, of
+                    listenPort and brokerIP1 listeners
                   rule: "!self.config.exists(key, key in [\"adminPort\",\"adminTokenFile\",\"allAckInSyncStateSet\",\"bindAddress\",\"brokerClusterName\",\"brokerIP1\",\"brokerIP2\",\"brokerId\",\"brokerName\",\"brokerPermission\",\"brokerRole\",\"configRevision\",\"controllerAddr\",\"enableControllerMode\",\"expectedStoreId\",\"flushDiskType\",\"haAddress\",\"haListenPort\",\"haMasterAddress\",\"healthPort\",\"inSyncReplicas\",\"listenPort\",\"listeners\",\"memberAddress\",\"minInSyncReplicas\",\"namesrvAddr\",\"podIP\",\"secureListenPort\",\"storePathCommitLog\",\"storePathRootDir\"])"
                 - fieldPath: .config.mappedFileSizeCommitLog
                   message: "cannot change: the files of stored messages have that size"
@@ -624,11 +624,13 @@ spec:
                 type: string
               console:
                 default: {}
-                description: The web console on Kubernetes; `gantry up` has one without it.
+                description: >-
+                  The web console on Kubernetes; `gantry up` serves a console regardless of this
+                  field.
                 properties:
                   enabled:
                     default: false
-                    description: "Whether there is one. Default: false. Live."
+                    description: "Whether the console is deployed. Default: false. Live."
                     type: boolean
                   hosts:
                     description: >-
@@ -641,7 +643,7 @@ spec:
                     maxItems: 16
                     type: array
                   networkPolicyPeers:
-                    description: "Who may connect, as peers of a NetworkPolicy. Default: those of the listener `internal`. Live."
+                    description: "NetworkPolicy peers that may connect. Default: those of the listener `internal`. Live."
                     items:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
@@ -651,7 +653,7 @@ spec:
                     description: "A Secret with the login password under the key `password`. Where `acl` is enforced, people log in as users of the cluster instead. Default: a random password in the Secret `<name>-console`. Restart."
                     properties:
                       name:
-                        description: Its name.
+                        description: The name of the Secret.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -666,18 +668,18 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                   readOnly:
                     default: false
-                    description: "Whether it refuses all changes. Default: false. Restart."
+                    description: "Whether the console rejects all changes. Default: false. Restart."
                     type: boolean
                   resources:
                     default: {}
-                    description: Its CPU and memory. Restart.
+                    description: CPU and memory of the console. Restart.
                     properties:
                       limits:
                         additionalProperties:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: What it may use at most.
+                        description: The maximum amounts by resource.
                         maxProperties: 64
                         type: object
                       requests:
@@ -685,16 +687,16 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: "What is set aside for it: amounts by resource, such as `cpu: 500m`."
+                        description: "The requested amounts by resource, such as `cpu: 500m`."
                         maxProperties: 64
                         type: object
                     type: object
                   scheduling:
                     default: {}
-                    description: Where it runs. Restart.
+                    description: Pod scheduling of the console. Restart.
                     properties:
                       affinity:
-                        description: Affinity of the pods, beside the above.
+                        description: Affinity of the pods, in addition to `antiAffinity` and `zones`.
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                       antiAffinity:
@@ -736,7 +738,7 @@ spec:
                         maxItems: 64
                         type: array
                       topologySpreadConstraints:
-                        description: Topology spread constraints of the pods, beside the above.
+                        description: Topology spread constraints of the pods, in addition to `zoneSpread`.
                         items:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
@@ -744,14 +746,14 @@ spec:
                         type: array
                       zoneSpread:
                         default: Preferred
-                        description: "Whether they run in different zones. Default: `Preferred`."
+                        description: "Whether members are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
                         type: string
                       zones:
-                        description: "Zones: group g runs wholly in the one numbered g modulo their count. Needs `zoneSpread: Disabled`."
+                        description: "Pins each group to one zone: group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
                         items:
                           maxLength: 63
                           minLength: 1
@@ -760,7 +762,7 @@ spec:
                         type: array
                     type: object
                   serviceAccountName:
-                    description: "A service account with which it shows conditions and events, and requests restarts. Default: it has no access to Kubernetes. Restart."
+                    description: "A service account that lets the console show conditions and events, and request restarts. Default: no access to Kubernetes. Restart."
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -774,7 +776,7 @@ spec:
                       nullable: true
                       type: string
                     default: {}
-                    description: More settings of the controller by key, at most 128. Live or restart, by key.
+                    description: Additional controller settings by key, at most 128. Live or restart, by key.
                     maxProperties: 128
                     type: object
                   failover:
@@ -784,36 +786,36 @@ spec:
                       leaseDuration: 2s
                       onControllerLoss: KeepServing
                       unclean: Never
-                    description: How fast a dead master is replaced.
+                    description: Failover timing and policies.
                     properties:
                       electionTimeout:
                         default: 3s
-                        description: "After how long a silent master is replaced, a duration up to 2m and more than 500ms longer than `leaseDuration`. Default: `3s`. Live."
+                        description: "The time without heartbeats after which a master is replaced, a duration up to 2m and more than 500ms longer than `leaseDuration`. Default: `3s`. Live."
                         maxLength: 32
                         pattern: ^([0-9]+(ms|s|m|h))+$
                         type: string
                       heartbeatInterval:
                         default: 500ms
-                        description: "How often a broker is heard of, a duration between 50ms and 10s. Default: `500ms`. Live."
+                        description: "The interval between a broker's heartbeats, a duration between 50ms and 10s. Default: `500ms`. Live."
                         maxLength: 32
                         pattern: ^([0-9]+(ms|s|m|h))+$
                         type: string
                       leaseDuration:
                         default: 2s
-                        description: "How long a master may acknowledge without having been heard of, a duration up to 1m and longer than `heartbeatInterval`. Default: `2s`. Live."
+                        description: "How long a master may acknowledge messages without a successful heartbeat, a duration up to 1m and longer than `heartbeatInterval`. Default: `2s`. Live."
                         maxLength: 32
                         pattern: ^([0-9]+(ms|s|m|h))+$
                         type: string
                       onControllerLoss:
                         default: KeepServing
-                        description: "What masters do while no controller answers. Default: `KeepServing`. Live."
+                        description: "The behavior of masters while no controller is reachable. Default: `KeepServing`. Live."
                         enum:
                         - KeepServing
                         - StopWrites
                         type: string
                       unclean:
                         default: Never
-                        description: "Whether a person may make a member master that may miss messages. Default: `Never`. Live."
+                        description: "Whether an administrator may promote a member that may lack acknowledged messages. Default: `Never`. Live."
                         enum:
                         - Never
                         - Manual
@@ -826,7 +828,7 @@ spec:
                         duration(self.electionTimeout) > duration(self.leaseDuration) +
                         duration('500ms')
                     - fieldPath: .leaseDuration
-                      message: "must be longer than heartbeatInterval: every lease would run out"
+                      message: "must be longer than heartbeatInterval: every lease would expire"
                       rule: duration(self.leaseDuration) > duration(self.heartbeatInterval)
                   podTemplate:
                     description: >-
@@ -836,7 +838,7 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                   replicas:
                     default: 3
-                    description: "How many: 1, 3 or 5. Default: 3. Staged."
+                    description: "The number of controllers: 1, 3 or 5. Default: 3. Staged."
                     format: int32
                     maximum: 5
                     minimum: 1
@@ -850,7 +852,7 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: What it may use at most.
+                        description: The maximum amounts by resource.
                         maxProperties: 64
                         type: object
                       requests:
@@ -858,7 +860,7 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: "What is set aside for it: amounts by resource, such as `cpu: 500m`."
+                        description: "The requested amounts by resource, such as `cpu: 500m`."
                         maxProperties: 64
                         type: object
                     type: object
@@ -866,10 +868,10 @@ spec:
                     default:
                       antiAffinity: Preferred
                       zoneSpread: Preferred
-                    description: Where controllers run. Restart.
+                    description: Pod scheduling of the controllers. Restart.
                     properties:
                       affinity:
-                        description: Affinity of the pods, beside the above.
+                        description: Affinity of the pods, in addition to `antiAffinity` and `zones`.
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                       antiAffinity:
@@ -911,7 +913,7 @@ spec:
                         maxItems: 64
                         type: array
                       topologySpreadConstraints:
-                        description: Topology spread constraints of the pods, beside the above.
+                        description: Topology spread constraints of the pods, in addition to `zoneSpread`.
                         items:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
@@ -919,14 +921,14 @@ spec:
                         type: array
                       zoneSpread:
                         default: Preferred
-                        description: "Whether they run in different zones. Default: `Preferred`."
+                        description: "Whether members are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
                         type: string
                       zones:
-                        description: "Zones: group g runs wholly in the one numbered g modulo their count. Needs `zoneSpread: Disabled`."
+                        description: "Pins each group to one zone: group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
                         items:
                           maxLength: 63
                           minLength: 1
@@ -941,16 +943,16 @@ spec:
                   storage:
                     default:
                       size: 2Gi
-                    description: Their volumes.
+                    description: The volumes of the controllers.
                     properties:
                       size:
                         default: 2Gi
-                        description: "The size of each, a quantity. Default: `2Gi`. Staged, and only grows."
+                        description: "The size of each volume, a quantity. Default: `2Gi`. Staged; volumes only grow."
                         maxLength: 32
                         pattern: ^\+?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]iB?|[kMGTPE]|[eE]\+?[0-9]+)?$
                         x-kubernetes-int-or-string: true
                       storageClassName:
-                        description: "Their storage class. Default: the Kubernetes cluster's. Fixed."
+                        description: "The storage class of the volumes. Default: the Kubernetes cluster's. Fixed."
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -971,23 +973,23 @@ spec:
                   rule: self.replicas in [1, 3, 5]
               deletion:
                 default: {}
-                description: What becomes of volumes when the cluster is deleted.
+                description: The handling of volumes when the cluster is deleted, and deletion protection.
                 properties:
                   policy:
                     default: Retain
-                    description: "Whether the brokers' volumes stay. Default: `Retain`. Operator."
+                    description: "Whether the brokers' volumes are retained. Default: `Retain`. Operator."
                     enum:
                     - Retain
                     - Delete
                     type: string
                   protection:
                     default: false
-                    description: "Whether a deletion is refused until this is false; where the policy of the chart `gantry-crds` is missing, it waits. Default: false. Operator."
+                    description: "While true, deleting the cluster is rejected; without the admission policy of the chart `gantry-crds`, the deletion stays pending instead. Default: false. Operator."
                     type: boolean
                 type: object
               dns:
                 default: {}
-                description: Names within the Kubernetes cluster.
+                description: DNS settings of the Kubernetes cluster.
                 properties:
                   clusterDomain:
                     default: cluster.local
@@ -1001,23 +1003,23 @@ spec:
                 description: The gateway for MQTT and AMQP 1.0 (JMS).
                 properties:
                   autoscaling:
-                    description: "Lets their number follow their load, instead of `replicas`; needs `resources.requests.cpu`. Default: it does not. Live."
+                    description: "Scales the number of pods with their CPU load and overrides `replicas`; requires `resources.requests.cpu`. Default: off. Live."
                     properties:
                       max:
-                        description: The most, 1 to 64.
+                        description: The maximum number of pods, 1 to 64.
                         format: int32
                         maximum: 64
                         minimum: 1
                         type: integer
                       min:
-                        description: The fewest, 1 to 64.
+                        description: The minimum number of pods, 1 to 64.
                         format: int32
                         maximum: 64
                         minimum: 1
                         type: integer
                       targetCPUPercent:
                         default: 70
-                        description: "The load aimed at, in percent of the requested CPU, 1 to 100. Default: 70."
+                        description: "The target CPU utilization, in percent of the request, 1 to 100. Default: 70."
                         format: int32
                         maximum: 100
                         minimum: 1
@@ -1032,15 +1034,15 @@ spec:
                       nullable: true
                       x-kubernetes-int-or-string: true
                     default: {}
-                    description: More settings by key, at most 128. Restart.
+                    description: Additional settings by key, at most 128. Restart.
                     maxProperties: 128
                     type: object
                   enabled:
                     default: false
-                    description: "Whether there is one. Default: false. Live."
+                    description: "Whether the servers are deployed. Default: false. Live."
                     type: boolean
                   networkPolicyPeers:
-                    description: "Who may connect, as peers of a NetworkPolicy. Default: those of the listener `internal`. Live."
+                    description: "NetworkPolicy peers that may connect. Default: those of the listener `internal`. Live."
                     items:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
@@ -1054,7 +1056,7 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                   replicas:
                     default: 2
-                    description: "How many, 1 to 64. Default: 2. Live."
+                    description: "The number of pods, 1 to 64. Default: 2. Live."
                     format: int32
                     maximum: 64
                     minimum: 1
@@ -1068,7 +1070,7 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: What it may use at most.
+                        description: The maximum amounts by resource.
                         maxProperties: 64
                         type: object
                       requests:
@@ -1076,7 +1078,7 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: "What is set aside for it: amounts by resource, such as `cpu: 500m`."
+                        description: "The requested amounts by resource, such as `cpu: 500m`."
                         maxProperties: 64
                         type: object
                     type: object
@@ -1084,10 +1086,10 @@ spec:
                     default:
                       antiAffinity: Preferred
                       zoneSpread: Preferred
-                    description: Where they run. Restart.
+                    description: Pod scheduling. Restart.
                     properties:
                       affinity:
-                        description: Affinity of the pods, beside the above.
+                        description: Affinity of the pods, in addition to `antiAffinity` and `zones`.
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                       antiAffinity:
@@ -1129,7 +1131,7 @@ spec:
                         maxItems: 64
                         type: array
                       topologySpreadConstraints:
-                        description: Topology spread constraints of the pods, beside the above.
+                        description: Topology spread constraints of the pods, in addition to `zoneSpread`.
                         items:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
@@ -1137,14 +1139,14 @@ spec:
                         type: array
                       zoneSpread:
                         default: Preferred
-                        description: "Whether they run in different zones. Default: `Preferred`."
+                        description: "Whether members are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
                         type: string
                       zones:
-                        description: "Zones: group g runs wholly in the one numbered g modulo their count. Needs `zoneSpread: Disabled`."
+                        description: "Pins each group to one zone: group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
                         items:
                           maxLength: 63
                           minLength: 1
@@ -1158,19 +1160,19 @@ spec:
                       rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
                   service:
                     default: {}
-                    description: How they are reached.
+                    description: The Service in front of the pods.
                     properties:
                       annotations:
                         additionalProperties:
                           maxLength: 1024
                           nullable: true
                           type: string
-                        description: Annotations of their service. Live.
+                        description: Annotations of the Service. Live.
                         maxProperties: 64
                         type: object
                       type:
                         default: ClusterIP
-                        description: "The type of their service. Default: `ClusterIP`. Live."
+                        description: "The type of the Service. Default: `ClusterIP`. Live."
                         enum:
                         - ClusterIP
                         - NodePort
@@ -1180,13 +1182,13 @@ spec:
                 type: object
               image:
                 default: {}
-                description: Where images come from.
+                description: Container image settings.
                 properties:
                   overrides:
                     default: {}
                     description: >-
-                      Full references, which may carry a digest, instead of prefix and version.
-                      Restart.
+                      Full image references, optionally with a digest, that replace prefix and
+                      version. Restart.
                     properties:
                       broker:
                         description: The broker's image.
@@ -1194,7 +1196,7 @@ spec:
                         minLength: 1
                         type: string
                       console:
-                        description: The console's image, which is that of the command `gantry`.
+                        description: The console's image, which is the image of the `gantry` CLI.
                         maxLength: 512
                         minLength: 1
                         type: string
@@ -1220,7 +1222,7 @@ spec:
                         type: string
                     type: object
                   prefix:
-                    description: "Put before `gantry-broker`, `gantry-namesrv` and so on. Default: the operator's setting. Restart."
+                    description: "The prefix of the image names `gantry-broker`, `gantry-namesrv` and so on. Default: the operator's setting. Restart."
                     maxLength: 253
                     type: string
                   pullPolicy:
@@ -1237,7 +1239,7 @@ spec:
                       description: A secret for the registry.
                       properties:
                         name:
-                          description: Its name.
+                          description: The name of the Secret.
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -1257,12 +1259,12 @@ spec:
                   tls:
                     mode: Disabled
                   type: PodService
-                description: "Where clients reach brokers, at most 8, one of them `internal`. Default: one of type `PodService` at 10911. Restart."
+                description: "The listeners through which clients reach brokers, at most 8; one must be named `internal`. Default: one of type `PodService` at 10911. Restart."
                 items:
                   description: One way for clients to reach every broker.
                   properties:
                     advertised:
-                      description: The address that clients are told, instead of the one found. Live.
+                      description: The address advertised to clients instead of the discovered one. Live.
                       properties:
                         hostTemplate:
                           description: >-
@@ -1279,18 +1281,20 @@ spec:
                       type: object
                     loadBalancer:
                       default: {}
-                      description: With type `LoadBalancer`.
+                      description: Settings for type `LoadBalancer`.
                       properties:
                         annotations:
                           additionalProperties:
                             maxLength: 1024
                             nullable: true
                             type: string
-                          description: Annotations of its service, with the words of `advertised.hostTemplate`. Live.
+                          description: >-
+                            Annotations of the Service, with the placeholders of `advertised.hostTemplate`.
+                            Live.
                           maxProperties: 64
                           type: object
                         class:
-                          description: "Its class. Default: the Kubernetes cluster's. Fixed."
+                          description: "The load balancer class. Default: the Kubernetes cluster's. Fixed."
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -1304,18 +1308,18 @@ spec:
                           type: array
                       type: object
                     name:
-                      description: Its name, a lower-case letter and up to 11 letters and digits.
+                      description: "The listener's name: a lower-case letter followed by up to 11 letters and digits."
                       maxLength: 12
                       pattern: ^[a-z][a-z0-9]{0,11}$
                       type: string
                     nameServerPort:
-                      description: "The port of the name servers that answers with this listener's addresses. Default: 9876 plus the place in the list. Restart."
+                      description: "The name server port that returns this listener's addresses in routes. Default: 9876 plus the listener's index in the list. Restart."
                       format: int32
                       maximum: 65535
                       minimum: 1024
                       type: integer
                     networkPolicyPeers:
-                      description: "NetworkPolicyPeers that may connect. All listeners lead to one port of a broker: it is open to the peers of any of them, and to anyone while one listener has none; ports of name servers are each listener's own. Default: any. Live."
+                      description: "NetworkPolicy peers that may connect. All listeners share one container port of the broker, which is open to the peers of every listener, and to anyone if one listener has no peers. Name server ports are restricted per listener. Default: any. Live."
                       items:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
@@ -1323,17 +1327,17 @@ spec:
                       type: array
                     nodePort:
                       default: {}
-                      description: With type `NodePort`.
+                      description: Settings for type `NodePort`.
                       properties:
                         addressType:
                           default: ExternalIP
-                          description: "Which of a node's addresses clients are told. Default: `ExternalIP`. Live."
+                          description: "The node address that is advertised to clients. Default: `ExternalIP`. Live."
                           enum:
                           - ExternalIP
                           - InternalIP
                           type: string
                         base:
-                          description: "The first; a broker has this plus 10 times its group plus its ordinal. Default: allocated by Kubernetes. Live."
+                          description: "The first node port; a broker uses this plus 10 times its group index plus its ordinal. Default: allocated by Kubernetes. Live."
                           format: int32
                           maximum: 65535
                           minimum: 1024
@@ -1341,15 +1345,16 @@ spec:
                       type: object
                     port:
                       description: >-
-                        The port, 1024 to 65535; the port two below it opens too. Restart of brokers
-                        for `internal` and with type `HostNetwork`, else live.
+                        The port that clients connect to, 1024 to 65535; RocketMQ's VIP channel uses
+                        this port minus 2. Restart of brokers if the listener is named `internal` or has
+                        type `HostNetwork`, otherwise live.
                       format: int32
                       maximum: 65535
                       minimum: 1024
                       type: integer
                     tls:
                       default: {}
-                      description: Encryption of its connections.
+                      description: TLS settings of the listener.
                       properties:
                         mode:
                           default: Disabled
@@ -1361,7 +1366,7 @@ spec:
                           type: string
                       type: object
                     type:
-                      description: "How a broker is reached: at its pod (`PodIP`), a service of its own (`PodService`), a port of its node (`NodePort`), a load balancer of its own (`LoadBalancer`), on the node's network (`HostNetwork`) or at an address made from a pattern (`Template`). Live, but to or from `HostNetwork` restart."
+                      description: "How a broker is reached: at its pod (`PodIP`), its own Service (`PodService`), a port of its node (`NodePort`), its own load balancer (`LoadBalancer`), on the node's network (`HostNetwork`) or at an address built from a template (`Template`). Live, but a change to or from `HostNetwork` restarts brokers."
                       enum:
                       - PodIP
                       - PodService
@@ -1396,18 +1401,18 @@ spec:
                 x-kubernetes-list-type: map
               logging:
                 default: {}
-                description: What the members log.
+                description: Logging of the members.
                 properties:
                   format:
                     default: Json
-                    description: "How a line looks. Default: `Json`. Restart."
+                    description: "The format of log lines. Default: `Json`. Restart."
                     enum:
                     - Json
                     - Text
                     type: string
                   level:
                     default: info
-                    description: "From which severity on a line is written. Default: `info`. Restart of name servers, one by one; brokers take it over."
+                    description: "The minimum severity that is logged. Default: `info`. Restart of name servers, one by one; brokers apply it live."
                     enum:
                     - error
                     - warn
@@ -1420,22 +1425,22 @@ spec:
                       maxLength: 1024
                       nullable: true
                       type: string
-                    description: Levels of single parts, by their name. Live.
+                    description: Log levels by target name. Live.
                     maxProperties: 64
                     type: object
                 type: object
               masterService:
                 default: {}
-                description: A service per group that follows its master. Live.
+                description: One Service per broker group that always points to its master. Live.
                 properties:
                   enabled:
                     default: false
-                    description: "Whether it is there. Default: false. Live."
+                    description: "Whether the feature is enabled. Default: false. Live."
                     type: boolean
                 type: object
               monitoring:
                 default: {}
-                description: What is made for Prometheus and Grafana.
+                description: Objects created for Prometheus and Grafana.
                 properties:
                   dashboards:
                     default: {}
@@ -1445,7 +1450,7 @@ spec:
                     properties:
                       enabled:
                         default: false
-                        description: "Whether it is there. Default: false. Live."
+                        description: "Whether the feature is enabled. Default: false. Live."
                         type: boolean
                     type: object
                   podMonitor:
@@ -1454,11 +1459,11 @@ spec:
                     properties:
                       enabled:
                         default: false
-                        description: "Whether it is made. Default: false. Live."
+                        description: "Whether the PodMonitor is created. Default: false. Live."
                         type: boolean
                       interval:
                         default: 30s
-                        description: "How often metrics are read, a duration. Default: `30s`. Live."
+                        description: "The scrape interval, a duration. Default: `30s`. Live."
                         maxLength: 32
                         pattern: ^([0-9]+(ms|s|m|h))+$
                         type: string
@@ -1467,24 +1472,24 @@ spec:
                           maxLength: 1024
                           nullable: true
                           type: string
-                        description: Labels by which a Prometheus finds it. Live.
+                        description: Labels by which Prometheus selects the PodMonitor. Live.
                         maxProperties: 64
                         type: object
                     type: object
                   prometheusRule:
                     default: {}
-                    description: Alerts.
+                    description: A PrometheusRule with alerts.
                     properties:
                       enabled:
                         default: false
-                        description: "Whether they are made. Default: false. Live."
+                        description: "Whether the PrometheusRule is created. Default: false. Live."
                         type: boolean
                       labels:
                         additionalProperties:
                           maxLength: 1024
                           nullable: true
                           type: string
-                        description: Labels by which a Prometheus finds them. Live.
+                        description: Labels by which Prometheus selects the PrometheusRule. Live.
                         maxProperties: 64
                         type: object
                     type: object
@@ -1499,7 +1504,7 @@ spec:
                       nullable: true
                       x-kubernetes-int-or-string: true
                     default: {}
-                    description: More settings of the name server by key, at most 128. Live or restart, by key.
+                    description: Additional name server settings by key, at most 128. Live or restart, by key.
                     maxProperties: 128
                     type: object
                   external:
@@ -1512,7 +1517,7 @@ spec:
                     type: array
                   externalAccess:
                     default: ReadOnly
-                    description: "Whom external name servers route to the brokers: `ReadOnly`: consumers; `ReadWrite`: producers too. Default: `ReadOnly`. Live."
+                    description: "The clients that external name servers route to the brokers: `ReadOnly`: consumers; `ReadWrite`: producers too. Default: `ReadOnly`. Live."
                     enum:
                     - ReadOnly
                     - ReadWrite
@@ -1531,7 +1536,7 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                   replicas:
                     default: 3
-                    description: "How many, 1 to 9. Default: 3. Staged; no broker restarts."
+                    description: "The number of name servers, 1 to 9. Default: 3. Staged; no broker restarts."
                     format: int32
                     maximum: 9
                     minimum: 1
@@ -1545,7 +1550,7 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: What it may use at most.
+                        description: The maximum amounts by resource.
                         maxProperties: 64
                         type: object
                       requests:
@@ -1553,7 +1558,7 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: "What is set aside for it: amounts by resource, such as `cpu: 500m`."
+                        description: "The requested amounts by resource, such as `cpu: 500m`."
                         maxProperties: 64
                         type: object
                     type: object
@@ -1561,10 +1566,10 @@ spec:
                     default:
                       antiAffinity: Preferred
                       zoneSpread: Preferred
-                    description: Where name servers run. Restart.
+                    description: Pod scheduling of the name servers. Restart.
                     properties:
                       affinity:
-                        description: Affinity of the pods, beside the above.
+                        description: Affinity of the pods, in addition to `antiAffinity` and `zones`.
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                       antiAffinity:
@@ -1606,7 +1611,7 @@ spec:
                         maxItems: 64
                         type: array
                       topologySpreadConstraints:
-                        description: Topology spread constraints of the pods, beside the above.
+                        description: Topology spread constraints of the pods, in addition to `zoneSpread`.
                         items:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
@@ -1614,14 +1619,14 @@ spec:
                         type: array
                       zoneSpread:
                         default: Preferred
-                        description: "Whether they run in different zones. Default: `Preferred`."
+                        description: "Whether members are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
                         type: string
                       zones:
-                        description: "Zones: group g runs wholly in the one numbered g modulo their count. Needs `zoneSpread: Disabled`."
+                        description: "Pins each group to one zone: group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
                         items:
                           maxLength: 63
                           minLength: 1
@@ -1635,31 +1640,31 @@ spec:
                       rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
                   warmUp:
                     default: 10s
-                    description: "How long a name server that starts waits for brokers to register, at most, before it counts as ready; less when brokers have come and no more do. A duration up to `10m`. Default: `10s`. Restart."
+                    description: "The longest time a starting name server waits for brokers to register before it becomes ready; it ends early once registrations stop arriving. A duration up to `10m`. Default: `10s`. Restart."
                     maxLength: 32
                     pattern: ^([0-9]+(ms|s|m|h))+$
                     type: string
                 type: object
               networkPolicy:
                 default: {}
-                description: Whether network policies are made. Live.
+                description: Whether NetworkPolicies are created. Live.
                 properties:
                   enabled:
                     default: true
-                    description: "Whether it is there. Default: true. Live."
+                    description: "Whether the feature is enabled. Default: true. Live."
                     type: boolean
                 type: object
               paused:
                 default: false
-                description: "The operator writes nothing to the cluster while true; its members go on. A cluster that is deleted goes all the same. Default: false. Operator."
+                description: "While true, the operator changes nothing in the cluster and its members keep running. Deleting the cluster still works. Default: false. Operator."
                 type: boolean
               podDisruptionBudget:
                 default: {}
-                description: Whether pod disruption budgets are made. Live.
+                description: Whether PodDisruptionBudgets are created. Live.
                 properties:
                   enabled:
                     default: true
-                    description: "Whether it is there. Default: true. Live."
+                    description: "Whether the feature is enabled. Default: true. Live."
                     type: boolean
                 type: object
               proxy:
@@ -1667,23 +1672,23 @@ spec:
                 description: The gRPC proxy.
                 properties:
                   autoscaling:
-                    description: "Lets their number follow their load, instead of `replicas`; needs `resources.requests.cpu`. Default: it does not. Live."
+                    description: "Scales the number of pods with their CPU load and overrides `replicas`; requires `resources.requests.cpu`. Default: off. Live."
                     properties:
                       max:
-                        description: The most, 1 to 64.
+                        description: The maximum number of pods, 1 to 64.
                         format: int32
                         maximum: 64
                         minimum: 1
                         type: integer
                       min:
-                        description: The fewest, 1 to 64.
+                        description: The minimum number of pods, 1 to 64.
                         format: int32
                         maximum: 64
                         minimum: 1
                         type: integer
                       targetCPUPercent:
                         default: 70
-                        description: "The load aimed at, in percent of the requested CPU, 1 to 100. Default: 70."
+                        description: "The target CPU utilization, in percent of the request, 1 to 100. Default: 70."
                         format: int32
                         maximum: 100
                         minimum: 1
@@ -1698,15 +1703,15 @@ spec:
                       nullable: true
                       x-kubernetes-int-or-string: true
                     default: {}
-                    description: More settings by key, at most 128. Restart.
+                    description: Additional settings by key, at most 128. Restart.
                     maxProperties: 128
                     type: object
                   enabled:
                     default: false
-                    description: "Whether there is one. Default: false. Live."
+                    description: "Whether the servers are deployed. Default: false. Live."
                     type: boolean
                   networkPolicyPeers:
-                    description: "Who may connect, as peers of a NetworkPolicy. Default: those of the listener `internal`. Live."
+                    description: "NetworkPolicy peers that may connect. Default: those of the listener `internal`. Live."
                     items:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
@@ -1720,7 +1725,7 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                   replicas:
                     default: 2
-                    description: "How many, 1 to 64. Default: 2. Live."
+                    description: "The number of pods, 1 to 64. Default: 2. Live."
                     format: int32
                     maximum: 64
                     minimum: 1
@@ -1734,7 +1739,7 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: What it may use at most.
+                        description: The maximum amounts by resource.
                         maxProperties: 64
                         type: object
                       requests:
@@ -1742,7 +1747,7 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: "What is set aside for it: amounts by resource, such as `cpu: 500m`."
+                        description: "The requested amounts by resource, such as `cpu: 500m`."
                         maxProperties: 64
                         type: object
                     type: object
@@ -1750,10 +1755,10 @@ spec:
                     default:
                       antiAffinity: Preferred
                       zoneSpread: Preferred
-                    description: Where they run. Restart.
+                    description: Pod scheduling. Restart.
                     properties:
                       affinity:
-                        description: Affinity of the pods, beside the above.
+                        description: Affinity of the pods, in addition to `antiAffinity` and `zones`.
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                       antiAffinity:
@@ -1795,7 +1800,7 @@ spec:
                         maxItems: 64
                         type: array
                       topologySpreadConstraints:
-                        description: Topology spread constraints of the pods, beside the above.
+                        description: Topology spread constraints of the pods, in addition to `zoneSpread`.
                         items:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
@@ -1803,14 +1808,14 @@ spec:
                         type: array
                       zoneSpread:
                         default: Preferred
-                        description: "Whether they run in different zones. Default: `Preferred`."
+                        description: "Whether members are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
                         type: string
                       zones:
-                        description: "Zones: group g runs wholly in the one numbered g modulo their count. Needs `zoneSpread: Disabled`."
+                        description: "Pins each group to one zone: group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
                         items:
                           maxLength: 63
                           minLength: 1
@@ -1824,19 +1829,19 @@ spec:
                       rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
                   service:
                     default: {}
-                    description: How they are reached.
+                    description: The Service in front of the pods.
                     properties:
                       annotations:
                         additionalProperties:
                           maxLength: 1024
                           nullable: true
                           type: string
-                        description: Annotations of their service. Live.
+                        description: Annotations of the Service. Live.
                         maxProperties: 64
                         type: object
                       type:
                         default: ClusterIP
-                        description: "The type of their service. Default: `ClusterIP`. Live."
+                        description: "The type of the Service. Default: `ClusterIP`. Live."
                         enum:
                         - ClusterIP
                         - NodePort
@@ -1851,14 +1856,14 @@ spec:
                 type: string
               stopped:
                 default: false
-                description: "All members stop, their volumes stay. Default: false. Staged."
+                description: "Stops all members and retains their volumes. Default: false. Staged."
                 type: boolean
               tls:
-                description: Encryption; without it there is none.
+                description: TLS settings; if absent, connections are not encrypted.
                 properties:
                   clientAuth:
                     default: None
-                    description: "Whether clients may or must show a certificate. Default: `None`. Live."
+                    description: "Whether clients may or must present a certificate. Default: `None`. Live."
                     enum:
                     - None
                     - Optional
@@ -1866,32 +1871,32 @@ spec:
                     type: string
                   internal:
                     default: Disabled
-                    description: "Whether members talk to each other encrypted. Default: `Disabled`. Staged."
+                    description: "Whether connections between members use TLS. Default: `Disabled`. Staged."
                     enum:
                     - Disabled
                     - Required
                     type: string
                   issuer:
                     default: {}
-                    description: Who issues certificates. Staged.
+                    description: The source of certificates. Staged.
                     properties:
                       issuerRef:
                         description: The issuer, with type `CertManager`.
                         properties:
                           group:
                             default: cert-manager.io
-                            description: "The API group of its kind. Default: `cert-manager.io`."
+                            description: "The API group of the issuer. Default: `cert-manager.io`."
                             maxLength: 253
                             minLength: 1
                             type: string
                           kind:
                             default: Issuer
-                            description: "Its kind: `Issuer`, `ClusterIssuer` or another. Default: `Issuer`."
+                            description: "The kind of the issuer: `Issuer`, `ClusterIssuer` or another. Default: `Issuer`."
                             maxLength: 63
                             minLength: 1
                             type: string
                           name:
-                            description: Its name.
+                            description: The name of the issuer.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -1907,7 +1912,7 @@ spec:
                         type: string
                       type:
                         default: SelfSigned
-                        description: "The operator (`SelfSigned`), cert-manager (`CertManager`), or somebody who fills a secret (`Secret`). Default: `SelfSigned`."
+                        description: "The operator (`SelfSigned`), cert-manager (`CertManager`), or a Secret that you provide (`Secret`). Default: `SelfSigned`."
                         enum:
                         - SelfSigned
                         - CertManager
@@ -1916,7 +1921,7 @@ spec:
                     type: object
                   renewBefore:
                     default: 720h
-                    description: "How long before its end a certificate is renewed, a duration. Default: `720h`. Live."
+                    description: "How long before its expiry a certificate is renewed, a duration. Default: `720h`. Live."
                     maxLength: 32
                     pattern: ^([0-9]+(ms|s|m|h))+$
                     type: string
@@ -1929,13 +1934,13 @@ spec:
                 type: object
               userIds:
                 default: Fixed
-                description: "Who sets the user and group of all pods: `Fixed`: 65532; `Platform`: nobody here, as OpenShift wants it, which gives each namespace its own. Default: `Fixed`. Restart."
+                description: "The user and group ids of all pods: `Fixed` sets 65532; `Platform` leaves them unset, as OpenShift requires, which assigns ids per namespace. Default: `Fixed`. Restart."
                 enum:
                 - Fixed
                 - Platform
                 type: string
               version:
-                description: The version of Gantry that runs, such as `0.1.0`. Restart.
+                description: The version of Gantry to run, such as `0.1.0`. Restart.
                 maxLength: 64
                 type: string
             required:
@@ -1957,12 +1962,12 @@ spec:
                 oldSelf.brokers.replication.mode != 'Controller' ||
                 self.brokers.replication.mode == 'Controller'
             - fieldPath: .acl.superUserSecretRef
-              message: "required with acl.enabled: without a super user nobody could administer the cluster"
+              message: "required with acl.enabled: the cluster cannot be administered without a super user"
               rule: "!self.acl.enabled || has(self.acl.superUserSecretRef)"
             - fieldPath: .listeners
               message: >-
-                a listener with tls.mode Permissive or Required needs spec.tls, which says who
-                issues certificates
+                a listener with tls.mode Permissive or Required needs spec.tls, which
+                configures the certificate issuer
               rule: self.listeners.all(l, l.tls.mode == 'Disabled') || has(self.tls)
             - fieldPath: .listeners
               message: >-
@@ -1980,7 +1985,7 @@ spec:
               message: only one listener may have type HostNetwork
               rule: self.listeners.filter(l, l.type == 'HostNetwork').size() <= 1
           status:
-            description: What the operator found and does.
+            description: The observed state of the cluster and the operations in progress.
             properties:
               brokers:
                 default:
@@ -1994,17 +1999,17 @@ spec:
                 description: The broker groups.
                 properties:
                   durability:
-                    description: "What an acknowledged message survives: `Strict`, `Standard` or `Fast`."
+                    description: "The durability of acknowledged messages: `Strict`, `Standard` or `Fast`."
                     maxLength: 1024
                     type: string
                   groupStatuses:
                     default: []
-                    description: Each group.
+                    description: The status of each group.
                     items:
                       description: A broker group.
                       properties:
                         drain:
-                          description: How far its drain is.
+                          description: The progress of the group's drain.
                           properties:
                             phase:
                               default: ""
@@ -2017,7 +2022,7 @@ spec:
                               format: int64
                               type: integer
                             startedAt:
-                              description: Since when, RFC 3339.
+                              description: The start of the drain, RFC 3339.
                               maxLength: 1024
                               type: string
                             topLags:
@@ -2042,62 +2047,62 @@ spec:
                           maxItems: 5
                           type: array
                         index:
-                          description: Its number.
+                          description: The group's index.
                           format: int32
                           type: integer
                         master:
-                          description: The pod of its master.
+                          description: The pod of the master.
                           maxLength: 1024
                           type: string
                         members:
                           default: []
-                          description: Each member.
+                          description: The status of each member.
                           items:
                             description: A member of a broker group.
                             properties:
                               address:
-                                description: Where clients reach it.
+                                description: The address that clients connect to.
                                 maxLength: 1024
                                 type: string
                               brokerId:
-                                description: Its broker id.
+                                description: The member's broker id.
                                 format: int64
                                 type: integer
                               configHash:
-                                description: The settings it runs with.
+                                description: The hash of the settings that the member runs with.
                                 maxLength: 1024
                                 type: string
                               diskUsedPercent:
-                                description: Use of its disk in percent.
+                                description: Disk usage in percent.
                                 format: int32
                                 type: integer
                               lagBytes:
-                                description: Bytes of the master's log that it does not have; only the magnitude.
+                                description: The replication lag behind the master in bytes, as an order of magnitude.
                                 format: int64
                                 type: integer
                               message:
-                                description: Why it is not, or what needs a person though it is.
+                                description: The reason why the member is not ready, or a warning for an administrator.
                                 maxLength: 1024
                                 type: string
                               ordinal:
-                                description: Its place in the group.
+                                description: The member's ordinal in the group.
                                 format: int32
                                 type: integer
                               pod:
                                 default: ""
-                                description: Its pod.
+                                description: The member's pod.
                                 maxLength: 1024
                                 type: string
                               ready:
                                 default: false
-                                description: Whether it is ready.
+                                description: Whether the member is ready.
                                 type: boolean
                               role:
                                 description: "`master` or `slave`."
                                 maxLength: 1024
                                 type: string
                               storeId:
-                                description: The identity of the store it must have; its own as long as none is recorded.
+                                description: The store id that the member must have; the member's own until one is recorded.
                                 maxLength: 1024
                                 type: string
                             required:
@@ -2110,12 +2115,12 @@ spec:
                           x-kubernetes-list-type: map
                         name:
                           default: ""
-                          description: Its broker name.
+                          description: The group's broker name.
                           maxLength: 1024
                           type: string
                         state:
                           default: ""
-                          description: "`Joining`, `Active`, `Draining`, `Removing` or `Fenced`."
+                          description: "`Joining`, `Active`, `Draining` or `Removing`."
                           maxLength: 1024
                           type: string
                       required:
@@ -2128,22 +2133,24 @@ spec:
                     x-kubernetes-list-type: map
                   groups:
                     default: 0
-                    description: How many groups there are.
+                    description: The number of broker groups.
                     format: int32
                     type: integer
                   inSyncMembers:
                     default: 0
-                    description: "How many of them are known to be in sync, masters included: one that does not answer is not."
+                    description: >-
+                      The number of members known to be in sync, masters included. An unreachable
+                      member does not count.
                     format: int32
                     type: integer
                   members:
                     default: 0
-                    description: How many members all groups have.
+                    description: The number of members in all groups.
                     format: int32
                     type: integer
                   nextGroupIndex:
                     default: 0
-                    description: The number of the next group; none is used twice.
+                    description: The index of the next new group; indexes are never reused.
                     format: int32
                     type: integer
                   readyGroups:
@@ -2152,29 +2159,29 @@ spec:
                     format: int32
                     type: integer
                   selector:
-                    description: The label selector of their pods.
+                    description: The label selector of the broker pods.
                     maxLength: 1024
                     type: string
                   writableGroups:
                     default: 0
-                    description: Groups that take messages.
+                    description: Groups that accept messages.
                     format: int32
                     type: integer
                 type: object
               certificates:
                 default: []
-                description: Certificates and when they end.
+                description: Certificates and their expiry.
                 items:
                   description: A certificate.
                   properties:
                     name:
                       default: ""
-                      description: Its secret and its key there.
+                      description: The Secret that holds the certificate, and its key in that Secret.
                       maxLength: 1024
                       type: string
                     notAfter:
                       default: ""
-                      description: When it ends, RFC 3339.
+                      description: The expiry, RFC 3339.
                       maxLength: 1024
                       type: string
                   type: object
@@ -2182,24 +2189,24 @@ spec:
                 type: array
               conditions:
                 default: []
-                description: What holds; the message of each names the next action.
+                description: The cluster's conditions; each message names the next action.
                 items:
-                  description: Something that holds or does not, as Kubernetes has it.
+                  description: A standard Kubernetes condition.
                   properties:
                     lastTransitionTime:
-                      description: Since when, RFC 3339.
+                      description: The time of the last status change, RFC 3339.
                       maxLength: 64
                       type: string
                     message:
-                      description: Why, in words, and what to do.
+                      description: A human-readable explanation, with the next action.
                       maxLength: 1024
                       type: string
                     observedGeneration:
-                      description: The generation of the spec it is about.
+                      description: The generation of the spec that the condition describes.
                       format: int64
                       type: integer
                     reason:
-                      description: Why, in one word.
+                      description: The reason, in one CamelCase word.
                       maxLength: 63
                       minLength: 1
                       type: string
@@ -2209,7 +2216,7 @@ spec:
                       pattern: ^(True|False|Unknown)$
                       type: string
                     type:
-                      description: What.
+                      description: The type of the condition.
                       maxLength: 63
                       minLength: 1
                       type: string
@@ -2230,12 +2237,12 @@ spec:
                 properties:
                   ready:
                     default: 0
-                    description: How many are ready.
+                    description: The number of ready pods.
                     format: int32
                     type: integer
                   replicas:
                     default: 0
-                    description: How many there should be.
+                    description: The desired number of pods.
                     format: int32
                     type: integer
                 type: object
@@ -2243,20 +2250,22 @@ spec:
                 description: The controllers, in mode `Controller`.
                 properties:
                   identity:
-                    description: The identity of their Raft group.
+                    description: The identity of the Raft group.
                     maxLength: 1024
                     type: string
                   initialized:
                     default: false
-                    description: "Whether that group has begun: empty controllers have lost their state from then on."
+                    description: >-
+                      Whether the Raft group has been bootstrapped. From then on, an empty controller
+                      has lost its state.
                     type: boolean
                   leader:
-                    description: The pod that leads them.
+                    description: The pod of the Raft leader.
                     maxLength: 1024
                     type: string
                   members:
                     default: []
-                    description: Each of them.
+                    description: The status of each controller.
                     items:
                       description: A controller.
                       properties:
@@ -2266,21 +2275,21 @@ spec:
                           type: string
                         nodeId:
                           default: ""
-                          description: Its identity in the Raft group.
+                          description: The controller's node id in the Raft group.
                           maxLength: 1024
                           type: string
                         pod:
                           default: ""
-                          description: Its pod.
+                          description: The controller's pod.
                           maxLength: 1024
                           type: string
                         ready:
                           default: false
-                          description: Whether it is ready.
+                          description: Whether the controller is ready.
                           type: boolean
                         role:
                           default: ""
-                          description: "`leader`, `follower`, `learner`, `empty`, or `unknown` while it does not answer."
+                          description: "`leader`, `follower`, `learner`, `empty`, or `unknown` while it does not respond."
                           maxLength: 1024
                           type: string
                       type: object
@@ -2288,23 +2297,23 @@ spec:
                     type: array
                   ready:
                     default: 0
-                    description: How many of them are ready.
+                    description: The number of ready controllers.
                     format: int32
                     type: integer
                   replicas:
                     default: 0
-                    description: How many there are.
+                    description: The number of controllers.
                     format: int32
                     type: integer
                   term:
-                    description: "Not reported: the metric `gantry_controller_raft_term` has their term."
+                    description: "Not reported: see the metric `gantry_controller_raft_term`."
                     format: int64
                     type: integer
                 type: object
               endpoints:
                 default:
                   byListener: {}
-                description: Where clients connect.
+                description: The addresses that clients connect to.
                 properties:
                   amqp:
                     description: The gateway for AMQP; its TLS port if TLS is required.
@@ -2331,11 +2340,11 @@ spec:
                     maxLength: 1024
                     type: string
                   nameServerIPs:
-                    description: Name servers by address, joined by `;`.
+                    description: The IP addresses of the name servers, joined by `;`.
                     maxLength: 1024
                     type: string
                   nameServers:
-                    description: Name servers by name, joined by `;`.
+                    description: The DNS names of the name servers, joined by `;`.
                     maxLength: 1024
                     type: string
                   proxy:
@@ -2348,12 +2357,12 @@ spec:
                 properties:
                   ready:
                     default: 0
-                    description: How many are ready.
+                    description: The number of ready pods.
                     format: int32
                     type: integer
                   replicas:
                     default: 0
-                    description: How many there should be.
+                    description: The desired number of pods.
                     format: int32
                     type: integer
                 type: object
@@ -2362,36 +2371,36 @@ spec:
                 properties:
                   at:
                     default: ""
-                    description: When the master was missed, RFC 3339.
+                    description: The time at which the previous master was lost, RFC 3339.
                     maxLength: 1024
                     type: string
                   cause:
                     default: ""
-                    description: "`MasterEnded`, `MasterSilent`, `MasterUnfit`, `MasterIsolated`, `Switchover`, `Unclean` or `Rebuilt`."
+                    description: "The cause of the change: `MasterEnded`, `MasterSilent`, `MasterUnfit`, `MasterIsolated`, `Switchover`, `Unclean` or `Rebuilt`."
                     maxLength: 1024
                     type: string
                   detected:
-                    description: "Not reported: `elected` includes the time until it was noticed."
+                    description: "Not reported: `elected` includes the detection time."
                     maxLength: 1024
                     type: string
                   elected:
                     default: ""
-                    description: How long from then until another was elected, a duration.
+                    description: The duration from `at` until a new master was elected.
                     maxLength: 1024
                     type: string
                   epoch:
                     default: 0
-                    description: The epoch that began.
+                    description: The new master's epoch.
                     format: int64
                     type: integer
                   from:
                     default: ""
-                    description: The pod that led.
+                    description: The pod of the previous master.
                     maxLength: 1024
                     type: string
                   group:
                     default: 0
-                    description: The group's number.
+                    description: The group's index.
                     format: int32
                     type: integer
                   possibleLoss:
@@ -2400,14 +2409,14 @@ spec:
                     type: boolean
                   to:
                     default: ""
-                    description: The pod that leads.
+                    description: The pod of the new master.
                     maxLength: 1024
                     type: string
                   writable:
                     default: ""
                     description: >-
-                      How long from then until the group took messages again, a duration; empty until
-                      it does.
+                      The duration from `at` until the group accepted messages again; empty until it
+                      does.
                     maxLength: 1024
                     type: string
                 type: object
@@ -2418,36 +2427,36 @@ spec:
                 properties:
                   at:
                     default: ""
-                    description: When the master was missed, RFC 3339.
+                    description: The time at which the previous master was lost, RFC 3339.
                     maxLength: 1024
                     type: string
                   cause:
                     default: ""
-                    description: "`MasterEnded`, `MasterSilent`, `MasterUnfit`, `MasterIsolated`, `Switchover`, `Unclean` or `Rebuilt`."
+                    description: "The cause of the change: `MasterEnded`, `MasterSilent`, `MasterUnfit`, `MasterIsolated`, `Switchover`, `Unclean` or `Rebuilt`."
                     maxLength: 1024
                     type: string
                   detected:
-                    description: "Not reported: `elected` includes the time until it was noticed."
+                    description: "Not reported: `elected` includes the detection time."
                     maxLength: 1024
                     type: string
                   elected:
                     default: ""
-                    description: How long from then until another was elected, a duration.
+                    description: The duration from `at` until a new master was elected.
                     maxLength: 1024
                     type: string
                   epoch:
                     default: 0
-                    description: The epoch that began.
+                    description: The new master's epoch.
                     format: int64
                     type: integer
                   from:
                     default: ""
-                    description: The pod that led.
+                    description: The pod of the previous master.
                     maxLength: 1024
                     type: string
                   group:
                     default: 0
-                    description: The group's number.
+                    description: The group's index.
                     format: int32
                     type: integer
                   possibleLoss:
@@ -2456,14 +2465,14 @@ spec:
                     type: boolean
                   to:
                     default: ""
-                    description: The pod that leads.
+                    description: The pod of the new master.
                     maxLength: 1024
                     type: string
                   writable:
                     default: ""
                     description: >-
-                      How long from then until the group took messages again, a duration; empty until
-                      it does.
+                      The duration from `at` until the group accepted messages again; empty until it
+                      does.
                     maxLength: 1024
                     type: string
                 type: object
@@ -2475,27 +2484,27 @@ spec:
                 properties:
                   ready:
                     default: 0
-                    description: How many of them are ready.
+                    description: The number of ready name servers.
                     format: int32
                     type: integer
                   replicas:
                     default: 0
-                    description: How many there are.
+                    description: The number of name servers.
                     format: int32
                     type: integer
                 type: object
               observedGeneration:
-                description: The generation of the spec that all else here is about.
+                description: The generation of the spec that this status describes.
                 format: int64
                 type: integer
               operator:
                 default:
                   version: ""
-                description: The operator that wrote this.
+                description: The operator that wrote this status.
                 properties:
                   version:
                     default: ""
-                    description: Its version.
+                    description: The operator's version.
                     maxLength: 1024
                     type: string
                 type: object
@@ -2504,44 +2513,44 @@ spec:
                 properties:
                   ready:
                     default: 0
-                    description: How many are ready.
+                    description: The number of ready pods.
                     format: int32
                     type: integer
                   replicas:
                     default: 0
-                    description: How many there should be.
+                    description: The desired number of pods.
                     format: int32
                     type: integer
                 type: object
               rollout:
-                description: The restart in progress.
+                description: The rolling restart in progress.
                 properties:
                   current:
-                    description: The member at work.
+                    description: The member that is restarting.
                     maxLength: 1024
                     type: string
                   done:
                     default: 0
-                    description: Members that are done.
+                    description: The number of members that have restarted.
                     format: int32
                     type: integer
                   id:
                     default: ""
-                    description: Which.
+                    description: The identifier of the rollout.
                     maxLength: 1024
                     type: string
                   reason:
                     default: ""
-                    description: Why.
+                    description: The reason for the rollout.
                     maxLength: 1024
                     type: string
                   total:
                     default: 0
-                    description: Members in all.
+                    description: The total number of members.
                     format: int32
                     type: integer
                   waitingFor:
-                    description: What it waits for.
+                    description: The condition that the rollout is waiting for.
                     maxLength: 1024
                     type: string
                 type: object
@@ -2549,11 +2558,11 @@ spec:
                 default:
                   lost: []
                   resizing: []
-                description: Volumes that change or are gone.
+                description: Volumes that are being resized or are lost.
                 properties:
                   lost:
                     default: []
-                    description: Volumes that are gone.
+                    description: Volumes that are lost.
                     items:
                       maxLength: 1024
                       type: string
@@ -2561,7 +2570,7 @@ spec:
                     type: array
                   resizing:
                     default: []
-                    description: Volumes that grow.
+                    description: Volumes that are being expanded.
                     items:
                       maxLength: 1024
                       type: string
@@ -2569,7 +2578,7 @@ spec:
                     type: array
                 type: object
               targetVersion:
-                description: The version that members are being brought to.
+                description: The version that members are being updated to.
                 maxLength: 1024
                 type: string
               version:
@@ -2582,7 +2591,7 @@ spec:
         type: object
         x-kubernetes-validations:
         - message: >-
-            metadata.name must start with a lower-case letter, go on with lower-case
+            metadata.name must start with a lower-case letter, continue with lower-case
             letters, digits and dashes, not end with a dash, and have at most 36 characters
           rule: self.metadata.name.matches('^[a-z]([-a-z0-9]{0,34}[a-z0-9])?$')
     served: true

@@ -1,5 +1,5 @@
 {{- if .Values.roles.enabled }}
-# What people may do who have the roles view, edit or admin of Kubernetes in a namespace, or everywhere.
+# These permissions are aggregated into the built-in view, edit and admin roles.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -15,7 +15,7 @@ rules:
 - apiGroups: [gantry.rs]
   resources: [rocketmqtopics, rocketmqconsumergroups, rocketmqusers]
   verbs: [get, list, watch]
-# `kubectl gantry plan --live` compares what a cluster made.
+# `kubectl gantry plan --live` reads these child resources to compare them with the plan.
 - apiGroups: [monitoring.coreos.com]
   resources: [podmonitors, prometheusrules]
   verbs: [get, list]
