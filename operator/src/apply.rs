@@ -25,8 +25,12 @@ use crate::patch;
 
 /// Maximum read-and-patch attempts for a child resource that is modified concurrently.
 const MAX_APPLY_ATTEMPTS: usize = 5;
-/// Number of attempts to create a Service with its previous cluster IP, and the delay between them. The API server
-/// releases the IP shortly after the old Service is deleted.
+/// How long a Service must have been missing before its cluster IP is requested again. The API server reports the
+/// deletion first, and then releases the IP from two allocators, one after the other. In Kubernetes 1.33, a request
+/// between those two steps fails and leaks the IP in the first allocator, so that every retry fails too.
+const CLUSTER_IP_RELEASE_DELAY: Duration = Duration::from_secs(1);
+/// Number of attempts to create a Service with its previous cluster IP, and the delay between them, for an API server
+/// that needs longer than [`CLUSTER_IP_RELEASE_DELAY`].
 const CLUSTER_IP_ATTEMPTS: usize = 10;
 const CLUSTER_IP_RETRY_DELAY: Duration = Duration::from_millis(200);
 /// Child resource kinds that are safe to delete and recreate.
@@ -231,7 +235,14 @@ impl Executor {
         let operation = format!("create {reference}");
         let fallback = without_cluster_ip(&json).map(to_dynamic_object).transpose()?;
         let object = to_dynamic_object(json)?;
-        let create = async |object| Failure::with_timeout(&operation, objects.create(&params, object)).await;
+        let create = async |object| {
+            // The lease may have expired during a delay.
+            self.ensure_leader()?;
+            Failure::with_timeout(&operation, objects.create(&params, object)).await
+        };
+        if fallback.is_some() {
+            tokio::time::sleep_until(view.read_at + CLUSTER_IP_RELEASE_DELAY).await;
+        }
         let mut created = create(&object).await?;
         if let Some(fallback) = fallback {
             for _ in 1..CLUSTER_IP_ATTEMPTS {

@@ -18,8 +18,9 @@ use planner::observed::{
     OperatorSettings,
 };
 use serde_json::Value;
+use tokio::time::Instant;
 
-use crate::api::{self};
+use crate::api;
 use crate::caches::{Cache, Cacheable, Caches, ClusterKey, Entry, Json, PodEntry};
 use crate::failure::Failure;
 use crate::members::{AdminPort, Caller, Groups, Members, ProbeResults, Probes, Secret, Token};
@@ -54,8 +55,9 @@ pub struct Addresses {
 }
 
 /// The Kubernetes state of one cluster.
-#[derive(Default)]
 pub struct ClusterView {
+    /// When the operator began to read this state.
+    pub read_at: Instant,
     /// The `RocketMQCluster` object.
     pub json: Value,
     pub addresses: Addresses,
@@ -182,11 +184,16 @@ impl Observer {
 
     fn view(&self, json: Value) -> Result<ClusterView, Failure> {
         Ok(ClusterView {
+            read_at: Instant::now(),
             addresses: Addresses::of(&json)?,
             json,
+            objects: BTreeMap::new(),
+            accepted_config_map: None,
+            secrets: BTreeMap::new(),
+            sources: BTreeSet::new(),
+            claims: Vec::new(),
             nodes: cluster_scoped(&self.caches.nodes, self.nodes),
             storage_classes: cluster_scoped(&self.caches.storage_classes, self.storage),
-            ..ClusterView::default()
         })
     }
 

@@ -319,19 +319,40 @@ async fn service_retries_its_previous_cluster_ip_and_then_uses_a_new_one() {
     let view = bare_view(&fixture, &key);
     for (tries, address) in [(0, "10.0.0.200"), (3, "10.0.0.200"), (99, "")] {
         let reference = ObjectRef::new(Kind::Service, format!("s-{tries}"));
-        let json = json!({ "metadata": { "name": reference.name, "namespace": "ns" },
-                           "spec": { "type": "ClusterIP", "clusterIP": "10.0.0.200" } });
         fixture.server.lock().allocated_ips.insert("10.0.0.200".to_owned(), tries);
-        let create = Action::Create(planner::object::Object { reference: reference.clone(), json });
-        assert_eq!(fixture.reconciler.executor.execute(&view, &create).await.unwrap(), StepOutcome::Done);
+        create_service(&fixture, &view, &reference.name, "10.0.0.200").await;
         let created = fixture.server.lock().objects[&path_of(&reference)].clone();
         assert_eq!(created["spec"]["clusterIP"] == "10.0.0.200", !address.is_empty(), "{tries}: {created}");
     }
 }
 
+/// A request that overlaps with the release of a cluster IP can make the API server leak that IP.
+#[tokio::test(start_paused = true)]
+async fn previous_cluster_ips_are_requested_after_one_shared_delay() {
+    let fixture = new_fixture();
+    let key = fixture.create_cluster("c", small_spec());
+    let (view, started) = (bare_view(&fixture, &key), Instant::now());
+    create_service(&fixture, &view, "headless", "None").await;
+    assert_eq!(started.elapsed(), Duration::ZERO);
+    tokio::join!(create_service(&fixture, &view, "first", "10.0.0.200"), async {
+        tokio::time::sleep(Duration::from_millis(900)).await;
+        assert_eq!(fixture.writes().len(), 1, "the IP was requested while it may still be allocated");
+    });
+    create_service(&fixture, &view, "second", "10.0.0.201").await;
+    assert_eq!(started.elapsed().as_secs(), 1);
+}
+
+async fn create_service(fixture: &Fixture, view: &ClusterView, name: &str, cluster_ip: &str) {
+    let reference = ObjectRef::new(Kind::Service, name);
+    let json = json!({ "metadata": { "name": name, "namespace": "ns" },
+                       "spec": { "type": "ClusterIP", "clusterIP": cluster_ip } });
+    let create = Action::Create(planner::object::Object { reference, json });
+    assert_eq!(fixture.reconciler.executor.execute(view, &create).await.unwrap(), StepOutcome::Done);
+}
+
 /// Returns the view of a cluster that has no child resources.
-fn bare_view(new_fixture: &Fixture, key: &ClusterKey) -> ClusterView {
-    new_fixture.reconciler.observer.cached(key).unwrap().unwrap()
+fn bare_view(fixture: &Fixture, key: &ClusterKey) -> ClusterView {
+    fixture.reconciler.observer.cached(key).unwrap().unwrap()
 }
 
 #[tokio::test(start_paused = true)]
