@@ -45,7 +45,7 @@ fn main() -> anyhow::Result<()> {
     startup.run(async |shutdown| match run.live {
         Some(file) => {
             let admin_listeners = AdminListeners::bind(&base.config).await?;
-            Ok(broker::run_with_live(base, file, admin_listeners, Sockets::bind, shutdown).await?)
+            Ok(broker::run_with_live_config(base, file, admin_listeners, Sockets::bind, shutdown).await?)
         }
         None => {
             let listeners = Listeners::bind(&base.config).await?;

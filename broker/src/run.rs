@@ -178,7 +178,7 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
 ///
 /// # Errors
 /// [`RunError`]; the broker has stopped.
-pub async fn run_with_live(
+pub async fn run_with_live_config(
     base: BaseConfig,
     file: PathBuf,
     listeners: AdminListeners,

@@ -120,9 +120,9 @@ impl Scan {
             let request = &request(&self.topic, &self.tags, queue);
             let pull = |client| async move { broker::pull(&client, request, PULL_TIMEOUT).await };
             // If the master fails during the scan, its slaves are used.
-            let mut readers = queue.bounds.readers.clone();
-            let pulled = readers.call(self.routes.connections(), pull).await?;
-            queue.bounds.readers = readers;
+            let mut read_endpoints = queue.bounds.read_endpoints.clone();
+            let pulled = read_endpoints.call(self.routes.connections(), pull).await?;
+            queue.bounds.read_endpoints = read_endpoints;
             match pulled.status {
                 PullStatus::Messages => {
                     let RoutedQueue { broker_name, queue_id, .. } = &queue.bounds.queue;

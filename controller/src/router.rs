@@ -11,7 +11,7 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{self, CommandHead, FrameView};
 use protocol::json::JsonBody;
 use protocol::requests::DecodeExt;
-use remoting::{Class, Peer, Reply, Service, Session};
+use remoting::{Peer, PeerClass, Reply, Service, Session};
 use tokio::task::JoinSet;
 
 use crate::controller::{Controller, encode_notification};
@@ -171,11 +171,11 @@ impl Connection {
 }
 
 impl Session for Connection {
-    fn classify(&self, frame: &FrameView<'_>) -> Class {
+    fn classify(&self, frame: &FrameView<'_>) -> PeerClass {
         let settings = &self.router.controller.settings;
         let is_member = settings.access.is_from_member(self.peer.socket_ip, frame)
             && settings.accepts_token(&frame.header.ext.get("token").unwrap_or_default());
-        if is_member { Class::Member } else { Class::Client }
+        if is_member { PeerClass::Member } else { PeerClass::Client }
     }
 
     fn on_frame(&mut self, frame: FrameView<'_>, out: &mut Vec<u8>) {

@@ -12,7 +12,7 @@ use protocol::codes::RequestCode;
 use protocol::frame::FrameView;
 use protocol::json::{self, JsonBody};
 use protocol::requests::{DecodeExt, EncodeExt, KvNamespace};
-use remoting::{Class, Handler, Peer, Reply, Request};
+use remoting::{Handler, Peer, PeerClass, Reply, Request};
 use tracing::debug;
 
 use crate::error::ResponseError;
@@ -195,10 +195,10 @@ impl Handler for Router {
         });
     }
 
-    fn classify(&self, peer: &Peer, frame: &FrameView<'_>) -> Class {
+    fn classify(&self, peer: &Peer, frame: &FrameView<'_>) -> PeerClass {
         let is_member =
             peer.tls.may_act_as_member() && self.server.access.is_from_member(peer.socket_ip, frame);
-        if is_member { Class::Member } else { Class::Client }
+        if is_member { PeerClass::Member } else { PeerClass::Client }
     }
 
     fn closed(&self, peer: &Peer) {

@@ -9,7 +9,7 @@ use k8s_openapi::jiff::Timestamp;
 use parking_lot::Mutex;
 use planner::desired::last_accepted;
 use planner::observed::ObservedCluster;
-use planner::step::{Action, Class, Plan, Step, Waiting};
+use planner::step::{Action, Disruption, Plan, Step, Waiting};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
@@ -258,10 +258,10 @@ impl Reconciler {
         // The view and plan from a direct API server read. Reused only for non-disruptive steps.
         let mut live = None;
         for step in &plan.steps {
-            if step.class != Class::None && outcome.failure.is_some() {
+            if step.disruption != Disruption::None && outcome.failure.is_some() {
                 break;
             }
-            if step.class != Class::None {
+            if step.disruption != Disruption::None {
                 live = None;
             }
             match self.execute_step(key, view, &mut live, state, step, now).await {
@@ -343,7 +343,7 @@ impl Reconciler {
         for step in done {
             let Some(reason) = step.event else { continue };
             notes.entry(reason).or_insert_with(|| (step, Vec::new())).1.push(&step.reason);
-            let pod = pod_of(step).filter(|_| step.class != Class::None);
+            let pod = pod_of(step).filter(|_| step.disruption != Disruption::None);
             if let Some((pod, uid)) = pod.and_then(|pod| Some((pod, view.addresses.pod_uid(pod)?))) {
                 let action = metrics::name(&step.action);
                 let message = EventMessage { warning: false, reason, note: &step.reason, action };

@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::{AccessDenied, Actions, Mode, Rank, Requirement};
+use access::{AccessDenied, Actions, Mode, Privilege, Requirement};
 use protocol::codes::RequestCode;
 use protocol::frame::FrameView;
 use protocol::message::{self, Decoded, Record, read_offset_msg_id};
@@ -73,7 +73,10 @@ pub fn serve(
 
 /// Returns whether the inner user signed the request, regardless of the access control mode.
 pub fn is_inner(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> bool {
-    broker.access.identify(peer.socket_ip, frame).is_ok_and(|identity| identity.account.rank == Rank::Inner)
+    broker
+        .access
+        .identify(peer.socket_ip, frame)
+        .is_ok_and(|identity| identity.account.privilege == Privilege::Inner)
 }
 
 /// Returns the name of the user who signed the request, regardless of the access control mode.
@@ -141,7 +144,7 @@ fn check_record(broker: &Broker, from: IpAddr, frame: &FrameView<'_>) -> Result<
     let Some((offset, actions)) = addressed_offset(frame) else { return Ok(()) };
     let if_enforced = |error| if access.authorizer.mode() == Mode::Enforce { Err(error) } else { Ok(()) };
     let identity = match access.identify(from, frame) {
-        Ok(identity) if identity.account.rank >= Rank::Super => return Ok(()),
+        Ok(identity) if identity.account.privilege >= Privilege::Super => return Ok(()),
         Ok(identity) => identity,
         Err(denied) => return if_enforced(denied.into()),
     };
@@ -155,7 +158,7 @@ fn check_record(broker: &Broker, from: IpAddr, frame: &FrameView<'_>) -> Result<
             Requirement::delivered(record.topic, &frame.header.ext.get("group").unwrap_or_default())
         }
         Decoded::Record(record) => Requirement::topic(real_topic(&record), actions),
-        _ => Requirement::Rank(Rank::Super),
+        _ => Requirement::Privilege(Privilege::Super),
     };
     match access.authorizer.authorize(&identity.account, &need, identity.from) {
         Err(denied) if access.on_denied(&denied, identity.from, code.name()) => Err(denied.into()),

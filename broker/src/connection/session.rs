@@ -9,7 +9,7 @@ use std::time::Instant;
 use access::AuthCache;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::FrameView;
-use remoting::{Class, Peer, Service, Session};
+use remoting::{Peer, PeerClass, Service, Session};
 use store::{Batch, Stored};
 
 use crate::broker::Broker;
@@ -228,15 +228,15 @@ impl BrokerSession {
 }
 
 impl Session for BrokerSession {
-    fn classify(&self, frame: &FrameView<'_>) -> Class {
+    fn classify(&self, frame: &FrameView<'_>) -> PeerClass {
         let is_member = self.peer.tls.may_act_as_member()
             && self.broker.access.is_from_member(self.peer.socket_ip, frame);
         match RequestCode(frame.header.code) {
-            RequestCode::FORWARDED_FOR if is_member => Class::Forwarded,
-            _ if is_member => Class::Member,
+            RequestCode::FORWARDED_FOR if is_member => PeerClass::Forwarded,
+            _ if is_member => PeerClass::Member,
             // A joining slave sends this first, and `gantry status` uses it to detect the connection limit.
-            RequestCode::GET_BROKER_RUNTIME_INFO => Class::Undecided,
-            _ => Class::Client,
+            RequestCode::GET_BROKER_RUNTIME_INFO => PeerClass::Undecided,
+            _ => PeerClass::Client,
         }
     }
 

@@ -1,4 +1,4 @@
-//! A user in the form that the authorizer uses: signing keys, a rank and ACL entries.
+//! A user in the form that the authorizer uses: signing keys, a privilege level and ACL entries.
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ use crate::permissions::{Permissions, parse_flag};
 
 /// A user's privilege level, which applies regardless of ACL entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub enum Rank {
+pub enum Privilege {
     /// Has only the permissions that ACL entries or the default decision grant.
     #[default]
     Normal,
@@ -24,7 +24,7 @@ pub enum Rank {
 #[derive(Clone, Default)]
 pub struct Account {
     pub name: String,
-    pub rank: Rank,
+    pub privilege: Privilege,
     pub(crate) disabled: bool,
     pub(crate) permissions: Permissions,
     /// The accepted signing keys, each with an optional expiry in ms since the Unix epoch.
@@ -52,15 +52,15 @@ impl Account {
         disabled: bool,
         permissions: Permissions,
     ) -> Account {
-        let rank = if is_super { Rank::Super } else { Rank::Normal };
-        let mut account = Account { disabled, permissions, ..Account::new(&user.username, rank) };
+        let privilege = if is_super { Privilege::Super } else { Privilege::Normal };
+        let mut account = Account { disabled, permissions, ..Account::new(&user.username, privilege) };
         account.add_key(user.password.as_ref(), None);
         account.add_key(user.previous_password.as_ref(), Some(user.previous_until_ms.unwrap_or(0)));
         account
     }
 
-    pub(crate) fn new(name: &str, rank: Rank) -> Account {
-        Account { name: name.to_owned(), rank, ..Account::default() }
+    pub(crate) fn new(name: &str, privilege: Privilege) -> Account {
+        Account { name: name.to_owned(), privilege, ..Account::default() }
     }
 
     pub(crate) fn add_key(&mut self, secret: Option<&Secret>, until_ms: Option<i64>) {
@@ -76,7 +76,10 @@ impl Account {
 
 impl fmt::Debug for Account {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Account").field("name", &self.name).field("rank", &self.rank).finish_non_exhaustive()
+        f.debug_struct("Account")
+            .field("name", &self.name)
+            .field("privilege", &self.privilege)
+            .finish_non_exhaustive()
     }
 }
 

@@ -12,7 +12,7 @@ use protocol::frame::FrameView;
 use protocol::names::{CHECK_MAX_TIME_TOPIC, HALF_TOPIC, SCHEDULE_TOPIC, TIMER_TOPIC};
 use protocol::signature::{ACCESS_KEY, Credentials, ON_BEHALF_OF, SortedFields};
 
-use crate::account::{Account, Rank};
+use crate::account::{Account, Privilege};
 use crate::error::{AccessDenied, Reason};
 use crate::permissions::Decision;
 use crate::requirements::{Requirement, Server};
@@ -124,10 +124,10 @@ impl Authorizer {
             return Ok(());
         }
         self.with_authenticated(cache, from, frame, now_ms, |account, from, fields| {
-            if self.server.is_for_members(frame) {
-                return self.authorize(account, &Requirement::Rank(Rank::Inner), from);
+            if self.server.is_internal_request(frame) {
+                return self.authorize(account, &Requirement::Privilege(Privilege::Inner), from);
             }
-            if account.rank >= Rank::Super {
+            if account.privilege >= Privilege::Super {
                 return Ok(());
             }
             let mut result = Ok(());
@@ -187,15 +187,15 @@ impl Authorizer {
         };
         let cluster = self.server.cluster();
         let (kind, name, actions) = match *requirement {
-            Requirement::Rank(required) if account.rank < required => {
+            Requirement::Privilege(required) if account.privilege < required => {
                 let detail = match required {
-                    Rank::Inner => "only the inner user may send this request",
+                    Privilege::Inner => "only the inner user may send this request",
                     _ => "only super users may send this request",
                 };
                 return deny(Reason::NoPermission, Kind::Cluster, cluster, detail);
             }
-            Requirement::Rank(_) => return Ok(()),
-            _ if account.rank >= Rank::Super => return Ok(()),
+            Requirement::Privilege(_) => return Ok(()),
+            _ if account.privilege >= Privilege::Super => return Ok(()),
             Requirement::Cluster(actions) => (Kind::Cluster, cluster, actions),
             Requirement::On(kind, name, actions) => (kind, Some(name), actions),
         };
@@ -238,11 +238,13 @@ impl Authorizer {
     /// Applies a policy. If an inner user and a super user have the same name, the super user is ignored.
     pub fn set_policy(&self, policy: &Policy) {
         let mut configured: HashMap<String, Arc<Account>> = HashMap::new();
-        for (rank, all) in [(Rank::Inner, &policy.inner_users), (Rank::Super, &policy.super_users)] {
+        for (privilege, all) in
+            [(Privilege::Inner, &policy.inner_users), (Privilege::Super, &policy.super_users)]
+        {
             for Credentials { user, secret } in all {
                 let account =
-                    configured.entry(user.clone()).or_insert_with(|| Arc::new(Account::new(user, rank)));
-                if account.rank == rank {
+                    configured.entry(user.clone()).or_insert_with(|| Arc::new(Account::new(user, privilege)));
+                if account.privilege == privilege {
                     Arc::make_mut(account).add_key(Some(secret), None);
                 }
             }
@@ -301,7 +303,8 @@ impl Authorizer {
             {
                 return Err(AccessDenied::signature(name));
             }
-            let Some(client) = (account.rank == Rank::Inner).then(|| fields.get(ON_BEHALF_OF)).flatten()
+            let Some(client) =
+                (account.privilege == Privilege::Inner).then(|| fields.get(ON_BEHALF_OF)).flatten()
             else {
                 return then(account, from, fields);
             };

@@ -19,7 +19,7 @@ pub enum Reason {
     Disabled,
     /// The signature is wrong.
     Signature,
-    /// No ACL entry grants the permission, or the user's rank is too low.
+    /// No ACL entry grants the permission, or the user's privilege level is too low.
     NoPermission,
     /// The deciding entry is a `Deny`.
     Denied,

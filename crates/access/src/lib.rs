@@ -23,7 +23,7 @@ mod sealed;
 mod tests;
 mod user;
 
-pub use account::{Account, Rank};
+pub use account::{Account, Privilege};
 pub use authorizer::{AuthCache, Authorizer, Mode, Policy, Principal};
 pub use error::{AccessDenied, InvalidEdit, Reason};
 pub use permissions::{Decision, Permissions};

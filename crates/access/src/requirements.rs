@@ -16,7 +16,7 @@ use protocol::names::{HIDDEN_TOPICS, RETRY_PREFIX};
 use protocol::pop;
 use protocol::signature::SortedFields;
 
-use crate::account::Rank;
+use crate::account::Privilege;
 use crate::error::printable;
 use crate::resource::{Actions, Kind};
 use crate::user::subject_of;
@@ -31,8 +31,8 @@ pub enum Requirement<'a> {
     On(Kind, &'a str, Actions),
     /// An action on the server's cluster.
     Cluster(Actions),
-    /// At least this rank. No ACL entry can grant it.
-    Rank(Rank),
+    /// At least this privilege level. No ACL entry can grant it.
+    Privilege(Privilege),
 }
 
 impl<'a> Requirement<'a> {
@@ -43,7 +43,7 @@ impl<'a> Requirement<'a> {
                 let group = rest.split_once('+').map_or(rest, |(group, _)| group);
                 Requirement::group(group, if actions == Actions::PUB { Actions::SUB } else { actions })
             }
-            None if HIDDEN_TOPICS.contains(&name) => Requirement::Rank(Rank::Super),
+            None if HIDDEN_TOPICS.contains(&name) => Requirement::Privilege(Privilege::Super),
             None => Requirement::On(Kind::Topic, name, actions),
         }
     }
@@ -81,7 +81,7 @@ pub fn changes_users(code: Code) -> bool {
 
 impl Server {
     /// Returns whether a request is reserved for cluster members.
-    pub fn is_for_members(&self, frame: &FrameView<'_>) -> bool {
+    pub fn is_internal_request(&self, frame: &FrameView<'_>) -> bool {
         match Code(frame.header.code) {
             Code::EXCHANGE_BROKER_HA_INFO
             | Code::NOTIFY_MIN_BROKER_ID_CHANGE
@@ -143,7 +143,7 @@ impl Server {
             | Code::CLONE_GROUP_OFFSET => topics_and_groups(frame),
             Code::RESUME_CHECK_HALF_MESSAGE => named("Message", "msgId"),
             Code::PUT_KV_CONFIG | Code::DELETE_KV_CONFIG => named("Key", "key"),
-            Code::CONTROLLER_ELECT_MASTER if self.is_for_members(frame) => return None,
+            Code::CONTROLLER_ELECT_MASTER if self.is_internal_request(frame) => return None,
             Code::WIPE_WRITE_PERM_OF_BROKER
             | Code::ADD_WRITE_PERM_OF_BROKER
             | Code::CONTROLLER_ELECT_MASTER
@@ -175,7 +175,7 @@ impl Server {
         match self {
             Server::Broker { .. } => return broker_requirements(frame, fields, require),
             Server::NameServer => require(name_server_requirement(Code(frame.header.code))),
-            Server::Controller => require(Requirement::Rank(Rank::Super)),
+            Server::Controller => require(Requirement::Privilege(Privilege::Super)),
         }
         Ok(())
     }
@@ -191,7 +191,7 @@ fn name_server_requirement(code: Code) -> Requirement<'static> {
         | Code::REGISTER_TOPIC_IN_NAMESRV
         | Code::UPDATE_NAMESRV_CONFIG => Requirement::Cluster(Actions::UPDATE),
         Code::GET_NAMESRV_CONFIG => Requirement::Cluster(Actions::GET),
-        _ => Requirement::Rank(Rank::Super),
+        _ => Requirement::Privilege(Privilege::Super),
     }
 }
 
@@ -375,7 +375,7 @@ fn body_requirements(
                 require(Requirement::group(&group.group_name, Actions::CREATE));
             }
         }
-        _ => require(Requirement::Rank(Rank::Super)),
+        _ => require(Requirement::Privilege(Privilege::Super)),
     }
     Ok(())
 }

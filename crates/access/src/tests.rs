@@ -110,7 +110,7 @@ fn listed_permissions_are_necessary_and_sufficient() {
 }
 
 #[test]
-fn acl_entries_and_default_policy_never_grant_a_rank() {
+fn acl_entries_and_default_policy_never_grant_a_privilege() {
     let (all, open) = (authorizer("* All", Decision::Deny), authorizer("Topic:D Pub Deny", Decision::Allow));
     for (acl, user, request, expected) in [
         (&all, "ann", "9999", Some(Reason::NoPermission)),

@@ -7,7 +7,7 @@ use protocol::json::JsonBody;
 use protocol::signature::Secret;
 use serde::{Deserialize, Serialize};
 
-use crate::account::{Account, Rank, is_disabled, is_super};
+use crate::account::{Account, Privilege, is_disabled, is_super};
 use crate::error::{InvalidEdit, printable};
 use crate::permissions::{self, Permissions};
 use crate::resource::Pattern;
@@ -196,10 +196,10 @@ impl Edit {
     /// Checks that only a super user creates or changes a super user.
     ///
     /// # Errors
-    /// The caller's rank is too low. The code and remark are Java RocketMQ's.
-    pub fn check_rank(&self, current: Option<&StoredUser>, by: Rank) -> Result<(), InvalidEdit> {
+    /// The caller's privilege level is too low. The code and remark are Java RocketMQ's.
+    pub fn check_privilege(&self, current: Option<&StoredUser>, by: Privilege) -> Result<(), InvalidEdit> {
         let (code, verb) = match &self.kind {
-            _ if by >= Rank::Super => return Ok(()),
+            _ if by >= Privilege::Super => return Ok(()),
             EditKind::Create(user) if is_super(user)? == Some(true) => (ResponseCode::SYSTEM_ERROR, "create"),
             EditKind::Update(user) if is_super(user)? == Some(true) => (ResponseCode::SYSTEM_ERROR, "update"),
             _ if current.is_some_and(|user| user.is_super) => (ResponseCode::NO_PERMISSION, "update"),

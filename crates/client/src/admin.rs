@@ -10,7 +10,7 @@ use protocol::codes::ResponseCode;
 
 use crate::broker::{self, Queue};
 use crate::error::RequestError;
-use crate::readers::Readers;
+use crate::read_endpoints::ReadEndpoints;
 use crate::routes::{RouteError, RoutedQueue, Routes};
 use crate::{Client, namesrv, replica, survey};
 
@@ -137,7 +137,7 @@ pub struct QueueBounds {
     /// The queue.
     pub queue: RoutedQueue,
     /// The brokers that can serve reads of the queue.
-    pub readers: Readers,
+    pub read_endpoints: ReadEndpoints,
     /// Its first offset.
     pub min_offset: i64,
     /// One past the last offset.
@@ -283,20 +283,21 @@ impl Admin {
         if route.read.is_empty() {
             return Err(AdminError::NotReadable { topic: topic.to_owned() });
         }
-        let mut groups: BTreeMap<&str, Readers> = BTreeMap::new();
+        let mut groups: BTreeMap<&str, ReadEndpoints> = BTreeMap::new();
         let mut bounds = Vec::new();
         for queue in &route.read {
-            let readers = groups.entry(&queue.broker_name).or_insert_with(|| Readers::of(&route, queue));
+            let read_endpoints =
+                groups.entry(&queue.broker_name).or_insert_with(|| ReadEndpoints::of(&route, queue));
             let place = Queue { topic, id: queue.queue_id };
             let both = |client| async move {
                 Ok((broker::min_offset(&client, place).await?, broker::max_offset(&client, place).await?))
             };
-            let result = readers.call(self.routes.connections(), both).await;
+            let result = read_endpoints.call(self.routes.connections(), both).await;
             let (min_offset, max_offset) =
                 result.map_err(server_error(|| format!("read the offsets of topic {topic}")))?;
             bounds.push(QueueBounds {
                 queue: queue.clone(),
-                readers: readers.clone(),
+                read_endpoints: read_endpoints.clone(),
                 min_offset,
                 max_offset,
             });

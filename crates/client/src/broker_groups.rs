@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use crate::admin::{Admin, AdminError};
 use crate::error::RequestError;
-use crate::readers::Readers;
+use crate::read_endpoints::ReadEndpoints;
 use crate::routes::Routes;
 use crate::{Client, Connections};
 
@@ -23,7 +23,7 @@ pub struct BrokerGroup {
     pub name: String,
     /// Address of the master. Updates require one.
     pub master: Option<String>,
-    pub(crate) readers: Readers,
+    pub(crate) read_endpoints: ReadEndpoints,
 }
 
 impl BrokerGroup {
@@ -40,7 +40,11 @@ impl BrokerGroup {
     where
         F: Future<Output = Result<T, RequestError>>,
     {
-        self.readers.clone().call(connections, call).await.map_err(|source| self.failed(operation, source))
+        self.read_endpoints
+            .clone()
+            .call(connections, call)
+            .await
+            .map_err(|source| self.failed(operation, source))
     }
 
     /// Sends a request to the master only.
@@ -96,7 +100,7 @@ pub fn groups(info: &ClusterInfo, cluster: Option<&str>) -> Vec<BrokerGroup> {
     let group = |broker: &BrokerData| BrokerGroup {
         name: broker.broker_name.clone(),
         master: broker.broker_addrs.get(&MASTER_ID).cloned(),
-        readers: Readers::of_members(&broker.broker_addrs),
+        read_endpoints: ReadEndpoints::of_members(&broker.broker_addrs),
     };
     in_cluster.filter(|broker| !broker.broker_addrs.is_empty()).map(group).collect()
 }

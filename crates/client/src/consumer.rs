@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use crate::broker::{self, PullStatus, Queue};
 use crate::error::RequestError;
 use crate::message::{ReceivedMessage, UnreadableRecords, read_records};
-use crate::readers::Readers;
+use crate::read_endpoints::ReadEndpoints;
 use crate::routes::{ROUTE_TTL, Route, RouteError, RoutedQueue, Routes};
 
 /// Maximum time that a broker may suspend a pull.
@@ -162,7 +162,7 @@ async fn pull_queues(options: Arc<ConsumerOptions>, routes: Routes, to: BatchSen
                     options: options.clone(),
                     routes: routes.clone(),
                     to: to.clone(),
-                    readers: Readers::of(&route, queue),
+                    read_endpoints: ReadEndpoints::of(&route, queue),
                     queue: queue.clone(),
                 };
                 tasks.spawn(puller.run());
@@ -181,7 +181,7 @@ struct QueuePuller {
     routes: Routes,
     to: BatchSender,
     queue: RoutedQueue,
-    readers: Readers,
+    read_endpoints: ReadEndpoints,
 }
 
 impl QueuePuller {
@@ -199,17 +199,17 @@ impl QueuePuller {
             if self.to.send(Err(queue_error(&self.options.topic, &self.queue, error))).await.is_err() {
                 return;
             }
-            self.readers.rotate();
+            self.read_endpoints.rotate();
             tokio::time::sleep(RETRY_AFTER).await;
             // Every member of the group has been tried.
-            if self.readers.first() == self.queue.addr {
+            if self.read_endpoints.first() == self.queue.addr {
                 self.update_route(self.routes.refresh(&self.options.topic).await);
             }
         }
     }
 
     async fn pull_until_error(&self, next: &mut Option<i64>) -> Result<PullExit, RequestError> {
-        let client = self.routes.connections().to(self.readers.first()).await?;
+        let client = self.routes.connections().to(self.read_endpoints.first()).await?;
         let begun = Instant::now();
         let mut offset = match *next {
             Some(offset) => offset,
@@ -275,7 +275,7 @@ impl QueuePuller {
         };
         if let Some(queue) = route.read.iter().find(same) {
             self.queue = queue.clone();
-            self.readers = Readers::of(&route, queue);
+            self.read_endpoints = ReadEndpoints::of(&route, queue);
         }
     }
 }

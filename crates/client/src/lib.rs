@@ -8,7 +8,7 @@
 //! | [`survey`] | queries for a broker's topics, groups and clients |
 //! | [`connections`] | connection pool with one connection per address |
 //! | [`routes`] | topic routes, cached for 30 seconds |
-//! | [`readers`] | read failover to slaves |
+//! | [`read_endpoints`] | read failover to slaves |
 //! | [`producer`], [`consumer`] | minimal clients for the CLI, the console and tests |
 //! | [`search`], [`tracks`] | message lookup, and consumption status per group |
 //! | [`resend`] | resending of a stored message |
@@ -39,7 +39,7 @@ pub mod message;
 pub mod namesrv;
 pub mod parallel;
 pub mod producer;
-pub mod readers;
+pub mod read_endpoints;
 pub mod replica;
 pub mod resend;
 pub mod routes;

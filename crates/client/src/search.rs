@@ -18,7 +18,7 @@ use crate::broker_groups::broker_groups;
 use crate::error::{Call, RequestError, none_on};
 use crate::message::{ReceivedMessage, read_records};
 use crate::parallel::spawn_all;
-use crate::readers::Readers;
+use crate::read_endpoints::ReadEndpoints;
 use crate::routes::Routes;
 use crate::{Client, Connections};
 
@@ -38,7 +38,7 @@ struct Group {
     has_master: bool,
     addresses: Vec<String>,
     /// The member that responded last is tried first.
-    readers: Mutex<Readers>,
+    read_endpoints: Mutex<ReadEndpoints>,
 }
 
 /// Parameters of a lookup by key.
@@ -101,8 +101,8 @@ impl Search {
         let groups = broker_groups(routes).await?.into_iter().map(|group| Group {
             name: group.name,
             has_master: group.master.is_some(),
-            addresses: group.readers.addresses(),
-            readers: Mutex::new(group.readers),
+            addresses: group.read_endpoints.addresses(),
+            read_endpoints: Mutex::new(group.read_endpoints),
         });
         let search = Search { connections: routes.connections().clone(), groups: groups.collect() };
         let connect = |index: usize| {
@@ -219,9 +219,9 @@ impl Search {
     where
         F: Future<Output = Result<T, RequestError>>,
     {
-        let mut readers = group.readers.lock().clone();
-        let result = readers.call(&self.connections, call).await;
-        *group.readers.lock() = readers;
+        let mut read_endpoints = group.read_endpoints.lock().clone();
+        let result = read_endpoints.call(&self.connections, call).await;
+        *group.read_endpoints.lock() = read_endpoints;
         result
     }
 }
@@ -229,14 +229,14 @@ impl Search {
 impl Group {
     /// Connects to the first reachable member in advance. Otherwise concurrent queries would each open a connection.
     async fn connect(&self, connections: &Connections) {
-        let mut readers = self.readers.lock().clone();
+        let mut read_endpoints = self.read_endpoints.lock().clone();
         for _ in &self.addresses {
-            if connections.to(readers.first()).await.is_ok() {
+            if connections.to(read_endpoints.first()).await.is_ok() {
                 break;
             }
-            readers.rotate();
+            read_endpoints.rotate();
         }
-        *self.readers.lock() = readers;
+        *self.read_endpoints.lock() = read_endpoints;
     }
 }
 

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use access::{
-    AccessDenied, AuthCache, Authorizer, Keyring, Mode, Policy, Principal, Rank, Reason, Server,
+    AccessDenied, AuthCache, Authorizer, Keyring, Mode, Policy, Principal, Privilege, Reason, Server,
     changes_users,
 };
 use parking_lot::Mutex;
@@ -174,8 +174,9 @@ impl Access {
 
     /// Returns whether a request is of a kind that only members send and, in enforce mode, is signed by the inner user.
     pub fn is_from_member(&self, from: IpAddr, frame: &FrameView<'_>) -> bool {
-        let is_inner = || self.identify(from, frame).is_ok_and(|caller| caller.account.rank == Rank::Inner);
-        self.authorizer.server().is_for_members(frame)
+        let is_inner =
+            || self.identify(from, frame).is_ok_and(|caller| caller.account.privilege == Privilege::Inner);
+        self.authorizer.server().is_internal_request(frame)
             && (self.authorizer.mode() != Mode::Enforce || is_inner())
     }
 

@@ -126,7 +126,7 @@ async fn run_broker(
         Some(ports) => ports.listen(config).await,
         None => Sockets::bind(config).await,
     };
-    Ok(broker::run_with_live(base_config, live, admin_listeners, sockets, shutdown).await?)
+    Ok(broker::run_with_live_config(base_config, live, admin_listeners, sockets, shutdown).await?)
 }
 
 /// Logs the errors and exits with a status that tells the runner not to restart this member.

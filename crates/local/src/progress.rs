@@ -190,7 +190,7 @@ mod tests {
         let mut pushing = converged(&[], true);
         pushing.plan.steps.push(planner::step::Step {
             action: planner::step::Action::AddFinalizer,
-            class: planner::step::Class::None,
+            disruption: planner::step::Disruption::None,
             reason: String::new(),
             event: None,
         });

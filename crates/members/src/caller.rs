@@ -39,7 +39,7 @@ impl Caller {
             .map(|key| self.0.get(key).map(str::as_bytes));
         let [Ok(certificate), Ok(key), Ok(authorities)] = pem else { return Connector::default() };
         Connector::member(certificate, key, authorities, !requires_member_tls(&self.0.data)).unwrap_or_else(|error| {
-            tracing::warn!("use the members' certificate: {error}; remove member.crt from its Secret to get a new one");
+            tracing::warn!("cannot load the member certificate: {error}; remove member.crt from its Secret to get a new one");
             Connector::default()
         })
     }

@@ -16,7 +16,7 @@ use crate::observed::Observed;
 use crate::observed::members::ObservedMembers;
 use crate::plan::outcome::Outcome;
 use crate::status::{self, stalled};
-use crate::step::{Action, Class, Plan, Step};
+use crate::step::{Action, Disruption, Plan, Step};
 use crate::{faults, resources};
 use children::{delete_leftovers, ensure_children};
 use claims::{adopt_volumes, annotate_claims, grow, recreate_unbound, remove_claims, replace_lost};
@@ -132,7 +132,7 @@ fn decide(desired: &Desired, members: &ObservedMembers) -> Outcome {
         let transition = transition_event(&recorded, &outcome.records);
         outcome.steps.push(Step {
             action: Action::RecordStatus(Box::new(status)),
-            class: Class::None,
+            disruption: Disruption::None,
             event: transition.as_ref().map(|(event, _)| *event),
             reason: transition.map_or_else(|| what.to_owned(), |(_, text)| text),
         });

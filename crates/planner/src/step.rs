@@ -38,7 +38,7 @@ pub struct Plan {
 #[derive(Debug, Clone, PartialEq)]
 pub struct Step {
     pub action: Action,
-    pub class: Class,
+    pub disruption: Disruption,
     /// Why the step is needed. It is also the message of the step's event.
     pub reason: String,
     /// Reason of the event to emit when the step is executed, such as `RestartRequired`. `None` emits no event.
@@ -47,7 +47,7 @@ pub struct Step {
 
 /// How disruptive a step is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Class {
+pub enum Disruption {
     /// No effect on clients.
     None,
     /// One member stops, and its group keeps serving.
@@ -203,29 +203,29 @@ impl Step {
             Action::Apply { resource_version, .. } => resource_version.is_some(),
             _ => false,
         };
-        self.class != Class::None || is_irreversible
+        self.disruption != Disruption::None || is_irreversible
     }
 
     /// Returns a non-disruptive step that emits no event.
     pub(crate) fn non_disruptive(action: Action, reason: impl Into<String>) -> Step {
-        Step::new(Class::None, action, reason)
+        Step::new(Disruption::None, action, reason)
     }
 
     /// Returns a step that emits no event.
-    pub(crate) fn new(class: Class, action: Action, reason: impl Into<String>) -> Step {
-        Step { action, class, reason: reason.into(), event: None }
+    pub(crate) fn new(disruption: Disruption, action: Action, reason: impl Into<String>) -> Step {
+        Step { action, disruption, reason: reason.into(), event: None }
     }
 
-    /// Returns the step that sends a command to the controller `pod`. The command determines its class and event.
+    /// Returns the step that sends a command to the controller `pod`. The command determines its disruption and event.
     pub(crate) fn command(pod: String, command: ControllerCommand, reason: String) -> Step {
-        let (class, event) = match command {
-            ControllerCommand::Initialize { .. } => (Class::None, "ControllersInitialized"),
-            ControllerCommand::Switchover { .. } => (Class::WritePause, "Switchover"),
-            ControllerCommand::ElectUnclean { .. } => (Class::DataRemoval, "UncleanElection"),
+        let (disruption, event) = match command {
+            ControllerCommand::Initialize { .. } => (Disruption::None, "ControllersInitialized"),
+            ControllerCommand::Switchover { .. } => (Disruption::WritePause, "Switchover"),
+            ControllerCommand::ElectUnclean { .. } => (Disruption::DataRemoval, "UncleanElection"),
             ControllerCommand::Forget { .. } | ControllerCommand::ForgetGroup { .. } => {
-                (Class::None, "MemberForgotten")
+                (Disruption::None, "MemberForgotten")
             }
         };
-        Step { action: Action::Command { pod, command }, class, reason, event: Some(event) }
+        Step { action: Action::Command { pod, command }, disruption, reason, event: Some(event) }
     }
 }

@@ -23,7 +23,7 @@ use crate::mailbox::Mailbox;
 use crate::parts::{self, Budget};
 use crate::read_buffer::ReadBuffer;
 use crate::server::{ConnectionGuard, Shared};
-use crate::slots::Class;
+use crate::slots::PeerClass;
 
 /// How long a connection waits for pending responses during shutdown.
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
@@ -72,8 +72,8 @@ impl Peer {
 pub trait Session: Send {
     /// Classifies the peer as a client or as a member (a server of this cluster). Called before [`Session::on_frame`]
     /// until the connection has a slot.
-    fn classify(&self, _frame: &FrameView<'_>) -> Class {
-        Class::Client
+    fn classify(&self, _frame: &FrameView<'_>) -> PeerClass {
+        PeerClass::Client
     }
 
     /// Handles one frame.

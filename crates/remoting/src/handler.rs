@@ -10,7 +10,7 @@ use protocol::requests::EncodeExt;
 
 use crate::connection::{Peer, Session};
 use crate::server::Service;
-use crate::slots::Class;
+use crate::slots::PeerClass;
 
 /// A server that responds synchronously.
 pub trait Handler: Send + Sync + 'static {
@@ -18,8 +18,8 @@ pub trait Handler: Send + Sync + 'static {
     fn handle(&self, peer: &Peer, request: &Request<'_>, reply: &mut Reply);
 
     /// See [`Session::classify`].
-    fn classify(&self, _peer: &Peer, _frame: &FrameView<'_>) -> Class {
-        Class::Client
+    fn classify(&self, _peer: &Peer, _frame: &FrameView<'_>) -> PeerClass {
+        PeerClass::Client
     }
 
     /// Called when a connection has closed.
@@ -106,7 +106,7 @@ pub struct HandlerSession<H> {
 }
 
 impl<H: Handler> Session for HandlerSession<H> {
-    fn classify(&self, frame: &FrameView<'_>) -> Class {
+    fn classify(&self, frame: &FrameView<'_>) -> PeerClass {
         self.handler.classify(&self.peer, frame)
     }
 

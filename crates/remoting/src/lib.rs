@@ -7,7 +7,7 @@
 //! - `read_buffer`: the input of a server connection
 //! - `incoming`: a client's in-place decoding of responses and of server-to-client requests
 //! - `parts`: chunking of responses that are larger than a frame
-//! - `slots`: connection admission by the [`Class`] of the peer, when there are too many connections
+//! - `slots`: connection admission by the [`PeerClass`] of the peer, when there are too many connections
 //! - `open_files`: derives the connection limit from the limit on open files
 //! - [`networks`]: the networks that are allowed to send a PROXY header
 //! - `handshake`: the PROXY header and the TLS handshake, before the first frame
@@ -40,7 +40,7 @@ pub use mailbox::Mailbox;
 pub use networks::Networks;
 pub use protocol::signature::{Credentials, Secret, Signer};
 pub use server::{Service, serve, serve_tls};
-pub use slots::Class;
+pub use slots::PeerClass;
 pub use tls;
 
 /// Becomes true when the server should stop.

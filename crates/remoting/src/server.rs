@@ -21,7 +21,7 @@ use crate::log_limit::LogRateLimiter;
 use crate::mailbox::Mailbox;
 use crate::open_files::{CHECK_INTERVAL, OpenFiles};
 use crate::read_buffer::BufferPool;
-use crate::slots::{Capacity, Class};
+use crate::slots::{Capacity, PeerClass};
 
 /// How long the listener pauses after a failed accept.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -178,7 +178,7 @@ struct ConnectionHandle {
     /// Set once the connection has been admitted.
     kind: OnceLock<Kind>,
     /// Set once the connection has a slot.
-    slot: OnceLock<Class>,
+    slot: OnceLock<PeerClass>,
 }
 
 impl<S: Service> AcceptLoop<S> {
@@ -250,7 +250,8 @@ impl<S: Service> AcceptLoop<S> {
         let part = (surplus * self.handles.len()).div_ceil(open.max(1));
         let with_slot = |slot| self.handles.values().filter(move |handle| handle.slot.get().copied() == slot);
         // Close pending connections first, and never those of members.
-        let handles = [None, Some(Class::Client), Some(Class::Forwarded)].into_iter().flat_map(with_slot);
+        let handles =
+            [None, Some(PeerClass::Client), Some(PeerClass::Forwarded)].into_iter().flat_map(with_slot);
         let closed = handles.take(part).map(|handle| handle.mailbox.close()).count() as u64;
         if closed > 0 {
             shared.stats.evicted.fetch_add(closed, Ordering::Relaxed);
@@ -287,13 +288,13 @@ impl ConnectionGuard {
 
     /// Tries to take a slot, and returns whether a request of this class should be served.
     #[cold]
-    pub fn admit(&self, class: Class) -> bool {
+    pub fn admit(&self, class: PeerClass) -> bool {
         let mut slots = self.shared.stats.slots.lock();
         let (slot, lacks_files) = (slots.take(self.id, class), slots.lacks_files());
         drop(slots);
         match slot {
             Some(slot) => self.handle.slot.set(slot).is_ok(),
-            None if class == Class::Undecided => true,
+            None if class == PeerClass::Undecided => true,
             None => {
                 self.shared.on_refused(1, lacks_files);
                 false

@@ -1,5 +1,5 @@
 //! Connection admission: decides which connections a server keeps when there are too many. A connection is pending
-//! until its first request identifies its [`Class`]. It then takes a slot of that class or is closed, so neither
+//! until its first request identifies its [`PeerClass`]. It then takes a slot of that class or is closed, so neither
 //! clients nor idle connections can lock out members (the cluster's own servers). Shared by all listeners of a server.
 //! Does no I/O.
 
@@ -21,7 +21,7 @@ const MAX_PENDING_TIME: Duration = Duration::from_secs(2);
 
 /// The kind of peer on a connection, inferred from a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Class {
+pub enum PeerClass {
     /// A client.
     Client,
     /// Both clients and members send this request, so it is served even without a slot. The connection then stays
@@ -87,14 +87,16 @@ impl Slots {
 
     /// Assigns a slot of the connection's class, falling back to a client slot. Returns the class of the slot, or
     /// `None` if none is free.
-    pub fn take(&mut self, id: u64, class: Class) -> Option<Class> {
+    pub fn take(&mut self, id: u64, class: PeerClass) -> Option<PeerClass> {
         let has_file = self.taken() < self.files_for_clients();
         let slot = match class {
-            Class::Member if self.members < MEMBER_RESERVE => class,
-            Class::Forwarded if has_file && self.forwarded < FORWARDED_PER_CLIENT * self.capacity.clients => {
+            PeerClass::Member if self.members < MEMBER_RESERVE => class,
+            PeerClass::Forwarded
+                if has_file && self.forwarded < FORWARDED_PER_CLIENT * self.capacity.clients =>
+            {
                 class
             }
-            _ if has_file && self.clients < self.capacity.clients => Class::Client,
+            _ if has_file && self.clients < self.capacity.clients => PeerClass::Client,
             _ => return None,
         };
         self.pending.remove(&id);
@@ -103,18 +105,18 @@ impl Slots {
     }
 
     /// Releases the slot of a closed connection, or removes it from the pending ones.
-    pub fn release(&mut self, id: u64, slot: Option<Class>) {
+    pub fn release(&mut self, id: u64, slot: Option<PeerClass>) {
         match slot {
             Some(slot) => *self.count(slot) -= 1,
             None => _ = self.pending.remove(&id),
         }
     }
 
-    fn count(&mut self, slot: Class) -> &mut usize {
+    fn count(&mut self, slot: PeerClass) -> &mut usize {
         match slot {
-            Class::Client | Class::Undecided => &mut self.clients,
-            Class::Forwarded => &mut self.forwarded,
-            Class::Member => &mut self.members,
+            PeerClass::Client | PeerClass::Undecided => &mut self.clients,
+            PeerClass::Forwarded => &mut self.forwarded,
+            PeerClass::Member => &mut self.members,
         }
     }
 
@@ -137,7 +139,7 @@ mod tests {
 
     #[test]
     fn each_class_has_its_own_slots() {
-        use Class::*;
+        use PeerClass::*;
         let mut slots = slots(1, usize::MAX);
         let taken =
             [Undecided, Client, Forwarded, Forwarded, Forwarded, Member].map(|class| slots.take(0, class));
@@ -149,11 +151,11 @@ mod tests {
     #[test]
     fn clients_leave_files_for_members() {
         let mut slots = slots(100, 8);
-        assert_eq!((0..8).filter_map(|id| slots.take(id, Class::Client)).count(), 6);
+        assert_eq!((0..8).filter_map(|id| slots.take(id, PeerClass::Client)).count(), 6);
         assert!(slots.has_room() && slots.lacks_files());
         assert_eq!(
-            [Class::Forwarded, Class::Member].map(|class| slots.take(9, class)),
-            [None, Some(Class::Member)]
+            [PeerClass::Forwarded, PeerClass::Member].map(|class| slots.take(9, class)),
+            [None, Some(PeerClass::Member)]
         );
     }
 
@@ -166,7 +168,7 @@ mod tests {
             slots.add(mailboxes.len() as u64, mailboxes[mailboxes.len() - 1].clone(), now);
         }
         assert_eq!(mailboxes.len(), 3 + PENDING_RESERVE);
-        slots.take(1, Class::Client);
+        slots.take(1, PeerClass::Client);
         assert!(slots.evict() && slots.has_room());
         assert_eq!([0, 1, 2].map(|at| mailboxes[at].is_closing()), [false, true, false]);
         assert_eq!(slots.evict_overdue(now), 0);

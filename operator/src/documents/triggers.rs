@@ -25,7 +25,7 @@ impl DocumentReconciler {
         let mut known = BTreeMap::new();
         loop {
             let before = std::mem::take(&mut known);
-            // Claims outlive their documents, and a cluster that allows other namespaces may have some.
+            // Ownership records outlive their documents, and a cluster that allows other namespaces may have some.
             let shared =
                 self.clusters.observer.caches.clusters.keys().into_iter().filter(|key| self.is_shared(key));
             for key in self.caches.clusters().into_iter().chain(shared) {

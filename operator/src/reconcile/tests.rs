@@ -551,11 +551,11 @@ async fn failed_write_blocks_a_restart_but_failed_member_request_does_not() {
     let fixture = new_fixture();
     let key = fixture.create_cluster("c", small_spec());
     fixture.settle(&key).await;
-    let step = |action, class| Step { action, class, reason: String::new(), event: None };
-    let copy = step(Action::CopyMetadata { from: vec![0], to: 0 }, Class::None);
+    let step = |action, disruption| Step { action, disruption, reason: String::new(), event: None };
+    let copy = step(Action::CopyMetadata { from: vec![0], to: 0 }, Disruption::None);
     let patch = Action::PatchClaim { claim: "data".to_owned(), uid: "u".to_owned(), patch: json!({}) };
     let evict = Action::Evict { pod: "p".to_owned(), uid: "u".to_owned(), resource_version: "1".to_owned() };
-    let restart = step(evict, Class::MemberLoss);
+    let restart = step(evict, Disruption::MemberLoss);
     let pod = json!({
         "metadata": { "name": "c-broker-0-0", "namespace": "ns", "uid": "p" },
         "spec": { "containers": [{ "name": "broker", "ports": [{ "name": "remoting", "containerPort": 1 }] }] },
@@ -574,5 +574,5 @@ async fn failed_write_blocks_a_restart_but_failed_member_request_does_not() {
         outcome.retry_later
     };
     assert!(reaches(copy).await);
-    assert!(!reaches(step(patch, Class::None)).await);
+    assert!(!reaches(step(patch, Disruption::None)).await);
 }

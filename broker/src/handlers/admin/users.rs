@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use access::{Edit, Keyring, Rank, StoredUser};
+use access::{Edit, Keyring, Privilege, StoredUser};
 use protocol::bodies::acl::{self, ENABLE, MASTER_ONLY, SUPER, UserInfo};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::FrameView;
@@ -29,7 +29,7 @@ pub fn change(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Result<Han
         ));
     }
     // Authenticate in every mode, or anyone could create a super user before ACLs are enforced.
-    let caller_rank = broker.access.enforce(auth::source(broker, peer), frame)?.account.rank;
+    let caller_privilege = broker.access.enforce(auth::source(broker, peer), frame)?.account.privilege;
     let edit = Edit::read(frame)?;
     if broker.access.authorizer.configured().contains(&edit.name) {
         let remark = format!("User:{} comes from superUserFile or innerUserFile; change it there", edit.name);
@@ -39,11 +39,11 @@ pub fn change(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Result<Han
         if is_for_master(frame) {
             return Err(master_only_error());
         }
-        edit.check_rank(broker.users.get(&edit.name).as_ref(), caller_rank)?;
+        edit.check_privilege(broker.users.get(&edit.name).as_ref(), caller_privilege)?;
         return Ok(HandlerResult::suspend(AwaitedEdit(edit)));
     }
     let mutate = |changes: &mut Vec<Change>| {
-        let user = match apply_edit(broker, &edit, caller_rank, &keys) {
+        let user = match apply_edit(broker, &edit, caller_privilege, &keys) {
             Ok(user) => user,
             Err(error) => return Ok(Err(error)),
         };
@@ -66,7 +66,7 @@ pub fn is_for_master(frame: &FrameView<'_>) -> bool {
 /// credential files.
 pub fn users(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> HandlerResult {
     let identity = broker.access.identify(auth::source(broker, peer), frame);
-    let is_super = identity.is_ok_and(|identity| identity.account.rank >= Rank::Super);
+    let is_super = identity.is_ok_and(|identity| identity.account.privilege >= Privilege::Super);
     let keys = if is_super { broker.access.keys() } else { Keyring::default() };
     let configured = broker.access.authorizer.configured();
     let info = |username: String| {
@@ -100,11 +100,11 @@ pub fn acls(broker: &Broker, frame: &FrameView<'_>) -> HandlerResult {
 fn apply_edit(
     broker: &Broker,
     edit: &Edit,
-    caller_rank: Rank,
+    caller_privilege: Privilege,
     keys: &Keyring,
 ) -> Result<Option<StoredUser>, ResponseError> {
     let current = broker.users.get(&edit.name);
-    edit.check_rank(current.as_ref(), caller_rank)?;
+    edit.check_privilege(current.as_ref(), caller_privilege)?;
     let user = edit.apply(current.as_ref(), keys)?;
     user.iter().try_for_each(|user| broker.users.check_capacity(user)).map_err(ResponseError::failed)?;
     Ok(user)

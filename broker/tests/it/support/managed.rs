@@ -47,7 +47,7 @@ impl ManagedBroker {
         };
         let admin_listeners = AdminListeners { http: Some(http), admin: Some(admin) };
         let (shutdown, file) = (Shutdown::new(), dir.join("live.properties"));
-        let task = tokio::spawn(broker::run_with_live(
+        let task = tokio::spawn(broker::run_with_live_config(
             base_config,
             file,
             admin_listeners,

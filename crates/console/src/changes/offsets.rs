@@ -137,7 +137,7 @@ fn preview(title: String, group: &str, plan: &Plan) -> Result<Preview> {
     Ok(Preview {
         title,
         effects,
-        columns: &["Queue", "Offset", "New offset", "Again", "Skipped"],
+        columns: &["Queue", "Offset", "New offset", "Redelivered", "Skipped"],
         rows: plan.moves.iter().map(row).collect(),
         dangerous: skipped > 0,
         path: url::path(&["groups", group]),

@@ -143,7 +143,7 @@ impl Settings {
         IGNORED.into_iter().chain([FILE]).for_each(|key| _ = read.optional(key));
         let client_auth = read.choice("tls.server.need.client.auth", ClientAuthMode::None, CLIENT_AUTH_MODES);
         let internal_mode = read.choice("tls.internal.mode", Mode::Disabled, MODES);
-        let is_member = internal_mode != Mode::Disabled;
+        let uses_internal_tls = internal_mode != Mode::Disabled;
         let encrypts_calls = read.boolean("tls.enable", false);
         let verifies_servers = read.boolean("tls.client.authServer", true);
         let modes = "name=mode separated by commas; a mode is disabled, permissive or enforcing";
@@ -166,7 +166,7 @@ impl Settings {
             ),
             // Loaded in every mode, because `secureListenPort` needs the certificate.
             server: Paths::read(read, SERVER, true, client_auth != ClientAuthMode::None),
-            internal: Paths::read(read, INTERNAL, is_member, is_member),
+            internal: Paths::read(read, INTERNAL, uses_internal_tls, uses_internal_tls),
             client: Paths::read(read, CLIENT, encrypts_calls, encrypts_calls && verifies_servers),
         }
     }

@@ -13,7 +13,7 @@ use crate::labels::{CLUSTER_UID, template_hash};
 use crate::names::format_groups;
 use crate::object::{Kind, Object};
 use crate::observed::{Observed, ObservedCluster};
-use crate::step::{Action, Class, ControllerCommand, MIGRATION_EVENT, Step, Waiting};
+use crate::step::{Action, ControllerCommand, Disruption, MIGRATION_EVENT, Step, Waiting};
 use objects::{Change, ObjectChange};
 
 pub mod objects;
@@ -190,7 +190,9 @@ fn steps(initial: &Observed, dry_run: &DryRun) -> Vec<String> {
             Action::WriteSecret(_) if step.event.is_some() && !new => lines.push(step.reason.clone()),
             Action::Command { .. } => lines.push(step.reason.clone()),
             Action::Apply { .. } if step.event == Some(MIGRATION_EVENT) => lines.push(step.reason.clone()),
-            Action::DeleteClaim { .. } if step.class == Class::MemberLoss => lines.push(step.reason.clone()),
+            Action::DeleteClaim { .. } if step.disruption == Disruption::MemberLoss => {
+                lines.push(step.reason.clone())
+            }
             Action::PatchClaim { claim, patch, .. } => {
                 lines.extend(describe_pvc_patch(initial, claim, patch))
             }
@@ -206,7 +208,7 @@ fn steps(initial: &Observed, dry_run: &DryRun) -> Vec<String> {
             Action::OrphanStatefulSet { name, .. } => {
                 lines.push(format!("StatefulSet {name} is made again for other volumes; its pods go on"));
             }
-            Action::Apply { object, .. } if step.class != Class::None => {
+            Action::Apply { object, .. } if step.disruption != Disruption::None => {
                 lines.push(describe_scaling(object));
             }
             Action::Apply { object, .. } if object.reference.kind == Kind::Deployment => {

@@ -15,7 +15,7 @@ use crate::observed::deployments::is_disabled;
 use crate::observed::members::{ObservedMembers, child};
 use crate::plan::outcome::{Outcome, running_groups};
 use crate::resources::secrets::secret_keys;
-use crate::step::{Action, Class, MIGRATION_EVENT, Step, Waiting};
+use crate::step::{Action, Disruption, MIGRATION_EVENT, Step, Waiting};
 
 /// Number of static ConfigMap versions that are retained for a rollback.
 const RETAINED_STATIC_CONFIGS: usize = 3;
@@ -62,10 +62,10 @@ pub(super) fn ensure_children(
                 uid: observed.uid.clone(),
                 resource_version: is_guarded(object).then(|| observed.resource_version.clone()),
             },
-            class: match (fewer, stops) {
-                (false, _) => Class::None,
-                (true, false) => Class::MemberLoss,
-                (true, true) => Class::WritePause,
+            disruption: match (fewer, stops) {
+                (false, _) => Disruption::None,
+                (true, false) => Disruption::MemberLoss,
+                (true, true) => Disruption::WritePause,
             },
             reason: if fewer { format!("{} gets fewer pods", object.reference.name) } else { why },
             event: None,

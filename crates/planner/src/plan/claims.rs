@@ -11,7 +11,7 @@ use crate::labels::{ADOPT, CLUSTER_UID, STORE_ID};
 use crate::observed::members::{ObservedGroup, ObservedMembers};
 use crate::observed::{ObservedPvc, StoreState};
 use crate::plan::outcome::Outcome;
-use crate::step::{Action, Class, Step, Waiting};
+use crate::step::{Action, Disruption, Step, Waiting};
 
 pub(super) fn grow(group: &ObservedGroup, name: String, volumes: &volumes::Volumes, outcome: &mut Outcome) {
     for (name, patch) in &volumes.patches {
@@ -147,7 +147,7 @@ pub(super) fn remove_claims(desired: &Desired, members: &ObservedMembers, outcom
                 "storage.whenScaled is Delete: volume claim {} is deleted with its member",
                 claim.name
             );
-            return Some(Step::new(Class::DataRemoval, delete_claim(claim), reason));
+            return Some(Step::new(Disruption::DataRemoval, delete_claim(claim), reason));
         }
     }
     None
@@ -173,12 +173,12 @@ pub(super) fn replace_lost(
             }
             if !claim.deleting {
                 let reason = format!("the volume of claim {name} is gone and its data is discarded");
-                return Some(Step::new(Class::DataRemoval, delete_claim(claim), reason));
+                return Some(Step::new(Disruption::DataRemoval, delete_claim(claim), reason));
             }
             // Kubernetes does not remove a PVC while a pod refers to it.
             if let Some(pod) = group.workload.pods.get(ordinal).filter(|pod| !pod.terminating && !pod.ready) {
                 let reason = format!("{} waits for a volume that is gone", pod.name);
-                return Some(Step::new(Class::MemberLoss, Action::delete_pod(pod), reason));
+                return Some(Step::new(Disruption::MemberLoss, Action::delete_pod(pod), reason));
             }
         }
     }

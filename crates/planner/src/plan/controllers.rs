@@ -12,7 +12,7 @@ use crate::observed::members::{ObservedMembers, child};
 use crate::plan::outcome::Outcome;
 use crate::plan::volumes::for_controller_storage;
 use crate::resources::{self, live_config};
-use crate::step::{Class, Step, Waiting};
+use crate::step::{Disruption, Step, Waiting};
 
 /// Returns the current controller topology, and adds the steps for the controllers' volumes.
 pub(super) fn topology(
@@ -112,7 +112,7 @@ pub(super) fn remove_claim(desired: &Desired, members: &ObservedMembers) -> Opti
         && raft_group_is_first(desired, wanted);
     let (_, claim) = all.claims.range(wanted..).find(|(_, claim)| have_left && !claim.deleting)?;
     let reason = format!("volume claim {} is deleted with its controller; it holds no messages", claim.name);
-    Some(Step::new(Class::MemberLoss, delete_claim(claim), reason))
+    Some(Step::new(Disruption::MemberLoss, delete_claim(claim), reason))
 }
 
 /// Plans controller restarts: one at a time while all others are healthy, and the leader last. `before` is the result
@@ -153,7 +153,7 @@ pub(super) fn plan_restarts(
     });
     if let Some((_, pod, reason)) = broken {
         outcome.rollout.current = Some(pod.name.clone());
-        return PriorRestarts::InProgress(Some(restart_step(pod, true, Class::MemberLoss, reason)));
+        return PriorRestarts::InProgress(Some(restart_step(pod, true, Disruption::MemberLoss, reason)));
     }
     let unhealthy = (0..set.replicas).find(|other| other != ordinal && !is_healthy(desired, members, *other));
     if let Some(other) = unhealthy {
@@ -163,5 +163,7 @@ pub(super) fn plan_restarts(
         return PriorRestarts::InProgress(None);
     }
     outcome.rollout.current = Some(pod.name.clone());
-    PriorRestarts::InProgress((!pod.terminating).then(|| restart_step(pod, false, Class::MemberLoss, reason)))
+    PriorRestarts::InProgress(
+        (!pod.terminating).then(|| restart_step(pod, false, Disruption::MemberLoss, reason)),
+    )
 }

@@ -8,7 +8,7 @@ use crate::desired::Desired;
 use crate::labels::{CLUSTER_UID, FINALIZER};
 use crate::object::{Kind, ObjectRef};
 use crate::observed::members::{ObservedMembers, ObservedWorkload};
-use crate::step::{Action, Class, Step, Waiting};
+use crate::step::{Action, Disruption, Step, Waiting};
 
 /// Returns the next deletion steps, or what the deletion waits for.
 pub(crate) fn decide(desired: &Desired, members: &ObservedMembers) -> Result<Vec<Step>, Waiting> {
@@ -49,7 +49,7 @@ pub(crate) fn decide(desired: &Desired, members: &ObservedMembers) -> Result<Vec
                 "spec.deletion.policy is Delete: volume claim {} is deleted with the cluster",
                 claim.name
             );
-            return Ok(vec![Step::new(Class::DataRemoval, delete_claim(claim), reason)]);
+            return Ok(vec![Step::new(Disruption::DataRemoval, delete_claim(claim), reason)]);
         }
     }
     let reason = "everything that must not outlive the cluster is deleted";
@@ -80,7 +80,11 @@ fn stop_deployments(desired: &Desired) -> Vec<Step> {
 /// pods directly.
 fn stop(desired: &Desired, workload: &ObservedWorkload) -> Vec<Step> {
     let step = |name: &str, action| {
-        Step::new(Class::WritePause, action, format!("{} is deleted: {name} stops", desired.names.cluster))
+        Step::new(
+            Disruption::WritePause,
+            action,
+            format!("{} is deleted: {name} stops", desired.names.cluster),
+        )
     };
     let Some(set) = workload.set else {
         let running = workload.pods.values().filter(|pod| !pod.terminating);

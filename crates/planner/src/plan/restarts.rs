@@ -22,7 +22,7 @@ use crate::observed::members::{ObservedGroup, ObservedMembers};
 use crate::observed::{GroupMaster, ObservedPod};
 use crate::plan::outcome::{Outcome, running_groups};
 use crate::resources;
-use crate::step::{Action, Class, NOT_ITS_TURN, Step, Waiting};
+use crate::step::{Action, Disruption, NOT_ITS_TURN, Step, Waiting};
 
 /// Time for all nodes to route Service traffic to a pod after it becomes ready.
 const ENDPOINT_PROPAGATION_DELAY: Duration = Duration::from_secs(5);
@@ -260,7 +260,7 @@ pub(super) fn restart_name_servers(
         return PriorRestarts::InProgress(None);
     }
     outcome.rollout.current = Some(pod.name.clone());
-    PriorRestarts::InProgress(Some(restart_step(pod, broken, Class::MemberLoss, reason)))
+    PriorRestarts::InProgress(Some(restart_step(pod, broken, Disruption::MemberLoss, reason)))
 }
 
 /// Returns a group that producers are currently leaving or returning to.
@@ -314,15 +314,17 @@ pub(super) fn restart(
             outcome.waiting.push(Waiting::pending("RollingOut", message));
             None
         }
-        method => Some(restart_step(pod, method == RestartMethod::Delete, restart.class, &restart.reason)),
+        method => {
+            Some(restart_step(pod, method == RestartMethod::Delete, restart.disruption, &restart.reason))
+        }
     }
 }
 
-pub(super) fn restart_step(pod: &ObservedPod, broken: bool, class: Class, reason: &str) -> Step {
+pub(super) fn restart_step(pod: &ObservedPod, broken: bool, disruption: Disruption, reason: &str) -> Step {
     let (pod, uid, resource_version) = (pod.name.clone(), pod.uid.clone(), pod.resource_version.clone());
     let action = match broken {
         true => Action::DeletePod { pod, uid, resource_version },
         false => Action::Evict { pod, uid, resource_version },
     };
-    Step { action, class, reason: reason.to_owned(), event: Some("RestartRequired") }
+    Step { action, disruption, reason: reason.to_owned(), event: Some("RestartRequired") }
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use k8s_openapi::jiff::Timestamp;
 
 use super::scale_in::elapsed;
-use crate::step::{Class, Waiting};
+use crate::step::{Disruption, Waiting};
 
 /// How long producers take to leave a read-only group. Clients refresh routes every 30 s, and one refresh may hit a
 /// slow name server. Brokers keep accepting messages for the same time (`writeGraceMillis`).
@@ -97,7 +97,7 @@ pub(crate) struct RolloutDecision {
 pub(crate) struct Restart {
     pub(crate) group: u32,
     pub(crate) ordinal: u32,
-    pub(crate) class: Class,
+    pub(crate) disruption: Disruption,
     pub(crate) method: RestartMethod,
     pub(crate) reason: String,
 }
@@ -190,7 +190,7 @@ fn broken(group: &Group) -> Option<Restart> {
     Some(Restart {
         group: group.index,
         ordinal,
-        class: Class::MemberLoss,
+        disruption: Disruption::MemberLoss,
         method: RestartMethod::Delete,
         reason: format!(
             "{}; it does not run ({})",
@@ -226,8 +226,9 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32
         None if group.migrates => RestartMethod::StopGroup,
         None => RestartMethod::Evict,
     };
-    let restart =
-        |class| Next::Restart(Restart { group: group.index, ordinal, class, method, reason: reason.clone() });
+    let restart = |disruption| {
+        Next::Restart(Restart { group: group.index, ordinal, disruption, method, reason: reason.clone() })
+    };
     if let Some(why) = rules.hold_masters.clone().filter(|_| ordinal == master && member.ready) {
         return Next::Wait(why);
     }
@@ -235,10 +236,10 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32
         || matches!(method, RestartMethod::Switchover(_))
         || !pauses_writes(group, ordinal, rules)
     {
-        return restart(Class::MemberLoss);
+        return restart(Disruption::MemberLoss);
     }
     if !member.ready {
-        return restart(Class::WritePause);
+        return restart(Disruption::WritePause);
     }
     let mut others = groups.iter().filter(|other| other.index != group.index);
     if !others.clone().any(|other| other.writable && !read_only.contains(&other.index)) {
@@ -250,7 +251,7 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32
                 "group {} waits until group {} accepts messages again",
                 group.index, other.index
             ))),
-            None => restart(Class::WritePause),
+            None => restart(Disruption::WritePause),
         };
     }
     let Some(routes_since) =
@@ -275,7 +276,7 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32
         Some(since) if routes_refreshed_since(since.max(routes_since), rules) => {
             match behind && ordinal == master {
                 true => format!("slaves of group {} still copy from its master", group.index),
-                false => return restart(Class::MemberLoss),
+                false => return restart(Disruption::MemberLoss),
             }
         }
         _ => format!("producers leave group {}", group.index),
@@ -374,18 +375,18 @@ mod tests {
     }
 
     /// Returns the restart and the read-only groups.
-    fn summary(groups: &[Group], rules: &Rules) -> (Option<(u32, u32, Class)>, Vec<u32>) {
+    fn summary(groups: &[Group], rules: &Rules) -> (Option<(u32, u32, Disruption)>, Vec<u32>) {
         let decision = decide(groups, rules);
-        let restart = decision.restart.map(|restart| (restart.group, restart.ordinal, restart.class));
+        let restart = decision.restart.map(|restart| (restart.group, restart.ordinal, restart.disruption));
         (restart, decision.read_only.into_iter().collect())
     }
 
     #[test]
     fn slaves_restart_first_and_master_only_after_producers_have_left() {
-        use Class::{MemberLoss, WritePause};
+        use Disruption::{MemberLoss, WritePause};
         let far = Member { lag: Some(9), ..old() };
         let held = Waiting { reason: "AwaitingApproval", message: String::new(), blocked: true };
-        type Row = (&'static str, Vec<Group>, Rules, Option<(u32, u32, Class)>, Vec<u32>);
+        type Row = (&'static str, Vec<Group>, Rules, Option<(u32, u32, Disruption)>, Vec<u32>);
         let cases: Vec<Row> = vec![
             ("nothing to do", vec![group(0, vec![good(), good()])], rules(), None, vec![]),
             (
@@ -613,7 +614,7 @@ mod tests {
         let other = || group(1, vec![good(), good()]);
         let of = |master, slave| group(0, vec![master, slave]);
         let leaving = || read_only(of(old(), good()), Some(0));
-        let restarted = Some((0, 0, Class::MemberLoss));
+        let restarted = Some((0, 0, Disruption::MemberLoss));
         let cases = [
             ("no name server is ready", of(old(), good()), None, (None, vec![])),
             ("some clients have no routes yet", of(old(), good()), Some(41), (None, vec![])),
@@ -631,7 +632,7 @@ mod tests {
                 "a slave restarts without waiting",
                 of(good(), old()),
                 None,
-                (Some((0, 1, Class::MemberLoss)), vec![]),
+                (Some((0, 1, Disruption::MemberLoss)), vec![]),
             ),
         ];
         for (name, group, since, expected) in cases {
@@ -641,13 +642,13 @@ mod tests {
 
     #[test]
     fn slave_required_for_acks_restarts_like_a_master() {
-        use Class::{MemberLoss, WritePause};
+        use Disruption::{MemberLoss, WritePause};
         let two = || Rules { acks: 2, ..rules() };
         let held = Waiting { reason: "AwaitingApproval", message: String::new(), blocked: true };
         let supervised = || Rules { hold_masters: Some(held.clone()), ..two() };
         let other = || group(1, vec![good(), good()]);
         let of = |master, slave| group(0, vec![master, slave]);
-        type Row = (&'static str, Vec<Group>, Rules, Option<(u32, u32, Class)>, Vec<u32>);
+        type Row = (&'static str, Vec<Group>, Rules, Option<(u32, u32, Disruption)>, Vec<u32>);
         let cases: Vec<Row> = vec![
             ("its producers leave first", vec![of(old(), old()), other()], two(), None, vec![0]),
             (

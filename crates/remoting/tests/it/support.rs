@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use protocol::frame::{self, CommandHead, Decoded, FrameView};
 use protocol::header::Serialization;
 use protocol::requests::NoFields;
-use remoting::{Class, Limits, Mailbox, Peer, Service, Session, Stats, serve_tls};
+use remoting::{Limits, Mailbox, Peer, PeerClass, Service, Session, Stats, serve_tls};
 use testkit::wait::asynchronous::{until_within, within};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -101,8 +101,8 @@ fn number(body: &[u8]) -> usize {
 }
 
 impl Session for Script {
-    fn classify(&self, frame: &FrameView<'_>) -> Class {
-        if frame.header.code == JOIN { Class::Member } else { Class::Client }
+    fn classify(&self, frame: &FrameView<'_>) -> PeerClass {
+        if frame.header.code == JOIN { PeerClass::Member } else { PeerClass::Client }
     }
 
     fn on_frame(&mut self, frame: FrameView<'_>, out: &mut Vec<u8>) {

@@ -13,7 +13,7 @@ use planner::observed::{
     Observation, Observed, ObservedBroker, ObservedCluster, ObservedController, ObservedElection,
     ObservedFailover, ObservedNode, OperatorSettings, StoreState,
 };
-use planner::step::{Action, Class, ControllerCommand, Plan, Step};
+use planner::step::{Action, ControllerCommand, Disruption, Plan, Step};
 use serde_json::{Value, json};
 
 const NOTHING: [&str; 0] = [];
@@ -515,7 +515,7 @@ fn disruption(step: &Step) -> Option<String> {
             ControllerCommand::Forget { group, member, .. } => format!("forget {group}-{member}"),
             ControllerCommand::ForgetGroup { group } => format!("forget {group}"),
         },
-        _ if step.class == Class::None => return None,
+        _ if step.disruption == Disruption::None => return None,
         Action::Evict { pod, .. } => format!("evict {pod}"),
         Action::Apply { object, .. } => {
             format!("{} has {}", object.reference.name, object.json["spec"]["replicas"])

@@ -9,7 +9,7 @@ use planner::in_memory::{MemberCall, StepResult};
 use planner::labels::{APPROVE, REPLACE, TEMPLATE_HASH};
 use planner::object::{Kind, ObjectRef};
 use planner::status::reasons::REASONS;
-use planner::step::{Action, Class, Step};
+use planner::step::{Action, Disruption, Step};
 use serde_json::Value;
 
 use crate::model::Random;
@@ -39,7 +39,7 @@ pub fn reconcile(world: &mut World, random: &mut Random, faults: bool) -> Result
             return Err(format!("{}: {} is not in the manual", condition.kind, condition.reason));
         }
     }
-    let disruptions = plan.steps.iter().filter(|step| step.class != Class::None).count();
+    let disruptions = plan.steps.iter().filter(|step| step.disruption != Disruption::None).count();
     if disruptions > 1 && !observed.cluster.deleting {
         return Err(format!("more than one disruption in a plan: {:?}", plan.steps));
     }
@@ -211,7 +211,7 @@ fn check_set(
     if to >= from {
         return Ok(());
     }
-    if step.class == Class::None {
+    if step.disruption == Disruption::None {
         return Err(format!("{set} loses pods in a step that is not marked as disruptive"));
     }
     let Some(group) = world.group_of(&set.name) else { return Ok(()) };
@@ -282,7 +282,7 @@ fn check_restart(world: &World, pod: &str, step: &Step) -> Result<(), String> {
     let brokers = &world.manifest.cluster().spec.brokers;
     let awaited = brokers.replication.mode == ReplicationMode::Sync
         && brokers.replicas_per_group <= brokers.replication.required_acks.unwrap_or(2);
-    if (awaited || pod.ends_with("-0")) && known.ready && step.class == Class::MemberLoss {
+    if (awaited || pod.ends_with("-0")) && known.ready && step.disruption == Disruption::MemberLoss {
         if !is_read_only {
             return Err(format!("{pod} restarts while producers send to it"));
         }

@@ -8,21 +8,21 @@ use crate::{Client, Connections};
 
 /// The member addresses of a broker group, in the order they are tried.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Readers {
+pub struct ReadEndpoints {
     addresses: VecDeque<String>,
 }
 
-impl Readers {
+impl ReadEndpoints {
     /// Returns the members of a queue's group: the routed address first, then the others by broker id.
-    pub fn of(route: &Route, queue: &RoutedQueue) -> Readers {
+    pub fn of(route: &Route, queue: &RoutedQueue) -> ReadEndpoints {
         let members = route.members.get(&queue.broker_name).into_iter().flat_map(|members| members.values());
         let others = members.filter(|addr| **addr != queue.addr);
-        Readers { addresses: std::iter::once(&queue.addr).chain(others).cloned().collect() }
+        ReadEndpoints { addresses: std::iter::once(&queue.addr).chain(others).cloned().collect() }
     }
 
     /// Returns the members of a group by broker id, so the master is first.
-    pub fn of_members(members: &BTreeMap<i64, String>) -> Readers {
-        Readers { addresses: members.values().cloned().collect() }
+    pub fn of_members(members: &BTreeMap<i64, String>) -> ReadEndpoints {
+        ReadEndpoints { addresses: members.values().cloned().collect() }
     }
 
     /// Returns all addresses, in the order they are tried.
@@ -78,10 +78,10 @@ mod tests {
     use crate::broker::{Queue, max_offset};
     use crate::mock_server::{self, MockResponse};
 
-    async fn call(readers: &mut Readers) -> Result<i64, RequestError> {
+    async fn call(read_endpoints: &mut ReadEndpoints) -> Result<i64, RequestError> {
         let connections = Connections::default();
         let queue = Queue { topic: "T", id: 0 };
-        readers.call(&connections, |client| async move { max_offset(&client, queue).await }).await
+        read_endpoints.call(&connections, |client| async move { max_offset(&client, queue).await }).await
     }
 
     #[tokio::test]
@@ -89,10 +89,11 @@ mod tests {
         let unreachable_addr = testkit::ports::reserve().to_string();
         let slave = mock_server::start(|_| MockResponse::fields(&[("offset", "5")])).await;
         let rejecting = mock_server::start(|_| MockResponse::error(ResponseCode::NO_PERMISSION, "no")).await;
-        let of = |addresses: &[&String]| Readers { addresses: addresses.iter().copied().cloned().collect() };
-        let mut readers = of(&[&unreachable_addr, &rejecting, &slave]);
-        assert_eq!(call(&mut readers).await.unwrap(), 5);
-        assert_eq!(readers, of(&[&slave, &unreachable_addr, &rejecting]));
+        let of =
+            |addresses: &[&String]| ReadEndpoints { addresses: addresses.iter().copied().cloned().collect() };
+        let mut read_endpoints = of(&[&unreachable_addr, &rejecting, &slave]);
+        assert_eq!(call(&mut read_endpoints).await.unwrap(), 5);
+        assert_eq!(read_endpoints, of(&[&slave, &unreachable_addr, &rejecting]));
         let rejected = call(&mut of(&[&rejecting, &slave])).await.unwrap_err();
         assert_eq!(rejected.response_code(), Some(ResponseCode::NO_PERMISSION));
         let all_failed = call(&mut of(&[&unreachable_addr, &rejecting])).await.unwrap_err().to_string();
