@@ -206,7 +206,7 @@ fn open_segments(
     damaged: &mut Vec<Range<u64>>,
 ) -> Result<Vec<Arc<Segment>>, OpenError> {
     let mut bases = segment::list_bases(context.disk, context.log)?;
-    bases.extend(lost_segments(context, &bases)?);
+    bases.extend(lost_segments(context, config, &bases)?);
     bases.sort_unstable();
     let mut segments = Vec::new();
     for (i, base) in bases.iter().enumerate() {
@@ -236,7 +236,11 @@ fn open_segments(
 /// Creates empty files for segments of which only the checksums remain, and returns their bases. Segments before the
 /// first one are recreated only if a replica can supply them: the log is valid without them, and administrators delete
 /// them to free space.
-fn lost_segments(context: &RecoveryContext<'_>, present: &[u64]) -> io::Result<Vec<u64>> {
+fn lost_segments(
+    context: &RecoveryContext<'_>,
+    config: &StoreConfig,
+    present: &[u64],
+) -> io::Result<Vec<u64>> {
     let first = present.iter().min().copied().unwrap_or(0);
     let (indexed, mut lost) = (index_bases(context)?, Vec::new());
     let names = disk::list_if_exists(context.disk, &checksums::dir(context.log))?;
@@ -246,8 +250,9 @@ fn lost_segments(context: &RecoveryContext<'_>, present: &[u64]) -> io::Result<V
         let checksums =
             || Checksums::open(context.disk, &checksums::segment_path(context.log, base), base, Create::No);
         // The retention of an older release keeps one index file before the first segment, and leaves all checksums.
+        // If even that index file is missing, its segment was lost before it was sealed.
         let was_retained = || {
-            indexed.contains(&base)
+            (indexed.contains(&base) || first - base == config.segment_bytes)
                 && checksummed.iter().all(|older| *older >= base || indexed.contains(older))
         };
         let is_wanted = base >= first || (context.is_replicated && was_retained());

@@ -152,6 +152,20 @@ fn a_member_with_a_bad_byte_that_starts_first_erases_nothing() {
 }
 
 #[test]
+fn a_member_that_lost_its_unsealed_first_segment_and_starts_first_erases_nothing() {
+    let idle = IdleGroup::start(&Setup { sync_flush: true, config: CONFIG, ..Setup::default() }, 300);
+    let store = idle.group.broker(2).store();
+    let index = store.join("index/00000000000000000000.idx");
+    until("the first segment to be sealed", || index.exists().then_some(()));
+    idle.crash();
+    fs::remove_file(index).unwrap();
+    fs::remove_file(store.join("commitlog/00000000000000000000")).unwrap();
+    idle.start_first(2);
+    assert_eq!(idle.group.broker(2).metric("gantry_broker_log_begin_bytes", ""), Some(0.0));
+    idle.assert_has_everything(2);
+}
+
+#[test]
 fn a_member_restored_from_a_snapshot_that_starts_first_erases_nothing() {
     for members in [3, 2] {
         let idle =

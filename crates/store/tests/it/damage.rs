@@ -290,6 +290,24 @@ fn a_damaged_body_is_not_served_from_a_block_without_a_checksum() {
 }
 
 #[test]
+fn first_segment_lost_before_it_was_sealed_is_repaired_or_makes_the_store_unclean() {
+    for has_replica in [true, false] {
+        let (master, _, disk) = replicas();
+        files(&disk, "/s/index").iter().for_each(|path| disk.remove(path).unwrap());
+        disk.remove(&segment(0)).unwrap();
+        let store = open(&disk);
+        if has_replica {
+            repair(&store, &master);
+        }
+        store.resolve_holes(false).unwrap();
+        assert_eq!((store.begin(), store.is_unclean()), (0, !has_replica));
+        if has_replica {
+            assert_eq!(numbers(&store, "T", 0), Vec::from_iter(0..MESSAGES));
+        }
+    }
+}
+
+#[test]
 fn segment_expired_by_an_older_release_is_not_considered_lost() {
     let (_, _, disk) = replicas();
     // An older release's retention keeps the last index file and ignores the checksum files.
