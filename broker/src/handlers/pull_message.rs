@@ -221,7 +221,14 @@ pub fn respond(
         }
     }
     let was_recreated = || broker.store.was_deleted(&pull.queue.topic);
-    let position = match pull.offset > max as i64 && may_be_confirmed(broker, pull) {
+    let may_exist_elsewhere = match u64::try_from(pull.offset) {
+        Ok(offset) if offset > max => may_be_confirmed(broker, pull),
+        Ok(offset) if offset < min => {
+            responder.may_lack_messages() && !is_deleted_on_master(broker, pull, min)
+        }
+        _ => false,
+    };
+    let position = match may_exist_elsewhere {
         true => Position::End,
         false => decide_position(pull.offset, (min, max), responder, was_recreated),
     };
@@ -237,6 +244,10 @@ pub fn respond(
         Ok(selected) => selected,
         Err(e) => return fail(caller, pull, &ResponseError::failed(e), out),
     };
+    if responder.may_lack_messages() && pull.queue.bounds().0 > pull.offset as u64 {
+        // Retention ran during the selection, which may therefore have skipped messages that the master has.
+        return resume_at(pull.offset as u64, ResponseCode::PULL_RETRY_IMMEDIATELY, out);
+    }
     let lag_bytes = selected.last.map_or(0, |at| broker.store.written().saturating_sub(at));
     let found = reply(lag_bytes > in_memory::bytes(broker), selected.next);
     if entries.is_empty() && allowed.wait && pull.selector.expression.is_some() && selected.next >= max {
@@ -274,8 +285,9 @@ pub fn respond(
             if redirect {
                 return send_to_master(out);
             }
-            // Retention deleted the messages in the meantime. The client continues at the queue's new start.
-            let next = pull.queue.bounds().0.max(pull.offset as u64);
+            // Retention deleted the messages in the meantime. Only a master lets the client skip them.
+            let start = if responder.may_lack_messages() { 0 } else { pull.queue.bounds().0 };
+            let next = start.max(pull.offset as u64);
             return resume_at(next, ResponseCode::PULL_RETRY_IMMEDIATELY, out);
         }
         Err(e) => {
@@ -293,6 +305,14 @@ fn may_be_confirmed(broker: &Broker, pull: &Pull) -> bool {
         .failover
         .as_ref()
         .is_some_and(|failover| !failover.is_open() || pull.offset as u64 <= pull.queue.next())
+}
+
+/// Returns whether a slave knows that its master has no messages before the queue offset `min` either. A slave's log
+/// may begin later than the master's, for example after its disk was full.
+fn is_deleted_on_master(broker: &Broker, pull: &Pull, min: u64) -> bool {
+    // Compare `min` last: an older segment may have been copied back since it was read.
+    broker.role.link().master_begin().is_some_and(|begin| begin >= broker.store.begin())
+        && pull.queue.bounds().0 == min
 }
 
 /// Returns the role in which this broker serves a pull.
@@ -339,7 +359,8 @@ fn reject(caller: &Caller, error: &ResponseError, out: &mut Vec<u8>) -> Outcome 
 enum Position {
     /// At an existing message.
     Inside,
-    /// Directly after the last message, or at 0 in an empty queue. On a slave, anywhere after the last message.
+    /// Directly after the last message, or at 0 in an empty queue. On a slave, also any offset that only its master
+    /// may have.
     End,
     /// Out of range. The client must continue at this offset.
     Moved(u64),

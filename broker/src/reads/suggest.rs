@@ -46,7 +46,7 @@ impl ServingRole {
         matches!(self, ServingRole::Slave { master_is_alive: true, .. })
     }
 
-    /// Returns whether an offset past the end is left uncorrected, because the master may have more messages.
+    /// Returns whether the master may have messages outside this member's queue bounds.
     pub fn may_lack_messages(self) -> bool {
         matches!(self, ServingRole::Slave { .. })
     }

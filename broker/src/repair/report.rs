@@ -133,7 +133,9 @@ impl Repairs {
                 path.display()
             )
         });
-        let lacks = matches!(replica.role.current(), Role::Slave(link) if link.master_begin() < replica.store.begin());
+        // With a fixed master, each member applies its own retention, so their logs may begin at different offsets.
+        let lacks = replica.failover.is_some()
+            && matches!(replica.role.current(), Role::Slave(link) if link.lacks_segments(&replica.store));
         let since = &mut self.state.lock().incomplete_since;
         *since = lacks.then(|| since.unwrap_or_else(Instant::now));
         let incomplete = since.filter(|since| since.elapsed() >= INCOMPLETE_AFTER).map(|_| {

@@ -253,7 +253,7 @@ impl SlaveTask<'_> {
             }
             ended = poll_loop(&master, &joined, &mut self.logger) => ended.into(),
             never = mark_caught_up(self.broker, &joined) => match never {},
-            never = backfill::run(&master) => match never {},
+            never = backfill::run(&master), if self.broker.failover.is_some() => match never {},
             () = moved(self.broker, self.link, &mut changes, Some(target)) => EndReason::Moved,
             () = tls.until_upgradable(&target.address, kind) => EndReason::Moved,
         }

@@ -4,13 +4,15 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use protocol::codes::ResponseCode;
 use testkit::wait::until;
 use tests::connection::Connection;
 use tests::consumer::committed;
 use tests::group::{Group, Setup};
-use tests::ledger::Ledger;
+use tests::ledger::{Ledger, pull};
 use tests::load::Load;
 use tests::reader::Reader;
+use tests::server::Server;
 
 use crate::replication::{CONFIG, QUEUES, TOPIC, assert_has_everything, plan, send};
 
@@ -103,6 +105,44 @@ fn slave_restarted_without_its_master_serves_reads_and_resumes_replication() {
     group.assert_logs_identical();
     assert_has_everything(&ledger, &group.slave().addr());
     assert_eq!(group.logged_warnings(&[]), Vec::<String>::new());
+}
+
+#[test]
+fn slave_moves_a_consumer_only_past_messages_that_its_master_has_deleted_too() {
+    let group = Group::start(&Setup { sync: true, config: CONFIG, ..Setup::default() });
+    let (master, slave) = (&group.master, group.slave());
+    send(&group, &Arc::new(Ledger::default()), 5_000);
+    let delete_first_segment = |broker: &Server| {
+        broker.kill();
+        std::fs::remove_file(broker.store().join("commitlog/00000000000000000000")).unwrap();
+    };
+    let pull_from_slave = || {
+        until("the slave to respond", || {
+            let mut connection = Connection::connect(&slave.addr()).ok()?;
+            // The slave may redirect the first pull to its master, but serves a repeated one itself.
+            let mut pull = || pull(&mut connection, GROUP, TOPIC, 0, 0, 0).ok();
+            let response = pull().and(pull())?;
+            assert!(response.number("minOffset") > 0, "{response:?}");
+            Some((response.code, response.number("nextBeginOffset")))
+        })
+    };
+    let waits = (ResponseCode::PULL_NOT_FOUND, 0);
+
+    delete_first_segment(slave);
+    slave.start_and_wait();
+    group.wait_until_linked();
+    assert_eq!(pull_from_slave(), waits, "the master has the messages");
+    master.kill();
+    assert_eq!(pull_from_slave(), waits, "the master had them at the last contact");
+    slave.kill();
+    slave.start();
+    assert_eq!(pull_from_slave(), waits, "the start of the master's log is unknown");
+
+    delete_first_segment(master);
+    master.start_and_wait();
+    group.wait_until_linked();
+    master.kill();
+    assert_eq!(pull_from_slave().0, ResponseCode::PULL_OFFSET_MOVED);
 }
 
 /// Reads until `enough` distinct messages were seen.

@@ -26,7 +26,8 @@ pub(super) async fn run(master: &MasterContext<'_>) -> Infallible {
     loop {
         sleep(CHECK_INTERVAL).await;
         // Require space for one more segment, or retention would delete this one when the next is created.
-        while let Some(base) = store.begin().checked_sub(size).filter(|base| *base >= link.master_begin())
+        while let Some(base) = store.begin().checked_sub(size)
+            && link.master_begin().is_some_and(|begin| base >= begin)
             && blocking(|| store.has_room(2 * size))
         {
             if let Err(e) = copy(master, base).await {

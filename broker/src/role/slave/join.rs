@@ -152,8 +152,8 @@ pub(super) async fn join(master: &MasterContext<'_>) -> Result<Joined, JoinError
     } else {
         sync_all(broker, link, &client, master.gantry.as_ref(), bounds.end).await?;
     }
+    link.on_master_begin(&broker.store, bounds.begin, elected.is_some());
     if let Some(log) = elected {
-        link.on_master_begin(&broker.store, log.begin);
         let starts = QueueStarts { physical: log.begin, queues: log.starts.clone() };
         blocking(|| broker.store.record_starts(starts)).map_err(disk("record where queues begin"))?;
     }

@@ -109,16 +109,23 @@ impl SlaveLink {
         &self.progress
     }
 
-    /// Returns the start of the elected master's log at the last contact, or `u64::MAX` if there is none.
-    pub fn master_begin(&self) -> u64 {
-        self.master_begin.load(Ordering::Relaxed)
+    /// Returns the start of the master's log at the last contact, or `None` before the first contact.
+    pub fn master_begin(&self) -> Option<u64> {
+        Some(self.master_begin.load(Ordering::Relaxed)).filter(|begin| *begin != u64::MAX)
     }
 
-    /// Records the start of the elected master's log. This replica retains at least as much, regardless of its own
-    /// clock.
-    pub(super) fn on_master_begin(&self, store: &Store, begin: u64) {
+    /// Returns whether the master is known to have older segments than `store`.
+    pub fn lacks_segments(&self, store: &Store) -> bool {
+        self.master_begin().is_some_and(|begin| begin < store.begin())
+    }
+
+    /// Records the start of the master's log. If that master was elected, this replica may succeed it, and so retains
+    /// at least as much, regardless of its own clock.
+    pub(super) fn on_master_begin(&self, store: &Store, begin: u64, is_elected: bool) {
         self.master_begin.store(begin, Ordering::Relaxed);
-        store.set_keep(Keep::From(begin));
+        if is_elected {
+            store.set_keep(Keep::From(begin));
+        }
     }
 
     /// Triggers the slave to re-evaluate its master's address.

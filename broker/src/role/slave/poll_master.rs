@@ -200,9 +200,7 @@ impl<'a> Lag<'a> {
         self.sync.on_report(self.broker.store.written());
         self.sync.on_written(master.end, now);
         self.link.progress().on_master_end(master.end);
-        if self.broker.failover.is_some() {
-            self.link.on_master_begin(&self.broker.store, master.begin);
-        }
+        self.link.on_master_begin(&self.broker.store, master.begin, self.broker.failover.is_some());
         if self.broker.store.written() < master.end {
             self.target_end.get_or_insert(master.end);
         }
