@@ -246,14 +246,22 @@ fn lost_segments(
     let names = disk::list_if_exists(context.disk, &checksums::dir(context.log))?;
     let checksummed =
         Vec::from_iter(names.iter().filter_map(|name| segment::parse_base(name.strip_suffix(".log")?)));
+    // Segments are sealed in order, and retention never deletes an unsealed one.
+    let mut unsealed_from = first;
+    while let Some(base) = unsealed_from.checked_sub(config.segment_bytes)
+        && checksummed.contains(&base)
+        && indexed.last().is_none_or(|sealed| *sealed < base)
+    {
+        unsealed_from = base;
+    }
     for &base in &checksummed {
         let checksums =
             || Checksums::open(context.disk, &checksums::segment_path(context.log, base), base, Create::No);
         // The retention of an older release keeps one index file before the first segment, and leaves all checksums.
-        // If even that index file is missing, its segment was lost before it was sealed.
         let was_retained = || {
-            (indexed.contains(&base) || first - base == config.segment_bytes)
-                && checksummed.iter().all(|older| *older >= base || indexed.contains(older))
+            checksummed
+                .iter()
+                .all(|older| *older > base || indexed.contains(older) || *older >= unsealed_from)
         };
         let is_wanted = base >= first || (context.is_replicated && was_retained());
         if !present.contains(&base) && is_wanted && checksums()?.durable_end()? > 0 {

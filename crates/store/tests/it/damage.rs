@@ -291,10 +291,10 @@ fn a_damaged_body_is_not_served_from_a_block_without_a_checksum() {
 
 #[test]
 fn first_segment_lost_before_it_was_sealed_is_repaired_or_makes_the_store_unclean() {
-    for has_replica in [true, false] {
+    for (lost, has_replica) in [(1, true), (1, false), (2, true), (2, false)] {
         let (master, _, disk) = replicas();
         files(&disk, "/s/index").iter().for_each(|path| disk.remove(path).unwrap());
-        disk.remove(&segment(0)).unwrap();
+        (0..lost).for_each(|i| disk.remove(&segment(i * SEGMENT)).unwrap());
         let store = open(&disk);
         if has_replica {
             repair(&store, &master);
