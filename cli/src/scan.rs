@@ -123,25 +123,22 @@ impl Scan {
             let mut read_endpoints = queue.bounds.read_endpoints.clone();
             let pulled = read_endpoints.call(self.routes.connections(), pull).await?;
             queue.bounds.read_endpoints = read_endpoints;
-            match pulled.status {
-                PullStatus::Messages => {
-                    let RoutedQueue { broker_name, queue_id, .. } = &queue.bounds.queue;
-                    let read = read_records(&pulled.records, broker_name);
-                    if let Some(problem) = read.unreadable {
-                        output::note(&format!("gantry: queue {queue_id} of {broker_name}: {problem}"));
-                    }
-                    let end = queue.bounds.max_offset;
-                    queue.read.extend(read.messages.into_iter().filter(|read| read.queue_offset < end));
+            let RoutedQueue { broker_name, queue_id, .. } = &queue.bounds.queue;
+            let (requested, end) = (queue.next_offset, queue.bounds.max_offset);
+            if pulled.status == PullStatus::Messages {
+                let read = read_records(&pulled.records, broker_name);
+                if let Some(problem) = read.unreadable {
+                    output::note(&format!("gantry: queue {queue_id} of {broker_name}: {problem}"));
                 }
-                // No match before the returned offset. If the offset does not advance, the queue has ended.
-                PullStatus::NothingMatches | PullStatus::OffsetMoved
-                    if pulled.next_offset > queue.next_offset => {}
-                PullStatus::NothingMatches | PullStatus::OffsetMoved | PullStatus::NothingNew => {
-                    queue.next_offset = queue.bounds.max_offset;
-                    continue;
-                }
+                queue.read.extend(read.messages.into_iter().filter(|read| read.queue_offset < end));
+            } else if requested < pulled.min_offset {
+                output::note(&format!(
+                    "gantry: queue {queue_id} of {broker_name}: skipping offsets {requested} to {}; they have expired, \
+                     or only the master has them",
+                    pulled.min_offset - 1
+                ));
             }
-            queue.next_offset = pulled.next_offset;
+            queue.next_offset = pulled.next_scan_offset(requested).unwrap_or(end);
         }
         Ok(())
     }

@@ -76,6 +76,14 @@ pub struct PullResult {
     pub records: Bytes,
 }
 
+impl PullResult {
+    /// Returns where a scan continues after a pull at `requested`, or `None` at the end of the queue. Unlike a consumer,
+    /// a scan does not wait for the master when a slave lacks the oldest messages.
+    pub fn next_scan_offset(&self, requested: i64) -> Option<i64> {
+        Some(self.next_offset.max(self.min_offset)).filter(|next| *next > requested)
+    }
+}
+
 /// One queue of a topic on a broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Queue<'a> {
@@ -309,4 +317,23 @@ async fn offset(client: &Client, code: RequestCode, header: &impl EncodeExt) -> 
     let call = Call { client, code, timeout: TIMEOUT };
     let response = call.send_checked(header, &[]).await?;
     Ok(call.reply::<OffsetReply>(&response)?.offset)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn scan_continues_at_the_first_message_of_a_slave_and_stops_at_the_end() {
+        for (status, requested, next_offset, expected) in [
+            (PullStatus::Messages, 10, 15, Some(15)),
+            (PullStatus::NothingNew, 3, 3, Some(10)),
+            (PullStatus::NothingNew, 20, 20, None),
+            (PullStatus::OffsetMoved, 25, 20, None),
+        ] {
+            let pulled =
+                PullResult { status, next_offset, min_offset: 10, max_offset: 20, records: Bytes::new() };
+            assert_eq!(pulled.next_scan_offset(requested), expected, "{pulled:?}");
+        }
+    }
 }

@@ -165,7 +165,7 @@ impl Reader {
             }
             // Retention may have deleted messages in the meantime.
             cursor.unread.start = cursor.unread.start.max(pulled.min_offset);
-            wanted.start = if pulled.next_offset > wanted.start { pulled.next_offset } else { wanted.end };
+            wanted.start = pulled.next_scan_offset(wanted.start).unwrap_or(wanted.end);
         }
         Ok(())
     }
