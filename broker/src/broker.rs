@@ -197,7 +197,7 @@ impl Broker {
 
     /// Returns the parts that lite topics use.
     pub fn lite_context(&self) -> LiteContext<'_> {
-        LiteContext { catalog: &self.catalog, lite: &self.lite }
+        LiteContext { catalog: &self.catalog, lite: &self.lite, clients: &self.clients }
     }
 
     /// Atomically updates live settings and returns the changes. They are not persisted across restarts.

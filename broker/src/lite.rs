@@ -36,6 +36,7 @@ use parking_lot::{Mutex, MutexGuard};
 use crate::clock::blocking;
 use crate::connection::error::ResponseError;
 use crate::tables::catalog::Catalog;
+use crate::tables::clients::Clients;
 use directory::Directory;
 use group::Groups;
 
@@ -65,6 +66,7 @@ struct State {
 pub struct LiteContext<'a> {
     pub(crate) catalog: &'a Catalog,
     pub(crate) lite: &'a Lite,
+    pub(crate) clients: &'a Clients,
 }
 
 impl Deref for LiteContext<'_> {

@@ -8,7 +8,7 @@
 //! - [`polling`]: long polling; [`waiters`]: the table of suspended pops; [`maintenance`]: the background task
 //! - [`ack`]: acknowledgements and changes of the invisible time; [`revive`]: redelivery of expired messages
 //! - [`modes`]: pull or POP per group; [`assignment`]: queue assignment; [`priority`]: message priorities
-//! - [`config`]: settings; `takeover`: import of a Java master's state
+//! - [`group_start`]: where a new group starts; [`config`]: settings; `takeover`: import of a Java master's state
 //!
 //! Locks are taken in this order: the journal of checkpoints, one subscription, anything outside this module.
 
@@ -17,6 +17,7 @@ pub mod assignment;
 mod checkpoint;
 mod choose;
 pub mod config;
+pub mod group_start;
 pub mod maintenance;
 pub mod modes;
 pub mod polling;

@@ -21,7 +21,7 @@ use crate::handlers::{
 };
 use crate::lite;
 use crate::name_servers::after_registration;
-use crate::pop::{self, ack, assignment, modes, polling, pop_message};
+use crate::pop::{self, ack, assignment, group_start, modes, polling, pop_message};
 use crate::transactions::{listing, resume};
 
 /// Runs the handler for a request.
@@ -65,6 +65,11 @@ pub fn dispatch(
             lite::subscribe::control(&broker.lite_context(), peer, &decode_body(raw_body)?)?
         }
         RequestCode::POP_LITE_MESSAGE => lite::pop::pop(decode(frame)?)?,
+        RequestCode::NOTIFICATION
+            if frame.header.ext.get("isLiteConsumer").is_some_and(|is| is == "true") =>
+        {
+            lite::pop::notification(&decode(frame)?, &frame.header.ext.get("clientId").unwrap_or_default())?
+        }
         RequestCode::ACK_MESSAGE if names_lite_topic(frame) => {
             lite::ack::ack(&broker.lite_context(), &decode(frame)?)?
         }
@@ -113,6 +118,9 @@ pub fn dispatch(
         RequestCode::POLLING_INFO => {
             HandlerResult::fields(polling::info(&broker.pop_context(), &decode(frame)?)?)
         }
+        RequestCode::START_POP_GROUP => {
+            HandlerResult::fields(group_start::start(&broker.pop_context(), &decode(frame)?, now_ms())?)
+        }
         RequestCode::POP_ROLLBACK => return Err(pop::rollback_error()),
         RequestCode::QUERY_ASSIGNMENT => assignment::query(decode_body(raw_body)?),
         RequestCode::SET_MESSAGE_REQUEST_MODE => {
@@ -128,6 +136,11 @@ pub fn dispatch(
         RequestCode::PROXIED_CLIENTS => {
             clients::proxied(broker, peer, &decode_body(raw_body)?)?;
             HandlerResult::success()
+        }
+        RequestCode::CLIENT_PRESENCE => {
+            let report = decode_body(raw_body)?;
+            let merged = broker.clients.presence.lock().exchange(report, std::time::Instant::now());
+            HandlerResult::body(&merged)
         }
         RequestCode::UNREGISTER_CLIENT => {
             clients::unregister(broker, peer, &UnregisterClient::read(&frame.header.ext, raw_body)?);
@@ -337,6 +350,7 @@ pub(crate) fn check_on_slave(code: RequestCode) -> Result<(), ResponseError> {
         | RequestCode::PEEK_MESSAGE
         | RequestCode::NOTIFICATION
         | RequestCode::POLLING_INFO
+        | RequestCode::START_POP_GROUP
         | RequestCode::SET_MESSAGE_REQUEST_MODE => Err(pop::master_only_error()),
         RequestCode::END_TRANSACTION => {
             Err(ResponseError::new(ResponseCode::SLAVE_NOT_AVAILABLE, "transactions are ended by the master"))

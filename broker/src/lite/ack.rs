@@ -12,10 +12,15 @@ use crate::pop::queue_state::{InvalidHandle, QueueState};
 
 /// Acknowledges a message. Idempotent, because clients retry.
 pub fn ack(context: &LiteContext<'_>, request: &AckMessage<'_>) -> Result<HandlerResult, ResponseError> {
-    update(context, request, |queue_state, offset, popped_ms| match queue_state.ack(offset, popped_ms) {
-        Ok(_) | Err(InvalidHandle::Done) => Ok(HandlerResult::success()),
-        Err(error) => Err(error),
-    })
+    update(
+        context,
+        request,
+        ResponseCode::MESSAGE_ILLEGAL,
+        |queue_state, offset, popped_ms| match queue_state.ack(offset, popped_ms) {
+            Ok(_) | Err(InvalidHandle::Done) => Ok(HandlerResult::success()),
+            Err(error) => Err(error),
+        },
+    )
 }
 
 /// Sets when a message becomes visible again.
@@ -24,8 +29,10 @@ pub fn change(
     request: &AckMessage<'_>,
     to: &ChangeInvisibleTime,
 ) -> Result<ChangeInvisibleTimeReply, ResponseError> {
-    update(context, request, |queue_state, offset, popped_ms| {
-        let inflight = queue_state.change(offset, popped_ms, now_ms(), to.invisible_time, to.suspend)?;
+    // A proxy stops renewing on NO_MESSAGE, as for any other topic.
+    let invalid = if to.renew { ResponseCode::NO_MESSAGE } else { ResponseCode::MESSAGE_ILLEGAL };
+    update(context, request, invalid, |queue_state, offset, popped_ms| {
+        let inflight = queue_state.change(offset, popped_ms, now_ms(), to)?;
         let (pop_time, invisible_time) = (inflight.popped_ms, inflight.until_ms - inflight.popped_ms);
         Ok(ChangeInvisibleTimeReply { pop_time, invisible_time, revive_qid: ORDERLY })
     })
@@ -36,6 +43,7 @@ pub fn change(
 fn update<T>(
     context: &LiteContext<'_>,
     request: &AckMessage<'_>,
+    invalid_handle: ResponseCode,
     work: impl FnOnce(&mut QueueState, u64, i64) -> Result<T, InvalidHandle>,
 ) -> Result<T, ResponseError> {
     let (name, client_offset) = (request.lite_topic.as_deref().unwrap_or_default(), request.offset);
@@ -61,8 +69,7 @@ fn update<T>(
             |queue_state: &QueueState| queue_state.invisible().map(|(_, inflight)| inflight.until_ms).max();
         let before = visible_at(queue_state);
         let response = work(queue_state, topic.base + client_offset as u64, handle.popped_ms);
-        let response = response
-            .map_err(|_| reject(ResponseCode::MESSAGE_ILLEGAL, "is not in flight under this handle"))?;
+        let response = response.map_err(|_| reject(invalid_handle, "is not in flight under this handle"))?;
         offsets::commit(context, &config.group_name, topic, queue_state.committed());
         let after = visible_at(queue_state);
         if after.is_none() {

@@ -1,4 +1,5 @@
-//! POP_LITE_MESSAGE (200070): validation, long polling and the response. Messages are selected in `delivery.rs`.
+//! POP_LITE_MESSAGE (200070) and the NOTIFICATION of a lite consumer: validation, long polling and the response.
+//! Messages are selected in `delivery.rs`.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -8,7 +9,7 @@ use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::perm;
 use protocol::codes::ResponseCode;
 use protocol::pop::{MAX_MESSAGES, ORDERLY};
-use protocol::requests::{PopLiteMessage, PopMessageReply};
+use protocol::requests::{NotificationReply, PeekMessage, PopLiteMessage, PopMessageReply};
 use remoting::Reply;
 use store::Queue;
 use tokio::task::JoinSet;
@@ -37,11 +38,27 @@ pub fn pop(mut request: PopLiteMessage) -> Result<HandlerResult, ResponseError> 
     checks::id("clientId", &request.client_id)?;
     request.attempt_id.take_if(|id| id.is_empty());
     request.attempt_id.iter().try_for_each(|id| checks::id("attemptId", id))?;
-    Ok(HandlerResult::suspend(Pop { request, suspension: None, is_admitted: false }))
+    Ok(HandlerResult::suspend(Pop { request, is_notification: false, suspension: None, is_admitted: false }))
+}
+
+/// Returns a long poll that completes as soon as a pop of this client would return messages.
+pub fn notification(r: &PeekMessage<'_>, client_id: &str) -> Result<HandlerResult, ResponseError> {
+    checks::id("clientId", client_id)?;
+    let request = PopLiteMessage {
+        client_id: client_id.to_owned(),
+        consumer_group: r.consumer_group.to_string(),
+        topic: r.topic.to_string(),
+        max_msg_num: 1,
+        invisible_time: 0,
+        poll_time: r.poll_time,
+        attempt_id: None,
+    };
+    Ok(HandlerResult::suspend(Pop { request, is_notification: true, suspension: None, is_admitted: false }))
 }
 
 struct Pop {
     request: PopLiteMessage,
+    is_notification: bool,
     suspension: Option<Suspension>,
     /// Whether the last attempt to suspend it was within the limit.
     is_admitted: bool,
@@ -81,6 +98,12 @@ impl LongPoll for Pop {
             return Ok(response);
         }
         let has_waited = self.is_admitted || self.timeout().is_zero();
+        if self.is_notification {
+            return Ok(HandlerResult::fields(NotificationReply {
+                has_msg: false,
+                polling_full: !has_waited,
+            }));
+        }
         let mut reply = Reply::default();
         reply.code = if has_waited { ResponseCode::POLLING_TIMEOUT } else { ResponseCode::POLLING_FULL };
         reply.set_ext(self.fields(now_ms(), &[]));
@@ -109,6 +132,9 @@ impl Pop {
                 suspension.wait_for(context, blocked);
             }
             return Ok(None);
+        }
+        if self.is_notification {
+            return Ok(Some(HandlerResult::fields(NotificationReply { has_msg: true, polling_full: false })));
         }
         blocking(|| delivery::read(context, &mut batches))?;
         let (body, attempts) = with_state(context, |state| {

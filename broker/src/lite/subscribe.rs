@@ -39,7 +39,7 @@ pub fn control(
         with_state(context, |State { directory, groups }| {
             let change = admit(context, groups, &config, entry, action)?;
             let group = groups.get(&config);
-            apply(directory, group, peer, entry, action, &change);
+            apply(context, directory, group, peer, entry, action, &change);
             for (name, option) in decide_seeks(&config, entry, &change) {
                 seek(context, directory, group, entry, name, option);
             }
@@ -84,6 +84,7 @@ fn admit(
 }
 
 fn apply(
+    context: &LiteContext<'_>,
     directory: &Directory,
     group: &mut Group,
     peer: &Peer,
@@ -104,9 +105,9 @@ fn apply(
     (client.mailbox, client.renewed_ms) = (peer.mailbox.clone(), now_ms());
     for (other_client, name) in &change.evicted {
         group.unsubscribe(other_client, name);
-        notify(group, &entry.group, other_client, name);
+        notify(context, group, &entry.group, other_client, name);
     }
-    change.denied.iter().for_each(|name| notify(group, &entry.group, &id, name));
+    change.denied.iter().for_each(|name| notify(context, group, &entry.group, &id, name));
     change.added.iter().for_each(|name| group.subscriptions.add(&id, name));
     let inbox = group.inbox(&id);
     inbox.pending.extend(change.added.iter().cloned());
@@ -115,7 +116,7 @@ fn apply(
 
 /// Notifies a client that it is not subscribed to a lite topic. If the notification is lost, the client's next renewal
 /// triggers another.
-fn notify(group: &Group, group_name: &str, id: &str, name: &str) {
+fn notify(context: &LiteContext<'_>, group: &Group, group_name: &str, id: &str, name: &str) {
     let Some(client) = group.clients.get(id) else { return };
     let header = NotifyUnsubscribeLite {
         lite_topic: name.into(),
@@ -123,7 +124,11 @@ fn notify(group: &Group, group_name: &str, id: &str, name: &str) {
         client_id: id.into(),
     };
     let head = CommandHead::request(Serialization::Json, RequestCode::NOTIFY_UNSUBSCRIBE_LITE.0, 0).oneway();
-    client.mailbox.send(|out| frame::encode(out, &head, &header, b""));
+    let encode = |out: &mut Vec<u8>| frame::encode(out, &head, &header, b"");
+    // A gRPC client may have subscribed through another proxy than the one that has its telemetry stream.
+    if context.clients.send_to_consumer(group_name, id, encode).is_none() {
+        client.mailbox.send(encode);
+    }
 }
 
 /// Returns the lite topics whose consumer offset must be reset, each with its target.

@@ -61,8 +61,7 @@ pub fn change(
     let (handle, subscription) = find(context, r)?;
     let mut state = subscription.lock();
     let slot = state.slots.get_mut(&(r.queue_id as u32)).ok_or_else(|| not_in_flight(r))?;
-    let changed =
-        slot.queue_state.change(r.offset as u64, handle.popped_ms, now_ms, to.invisible_time, to.suspend);
+    let changed = slot.queue_state.change(r.offset as u64, handle.popped_ms, now_ms, to);
     let inflight = changed.map_err(|_| not_in_flight(r))?;
     slot.due_ms = slot.due_ms.min(inflight.until_ms);
     let invisible_time = inflight.until_ms - inflight.popped_ms;

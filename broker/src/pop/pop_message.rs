@@ -10,14 +10,14 @@ use protocol::codes::ResponseCode;
 use protocol::message::{self, Decoded, Record};
 use protocol::pop::{MAX_MESSAGES, Source};
 use protocol::properties::{self, names};
-use protocol::requests::{POP_FROM_FIRST, PeekMessage, PopMessage};
+use protocol::requests::{POP_AFTER_START, POP_FROM_FIRST, PeekMessage, PopMessage};
 use store::{Entry, Queue};
 
 use super::choose::decide_order;
 use super::queue_state::{Offer, PopParams};
 use super::response::{PopResponse, RawRecord};
 use super::state::PopState;
-use super::subscription::{Slot, Subscription};
+use super::subscription::{Slot, Start, Subscription};
 use super::{PopContext, priority};
 use crate::clock::blocking;
 use crate::connection::error::ResponseError;
@@ -46,7 +46,7 @@ pub struct PopRequest {
     pub(super) is_pop: bool,
     max_messages: usize,
     invisible_ms: i64,
-    from_first: bool,
+    start: Start,
     attempt_id: Option<String>,
 }
 
@@ -100,7 +100,12 @@ impl PopRequest {
             is_pop: true,
             max_messages: r.max_msg_nums.max(1) as usize,
             invisible_ms: r.invisible_time.max(0),
-            from_first: r.init_mode == POP_FROM_FIRST || Source::of(&r.topic) != Source::Topic,
+            start: match r.init_mode {
+                _ if Source::of(&r.topic) != Source::Topic => Start::First,
+                POP_FROM_FIRST => Start::First,
+                POP_AFTER_START => Start::Deferred,
+                _ => Start::NearEnd,
+            },
             attempt_id: r.attempt_id.as_deref().filter(|id| !id.is_empty()).map(str::to_owned),
         })
     }
@@ -186,11 +191,8 @@ impl PopRequest {
             true => pop_state.get_or_create(name, group),
             false => pop_state.get(name, group).unwrap_or_else(|| Arc::new(Subscription::new(name, group))),
         };
-        let from_first = self.from_first || *name != self.topic;
-        if subscription
-            .fill(catalog, topic.read_queue_nums as u32, from_first)
-            .map_err(ResponseError::failed)?
-        {
+        let start = if *name == self.topic { self.start } else { Start::First };
+        if subscription.fill(catalog, topic.read_queue_nums as u32, start)? {
             // Persist the start offsets: choosing them again after a crash would skip the messages sent in between.
             blocking(|| pop_state.save_early(catalog, &subscription));
         }

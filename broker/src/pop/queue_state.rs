@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use protocol::requests::ChangeInvisibleTime;
 use serde::{Deserialize, Serialize};
 use store::time::is_future;
 
@@ -197,20 +198,27 @@ impl QueueState {
     }
 
     /// Sets the invisible time, counted from `now_ms`, and returns the updated entry. As in Java, this invalidates the
-    /// old handle, except in an orderly batch.
+    /// old handle, except in an orderly batch or a renewal.
     pub fn change(
         &mut self,
         offset: u64,
         popped_ms: i64,
         now_ms: i64,
-        invisible_ms: i64,
-        suspended: bool,
+        to: &ChangeInvisibleTime,
     ) -> Result<InFlight, InvalidHandle> {
         let old = self.find(offset, popped_ms)?;
-        let popped_ms = if old.orderly { popped_ms } else { now_ms.max(popped_ms + 1) };
+        let (invisible_ms, suspended) = (to.invisible_time, to.suspend);
+        if to.renew && old.orderly && old.changed {
+            // The consumer has chosen its own time through another proxy, which must not be overwritten.
+            return Err(InvalidHandle::Superseded);
+        }
+        if to.renew && (invisible_ms <= 0 || now_ms.saturating_add(invisible_ms) <= old.until_ms) {
+            return Ok(old);
+        }
+        let popped_ms = if old.orderly || to.renew { popped_ms } else { now_ms.max(popped_ms + 1) };
         let until_ms = now_ms.max(popped_ms).saturating_add(invisible_ms).max(popped_ms + 1);
         let from_ms = (now_ms > popped_ms).then_some(now_ms);
-        let inflight = InFlight { popped_ms, until_ms, from_ms, changed: true, suspended, ..old };
+        let inflight = InFlight { popped_ms, until_ms, from_ms, changed: !to.renew, suspended, ..old };
         self.set(offset, Some(inflight));
         Ok(inflight)
     }

@@ -1,6 +1,6 @@
 //! All POP state of one role generation: loaded from the log at its start and checkpointed as it changes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering::Relaxed};
@@ -12,8 +12,12 @@ use tracing::warn;
 use super::checkpoint::{Journal, Row};
 use super::subscription::{Slot, Subscription, start_at};
 use super::waiters::Polling;
+use crate::clock::now_ms;
 use crate::tables::catalog::Catalog;
 use crate::tables::offsets;
+
+/// Maximum number of remembered group deletions.
+const MAX_DELETIONS: usize = 1024;
 
 /// The POP state of a master.
 pub struct PopState {
@@ -22,6 +26,8 @@ pub struct PopState {
     subscriptions: RwLock<BTreeMap<String, Arc<Subscription>>>,
     journal: Mutex<Journal>,
     in_flight: AtomicUsize,
+    /// The groups whose offsets were deleted, and when. Newest first.
+    deletions: Mutex<VecDeque<(String, i64)>>,
     /// The period in which [`super::revive::round`] last checked the timestamps of all in-flight messages.
     pub(super) times_checked: AtomicI64,
 }
@@ -73,6 +79,7 @@ impl PopState {
             subscriptions: RwLock::default(),
             journal: Mutex::new(journal),
             in_flight: 0.into(),
+            deletions: Mutex::default(),
             times_checked: 0.into(),
         };
         for ((topic, group, id), mut queue_state) in saved {
@@ -131,6 +138,11 @@ impl PopState {
         change: impl FnOnce(io::Result<()>) -> T,
     ) -> T {
         let mut journal = self.journal.lock();
+        if let Scope::Group(group) = scope {
+            let mut deletions = self.deletions.lock();
+            deletions.push_front((group.to_owned(), now_ms()));
+            deletions.truncate(MAX_DELETIONS);
+        }
         let mut affected = self.all();
         affected.retain(|subscription| scope.covers(subscription));
         for subscription in &affected {
@@ -143,6 +155,11 @@ impl PopState {
             change(self.write(catalog, &mut journal, affected.clone()).map(|()| catalog.store.flush_now()));
         affected.iter().for_each(|subscription| polling.wake(subscription.origin(), &subscription.group));
         changed
+    }
+
+    /// Returns when a group's offsets were last deleted in this role generation.
+    pub(super) fn deleted_ms(&self, group: &str) -> Option<i64> {
+        self.deletions.lock().iter().find(|(deleted, _)| deleted == group).map(|(_, at_ms)| *at_ms)
     }
 
     fn write(

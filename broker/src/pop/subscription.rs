@@ -5,16 +5,17 @@
 //! changes an offset, the table wins and the POP state restarts from there.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
+use protocol::codes::ResponseCode;
 use store::Queue;
 
 use super::checkpoint::{Change, Row};
 use super::queue_state::QueueState;
 use crate::clock::blocking;
+use crate::connection::error::ResponseError;
 use crate::reads::in_memory;
 use crate::tables::catalog::Catalog;
 use crate::tables::offsets::{self, Queues};
@@ -38,6 +39,22 @@ pub struct State {
     pub turn: usize,
     /// Queues whose state was dropped since the last checkpoint.
     removed: BTreeSet<u32>,
+    /// When the group was started on this master, and how many milliseconds before that its start lies. Not persisted.
+    started: Option<(Instant, i64)>,
+}
+
+/// Where a group starts that is new to a topic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Start {
+    First,
+    NearEnd,
+    /// Near the end, but not after the first message that was stored since `start_ms`.
+    Since {
+        start_ms: i64,
+        now_ms: i64,
+    },
+    /// Nowhere yet: the request is rejected, so that the proxy starts the group on all masters.
+    Deferred,
 }
 
 /// A queue with its POP state and consumer offset bookkeeping.
@@ -99,13 +116,33 @@ impl Subscription {
         protocol::pop::origin(&self.topic, &self.group).unwrap_or(&self.topic)
     }
 
+    /// Returns how long ago the group started: `None` if it is new to the topic, `i64::MAX` if that is not known.
+    pub fn age_ms(&self, catalog: &Catalog) -> Option<i64> {
+        let state = self.reconciled(catalog);
+        let age = |(at, before_ms): (Instant, i64)| before_ms.saturating_add(at.elapsed().as_millis() as i64);
+        (!self.is_new(catalog, &state)).then(|| state.started.map_or(i64::MAX, age))
+    }
+
+    fn is_new(&self, catalog: &Catalog, state: &State) -> bool {
+        state.slots.is_empty() && catalog.offsets.of(&self.group, &self.topic).is_empty()
+    }
+
     /// Creates missing state for the first `queues` queues. Returns true if the group is new to the topic and starts
     /// near its end.
-    pub fn fill(&self, catalog: &Catalog, queues: u32, from_first: bool) -> io::Result<bool> {
+    pub fn fill(&self, catalog: &Catalog, queues: u32, start: Start) -> Result<bool, ResponseError> {
         let mut state = self.reconciled(catalog);
         // Queues that are added later are read from their start, or the messages before the next pop would be skipped.
-        let near_end =
-            !from_first && state.slots.is_empty() && catalog.offsets.of(&self.group, &self.topic).is_empty();
+        let start = if start != Start::First && self.is_new(catalog, &state) { start } else { Start::First };
+        match start {
+            Start::First => {}
+            Start::NearEnd => state.started = Some((Instant::now(), 0)),
+            Start::Since { start_ms, now_ms } => state.started = Some((Instant::now(), now_ms - start_ms)),
+            Start::Deferred => {
+                let remark =
+                    format!("group[{}] is new to topic[{}], send START_POP_GROUP", self.group, self.topic);
+                return Err(ResponseError::new(ResponseCode::QUERY_NOT_FOUND, remark));
+            }
+        }
         let missing: Vec<u32> = (0..queues).filter(|id| !state.slots.contains_key(id)).collect();
         crate::tables::limits::check_offsets(
             catalog,
@@ -113,13 +150,18 @@ impl Subscription {
             &self.topic,
             missing.iter().map(|id| *id as i32),
         )
-        .map_err(|error| io::Error::other(error.remark))?;
+        .map_err(|error| ResponseError::failed(error.remark))?;
         for queue in missing.into_iter().filter_map(|id| catalog.store.queue_or_create(&self.topic, id)) {
             let published = catalog.offsets.get(&self.group, &self.topic, queue.id as i32);
-            let start = if near_end { start_near_end(catalog, &queue)? } else { start_at(&queue, published) };
-            state.slots.insert(queue.id, Slot::new(queue, QueueState::new(start), published));
+            let offset = match start {
+                Start::First | Start::Deferred => start_at(&queue, published),
+                Start::NearEnd => start_near_end(catalog, &queue)?,
+                Start::Since { start_ms, .. } => start_near_end(catalog, &queue)?
+                    .min(blocking(|| catalog.store.offset_at_or_after(&queue, start_ms))?),
+            };
+            state.slots.insert(queue.id, Slot::new(queue, QueueState::new(offset), published));
         }
-        Ok(near_end)
+        Ok(start != Start::First)
     }
 
     /// Advances the consumer offsets, given the physical offset up to which the log is durable.
@@ -165,8 +207,8 @@ pub fn start_at(queue: &Queue, offset: Option<i64>) -> u64 {
 
 /// Returns the start offset of a new group. As in Java, that is the first message while it is still in memory, and
 /// otherwise the last.
-fn start_near_end(catalog: &Catalog, queue: &Queue) -> io::Result<u64> {
+fn start_near_end(catalog: &Catalog, queue: &Queue) -> Result<u64, ResponseError> {
     let (min, max) = queue.bounds();
-    let is_in_memory = in_memory::has_first_message(catalog, queue)?;
+    let is_in_memory = in_memory::has_first_message(catalog, queue).map_err(ResponseError::failed)?;
     Ok(if min == 0 && is_in_memory { 0 } else { max.saturating_sub(1).max(min) })
 }

@@ -2,6 +2,7 @@
 //! closes or its heartbeats stop. Consumers are notified of every change in their group. See "Heartbeats" in
 //! docs/protocol.md.
 
+mod presence;
 mod proxied;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -27,6 +28,8 @@ pub struct Clients {
     inner: Mutex<Inner>,
     /// Lock order: this one before `inner`.
     proxied: Mutex<proxied::Proxied>,
+    /// What the proxies observe of their clients.
+    pub presence: Mutex<presence::PresenceTable>,
 }
 
 #[derive(Default)]

@@ -31,6 +31,7 @@ pub mod lock;
 pub mod message_queue;
 pub mod offsets;
 pub mod open_transactions;
+pub mod presence;
 pub mod proxied;
 pub mod register_broker;
 pub mod replicas_info;

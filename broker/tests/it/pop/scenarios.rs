@@ -2,13 +2,13 @@
 
 use broker::handlers::admin::offsets::consume_stats;
 use broker::pop::pop_message::PopRequest;
-use broker::pop::{ack, modes};
+use broker::pop::{ack, group_start, modes};
 use broker::tables::cascade::DeleteOffsets;
 use protocol::bodies::assignment::{MessageRequestMode, SetMessageRequestMode};
 use protocol::bodies::batch_ack::{BatchAck, BatchAcks};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::codes::ResponseCode;
-use protocol::requests::{GetConsumeStats, PopMessage};
+use protocol::requests::{GetConsumeStats, POP_AFTER_START, PopMessage, StartPopGroup};
 use store::disk::faulty::Fault;
 
 use crate::pop::fixture::{Fixture, INVISIBLE_MS, request};
@@ -262,4 +262,47 @@ fn a_message_popped_under_a_clock_that_was_ahead_returns_after_its_invisible_tim
         fixture.advance(1);
         assert_eq!(fixture.pop_ids(&pop), [(1, 1)], "orderly: {order}, restarted: {is_restarted}");
     }
+}
+
+#[test]
+fn a_renewal_keeps_the_handle_across_a_restart_and_never_overrides_the_consumer() {
+    for order in [false, true] {
+        let (mut fixture, pop) = (Fixture::new(&[]), PopMessage { order, ..request("G") });
+        fixture.fill(0..2);
+        let got = fixture.pop(&pop);
+        fixture.advance(INVISIBLE_MS - 1);
+        let until_ms = Some(fixture.now + INVISIBLE_MS);
+        assert_eq!([INVISIBLE_MS, 5, 0].map(|ms| fixture.renew(&got[0], ms)), [until_ms; 3]);
+        fixture.change(&got[1], INVISIBLE_MS, false).unwrap();
+        assert_eq!(fixture.renew(&got[1], 2 * INVISIBLE_MS), None);
+        assert!(fixture.save());
+        let mut fixture = fixture.restart(None);
+        fixture.advance(INVISIBLE_MS - 1);
+        assert_eq!((fixture.pop_ids(&pop), fixture.ack(&got[0])), (vec![], Ok(())));
+    }
+}
+
+#[test]
+fn a_group_starts_once_and_not_before_its_last_deletion() {
+    const HOUR_MS: i64 = 3_600_000;
+    let age = |fixture: &Fixture, ago_ms: Option<i64>| {
+        let now_ms = broker::clock::now_ms();
+        let start_time = ago_ms.map(|ago_ms| now_ms - ago_ms);
+        let r = StartPopGroup { consumer_group: "G".into(), topic: "T".into(), start_time };
+        group_start::start(&fixture.broker.pop_context(), &r, now_ms).unwrap().age
+    };
+    let hours = |fixture: &Fixture, ago_ms| age(fixture, ago_ms).map(|ms| ms / HOUR_MS);
+    let (fixture, pop) = (Fixture::new(&[]), PopMessage { init_mode: POP_AFTER_START, ..request("G") });
+    let context = fixture.broker.pop_context();
+    let rejected = PopRequest::from_pop(&context, &pop).unwrap().pass(&context, fixture.now);
+    assert_eq!(rejected.err().map(|error| error.code), Some(ResponseCode::QUERY_NOT_FOUND));
+    assert_eq!(
+        [None, Some(HOUR_MS), Some(0)].map(|ago_ms| hours(&fixture, ago_ms)),
+        [None, Some(1), Some(1)]
+    );
+
+    let fixture = fixture.restart(None);
+    assert_eq!(age(&fixture, None), Some(i64::MAX));
+    fixture.broker.delete_group("G", DeleteOffsets::Yes).unwrap();
+    assert_eq!([None, Some(HOUR_MS)].map(|ago_ms| hours(&fixture, ago_ms)), [None, Some(0)]);
 }

@@ -6,6 +6,8 @@ use super::headers;
 
 /// `init_mode`: a new group starts at the first message. With any other value it starts near the end.
 pub const POP_FROM_FIRST: i32 = 0;
+/// `init_mode`, a Gantry extension: a new group gets QUERY_NOT_FOUND until a [`StartPopGroup`] has started it.
+pub const POP_AFTER_START: i32 = 100;
 
 headers! {
     /// Pops messages, which become invisible to the rest of the group for `invisible_time`.
@@ -77,6 +79,8 @@ headers! {
         invisible_time: i64 = "invisibleTime",
         /// Whether this delivery is left out of `reconsumeTimes`.
         suspend: bool = "suspend" or false,
+        /// A Gantry extension: only extend the invisible time, and keep the receipt handle valid.
+        renew: bool = "renew" or false,
     }
 
     /// The response to CHANGE_MESSAGE_INVISIBLETIME, from which the client builds the new handle.
@@ -119,6 +123,24 @@ headers! {
         has_msg: bool = "hasMsg",
         /// Whether the request was not suspended because the long polling limit was reached.
         polling_full: bool = "pollingFull" or false,
+    }
+
+    /// START_POP_GROUP (19042), a Gantry extension: queries or sets when a group began to consume a topic.
+    StartPopGroup<'a> {
+        /// Consumer group.
+        consumer_group: Cow<'a, str> = "consumerGroup",
+        /// Topic.
+        topic: Cow<'a, str> = "topic",
+        /// A new group gets all messages stored since this time, in Unix ms by the broker's clock. Absent in a query.
+        start_time: Option<i64> = "startTime",
+    }
+
+    /// The response to START_POP_GROUP.
+    StartPopGroupReply {
+        /// The broker's clock, in Unix ms.
+        broker_time: i64 = "brokerTime",
+        /// How long ago the group started, ms. Absent if it is new; `i64::MAX` if the broker no longer knows.
+        age: Option<i64> = "age",
     }
 
     /// The response to POLLING_INFO.

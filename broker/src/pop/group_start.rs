@@ -1,0 +1,30 @@
+//! START_POP_GROUP (19042): lets a proxy start a new group at the same moment on all masters of a topic. If each master
+//! chose when its first pop arrived, it would skip the messages sent since the group's first receive.
+
+use protocol::requests::{StartPopGroup, StartPopGroupReply};
+
+use super::PopContext;
+use super::subscription::Start;
+use crate::clock::blocking;
+use crate::connection::error::ResponseError;
+use crate::reads::checks::{find_consumer_group, find_topic};
+
+/// Starts the group if it is new to the topic and the request has a time. Returns how long ago the group started.
+pub fn start(
+    context: &PopContext<'_>,
+    r: &StartPopGroup<'_>,
+    now_ms: i64,
+) -> Result<StartPopGroupReply, ResponseError> {
+    let (pop_state, topic) = (context.pop.state(context)?, find_topic(context, &r.topic)?);
+    let subscription = pop_state.get_or_create(&r.topic, &r.consumer_group);
+    if let Some(start_ms) = r.start_time {
+        find_consumer_group(context, &r.consumer_group, &r.topic)?;
+        // A group is deleted on one master after another. Its running consumers must not bring back the old start from
+        // the remaining masters, which would deliver all messages again.
+        let start_ms = start_ms.max(pop_state.deleted_ms(&r.consumer_group).unwrap_or(0));
+        if subscription.fill(context, topic.read_queue_nums as u32, Start::Since { start_ms, now_ms })? {
+            blocking(|| pop_state.save_early(context, &subscription));
+        }
+    }
+    Ok(StartPopGroupReply { broker_time: now_ms, age: subscription.age_ms(context) })
+}
