@@ -74,7 +74,7 @@ async fn handshake(
         gateway.counters(protocol).record_rejection("tls", format_args!("{addr}: {rejected}"));
         io::ErrorKind::PermissionDenied
     })?;
-    let bytes = gateway.bytes.for_connection();
+    let bytes = gateway.bytes.for_client();
     let peer = Peer { gateway: gateway.clone(), protocol, addr, source, kind: socket.kind(), bytes };
     Ok((socket, peer))
 }

@@ -46,6 +46,9 @@ enum Scenario {
     Direct { seconds: u64 },
     /// Keeps receives waiting on the empty topic Idle, 500 per connection and group, and sends over the same connections.
     Wait { receives: usize, seconds: u64 },
+    /// Measures the time from the start of a send to the topic Wake until a waiting receive has the message. The sends
+    /// go to all queues in turn.
+    Wake { messages: u64 },
     /// Sends to and receives from the topic Ledger until standard input ends; fails if a message is lost or a receive fails.
     Ledger,
 }
@@ -60,6 +63,7 @@ async fn main() -> Result<()> {
         }
         Scenario::Direct { seconds } => direct(&endpoint, pid, seconds).await?,
         Scenario::Wait { receives, seconds } => wait(&endpoint, pid, receives, seconds).await?,
+        Scenario::Wake { messages } => wake(&endpoint, messages).await?,
         Scenario::Ledger => ledger(&endpoint).await?,
     };
     println!("{report}");
@@ -153,6 +157,27 @@ async fn wait(endpoint: &str, pid: u32, receives: usize, seconds: u64) -> Result
     report
 }
 
+async fn wake(endpoint: &str, messages: u64) -> Result<Value> {
+    let (channel, mut times) = (Channel::connect(endpoint, "wake").await?, Vec::new());
+    for number in 0..messages {
+        let sent = async {
+            // Lets the receive find all masters empty.
+            sleep(Duration::from_millis(20)).await;
+            let started = Instant::now();
+            send(&channel, "Wake", number).await.map(|()| started)
+        };
+        let (received, started) = tokio::try_join!(receive(&channel, "Wake", "Wake"), sent)?;
+        times.push(started.elapsed().as_micros() as u64);
+        ensure!(received.len() == 1, "message {number}: the receive returned {} messages", received.len());
+        ensure!(ack(&channel, "Wake", received).await?, "message {number} was not acknowledged");
+    }
+    times.sort_unstable();
+    let percentile = |percent: usize| times.get(times.len() * percent / 100);
+    Ok(
+        json!({"messages": messages, "p50_us": percentile(50), "p99_us": percentile(99), "max_us": times.last()}),
+    )
+}
+
 #[derive(Default)]
 struct Ledger {
     acknowledged: Vec<u64>,
@@ -224,23 +249,29 @@ async fn consume(channel: Channel, ledger: Arc<Mutex<Ledger>>) {
 }
 
 async fn consume_once(channel: &Channel, ledger: &Mutex<Ledger>) -> Result<()> {
-    let mut entries = Vec::new();
-    for system in receive(channel, "Ledger", "Ledger").await? {
+    let received = receive(channel, "Ledger", "Ledger").await?;
+    for system in &received {
         let mut ledger = ledger.lock();
         ledger.repeats += u64::from(!ledger.received.insert(system.message_id.parse()?));
-        entries.push(AckMessageEntry {
-            receipt_handle: system.receipt_handle().into(),
-            message_id: system.message_id,
-            lite_topic: None,
-        });
     }
-    if !entries.is_empty() {
-        let acked: AckMessageResponse = channel
-            .call("AckMessage", AckMessageRequest { topic: name("Ledger"), group: name("Ledger"), entries })
-            .await?;
-        ledger.lock().failed_acks += u64::from(acked.status.is_none_or(|status| status.code() != Code::Ok));
+    if !received.is_empty() && !ack(channel, "Ledger", received).await? {
+        ledger.lock().failed_acks += 1;
     }
     Ok(())
+}
+
+/// Acknowledges messages for the group that is named like the topic. Returns whether all were accepted.
+async fn ack(channel: &Channel, topic: &str, messages: Vec<SystemProperties>) -> Result<bool> {
+    let entry = |system: SystemProperties| AckMessageEntry {
+        receipt_handle: system.receipt_handle().into(),
+        message_id: system.message_id,
+        lite_topic: None,
+    };
+    let entries = messages.into_iter().map(entry).collect();
+    let acked: AckMessageResponse = channel
+        .call("AckMessage", AckMessageRequest { topic: name(topic), group: name(topic), entries })
+        .await?;
+    Ok(acked.status.is_some_and(|status| status.code() == Code::Ok))
 }
 
 async fn send(channel: &Channel, topic: &str, number: u64) -> Result<()> {

@@ -11,7 +11,8 @@ use prost::encoding::{DecodeContext, decode_key, skip_field};
 use tokio::time::{Instant, timeout_at};
 
 use crate::acl::Signature;
-use crate::budget::Permit;
+use crate::budget::{Budget, Permit};
+use crate::clients::{Client, Event};
 use crate::cluster::Cluster;
 use crate::connection::Connection;
 use crate::error::{Code, ResponseError, Result, require};
@@ -27,6 +28,8 @@ const MAX_CLIENT_ID: usize = 255;
 pub const MAX_REQUEST: usize = 1 << 20;
 /// Maximum number of messages, handles or names in a request. Each uses far more memory than its encoded size.
 const MAX_ENTRIES: usize = 16_384;
+/// The bytes that an open call is charged, so that calls whose requests never arrive are also limited.
+const CALL_BYTES: usize = 4096;
 
 pub struct Call {
     pub connection: Arc<Connection>,
@@ -40,6 +43,8 @@ pub struct Call {
     pub signature: Option<Box<Signature>>,
     /// The authenticated user; `None` if there is none and ACLs are not enforced.
     pub account: Option<Arc<Account>>,
+    /// Set by [`Call::admit`].
+    client: Option<Arc<Client>>,
 }
 
 impl Call {
@@ -58,6 +63,7 @@ impl Call {
                 .and_then(|given| Signature::read(given, text("x-mq-date-time")?))
                 .map(Box::new),
             account: None,
+            client: None,
         }
     }
 
@@ -69,6 +75,15 @@ impl Call {
         &self.proxy().cluster
     }
 
+    pub fn client(&self) -> &Arc<Client> {
+        self.client.as_ref().expect("handlers run only for admitted calls")
+    }
+
+    /// Returns the budget that this call's bytes count against: its client's, once that is known.
+    pub fn bytes(&self) -> &Arc<Budget> {
+        self.client.as_ref().map_or(&self.proxy().bytes, |client| &client.bytes)
+    }
+
     /// Validates the client id and authenticates the caller. Runs before any request is read.
     pub async fn admit(&mut self) -> Result<()> {
         require!(
@@ -77,8 +92,16 @@ impl Call {
             "x-mq-client-id must have 1 to {MAX_CLIENT_ID} bytes"
         );
         if self.proxy().permissions.are_enabled() {
+            let _open = self.bytes().try_acquire(CALL_BYTES)?;
             self.account = Box::pin(self.authenticate()).await?;
         }
+        let account = self.account.as_ref().filter(|_| self.proxy().permissions.are_enforced());
+        let client = self.connection.client(account.map_or("", |account| &account.name), &self.client_id)?;
+        // Sends are the hot path, and a producer's heartbeats show that it is alive.
+        if self.rpc != "SendMessage" {
+            client.record(Event::Seen);
+        }
+        self.client = Some(client);
         Ok(())
     }
 
@@ -96,7 +119,7 @@ impl Call {
                 format_args!("the request has {length} bytes, the limit is {limit}"),
             ));
         }
-        let permit = self.connection.bytes.try_acquire(length)?;
+        let permit = self.bytes().try_acquire(length)?;
         let bytes = reader.take(length).await?;
         require!(
             length <= MAX_ENTRIES || entries(&bytes) <= MAX_ENTRIES,
@@ -112,9 +135,8 @@ impl Call {
         mut reader: Reader,
         limit: usize,
     ) -> Result<(R, Permit)> {
-        // Charge for the call itself, so that calls whose requests never arrive are also limited.
-        let _open = self.connection.bytes.try_acquire(4096)?;
         self.admit().await?;
+        let _open = self.bytes().try_acquire(CALL_BYTES)?;
         let request = self.read(&mut reader, limit).await?.ok_or(ReadError::Truncated)?;
         require!(reader.length().await?.is_none(), BadRequest, "this RPC takes one request");
         Ok(request)
@@ -123,7 +145,7 @@ impl Call {
     /// Encodes the complete body of a response. It counts as buffered until it is written.
     pub fn encode<M: Message>(&self, responses: &[M]) -> Body {
         let bytes = grpc::encode(responses);
-        let permit = self.connection.bytes.force_acquire(bytes.len());
+        let permit = self.bytes().force_acquire(bytes.len());
         Body { first: Some(grpc::counted(bytes, permit)), more: None, ends_ok: true }
     }
 }

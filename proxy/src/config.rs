@@ -21,9 +21,11 @@ config_struct! {
         pub min_invisible: Duration = key::minInvisibleTimeMillsForRecv,
         pub push_invisible: Duration = key::defaultInvisibleTimeMills,
         pub renew_max: Duration = key::renewMaxTimeMillis,
+        pub client_timeout: Duration = key::clientTimeoutMillis,
         pub min_polling: Duration = key::grpcClientConsumerMinLongPollingTimeoutMillis,
         pub max_polling: Duration = key::grpcClientConsumerMaxLongPollingTimeoutMillis,
         pub keep_alive: Duration = key::keepAliveMillis,
+        pub idle_timeout: Duration = key::connectionIdleTimeoutMillis,
         pub max_connection_age: Duration = key::maxConnectionAgeMillis,
         /// Settings that were given but do not exist.
         pub unknown: Vec<UnknownKey> = unprinted(|_| Vec::new()),
@@ -44,6 +46,11 @@ impl Config {
         }
         config.unknown = read.finish()?;
         Ok(config)
+    }
+
+    /// Returns the interval between checks for due renewals, and between exchanges of client presence.
+    pub(crate) fn renew_interval(&self) -> Duration {
+        (self.push_invisible / 20).min(Duration::from_secs(3))
     }
 
     /// Returns every setting as [`Config::from_properties`] reads it.

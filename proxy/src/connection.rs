@@ -3,30 +3,58 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
 
 use daemon::signals::Shutdown;
 use frontend::origin::Origin;
+use parking_lot::Mutex;
 use tokio::time::sleep;
 
-use crate::budget::Budget;
+use crate::clients::Client;
+use crate::error::Result;
 use crate::state::Proxy;
 
-/// A connection without calls for this long is closed. Clients send a heartbeat every 10 s.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
-
+/// A connection from a client or from a load balancer. It may carry one call, or the calls of many clients.
 pub struct Connection {
     pub proxy: Arc<Proxy>,
     pub origin: Origin,
-    pub bytes: Arc<Budget>,
     /// Triggered when the connection has closed or is about to.
     pub closing: Shutdown,
-    /// Exempts the connection from the age limit, because its client might not reopen a closed telemetry stream.
-    pub is_pinned: AtomicBool,
+    /// Whether the proxy has sent GOAWAY.
+    pub is_draining: AtomicBool,
+    /// Whether the peer has stopped responding to pings. Any response since its last sign of life may be lost.
+    pub has_timed_out: Arc<AtomicBool>,
     pub was_used: AtomicBool,
+    /// Each open telemetry stream holds a clone, which exempts the connection from the idle timeout.
+    pub streams: Arc<()>,
+    /// Each stream that its client might not reopen holds a clone, which exempts the connection from the age limit.
+    pub pins: Arc<()>,
+    /// Saves the lookup by id while the connection carries one client.
+    last_client: Mutex<Option<Arc<Client>>>,
 }
 
 impl Connection {
+    pub fn new(proxy: Arc<Proxy>, origin: Origin) -> Connection {
+        Connection {
+            proxy,
+            origin,
+            closing: Shutdown::new(),
+            is_draining: false.into(),
+            has_timed_out: Arc::default(),
+            was_used: false.into(),
+            streams: Arc::new(()),
+            pins: Arc::new(()),
+            last_client: Mutex::default(),
+        }
+    }
+
+    pub fn client(&self, user: &str, id: &str) -> Result<Arc<Client>> {
+        let mut last = self.last_client.lock();
+        match &*last {
+            Some(client) if client.is(user, id) => Ok(client.clone()),
+            _ => Ok(last.insert(self.proxy.clients.get_or_create(user, id)?).clone()),
+        }
+    }
+
     /// Resolves when the connection reaches its maximum age. Periodic reconnects spread clients over new proxies.
     pub async fn max_age_reached(&self) {
         let age = self.proxy.config.max_connection_age;
@@ -34,15 +62,15 @@ impl Connection {
             return std::future::pending().await;
         }
         sleep(age + age / 5000 * rand::random_range(0..1000_u32)).await;
-        while self.is_pinned.load(Relaxed) || self.proxy.renewals.has_slow_messages(self) {
+        while Arc::strong_count(&self.pins) > 1 || self.proxy.renewals.has_slow_messages(self) {
             sleep(self.proxy.config.push_invisible).await;
         }
     }
 
     pub async fn idle_timeout_reached(&self) {
-        sleep(IDLE_TIMEOUT).await;
-        while self.was_used.swap(false, Relaxed) {
-            sleep(IDLE_TIMEOUT).await;
+        sleep(self.proxy.config.idle_timeout).await;
+        while self.was_used.swap(false, Relaxed) || Arc::strong_count(&self.streams) > 1 {
+            sleep(self.proxy.config.idle_timeout).await;
         }
     }
 }

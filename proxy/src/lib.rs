@@ -4,8 +4,10 @@
 //! - `server`: connections; `handshake`: PROXY header and TLS; [`grpc`]: gRPC over HTTP/2; [`v2`]: generated types
 //! - `router`: dispatch by path; `call`: caller and deadline; `acl`: access control; `service`: the handlers
 //! - `message`, `names`, `error`: conversions between the two protocols, without I/O
-//! - `sessions`: clients by id; `registration`: registers clients with brokers; `relay`: forwards broker requests to
-//!   clients
+//! - `clients`: budget and liveness by client id; `presence`: shares the liveness between proxies; `sessions`: the
+//!   settings and streams of clients
+//! - `registration`: registers clients with brokers; `relay`: forwards broker requests to clients
+//! - `watches`: tells waiting receives which master has messages
 //! - `connection`: state of one connection; `stream`: commands on a telemetry stream; [`time`]: protobuf times
 //! - `renew`: keeps a delivered message invisible while a push consumer processes it
 //!
@@ -15,6 +17,7 @@
 
 mod acl;
 mod call;
+mod clients;
 pub mod config;
 mod connection;
 mod error;
@@ -23,6 +26,7 @@ mod handshake;
 mod message;
 mod metrics;
 mod names;
+mod presence;
 mod registration;
 mod relay;
 mod renew;
@@ -37,6 +41,7 @@ pub mod time;
 #[allow(clippy::large_enum_variant)]
 #[rustfmt::skip]
 pub mod v2;
+mod watches;
 
 use frontend::{budget, cluster, in_flight, receipt};
 

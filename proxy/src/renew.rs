@@ -1,9 +1,15 @@
-//! Renews the invisible time of messages while push consumers process them. A renewal replaces the receipt handle at
-//! the broker, but the client keeps the original, so only this proxy can acknowledge a renewed message. If the proxy
-//! fails, the message is redelivered.
+//! Renews the invisible time of the messages that this proxy has delivered to push consumers, while those are alive.
+//!
+//! The client keeps its original receipt handle. Gantry's brokers keep that handle valid, so any proxy can acknowledge
+//! the message, and this one finds out at its next renewal. Java brokers replace the handle, which then only this proxy
+//! knows.
+
+mod decide;
 
 use std::collections::HashMap;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -11,24 +17,31 @@ use tokio::sync::OwnedMutexGuard;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
+use crate::Config;
 use crate::call::Call;
+use crate::clients::Client;
 use crate::cluster::CALL_TIMEOUT;
 use crate::connection::Connection;
 use crate::error::Code;
 use crate::in_flight::InFlightMessage;
 use crate::state::Proxy;
+use decide::{Arrival, decide_alive_until, decide_arrival};
 
 /// Maximum number of concurrent renewals.
 const MAX_CONCURRENT_RENEWALS: usize = 1024;
+/// A message that is not acknowledged after this time counts as slow.
+const SLOW_MS: i64 = 1000;
 
 /// The messages being renewed, keyed with the original handle that the client has.
 #[derive(Default)]
 pub struct Renewals(Mutex<HashMap<InFlightMessage, Renewal>>);
 
 struct Renewal {
-    client_id: Arc<str>,
-    connection: Weak<Connection>,
-    delivered: Instant,
+    client: Arc<Client>,
+    /// [`Connection::has_timed_out`] of the connection that carried the message.
+    has_timed_out: Arc<AtomicBool>,
+    delivered_ms: i64,
+    arrival: Arrival,
     /// Whether the client has finished with the message. The broker may not have been notified yet.
     is_released: bool,
     /// Locked during a renewal, so that no request uses the handle being invalidated.
@@ -38,7 +51,14 @@ struct Renewal {
 struct Current {
     /// `None` until the first renewal.
     handle: Option<String>,
-    expires: Instant,
+    expires_ms: i64,
+}
+
+enum Action {
+    /// Keep the message invisible for this many milliseconds.
+    Renew(i64),
+    /// Make it visible, because its client has announced its shutdown to another proxy.
+    Release,
 }
 
 impl Renewals {
@@ -47,15 +67,15 @@ impl Renewals {
     }
 
     pub fn track(&self, call: &Call, messages: Vec<InFlightMessage>) {
-        let (client_id, delivered) = (Arc::<str>::from(&*call.client_id), Instant::now());
+        let delivered_ms = call.proxy().clients.now_ms();
+        let expires_ms = delivered_ms + millis(call.proxy().config.push_invisible);
         let renewal = || Renewal {
-            client_id: client_id.clone(),
-            connection: Arc::downgrade(&call.connection),
-            delivered,
+            client: call.client().clone(),
+            has_timed_out: call.connection.has_timed_out.clone(),
+            delivered_ms,
+            arrival: Arrival::Unknown,
             is_released: false,
-            current: Arc::new(
-                Current { handle: None, expires: delivered + call.proxy().config.push_invisible }.into(),
-            ),
+            current: Arc::new(Current { handle: None, expires_ms }.into()),
         };
         self.0.lock().extend(messages.into_iter().map(|in_flight| (in_flight, renewal())));
     }
@@ -78,34 +98,31 @@ impl Renewals {
     }
 
     /// Returns the messages that a client has not released.
-    pub fn in_flight_of(&self, client_id: &str, group: &str) -> Vec<InFlightMessage> {
+    pub fn in_flight_of(&self, client: &Arc<Client>) -> Vec<InFlightMessage> {
         let all = self.0.lock();
-        let renewal = all.iter().filter(|(in_flight, renewal)| {
-            *renewal.client_id == *client_id && in_flight.group == group && !renewal.is_released
-        });
-        renewal.map(|(in_flight, _)| in_flight.clone()).collect()
+        let own =
+            all.iter().filter(|(_, renewal)| Arc::ptr_eq(&renewal.client, client) && !renewal.is_released);
+        own.map(|(in_flight, _)| in_flight.clone()).collect()
     }
 
-    /// Returns whether a connection has long-running messages, which would be redelivered if its client moved to
-    /// another proxy.
+    /// Returns whether a connection has carried messages that are still being processed. A Java broker would redeliver
+    /// them if their client moved to another proxy.
     pub fn has_slow_messages(&self, connection: &Connection) -> bool {
-        let is_slow =
-            |renewal: &Renewal| !renewal.is_released && renewal.delivered.elapsed() > Duration::from_secs(1);
-        self.0
-            .lock()
-            .values()
-            .any(|renewal| std::ptr::eq(renewal.connection.as_ptr(), connection) && is_slow(renewal))
+        let now_ms = connection.proxy.clients.now_ms();
+        self.0.lock().values().any(|renewal| {
+            Arc::ptr_eq(&renewal.has_timed_out, &connection.has_timed_out) && renewal.is_slow(now_ms)
+        })
     }
 
-    /// Removes expired entries and returns the messages in the last third of their invisible time.
-    fn due(&self, proxy: &Proxy, now: Instant) -> Vec<InFlightMessage> {
-        let mut due = Vec::new();
-        self.0.lock().retain(|in_flight, renewal| {
-            let Ok(current) = renewal.current.try_lock() else { return true };
-            if current.expires - now <= proxy.config.push_invisible / 3 && renewal.should_renew(proxy, now) {
-                due.push(in_flight.clone());
-            }
-            now < current.expires
+    /// Removes expired entries and returns the messages that need a request.
+    fn due(&self, config: &Config, now_ms: i64) -> Vec<(InFlightMessage, Action)> {
+        let (mut all, mut due) = (self.0.lock(), Vec::new());
+        let is_near_limit = all.len() > config.max_renewing_messages / 2;
+        all.retain(|in_flight, renewal| {
+            let Ok(current) = renewal.current.clone().try_lock_owned() else { return true };
+            let action = renewal.next_action(&current, config, is_near_limit, now_ms);
+            due.extend(action.map(|action| (in_flight.clone(), action)));
+            now_ms < current.expires_ms
         });
         due
     }
@@ -123,41 +140,87 @@ impl Renewals {
 }
 
 impl Renewal {
-    /// Returns whether to keep renewing. A failed connection may have lost the message, so a client that has
-    /// reconnected does not count.
-    fn should_renew(&self, proxy: &Proxy, now: Instant) -> bool {
-        let is_connected =
-            self.connection.upgrade().is_some_and(|connection| !connection.closing.is_triggered());
-        is_connected && !self.is_released && now - self.delivered < proxy.config.renew_max
+    fn is_slow(&self, now_ms: i64) -> bool {
+        !self.is_released && now_ms - self.delivered_ms > SLOW_MS
+    }
+
+    fn next_action(
+        &mut self,
+        current: &Current,
+        config: &Config,
+        is_near_limit: bool,
+        now_ms: i64,
+    ) -> Option<Action> {
+        if self.is_released || now_ms >= current.expires_ms {
+            return None;
+        }
+        let client = self.client.poll_presence();
+        if client.terminated_ms >= Some(self.delivered_ms) {
+            return Some(Action::Release);
+        }
+        self.arrival = decide_arrival(self.arrival, self.delivered_ms, &client);
+        let may_be_lost = self.arrival == Arrival::PossiblyLost || self.has_timed_out.load(Relaxed);
+        if may_be_lost || now_ms - self.delivered_ms >= millis(config.renew_max) {
+            return None;
+        }
+        let (invisible_ms, remaining_ms) = (millis(config.push_invisible), current.expires_ms - now_ms);
+        let alive_until_ms = decide_alive_until(&client, millis(config.client_timeout).max(invisible_ms))?;
+        let renewed_ms = invisible_ms.min(alive_until_ms - now_ms);
+        let is_due =
+            remaining_ms <= invisible_ms / 3 && renewed_ms > remaining_ms + millis(config.renew_interval());
+        // An early renewal finds the messages that were acknowledged through another proxy, and frees their entries.
+        let is_early = is_near_limit && current.handle.is_none() && self.is_slow(now_ms);
+        (is_due || is_early).then_some(Action::Renew(renewed_ms.max(remaining_ms)))
     }
 }
 
 pub async fn run(proxy: Arc<Proxy>) {
     let mut running = JoinSet::new();
     loop {
-        sleep(proxy.config.push_invisible / 20).await;
+        sleep(proxy.config.renew_interval()).await;
         while running.try_join_next().is_some() {}
-        for in_flight in proxy.renewals.due(&proxy, Instant::now()) {
+        for (in_flight, action) in proxy.renewals.due(&proxy.config, proxy.clients.now_ms()) {
             if running.len() >= MAX_CONCURRENT_RENEWALS {
                 running.join_next().await;
             }
-            if let Some(current) = proxy.renewals.lock_for_renewal(&in_flight) {
-                running.spawn(renew(proxy.clone(), in_flight, current));
+            match action {
+                Action::Release => _ = running.spawn(release_to_group(proxy.clone(), in_flight)),
+                Action::Renew(invisible_ms) => {
+                    if let Some(current) = proxy.renewals.lock_for_renewal(&in_flight) {
+                        running.spawn(renew(proxy.clone(), in_flight, current, invisible_ms));
+                    }
+                }
             }
         }
     }
 }
 
-async fn renew(proxy: Arc<Proxy>, original: InFlightMessage, mut current: OwnedMutexGuard<Current>) {
-    let (invisible, started) = (proxy.config.push_invisible, Instant::now());
+/// Stops renewing a message and makes it visible to the rest of its group.
+pub async fn release_to_group(proxy: Arc<Proxy>, in_flight: InFlightMessage) {
+    proxy.renewals.release(in_flight).await.release(&proxy.cluster).await;
+}
+
+async fn renew(
+    proxy: Arc<Proxy>,
+    original: InFlightMessage,
+    mut current: OwnedMutexGuard<Current>,
+    invisible_ms: i64,
+) {
+    let (invisible, started_ms) = (Duration::from_millis(invisible_ms as u64), proxy.clients.now_ms());
     let mut in_flight =
         InFlightMessage { handle: current.handle.clone().unwrap_or(original.handle), ..original };
-    match in_flight.renew(&proxy.cluster, invisible, started + CALL_TIMEOUT).await {
-        Ok(()) => *current = Current { handle: Some(in_flight.handle), expires: started + invisible },
+    match in_flight.renew(&proxy.cluster, invisible, Instant::now() + CALL_TIMEOUT).await {
+        Ok(()) => {
+            *current = Current { handle: Some(in_flight.handle), expires_ms: started_ms + invisible_ms }
+        }
         // Acknowledged through another proxy, or redelivered.
-        Err(error) if error.code == Code::InvalidReceiptHandle => current.expires = started,
+        Err(error) if error.code == Code::InvalidReceiptHandle => current.expires_ms = started_ms,
         Err(error) => {
             tracing::debug!(group = in_flight.group, "renewal failed, retrying: {}", error.message)
         }
     }
+}
+
+fn millis(duration: Duration) -> i64 {
+    duration.as_millis() as i64
 }

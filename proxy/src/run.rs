@@ -43,6 +43,7 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
     let proxy = Proxy::new(config, &process);
     metrics::register(&process.metrics, &proxy);
     process.tasks.spawn(registration::run(proxy.clone()));
+    process.tasks.spawn(proxy.presence.clone().run(proxy.config.renew_interval()));
     process.tasks.spawn(renew::run(proxy.clone()));
 
     if let Ok(addr) = listeners.grpc.local_addr() {

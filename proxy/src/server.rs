@@ -3,11 +3,9 @@
 use std::convert::Infallible;
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use daemon::signals::Shutdown;
 use frontend::accept::accept_until;
 use futures::FutureExt;
 use hyper::server::conn::http2;
@@ -51,14 +49,7 @@ async fn handle_connection(socket: TcpStream, _permit: Permit, proxy: Arc<Proxy>
 
 async fn drive(Accepted { stream, kind, origin }: Accepted, proxy: &Arc<Proxy>, handshake: &Handshake) {
     let config = &proxy.config;
-    let connection = Arc::new(Connection {
-        proxy: proxy.clone(),
-        origin,
-        bytes: proxy.bytes.for_connection(),
-        closing: Shutdown::new(),
-        is_pinned: AtomicBool::new(false),
-        was_used: AtomicBool::new(false),
-    });
+    let connection = Arc::new(Connection::new(proxy.clone(), origin));
     let service = service_fn(|request| {
         connection.was_used.store(true, Relaxed);
         router::dispatch(connection.clone(), request).map(Ok::<_, Infallible>)
@@ -76,8 +67,9 @@ async fn drive(Accepted { stream, kind, origin }: Accepted, proxy: &Arc<Proxy>, 
         }
     });
     tokio::select! {
-        _ = &mut serving => {}
+        ended = &mut serving => connection.has_timed_out.store(ended.is_err_and(|error| error.is_timeout()), Relaxed),
         _ = close_trigger.join_next() => {
+            connection.is_draining.store(true, Relaxed);
             serving.as_mut().graceful_shutdown();
             if timeout(GOAWAY_GRACE_PERIOD, &mut serving).await.is_err() {
                 connection.closing.trigger();

@@ -2,8 +2,10 @@
 //! error; a response without a status is OK.
 
 pub mod ack;
+mod group_start;
 pub mod heartbeat;
 pub mod lite;
+mod poll;
 mod pop;
 pub mod recall;
 pub mod receive;

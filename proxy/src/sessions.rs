@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::call::Call;
-use crate::error::{Code, ResponseError, Result, require};
+use crate::error::{Result, require};
 use crate::stream::Stream;
 
 /// How long a session without a stream or heartbeats is retained.
@@ -130,14 +130,12 @@ impl Sessions {
         }
     }
 
-    pub fn on_heartbeat(&self, call: &Call) -> Result<Arc<Profile>> {
+    /// Refreshes the caller's session, if it has one at this proxy.
+    pub fn on_heartbeat(&self, call: &Call) -> Option<Arc<Profile>> {
         let mut by_id = self.by_id.lock();
-        let session = by_id.get_mut(&call.client_id).filter(|session| session.belongs_to(call));
-        let session = session.ok_or_else(|| {
-            ResponseError::new(Code::UnrecognizedClientType, "this proxy has no settings of this client")
-        })?;
+        let session = by_id.get_mut(&call.client_id).filter(|session| session.belongs_to(call))?;
         session.last_seen = Instant::now();
-        Ok(session.profile.clone())
+        Some(session.profile.clone())
     }
 
     pub fn remove(&self, client_id: &str) {

@@ -8,16 +8,22 @@ use frontend::users::Permissions;
 use remoting::OnRequest;
 
 use crate::budget::Budget;
+use crate::clients::Clients;
 use crate::cluster::Cluster;
 use crate::metrics::Counters;
+use crate::presence::Exchange;
 use crate::renew::Renewals;
 use crate::sessions::Sessions;
+use crate::watches::Watches;
 use crate::{Config, relay};
 
 pub struct Proxy {
     pub config: Config,
     pub cluster: Arc<Cluster>,
     pub permissions: Arc<Permissions>,
+    pub clients: Arc<Clients>,
+    pub presence: Arc<Exchange>,
+    pub watches: Arc<Watches>,
     pub sessions: Sessions,
     pub renewals: Renewals,
     pub counters: Counters,
@@ -39,14 +45,19 @@ impl Proxy {
                 }
             });
             let (cluster, permissions) = process.clients(&config, Some(on_request));
+            let bytes = Budget::new("maxBufferedBytes", config.max_buffered_bytes);
+            let clients = Arc::new(Clients::new(bytes.clone()));
             Proxy {
+                presence: Arc::new(Exchange::new(cluster.clone(), clients.clone())),
+                watches: Arc::new(Watches::new(cluster.clone())),
+                clients,
                 cluster,
                 permissions,
                 sessions: Sessions::default(),
                 renewals: Renewals::default(),
                 counters: Counters::new(),
                 connections: Budget::new("maxConnections", config.max_connections),
-                bytes: Budget::new("maxBufferedBytes", config.max_buffered_bytes),
+                bytes,
                 receives: Budget::new("maxWaitingReceives", config.max_waiting_receives),
                 streams: Budget::new("maxClients", config.max_clients),
                 stopping: Shutdown::new(),

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
-use crate::budget::Budget;
+use crate::clients::Client;
 use crate::cluster::CALL_TIMEOUT;
 use crate::error::{Code, ResponseError, Result, ok};
 use crate::grpc;
@@ -21,19 +21,19 @@ use crate::v2::{TelemetryCommand, ThreadStackTrace, VerifyMessageResult};
 /// The sending side of a client's telemetry stream.
 pub struct Stream {
     pub out: mpsc::Sender<Frame<Bytes>>,
-    bytes: Arc<Budget>,
+    pub client: Arc<Client>,
     last_nonce: AtomicU64,
     pending_requests: Mutex<HashMap<String, oneshot::Sender<TelemetryCommand>>>,
 }
 
 impl Stream {
-    pub fn new(out: mpsc::Sender<Frame<Bytes>>, bytes: Arc<Budget>) -> Stream {
-        Stream { out, bytes, last_nonce: 0.into(), pending_requests: Mutex::default() }
+    pub fn new(out: mpsc::Sender<Frame<Bytes>>, client: Arc<Client>) -> Stream {
+        Stream { out, client, last_nonce: 0.into(), pending_requests: Mutex::default() }
     }
 
     pub fn send(&self, command: Command) -> Result<()> {
         let bytes = grpc::encode(&[TelemetryCommand { status: ok(), command: Some(command) }]);
-        let permit = self.bytes.try_acquire(bytes.len())?;
+        let permit = self.client.bytes.try_acquire(bytes.len())?;
         let sent = self.out.try_send(Frame::data(grpc::counted(bytes, permit)));
         sent.map_err(|_| {
             ResponseError::new(Code::TooManyRequests, "the client does not read its telemetry stream")

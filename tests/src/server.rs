@@ -30,6 +30,8 @@ pub enum Program {
     Broker,
     /// Our controller.
     Controller,
+    /// Our proxy.
+    Proxy,
     /// Our gateway.
     Gateway,
     /// Apache's broker.
@@ -115,6 +117,7 @@ impl Server {
             Program::NameServer => command::member("namesrv", &config, environment, &log),
             Program::Broker => command::member("broker", &config, environment, &log),
             Program::Controller => command::member("controller", &config, environment, &log),
+            Program::Proxy => command::member("proxy", &config, environment, &log),
             Program::Gateway => command::gateway(&config, &log),
             Program::JavaBroker => java::broker(&self.dir, &config, &log),
         });

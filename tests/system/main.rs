@@ -6,6 +6,7 @@ mod crash;
 mod failover;
 mod migrate;
 mod mqtt;
+mod proxies;
 mod replication;
 mod scheduled;
 mod wire;

@@ -31,9 +31,9 @@ impl Budget {
         Arc::new(Budget { setting, limit, used: AtomicUsize::new(0), parent: Some(self.clone()) })
     }
 
-    /// Creates one connection's part of this budget, which must be that of `maxBufferedBytes`.
-    pub fn for_connection(self: &Arc<Self>) -> Arc<Budget> {
-        self.child("a quarter of maxBufferedBytes per connection", self.limit / 4)
+    /// Creates one client's part of this budget, which must be that of `maxBufferedBytes`.
+    pub fn for_client(self: &Arc<Self>) -> Arc<Budget> {
+        self.child("a quarter of maxBufferedBytes per client", self.limit / 4)
     }
 
     /// Reserves `amount`. Succeeds while usage is below the limit, so that an amount larger than the limit can still

@@ -42,8 +42,18 @@ impl InFlightMessage {
         suspend: bool,
         deadline: Instant,
     ) -> Result<String> {
-        let (invisible, suspend) = (invisible_ms.to_string(), suspend.to_string());
-        let fields = [("invisibleTime", &*invisible), ("suspend", &*suspend)];
+        self.change(cluster, invisible_ms, ("suspend", &suspend.to_string()), deadline).await
+    }
+
+    async fn change(
+        &self,
+        cluster: &Cluster,
+        invisible_ms: i64,
+        flag: (&str, &str),
+        deadline: Instant,
+    ) -> Result<String> {
+        let invisible = invisible_ms.to_string();
+        let fields = [("invisibleTime", &*invisible), flag];
         let response =
             self.call(cluster, RequestCode::CHANGE_MESSAGE_INVISIBLETIME, &fields, deadline).await?;
         let reply = ChangeInvisibleTimeReply::decode(&response.fields()).map_err(ResponseError::internal)?;
@@ -58,9 +68,10 @@ impl InFlightMessage {
         Ok(Receipt { handle, ..old }.to_string())
     }
 
-    /// Makes the message invisible for `time` from now, and replaces its handle.
+    /// Keeps the message invisible for `time` from now, and replaces its handle. With Gantry's brokers, the old handle
+    /// stays valid too.
     pub async fn renew(&mut self, cluster: &Cluster, time: Duration, deadline: Instant) -> Result<()> {
-        self.handle = self.change_invisible_time(cluster, time.as_millis() as i64, false, deadline).await?;
+        self.handle = self.change(cluster, time.as_millis() as i64, ("renew", "true"), deadline).await?;
         Ok(())
     }
 

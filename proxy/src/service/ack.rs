@@ -1,10 +1,12 @@
 //! The RPCs that take a receipt handle: AckMessage, ChangeInvisibleDuration and ForwardMessageToDeadLetterQueue.
 
+use std::time::Duration;
+
 use futures::{StreamExt, stream};
 
 use super::receive::check_invisible;
 use crate::call::Call;
-use crate::error::{Result, ok, overall, require};
+use crate::error::{Code, Result, ok, overall, require};
 use crate::in_flight::InFlightMessage;
 use crate::names;
 use crate::time::{duration_ms, now_ms};
@@ -84,7 +86,16 @@ impl<'a> Consumer<'a> {
 
     /// Calls [`Consumer::release`] and fails if the handle has expired, which a Java broker would not report.
     async fn release_unexpired(&self, handle: &str, lite_topic: &str) -> Result<InFlightMessage> {
-        let popped = self.release(handle, lite_topic).await?;
+        let mut popped = self.release(handle, lite_topic).await?;
+        let (call, handle) = (self.call, popped.receipt()?.handle);
+        // Another proxy may have renewed the message. A renewal by zero returns the current handle and changes nothing.
+        if handle.is_expired(now_ms())
+            && Box::pin(call.proxy().presence.is_supported_by(handle.broker_name, call.deadline)).await?
+            && let Err(error) = Box::pin(popped.renew(call.cluster(), Duration::ZERO, call.deadline)).await
+            && matches!(error.code, Code::ProxyTimeout | Code::TooManyRequests)
+        {
+            return Err(error);
+        }
         require!(
             !popped.receipt()?.handle.is_expired(now_ms()),
             InvalidReceiptHandle,

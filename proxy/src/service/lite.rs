@@ -1,5 +1,6 @@
 //! The SyncLiteSubscription RPC. Updates every broker of the parent topic, since any of them may store a lite topic.
 
+use access::{Actions, Requirement};
 use futures::future::join_all;
 use protocol::bodies::lite::{LiteAction, LiteSubscription, LiteSubscriptionCtl, OffsetKind, OffsetOption};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
@@ -52,7 +53,11 @@ pub async fn sync(call: &Call, request: SyncLiteSubscriptionRequest) -> Result<S
     update_brokers(call, subscription).await.map(|()| Default::default())
 }
 
-pub async fn unsubscribe_all(call: &Call, topic: &str, group: &str) -> Result<()> {
+/// Removes all lite subscriptions of the caller, if its group is a lite group.
+pub async fn unsubscribe_all(call: &Call, group: &str) -> Result<()> {
+    call.authorize(Requirement::group(group, Actions::SUB))?;
+    let config = call.cluster().group(group, None).await?;
+    let Some(topic) = config.lite_parent() else { return Ok(()) };
     update_brokers(call, subscription(call, topic, group, LiteAction::CompleteRemove)).await
 }
 

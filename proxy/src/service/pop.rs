@@ -1,18 +1,17 @@
-//! The broker-facing half of ReceiveMessage. Pops from the current master until there are messages to deliver, and
-//! releases those that no client accepts.
+//! One pop of a receive. Converts the messages to deliver, and settles those that no client gets.
 
 use std::sync::Arc;
-use std::time::Duration;
 
+use futures::FutureExt;
 use futures::future::join_all;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::properties::{self, names};
-use protocol::requests::{DecodeExt, PopMessage, PopMessageReply};
+use protocol::requests::{DecodeExt, POP_AFTER_START, PopMessage, PopMessageReply};
 use remoting::Response;
-use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use super::group_start::NewGroup;
 use crate::budget::Permit;
 use crate::call::Call;
 use crate::cluster::metadata::Topic;
@@ -25,11 +24,8 @@ use crate::names::Filter;
 use crate::receipt::Receipt;
 use crate::time::now_ms;
 use crate::v2::Message;
+use crate::watches::Subscription;
 
-/// A new group starts near the end, as with Java's proxy.
-const INIT_MODE_MAX: i32 = 1;
-/// With less time remaining, an empty response ends the receive.
-const MIN_POLL_TIME: Duration = Duration::from_millis(200);
 /// Maximum total body size of one response, which only decompressed bodies can reach. Further messages are released.
 const MAX_DELIVERY_BYTES: usize = 16 << 20;
 
@@ -45,6 +41,8 @@ pub struct Pop {
     pub invisible_ms: i64,
     pub is_push: bool,
     pub attempt_id: Option<String>,
+    /// When the receive arrived.
+    pub started: Instant,
     pub poll_end: Instant,
     pub _permits: [Permit; 2],
 }
@@ -65,63 +63,69 @@ enum UndeliveredAction {
 }
 
 type Undelivered = Vec<(UndeliveredAction, InFlightMessage)>;
-type ResultSender = oneshot::Sender<Result<Delivery>>;
+
+/// The result of a pop that the broker has not rejected.
+pub enum Outcome {
+    Delivered(Delivery),
+    /// None of the messages was for the client. The master may have more.
+    Skipped,
+    Empty,
+    Failed(Failure),
+}
 
 impl Pop {
-    /// Pops until there is a result to send. Drops `result_tx` if no message arrives in time.
-    pub async fn run(self: Box<Self>, call: Arc<Call>, result_tx: ResultSender) {
-        loop {
-            let (delivery, undelivered) = match self.poll(&call, &result_tx).await {
-                Ok(Some(partitioned)) => partitioned,
-                Ok(None) => return,
-                Err(error) => return drop(result_tx.send(Err(error))),
+    /// Pops from the master of a broker group, which waits for messages until `wait_until`.
+    pub async fn attempt(&self, call: &Call, broker: &str, wait_until: Instant) -> Result<Outcome> {
+        let mut response = self.request(call, broker, wait_until).await;
+        if response.as_ref().is_ok_and(|response| response.code == ResponseCode::QUERY_NOT_FOUND) {
+            let group =
+                NewGroup { cluster: call.cluster(), topic: &self.topic_name, group: &self.group_name };
+            response = match Box::pin(group.start(&self.topic.broker_names(), broker, self.started)).await {
+                Ok(()) => self.request(call, broker, wait_until).await,
+                Err(error) if error.code == Code::ProxyTimeout => Err(Failure::Unavailable(error.message)),
+                Err(error) => return Err(error),
             };
-            let settled = Box::pin(settle(call.cluster(), undelivered));
-            if !delivery.messages.is_empty() {
-                drop(result_tx.send(Ok(delivery)));
-                return settled.await;
-            }
-            settled.await;
-            if Instant::now() >= self.poll_end {
-                return;
-            }
+        }
+        let response = match response {
+            Ok(response) => response,
+            Err(failure) => return Ok(Outcome::Failed(failure)),
+        };
+        match response.code {
+            ResponseCode::SUCCESS if !response.body.is_empty() => {}
+            // With QUERY_NOT_FOUND, a failover or a deletion has undone the start. The next pop repeats it.
+            ResponseCode::SUCCESS
+            | ResponseCode::POLLING_TIMEOUT
+            | ResponseCode::PULL_NOT_FOUND
+            | ResponseCode::QUERY_NOT_FOUND => return Ok(Outcome::Empty),
+            _ => return Err(ResponseError::from_response(&response)),
+        }
+        let (delivery, undelivered) = self.partition(call, broker, &response)?;
+        if delivery.messages.is_empty() {
+            Box::pin(settle(call.cluster().clone(), undelivered)).await;
+            return Ok(Outcome::Skipped);
+        }
+        if !undelivered.is_empty() {
+            // The task counts as a receive, so that `maxWaitingReceives` bounds these tasks too.
+            let permit = call.proxy().receives.force_acquire(1);
+            tokio::spawn(settle(call.cluster().clone(), undelivered).map(|()| drop(permit)));
+        }
+        Ok(Outcome::Delivered(delivery))
+    }
+
+    pub fn subscription(&self, call: &Call) -> Subscription {
+        Subscription {
+            topic: self.topic_name.clone(),
+            group: self.group_name.clone(),
+            filter_kind: self.filter.kind,
+            expression: self.filter.expression.clone(),
+            is_orderly: self.group.consume_message_orderly,
+            lite_client_id: self.group.lite_parent().map(|_| call.client_id.clone()),
         }
     }
 
-    /// Pops with retries. A failover is not an error, but a master that is unavailable for the whole poll is.
-    async fn poll(&self, call: &Call, result_tx: &ResultSender) -> Result<Option<(Delivery, Undelivered)>> {
-        let (mut backoff, mut was_reached) = (call.cluster().backoff(self.poll_end), false);
-        while !result_tx.is_closed() {
-            let broker = self.choose(call.cluster())?;
-            let failure = match self.attempt(call, broker).await {
-                Ok(response) => match response.code {
-                    ResponseCode::SUCCESS if !response.body.is_empty() => {
-                        return self.partition(call, broker, &response).map(Some);
-                    }
-                    ResponseCode::SUCCESS | ResponseCode::POLLING_TIMEOUT | ResponseCode::PULL_NOT_FOUND => {
-                        None
-                    }
-                    _ => return Err(ResponseError::from_response(&response)),
-                },
-                Err(failure) => Some(failure),
-            };
-            was_reached |= matches!(failure, None | Some(Failure::NoResponse(_)));
-            match failure {
-                // A master that steps down responds early.
-                None if self.poll_end - Instant::now() > MIN_POLL_TIME && backoff.pause().await => {}
-                None => break,
-                Some(failure) => match backoff.after(failure).await {
-                    Err(_) if was_reached => break,
-                    waited => waited?,
-                },
-            }
-        }
-        Ok(None)
-    }
-
-    /// Selects the broker group. A push consumer runs one receive per group, so it gets the one it named. A simple
-    /// consumer runs one at a time, so unhealthy groups are avoided.
-    fn choose(&self, cluster: &Cluster) -> Result<&str> {
+    /// Selects the broker group to pop from first. A push consumer runs one receive per group, so it gets the one it
+    /// named. For a simple consumer, unhealthy groups are avoided.
+    pub fn choose(&self, cluster: &Cluster) -> Result<&str> {
         let best = self.topic.readable_round_robin().max_by_key(|broker| {
             let is_named = *broker == self.broker;
             ((is_named && self.is_push) || cluster.is_healthy(broker), is_named)
@@ -134,16 +138,19 @@ impl Pop {
         })
     }
 
-    async fn attempt(&self, call: &Call, broker: &str) -> Result<Response, Failure> {
+    async fn request(&self, call: &Call, broker: &str, wait_until: Instant) -> Result<Response, Failure> {
         let fields = PopMessage {
             consumer_group: self.group_name.as_str().into(),
             topic: self.topic_name.as_str().into(),
             queue_id: -1,
             max_msg_nums: self.max_messages,
             invisible_time: self.invisible_ms,
-            poll_time: (self.poll_end - Instant::now()).as_millis() as i64,
-            born_time: now_ms(),
-            init_mode: INIT_MODE_MAX,
+            poll_time: (wait_until - Instant::now()).as_millis() as i64,
+            // A Java broker drops a pop 500 ms after `born_time` + `poll_time` by its own clock. The rest of the receive's
+            // time is the margin for clock skew.
+            born_time: now_ms() + (self.poll_end - wait_until).as_millis() as i64,
+            // Other brokers than Gantry's start a new group near the end.
+            init_mode: POP_AFTER_START,
             exp_type: Some(self.filter.kind.into()),
             exp: Some(self.filter.expression.as_str().into()),
             order: self.group.consume_message_orderly,
@@ -187,7 +194,7 @@ impl Pop {
             }
         }
         // The client may have stopped reading while this waited.
-        call.connection.bytes.try_acquire(0)?;
+        call.bytes().try_acquire(0)?;
         Ok((delivery, undelivered))
     }
 
@@ -242,7 +249,8 @@ fn read_reply(response: &Response) -> Result<PopMessageReply> {
 }
 
 /// Applies each message's action. On failure, the message is redelivered when its invisible time ends.
-async fn settle(cluster: &Cluster, messages: Undelivered) {
+async fn settle(cluster: Arc<Cluster>, messages: Undelivered) {
+    let cluster = &*cluster;
     let deadline = Instant::now() + CALL_TIMEOUT;
     let apply = |(action, popped): (UndeliveredAction, InFlightMessage)| async move {
         match action {
@@ -275,7 +283,7 @@ impl Drop for Delivery {
                 self.cluster.clone(),
                 self.in_flight.drain(..).map(|popped| (UndeliveredAction::Release, popped)).collect(),
             );
-            tokio::spawn(async move { settle(&cluster, released).await });
+            tokio::spawn(settle(cluster, released));
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The client-facing half of ReceiveMessage. Validates the request, waits for the task in `pop.rs`, and writes the
+//! The client-facing half of ReceiveMessage. Validates the request, waits for the task in `poll.rs`, and writes the
 //! response.
 
 use std::sync::Arc;
@@ -6,9 +6,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use protocol::pop::MAX_MESSAGES;
-use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until};
 
+use super::poll;
 use super::pop::{Delivery, Pop};
 use crate::Config;
 use crate::call::{Call, MAX_REQUEST, with_deadline};
@@ -77,6 +77,7 @@ async fn prepare(call: &mut Call, reader: Reader) -> Result<Box<Pop>> {
         invisible_ms,
         is_push: request.auto_renew,
         attempt_id: request.attempt_id,
+        started,
         poll_end: started + polling,
         _permits: permits,
     }))
@@ -108,11 +109,10 @@ fn decide_polling(requested_ms: Option<i64>, timeout: Duration, config: &Config)
     Ok(requested.clamp(min, config.max_polling).min(timeout.saturating_sub(MARGIN)))
 }
 
-/// Waits for messages. The pop runs in its own task, because it cannot be cancelled at the broker when the client
-/// disconnects.
+/// Waits for messages.
 async fn wait(call: &Arc<Call>, pop: Box<Pop>) -> Result<Vec<Message>> {
-    let ((result, result_rx), is_push) = (oneshot::channel(), pop.is_push);
-    tokio::spawn(pop.run(call.clone(), result));
+    let is_push = pop.is_push;
+    let result_rx = poll::spawn(pop, call.clone());
     let stopped = async {
         call.proxy().stopping.wait().await;
         call.connection.closing.wait().await;

@@ -4,12 +4,15 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
+use bytes::Bytes;
 use hyper::body::Frame;
 use tokio::sync::mpsc;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::settings;
 use crate::call::{Call, MAX_REQUEST};
+use crate::clients::Event;
+use crate::cluster::CALL_TIMEOUT;
 use crate::error::{Code, Result, ok};
 use crate::grpc::{self, Body, Reader};
 use crate::stream::Stream;
@@ -21,47 +24,59 @@ const MAX_UNREAD: usize = 16_384;
 
 pub fn open(call: Call, reader: Reader) -> Body {
     let (out, more) = mpsc::channel(MAX_UNREAD);
-    let stream = Stream::new(out, call.connection.bytes.clone());
-    tokio::spawn(serve(call, reader, Arc::new(stream)));
+    tokio::spawn(run(call, reader, out));
     Body { first: None, more: Some(more), ends_ok: true }
 }
 
-async fn serve(mut call: Call, reader: Reader, stream: Arc<Stream>) {
-    let ended = async {
-        let _permit = call.proxy().streams.try_acquire(1)?;
-        call.admit().await?;
-        tokio::select! {
-            biased;
-            () = stream.out.closed() => Ok(()),
-            () = call.connection.closing.wait() => Ok(()),
-            ended = listen(&call, reader, &stream) => ended,
-            revoked = keep_authorizing(&call) => revoked,
-        }
-    }
-    .await;
-    call.proxy().sessions.on_stream_ended(&call.client_id, &stream);
-    let Err(error) = ended else { return };
+async fn run(mut call: Call, reader: Reader, out: mpsc::Sender<Frame<Bytes>>) {
+    let Err(error) = serve(&mut call, reader, &out).await else { return };
     let grpc_error = match error.code {
         Code::TooManyRequests => grpc::Error::ResourceExhausted,
         code if code < Code::InternalError => grpc::Error::InvalidArgument,
         _ => grpc::Error::Internal,
     };
-    let _ = stream.out.try_send(Frame::trailers(grpc::failure(
+    let _ = out.try_send(Frame::trailers(grpc::failure(
         grpc_error,
         &format!("{} {}", error.code as i32, error.message),
     )));
     call.proxy().counters.record(call.rpc, &Some(error.into()), None);
 }
 
+async fn serve(call: &mut Call, reader: Reader, out: &mpsc::Sender<Frame<Bytes>>) -> Result<()> {
+    let _permit = call.proxy().streams.try_acquire(1)?;
+    call.admit().await?;
+    let _open = call.connection.streams.clone();
+    let stream = Arc::new(Stream::new(out.clone(), call.client().clone()));
+    let ended = tokio::select! {
+        biased;
+        () = out.closed() => Ok(()),
+        () = call.connection.closing.wait() => Ok(()),
+        ended = listen(call, reader, &stream) => ended,
+        revoked = keep_authorizing(call) => revoked,
+    };
+    call.proxy().sessions.on_stream_ended(&call.client_id, &stream);
+    // Through any load balancer, the stream ends when the client's own connection does.
+    if !call.connection.is_draining.load(Relaxed) {
+        call.client().record(Event::Disconnected);
+    }
+    ended
+}
+
 async fn listen(call: &Call, mut reader: Reader, stream: &Arc<Stream>) -> Result<()> {
     // Settings stay in memory, so their permit is retained.
     let mut settings_permit = None;
+    let mut pin = None;
     while let Some((command, permit)) = call.read::<TelemetryCommand>(&mut reader, MAX_REQUEST).await? {
         match command.command {
             Some(Command::Settings(mut reported)) => {
                 let profile = Box::pin(settings::negotiate(call, &mut reported)).await?;
-                call.connection.is_pinned.fetch_or(profile.metadata.connection.language != "JAVA", Relaxed);
+                if profile.metadata.connection.language != "JAVA" {
+                    pin.get_or_insert_with(|| call.connection.pins.clone());
+                }
                 call.proxy().sessions.on_settings(call, stream, profile)?;
+                call.client().record(Event::Registered);
+                // The client's first heartbeat follows the response, and may reach another proxy.
+                call.proxy().presence.sync(call.client(), Instant::now() + CALL_TIMEOUT).await;
                 stream.send(Command::Settings(reported))?;
                 call.proxy().counters.record(call.rpc, &ok(), None);
                 settings_permit.replace(permit);

@@ -49,6 +49,11 @@ impl Topic {
         rotated(&self.writable, &self.sends).map(|queue| self.named(queue))
     }
 
+    /// Returns the readable broker groups.
+    pub fn readable(&self) -> impl Iterator<Item = &str> {
+        self.brokers.iter().filter(|broker| is_readable(broker)).map(|broker| &*broker.broker_name)
+    }
+
     /// Returns the readable broker groups, starting at the next one on each call.
     pub fn readable_round_robin(&self) -> impl Iterator<Item = &str> + Clone {
         rotated(&self.brokers, &self.receives)

@@ -28,6 +28,9 @@ table! {
     defaultInvisibleTimeMills: Millis(1_000..=3_600_000) = 60_000, Restart;
     /// Total time for which a message's invisible time is renewed.
     renewMaxTimeMillis: Millis(0..=86_400_000) = 10_800_000, Restart;
+    /// A push consumer's messages are redelivered when it has made no call for this time, or for its invisible time if
+    /// that is longer.
+    clientTimeoutMillis: Millis(1_000..=86_400_000) = 60_000, Restart;
     // In a manifest the ranges of the two long polling times meet, so that any pair is valid.
     /// The shortest wait of a receive call that finds no message.
     grpcClientConsumerMinLongPollingTimeoutMillis: Millis(0..=60_000) = 5_000, Restart(ValueForm::Number(0, 5_000));
@@ -36,6 +39,8 @@ table! {
         Restart(ValueForm::Number(5_000, 60_000));
     /// Idle time before a client is pinged. Also the timeout of the ping and of the handshake.
     keepAliveMillis: Millis(100..=3_600_000) = 30_000, Restart;
+    /// A connection without calls and without a telemetry stream is closed after one to two times this time.
+    connectionIdleTimeoutMillis: Millis(100..=86_400_000) = 120_000, Restart;
     /// Java clients are asked to reconnect after this time plus up to 20%. 0 disables this.
     maxConnectionAgeMillis: Millis(0..=2_592_000_000) = 1_800_000, Restart;
 }

@@ -31,6 +31,17 @@ async fn an_old_connection_is_closed_unless_its_client_would_lose_its_telemetry(
 }
 
 #[tokio::test]
+async fn an_idle_connection_is_closed_unless_it_has_an_open_stream() {
+    let mut w = Fixture::start(&[("connectionIdleTimeoutMillis", "2000")]).await;
+    w.channel = connect(&w.addr).await;
+    let stream = w.open_telemetry(producer()).await.unwrap();
+    tokio::time::sleep(std::time::Duration::from_secs(5)).await;
+    w.sync().await;
+    drop(stream);
+    w.until_metric("connections", 0).await;
+}
+
+#[tokio::test]
 async fn connections_and_streams_over_the_limit_are_rejected() {
     let w = Fixture::start(&[("maxConnections", "1"), ("maxClients", "1")]).await;
     let _stream = w.open_telemetry(producer()).await.unwrap();

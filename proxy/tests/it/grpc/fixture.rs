@@ -67,6 +67,7 @@ impl Fixture {
         fixture.set_response(RequestCode::GET_TOPIC_CONFIG, json!({"attributes": {"message.type": "MIXED"}}));
         fixture.set_response(RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, json!({"retryMaxTimes": 2}));
         fixture.set_response(RequestCode::PROXIED_CLIENTS, json!({}));
+        fixture.always_reject(RequestCode::CLIENT_PRESENCE, ResponseCode::REQUEST_CODE_NOT_SUPPORTED);
         fixture.until_page_contains("/readyz", " 200 ").await;
         fixture
     }

@@ -64,12 +64,35 @@ async fn a_renewed_message_is_acknowledged_by_its_first_handle_even_during_the_r
 }
 
 #[tokio::test]
-async fn renewals_end_with_the_connection() {
+async fn renewals_end_with_the_telemetry_stream_although_the_connection_stays_open() {
     let mut w = Fixture::start(&[("defaultInvisibleTimeMills", "10000")]).await;
+    let stream = w.open_telemetry(consumer()).await.unwrap();
     deliver(&mut w, push()).await;
-    w.channel = connect(&w.addr).await;
+    drop(stream);
     w.until_metric("renewing_messages", 0).await;
     w.one.assert_no_request();
+}
+
+#[tokio::test]
+async fn messages_that_another_proxy_has_acknowledged_do_not_exhaust_the_renewal_limit() {
+    let mut w =
+        Fixture::start(&[("maxRenewingMessages", "1"), ("defaultInvisibleTimeMills", "3600000")]).await;
+    deliver(&mut w, push()).await;
+    w.one.expect(CHANGE).await.respond_with(ResponseCode::NO_MESSAGE);
+    w.until_metric("renewing_messages", 0).await;
+}
+
+#[tokio::test]
+async fn messages_of_a_slow_master_are_released_when_another_master_has_served_the_receive() {
+    let mut w = Fixture::start(&[]).await;
+    w.set_masters(&[("a", &w.one), ("b", &w.two)]);
+    w.always_reject(RequestCode::NOTIFICATION, ResponseCode::REQUEST_CODE_NOT_SUPPORTED);
+    let received = w.receive(simple());
+    let (slow, fast) = (w.one.expect(POP).await, w.two.expect(POP).await);
+    respond_with_handle(&fast, &stored(record()));
+    assert_eq!(received.await.unwrap().1.len(), 1);
+    let handle = respond_with_handle(&slow, &stored(record()));
+    assert_eq!(w.one.expect(CHANGE).await.fields(["extraInfo", "suspend"]), [&handle, "true"]);
 }
 
 #[tokio::test]
@@ -118,6 +141,7 @@ async fn handle_for_another_topic_creates_no_dead_letter() {
 #[tokio::test]
 async fn receives_over_a_limit_are_rejected_immediately() {
     let mut w = Fixture::start(&[("maxWaitingReceives", "1"), ("maxRenewingMessages", "1")]).await;
+    w.always_reject(CHANGE, ResponseCode::SYSTEM_BUSY);
     deliver(&mut w, push()).await;
     assert_eq!(w.receive(push()).await.unwrap().0, Code::TooManyRequests);
     let _waiting = (w.receive(simple()), w.one.expect(POP).await);
@@ -135,7 +159,10 @@ async fn client_that_does_not_read_exhausts_only_its_own_budget() {
     };
     let unread = tokio::join!(w.channel.start("ReceiveMessage", simple()), response);
     assert_eq!(w.receive(simple()).await.unwrap().0, Code::TooManyRequests);
-    w.channel = connect(&w.addr).await;
+    let shared = std::mem::replace(&mut w.channel, connect(&w.addr).await);
+    assert_eq!(w.receive(simple()).await.unwrap().0, Code::TooManyRequests, "on another connection");
+    w.channel = shared;
+    w.channel.metadata.insert("x-mq-client-id", "other".parse().unwrap());
     deliver(&mut w, simple()).await;
     drop(unread);
     w.until_metric("buffered_bytes", 0).await;

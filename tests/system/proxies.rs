@@ -1,0 +1,6 @@
+//! Tests of gRPC clients with two proxies and three masters. Each test chooses the proxy of every call, as a load
+//! balancer could.
+
+mod fixture;
+mod liveness;
+mod receives;
