@@ -15,6 +15,8 @@ use crate::error::{Result, require};
 const MAX_ACTIVE_CLIENTS: usize = 200_000;
 /// A time before any event. It tells a restarted master that a client is registered, and cannot undo a termination.
 const LONG_AGO_MS: i64 = i64::MIN / 2;
+/// How long a disconnect is reported again and again, so that it outlasts a failover.
+const REPEAT_DISCONNECT_MS: i64 = 15_000;
 
 pub struct Clients {
     /// The origin of all presence times in this proxy.
@@ -115,11 +117,14 @@ impl Client {
         *needs_exchange = true;
     }
 
-    /// Returns the observations to report. Each is reported once, because its time moves by the latency of the request.
+    /// Returns the observations to report. Most are reported once, because a time moves by the latency of each request.
     pub fn take_report(&self) -> Presence {
         let mut state = self.state.lock();
-        state.needs_exchange = false;
         let mut report = std::mem::take(&mut state.unreported);
+        let now_ms = self.epoch.elapsed().as_millis() as i64;
+        state.unreported.disconnected_ms =
+            report.disconnected_ms.filter(|at_ms| now_ms - at_ms < REPEAT_DISCONNECT_MS);
+        state.needs_exchange = state.unreported.disconnected_ms.is_some();
         report.registered_ms = report.registered_ms.or(state.known.is_registered().then_some(LONG_AGO_MS));
         report
     }

@@ -1,8 +1,8 @@
 //! The state that all calls on one HTTP/2 connection share, and the timers that close it.
 
-use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Arc, OnceLock};
 
 use daemon::signals::Shutdown;
 use frontend::origin::Origin;
@@ -21,15 +21,25 @@ pub struct Connection {
     pub closing: Shutdown,
     /// Whether the proxy has sent GOAWAY.
     pub is_draining: AtomicBool,
-    /// Whether the peer has stopped responding to pings. Any response since its last sign of life may be lost.
-    pub has_timed_out: Arc<AtomicBool>,
-    pub was_used: AtomicBool,
+    /// Set when the connection has closed. The renewals of the messages that it carried share it.
+    pub end: Arc<OnceLock<End>>,
+    /// Number of calls so far.
+    pub calls: AtomicU64,
     /// Each open telemetry stream holds a clone, which exempts the connection from the idle timeout.
     pub streams: Arc<()>,
     /// Each stream that its client might not reopen holds a clone, which exempts the connection from the age limit.
     pub pins: Arc<()>,
     /// Saves the lookup by id while the connection carries one client.
     last_client: Mutex<Option<Arc<Client>>>,
+}
+
+/// How a connection has ended.
+pub enum End {
+    Closed,
+    /// It failed at this time of [`crate::clients::Clients::now_ms`], and may have lost the responses in transit.
+    Failed(i64),
+    /// The peer has stopped responding to pings, so it is not known which responses it got.
+    TimedOut,
 }
 
 impl Connection {
@@ -39,8 +49,8 @@ impl Connection {
             origin,
             closing: Shutdown::new(),
             is_draining: false.into(),
-            has_timed_out: Arc::default(),
-            was_used: false.into(),
+            end: Arc::default(),
+            calls: 0.into(),
             streams: Arc::new(()),
             pins: Arc::new(()),
             last_client: Mutex::default(),
@@ -68,9 +78,12 @@ impl Connection {
     }
 
     pub async fn idle_timeout_reached(&self) {
-        sleep(self.proxy.config.idle_timeout).await;
-        while self.was_used.swap(false, Relaxed) || Arc::strong_count(&self.streams) > 1 {
+        loop {
+            let calls = self.calls.load(Relaxed);
             sleep(self.proxy.config.idle_timeout).await;
+            if self.calls.load(Relaxed) == calls && Arc::strong_count(&self.streams) == 1 {
+                return;
+            }
         }
     }
 }

@@ -29,7 +29,7 @@ const FULL_ROUND_EVERY: u64 = 10;
 /// Number of clients that fit in one frame even with the longest ids.
 const CLIENTS_PER_REQUEST: usize = 2048;
 /// How long a master is skipped after it has rejected the request. It may have been upgraded by then.
-const REJECTION_RETENTION: Duration = Duration::from_secs(30);
+const RETRY_AFTER_REJECTION: Duration = Duration::from_secs(30);
 
 pub struct Exchange {
     cluster: Arc<Cluster>,
@@ -85,6 +85,11 @@ impl Exchange {
         }
     }
 
+    /// Returns whether a broker group's master has rejected the last exchange.
+    pub fn is_rejected_by(&self, broker: &str) -> bool {
+        self.cluster.master(broker).is_some_and(|master| self.rejections.lock().contains_key(&master.addr))
+    }
+
     /// Starts a round every `interval`, and whenever [`Exchange::sync`] waits for one.
     pub async fn run(self: Arc<Self>, interval: Duration) {
         for period in 1_u64.. {
@@ -93,7 +98,6 @@ impl Exchange {
                 self.start_round(Vec::new());
                 sleep(MIN_INTERVAL).await;
             }
-            self.rejections.lock().retain(|_, at| at.elapsed() < REJECTION_RETENTION);
             self.start_round(self.clients.sweep(period.is_multiple_of(FULL_ROUND_EVERY)));
         }
     }
@@ -109,7 +113,12 @@ impl Exchange {
             .collect();
         let report = Arc::new(Report { clients, bodies, sent_ms });
         let mut masters = self.cluster.masters();
-        masters.retain(|(_, master)| !self.rejections.lock().contains_key(&master.addr));
+        let mut rejections = self.rejections.lock();
+        rejections.retain(|addr, _| masters.iter().any(|(_, master)| master.addr == *addr));
+        masters.retain(|(_, master)| {
+            rejections.get(&master.addr).is_none_or(|at| at.elapsed() > RETRY_AFTER_REJECTION)
+        });
+        drop(rejections);
         let has_healthy_master = masters.iter().any(|(_, master)| !master.is_avoided());
         for (_, master) in masters {
             let running = (!master.is_avoided() || !has_healthy_master).then(|| running.clone());
@@ -122,12 +131,13 @@ impl Exchange {
     }
 
     async fn send(&self, master: &Server, report: &Report, body: &[u8]) {
-        // There is no retry: the other masters get the same report, and a live client is soon seen again.
+        // There is no retry: the other masters get the same report, and later reports repeat what matters.
         let Ok(response) = master.call(request(body), Instant::now() + CALL_TIMEOUT).await else { return };
         let merged = success(response)
             .and_then(|response| ClientPresence::decode(&response.body).map_err(ResponseError::internal));
         match merged {
             Ok(merged) => {
+                self.rejections.lock().remove(&master.addr);
                 for (key, presence) in merged.clients {
                     if let Some(client) = report.clients.get(&key) {
                         client.merge(presence.shifted(report.sent_ms));

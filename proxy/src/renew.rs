@@ -7,9 +7,7 @@
 mod decide;
 
 use std::collections::HashMap;
-use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -21,11 +19,11 @@ use crate::Config;
 use crate::call::Call;
 use crate::clients::Client;
 use crate::cluster::CALL_TIMEOUT;
-use crate::connection::Connection;
+use crate::connection::{Connection, End};
 use crate::error::Code;
 use crate::in_flight::InFlightMessage;
 use crate::state::Proxy;
-use decide::{Arrival, decide_alive_until, decide_arrival};
+use decide::{Arrival, TRANSIT_MS, decide_alive_until, decide_arrival};
 
 /// Maximum number of concurrent renewals.
 const MAX_CONCURRENT_RENEWALS: usize = 1024;
@@ -38,8 +36,8 @@ pub struct Renewals(Mutex<HashMap<InFlightMessage, Renewal>>);
 
 struct Renewal {
     client: Arc<Client>,
-    /// [`Connection::has_timed_out`] of the connection that carried the message.
-    has_timed_out: Arc<AtomicBool>,
+    /// The end of the connection that carried the message.
+    connection_end: Arc<OnceLock<End>>,
     delivered_ms: i64,
     arrival: Arrival,
     /// Whether the client has finished with the message. The broker may not have been notified yet.
@@ -71,7 +69,7 @@ impl Renewals {
         let expires_ms = delivered_ms + millis(call.proxy().config.push_invisible);
         let renewal = || Renewal {
             client: call.client().clone(),
-            has_timed_out: call.connection.has_timed_out.clone(),
+            connection_end: call.connection.end.clone(),
             delivered_ms,
             arrival: Arrival::Unknown,
             is_released: false,
@@ -109,19 +107,29 @@ impl Renewals {
     /// them if their client moved to another proxy.
     pub fn has_slow_messages(&self, connection: &Connection) -> bool {
         let now_ms = connection.proxy.clients.now_ms();
-        self.0.lock().values().any(|renewal| {
-            Arc::ptr_eq(&renewal.has_timed_out, &connection.has_timed_out) && renewal.is_slow(now_ms)
-        })
+        self.0
+            .lock()
+            .values()
+            .any(|renewal| Arc::ptr_eq(&renewal.connection_end, &connection.end) && renewal.is_slow(now_ms))
     }
 
     /// Removes expired entries and returns the messages that need a request.
-    fn due(&self, config: &Config, now_ms: i64) -> Vec<(InFlightMessage, Action)> {
+    fn due(&self, proxy: &Proxy) -> Vec<(InFlightMessage, Action)> {
+        let (config, now_ms) = (&proxy.config, proxy.clients.now_ms());
         let (mut all, mut due) = (self.0.lock(), Vec::new());
         let is_near_limit = all.len() > config.max_renewing_messages / 2;
         all.retain(|in_flight, renewal| {
             let Ok(current) = renewal.current.clone().try_lock_owned() else { return true };
             let action = renewal.next_action(&current, config, is_near_limit, now_ms);
-            due.extend(action.map(|action| (in_flight.clone(), action)));
+            // After its connection has closed, the client may acknowledge through another proxy. A Java broker would accept
+            // a renewal all the same, and deliver the message again.
+            let is_safe = |_: &Action| {
+                renewal.connection_end.get().is_none()
+                    || !in_flight
+                        .receipt()
+                        .is_ok_and(|receipt| proxy.presence.is_rejected_by(receipt.handle.broker_name))
+            };
+            due.extend(action.filter(is_safe).map(|action| (in_flight.clone(), action)));
             now_ms < current.expires_ms
         });
         due
@@ -159,7 +167,11 @@ impl Renewal {
             return Some(Action::Release);
         }
         self.arrival = decide_arrival(self.arrival, self.delivered_ms, &client);
-        let may_be_lost = self.arrival == Arrival::PossiblyLost || self.has_timed_out.load(Relaxed);
+        let may_be_lost = match self.connection_end.get() {
+            Some(End::TimedOut) => true,
+            Some(End::Failed(at_ms)) if *at_ms <= self.delivered_ms + TRANSIT_MS => true,
+            _ => self.arrival == Arrival::PossiblyLost,
+        };
         if may_be_lost || now_ms - self.delivered_ms >= millis(config.renew_max) {
             return None;
         }
@@ -179,7 +191,7 @@ pub async fn run(proxy: Arc<Proxy>) {
     loop {
         sleep(proxy.config.renew_interval()).await;
         while running.try_join_next().is_some() {}
-        for (in_flight, action) in proxy.renewals.due(&proxy.config, proxy.clients.now_ms()) {
+        for (in_flight, action) in proxy.renewals.due(&proxy) {
             if running.len() >= MAX_CONCURRENT_RENEWALS {
                 running.join_next().await;
             }

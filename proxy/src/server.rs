@@ -17,7 +17,7 @@ use tokio::time::{sleep, timeout};
 use tracing::debug;
 
 use crate::budget::Permit;
-use crate::connection::Connection;
+use crate::connection::{Connection, End};
 use crate::handshake::{Accepted, Handshake};
 use crate::state::Proxy;
 use crate::{Config, router};
@@ -50,8 +50,9 @@ async fn handle_connection(socket: TcpStream, _permit: Permit, proxy: Arc<Proxy>
 async fn drive(Accepted { stream, kind, origin }: Accepted, proxy: &Arc<Proxy>, handshake: &Handshake) {
     let config = &proxy.config;
     let connection = Arc::new(Connection::new(proxy.clone(), origin));
+    let calls = &connection.calls;
     let service = service_fn(|request| {
-        connection.was_used.store(true, Relaxed);
+        calls.fetch_add(1, Relaxed);
         router::dispatch(connection.clone(), request).map(Ok::<_, Infallible>)
     });
     let mut serving = pin!(http2_settings(config).serve_connection(TokioIo::new(stream), service));
@@ -66,8 +67,13 @@ async fn drive(Accepted { stream, kind, origin }: Accepted, proxy: &Arc<Proxy>, 
             () = own.idle_timeout_reached() => {}
         }
     });
-    tokio::select! {
-        ended = &mut serving => connection.has_timed_out.store(ended.is_err_and(|error| error.is_timeout()), Relaxed),
+    let end = tokio::select! {
+        served = &mut serving => match served {
+            Err(error) if error.is_timeout() => End::TimedOut,
+            // A load balancer that opens a connection per call may reset it after the response.
+            Err(_) if calls.load(Relaxed) > 1 => End::Failed(proxy.clients.now_ms()),
+            _ => End::Closed,
+        },
         _ = close_trigger.join_next() => {
             connection.is_draining.store(true, Relaxed);
             serving.as_mut().graceful_shutdown();
@@ -75,8 +81,10 @@ async fn drive(Accepted { stream, kind, origin }: Accepted, proxy: &Arc<Proxy>, 
                 connection.closing.trigger();
                 let _ = timeout(config.max_polling + config.shutdown_timeout, serving).await;
             }
+            End::Closed
         }
-    }
+    };
+    connection.end.get_or_init(|| end);
     connection.closing.trigger();
 }
 

@@ -33,6 +33,8 @@ const WATCH_BYTES: usize = 1024;
 #[derive(PartialEq, Eq, Hash)]
 pub struct Subscription {
     pub topic: String,
+    /// A receive with an older route must not be woken for a broker group that it does not know.
+    pub brokers: Vec<String>,
     pub group: String,
     pub filter_kind: &'static str,
     pub expression: String,
@@ -127,7 +129,7 @@ impl Watch {
 
     /// Waits until a master has messages. Returns false on a timeout or an error, which the next pop will report.
     async fn has_messages(&self, broker: &str) -> bool {
-        let Subscription { topic, group, filter_kind, expression, is_orderly, lite_client_id } =
+        let Subscription { topic, group, filter_kind, expression, is_orderly, lite_client_id, .. } =
             &*self.subscription;
         let (poll_time, born_time) = (POLL_TIME.as_millis().to_string(), now_ms().to_string());
         let mut fields = vec![

@@ -222,9 +222,11 @@ fn broker_requirements(
         Code::RECALL_MESSAGE => &[topic(Actions::PUB)],
 
         Code::PULL_MESSAGE | Code::LITE_PULL_MESSAGE => &[topic(sub), consumers(sub)],
-        Code::POP_MESSAGE | Code::POP_LITE_MESSAGE | Code::PEEK_MESSAGE | Code::NOTIFICATION => {
-            &[consumers(sub), topic(sub)]
-        }
+        Code::POP_MESSAGE
+        | Code::POP_LITE_MESSAGE
+        | Code::PEEK_MESSAGE
+        | Code::NOTIFICATION
+        | Code::START_POP_GROUP => &[consumers(sub), topic(sub)],
         Code::ACK_MESSAGE | Code::CHANGE_MESSAGE_INVISIBLETIME => {
             &[consumers(sub), Some(Requirement::delivered(name("topic"), name("consumerGroup")))]
         }

@@ -4,24 +4,34 @@
 use protocol::bodies::presence::Presence;
 
 /// Upper bound for the time that a call or a response is in transit. Events closer than this have no known order.
-const TRANSIT_MS: i64 = 1000;
+pub const TRANSIT_MS: i64 = 1000;
 
 /// Whether the response that carried a message has reached its client. The protocol has no confirmation, and a lost
 /// message that was renewed would be invisible for hours.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Arrival {
     Unknown,
-    /// The client made a later call before any disconnect.
-    Confirmed,
+    /// The client made a call at this later time, before any known disconnect.
+    Confirmed(i64),
     /// The client was disconnected first.
     PossiblyLost,
 }
 
 pub fn decide_arrival(known: Arrival, delivered_ms: i64, client: &Presence) -> Arrival {
-    match known {
-        Arrival::Unknown if client.disconnected_ms >= Some(delivered_ms) => Arrival::PossiblyLost,
-        Arrival::Unknown if client.seen_ms > Some(delivered_ms + TRANSIT_MS) => Arrival::Confirmed,
-        known => known,
+    let reconnected_ms = client.registered_ms.filter(|at_ms| *at_ms > delivered_ms + TRANSIT_MS);
+    let was_interrupted = |until_ms| {
+        [client.disconnected_ms, reconnected_ms]
+            .iter()
+            .flatten()
+            .any(|at_ms| (delivered_ms..=until_ms).contains(at_ms))
+    };
+    match (known, client.seen_ms) {
+        (Arrival::Unknown, _) if was_interrupted(i64::MAX) => Arrival::PossiblyLost,
+        (Arrival::Unknown, Some(seen_ms)) if seen_ms > delivered_ms + TRANSIT_MS => {
+            Arrival::Confirmed(seen_ms)
+        }
+        (Arrival::Confirmed(seen_ms), _) if was_interrupted(seen_ms + TRANSIT_MS) => Arrival::PossiblyLost,
+        _ => known,
     }
 }
 
@@ -45,9 +55,14 @@ mod tests {
         use Arrival::*;
         let cases = [
             (Unknown, client(5500, None, None), Unknown),
-            (Unknown, client(7000, None, Some(4000)), Confirmed),
+            (Unknown, client(7000, None, Some(4000)), Confirmed(7000)),
             (Unknown, client(7000, Some(7000), Some(5500)), PossiblyLost),
-            (Confirmed, client(9000, Some(9000), Some(8000)), Confirmed),
+            (Confirmed(7000), client(9500, Some(9500), Some(9000)), Confirmed(7000)),
+            // Another proxy reports the disconnect late.
+            (Confirmed(7000), client(9000, Some(0), Some(5500)), PossiblyLost),
+            // The client has a new stream, and the load balancer still holds the old one open.
+            (Unknown, client(30_000, Some(30_000), None), PossiblyLost),
+            (Unknown, client(7000, Some(5100), None), Confirmed(7000)),
             (PossiblyLost, client(9000, Some(9000), Some(5500)), PossiblyLost),
         ];
         for (known, client, want) in cases {

@@ -31,7 +31,9 @@ impl NewGroup<'_> {
         let queried = Instant::now();
         let replies = join_all(brokers.iter().map(|broker| self.call(broker, None))).await;
         let ages = replies.iter().flatten().filter_map(|(reply, _)| reply.age);
-        let age_ms = ages.fold((queried - received).as_millis() as i64, i64::max);
+        // An unknown age starts the group at the first message, so it counts only if no master knows the real one.
+        let age_ms = ages.max_by_key(|age_ms| (*age_ms != i64::MAX, *age_ms)).unwrap_or(0);
+        let age_ms = age_ms.max((queried - received).as_millis() as i64);
         let starts = brokers.iter().zip(replies).map(|(broker, reply)| async move {
             let started = match reply {
                 Ok((StartPopGroupReply { broker_time, age: None }, responded)) => {

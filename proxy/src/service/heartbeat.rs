@@ -1,6 +1,9 @@
 //! Heartbeat and NotifyClientTermination. The client's telemetry stream may be at another proxy.
 
+use std::time::Duration;
+
 use futures::{StreamExt, stream};
+use tokio::time::Instant;
 
 use super::lite;
 use crate::call::Call;
@@ -10,6 +13,9 @@ use crate::v2::{
     HeartbeatRequest, HeartbeatResponse, NotifyClientTerminationRequest, NotifyClientTerminationResponse,
 };
 use crate::{names, renew};
+
+/// How long a client with a session here waits for the masters, which can only add that it has terminated elsewhere.
+const SESSION_SYNC_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Tells all proxies that the client is alive. Its group was already validated with its settings.
 pub async fn heartbeat(call: &Call, _: HeartbeatRequest) -> Result<HeartbeatResponse> {
@@ -45,7 +51,9 @@ pub async fn terminate(
 }
 
 async fn check_registered(call: &Call, has_session: bool) -> Result<()> {
-    let presence = call.proxy().presence.sync(call.client(), call.deadline).await;
+    let deadline =
+        if has_session { call.deadline.min(Instant::now() + SESSION_SYNC_TIMEOUT) } else { call.deadline };
+    let presence = call.proxy().presence.sync(call.client(), deadline).await;
     require!(
         presence.is_registered() || (has_session && presence.terminated_ms.is_none()),
         UnrecognizedClientType,

@@ -116,6 +116,7 @@ impl Pop {
         Subscription {
             topic: self.topic_name.clone(),
             group: self.group_name.clone(),
+            brokers: self.topic.readable().map(str::to_owned).collect(),
             filter_kind: self.filter.kind,
             expression: self.filter.expression.clone(),
             is_orderly: self.group.consume_message_orderly,

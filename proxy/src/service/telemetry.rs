@@ -74,9 +74,11 @@ async fn listen(call: &Call, mut reader: Reader, stream: &Arc<Stream>) -> Result
                     pin.get_or_insert_with(|| call.connection.pins.clone());
                 }
                 call.proxy().sessions.on_settings(call, stream, profile)?;
-                call.client().record(Event::Registered);
-                // The client's first heartbeat follows the response, and may reach another proxy.
-                call.proxy().presence.sync(call.client(), Instant::now() + CALL_TIMEOUT).await;
+                if settings_permit.is_none() || !call.client().presence().is_registered() {
+                    call.client().record(Event::Registered);
+                    // The client's first heartbeat follows the response, and may reach another proxy.
+                    call.proxy().presence.sync(call.client(), Instant::now() + CALL_TIMEOUT).await;
+                }
                 stream.send(Command::Settings(reported))?;
                 call.proxy().counters.record(call.rpc, &ok(), None);
                 settings_permit.replace(permit);

@@ -19,7 +19,7 @@ use tests::server::{Program, Server};
 
 pub const MASTERS: [&str; 3] = ["a", "b", "c"];
 /// The invisible time of push consumers, and their timeout.
-pub const INVISIBLE: Duration = Duration::from_secs(12);
+pub const INVISIBLE: Duration = Duration::from_secs(18);
 
 pub struct Fixture {
     pub proxies: [Server; 2],

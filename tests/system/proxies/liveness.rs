@@ -40,7 +40,7 @@ async fn a_slow_handler_keeps_its_message_although_all_other_calls_go_to_another
         let (slow, other) = (fixture.consumer(group, group, "T"), fixture.consumer("other", group, "T"));
         let (message, _stream) = hold_message(&slow, &slow.connect(1).await).await;
         tokio::select! {
-            _ = timeout(INVISIBLE * 3 / 2, send_heartbeats(&slow)) => {}
+            _ = timeout(INVISIBLE * 4 / 3, send_heartbeats(&slow)) => {}
             again = other.receive(0) => panic!("group {group} got the message again: {again:?}"),
         }
         assert_eq!(slow.ack(0, &message).await, Code::Ok);
@@ -60,7 +60,7 @@ async fn the_message_of_a_failed_consumer_is_redelivered_although_its_connection
         tokio::select! {
             again = other.receive(0) => assert_eq!(again[0].attempt, 2, "{failure}"),
             // This client is alive, but the response may have been lost with its connection.
-            _ = async { sleep(INVISIBLE / 3).await; send_heartbeats(&failed).await }, if failure == "Reconnected" => {}
+            () = send_heartbeats(&failed), if failure == "Reconnected" => {}
         }
     };
     tokio::join!(check("Killed"), check("Frozen"), check("Reconnected"));

@@ -129,7 +129,7 @@ async fn a_new_group_gets_all_messages_since_its_first_receive_even_from_a_maste
     let fixture = start_with_expired_messages();
     let consumer = fixture.consumer("c", "G", "T");
     fixture.masters[1].kill();
-    assert_eq!(consumer.receive(0).await[0].body, "last");
+    assert_eq!(consumer.receive(0).await.pop().unwrap().body, "last");
     fixture.proxies[0].kill();
     fixture.masters[1].start_and_wait();
     fixture.wait_until_routed("T");

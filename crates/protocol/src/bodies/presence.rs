@@ -20,7 +20,7 @@ pub struct Presence {
     /// It made a call.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seen_ms: Option<i64>,
-    /// It reported its settings on a telemetry stream.
+    /// It reported its settings on a new telemetry stream.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub registered_ms: Option<i64>,
     /// Its telemetry stream ended, and no proxy had asked it to reconnect.

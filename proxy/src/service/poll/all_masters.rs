@@ -19,6 +19,8 @@ use crate::watches::Watch;
 
 /// How long to wait for a pop before also trying the next master, so that a frozen one does not block the topic.
 const HEDGE_DELAY: Duration = Duration::from_secs(1);
+/// Pops may start until this long after the poll time, so that a receive that does not wait still visits every master.
+const GRACE_PERIOD: Duration = Duration::from_millis(200);
 
 pub async fn run(pop: Box<Pop>, call: Arc<Call>, mut result_tx: ResultSender) {
     let watch = match call.proxy().watches.get_or_create(pop.subscription(&call), call.bytes()) {
@@ -93,6 +95,7 @@ impl<'a> Receive<'a> {
         loop {
             let is_ready = |broker: &&str| !self.pending.contains(broker) && self.watch.is_ready(broker);
             if self.awaited.is_none()
+                && Instant::now() < self.pop.poll_end + GRACE_PERIOD
                 && let Some(broker) = self.pop.topic.readable().filter(is_ready).choose(&mut rand::rng())
             {
                 self.start_pop(broker);

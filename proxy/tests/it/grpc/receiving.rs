@@ -64,6 +64,15 @@ async fn a_renewed_message_is_acknowledged_by_its_first_handle_even_during_the_r
 }
 
 #[tokio::test]
+async fn renewals_at_a_java_broker_end_with_the_connection() {
+    let mut w = Fixture::start(&[("defaultInvisibleTimeMills", "10000")]).await;
+    deliver(&mut w, push()).await;
+    w.channel = connect(&w.addr).await;
+    w.until_metric("renewing_messages", 0).await;
+    w.one.assert_no_request();
+}
+
+#[tokio::test]
 async fn renewals_end_with_the_telemetry_stream_although_the_connection_stays_open() {
     let mut w = Fixture::start(&[("defaultInvisibleTimeMills", "10000")]).await;
     let stream = w.open_telemetry(consumer()).await.unwrap();
