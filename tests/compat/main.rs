@@ -9,3 +9,4 @@ mod jms;
 mod languages;
 mod sdks;
 mod security;
+mod spring;

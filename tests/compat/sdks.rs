@@ -2,7 +2,6 @@
 
 use std::process::Command;
 
-use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::command::{gantry, output, script};
 
@@ -19,12 +18,7 @@ fn the_examples_of_the_manual_receive_what_they_send() {
         assert!(PAGE.contains(source), "the manual shows another example in {language}");
     }
     let mut cluster = Cluster::from_manifest(include_str!("../../deploy/quickstart.yaml"));
-    let proxy = until("the proxy's address", || {
-        cluster
-            .printed()
-            .iter()
-            .find_map(|line| line.strip_prefix("Proxy for gRPC clients: ").map(str::to_owned))
-    });
+    let proxy = cluster.proxy();
     for (language, _) in EXAMPLES {
         output(Command::new(gantry()).args(["topic", "create", language, "-n", &cluster.name_server(0)]));
         let lines = output(script("compat/sdks/run").args([language, &proxy, language]));

@@ -133,6 +133,12 @@ impl Cluster {
         format!("127.0.0.1:{}", 9876 + index as u16 + self.slot.offset)
     }
 
+    /// Returns the endpoints for gRPC clients. The manifest must enable the proxy.
+    pub fn proxy(&self) -> String {
+        let address = |line: &String| line.strip_prefix("Proxy for gRPC clients: ").map(str::to_owned);
+        until("the proxy's address", || self.printed().iter().find_map(address))
+    }
+
     /// Returns the address of a group's master.
     pub fn broker(&self, group: u32) -> String {
         self.member_addr(group, 0)
