@@ -83,6 +83,8 @@ chaos: ## the fault tests and the models with many more faults and seeds, then t
 	tests/compat/build reference-server-4.9
 	MIGRATE_FROM=5.3,4.9 MIGRATE_RATE=2000 MIGRATE_ROUTE_SECONDS=6 $(CHAOS) 'binary(system) & test(/^migrate::/)'
 	tests/compat/grpc/check gantry
+	tests/compat/grpc/check balanced
+	tests/compat/grpc/check liveness defaults
 	GRPC_FAILOVERS=50 SECURITY_GROUPS=all JMS_KILLS=50 JMS_FRAMES=10000 $(CHAOS) 'binary(compat) & test(/^(grpc|security|jms)::/)'
 	MQTT_KILLS=50 MQTT_PACKETS=20000 $(CHAOS) 'binary(system) & test(/^mqtt::faults::/)'
 	STORE_SEEDS=3000 LIVES_SEEDS=120 $(CHAOS) '(binary_id(store::it) | binary_id(replication::it)) & test(/^(model|pair|randomized)::/)'

@@ -25,14 +25,22 @@ from_conda() (
   for program; do install "$work/env/bin/$program" "$to" || exit; done
 )
 
-# from_debian DIRECTORY PROGRAM PACKAGE: copies one program out of a Debian package without installing it.
+# from_debian DIRECTORY PROGRAM PACKAGE: copies one program out of a Debian package, with the shared libraries that the system
+# lacks. No package is installed, so no service is started or enabled.
 from_debian() (
   work=$(mktemp -d) && trap 'rm -rf "$work"' EXIT
   cd "$work" && mkdir -p lists/partial || exit
+  package=$3 files=$1/../libexec/$2
+  download() {
+    "$@" install --simulate --no-install-recommends "$package" | awk '/^Inst lib/ && !/^Inst libjs/ { print $2 }' |
+      xargs "$@" download "$package"
+  }
   # Private package lists need no privileges, and the system's may be empty or out of date.
   apt=(apt-get -o "Dir::State::lists=$work/lists" -o "Dir::Cache=$work")
-  apt-get download "$3" || { "${apt[@]}" update; "${apt[@]}" download "$3"; } || exit
-  dpkg-deb --extract ./*.deb root && install "$(find root -path "*/bin/$2" | head -n 1)" "$1"
+  download apt-get || { rm -f ./*.deb; "${apt[@]}" update; download "${apt[@]}"; } || exit
+  for archive in ./*.deb; do dpkg-deb --extract "$archive" root || exit; done
+  install -D "$(find root -path "*bin/$2" | head -n 1)" "$files/$2" && find root -name 'lib*.so.*' -exec cp -Pt "$files" {} + || exit
+  printf '#!/usr/bin/env bash\nLD_LIBRARY_PATH=%q exec %q "$@"\n' "$files" "$files/$2" > wrapper && install wrapper "$1/$2"
 )
 
 # recent_go ARGUMENTS...: Go 1.24 or newer, which Helm and Kubernetes need. Debian 12 has 1.19, which cannot switch toolchains

@@ -1,10 +1,15 @@
-//! Apache's gRPC SDK for Java, unmodified, against the proxy. `grpc/README.md` describes the checks.
+//! Apache's gRPC SDKs, unmodified, against the proxy. `grpc/README.md` describes the checks.
 
 use tests::command::{gantry, script};
 
 #[test]
-fn the_java_sdk_sends_and_receives() {
+fn the_java_sdk_sends_and_receives_through_load_balancers() {
     check(&["quick"]);
+}
+
+#[test]
+fn python_clients_are_independent_of_the_connections_of_load_balancers() {
+    check(&["liveness"]);
 }
 
 #[test]

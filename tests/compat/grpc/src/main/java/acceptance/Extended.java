@@ -7,17 +7,22 @@ import static acceptance.Env.take;
 import static acceptance.Env.texts;
 import static acceptance.Env.until;
 
+import apache.rocketmq.v2.Code;
+import apache.rocketmq.v2.MessageType;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import org.apache.rocketmq.client.apis.StaticSessionCredentialsProvider;
 import org.apache.rocketmq.client.apis.consumer.FilterExpression;
+import org.apache.rocketmq.client.apis.consumer.LitePushConsumer;
 import org.apache.rocketmq.client.apis.producer.Producer;
 import org.apache.rocketmq.client.consumer.DefaultLitePullConsumer;
 import org.apache.rocketmq.common.message.MessageClientExt;
 import org.apache.rocketmq.remoting.protocol.body.CMResult;
 import org.apache.rocketmq.remoting.protocol.body.Connection;
+import org.apache.rocketmq.shaded.com.google.protobuf.util.Durations;
+import org.apache.rocketmq.shaded.io.grpc.Context;
 
 /** What a cluster of Apache RocketMQ 5.3.3 does not offer. */
 final class Extended {
@@ -26,9 +31,12 @@ final class Extended {
 
     static void register(Registry r) {
         r.add("clients-listed", Extended::listed);
-        r.add("clients-asked", Extended::asked);
+        // The SDK has 5 s for a stack trace of all threads, including those of other checks.
+        r.add("clients-asked", Extended::asked).alone();
         r.add("priority-order", Extended::priority);
-        r.add("lite", Extended::lite);
+        r.add("receive-cancelled", Extended::cancelled);
+        r.add("receive-many", Extended::many);
+        r.add("lite", Extended::lite).alone();
     }
 
     private static Set<Connection> members(Env e, String group, int count) throws Exception {
@@ -96,12 +104,47 @@ final class Extended {
 
     /** Holds for one broker group. */
     private static void priority(Env e) throws Exception {
-        String topic = e.topic("PRIORITY");
+        String topic = e.topicOnOneMaster("PRIORITY", 4);
         Producer p = e.producer(topic);
         for (int priority : new int[] {1, 3, 0, 2}) {
             p.send(message(topic, "p" + priority).setPriority(priority).build());
         }
         eq(List.of("p3", "p2", "p1", "p0"), texts(take(e.simple(e.group(), topic), 4, 60000)), "order");
+    }
+
+    /** Starts a receive that would hide its message for longer than any check waits, and ignores the response. */
+    private static void startReceive(Raw raw, String topic, String group) {
+        raw.call(raw.clientId, 60).receiveMessage(Protocol.request(raw, topic, group).setInvisibleDuration(Durations.fromHours(1))
+            .setLongPollingTimeout(Durations.fromSeconds(20)).build());
+    }
+
+    /** Fails behind a load balancer that does not pass cancellations on. */
+    private static void cancelled(Env e) throws Exception {
+        String topic = e.topic("NORMAL", 1);
+        String group = e.group();
+        Raw raw = e.raw();
+        Protocol.introduce(raw, group);
+        try (var context = Context.current().withCancellation()) {
+            context.run(() -> startReceive(raw, topic, group));
+            Thread.sleep(3000);
+        }
+        Thread.sleep(3000);
+        Raw.status(Code.OK, raw.send(Raw.message(topic, MessageType.NORMAL, "m")).getStatus(), "send");
+        eq(List.of("m"), texts(take(e.simple(group, topic), 1, 60000)), "messages");
+    }
+
+    /** Behind a load balancer with the usual limit of 100 or 128 streams, the send would wait for two long polls and time out. */
+    private static void many(Env e) throws Exception {
+        String topic = e.topic("NORMAL", 1);
+        String other = e.topic("NORMAL", 1);
+        String group = e.group();
+        Raw raw = e.raw();
+        Protocol.introduce(raw, group);
+        for (int i = 0; i < 300; i++) {
+            startReceive(raw, topic, group);
+        }
+        Raw.status(Code.OK, raw.send(Raw.message(other, MessageType.NORMAL, "m")).getStatus(), "send");
+        eq("m", Protocol.receive(raw, other, group, 60000).getBody().toStringUtf8(), "body");
     }
 
     /** A lite topic delivers nothing more until the last message is acknowledged, so the second round proves the first ack. */
@@ -110,8 +153,15 @@ final class Extended {
         String group = e.group(c -> c.setAttributes(Map.of("+lite.bind.topic", topic)));
         Producer p = e.producer(topic);
         Sink sink = new Sink();
-        e.closing(Env.SDK.newLitePushConsumerBuilder().setClientConfiguration(e.settings().build()).setConsumerGroup(group)
-            .bindTopic(topic).setMessageListener(sink).build()).subscribeLite("mine");
+        LitePushConsumer consumer;
+        long start;
+        // A consumer whose start takes a second may never receive; see docs/client-limits.md.
+        do {
+            start = System.nanoTime();
+            consumer = e.closing(Env.SDK.newLitePushConsumerBuilder().setClientConfiguration(e.settings().build())
+                .setConsumerGroup(group).bindTopic(topic).setMessageListener(sink).build());
+        } while (System.nanoTime() - start >= 1_000_000_000L);
+        consumer.subscribeLite("mine");
         for (int round = 1; round <= 2; round++) {
             p.send(message(topic, "other").setLiteTopic("other").build());
             p.send(message(topic, "m" + round).setLiteTopic("mine").build());

@@ -1,16 +1,25 @@
 package acceptance;
 
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
 
-/** The checks of a gRPC endpoint, as Main needs them. They have no groups and one client. */
+/** The checks of a gRPC endpoint, as Main needs them. They have no groups, and run once per load balancer. */
 final class Suite {
     private final Target target;
+    private final Map<String, Target> balancers = new TreeMap<>();
 
     Suite(Options o) throws Exception {
         Env.ok(o.has("--restart") || o.stub() != null || !o.list("--only").contains(Crossing.RESTART), "the check restart needs --restart COMMAND");
         target = o.stub() == null
             ? new Target(o.get("--endpoints", null), o.get("--namesrv", null), o.get("--cluster", null), o.get("--restart", null), null)
             : GrpcStub.start(o.stub());
+        for (String balancer : o.list("--balancers")) {
+            String[] parts = balancer.split(":");
+            Env.ok(parts.length == 3, "--balancers: '" + balancer + "' is not NAME:PORT:TLS_PORT");
+            balancers.put(parts[0], new Target(target, parts[1], parts[2]));
+        }
     }
 
     static void register(Registry r, Options o) {
@@ -42,10 +51,15 @@ final class Suite {
     }
 
     List<String> clients(Registry.Check c) {
-        return List.of("");
+        List<String> names = new ArrayList<>(balancers.keySet());
+        // A load balancer terminates TLS, so that check also connects to the proxy itself.
+        if (names.isEmpty() || c.name.equals("tls")) {
+            names.add("");
+        }
+        return names;
     }
 
     Env env(Registry.Check c, String client) {
-        return new Env(target, c.name);
+        return new Env(balancers.getOrDefault(client, target), c.name);
     }
 }
