@@ -5,6 +5,7 @@
 //! - [`resolve`]: tails the half topic and applies each resolution once; [`checks`]: transaction checks sent to
 //!   producers
 //! - [`listing`]: admin listing of open transactions; [`resume`]: restarts checks, also for a discarded transaction
+//! - [`proxied`]: index of the open transactions of gRPC clients
 //! - `takeover`: import of a Java master's state
 //!
 //! A committed message references its half message as a delivery references its pending record, see
@@ -15,6 +16,7 @@ pub mod checks;
 pub mod half;
 pub mod listing;
 pub mod open;
+pub mod proxied;
 pub mod resolve;
 pub mod resume;
 pub(crate) mod takeover;

@@ -34,8 +34,16 @@ impl Gateway {
             .iter()
             .map(|Outgoing { body, properties }| BatchItem { flag: 0, body, properties })
             .collect();
-        let sent =
-            self.send_with_retry(&Batch { topic, key, sys_flag: 0, born_ms: now_ms(), items: &items }).await;
+        let sent = self
+            .send_with_retry(&Batch {
+                topic,
+                key,
+                affinity: None,
+                sys_flag: 0,
+                born_ms: now_ms(),
+                items: &items,
+            })
+            .await;
         let counter = match &sent {
             Ok(()) => &self.counters(protocol).messages_in,
             Err(error) if error.code == Code::TopicNotFound => return sent,

@@ -9,12 +9,12 @@ use std::time::Duration;
 use futures::future::join_all;
 use futures::{StreamExt, stream};
 use protocol::bodies::heartbeat::{HeartbeatData, ProducerData};
-use protocol::bodies::proxied::ProxiedClients;
+use protocol::bodies::proxied::{ProxiedClients, UnregisteredSenders};
 use protocol::codes::RequestCode;
 use protocol::header::Serialization;
 use protocol::json::JsonBody;
 use protocol::requests::Fields;
-use remoting::Client;
+use remoting::{Client, Response};
 use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
@@ -47,12 +47,22 @@ pub async fn run(proxy: Arc<Proxy>) {
         proxy.sessions.expire();
         let clients = proxy.sessions.connected();
         let topics = topics_of(&proxy, &clients).await;
+        // Any master may report a transaction of a topic that the producer has not declared.
+        let has_producers = clients.iter().any(|client| client.group().is_none());
         let mut rounds = Vec::new();
         for (broker, server) in proxy.cluster.masters() {
             let is_on_broker = |name: &str| topics.get(name).is_some_and(|topic| topic.is_on(&broker));
-            let its_clients =
+            let its_clients: Vec<_> =
                 clients.iter().filter(|client| client.topics().any(is_on_broker)).cloned().collect();
-            rounds.push(sync_clients(registrations.remove(&server.addr), server, its_clients, &own_id));
+            if has_producers || !its_clients.is_empty() {
+                rounds.push(sync_clients(
+                    &proxy,
+                    registrations.remove(&server.addr),
+                    server,
+                    its_clients,
+                    &own_id,
+                ));
+            }
         }
         registrations = join_all(rounds).await.into_iter().flatten().collect();
         sleep(MIN_INTERVAL).await;
@@ -77,6 +87,7 @@ async fn topics_of(proxy: &Proxy, clients: &[Arc<Profile>]) -> HashMap<String, A
 /// Updates the clients registered with one master. After any failure, the next round registers all of them on a new
 /// connection.
 async fn sync_clients(
+    proxy: &Proxy,
     registration: Option<Registration>,
     server: Arc<Server>,
     clients: Vec<Arc<Profile>>,
@@ -85,7 +96,6 @@ async fn sync_clients(
     let mut registration = match registration
         .filter(|registration| !registration.client.is_lost() && !registration.client.is_outdated())
     {
-        _ if clients.is_empty() => return None,
         Some(registration) => registration,
         None => {
             let client = server.connect(Serialization::Json).await.ok()?;
@@ -97,7 +107,7 @@ async fn sync_clients(
             }
         }
     };
-    match registration.update(&clients, own_id).await {
+    match registration.update(proxy, &clients, own_id).await {
         Ok(()) => return Some((server.addr.clone(), registration)),
         Err(ResponseError { code: Code::ProxyTimeout, message }) => {
             debug!("clients not registered: {message}")
@@ -111,9 +121,9 @@ async fn sync_clients(
 }
 
 impl Registration {
-    async fn update(&mut self, clients: &[Arc<Profile>], own_id: &str) -> Result<()> {
+    async fn update(&mut self, proxy: &Proxy, clients: &[Arc<Profile>], own_id: &str) -> Result<()> {
         if self.lists_clients {
-            match self.list_clients(clients).await {
+            match self.list_clients(proxy, clients).await {
                 Err(error) if error.code == Code::NotImplemented => self.lists_clients = false,
                 listed => return listed,
             }
@@ -121,7 +131,7 @@ impl Registration {
         self.heartbeat(clients, own_id).await
     }
 
-    async fn list_clients(&mut self, clients: &[Arc<Profile>]) -> Result<()> {
+    async fn list_clients(&mut self, proxy: &Proxy, clients: &[Arc<Profile>]) -> Result<()> {
         let (mut before, mut joined) = (std::mem::take(&mut self.clients), Vec::new());
         for client in clients {
             let id = &client.metadata.connection.client_id;
@@ -140,7 +150,15 @@ impl Registration {
                 .map(|joined| ProxiedClients { left: Vec::new(), joined: joined.to_vec() }),
         );
         for change in changes {
-            self.call(RequestCode::PROXIED_CLIENTS, &[], &change.encode()).await?;
+            let body = self.call(RequestCode::PROXIED_CLIENTS, &[], &change.encode()).await?.body;
+            if body.is_empty() {
+                continue;
+            }
+            for (topic, ids) in UnregisteredSenders::decode(&body).map_err(ResponseError::internal)?.by_topic
+            {
+                ids.iter()
+                    .for_each(|id| proxy.sessions.on_transaction_elsewhere(&proxy.permissions, id, &topic));
+            }
         }
         Ok(())
     }
@@ -163,11 +181,10 @@ impl Registration {
             ..HeartbeatData::default()
         };
         self.producer_groups = groups;
-        self.call(RequestCode::HEART_BEAT, &[], &heartbeat.encode()).await
+        self.call(RequestCode::HEART_BEAT, &[], &heartbeat.encode()).await.map(drop)
     }
 
-    async fn call(&self, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) -> Result<()> {
+    async fn call(&self, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) -> Result<Response> {
         success(self.client.call(code, &Fields(fields), body, CALL_TIMEOUT).await.map_err(Failure::from)?)
-            .map(drop)
     }
 }

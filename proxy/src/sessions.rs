@@ -2,9 +2,12 @@
 //! because a client may send them to another proxy.
 
 use std::collections::HashMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use access::{Actions, Requirement};
+use frontend::users::Permissions;
 use parking_lot::Mutex;
 use protocol::bodies::proxied::ProxiedClient;
 use rand::seq::IteratorRandom;
@@ -61,6 +64,8 @@ pub struct Sessions {
 struct Session {
     profile: Arc<Profile>,
     user: Option<String>,
+    /// The address that the user's ACL is evaluated against.
+    source: IpAddr,
     /// Oldest first. A client has one stream for each address under which it knows this proxy.
     streams: Vec<Arc<Stream>>,
     last_seen: Instant,
@@ -81,7 +86,7 @@ impl Sessions {
         let mut streams = Vec::new();
         if let Some(old) = by_id.get(&call.client_id).filter(|old| old.belongs_to(call)) {
             streams.extend(old.streams.iter().filter(|other| !Arc::ptr_eq(other, stream)).cloned());
-            // Settings name only the topics that a producer was built with.
+            // Some SDKs name only the topics that a producer was built with.
             let learned =
                 old.profile.metadata.producer_groups.iter().filter(|topic| !profile.produces(topic));
             let learned: Vec<_> =
@@ -104,7 +109,13 @@ impl Sessions {
         let user = call.account.as_ref().map(|account| account.name.clone());
         by_id.insert(
             call.client_id.clone(),
-            Session { profile: Arc::new(profile), user, streams, last_seen: Instant::now() },
+            Session {
+                profile: Arc::new(profile),
+                user,
+                source: call.connection.origin.source,
+                streams,
+                last_seen: Instant::now(),
+            },
         );
         self.changed.notify_one();
         Ok(())
@@ -120,10 +131,27 @@ impl Sessions {
 
     /// Records that a producer has begun a transaction, so that it receives the topic's transaction checks.
     pub fn on_transaction(&self, call: &Call, topic: &str) {
-        if let Some(session) = self.by_id.lock().get_mut(&call.client_id)
+        self.add_topic(&call.client_id, topic, |session| session.belongs_to(call));
+    }
+
+    /// Records a transaction that a producer has begun through another proxy. Clients choose their own ids, and checks
+    /// carry messages, so the session's own user must have permission for the topic.
+    pub fn on_transaction_elsewhere(&self, permissions: &Permissions, client_id: &str, topic: &str) {
+        let (authorizer, publish) = (&permissions.access.authorizer, Requirement::topic(topic, Actions::PUB));
+        let may_publish = |session: &Session| {
+            let account = authorizer.enabled_account(session.user.as_deref().unwrap_or(""));
+            account.and_then(|account| authorizer.authorize(&account, &publish, session.source)).is_ok()
+        };
+        self.add_topic(client_id, topic, |session| {
+            session.profile.group().is_none() && (!permissions.are_enforced() || may_publish(session))
+        });
+    }
+
+    fn add_topic(&self, client_id: &str, topic: &str, is_allowed: impl Fn(&Session) -> bool) {
+        if let Some(session) = self.by_id.lock().get_mut(client_id)
             && !session.profile.produces(topic)
             && session.profile.metadata.producer_groups.len() < MAX_TOPICS
-            && session.belongs_to(call)
+            && is_allowed(session)
         {
             Arc::make_mut(&mut session.profile).metadata.producer_groups.push(topic.to_owned());
             self.changed.notify_one();

@@ -148,6 +148,18 @@ fn check_record(broker: &Broker, from: IpAddr, frame: &FrameView<'_>) -> Result<
         Ok(identity) => identity,
         Err(denied) => return if_enforced(denied.into()),
     };
+    let authorize =
+        |need: &Requirement<'_>| match access.authorizer.authorize(&identity.account, need, identity.from) {
+            Err(denied) if access.on_denied(&denied, identity.from, code.name()) => Err(denied.into()),
+            _ => Ok(()),
+        };
+    // Only half messages whose producer group is their topic are found by id.
+    if code == RequestCode::END_TRANSACTION && offset == EndTransaction::BY_ID {
+        return authorize(&Requirement::topic(
+            &EndTransaction::decode(&frame.header.ext)?.producer_group,
+            actions,
+        ));
+    }
     // A missing record is rejected here: by the time the handler runs, one may have been appended at this offset.
     let bytes = match messages::by_offset(broker, &ViewMessage { topic: None, offset }) {
         Ok(bytes) => bytes,
@@ -160,10 +172,7 @@ fn check_record(broker: &Broker, from: IpAddr, frame: &FrameView<'_>) -> Result<
         Decoded::Record(record) => Requirement::topic(real_topic(&record), actions),
         _ => Requirement::Privilege(Privilege::Super),
     };
-    match access.authorizer.authorize(&identity.account, &need, identity.from) {
-        Err(denied) if access.on_denied(&denied, identity.from, code.name()) => Err(denied.into()),
-        _ => Ok(()),
-    }
+    authorize(&need)
 }
 
 /// Returns the physical offset that a request addresses and the actions it needs. Must decode exactly as the handler

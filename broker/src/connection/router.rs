@@ -134,8 +134,14 @@ pub fn dispatch(
             HandlerResult::fields(reply).defer_until(condition)
         }
         RequestCode::PROXIED_CLIENTS => {
-            clients::proxied(broker, peer, &decode_body(raw_body)?)?;
-            HandlerResult::success()
+            let changes = decode_body(raw_body)?;
+            clients::proxied(broker, peer, &changes)?;
+            match changes == Default::default() {
+                true => HandlerResult::body(&blocking(|| {
+                    listing::unregistered_senders(&broker.transaction_context())
+                })),
+                false => HandlerResult::success(),
+            }
         }
         RequestCode::CLIENT_PRESENCE => {
             let report = decode_body(raw_body)?;

@@ -62,6 +62,8 @@ pub enum UniqKey {
     Other(Box<str>),
     /// A timer message's key, inside its recall handle. Saves all other sends a field for the handle.
     Timer(Box<RecallHandle>),
+    /// The key of a half message whose transaction can be ended by this key alone.
+    Transaction(Box<str>),
 }
 
 impl UniqKey {
@@ -74,7 +76,7 @@ impl UniqKey {
     pub fn as_bytes(&self) -> &[u8] {
         match self {
             UniqKey::Inline(bytes) => bytes,
-            UniqKey::Other(text) => text.as_bytes(),
+            UniqKey::Other(text) | UniqKey::Transaction(text) => text.as_bytes(),
             UniqKey::Timer(handle) => handle.id.as_bytes(),
         }
     }
@@ -452,6 +454,9 @@ fn push_half(
     let record = NewRecord { topic, queue_id: 0, sys_flag, properties: &properties, ..record };
     check_properties(record.properties_len())?;
     push_with_id(broker.system_queue(topic, 0), record, reserved, batch, pending);
+    if let Some((id, _)) = half::proxied_ids(&properties) {
+        pending.uniq_key = UniqKey::Transaction(id.into());
+    }
     Ok(())
 }
 
@@ -588,8 +593,10 @@ impl EncodeExt for SendReply<'_> {
         if !uniq_key.is_empty() {
             w.utf8("transactionId", uniq_key);
         }
-        if let UniqKey::Timer(handle) = &self.send.uniq_key {
-            w.text("recallHandle", &handle.encode());
+        match &self.send.uniq_key {
+            UniqKey::Timer(handle) => w.text("recallHandle", &handle.encode()),
+            UniqKey::Transaction(_) => w.text("endsById", "true"),
+            UniqKey::Inline(_) | UniqKey::Other(_) => {}
         }
     }
 

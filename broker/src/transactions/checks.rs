@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use protocol::codes::RequestCode;
 use protocol::frame::{self, CommandHead};
 use protocol::header::Serialization;
-use protocol::message::{self, Decoded};
+use protocol::message::{self, Decoded, NewRecord};
 use protocol::properties::{self, names};
 use protocol::requests::CheckTransactionState;
 use store::RoleGeneration;
@@ -16,9 +16,9 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use tracing::warn;
 
-use super::TransactionContext;
 use super::open::CheckLimits;
 use super::resolve::Resolution;
+use super::{TransactionContext, half};
 use crate::clock::{blocking, now_ms};
 use crate::schedule::pending;
 use crate::tables::clients::SendOutcome;
@@ -112,7 +112,10 @@ impl Round {
     pub fn begin(context: &TransactionContext<'_>, now_ms: i64, turn: usize) -> Round {
         let max_age_ms = context.live.load().retention(&context.config.delete_when).reserved_ms;
         let limits = CheckLimits { max_checks: context.config.transactions.check_max, max_age_ms };
-        let planned = context.transactions.plan_round(now_ms, limits);
+        // The round counts for every half message that is due, so read the newest ones too. The next poll logs an error.
+        let _ = context.transactions.with_open(context, |_| ());
+        let planned =
+            context.transactions.with_loaded(|open| open.plan_round(now_ms, limits)).unwrap_or_default();
         let (to_check, to_discard) = (planned.to_check.into(), planned.to_discard);
         let (reached, missed) = Default::default();
         Round { now_ms, limits, to_check, to_discard, reached, missed, stalled_batches: 0, turn }
@@ -174,7 +177,7 @@ impl Round {
     }
 }
 
-/// Sends a check for a half message to a producer of the group. Returns `None` if the record cannot be read.
+/// Sends a check for a half message to a producer of the group. Returns `None` if it is resolved or cannot be read.
 pub(super) fn send_check(
     context: &TransactionContext<'_>,
     group: &str,
@@ -184,9 +187,15 @@ pub(super) fn send_check(
     let bytes = context.store.read_record(physical).ok()?;
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return None };
     let (topic, queue_id) = pending::target(&record)?;
+    let number = context.transactions.with_loaded(|open| open.begin_check(physical))??;
+    let properties = half::for_clients(record.properties, number);
     // The producer gets the message as if it were in its target topic.
     let mut half = Vec::new();
-    encode_copy(&copy_to(&record, topic, queue_id as i32), &record, &mut half);
+    encode_copy(
+        &NewRecord { properties: &properties, ..copy_to(&record, topic, queue_id as i32) },
+        &record,
+        &mut half,
+    );
     let id = properties::get(record.properties, names::UNIQ_KEY);
     let request = CheckTransactionState {
         topic: record.topic.into(),
@@ -196,14 +205,17 @@ pub(super) fn send_check(
         transaction_id: id.map(Into::into),
         offset_msg_id: record.offset_msg_id().into(),
         broker_name: context.config.name.as_str().into(),
+        ends_by_id: half::proxied_ids(record.properties).map(|_| true),
     };
     let head = CommandHead::request(Serialization::Json, RequestCode::CHECK_TRANSACTION_STATE.0, 0).oneway();
     let is_allowed = |connection| context.callers.may_check_transaction(context.access, connection, topic);
-    Some(
-        context
-            .clients
-            .send_to_producer(group, turn, is_allowed, |out| frame::encode(out, &head, &request, &half)),
-    )
+    let outcome = context
+        .clients
+        .send_to_producer(group, turn, is_allowed, |out| frame::encode(out, &head, &request, &half));
+    if !matches!(outcome, SendOutcome::Sent) {
+        context.transactions.with_loaded(|open| open.cancel_check(physical));
+    }
+    Some(outcome)
 }
 
 #[cfg(test)]
@@ -216,7 +228,7 @@ mod tests {
     use remoting::{Mailbox, Peer};
 
     use crate::broker::Broker;
-    use crate::transactions::resolve::tests::{open, put_half};
+    use crate::transactions::resolve::tests::{open, put_half, put_half_with};
 
     const HALVES: usize = 20;
 
@@ -247,21 +259,41 @@ mod tests {
         round.end(context);
     }
 
-    #[test]
-    fn busy_producer_gets_one_check_per_half_message_and_round() {
-        let dir = tempfile::tempdir().unwrap();
-        let (broker, mailbox) = open_with_halves(dir.path());
-        let mut requests = 0;
-        run_round(&broker, 0, || {
+    /// Runs a round and returns the `TRANSACTION_CHECK_TIMES` of the checks that the producer received.
+    fn check_numbers(broker: &Broker, mailbox: &Mailbox, round: i64) -> Vec<String> {
+        let mut numbers = Vec::new();
+        run_round(broker, round, || {
             let (mut received, mut tokens) = (Vec::new(), Vec::new());
             mailbox.take(&mut received, &mut tokens);
             let mut rest = &received[..];
-            while let Frame::Frame(_, used) = frame::decode(rest) {
-                requests += 1;
+            while let Frame::Frame(check, used) = frame::decode(rest) {
+                let Decoded::Record(half) = message::decode(check.body, check.body.len()) else { panic!() };
+                numbers.push(properties::get(half.properties, "TRANSACTION_CHECK_TIMES").unwrap().to_owned());
                 rest = &rest[used..];
             }
         });
-        assert_eq!(requests, HALVES);
+        numbers
+    }
+
+    #[test]
+    fn busy_producer_gets_one_numbered_check_per_half_message_and_round() {
+        let dir = tempfile::tempdir().unwrap();
+        let (broker, mailbox) = open_with_halves(dir.path());
+        assert_eq!(check_numbers(&broker, &mailbox, 0), ["1"; HALVES]);
+        assert_eq!(check_numbers(&broker, &mailbox, 1), ["2"; HALVES]);
+    }
+
+    #[test]
+    fn check_numbers_continue_after_recovery_from_the_log() {
+        let dir = tempfile::tempdir().unwrap();
+        let (broker, mailbox) = open_with_halves(dir.path());
+        // Recovery drops rounds that lie in the future, so this half message is due at once and the rounds run now.
+        put_half_with(&broker, "due", "CHECK_IMMUNITY_TIME_IN_SECONDS\u{1}0");
+        for expected in ["1", "2", "3"] {
+            assert_eq!(check_numbers(&broker, &mailbox, -1).last().unwrap(), expected);
+            broker.transactions.end_generation(&broker);
+            broker.transactions.begin_generation(&broker, broker.store.role_generation()).unwrap();
+        }
     }
 
     #[test]

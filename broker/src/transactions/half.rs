@@ -1,11 +1,15 @@
 //! Java's formats for half messages and for op records, which list the resolved ones. No I/O.
 
-use protocol::properties::{self, names};
+use std::borrow::Cow;
+
+use protocol::properties::{self, MAX_PROPERTIES, names};
 
 use crate::schedule::pending;
 
-/// Property in which a Java broker counts the checks of a half message.
+/// Property that numbers the checks of a half message. Only a Java broker stores it in the half message.
 const CHECK_TIMES: &str = "TRANSACTION_CHECK_TIMES";
+/// Maximum length of a client id that the proxy accepts.
+const MAX_SENDER: usize = 255;
 /// Tag of op records.
 pub const OP_TAG: &str = "d";
 
@@ -13,6 +17,10 @@ pub const OP_TAG: &str = "d";
 /// ignored.
 pub fn properties(topic: &str, queue_id: u32, given: &str) -> String {
     let mut text = pending::without_delay(given);
+    // A consumer may forward a committed message with all its properties.
+    if given.contains(CHECK_TIMES) {
+        text = without_check_count(&text);
+    }
     if let Some(id) = properties::get(given, names::UNIQ_KEY) {
         properties::push(&mut text, names::TRANSACTION_ID, id);
     }
@@ -24,6 +32,34 @@ pub fn properties(topic: &str, queue_id: u32, given: &str) -> String {
 /// Returns the properties of a half message without Java's check counter.
 pub fn without_check_count(half: &str) -> String {
     properties::without(half, CHECK_TIMES)
+}
+
+/// Returns the properties with the number of checks, added to that of a Java master before a takeover. The number is
+/// omitted if it does not fit.
+pub fn with_checks(half: &str, checks: usize) -> Cow<'_, str> {
+    if checks == 0 {
+        return half.into();
+    }
+    let earlier = properties::get(half, CHECK_TIMES).and_then(|text| text.parse().ok()).unwrap_or(0);
+    let counted = properties::with(half, CHECK_TIMES, &checks.saturating_add(earlier).to_string());
+    if counted.len() <= MAX_PROPERTIES { counted.into() } else { half.into() }
+}
+
+/// Returns the properties that a checker or a consumer sees after `checks` checks.
+pub fn for_clients(half: &str, checks: usize) -> Cow<'_, str> {
+    let counted = with_checks(half, checks);
+    match half.contains(names::TRANSACTION_SENDER) {
+        true => properties::without(&counted, names::TRANSACTION_SENDER).into(),
+        false => counted,
+    }
+}
+
+/// Returns the message id and the client id of a half message from a gRPC client. Its producer group must be its topic,
+/// because a resolution by id is authorized against the group.
+pub fn proxied_ids(half: &str) -> Option<(&str, &str)> {
+    let get = |name| properties::get(half, name);
+    let sender = get(names::TRANSACTION_SENDER).filter(|id| id.len() <= MAX_SENDER)?;
+    (get(names::PRODUCER_GROUP)? == get(names::REAL_TOPIC)?).then_some((get(names::UNIQ_KEY)?, sender))
 }
 
 /// Returns the delay before the first check that the producer requests, in ms, or `default_ms`.
@@ -60,6 +96,15 @@ mod tests {
         assert_eq!(without_check_count(&format!("{half}TRANSACTION_CHECK_TIMES\u{1}15\u{2}")), half);
         assert_eq!([check_delay_ms(given, 6000), check_delay_ms("", 6000)], [60_000, 6000]);
         assert_eq!(check_delay_ms("CHECK_IMMUNITY_TIME_IN_SECONDS\u{1}-1", 6000), 6000);
+    }
+
+    #[test]
+    fn check_count_continues_a_java_masters_but_not_a_producers() {
+        let count = |half: &str| properties::get(&for_clients(half, 2), CHECK_TIMES).map(str::to_owned);
+        let counted = "TRANSACTION_CHECK_TIMES\u{1}7\u{2}";
+        assert_eq!(count(counted).unwrap(), "9");
+        assert_eq!(count(&properties("T", 0, counted)).unwrap(), "2");
+        assert_eq!(count(&format!("k\u{1}{}", "x".repeat(MAX_PROPERTIES - 3))), None);
     }
 
     #[test]

@@ -1,9 +1,10 @@
-//! Admin listing of open transactions: their age, number of checks and next check.
+//! Listings of open transactions: their age and checks for administrators, and their senders for proxies.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::atomic::Ordering;
 
 use protocol::bodies::open_transactions::{OpenTransaction, OpenTransactions, OpenTransactionsOfGroup};
+use protocol::bodies::proxied::UnregisteredSenders;
 use protocol::message::{self, Decoded};
 use protocol::properties::{self, names};
 use protocol::requests::GetOpenTransactions;
@@ -17,6 +18,8 @@ use crate::schedule::pending;
 
 /// Maximum number of individual transactions in a response. Each is read from the log.
 const MAX_LISTED: usize = 256;
+/// Maximum number of senders in a response. Further ones are listed once these are registered.
+const MAX_SENDERS: usize = 4096;
 
 /// Counts all open transactions by group, and lists the requested ones. Blocks on disk I/O.
 pub fn list(
@@ -48,6 +51,24 @@ pub fn list(
     };
     let halves = listed.into_iter().map(describe).collect();
     Ok(OpenTransactions { check_max: settings.check_max as i64, groups, halves })
+}
+
+/// Lists the gRPC clients that cannot receive the checks of their own transactions, because the proxy that has their
+/// telemetry stream did not see the send.
+pub fn unregistered_senders(context: &TransactionContext<'_>) -> UnregisteredSenders {
+    let senders = context.transactions.with_loaded(|open| open.proxied.senders()).unwrap_or_default();
+    let producers_of = |topic: &str| -> HashSet<String> {
+        let connected = context.clients.producer_connection(topic).unwrap_or_default();
+        connected.connection_set.into_iter().map(|producer| producer.client_id).collect()
+    };
+    let (mut producers, mut listed) = (HashMap::new(), UnregisteredSenders::default());
+    let unregistered = senders.iter().map(|sender| &**sender).filter(|(topic, client_id)| {
+        !producers.entry(topic).or_insert_with(|| producers_of(topic)).contains(client_id)
+    });
+    for (topic, client_id) in unregistered.take(MAX_SENDERS) {
+        listed.by_topic.entry(topic.clone()).or_default().insert(client_id.clone());
+    }
+    listed
 }
 
 fn count(open: &Open, check: impl Fn(&Half) -> i64) -> BTreeMap<String, OpenTransactionsOfGroup> {

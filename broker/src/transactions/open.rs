@@ -6,6 +6,8 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
+use super::proxied::ProxiedHalves;
+
 /// A half message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Half {
@@ -19,6 +21,9 @@ pub struct Half {
     pub group: Arc<str>,
     /// Rounds of this role generation that tried to check it, whether or not a producer was connected.
     pub attempts: usize,
+    /// The number of its last check in this role generation, or 0. Unlike the rounds, it includes a round that is in
+    /// progress or that reached only some half messages of the group.
+    pub last_check: usize,
     /// By how much `stored_at` and `due` were moved back because the record's store time lay in the future.
     pub corrected_ms: i64,
 }
@@ -65,6 +70,8 @@ pub struct Open {
     resolving: BTreeMap<u64, (Half, u64)>,
     /// Times of each group's most recent rounds, up to the check limit.
     rounds: HashMap<Arc<str>, Vec<i64>>,
+    /// The half messages of gRPC clients, including those being resolved.
+    pub proxied: ProxiedHalves,
 }
 
 impl Open {
@@ -94,12 +101,14 @@ impl Open {
 
     /// Removes a half message that is already resolved.
     pub fn remove(&mut self, physical: u64) -> Option<Half> {
+        self.proxied.remove(physical);
         self.halves.remove(&physical)
     }
 
     /// Retains the half messages for which `is_open` returns true.
     pub fn retain(&mut self, is_open: impl Fn(&Half) -> bool) {
-        self.halves.retain(|_, half| is_open(half));
+        let resolved = self.halves.extract_if(.., |_, half| !is_open(half));
+        resolved.for_each(|(physical, _)| self.proxied.remove(physical));
     }
 
     /// Returns the oldest half message, with its physical offset.
@@ -129,13 +138,30 @@ impl Open {
 
     /// Returns the number of checks of a half message.
     pub fn check_count(&self, half: &Half) -> usize {
-        count_checks(&self.rounds, half)
+        count_checks(&self.rounds, half).max(half.last_check)
+    }
+
+    /// Counts a check before it is sent, because the response may arrive at once. Returns its number, from 1.
+    pub fn begin_check(&mut self, physical: u64) -> Option<usize> {
+        let number = self.check_count(self.get(physical)?) + 1;
+        self.halves.get_mut(&physical)?.last_check = number;
+        Some(number)
+    }
+
+    /// Reverts [`Open::begin_check`] for a check that could not be sent.
+    pub fn cancel_check(&mut self, physical: u64) {
+        if let Some(half) = self.halves.get_mut(&physical) {
+            half.last_check = half.last_check.saturating_sub(1);
+        }
     }
 
     /// Resets the checks of a half message as if it had just become due. Returns whether it is open.
     pub fn restart_checks(&mut self, physical: u64, now_ms: i64) -> bool {
         // Add 1, so that a round in this same millisecond does not count.
-        self.halves.get_mut(&physical).map(|half| (half.due, half.attempts) = (now_ms + 1, 0)).is_some()
+        self.halves
+            .get_mut(&physical)
+            .map(|half| (half.due, half.attempts, half.last_check) = (now_ms + 1, 0, 0))
+            .is_some()
     }
 
     /// Claims a half message whose resolution will be written at or after `end`, so that a second resolution cannot
@@ -153,6 +179,7 @@ impl Open {
 
     /// Removes a claimed half message once its resolution is in the log.
     pub fn finish_resolving(&mut self, physical: u64) {
+        self.proxied.remove(physical);
         self.resolving.remove(&physical);
     }
 
@@ -207,7 +234,7 @@ mod tests {
     const LIMITS: CheckLimits = CheckLimits { max_checks: 2, max_age_ms: 1000 };
 
     fn half(offset: u64, due: i64, group: &str) -> Half {
-        Half { offset, stored_at: 0, due, group: group.into(), attempts: 0, corrected_ms: 0 }
+        Half { offset, stored_at: 0, due, group: group.into(), attempts: 0, last_check: 0, corrected_ms: 0 }
     }
 
     fn checking(physical: &[u64]) -> RoundPlan {

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use protocol::codes::ResponseCode;
 use protocol::message::{self, Decoded, NewRecord, Record, SYS_COMMITTED, SYS_TRANSACTION};
 use protocol::names::{CHECK_MAX_TIME_TOPIC, HALF_READER, HALF_TOPIC, OP_HALF_TOPIC};
 use protocol::properties::{self, names};
@@ -16,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use store::{Batch, RoleGeneration, Store};
 
 use super::half;
-use super::open::{CheckLimits, Half, Open, RoundPlan};
+use super::open::{CheckLimits, Half, Open};
 use crate::clock::{has_jumped, now_ms};
 use crate::connection::error::ResponseError;
 use crate::reads::cursor::{Cursor, each_record};
@@ -159,17 +160,7 @@ impl Transactions {
             // Unknown state: the next round checks again.
             _ => return Ok(None),
         };
-        let physical = r.commit_log_offset as u64;
-        self.with_open(catalog, |open| {
-            let half = open.get(physical).ok_or_else(|| not_open(physical))?;
-            if *half.group != *r.producer_group {
-                return Err(ResponseError::failed("The producer group wrong"));
-            }
-            if half.offset as i64 != r.tran_state_table_offset {
-                return Err(ResponseError::failed("The transaction state table offset wrong"));
-            }
-            Ok(())
-        })??;
+        let physical = self.with_open(catalog, |open| find(open, r))??;
         // If a failover lost the end of the log, another half message may be at this offset.
         let bytes = catalog.store.read_record(physical).map_err(ResponseError::failed)?;
         let ids = [r.msg_id.as_deref(), r.transaction_id.as_deref()];
@@ -187,10 +178,12 @@ impl Transactions {
         resolution: Resolution,
     ) -> io::Result<Option<AckCondition>> {
         let end = catalog.store.written();
-        let taken =
-            self.halves.lock().as_mut().and_then(|h| Some((h.generation, h.open.take(physical, end)?)));
-        let Some((generation, half)) = taken else { return Ok(None) };
-        let written = write(catalog, generation, physical, half.offset, resolution);
+        let taken = self.halves.lock().as_mut().and_then(|h| {
+            let half = h.open.take(physical, end)?;
+            Some((h.generation, h.open.check_count(&half), half))
+        });
+        let Some((generation, checks, half)) = taken else { return Ok(None) };
+        let written = write(catalog, generation, physical, half.offset, checks, resolution);
         if written.is_ok() {
             self.counter(resolution).fetch_add(1, Ordering::Relaxed);
         }
@@ -227,11 +220,6 @@ impl Transactions {
         Some(halves.poll(catalog, now_ms))
     }
 
-    /// Decides which half messages to check and which to discard.
-    pub(super) fn plan_round(&self, now_ms: i64, limits: CheckLimits) -> RoundPlan {
-        self.halves.lock().as_mut().map(|halves| halves.open.plan_round(now_ms, limits)).unwrap_or_default()
-    }
-
     /// Records which producer groups received their checks.
     pub(super) fn on_checked(&self, groups: HashSet<Arc<str>>, now_ms: i64, limits: CheckLimits) {
         if let Some(halves) = &mut *self.halves.lock() {
@@ -253,10 +241,37 @@ impl Transactions {
         Ok(act(&mut halves.open))
     }
 
+    /// Runs `act` on the open transactions read so far. Returns `None` if they are not loaded.
+    pub(super) fn with_loaded<T>(&self, act: impl FnOnce(&mut Open) -> T) -> Option<T> {
+        self.halves.lock().as_mut().map(|halves| act(&mut halves.open))
+    }
+
     /// Returns the producer group of an unresolved half message.
     pub(super) fn group_of(&self, physical: u64) -> Option<Arc<str>> {
         Some(self.halves.lock().as_ref()?.open.get(physical)?.group.clone())
     }
+}
+
+/// Returns the physical offset of the open half message that a resolution names.
+fn find(open: &Open, r: &EndTransaction<'_>) -> Result<u64, ResponseError> {
+    if r.commit_log_offset == EndTransaction::BY_ID {
+        let (topic, id) = (&*r.producer_group, r.msg_id.as_deref().unwrap_or(""));
+        let is_open = |physical: &u64| open.get(*physical).is_some_and(|half| *half.group == *topic);
+        return open.proxied.find(topic, id).find(is_open).ok_or_else(|| {
+            let remark =
+                format!("topic {topic:.200} has no open transaction {id:.200}; it may be resolved already");
+            ResponseError::new(ResponseCode::TRANSACTION_FAILED, remark)
+        });
+    }
+    let physical = r.commit_log_offset as u64;
+    let half = open.get(physical).ok_or_else(|| not_open(physical))?;
+    if *half.group != *r.producer_group {
+        return Err(ResponseError::failed("The producer group wrong"));
+    }
+    if half.offset as i64 != r.tran_state_table_offset {
+        return Err(ResponseError::failed("The transaction state table offset wrong"));
+    }
+    Ok(physical)
 }
 
 /// Returns the error for a half message that is not open.
@@ -321,9 +336,13 @@ impl Halves {
             last = Some(group.clone());
             let (offset, stored_at) = (record.queue_offset as u64, record.store_timestamp);
             let due = stored_at.saturating_add(half::check_delay_ms(record.properties, default_ms));
-            let mut half = Half { offset, stored_at, due, group, attempts: 0, corrected_ms: 0 };
+            let mut half =
+                Half { offset, stored_at, due, group, attempts: 0, last_check: 0, corrected_ms: 0 };
             half.correct_times(now_ms);
             self.open.insert(record.physical_offset as u64, half);
+            if let Some((message_id, client_id)) = half::proxied_ids(record.properties) {
+                self.open.proxied.insert(record.physical_offset as u64, name, message_id, client_id);
+            }
             self.next = offset + 1;
             Ok(())
         })
@@ -398,6 +417,7 @@ fn write(
     generation: RoleGeneration,
     physical: u64,
     offset: u64,
+    checks: usize,
     resolution: Resolution,
 ) -> io::Result<Written> {
     let mut batch = append::internal_batch(generation);
@@ -405,6 +425,12 @@ fn write(
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else {
         return Err(io::ErrorKind::InvalidData.into());
     };
+    let properties = match resolution {
+        Resolution::Commit => half::for_clients(record.properties, checks),
+        // The sender stays in a discarded message, because its checks can be resumed.
+        _ => half::with_checks(record.properties, checks),
+    };
+    let record = Record { properties: &properties, ..record };
     match resolution {
         // Nothing is delivered if the topic was deleted.
         Resolution::Commit => _ = restore::push(catalog, &mut batch, &record, SYS_COMMITTED),
@@ -470,9 +496,14 @@ pub(super) mod tests {
     }
 
     pub fn put_half(broker: &Broker, body: &str) {
+        put_half_with(broker, body, "");
+    }
+
+    pub fn put_half_with(broker: &Broker, body: &str, more_properties: &str) {
         let generation = broker.store.role_generation();
         broker.transactions.admit_half(broker, generation).unwrap();
-        let properties = half::properties("T", 0, "TRAN_MSG\u{1}true\u{2}PGROUP\u{1}P\u{2}");
+        let properties =
+            half::properties("T", 0, &format!("TRAN_MSG\u{1}true\u{2}PGROUP\u{1}P\u{2}{more_properties}"));
         let queue = broker.store.queue_or_create(HALF_TOPIC, 0).unwrap();
         let record = NewRecord { properties: &properties, ..NewRecord::of(HALF_TOPIC, 0, body.as_bytes()) };
         let mut batch = append::internal_batch(generation);
@@ -690,7 +721,7 @@ pub(super) mod tests {
                 reload(&broker);
             }
             transactions.poll(&broker, NOW).unwrap().unwrap();
-            let plan = |after| transactions.plan_round(NOW + after, limits);
+            let plan = |after| transactions.with_loaded(|open| open.plan_round(NOW + after, limits)).unwrap();
             let counts = [5_999, 6_000].map(plan).map(|round| (round.to_check.len(), round.to_discard.len()));
             assert_eq!(counts, [(0, 0), (2, 0)], "restarted: {is_restarted}");
         }

@@ -2,10 +2,12 @@
 
 use daemon::metrics::Metrics;
 use protocol::bodies::open_transactions::OpenTransactions;
+use protocol::bodies::proxied::UnregisteredSenders;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
 use protocol::message;
 use protocol::names::CHECK_MAX_TIME_TOPIC;
+use protocol::properties;
 
 use crate::support::member::Member;
 use crate::support::*;
@@ -137,6 +139,7 @@ async fn admin_can_list_open_transactions_and_trigger_a_check() {
     let message::Decoded::Record(record) = message::decode(&committed.body, committed.body.len()) else {
         panic!()
     };
+    assert_eq!(properties::get(record.properties, "TRANSACTION_CHECK_TIMES"), Some("1"));
     for (id, reason) in
         [(record.offset_msg_id(), "of topic T is no half message"), ("u".to_owned(), "is no offset id")]
     {
@@ -166,6 +169,7 @@ async fn discarded_transaction_can_be_resumed() {
     let message::Decoded::Record(record) = message::decode(&discarded.body, discarded.body.len()) else {
         panic!()
     };
+    assert_eq!(properties::get(record.properties, "TRANSACTION_CHECK_TIMES"), Some("1"));
     let id = record.offset_msg_id();
     broker.stop().await;
 
@@ -186,4 +190,56 @@ async fn discarded_transaction_can_be_resumed() {
         |name: &str| check.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value.as_str());
     end(&mut producer, [field("tranStateTableOffset"), field("commitLogOffset")], "8").await;
     assert_eq!(wire.pull("T", "0", "*", "20000").await.messages(), [(0, "paid".to_owned())]);
+}
+
+async fn end_by_id(wire: &mut Wire, topic: &str, id: &str) -> ResponseCode {
+    let fields = [
+        ("producerGroup", topic),
+        ("tranStateTableOffset", "0"),
+        ("commitLogOffset", "-1"),
+        ("commitOrRollback", "8"),
+        ("msgId", id),
+    ];
+    wire.call(RequestCode::END_TRANSACTION, &fields, b"").await.code
+}
+
+async fn unregistered_senders(wire: &mut Wire) -> String {
+    let body = wire.call(RequestCode::PROXIED_CLIENTS, &[], b"{}").await.body;
+    format!("{:?}", UnregisteredSenders::decode(&body).unwrap().by_topic)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn transactions_of_grpc_clients_are_found_by_id_and_sender_after_a_restart() {
+    let dir = tempfile::tempdir().unwrap();
+    let half = |group: &str, id: &str| {
+        format!(
+            "TRAN_MSG\u{1}true\u{2}PGROUP\u{1}{group}\u{2}UNIQ_KEY\u{1}{id}\u{2}__TRANSACTION_SENDER\u{1}{id}-sender"
+        )
+    };
+    let broker = Running::start(dir.path(), &[]).await;
+    let mut wire = broker.connect().await;
+    for id in ["open", "early"] {
+        assert_eq!(wire.put("T", id, &half("T", id)).await.field("endsById"), "true");
+    }
+    half_offsets(&wire.put("T", "foreign", &half("Other", "foreign")).await);
+    assert_eq!(end_by_id(&mut wire, "T", "early").await, ResponseCode::SUCCESS);
+    broker.stop().await;
+
+    let fast_checks =
+        [("transactionTimeOut", "1"), ("transactionCheckInterval", "200"), ("transactionCheckMax", "1000")];
+    let broker = Running::start(dir.path(), &fast_checks).await;
+    let (mut wire, mut proxy) = (broker.connect().await, broker.connect().await);
+    for (topic, id) in [("T", "early"), ("T", "unknown"), ("Other", "open"), ("Other", "foreign")] {
+        assert_eq!(end_by_id(&mut wire, topic, id).await, ResponseCode::TRANSACTION_FAILED, "{topic} {id}");
+    }
+    assert_eq!(unregistered_senders(&mut wire).await, r#"{"T": {"open-sender"}}"#);
+    let joined = br#"{"joined":[{"connection":{"clientId":"open-sender"},"producerGroups":["T"]}]}"#;
+    proxy.call(RequestCode::PROXIED_CLIENTS, &[], joined).await;
+    assert_eq!(unregistered_senders(&mut wire).await, "{}");
+    let check = proxy.request(RequestCode::CHECK_TRANSACTION_STATE).await;
+    assert!(check.contains(&("endsById".into(), "true".into())), "{check:?}");
+    assert_eq!(end_by_id(&mut wire, "T", "open").await, ResponseCode::SUCCESS);
+    let pulled = wire.pull("T", "0", "*", "0").await;
+    assert_eq!(pulled.messages(), [(0, "early".to_owned()), (1, "open".to_owned())]);
+    assert!(!String::from_utf8_lossy(&pulled.body).contains("-sender"));
 }

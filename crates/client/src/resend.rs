@@ -9,7 +9,7 @@ use crate::format::{one_line, times, utc};
 use crate::message::{Message, ReceivedMessage, WRONG_CHECKSUM, unique_key_of};
 
 /// System properties that producers, brokers and consumers set. They are not copied to the new message.
-const SYSTEM_PROPERTIES: [&str; 57] = [
+const SYSTEM_PROPERTIES: [&str; 58] = [
     names::TAGS,
     names::KEYS,
     names::WAIT,
@@ -19,6 +19,7 @@ const SYSTEM_PROPERTIES: [&str; 57] = [
     names::REAL_QUEUE_ID,
     names::TRANSACTION_PREPARED,
     names::TRANSACTION_ID,
+    names::TRANSACTION_SENDER,
     names::CHECK_IMMUNITY_TIME,
     names::PRODUCER_GROUP,
     names::UNIQ_KEY,

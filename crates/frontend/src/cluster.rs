@@ -37,7 +37,7 @@ pub const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const FAST_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long to wait for a server before also querying the next one.
-const HEDGE_DELAY: Duration = Duration::from_millis(300);
+pub const HEDGE_DELAY: Duration = Duration::from_millis(300);
 /// How long a broker group is retained after the name servers stop listing it.
 const MASTER_RETENTION: Duration = Duration::from_secs(600);
 

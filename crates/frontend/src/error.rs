@@ -43,6 +43,7 @@ impl ResponseError {
             ResponseCode::TOPIC_NOT_EXIST => Code::TopicNotFound,
             ResponseCode::SUBSCRIPTION_GROUP_NOT_EXIST => Code::ConsumerGroupNotFound,
             ResponseCode::NO_MESSAGE => Code::InvalidReceiptHandle,
+            ResponseCode::TRANSACTION_FAILED => Code::InvalidTransactionId,
             ResponseCode::LMQ_QUOTA_EXCEEDED => Code::LiteTopicQuotaExceeded,
             ResponseCode::LITE_SUBSCRIPTION_QUOTA_EXCEEDED => Code::LiteSubscriptionQuotaExceeded,
             _ => Code::InternalServerError,

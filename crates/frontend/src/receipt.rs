@@ -93,7 +93,7 @@ fn entry(list: &Option<String>, prefix: &str) -> Option<i64> {
     list.as_ref()?.split(';').find_map(|entry| entry.strip_prefix(prefix)?.parse().ok())
 }
 
-/// The location of a half message.
+/// The location of a half message. It serves as the transaction id if the broker cannot find the message by its id.
 #[derive(Debug, PartialEq, Eq)]
 pub struct TransactionId<'a> {
     pub broker_name: &'a str,

@@ -19,6 +19,8 @@ pub struct Batch<'a> {
     pub topic: &'a str,
     /// Selects the queue. Without a key, any healthy queue is used.
     pub key: Option<&'a str>,
+    /// Without a key, selects the queue as long as that queue is healthy.
+    pub affinity: Option<&'a str>,
     pub sys_flag: i32,
     pub born_ms: i64,
     pub items: &'a [BatchItem<'a>],
@@ -35,7 +37,7 @@ pub async fn store(
     let mut backoff = cluster.backoff(deadline);
     let mut rejections: Vec<(String, ResponseError)> = Vec::new();
     loop {
-        let Some((broker, queue_id)) = choose(cluster, &topic, key, &rejections) else {
+        let Some((broker, queue_id)) = choose(cluster, &topic, batch, &rejections) else {
             cluster.topics.mark_stale(name);
             let closed =
                 || ResponseError::new(Code::Forbidden, format_args!("topic {name} has no writable queue"));
@@ -71,14 +73,15 @@ pub async fn store(
 fn choose<'t>(
     cluster: &Cluster,
     topic: &'t Topic,
-    key: Option<&str>,
+    batch: &Batch<'_>,
     rejections: &[(String, ResponseError)],
 ) -> Option<(&'t str, i32)> {
     let has_not_rejected = |(broker, _): &(&str, i32)| rejections.iter().all(|(name, _)| name != broker);
-    if let Some(key) = key {
+    if let Some(key) = batch.key {
         return topic.queue_of(key).filter(has_not_rejected);
     }
-    let mut queues = topic.queues_round_robin().filter(has_not_rejected);
+    let preferred = batch.affinity.and_then(|key| topic.queue_of(key));
+    let mut queues = preferred.into_iter().chain(topic.queues_round_robin()).filter(has_not_rejected);
     queues.clone().find(|(broker, _)| cluster.is_healthy(broker)).or_else(|| queues.next())
 }
 

@@ -21,6 +21,8 @@ pub mod names {
     pub const REAL_QUEUE_ID: &str = "REAL_QID";
     pub const TRANSACTION_PREPARED: &str = "TRAN_MSG";
     pub const TRANSACTION_ID: &str = "__transactionId__";
+    /// Gantry extension: the id of the gRPC client that sent a half message.
+    pub const TRANSACTION_SENDER: &str = "__TRANSACTION_SENDER";
     pub const CHECK_IMMUNITY_TIME: &str = "CHECK_IMMUNITY_TIME_IN_SECONDS";
     pub const PRODUCER_GROUP: &str = "PGROUP";
     pub const UNIQ_KEY: &str = "UNIQ_KEY";

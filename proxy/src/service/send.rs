@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use frontend::send::Batch;
 use protocol::message::BatchItem;
 use protocol::names::{DLQ_PREFIX, RETRY_PREFIX};
+use protocol::properties;
 use protocol::requests::{SendMessageReply, physical_offset};
 use remoting::Response;
 
@@ -30,10 +31,13 @@ pub async fn send(call: &Call, request: SendMessageRequest) -> Result<SendMessag
         "the messages of one call must have one topic"
     );
     call.authorize_publish(&name)?;
-    let messages = incoming
+    let mut messages = incoming
         .into_iter()
         .map(|message| Inbound::read(message, &name, config, now_ms))
         .collect::<Result<Vec<_>, _>>()?;
+    for half in messages.iter_mut().filter(|message| message.kind == MessageType::Transaction) {
+        properties::push(&mut half.properties, properties::names::TRANSACTION_SENDER, &call.client_id);
+    }
     let topic = call.cluster().topic(&name).await?;
     if config.check_message_type && !name.starts_with(RETRY_PREFIX) && !name.starts_with(DLQ_PREFIX) {
         messages.iter().try_for_each(|message| check_type(&topic, &name, message.kind))?;
@@ -85,7 +89,9 @@ async fn store(
         .map(|Inbound { body, properties, .. }| BatchItem { flag: 0, body, properties })
         .collect();
     let Inbound { sys_flag, born_ms, .. } = batch[0];
-    let request = Batch { topic: name, key, sys_flag, born_ms, items: &items };
+    // From the id alone, any proxy can then tell which broker group most likely has the half message.
+    let affinity = (batch[0].kind == MessageType::Transaction).then_some(&*batch[0].id);
+    let request = Batch { topic: name, key, affinity, sys_flag, born_ms, items: &items };
     let (broker, response) = frontend::send::store(cluster, topic, &request, call.deadline).await?;
     call.proxy().counters.messages_in.fetch_add(batch.len() as u64, Relaxed);
     push_entries(&response, &broker, batch, entries)
@@ -102,6 +108,7 @@ fn push_entries(
         let mut entry = SendResultEntry {
             status: ok(),
             message_id: message.id.clone(),
+            transaction_id: message.id.clone(),
             offset,
             ..SendResultEntry::default()
         };
@@ -109,7 +116,7 @@ fn push_entries(
             MessageType::Delay => {
                 entry.recall_handle = response.field("recallHandle").unwrap_or_default().into_owned()
             }
-            MessageType::Transaction => {
+            MessageType::Transaction if response.field("endsById").is_none() => {
                 let physical = physical_offset(&reply.msg_id)
                     .ok_or_else(|| ResponseError::internal("the broker sent no offset id"))?;
                 entry.transaction_id =

@@ -8,3 +8,4 @@ mod fixture;
 mod receiving;
 mod scripted;
 mod sending;
+mod transactions;

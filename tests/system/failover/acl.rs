@@ -236,6 +236,11 @@ fn other_user_in_a_producer_group_cannot_see_or_end_its_transactions() {
     ];
     let refused = expect(DENIED, || call_as(&master, &users[1], Code::END_TRANSACTION, &end_request, ""));
     assert!(refused.remark.contains("Topic:Ann"), "{refused:?}");
+    for (group, code) in [("Ann", DENIED), ("Bob", ResponseCode::TRANSACTION_FAILED)] {
+        let mut by_id = end_request;
+        (by_id[1].1, by_id[3].1) = (group, "-1");
+        expect(code, || call_as(&master, &users[1], Code::END_TRANSACTION, &by_id, ""));
+    }
 }
 
 #[test]

@@ -1,6 +1,8 @@
 //! The gRPC clients behind a proxy (PROXIED_CLIENTS, Gantry only). A broker lists them until the proxy's connection
 //! ends.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use serde::{Deserialize, Serialize};
 
 use super::connection::Connection;
@@ -24,4 +26,12 @@ pub struct ProxiedClient {
     pub consumer: Option<ConsumerData>,
     /// The topics it sends to; each is also its producer group.
     pub producer_groups: Vec<String>,
+}
+
+/// The response to a request without changes. Earlier releases respond without a body.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct UnregisteredSenders {
+    /// The ids of clients that have open transactions of a topic but are not registered as its producers.
+    pub by_topic: BTreeMap<String, BTreeSet<String>>,
 }

@@ -12,7 +12,7 @@ headers! {
         producer_group: Cow<'a, str> = "producerGroup",
         /// Position of the half message in its queue.
         tran_state_table_offset: i64 = "tranStateTableOffset",
-        /// Its position in the log.
+        /// Its position in the log, or [`EndTransaction::BY_ID`].
         commit_log_offset: i64 = "commitLogOffset",
         /// 8 commits, 12 rolls back, and any other value leaves the transaction unresolved.
         commit_or_rollback: i32 = "commitOrRollback",
@@ -39,6 +39,8 @@ headers! {
         offset_msg_id: Cow<'a, str> = "offsetMsgId",
         /// The group of the broker.
         broker_name: Cow<'a, str> = "bname",
+        /// Gantry extension: the transaction can be ended with [`EndTransaction::BY_ID`].
+        ends_by_id: Option<bool> = "endsById",
     }
 
     /// RESUME_CHECK_HALF_MESSAGE (323): makes the broker check a half message with its producer again.
@@ -56,6 +58,11 @@ headers! {
         /// Maximum number of transactions to list individually.
         max_num: i32 = "maxNum" or 0,
     }
+}
+
+impl EndTransaction<'_> {
+    /// Gantry extension: as `commit_log_offset`, makes the broker find a gRPC client's half message by `msg_id`.
+    pub const BY_ID: i64 = -1;
 }
 
 impl ResumeCheckHalfMessage<'_> {

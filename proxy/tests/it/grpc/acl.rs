@@ -10,7 +10,7 @@ use crate::grpc::fixture::*;
 const INNER: (&str, &str) =
     ("innerClientAuthenticationCredentials", r#"{"accessKey":"inner","secretKey":"the-secret-of-a-test"}"#);
 
-async fn start(mode: &str, permissions: &[(&str, &str)]) -> Fixture {
+pub async fn start(mode: &str, permissions: &[(&str, &str)]) -> Fixture {
     let mut w = Fixture::start(&[("aclMode", mode), INNER, ("metadataRefreshMillis", "50")]).await;
     w.set_response(RequestCode::GET_USER, json!({"username": "app", "password": "right"}));
     grant(&w, permissions);

@@ -12,7 +12,7 @@ use crate::grpc::fixture::*;
 use crate::grpc::scripted::{ReceivedRequest, ScriptedServer};
 
 /// Responds to requests until one contains `text`, and returns that one.
-async fn expect_request_containing(broker: &mut ScriptedServer, text: &str) -> ReceivedRequest {
+pub async fn expect_request_containing(broker: &mut ScriptedServer, text: &str) -> ReceivedRequest {
     with_timeout(async {
         loop {
             let request = broker.next().await;
