@@ -112,17 +112,17 @@ impl Call {
         limit: usize,
     ) -> Result<Option<(R, Permit)>> {
         let Some(length) = reader.length().await? else { return Ok(None) };
-        if length > limit {
-            let code = if limit > MAX_REQUEST { Code::MessageBodyTooLarge } else { Code::PayloadTooLarge };
-            return Err(ResponseError::new(
-                code,
-                format_args!("the request has {length} bytes, the limit is {limit}"),
-            ));
-        }
+        check_length(length, limit)?;
         let permit = self.bytes().try_acquire(length)?;
         let bytes = reader.take(length).await?;
+        let (permit, bytes) = match reader.decompress(&bytes, limit)? {
+            Some(plain) => {
+                (check_length(plain.len(), limit).and_then(|()| permit.resize(plain.len()))?, plain)
+            }
+            None => (permit, bytes),
+        };
         require!(
-            length <= MAX_ENTRIES || entries(&bytes) <= MAX_ENTRIES,
+            bytes.len() <= MAX_ENTRIES || entries(&bytes) <= MAX_ENTRIES,
             PayloadTooLarge,
             "the request has more than {MAX_ENTRIES} entries"
         );
@@ -154,6 +154,17 @@ impl From<ReadError> for ResponseError {
     fn from(error: ReadError) -> ResponseError {
         ResponseError::new(Code::BadRequest, error)
     }
+}
+
+fn check_length(length: usize, limit: usize) -> Result<()> {
+    if length <= limit {
+        return Ok(());
+    }
+    let code = if limit > MAX_REQUEST { Code::MessageBodyTooLarge } else { Code::PayloadTooLarge };
+    Err(ResponseError::new(
+        code,
+        format_args!("the request has at least {length} bytes, the limit is {limit}"),
+    ))
 }
 
 /// Counts the fields of a request without decoding them.

@@ -7,11 +7,13 @@ pub mod client;
 
 use std::convert::Infallible;
 use std::future::poll_fn;
+use std::io::Read;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
+use flate2::bufread::MultiGzDecoder;
 use hyper::HeaderMap;
 use hyper::body::{Body as _, Frame, Incoming};
 use hyper::header::HeaderValue;
@@ -45,9 +47,12 @@ pub enum ReadError {
     /// The stream ended too early.
     #[error("the stream ended before a whole message")]
     Truncated,
-    /// The message is compressed, which no SDK does.
-    #[error("gRPC compression is not supported")]
-    Compressed,
+    /// The compression flag is invalid, or set without an encoding.
+    #[error("the message has the compression flag {0}; send 0, or 1 with grpc-encoding: gzip")]
+    Flag(u8),
+    /// A compressed message cannot be decompressed.
+    #[error("the message is not valid gzip: {0}")]
+    Gzip(std::io::Error),
 }
 
 /// Reads the messages of one stream. Not cancel safe.
@@ -55,11 +60,15 @@ pub(crate) struct Reader {
     body: Incoming,
     rest: Bytes,
     trailers: Option<Box<HeaderMap>>,
+    /// Whether the call has `grpc-encoding: gzip`. Each of its messages may still be uncompressed.
+    accepts_gzip: bool,
+    /// The compression flag of the current message.
+    is_compressed: bool,
 }
 
 impl Reader {
-    pub fn new(body: Incoming) -> Reader {
-        Reader { body, rest: Bytes::new(), trailers: None }
+    pub fn new(body: Incoming, accepts_gzip: bool) -> Reader {
+        Reader { body, rest: Bytes::new(), trailers: None, accepts_gzip, is_compressed: false }
     }
 
     /// Returns the length of the next message, for the caller to check; `None` at the end.
@@ -68,7 +77,27 @@ impl Reader {
             return Ok(None);
         }
         let mut prefix = self.take(PREFIX).await?;
-        if prefix.get_u8() == 0 { Ok(Some(prefix.get_u32() as usize)) } else { Err(ReadError::Compressed) }
+        self.is_compressed = match prefix.get_u8() {
+            0 => false,
+            1 if self.accepts_gzip => true,
+            flag => return Err(ReadError::Flag(flag)),
+        };
+        Ok(Some(prefix.get_u32() as usize))
+    }
+
+    /// Decompresses the current message, or returns `None` if it is not compressed. Stops one byte after `limit`, so
+    /// the caller must check the length.
+    pub fn decompress(&self, message: &[u8], limit: usize) -> Result<Option<Bytes>, ReadError> {
+        if !self.is_compressed {
+            return Ok(None);
+        }
+        let mut plain = Vec::new();
+        MultiGzDecoder::new(message)
+            .take(limit as u64 + 1)
+            .read_to_end(&mut plain)
+            .map_err(ReadError::Gzip)?;
+        // Spare capacity would not count towards the budget.
+        Ok(Some(plain.into_boxed_slice().into()))
     }
 
     pub async fn take(&mut self, length: usize) -> Result<Bytes, ReadError> {
@@ -172,6 +201,13 @@ pub(crate) fn failure(error: Error, message: &str) -> HeaderMap {
     trailers.insert("grpc-status", (error as u16).into());
     trailers.insert("grpc-message", message.trim().parse().expect("escaped to printable ASCII"));
     trailers
+}
+
+/// Returns whether a content type means gRPC with Protocol Buffers.
+pub(crate) fn is_content_type(value: &HeaderValue) -> bool {
+    let media_type = value.as_bytes().split(|byte| *byte == b';').next().unwrap_or_default().trim_ascii();
+    media_type.eq_ignore_ascii_case(b"application/grpc")
+        || media_type.eq_ignore_ascii_case(b"application/grpc+proto")
 }
 
 /// Reads the header `grpc-timeout`.

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
 use hyper::body::Incoming;
-use hyper::{Request, Response, header};
+use hyper::header::HeaderValue;
+use hyper::http::request::Parts;
+use hyper::{Method, Request, Response, StatusCode, header};
 use tokio::time::Instant;
 
 use crate::call::{Call, MAX_REQUEST, with_deadline};
@@ -20,9 +22,14 @@ pub fn dispatch(
     request: Request<Incoming>,
 ) -> BoxFuture<'static, Response<Body>> {
     let (head, body) = request.into_parts();
+    let encoding = head.headers.get("grpc-encoding").filter(|name| !name.is_empty() && *name != "identity");
+    if let Some(rejection) = reject_head(&head, encoding) {
+        return ready(rejection).boxed();
+    }
     let max_send_size = connection.proxy.config.max_message_size + MAX_REQUEST;
     let name = head.uri.path().strip_prefix(grpc::SERVICE).unwrap_or("");
-    let (mut call, reader) = (Call::new(connection, rpc_label(name), &head.headers), Reader::new(body));
+    let (mut call, reader) =
+        (Call::new(connection, rpc_label(name), &head.headers), Reader::new(body, encoding.is_some()));
 
     // A macro, because responses have the field `status` in common but no trait.
     macro_rules! unary {
@@ -64,6 +71,29 @@ pub fn dispatch(
     }
 }
 
+/// Returns the response to a request that is not gRPC, or whose messages the proxy cannot decompress.
+fn reject_head(head: &Parts, encoding: Option<&HeaderValue>) -> Option<Response<Body>> {
+    let content_type = head.headers.get(header::CONTENT_TYPE);
+    let (status, error, what, (name, supported)) = if head.method != Method::POST {
+        (
+            StatusCode::METHOD_NOT_ALLOWED,
+            grpc::Error::Internal,
+            format!("method {}", head.method),
+            ("allow", "POST"),
+        )
+    } else if !content_type.is_some_and(grpc::is_content_type) {
+        let what = format!("content-type {:?}", content_type.unwrap_or(&HeaderValue::from_static("")));
+        (StatusCode::UNSUPPORTED_MEDIA_TYPE, grpc::Error::Internal, what, ("accept", "application/grpc"))
+    } else {
+        let what = format!("grpc-encoding {:?}", encoding.filter(|name| *name != "gzip")?);
+        (StatusCode::OK, grpc::Error::Unimplemented, what, ("grpc-accept-encoding", "identity,gzip"))
+    };
+    let mut response = fail(error, &format!("{what} is not supported; use {supported}"));
+    *response.status_mut() = status;
+    response.headers_mut().insert(name, HeaderValue::from_static(supported));
+    Some(response)
+}
+
 fn respond(body: Body) -> Response<Body> {
     let mut response = Response::new(body);
     response.headers_mut().insert(header::CONTENT_TYPE, grpc::CONTENT_TYPE);
@@ -71,7 +101,11 @@ fn respond(body: Body) -> Response<Body> {
 }
 
 fn unimplemented(message: &str) -> BoxFuture<'static, Response<Body>> {
+    ready(fail(grpc::Error::Unimplemented, message)).boxed()
+}
+
+fn fail(error: grpc::Error, message: &str) -> Response<Body> {
     let mut response = respond(Body::default());
-    response.headers_mut().extend(grpc::failure(grpc::Error::Unimplemented, message));
-    ready(response).boxed()
+    response.headers_mut().extend(grpc::failure(error, message));
+    response
 }

@@ -65,6 +65,15 @@ impl Budget {
     }
 }
 
+impl Permit {
+    /// Replaces this permit with one for another amount of the same budget.
+    pub fn resize(self, amount: usize) -> Result<Permit> {
+        let budget = self.budget.clone();
+        drop(self);
+        budget.try_acquire(amount)
+    }
+}
+
 impl Drop for Permit {
     fn drop(&mut self) {
         self.budget.ancestors().for_each(|budget| _ = budget.used.fetch_sub(self.amount, Relaxed));

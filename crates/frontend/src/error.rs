@@ -7,6 +7,16 @@ use remoting::Response;
 
 pub type Result<T, E = ResponseError> = std::result::Result<T, E>;
 
+/// Errors of a client that brokers report as `SYSTEM_ERROR`, by the start of their remark.
+const CLIENT_ERRORS: [(&str, Code); 6] = [
+    ("The broker does not support consumer to filter", Code::IllegalFilterExpression),
+    ("can not find message by the offset", Code::InvalidReceiptHandle),
+    ("no transaction is open", Code::InvalidTransactionId),
+    ("The producer group wrong", Code::InvalidTransactionId),
+    ("The transaction state table offset wrong", Code::InvalidTransactionId),
+    ("Find prepared transaction message failed", Code::InvalidTransactionId),
+];
+
 /// An error for a client. Each protocol maps `code` to its own codes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ResponseError {
@@ -31,6 +41,7 @@ impl ResponseError {
 
     /// Converts a server's error response.
     pub fn from_response(response: &Response) -> ResponseError {
+        let remark = response.remark.as_deref().unwrap_or("no remark");
         let code = match response.code {
             ResponseCode::SYSTEM_BUSY | ResponseCode::POLLING_FULL | ResponseCode::FLOW_CONTROL => {
                 Code::TooManyRequests
@@ -46,12 +57,17 @@ impl ResponseError {
             ResponseCode::TRANSACTION_FAILED => Code::InvalidTransactionId,
             ResponseCode::LMQ_QUOTA_EXCEEDED => Code::LiteTopicQuotaExceeded,
             ResponseCode::LITE_SUBSCRIPTION_QUOTA_EXCEEDED => Code::LiteSubscriptionQuotaExceeded,
+            ResponseCode::SUBSCRIPTION_PARSE_FAILED => Code::IllegalFilterExpression,
+            ResponseCode::MESSAGE_ILLEGAL
+            | ResponseCode::INVALID_PARAMETER
+            | ResponseCode::ILLEGAL_OPERATION => Code::BadRequest,
+            ResponseCode::SYSTEM_ERROR => {
+                let known = CLIENT_ERRORS.iter().find(|(start, _)| remark.starts_with(start));
+                known.map_or(Code::InternalServerError, |(_, code)| *code)
+            }
             _ => Code::InternalServerError,
         };
-        ResponseError::new(
-            code,
-            format_args!("{}: {}", response.code, response.remark.as_deref().unwrap_or("no remark")),
-        )
+        ResponseError::new(code, format_args!("{}: {remark}", response.code))
     }
 }
 

@@ -22,10 +22,13 @@ pub struct InFlightMessage {
 }
 
 impl InFlightMessage {
-    /// Parses the receipt handle. The error code matches that of Java's proxy.
+    /// Parses the receipt handle.
     pub fn receipt(&self) -> Result<Receipt<'_>> {
         Receipt::parse(&self.handle).ok_or_else(|| {
-            ResponseError::internal(format_args!("\"{:.200}\" is not a receipt handle", self.handle))
+            ResponseError::new(
+                Code::InvalidReceiptHandle,
+                format_args!("\"{:.200}\" is not a receipt handle", self.handle),
+            )
         })
     }
 

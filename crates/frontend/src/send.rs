@@ -54,7 +54,12 @@ pub async fn store(
                 | ResponseCode::TOPIC_NOT_EXIST
                 | ResponseCode::INVALID_PARAMETER => {
                     cluster.topics.mark_stale(name);
-                    rejections.push((broker.to_owned(), ResponseError::from_response(&response)));
+                    let mut error = ResponseError::from_response(&response);
+                    // The invalid parameter is the queue, which the client did not choose.
+                    if error.code == Code::BadRequest {
+                        error.code = Code::InternalServerError;
+                    }
+                    rejections.push((broker.to_owned(), error));
                 }
                 _ => return Err(ResponseError::from_response(&response)),
             },

@@ -4,9 +4,10 @@ use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
-use hyper::body::Frame;
+use hyper::body::{Frame, Incoming};
 use hyper::client::conn::http2::{self, SendRequest};
-use hyper::{HeaderMap, Request, header};
+use hyper::http::response::Parts;
+use hyper::{HeaderMap, Method, Request, Response, header};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use prost::Message;
 use tokio::net::TcpStream;
@@ -76,17 +77,33 @@ impl Channel {
         Ok((Requests(requests), self.send(rpc, body).await?))
     }
 
-    async fn send(&self, rpc: &str, body: Body) -> io::Result<Responses> {
-        let mut request = Request::post(format!("{}{rpc}", self.origin));
+    /// Sends any bytes as the body of a call. Also returns the HTTP status and headers.
+    pub async fn start_raw(
+        &self,
+        method: Method,
+        rpc: &str,
+        body: Vec<u8>,
+    ) -> io::Result<(Parts, Responses)> {
+        let body = Body { first: Some(body.into()), ..Body::default() };
+        let (head, body) = self.request(method, rpc, body).await?.into_parts();
+        Ok((head, Responses(Reader::new(body, false))))
+    }
+
+    async fn request(&self, method: Method, rpc: &str, body: Body) -> io::Result<Response<Incoming>> {
+        let mut request = Request::builder().method(method).uri(format!("{}{rpc}", self.origin));
         if body.more.is_none() {
             request = request.header("grpc-timeout", format!("{}m", self.timeout.as_millis()));
         }
         let mut request = request.body(body).map_err(io::Error::other)?;
         request.headers_mut().extend(self.metadata.clone());
-        let response = self.sender.clone().send_request(request).await.map_err(io::Error::other)?;
+        self.sender.clone().send_request(request).await.map_err(io::Error::other)
+    }
+
+    async fn send(&self, rpc: &str, body: Body) -> io::Result<Responses> {
+        let response = self.request(Method::POST, rpc, body).await?;
         // A call that fails immediately has its status in the headers.
         let (head, body) = response.into_parts();
-        Ok(Responses(Reader { trailers: Some(Box::new(head.headers)), ..Reader::new(body) }))
+        Ok(Responses(Reader { trailers: Some(Box::new(head.headers)), ..Reader::new(body, false) }))
     }
 }
 

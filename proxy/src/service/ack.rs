@@ -22,7 +22,7 @@ const MAX_CONCURRENT_ACKS: usize = 64;
 
 pub async fn ack(call: &Call, request: AckMessageRequest) -> Result<AckMessageResponse> {
     let consumer = Consumer::authorize(call, &request.topic, &request.group)?;
-    require!(!request.entries.is_empty(), InternalServerError, "the request has no entries");
+    require!(!request.entries.is_empty(), BadRequest, "the request has no entries");
     let entries: Vec<_> = stream::iter(request.entries)
         .map(|entry| consumer.ack(entry))
         .buffered(MAX_CONCURRENT_ACKS)

@@ -6,7 +6,7 @@ use protocol::timer::RecallHandle;
 
 use crate::call::Call;
 use crate::cluster::server::Request;
-use crate::error::{ResponseError, Result};
+use crate::error::{Code, ResponseError, Result, require};
 use crate::message::check_type;
 use crate::names;
 use crate::v2::{MessageType, RecallMessageRequest, RecallMessageResponse};
@@ -20,8 +20,14 @@ pub async fn recall(call: &Call, request: RecallMessageRequest) -> Result<Recall
     let handle = RecallHandle::decode(&request.recall_handle)
         .filter(|handle| handle.topic == topic && request.recall_handle.len() <= 4096);
     let handle = handle.ok_or_else(|| {
-        ResponseError::internal(format_args!("this is not a recall handle of topic {topic}"))
+        ResponseError::new(Code::BadRequest, format_args!("this is not a recall handle of topic {topic}"))
     })?;
+    require!(
+        call.cluster().has_broker(&handle.broker_name, topic).await?,
+        BadRequest,
+        "the recall handle names broker {:.200}, which does not exist",
+        handle.broker_name
+    );
     let fields = RecallMessage { topic: topic.into(), recall_handle: request.recall_handle.as_str().into() };
     let recall = Request {
         extra_fields: &[("producerGroup", topic)],

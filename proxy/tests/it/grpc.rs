@@ -2,6 +2,7 @@
 //! `tests/compat/grpc`.
 
 mod acl;
+mod client_errors;
 mod clients;
 mod connections;
 mod fixture;

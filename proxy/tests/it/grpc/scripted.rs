@@ -104,6 +104,10 @@ impl ReceivedRequest {
         self.respond(code, &[], &[]);
     }
 
+    pub fn reject(&self, code: ResponseCode, remark: &str) {
+        self.write(&CommandHead::response(&self.frame.view().header, code.0, Some(remark)), &[], &[]);
+    }
+
     pub fn disconnect(&self) {
         self.out.send(None).unwrap();
     }

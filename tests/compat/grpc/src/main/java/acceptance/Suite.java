@@ -23,9 +23,9 @@ final class Suite {
     }
 
     static void register(Registry r, Options o) {
-        Sending.register(r);
+        Sending.register(r, o.has("--accept-java"));
         Consuming.register(r, o.has("--accept-java"));
-        Protocol.register(r);
+        Protocol.register(r, o.has("--accept-java"));
         Crossing.register(r);
         if (!o.has("--restart") && !o.has("--only") && !o.has("--list") && o.stub() == null) {
             r.all.removeIf(c -> c.name.equals(Crossing.RESTART));
