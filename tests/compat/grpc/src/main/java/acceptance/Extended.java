@@ -8,11 +8,16 @@ import static acceptance.Env.texts;
 import static acceptance.Env.until;
 
 import apache.rocketmq.v2.Code;
+import apache.rocketmq.v2.EndTransactionRequest;
 import apache.rocketmq.v2.MessageType;
+import apache.rocketmq.v2.SendMessageRequest;
+import apache.rocketmq.v2.TelemetryCommand;
+import apache.rocketmq.v2.TransactionResolution;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.TimeUnit;
 import org.apache.rocketmq.client.apis.StaticSessionCredentialsProvider;
 import org.apache.rocketmq.client.apis.consumer.FilterExpression;
 import org.apache.rocketmq.client.apis.consumer.LitePushConsumer;
@@ -37,6 +42,31 @@ final class Extended {
         r.add("receive-cancelled", Extended::cancelled);
         r.add("receive-many", Extended::many);
         r.add("lite", Extended::lite).alone();
+        r.add("tx-undeclared", Extended::undeclared);
+    }
+
+    /** The stream is opened after the send, so its proxy knows as little as if the send had used another proxy. */
+    private static void undeclared(Env e) throws Exception {
+        String topic = e.topic("TRANSACTION");
+        var consumer = e.simple(e.group(), topic);
+        Raw raw = e.raw();
+        var half = Raw.message(topic, MessageType.TRANSACTION, "orphan");
+        String id = half.getSystemProperties().getMessageId();
+        var sent = raw.call().withCompression("gzip").sendMessage(SendMessageRequest.newBuilder().addMessages(half).build());
+        Raw.status(Code.OK, sent.getStatus(), "send with gzip");
+        eq(id, sent.getEntries(0).getTransactionId(), "transaction id of the receipt");
+        var session = e.closing(raw.new Session());
+        session.agree(raw.producer(e.topic("NORMAL")));
+        Object command = session.arrived.poll(90, TimeUnit.SECONDS);
+        ok(command instanceof TelemetryCommand, "expected a transaction check, got " + command);
+        eq(id, ((TelemetryCommand) command).getRecoverOrphanedTransactionCommand().getTransactionId(), "transaction id of the check");
+        var end = EndTransactionRequest.newBuilder().setTopic(Raw.name(topic)).setMessageId(id).setTransactionId(id)
+            .setResolution(TransactionResolution.COMMIT).build();
+        Raw.status(Code.OK, raw.call().endTransaction(end).getStatus(), "commit");
+        Raw.status(Code.INVALID_TRANSACTION_ID, raw.call().endTransaction(end).getStatus(), "second commit");
+        var properties = take(consumer, 1, 60000).get(0).getProperties();
+        eq(Set.of("__transactionId__", "TRANSACTION_CHECK_TIMES"), properties.keySet(), "properties");
+        eq(id, properties.get("__transactionId__"), "transaction id of the message");
     }
 
     private static Set<Connection> members(Env e, String group, int count) throws Exception {
