@@ -4,6 +4,7 @@
 
 mod acl;
 mod printed;
+mod unsupported;
 
 use std::process::Command;
 use std::time::Duration;
@@ -25,6 +26,9 @@ fn a_java_cluster_is_replaced_under_load_despite_rollbacks_and_kills() {
         let new =
             Cluster::start("new", &Options { groups: 2, replicas: 2, config: &config, ..Options::default() });
         let old = OldCluster::start(version, "127.0.0.1");
+        if version != "4.9" {
+            unsupported::check_names_each_unsupported_feature(&old, &new);
+        }
         let command = |words: &[&str]| command(&new, words);
         let mut migration = Migration::start(&old, &command);
         migration.migrate_and_roll_back();

@@ -21,6 +21,7 @@ mod drain;
 mod join;
 mod observe;
 mod ordered;
+mod proxies;
 mod reopen;
 mod runner;
 mod snapshot;
@@ -121,6 +122,8 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
         return reopen::reopen(&old, new).await;
     }
     let mut runner = Runner::new(Observer::new(old, new.await?), options, arguments.timeout);
+    runner.observer.inspects_proxies =
+        matches!(arguments.stage, Stage::Check | Stage::Join { undo: false, .. });
     match &arguments.stage {
         Stage::Check => runner.run(&[Side::Old], check::decide).await,
         Stage::Status => runner.run(&[Side::Old, Side::New], status::decide).await,

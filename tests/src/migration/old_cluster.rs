@@ -137,7 +137,8 @@ impl OldCluster {
         assert!(self.script(&["kill", broker]).status().is_ok_and(|status| status.success()), "{broker} ran");
     }
 
-    fn call_masters(&self, code: RequestCode, fields: &[(&str, &str)], body: &str) -> [Vec<u8>; 2] {
+    /// Sends a request to both masters until it succeeds, and returns the response bodies.
+    pub fn call_masters(&self, code: RequestCode, fields: &[(&str, &str)], body: &str) -> [Vec<u8>; 2] {
         [10911, 10951]
             .map(|port| call(&format!("{}:{}", self.host, port + self.slot.offset), code, fields, body))
     }

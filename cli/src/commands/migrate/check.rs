@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::snapshot::{EXTERNAL, Group, Registration, Side, Snapshot, StageOptions};
 use super::step::{Step, abbreviate_list};
-use super::{acl, drain, ordered, status};
+use super::{acl, drain, ordered, proxies, status};
 
 /// How a setting of the new cluster must relate to the old one's.
 #[derive(Clone, Copy)]
@@ -37,9 +37,26 @@ const UNCOUNTED: [(&str, &str); 4] = [
     ("timerRocksDBEnable", "timer messages that are not due"),
     ("transRocksDBEnable", "open transactions"),
 ];
-/// Attributes of topics with the only value that Gantry supports.
-const ATTRIBUTES: [(&str, &str); 3] =
-    [("queue.type", "SimpleCQ"), ("cleanup.policy", "DELETE"), ("reserve.time", "-1")];
+/// Attributes of topics, each with the only value that Gantry supports and the feature that other values select.
+const ATTRIBUTES: [(&str, &str, &str); 3] = [
+    ("queue.type", "SimpleCQ", "another kind of consume queue"),
+    ("cleanup.policy", "DELETE", "compaction, used by RocketMQ Streams and Connect"),
+    ("reserve.time", "-1", "retention per topic"),
+];
+const STATIC_TOPIC: &str = "logical queues (a static topic, used by RocketMQ Streams)";
+/// Broker settings that enable a feature that Gantry lacks and that applications may depend on.
+const UNSUPPORTED: [(&str, &str); 2] = [
+    (
+        "enableMultiDispatch",
+        "dispatch to light message queues other than lite topics, which rocketmq-mqtt needs",
+    ),
+    ("messageStorePlugIn", "store plugins such as tiered storage"),
+];
+/// Likewise for features that only administrators notice.
+const UNSUPPORTED_OPERATIONS: [(&str, &str); 2] = [
+    ("coldDataFlowControlEnable", "flow control for cold data"),
+    ("isInBrokerContainer", "broker containers"),
+];
 
 pub fn decide(snapshot: &Snapshot, options: &StageOptions) -> Step {
     let report =
@@ -61,6 +78,7 @@ pub fn problems(snapshot: &Snapshot, options: &StageOptions) -> Vec<String> {
                 format!("{} has {key}=true, so drain cannot count {what}; check those yourself", old.name),
             );
         }
+        found.extend(unsupported_settings(old, &UNSUPPORTED));
         let listed = old.setting("namesrvAddr");
         if listed.split(';').filter(|address| !address.trim().is_empty()).count()
             > snapshot.name_servers.len()
@@ -77,6 +95,10 @@ pub fn problems(snapshot: &Snapshot, options: &StageOptions) -> Vec<String> {
             format!("topic {topic} has {what}, which Gantry does not support; it stays behind"),
         );
     }
+    if !snapshot.behind_remoting_proxy.is_empty() {
+        let groups = abbreviate_list(&snapshot.behind_remoting_proxy);
+        found.insert("remotingListenPort", format!("consumer groups {groups} use the remoting port of Apache's proxy (8080), which Gantry's proxy lacks; point them at the name servers"));
+    }
     found.retain(|name, _| !options.accepted.contains(*name));
     let acceptable = found.into_iter().map(|(name, text)| format!("{text} (or --accept {name})"));
     conflicts(snapshot, options)
@@ -90,15 +112,25 @@ pub fn problems(snapshot: &Snapshot, options: &StageOptions) -> Vec<String> {
 pub fn unsupported_topics(snapshot: &Snapshot) -> BTreeMap<&str, String> {
     let mut found = BTreeMap::new();
     for group in &snapshot.old {
-        found.extend(group.static_topics.iter().map(|topic| (topic.as_str(), "logical queues".to_owned())));
+        found.extend(group.static_topics.iter().map(|topic| (topic.as_str(), STATIC_TOPIC.to_owned())));
         for (name, topic) in &group.topics {
-            for (key, supported) in ATTRIBUTES {
+            for (key, supported, what) in ATTRIBUTES {
                 let other = topic.attributes.get(key).filter(|value| *value != supported);
-                found.extend(other.map(|value| (name.as_str(), format!("{key}={value}"))));
+                found.extend(other.map(|value| (name.as_str(), format!("{key}={value} ({what})"))));
             }
         }
     }
     found
+}
+
+/// Describes each of these features that an old group has enabled.
+fn unsupported_settings(old: &Group, features: &[(&'static str, &str)]) -> Vec<(&'static str, String)> {
+    let enabled = features.iter().filter(|(key, _)| !matches!(old.setting(key), "" | "false"));
+    enabled
+        .map(|&(key, what)| {
+            (key, format!("{} has {key}={}, but Gantry does not support {what}", old.name, old.setting(key)))
+        })
+        .collect()
 }
 
 /// Returns the problems that `--accept` cannot override.
@@ -192,6 +224,11 @@ fn notes(snapshot: &Snapshot, options: &StageOptions) -> Vec<String> {
             "topic {topic} counts as ordered: {}; it moves with drain --ordered",
             reason.description
         ));
+    }
+    let unsupported = snapshot.old.iter().flat_map(|old| unsupported_settings(old, &UNSUPPORTED_OPERATIONS));
+    notes.extend(BTreeMap::from_iter(unsupported).into_values());
+    if snapshot.old.iter().any(|old| old.topics.contains_key(proxies::HEARTBEAT_TOPIC)) {
+        notes.push("Apache's proxy has run on this cluster; producers on its remoting port (8080) cannot be detected, and Gantry's proxy lacks that port; point them at the name servers".to_owned());
     }
     let readers = snapshot.old.iter().flat_map(|at| {
         at.offsets

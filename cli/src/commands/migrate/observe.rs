@@ -18,10 +18,10 @@ use protocol::codes::ResponseCode;
 use protocol::json::JsonBody;
 use protocol::names::{RETRY_PREFIX, TRACE_TOPIC};
 
-use super::acl;
 use super::consumers::Consumers;
 use super::snapshot::{EXTERNAL, Group, NameServer, Side, Snapshot, StageOptions};
 use super::step::abbreviate_list;
+use super::{acl, proxies};
 
 /// Connection details of the old cluster.
 pub struct OldCluster {
@@ -38,6 +38,9 @@ pub struct Observer {
     pub exported: Option<Group>,
     /// The topics whose backlog is counted; all if it is empty.
     pub only_topics: BTreeSet<String>,
+    /// Whether the next poll reads the heartbeats of Apache's proxies. There can be many, so they are read only once.
+    pub inspects_proxies: bool,
+    behind_remoting_proxy: BTreeSet<String>,
     /// Broker groups seen in earlier polls. Name servers drop a group that dies, but its messages must still be
     /// accounted for.
     seen: BTreeSet<String>,
@@ -73,6 +76,8 @@ impl Observer {
             new,
             exported: None,
             only_topics: BTreeSet::new(),
+            inspects_proxies: false,
+            behind_remoting_proxy: BTreeSet::new(),
             seen: BTreeSet::new(),
             consumers: Consumers::default(),
         }
@@ -106,6 +111,7 @@ impl Observer {
         self.seen = names;
         self.add_routes(&mut snapshot).await?;
         self.add_users(&mut snapshot).await.context("list users and ACLs, which requires a super user")?;
+        self.add_proxy_clients(&mut snapshot).await.context("read the heartbeats of Apache's proxies")?;
         let mut masters = Vec::new();
         for side in [Side::Old, Side::New] {
             for group in snapshot.side(side) {
@@ -193,6 +199,18 @@ impl Observer {
             group.users = users::list_users(&master, TIMEOUT).await?;
             group.acls = users::list_acls(&master, TIMEOUT).await?;
         }
+        Ok(())
+    }
+
+    async fn add_proxy_clients(&mut self, snapshot: &mut Snapshot) -> Result<(), RequestError> {
+        if self.inspects_proxies {
+            for group in snapshot.old.iter().filter(|old| old.topics.contains_key(proxies::HEARTBEAT_TOPIC)) {
+                let master = self.old.connections.to(&group.master).await?;
+                self.behind_remoting_proxy.extend(proxies::remoting_groups(&master).await?);
+            }
+            self.inspects_proxies = false;
+        }
+        snapshot.behind_remoting_proxy = self.behind_remoting_proxy.clone();
         Ok(())
     }
 
