@@ -55,8 +55,7 @@ pub fn send_back(broker: &Broker, r: &SendMessageBack<'_>) -> Result<HandlerResu
         return Err(append_error(failure.as_ref()));
     }
     broker.stats.on_failed(&r.group);
-    let first_topic = properties::get(record.properties, properties::names::RETRY_TOPIC);
-    broker.stats.on_sent_back(first_topic.unwrap_or(record.topic), &r.group);
+    broker.stats.on_sent_back(retry::original_topic(&record, &r.group), &r.group);
     Ok(HandlerResult::success().defer_until(ack_condition))
 }
 
@@ -85,7 +84,8 @@ fn push_retry(
     let topic = topic_of_group(broker, retry_topic_config(&group.group_name, group.retry_queue_nums))?;
     // Derive the queue from the physical offset, which spreads retries without any state.
     let queue_id = (record.physical_offset as u64 / 64 % group.retry_queue_nums as u64) as u32;
-    let (retry_properties, levels) = (retry::retry_properties(record), &broker.config.delay_levels);
+    let (retry_properties, levels) =
+        (retry::retry_properties(record, &group.group_name), &broker.config.delay_levels);
     let scheduled = pending::by_level(&topic.topic_name, queue_id, &retry_properties, level, levels);
     broker.delays.ensure_checkpoint(broker, batch.role_generation()).map_err(ResponseError::failed)?;
     push(broker, record, SCHEDULE_TOPIC, scheduled.queue_id, &scheduled.properties, batch)
@@ -98,7 +98,7 @@ fn push_dead_letter(
     batch: &mut Batch,
 ) -> Result<(), ResponseError> {
     let topic = topic_of_group(broker, dlq_topic_config(group))?;
-    let dead = retry::dead_letter_properties(&retry::retry_properties(record));
+    let dead = retry::dead_letter_properties(&retry::retry_properties(record, group));
     push(broker, record, &topic.topic_name, 0, &dead, batch)
 }
 

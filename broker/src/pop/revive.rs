@@ -166,15 +166,14 @@ impl Reviver<'_> {
         batch: &mut Batch,
     ) -> Option<usize> {
         let copy = after_attempts(record, inflight.attempts_after());
-        let (topic, properties) = match copy.reconsume_times
-            > group.retry_max_times.saturating_add(GRACE_RETRIES)
-        {
-            true => {
-                let tried = retry::retry_properties(&Record { topic: self.subscription.origin(), ..*record });
-                (dlq_topic(&group.group_name), retry::dead_letter_properties(&tried))
-            }
-            false => (self.retry_topic(), retry_properties(record, inflight, &group.group_name)),
-        };
+        let (topic, properties) =
+            match copy.reconsume_times > group.retry_max_times.saturating_add(GRACE_RETRIES) {
+                true => {
+                    let tried = retry::retry_properties(record, &group.group_name);
+                    (dlq_topic(&group.group_name), retry::dead_letter_properties(&tried))
+                }
+                false => (self.retry_topic(), retry_properties(record, inflight, &group.group_name)),
+            };
         if inflight.orderly || properties.len() > MAX_PROPERTIES || !self.ensure_topic(&topic) {
             return None;
         }

@@ -37,12 +37,18 @@ pub fn decide(failure: Failure) -> RetryDecision {
     }
 }
 
-/// Returns the properties of a retry, which include the original topic and message id.
-pub fn retry_properties(record: &Record<'_>) -> String {
+/// Returns the topic to which a message that `group` received was first sent.
+pub fn original_topic<'r>(record: &Record<'r>, group: &str) -> &'r str {
+    let named = properties::get(record.properties, names::RETRY_TOPIC).filter(|topic| !topic.is_empty());
+    named.or(protocol::pop::origin(record.topic, group)).unwrap_or(record.topic)
+}
+
+/// Returns the properties of a group's retry, which include the original topic and message id.
+pub fn retry_properties(record: &Record<'_>, group: &str) -> String {
     let mut text = record.properties.to_owned();
     let has = |name| properties::get(record.properties, name).is_some_and(|value| !value.is_empty());
     if !has(names::RETRY_TOPIC) {
-        properties::push(&mut text, names::RETRY_TOPIC, record.topic);
+        properties::push(&mut text, names::RETRY_TOPIC, original_topic(record, group));
     }
     if !has(names::ORIGIN_MESSAGE_ID) {
         properties::push(&mut text, names::ORIGIN_MESSAGE_ID, &record.offset_msg_id());
@@ -95,14 +101,14 @@ mod tests {
         let mut bytes = Vec::new();
         NewRecord { properties: "UNIQ_KEY\u{1}u", ..NewRecord::of("T", 0, b"x") }.encode(&mut bytes);
         let Decoded::Record(first) = message::decode(&bytes, bytes.len()) else { panic!() };
-        let retried = retry_properties(&first);
+        let retried = retry_properties(&first, "G");
         let id = "0".repeat(32);
         assert_eq!(
             retried,
             format!("UNIQ_KEY\u{1}u\u{2}RETRY_TOPIC\u{1}T\u{2}ORIGIN_MESSAGE_ID\u{1}{id}\u{2}")
         );
         let second = Record { topic: "%RETRY%G", physical_offset: 7, properties: &retried, ..first };
-        assert_eq!(retry_properties(&second), retried);
+        assert_eq!(retry_properties(&second, "G"), retried);
         let dead =
             dead_letter_properties(&(retried.clone() + "DELAY\u{1}3\u{2}REAL_TOPIC\u{1}%RETRY%G\u{2}"));
         assert_eq!(dead, retried + "DLQ_ORIGIN_TOPIC\u{1}T\u{2}DLQ_ORIGIN_MESSAGE_ID\u{1}u\u{2}");

@@ -3,13 +3,14 @@
 use protocol::names::{
     CHECK_MAX_TIME_TOPIC, DLQ_PREFIX, HALF_TOPIC, RETRY_PREFIX, SCHEDULE_TOPIC, TIMER_TOPIC,
 };
+use protocol::pop;
 use protocol::properties::names;
 
 use crate::format::{one_line, times, utc};
 use crate::message::{Message, ReceivedMessage, WRONG_CHECKSUM, unique_key_of};
 
 /// System properties that producers, brokers and consumers set. They are not copied to the new message.
-const SYSTEM_PROPERTIES: [&str; 58] = [
+const SYSTEM_PROPERTIES: [&str; 59] = [
     names::TAGS,
     names::KEYS,
     names::WAIT,
@@ -40,6 +41,7 @@ const SYSTEM_PROPERTIES: [&str; 58] = [
     names::TIMER_MARK,
     names::INNER_NUM,
     names::POP_HANDLE,
+    names::ORIGIN_GROUP,
     "INNER_BASE",
     "INNER_MULTI_DISPATCH",
     "INNER_MULTI_QUEUE_OFFSET",
@@ -84,7 +86,11 @@ pub fn original_topic(stored: &ReceivedMessage) -> Option<&str> {
         return Some(&stored.topic);
     }
     let named = [names::RETRY_TOPIC, names::DLQ_ORIGIN_TOPIC, names::REAL_TOPIC];
-    named.iter().find_map(|name| stored.property(name).filter(|topic| !topic.is_empty()))
+    let group = stored.property(names::ORIGIN_GROUP);
+    match named.iter().find_map(|name| stored.property(name).filter(|topic| !topic.is_empty())) {
+        Some(named) => Some(pop::resolve_origin(named, &stored.topic, group)),
+        None => pop::origin(&stored.topic, group?),
+    }
 }
 
 /// Returns a new message with the body, tag, keys and user properties of a stored one.
@@ -136,8 +142,7 @@ pub fn describe_origin(message: &ReceivedMessage) -> Option<String> {
     let delay = property(names::DELAY).map(|level| format!("delay level {}", one_line(level)));
     let producer = one_line(property(names::PRODUCER_GROUP).unwrap_or("unknown"));
     if let Some(group) = message.topic.strip_prefix(RETRY_PREFIX) {
-        let popping =
-            property(names::ORIGIN_GROUP).filter(|by| protocol::pop::origin(&message.topic, by).is_some());
+        let popping = property(names::ORIGIN_GROUP).filter(|by| pop::origin(&message.topic, by).is_some());
         let group = popping.unwrap_or(group);
         return Some(format!("tried again by group {group} {failed}"));
     }
@@ -220,6 +225,11 @@ mod tests {
             ("SCHEDULE_TOPIC_XXXX", "REAL_TOPIC\u{1}T", Some("T")),
             ("SCHEDULE_TOPIC_XXXX", "REAL_TOPIC\u{1}%RETRY%g\u{2}RETRY_TOPIC\u{1}T", Some("T")),
             ("%DLQ%g", "", None),
+            ("%DLQ%g_1", "RETRY_TOPIC\u{1}%RETRY%g_1_T_1", Some("T_1")),
+            ("%DLQ%g_1", "DLQ_ORIGIN_TOPIC\u{1}%RETRY%g_1+T_1", Some("T_1")),
+            ("%DLQ%reader", "RETRY_TOPIC\u{1}%RETRY%g_T\u{2}ORIGIN_GROUP\u{1}g", Some("T")),
+            ("%RETRY%g_1_T_1", "ORIGIN_GROUP\u{1}g_1", Some("T_1")),
+            (TIMER_TOPIC, "REAL_TOPIC\u{1}%RETRY%g_T\u{2}ORIGIN_GROUP\u{1}g", Some("T")),
         ];
         for (topic, properties, expected) in cases {
             assert_eq!(original_topic(&stored(topic, properties)), expected, "{topic} {properties}");

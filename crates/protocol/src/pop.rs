@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::names::RETRY_PREFIX;
+use crate::names::{DLQ_PREFIX, RETRY_PREFIX};
 
 /// The revive queue in the handles of orderly pops.
 pub const ORDERLY: i32 = 999;
@@ -51,6 +51,14 @@ impl Source {
 /// Returns the topic whose messages a pop retry topic of this group holds; `None` for any other topic.
 pub fn origin<'t>(retry_topic: &'t str, group: &str) -> Option<&'t str> {
     retry_topic.strip_prefix(RETRY_PREFIX)?.strip_prefix(group)?.strip_prefix(['_', '+'])
+}
+
+/// Resolves `named`, which a record in the topic `stored_in` gives as its original topic. Java brokers and earlier
+/// Gantry brokers put a POP retry topic there when they store a dead letter. `origin_group` is the record's
+/// `ORIGIN_GROUP`.
+pub fn resolve_origin<'t>(named: &'t str, stored_in: &str, origin_group: Option<&str>) -> &'t str {
+    let groups = [stored_in.strip_prefix(DLQ_PREFIX), origin_group];
+    groups.into_iter().flatten().find_map(|group| origin(named, group)).unwrap_or(named)
 }
 
 /// Returns every (group, topic) pair that could have this POP retry topic name. There may be several, because both

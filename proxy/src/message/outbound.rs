@@ -52,6 +52,10 @@ impl<'a> Stored<'a> {
                 message.user_properties.insert(name.to_owned(), value.to_owned());
             }
         }
+        if let Some(dead) = &mut system.dead_letter_queue {
+            let group = properties::get(record.properties, names::ORIGIN_GROUP);
+            dead.topic = protocol::pop::resolve_origin(&dead.topic, record.topic, group).to_owned();
+        }
         if system.message_id.is_empty() {
             system.message_id = record.offset_msg_id();
         }

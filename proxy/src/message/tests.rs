@@ -38,6 +38,15 @@ fn deliver(record: NewRecord<'_>, damage: fn(&mut [u8])) -> Message {
 }
 
 #[test]
+fn dead_letter_that_was_stored_with_a_pop_retry_topic_names_the_original_topic() {
+    for stored in ["T_1", "%RETRY%G_1_T_1", "%RETRY%G_1+T_1"] {
+        let properties = &format!("DLQ_ORIGIN_TOPIC\u{1}{stored}");
+        let message = deliver(NewRecord { properties, ..NewRecord::of("%DLQ%G_1", 0, b"x") }, |_| ());
+        assert_eq!(message.system_properties.unwrap().dead_letter_queue.unwrap().topic, "T_1");
+    }
+}
+
+#[test]
 fn message_is_stored_in_java_format_and_round_trips() {
     let inbound = Inbound::read(message(|_| ()), "T", &defaults(), 2000).unwrap();
     assert_eq!(
