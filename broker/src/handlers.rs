@@ -8,6 +8,7 @@ pub mod lock_queues;
 pub mod pull_message;
 pub mod queue_offset;
 pub mod recall_message;
+pub mod resend_dead_letter;
 pub mod send_back;
 pub mod send_message;
 pub mod send_reply;

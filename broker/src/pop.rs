@@ -128,6 +128,19 @@ impl Pop {
         groups
     }
 
+    /// Returns whether a group pops a topic, and no pull or reset has moved any of its offsets since.
+    pub fn is_popping(&self, catalog: &Catalog, topic: &str, group: &str) -> bool {
+        let positions = self.positions(catalog, topic, group);
+        !positions.is_empty()
+            && catalog.offsets.of(group, topic).keys().all(|id| positions.contains_key(&(*id as u32)))
+    }
+
+    /// Returns each group and topic that has POP state.
+    pub fn subscriptions(&self) -> Vec<(String, String)> {
+        let all = self.loaded().into_iter().flat_map(|state| state.all());
+        all.map(|subscription| (subscription.group.clone(), subscription.topic.clone())).collect()
+    }
+
     /// Drops the POP state in `scope`, then runs `change`, which modifies the corresponding consumer offsets. `change`
     /// receives the result of persisting the removal. Blocks on disk I/O.
     pub fn reset_with<T>(

@@ -17,7 +17,8 @@ use crate::handlers::admin::{
     stats, topics, unsupported, users,
 };
 use crate::handlers::{
-    clients, consumer_offset, lock_queues, pull_message, queue_offset, recall_message, send_back,
+    clients, consumer_offset, lock_queues, pull_message, queue_offset, recall_message, resend_dead_letter,
+    send_back,
 };
 use crate::lite;
 use crate::name_servers::after_registration;
@@ -60,6 +61,7 @@ pub fn dispatch(
         }
         RequestCode::RECALL_MESSAGE => recall_message::recall(broker, &decode(frame)?)?,
         RequestCode::CONSUMER_SEND_MSG_BACK => send_back::send_back(broker, &decode(frame)?)?,
+        RequestCode::RESEND_DEAD_LETTER => resend_dead_letter::resend(broker, &decode(frame)?)?,
 
         RequestCode::LITE_SUBSCRIPTION_CTL => {
             lite::subscribe::control(&broker.lite_context(), peer, &decode_body(raw_body)?)?
@@ -369,6 +371,7 @@ pub(crate) fn check_on_slave(code: RequestCode) -> Result<(), ResponseError> {
             ResponseError::new(ResponseCode::SLAVE_NOT_AVAILABLE, "only the master tracks open transactions"),
         ),
         RequestCode::CONSUMER_SEND_MSG_BACK
+        | RequestCode::RESEND_DEAD_LETTER
         | RequestCode::SEND_REPLY_MESSAGE
         | RequestCode::SEND_REPLY_MESSAGE_V2 => Err(ResponseError::master_only()),
         RequestCode::POP_LITE_MESSAGE

@@ -65,7 +65,7 @@ fn find_group(broker: &Broker, name: &str) -> Result<Arc<SubscriptionGroupConfig
 }
 
 /// Returns a group's retry or dead letter topic, creating it on first use.
-fn topic_of_group(broker: &Broker, topic: TopicConfig) -> Result<Arc<TopicConfig>, ResponseError> {
+pub(super) fn topic_of_group(broker: &Broker, topic: TopicConfig) -> Result<Arc<TopicConfig>, ResponseError> {
     let topic = match broker.topics.get(&topic.topic_name) {
         Some(topic) => topic,
         None => broker.put_topic_if_absent(topic)?,

@@ -210,14 +210,6 @@ impl PopRequest {
     ) -> Result<Vec<QueueRef>, ResponseError> {
         let ids = self.queue_id.map_or(0..topic.read_queue_nums as u32, |id| id..id + 1);
         let queues = ids.map(|id| (own.clone(), id)).collect();
-        if self.orderly {
-            let state = own.lock();
-            let mut queue_refs: Vec<QueueRef> = decide_order(queues, Vec::new(), state.turn, 0);
-            queue_refs.sort_by_key(|(_, id)| {
-                !state.slots.get(id).is_some_and(|slot| slot.queue_state.is_repeated_by(params))
-            });
-            return Ok(queue_refs);
-        }
         let mut retries = Vec::new();
         for name in Source::RETRIES.map(|source| source.topic(&self.topic, &self.group)) {
             if let Some(retry) =
@@ -226,6 +218,14 @@ impl PopRequest {
                 let subscription = self.subscription(catalog, pop_state, &retry)?;
                 retries.extend((0..retry.read_queue_nums as u32).map(|id| (subscription.clone(), id)));
             }
+        }
+        if self.orderly {
+            // Orderly pops create no retries, but the retry queues also hold resent dead letters.
+            let mut queue_refs: Vec<QueueRef> = decide_order(queues, retries, own.lock().turn, 0);
+            queue_refs.sort_by_cached_key(|(subscription, id)| {
+                !subscription.lock().slots.get(id).is_some_and(|slot| slot.queue_state.is_repeated_by(params))
+            });
+            return Ok(queue_refs);
         }
         Ok(decide_order(queues, retries, own.lock().turn, priority::percent(topic, group)))
     }

@@ -66,6 +66,12 @@ pub fn round(context: &PopContext<'_>, pop_state: &PopState, now_ms: i64) -> boo
     has_more
 }
 
+/// Returns the topic in which new retries of a group that pops `topic` are stored.
+pub fn retry_topic(catalog: &Catalog, topic: &str, group: &str) -> String {
+    let [v1, v2] = Source::RETRIES.map(|source| source.topic(topic, group));
+    if catalog.config.pop.retry_topic_v2 || is_for_pulls(catalog, &v1) { v2 } else { v1 }
+}
+
 /// Returns the POP retry topics to delete with a group or a topic, except those whose name another group also uses.
 pub fn retry_topics(catalog: &Catalog, is_deleted: impl Fn(&str, &str) -> bool) -> Vec<String> {
     let is_exclusive = |name: &&str| {
@@ -172,7 +178,10 @@ impl Reviver<'_> {
                     let tried = retry::retry_properties(record, &group.group_name);
                     (dlq_topic(&group.group_name), retry::dead_letter_properties(&tried))
                 }
-                false => (self.retry_topic(), retry_properties(record, inflight, &group.group_name)),
+                false => (
+                    retry_topic(self.context, &self.subscription.topic, &group.group_name),
+                    retry_properties(record, inflight, &group.group_name),
+                ),
             };
         if inflight.orderly || properties.len() > MAX_PROPERTIES || !self.ensure_topic(&topic) {
             return None;
@@ -189,12 +198,6 @@ impl Reviver<'_> {
             return self.context.timers.schedule(self.context, batch, &copy, inflight.until_ms).ok();
         }
         Some(append::push(batch, self.context.store.queue_or_create(&topic, 0)?, &copy))
-    }
-
-    fn retry_topic(&self) -> String {
-        let Subscription { topic, group, .. } = self.subscription;
-        let [v1, v2] = Source::RETRIES.map(|source| source.topic(topic, group));
-        if self.context.config.pop.retry_topic_v2 || is_for_pulls(self.context, &v1) { v2 } else { v1 }
     }
 
     /// Creates the topic if it is missing. Returns whether it accepts copies.

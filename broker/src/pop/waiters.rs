@@ -91,7 +91,7 @@ impl Polling {
     }
 
     /// Wakes a group's pops when messages became available without an append.
-    pub(super) fn wake(&self, topic: &str, group: &str) {
+    pub(crate) fn wake(&self, topic: &str, group: &str) {
         let key = offsets::key(topic, group);
         self.inner
             .lock()

@@ -63,8 +63,8 @@ enum Command {
     },
     /// Sends dead letters of a group again, each as a new message to the topic it was first sent to
     ///
-    /// Every consumer group of the topic receives them, including groups that consumed them before. Their retry count
-    /// is reset.
+    /// Every consumer group of the topic receives them, including groups that consumed them before, unless you give
+    /// --group-only. Their retry count is reset.
     ///
     /// Dead letters that were already resent are skipped, as long as the resent message is retained, so the command can
     /// be interrupted and repeated. None is lost; those in flight may be delivered twice, with the same id.

@@ -12,7 +12,7 @@ use protocol::bodies::topic_config::CreateTopicList;
 use protocol::codes::RequestCode as Code;
 use protocol::frame::FrameView;
 use protocol::json::{JsonBody, JsonError};
-use protocol::names::{HIDDEN_TOPICS, RETRY_PREFIX};
+use protocol::names::{HIDDEN_TOPICS, RETRY_PREFIX, dlq_topic};
 use protocol::pop;
 use protocol::signature::SortedFields;
 
@@ -133,12 +133,16 @@ impl Server {
             | Code::DELETE_TOPIC_IN_BROKER
             | Code::REGISTER_TOPIC_IN_NAMESRV
             | Code::DELETE_TOPIC_IN_NAMESRV => named("Topic", "topic"),
+            Code::RESEND_DEAD_LETTER if frame.header.ext.get("dryRun").as_deref() == Some("true") => {
+                return None;
+            }
             Code::UPDATE_AND_CREATE_TOPIC_LIST
             | Code::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP
             | Code::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST
             | Code::DELETE_SUBSCRIPTIONGROUP
             | Code::UPDATE_AND_GET_GROUP_FORBIDDEN
             | Code::SET_MESSAGE_REQUEST_MODE
+            | Code::RESEND_DEAD_LETTER
             | Code::INVOKE_BROKER_TO_RESET_OFFSET
             | Code::CLONE_GROUP_OFFSET => topics_and_groups(frame),
             Code::RESUME_CHECK_HALF_MESSAGE => named("Message", "msgId"),
@@ -220,6 +224,11 @@ fn broker_requirements(
             names => names.map(|name| Some(Requirement::topic(name?, Actions::PUB))),
         },
         Code::RECALL_MESSAGE => &[topic(Actions::PUB)],
+        // Equivalent to reading the dead letter and sending it to the group's retry topic.
+        Code::RESEND_DEAD_LETTER => {
+            require(Requirement::topic(&dlq_topic(name("group")), sub | get));
+            &[group("group", sub)]
+        }
 
         Code::PULL_MESSAGE | Code::LITE_PULL_MESSAGE => &[topic(sub), consumers(sub)],
         Code::POP_MESSAGE

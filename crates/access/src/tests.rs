@@ -67,6 +67,7 @@ fn listed_permissions_are_necessary_and_sufficient() {
         (&[10, 370], "topic=T", "Topic:T Pub"),
         (&[310], "b=%RETRY%G", "Group:G Sub"),
         (&[11, 361, 14, 15, 200050, 200051, 200052, 200053, 200054, 200055, 200070, 19042], names, reader),
+        (&[19030], "group=G", "Topic:%DLQ%G Sub;Group:G Sub"),
         (&[11, 200050], "topic=%RETRY%G_T consumerGroup=G", "Group:G Sub;Group:G_T Sub"),
         (&[200051, 200053], "topic=%RETRY%G_T consumerGroup=G", reader),
         (&[11], "topic=SCHEDULE_TOPIC_XXXX consumerGroup=G", "Topic:* Sub;Group:G Sub;Cluster:C Get"),

@@ -93,9 +93,13 @@ pub fn original_topic(stored: &ReceivedMessage) -> Option<&str> {
     }
 }
 
+/// Returns whether a property belongs to the application, so that a resent message keeps it.
+pub fn is_user_property(name: &str) -> bool {
+    !SYSTEM_PROPERTIES.contains(&name)
+}
+
 /// Returns a new message with the body, tag, keys and user properties of a stored one.
 pub fn to_new_message(stored: &ReceivedMessage, topic: &str) -> Message {
-    let is_user_property = |(name, _): &&(String, String)| !SYSTEM_PROPERTIES.contains(&name.as_str());
     let keys = stored.property(names::KEYS).unwrap_or_default();
     Message {
         topic: topic.to_owned(),
@@ -105,7 +109,7 @@ pub fn to_new_message(stored: &ReceivedMessage, topic: &str) -> Message {
         flag: stored.flag,
         tag: stored.tag().filter(|tag| !tag.is_empty()).map(str::to_owned),
         keys: keys.split(' ').filter(|key| !key.is_empty()).map(str::to_owned).collect(),
-        properties: stored.properties.iter().filter(is_user_property).cloned().collect(),
+        properties: stored.properties.iter().filter(|(name, _)| is_user_property(name)).cloned().collect(),
     }
 }
 

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::read_offset_msg_id;
+use protocol::names::DLQ_PREFIX;
 use protocol::requests::{QueryMessage, ViewMessage};
 
 use crate::admin::AdminError;
@@ -57,6 +58,8 @@ pub struct KeyQuery {
 pub enum SearchKey {
     /// Its unique key, which clients show as its id.
     Message(String),
+    /// A unique key, also among a consumer group's retries of the topic. Java brokers search only the topic.
+    WithRetries { id: String, group: String },
     /// A key set by the application, which several messages may share.
     Application(String),
 }
@@ -176,6 +179,25 @@ impl Search {
         self.by_key(&KeyQuery { topics, key: SearchKey::Message(id.to_owned()), times: 0..=i64::MAX }).await
     }
 
+    /// Finds the records with this unique key in a topic and among a consumer group's retries of it.
+    pub async fn with_retries(&self, id: &str, topic: &str, group: &str) -> SearchResult {
+        let key = SearchKey::WithRetries { id: id.to_owned(), group: group.to_owned() };
+        self.by_key(&KeyQuery { topics: vec![topic.to_owned()], key, times: 0..=i64::MAX }).await
+    }
+
+    /// Returns whether a dead letter of `dlq_topic` was resent as `copy_id`, to its original topic or to its group.
+    pub async fn was_resent(
+        &self,
+        copy_id: &str,
+        dlq_topic: &str,
+        original_topic: Option<&str>,
+    ) -> Result<bool, UnreachableGroup> {
+        let Some((topic, group)) = original_topic.zip(dlq_topic.strip_prefix(DLQ_PREFIX)) else {
+            return Ok(false);
+        };
+        Ok(!self.with_retries(copy_id, topic, group).await.into_messages()?.is_empty())
+    }
+
     /// Finds a message by store host and physical offset. Queries only the cluster's brokers and never `address`
     /// itself, because the master or the group's addresses may have changed.
     pub async fn by_offset_id(&self, address: SocketAddr, offset: i64) -> SearchResult {
@@ -243,15 +265,20 @@ impl Group {
 impl SearchKey {
     /// Builds the request for the messages of a topic that have this key and a store time within `times`.
     pub fn header<'a>(&'a self, topic: &'a str, times: &RangeInclusive<i64>) -> QueryMessage<'a> {
-        let (SearchKey::Message(key) | SearchKey::Application(key)) = self;
+        let (key, is_unique, retry_group) = match self {
+            SearchKey::Message(id) => (id, true, None),
+            SearchKey::WithRetries { id, group } => (id, true, Some(group.into())),
+            SearchKey::Application(key) => (key, false, None),
+        };
         QueryMessage {
             topic: Cow::Borrowed(topic),
             key: Cow::Borrowed(key),
             max_num: MAX_RESULTS_PER_BROKER as i32,
             begin_timestamp: *times.start(),
             end_timestamp: *times.end(),
-            unique_key_query: matches!(self, SearchKey::Message(_)).then_some(Cow::Borrowed("true")),
+            unique_key_query: is_unique.then_some(Cow::Borrowed("true")),
             index_type: None,
+            retry_group,
         }
     }
 }
@@ -261,7 +288,7 @@ impl KeyQuery {
     /// return trace records, which carry the keys of other messages.
     fn matches(&self, message: &ReceivedMessage) -> bool {
         let has_key = match &self.key {
-            SearchKey::Message(key) => message.id == *key,
+            SearchKey::Message(id) | SearchKey::WithRetries { id, .. } => message.id == *id,
             SearchKey::Application(key) => message.has_key(key),
         };
         has_key && self.times.contains(&message.store_timestamp)

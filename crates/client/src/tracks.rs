@@ -75,9 +75,15 @@ pub async fn tracks(
     names.extend(retries.filter_map(group_of_retry).map(str::to_owned));
     let mut topics = vec![SCHEDULE_TOPIC.to_owned()];
     topics.extend(names.iter().flat_map(|name| [retry_topic(name), dlq_topic(name)]));
-    let retries = search.by_unique_key(&message.id, topics).await;
+    let mut retries = search.by_unique_key(&message.id, topics).await;
     let mut groups = Vec::new();
     for name in names {
+        // Adds POP retries. After a failure, every further query would wait for the same timeout.
+        if retries.unreachable.is_empty() {
+            let found = search.with_retries(&message.id, topic, &name).await;
+            retries.messages.extend(found.messages);
+            retries.unreachable = found.unreachable;
+        }
         groups.push(tracker.track(name, &retries.messages).await?);
     }
     Ok(Tracks { groups, unreachable: retries.unreachable })

@@ -43,9 +43,9 @@ impl<'a> Receipt<'a> {
             queue_id: queue as u32,
             ..handle(reply, broker_name, offset as u64)
         });
-        let counts = &reply.order_count_info;
-        let count = entry(counts, &format!("{} qo{queue}%{offset} ", source as u8))
-            .or_else(|| entry(counts, &prefix));
+        let (counts, source) = (&reply.order_count_info, handle.source as u8);
+        let count = entry(counts, &format!("{source} qo{queue}%{offset} "))
+            .or_else(|| entry(counts, &format!("{source} {queue} ")));
         let prior_deliveries =
             count.filter(|count| *count > 0).map_or(record.reconsume_times, |count| count as i32);
         (Receipt { handle, physical: record.physical_offset }, prior_deliveries)
@@ -148,6 +148,11 @@ mod tests {
     fn receipt_uses_the_start_offset_of_its_own_queue() {
         assert_eq!(popped(1, ""), ("4 100 60 7 0 a 1 5 900".into(), 0));
         assert_eq!(popped(11, ""), ("3 100 60 7 0 a 11 5 900".into(), 2));
+    }
+
+    #[test]
+    fn retry_does_not_take_the_attempts_of_the_original_topics_queue() {
+        assert_eq!(popped(11, "POP_CK\u{1}5 100 60 7 1 a 11 5").1, 0);
     }
 
     #[test]

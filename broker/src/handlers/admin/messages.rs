@@ -2,6 +2,10 @@
 
 use protocol::codes::ResponseCode;
 use protocol::frame::MAX_FRAME;
+use protocol::message::{self, Decoded};
+use protocol::names::retry_topic;
+use protocol::pop::Source;
+use protocol::properties::{self, names};
 use protocol::requests::{QueryMessage, QueryMessageReply, ViewMessage};
 
 use crate::broker::Broker;
@@ -22,10 +26,14 @@ pub fn by_key(broker: &Broker, r: &QueryMessage<'_>) -> Result<HandlerResult, Re
     let unique = r.unique_key_query.as_deref() == Some("true") || r.index_type.as_deref() == Some("U");
     let max = if unique { MAX_FOUND } else { (r.max_num.max(1) as usize).min(MAX_FOUND) };
     let times = if unique { 0..=i64::MAX } else { r.begin_timestamp..=r.end_timestamp };
-    let found = match r.index_type.as_deref() {
+    let mut found = match r.index_type.as_deref() {
         Some("T") if !unique => blocking(|| ByTag { topic: &r.topic, tag: &r.key, times, max }.find(broker))?,
         _ => blocking(|| broker.store.find_by_key(&r.topic, &r.key, times, max))?,
     };
+    if let Some(group) = r.retry_group.as_deref().filter(|_| unique) {
+        found.splice(..0, blocking(|| find_retries(broker, r, group))?);
+        found.truncate(max);
+    }
     if found.is_empty() {
         return Err(ResponseError::new(
             ResponseCode::QUERY_NOT_FOUND,
@@ -44,6 +52,21 @@ pub fn by_key(broker: &Broker, r: &QueryMessage<'_>) -> Result<HandlerResult, Re
         index_last_update_phyoffset: broker.store.written() as i64,
     };
     Ok(HandlerResult::fields_and_bytes(fields, body))
+}
+
+/// Finds a group's retries by unique key. Returns only those of the requested topic, for which the caller is authorized.
+fn find_retries(broker: &Broker, r: &QueryMessage<'_>, group: &str) -> Result<Vec<Vec<u8>>, ResponseError> {
+    let [v1, v2] = Source::RETRIES.map(|source| (source.topic(&r.topic, group), names::ORIGIN_GROUP, group));
+    let mut found = Vec::new();
+    for (topic, name, value) in [v1, v2, (retry_topic(group), names::RETRY_TOPIC, &*r.topic)] {
+        let is_of_topic = |bytes: &Vec<u8>| match message::decode(bytes, bytes.len()) {
+            Decoded::Record(record) => properties::get(record.properties, name) == Some(value),
+            _ => false,
+        };
+        let records = broker.store.find_by_key(&topic, &r.key, 0..=i64::MAX, MAX_FOUND)?;
+        found.extend(records.into_iter().filter(is_of_topic));
+    }
+    Ok(found)
 }
 
 /// Returns the record at a physical offset.

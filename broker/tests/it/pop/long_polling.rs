@@ -6,7 +6,7 @@ use broker::connection::session::{BrokerService, BrokerSession};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{self, CommandHead, Decoded};
 use protocol::header::Serialization;
-use protocol::requests::{EncodeExt, PopMessage};
+use protocol::requests::{EncodeExt, Fields, PopMessage, ResendDeadLetter};
 use remoting::{Mailbox, Peer, Service, Session};
 
 use crate::pop::fixture::{Fixture, INVISIBLE_MS, request};
@@ -136,4 +136,31 @@ fn empty_pop_gets_a_specific_response_code() {
     let mut waiting = [1, 2].map(|id| Client::pops(&fixture, id, &request("G")));
     fixture.broker.delete_topic("T").unwrap();
     assert_eq!(waiting.each_mut().map(Client::poll_response), [Some(ResponseCode::TOPIC_NOT_EXIST); 2]);
+}
+
+#[test]
+fn resent_dead_letter_wakes_a_pop_that_was_suspended_before_its_retry_topic_existed() {
+    let fixture = Fixture::new(&[]);
+    let (store, orderly) = (&fixture.broker.store, PopMessage { order: true, ..request("G") });
+    let only_message = |topic| {
+        let records = store.find_by_key(topic, "u", 0..=i64::MAX, 1).unwrap();
+        client::message::read_records(&records[0], "b").messages.remove(0)
+    };
+    fixture.send(0, 0, "UNIQ_KEY\u{1}u");
+    fixture.ack(&fixture.pop(&orderly)[0]).unwrap();
+    let offset = only_message("T").log_offset.to_string();
+    let back = Fields(&[("group", "G"), ("offset", &offset), ("delayLevel", "-1")]);
+    Client::sends(&fixture, 1, RequestCode::CONSUMER_SEND_MSG_BACK, &back);
+    let (letter, mut waiting) = (only_message("%DLQ%G"), Client::pops(&fixture, 2, &orderly));
+    for (id, expected) in [("of another letter".to_owned(), None), (client::resend::copy_id(&letter), FOUND)]
+    {
+        let resend = ResendDeadLetter {
+            group: "G".into(),
+            offset: letter.log_offset,
+            new_id: id.into(),
+            dry_run: false,
+        };
+        Client::sends(&fixture, 3, RequestCode::RESEND_DEAD_LETTER, &resend);
+        assert_eq!(waiting.poll_response(), expected);
+    }
 }

@@ -12,9 +12,9 @@ use client::search::Search;
 /// Per dead letter: a broker group does not respond and no other group has the copy.
 pub async fn were_resent(search: &Search, letters: &[ReceivedMessage]) -> Vec<anyhow::Result<bool>> {
     let query = |letter: &ReceivedMessage| {
-        let topics = original_topic(letter).into_iter().map(str::to_owned).collect();
+        let (dlq, topic) = (letter.topic.clone(), original_topic(letter).map(str::to_owned));
         let (search, id) = (search.clone(), copy_id(letter));
-        async move { anyhow::Ok(!search.by_unique_key(&id, topics).await.into_messages()?.is_empty()) }
+        async move { anyhow::Ok(search.was_resent(&id, &dlq, topic.as_deref()).await?) }
     };
     spawn_all(letters.iter().map(query)).await
 }

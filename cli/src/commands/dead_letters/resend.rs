@@ -6,14 +6,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
 use clap::Args;
+use client::broker_groups::{BrokerGroup, broker_groups};
 use client::message::{ReceivedMessage, WRONG_CHECKSUM};
 use client::parallel::spawn_all;
 use client::producer::{Producer, ProducerOptions, Receipt, SendError};
 use client::resend::{copy_id, original_topic, to_new_message};
+use client::resend_to_group::{ResendError, resend_to_group};
 use client::routes::Routes;
 use client::search::Search;
 use indicatif::{ProgressBar, ProgressStyle};
 use protocol::names::dlq_topic;
+use protocol::requests::ResendDeadLetter;
 use serde_json::json;
 
 use super::copies::were_resent;
@@ -38,6 +41,9 @@ pub struct Resend {
     /// Sends at most N; repeating the command continues with the next ones
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
+    /// Delivers them only to this group; by default every consumer group of the topic receives them
+    #[arg(long)]
+    group_only: bool,
     /// Shows what would be sent, and sends nothing
     #[arg(long)]
     dry_run: bool,
@@ -86,6 +92,8 @@ impl Resend {
             targets: Targets::start(routes).await?,
             producer: Producer::new(routes.clone(), options),
             search,
+            routes,
+            brokers: broker_groups(routes).await?,
             lines: format == Format::Json || letters.left() <= MAX_LINES,
             format,
         };
@@ -112,6 +120,9 @@ impl Resend {
         }
         ended.context("not all letters are sent, repeat the command to continue")?;
         match totals.skipped.values().sum::<u64>() {
+            1.. if !self.dry_run && self.group_only => anyhow::bail!(
+                "some letters cannot be sent; without --group-only they are resent to all groups of their topic"
+            ),
             1.. if !self.dry_run => anyhow::bail!(
                 "some letters cannot be sent; gantry message resend ID --to TOPIC sends one to another topic"
             ),
@@ -157,13 +168,16 @@ impl Resend {
                 text.push_str(&format!(" ({})", Vec::from_iter(each).join(", ")));
             }
         }
+        if self.group_only && totals.sent() > 0 {
+            text.push_str(", for this group only");
+        }
         if totals.sent_before > 0 {
             text.push_str(&format!("; {} had been before", totals.sent_before));
         }
         for (why, count) in &totals.skipped {
             text.push_str(&format!("\n{count} cannot be: {why}"));
         }
-        if self.dry_run && totals.sent() > 0 {
+        if self.dry_run && !self.group_only && totals.sent() > 0 {
             text.push_str(
                 "\nevery group that consumes the topic gets them, also if it has consumed them before",
             );
@@ -188,6 +202,8 @@ struct Run<'a> {
     targets: Targets,
     producer: Producer,
     search: Search,
+    routes: &'a Routes,
+    brokers: Vec<BrokerGroup>,
     /// Whether to print one line per dead letter.
     lines: bool,
     format: Format,
@@ -207,9 +223,12 @@ impl Run<'_> {
                 totals.sent_before += 1;
                 self.print_result(letter, "sent_before", None)?;
             } else if let Err(why) = self.check(letter).await {
-                let why = format_error(&why);
-                self.print_result(letter, "cannot_be_sent", Some(&why))?;
-                *totals.skipped.entry(why).or_default() += 1;
+                self.skip(letter, format_error(&why), totals)?;
+            } else if self.arguments.group_only {
+                // One at a time, so that an orderly group gets them in their original order.
+                if totals.sent() < self.arguments.limit.unwrap_or(u64::MAX) {
+                    self.send_to_group(letter, totals).await?;
+                }
             } else if (to_send.len() as u64) < quota {
                 to_send.push(letter);
             }
@@ -234,6 +253,29 @@ impl Run<'_> {
         failed.map_or(Ok(()), |error| Err(error.into()))
     }
 
+    async fn send_to_group(&self, letter: &ReceivedMessage, totals: &mut Totals) -> anyhow::Result<()> {
+        let request = ResendDeadLetter {
+            group: self.arguments.group.as_str().into(),
+            offset: letter.log_offset,
+            new_id: copy_id(letter).into(),
+            dry_run: self.arguments.dry_run,
+        };
+        match resend_to_group(self.routes.connections(), &self.brokers, &letter.broker_name, &request).await {
+            Ok(()) => {
+                totals.add(letter);
+                Ok(self.print_result(letter, if request.dry_run { "would_be_sent" } else { "sent" }, None)?)
+            }
+            Err(ResendError::Undeliverable(why)) => Ok(self.skip(letter, one_line(&why), totals)?),
+            Err(ResendError::Failed(error)) => Err(error.into()),
+        }
+    }
+
+    fn skip(&self, letter: &ReceivedMessage, why: String, totals: &mut Totals) -> std::io::Result<()> {
+        self.print_result(letter, "cannot_be_sent", Some(&why))?;
+        *totals.skipped.entry(why).or_default() += 1;
+        Ok(())
+    }
+
     async fn check(&self, letter: &ReceivedMessage) -> anyhow::Result<()> {
         let topic = original_topic(letter).context("it does not say which topic it was sent to")?;
         if letter.damage == Some(WRONG_CHECKSUM) {
@@ -253,6 +295,7 @@ impl Run<'_> {
         match self.format {
             Format::Json => output::json(&json!({
                 "id": letter.id, "group": self.arguments.group, "topic": topic, "result": result, "why": why, "new_id": copy,
+                "group_only": self.arguments.group_only,
             })),
             Format::Text if self.lines && why.is_none() => {
                 let (id, topic) = (one_line(&letter.id), topic.unwrap_or("unknown"));
@@ -295,7 +338,13 @@ mod tests {
 
     #[test]
     fn summary_counts_sent_already_sent_and_skipped() {
-        let resend = |dry_run| Resend { group: "g".to_owned(), ids: Vec::new(), limit: None, dry_run };
+        let resend = |dry_run| Resend {
+            group: "g".to_owned(),
+            ids: Vec::new(),
+            limit: None,
+            group_only: false,
+            dry_run,
+        };
         let counted = |entries: &[(&str, u64)]| -> BTreeMap<String, u64> {
             entries.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect()
         };

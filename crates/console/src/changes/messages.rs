@@ -1,12 +1,16 @@
 //! Changes that send messages: a test message, a copy of a stored message, or copies of dead letters.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use client::broker::Durability;
 use client::format;
 use client::message::{Message, ReceivedMessage, unique_key};
 use client::producer::{Producer, ProducerOptions};
 use client::resend::{check, copy_id, to_new_message};
+use client::resend_to_group::{ResendError, resend_to_group};
 use client::search::Search;
 use protocol::names::{DLQ_PREFIX, MAX_GROUP, SCHEDULE_TOPIC, TIMER_TOPIC, dlq_topic};
+use protocol::requests::ResendDeadLetter;
 
 use super::topics::ensure_user_topic;
 use super::{Change, Outcome, Preview, name};
@@ -83,8 +87,9 @@ pub async fn resend_dead_letters(ctx: &RequestContext) -> Result<Change> {
     }
     if page.is_some() {
         effects.push(format!(
-            "Only the newest {} were checked; gantry dead-letters resend {group} sends all.",
-            letters.len()
+            "Only the newest {} were checked; gantry dead-letters resend {group}{} sends all.",
+            letters.len(),
+            if ctx.fields.get("to") == Some("group") { " --group-only" } else { "" }
         ));
     }
     for location in ctx.fields.all("message") {
@@ -117,10 +122,14 @@ pub async fn resend_dead_letters(ctx: &RequestContext) -> Result<Change> {
 async fn send_again(ctx: &RequestContext, mut preview: Preview, messages: Vec<Summary>) -> Result<Change> {
     let reader = ctx.reader().clone();
     let search = Search::start(&reader.routes).await?;
-    preview.effects.insert(
-        0,
-        "Every consumer group of the topic gets the copy, also those that consumed the original.".to_owned(),
-    );
+    let is_group_only = ctx.fields.choice("to", &["group", "topic"])? == Some("group");
+    let effect = if is_group_only {
+        preview.effects.extend(check_group(&reader, &messages).await?);
+        "Only the consumer group that failed gets the copy, with a new retry count."
+    } else {
+        "Every consumer group of the topic gets the copy, also those that consumed the original."
+    };
+    preview.effects.insert(0, effect.to_owned());
     preview.columns = &["Id", "Keys", "To topic"];
     let row = |message: &Summary| {
         vec![message.id.clone(), message.keys.clone(), message.first_topic.clone().unwrap_or_default()]
@@ -131,7 +140,7 @@ async fn send_again(ctx: &RequestContext, mut preview: Preview, messages: Vec<Su
         for message in &messages {
             let result = match is_stopped {
                 true => Err(Problem::upstream("not tried, because a broker failed")),
-                false => send_copy(&reader, &search, message).await,
+                false => send_copy(&reader, &search, message, is_group_only).await,
             };
             // Stop after a broker error, because every further message would wait for the same timeout.
             is_stopped = result.as_ref().is_err_and(|problem| problem.status.is_server_error());
@@ -141,7 +150,12 @@ async fn send_again(ctx: &RequestContext, mut preview: Preview, messages: Vec<Su
     })
 }
 
-async fn send_copy(reader: &Reader, search: &Search, summary: &Summary) -> Result<String> {
+async fn send_copy(
+    reader: &Reader,
+    search: &Search,
+    summary: &Summary,
+    is_group_only: bool,
+) -> Result<String> {
     let topic =
         summary.first_topic.as_deref().ok_or_else(|| Problem::conflict("its original topic is unknown"))?;
     let is_letter = summary.topic.starts_with(DLQ_PREFIX);
@@ -151,12 +165,45 @@ async fn send_copy(reader: &Reader, search: &Search, summary: &Summary) -> Resul
     let message = reader.message(&summary.topic, &summary.broker, summary.log_offset).await?;
     check(&message, &[]).map_err(Problem::conflict)?;
     check_target(reader, topic).await?;
+    if is_group_only {
+        send_to_group(reader, summary, false).await?;
+        return Ok(format!("stored on {} as {}", summary.broker, summary.copy_id));
+    }
     deliver(
         reader,
         if is_letter { copy_id(&message) } else { unique_key() },
         &to_new_message(&message, topic),
     )
     .await
+}
+
+/// Returns why some dead letters cannot be resent to their group. Fails if none can.
+async fn check_group(reader: &Reader, letters: &[Summary]) -> Result<BTreeSet<String>> {
+    // The result depends only on the broker group and the topic.
+    let samples: BTreeMap<_, _> =
+        letters.iter().map(|letter| ((&letter.broker, &letter.first_topic), letter)).collect();
+    let mut problems = Vec::new();
+    for letter in samples.values() {
+        problems.extend(send_to_group(reader, letter, true).await.err());
+    }
+    match problems.first() {
+        Some(first) if problems.len() == samples.len() => Err(first.clone()),
+        _ => Ok(problems.iter().map(|problem| format!("Some will fail: {}.", problem.text)).collect()),
+    }
+}
+
+async fn send_to_group(reader: &Reader, letter: &Summary, dry_run: bool) -> Result<()> {
+    let Some(group) = letter.topic.strip_prefix(DLQ_PREFIX) else {
+        return Err(Problem::invalid("to is \"group\", but the message is not a dead letter; choose topic"));
+    };
+    let new_id = letter.copy_id.as_str().into();
+    let request = ResendDeadLetter { group: group.into(), offset: letter.log_offset, new_id, dry_run };
+    let cluster = reader.cluster().await?;
+    let sent = resend_to_group(reader.connections(), &cluster.brokers, &letter.broker, &request).await;
+    sent.map_err(|error| match error {
+        ResendError::Undeliverable(why) => Problem::conflict(why),
+        ResendError::Failed(error) => error.into(),
+    })
 }
 
 /// Loads the message at `location`, which has the form `LOG_OFFSET@BROKER`.

@@ -1,7 +1,7 @@
 //! The list of consumer groups that have dead letters, and the dead letters of one group.
 
 use client::search::Search;
-use maud::html;
+use maud::{Markup, html};
 use protocol::names::{DLQ_PREFIX, dlq_topic};
 use serde_json::json;
 
@@ -18,6 +18,14 @@ pub fn group_of(size: &TopicSize) -> &str {
     size.topic.strip_prefix(DLQ_PREFIX).unwrap_or(&size.topic)
 }
 
+/// Renders the two ways to resend dead letters. The first is the form's default, because it affects no other group.
+pub fn resend_buttons(label: &str, is_primary: bool) -> Markup {
+    html! {
+        button.primary[is_primary] name="to" value="group" { (label) " to this group…" }
+        button name="to" value="topic" { "To all groups…" }
+    }
+}
+
 pub async fn list(ctx: &RequestContext) -> Result<Page> {
     let all = ctx.reader().dead_letters().await?;
     ctx.record_warnings(&all.warnings);
@@ -28,7 +36,7 @@ pub async fn list(ctx: &RequestContext) -> Result<Page> {
             (table(&["Group", "#Letters", "#Newest", "#Action"], "No group has dead letters. There is nothing to do.", html! {
                 @for size in &page.rows { tr {
                     td { (link("dead-letters", group_of(size))) } td.n { (count(size.messages)) } td.n { (age(size.newest_ms, " ago")) }
-                    td.n { (change(ctx, "resend-letters", &[("group", group_of(size)), ("all", "true")], html! { button { "Send all again…" } })) }
+                    td.n { (change(ctx, "resend-letters", &[("group", group_of(size)), ("all", "true")], resend_buttons("Send all again", false))) }
                 } }
             }))
             (page.links)
@@ -77,7 +85,7 @@ pub async fn show(ctx: &RequestContext, group: &str) -> Result<Page> {
             &[("group", group)],
             html! {
                 @if letters.iter().any(|(_, sent)| *sent != Some(true)) {
-                    button.primary { "Send selected again…" }
+                    (resend_buttons("Send selected again", true))
                     button #toggle type="button" hidden { "Select all or none" }
                 }
                 (list)

@@ -31,9 +31,13 @@ pub async fn show(ctx: &RequestContext, topic: &str, broker: &str, log_offset: &
         "properties": properties, "body": text, "body_as": form, "body_is_cut": is_truncated, "damage": message.damage,
         "consumers": tracks.as_ref().map(|tracks| Vec::from_iter(tracks.iter().map(track_json))),
     });
+    let resend = match topic.starts_with(protocol::names::DLQ_PREFIX) {
+        true => super::dead_letters::resend_buttons("Send again", false),
+        false => html! { button { "Send again…" } },
+    };
     let html = html! {
         .actions {
-            (change(ctx, "resend", &[("topic", topic), ("message", &format!("{log_offset}@{broker}"))], html! { button { "Send again…" } }))
+            (change(ctx, "resend", &[("topic", topic), ("message", &format!("{log_offset}@{broker}"))], resend))
             a.button href={ (summary.path) "/body" } download="message.bin" { "Download body" }
             a.button href={ "/messages?q=" (encode(&message.id)) } { "All records with this id" }
         }

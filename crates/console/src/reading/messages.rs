@@ -115,11 +115,8 @@ impl Reader {
     /// unavailable.
     pub async fn was_resent(&self, search: &Search, letter: &Summary) -> Result<bool> {
         let _permit = self.permits.acquire().await;
-        let topics = Vec::from_iter(letter.first_topic.clone());
-        match search.by_unique_key(&letter.copy_id, topics).await.into_messages() {
-            Ok(copies) => Ok(!copies.is_empty()),
-            Err(unreachable) => Err(Problem { may_be_done: false, ..unreachable.into() }),
-        }
+        let found = search.was_resent(&letter.copy_id, &letter.topic, letter.first_topic.as_deref()).await;
+        found.map_err(|unreachable| Problem { may_be_done: false, ..unreachable.into() })
     }
 
     /// Finds the messages whose id, offset id or key is `term`.

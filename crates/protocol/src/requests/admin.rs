@@ -174,6 +174,8 @@ headers! {
         unique_key_query: Option<Cow<'a, str>> = "_UNIQUE_KEY_QUERY",
         /// What `key` is, since 5.4: `K` a key, `U` a unique key, `T` a tag.
         index_type: Option<Cow<'a, str>> = "indexType",
+        /// Gantry extension: also search this consumer group's retries of the topic's messages.
+        retry_group: Option<Cow<'a, str>> = "retryGroup",
     }
 
     /// The response to QUERY_MESSAGE.

@@ -205,6 +205,18 @@ headers! {
         trace_on: Cow<'a, str> = "TRACE_ON" or Cow::Borrowed("true"),
     }
 
+    /// RESEND_DEAD_LETTER (19030), a Gantry extension: delivers a dead letter again, only to its consumer group.
+    ResendDeadLetter<'a> {
+        /// Consumer group.
+        group: Cow<'a, str> = "group",
+        /// Physical offset of the dead letter.
+        offset: i64 = "offset",
+        /// Unique key of the copy. It is derived from the dead letter, so it also confirms the offset.
+        new_id: Cow<'a, str> = "newId",
+        /// Checks only, and stores nothing.
+        dry_run: bool = "dryRun" or false,
+    }
+
     /// CONSUMER_SEND_MSG_BACK (36): a consumer could not handle a message.
     SendMessageBack<'a> {
         /// Physical offset of the record.
