@@ -29,6 +29,7 @@ use crate::name_servers::registered::RegistrationState;
 use crate::pop::modes::RequestModes;
 use crate::pop::{Pop, PopContext};
 use crate::reads::selector::Expressions;
+use crate::reads::unordered::UnorderedReaders;
 use crate::repair::report::Repairs;
 use crate::replica::Replica;
 use crate::role::joins::Joins;
@@ -83,6 +84,8 @@ pub struct Broker {
     pub connections: Arc<remoting::Stats>,
     /// Queue locks for ordered consumption.
     pub locks: QueueLocks,
+    /// Groups that read a FIFO topic out of order.
+    pub unordered: UnorderedReaders,
     /// Cache of queues that have passed the send checks.
     pub writable_queues: WritableQueues,
     /// Requests relayed to clients that await a response.
@@ -160,6 +163,7 @@ impl Broker {
             clients: Clients::default(),
             connections: Arc::default(),
             locks: QueueLocks::default(),
+            unordered: UnorderedReaders::default(),
             writable_queues: WritableQueues::default(),
             relay: Arc::new(Relay::new(config.max_relayed)),
             requesters: Requesters::default(),

@@ -5,7 +5,7 @@
 //!   recreated topic
 //! - `in_memory` and `memory`: the part of the log assumed to be cached
 //! - [`cursor`]: internal readers of system topics; [`by_tag`]: admin queries by tag
-//! - `checks`: validation shared by pulls and pops
+//! - `checks`: validation shared by pulls and pops; [`unordered`]: groups that read a FIFO topic out of order
 
 pub mod by_tag;
 pub(crate) mod checks;
@@ -18,3 +18,4 @@ pub(crate) mod redirects;
 pub mod selector;
 pub(crate) mod suggest;
 pub mod tags;
+pub mod unordered;

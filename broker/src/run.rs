@@ -486,6 +486,9 @@ async fn watch_clients(broker: Arc<Broker>) {
             .clients
             .expire(Instant::now(), broker.config.client_expiry, |group| broker.notifies_consumers(group));
         broker.locks.expire(Instant::now());
+        for warning in crate::clock::blocking(|| broker.unordered.scan(&broker, Instant::now())) {
+            tracing::warn!("{warning}");
+        }
     }
 }
 

@@ -24,7 +24,8 @@ pub fn check_type(topic: &Topic, name: &str, kind: MessageType) -> Result<()> {
     require!(
         accepted == actual,
         MessagePropertyConflictWithType,
-        "topic {name} has message.type={accepted} and takes no {actual} messages"
+        "topic {name} has message.type={accepted} and takes no {actual} messages; use another topic, or run \
+         gantry topic create {name} --type {actual} (MIXED accepts several types)"
     );
     Ok(())
 }

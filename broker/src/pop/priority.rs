@@ -20,7 +20,7 @@ pub fn decide_queue(record: &NewRecord<'_>, reserved: &Reserved<'_>, write_queue
 
 /// Returns how many of a group's pops go by priority, in percent.
 pub(super) fn percent(topic: &TopicConfig, group: &SubscriptionGroupConfig) -> usize {
-    if topic.attributes.get("message.type").is_none_or(|kind| kind != "PRIORITY") {
+    if topic.message_type() != Some("PRIORITY") {
         return 0;
     }
     group.attributes.get("priority.factor").and_then(|text| text.parse().ok()).unwrap_or(100).min(100)

@@ -198,6 +198,17 @@ impl Clients {
         self.inner.lock().consumers.get(group).map(|c| c.subscriptions.get(topic).cloned())
     }
 
+    /// Returns each group of remoting push consumers in clustering mode with each topic that it subscribes to.
+    pub fn push_subscriptions(&self) -> Vec<(String, String)> {
+        let inner = self.inner.lock();
+        let groups = inner.consumers.iter().filter(|(_, c)| {
+            c.consume_type == ConsumeType::ConsumePassively && c.message_model == MessageModel::Clustering
+        });
+        groups
+            .flat_map(|(group, c)| c.subscriptions.keys().map(|topic| (group.clone(), topic.clone())))
+            .collect()
+    }
+
     /// Returns the model of a connected group.
     pub fn message_model(&self, group: &str) -> Option<MessageModel> {
         self.inner.lock().consumers.get(group).map(|c| c.message_model)

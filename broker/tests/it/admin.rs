@@ -47,6 +47,33 @@ async fn query<T: JsonBody>(wire: &mut Wire, code: RequestCode, fields: &[(&str,
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn remoting_group_on_a_fifo_topic_is_reported_once_unless_it_locks_queues() {
+    let (_dir, server, mut wire) = start(&[]).await;
+    let broker = &server.broker;
+    let mut topic = (*broker.topics.get("T").unwrap()).clone();
+    topic.attributes.insert("message.type".into(), "FIFO".into());
+    broker.put_topic(topic).unwrap();
+    for group in ["concurrent", "orderly"] {
+        let consumer = serde_json::json!({
+            "groupName": group, "consumeType": "CONSUME_PASSIVELY", "subscriptionDataSet": [{ "topic": "T" }],
+        });
+        let beat = format!(r#"{{"clientID":"c","consumerDataSet":[{consumer}]}}"#);
+        wire.call(RequestCode::HEART_BEAT, &[], beat.as_bytes()).await;
+        broker.offsets.set(group, "T", 0, 0);
+    }
+    let (readers, start) = (broker::reads::unordered::UnorderedReaders::default(), Instant::now());
+    let at = |seconds| start + Duration::from_secs(seconds);
+    assert_eq!(readers.scan(broker, at(0)), [""; 0]);
+    broker.locks.lock("orderly", "c", std::iter::once(broker.message_queue("T", 0)), at(20));
+    assert_eq!(readers.scan(broker, at(60)), [client::groups::unordered_warning("concurrent", "T")]);
+    assert_eq!(readers.scan(broker, at(70)), [""; 0]);
+    assert_eq!(
+        ["concurrent", "orderly"].map(|group| readers.contains(broker, group, "T", at(70))),
+        [true, false]
+    );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_request_code_gets_a_response_and_every_error_has_a_remark() {
     let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let master = Member::start(dirs[0].path(), &[]).await;

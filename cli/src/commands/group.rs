@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use client::format;
 use client::groups::members::Members;
 use client::groups::reset::{ResetRequest, ResetTarget};
-use client::groups::{GroupDescription, Groups, Position, is_system_group};
+use client::groups::{GroupDescription, Groups, Position, is_system_group, unordered_warning};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use serde_json::{Value, json};
 
@@ -164,7 +164,7 @@ async fn require_group(groups: &Groups, group: &str) -> anyhow::Result<GroupDesc
 
 async fn describe(groups: &Groups, group: &str, format: Format) -> anyhow::Result<()> {
     let described = require_group(groups, group).await?;
-    let members = groups.members(group).await?;
+    let (members, unordered) = tokio::try_join!(groups.members(group), groups.unordered_topics(group))?;
     warn_without_master(described.without_master.iter().map(String::as_str));
     let now = client::now_ms();
     let age_ms = |since: &Option<i64>| since.map(|since| (now - since).max(0));
@@ -175,6 +175,7 @@ async fn describe(groups: &Groups, group: &str, format: Format) -> anyhow::Resul
                 "group": group, "topic": at.topic, "broker": at.broker_name, "queue": at.queue_id,
                 "offset": at.committed, "min_offset": at.min_offset, "max_offset": at.max_offset,
                 "unread": at.lag(), "waits_ms": age_ms(since), "client": assigned_consumer(at),
+                "warning": unordered.get(&at.topic).map(|topic| unordered_warning(group, topic)),
             }))
         })?,
         Format::Text => {
@@ -200,6 +201,9 @@ async fn describe(groups: &Groups, group: &str, format: Format) -> anyhow::Resul
             let longest = described.queues.iter().filter_map(|(_, since)| age_ms(since)).max();
             let longest = longest.map(|ms| format!(", the oldest waits for {}", format::time(ms)));
             output::line(&format!("{unread} unread{}", longest.unwrap_or_default()))?;
+            for topic in &unordered {
+                output::line(&format!("warning: {}", unordered_warning(group, topic)))?;
+            }
         }
     }
     Ok(())

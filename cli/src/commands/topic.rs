@@ -17,6 +17,8 @@ use crate::output::{self, Format};
 use crate::table::table;
 use crate::target;
 
+const MESSAGE_TYPES: [&str; 7] = ["NORMAL", "FIFO", "DELAY", "TRANSACTION", "PRIORITY", "LITE", "MIXED"];
+
 /// Lists, creates, deletes and describes topics.
 #[derive(Args)]
 pub struct Arguments {
@@ -37,13 +39,16 @@ enum Command {
         #[arg(long)]
         all: bool,
     },
-    /// Creates a topic; for an existing topic, changes only the number of queues, if given
+    /// Creates a topic; for an existing topic, changes only the given settings
     Create {
         #[arg(value_parser = topic_name)]
         topic: String,
         /// Queues on each broker, 1 to 1024; a new topic has 8
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..=1024))]
         queues: Option<i32>,
+        /// The type of messages that gRPC producers may send; a new topic accepts NORMAL
+        #[arg(long = "type", value_name = "TYPE", ignore_case = true, value_parser = MESSAGE_TYPES)]
+        message_type: Option<String>,
     },
     /// Deletes a topic with all its messages
     Delete { topic: String },
@@ -57,8 +62,10 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     warn_if_partial(&arguments.target, &routes).await;
     match &arguments.command {
         Command::List { all } => list(&routes, *all, format).await,
-        Command::Create { topic, queues } => {
-            create(&routes, &TopicUpdate { topic: topic.clone(), queues: *queues }, format).await
+        Command::Create { topic, queues, message_type } => {
+            let message_type = message_type.as_deref().map(str::to_uppercase);
+            create(&routes, &TopicUpdate { topic: topic.clone(), queues: *queues, message_type }, format)
+                .await
         }
         Command::Delete { topic } => delete(&routes, topic, format).await,
         Command::Describe { topic } => describe(&routes, topic, format).await,
@@ -117,6 +124,7 @@ async fn create(routes: &Routes, update: &TopicUpdate, format: Format) -> anyhow
             let brokers: Vec<&str> = put.on.iter().map(|on| on.broker_name.as_str()).collect();
             output::json(&json!({
                 "topic": topic, "result": result(&put), "brokers": brokers, "without_master": put.without_master,
+                "type": put.on.first().and_then(|on| on.after.message_type()),
             }))?;
         }
     }
@@ -169,11 +177,12 @@ fn lines(topic: &str, put: &TopicUpdateResult) -> Vec<String> {
 fn queues(config: &TopicConfig) -> String {
     let TopicConfig { write_queue_nums: write, read_queue_nums: read, .. } = config;
     let plural = if *write == 1 { "" } else { "s" };
-    let queues = match write == read {
+    let mut queues = match write == read {
         true => format!("{write} queue{plural}"),
         // Queues that are no longer written may still hold messages.
         false => format!("{write} queue{plural} to write and {read} to read"),
     };
+    queues.extend(config.message_type().map(|kind| format!(" for {kind} messages")));
     match (perm::is_readable(config.perm), perm::is_writeable(config.perm)) {
         (true, true) => queues,
         (true, false) => format!("{queues}, read only,"),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use protocol::bodies::cluster_info::ClusterInfo;
 use protocol::bodies::route::MASTER_ID;
 use protocol::bodies::stats::TopicOffset;
-use protocol::bodies::topic_config::TopicConfig;
+use protocol::bodies::topic_config::{MESSAGE_TYPE, TopicConfig};
 use protocol::codes::ResponseCode;
 
 use crate::broker::{self, Queue};
@@ -82,6 +82,8 @@ pub struct TopicUpdate {
     pub topic: String,
     /// Queues on each broker.
     pub queues: Option<i32>,
+    /// The attribute `message.type`.
+    pub message_type: Option<String>,
 }
 
 /// Default number of queues per broker for a new topic.
@@ -107,6 +109,7 @@ impl TopicUpdate {
             config.write_queue_nums = queues;
             config.read_queue_nums = last_used.map_or(queues, |last_used| queues.max(last_used + 1));
         }
+        config.attributes.extend(self.message_type.clone().map(|kind| (MESSAGE_TYPE.to_owned(), kind)));
         config
     }
 }
@@ -212,7 +215,10 @@ impl Admin {
             let after = update.config(before.as_ref(), template.as_ref(), last_used);
             if before.as_ref() != Some(&after) {
                 // The broker keeps existing attributes, and rejects some of them if they are sent again.
-                let attributes = if before.is_some() { BTreeMap::new() } else { after.attributes.clone() };
+                let mut attributes = after.attributes.clone();
+                attributes.retain(|key, value| {
+                    before.as_ref().is_none_or(|old| old.attributes.get(key) != Some(value))
+                });
                 let config = &TopicConfig { attributes, ..after.clone() };
                 let create = |client| async move { broker::create_topic(&client, config).await };
                 connections.call(addr, create).await.map_err(server_error(operation))?;
@@ -460,7 +466,7 @@ mod tests {
 
     #[test]
     fn topic_update_changes_only_requested_fields() {
-        let of = |queues: Option<i32>| TopicUpdate { topic: "T".to_owned(), queues };
+        let of = |queues: Option<i32>| TopicUpdate { topic: "T".to_owned(), queues, message_type: None };
         let config = |read, write, perm| TopicConfig {
             topic_name: "T".to_owned(),
             read_queue_nums: read,

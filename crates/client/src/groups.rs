@@ -115,6 +115,14 @@ pub fn is_system_group(group: &str) -> bool {
     SYSTEM_GROUPS.contains(&group) || group.starts_with(SYSTEM_PREFIX)
 }
 
+/// Returns the warning for a group that reads a FIFO topic without keeping its order.
+pub fn unordered_warning(group: &str, topic: &str) -> String {
+    format!(
+        "group {group} does not read the FIFO topic {topic} in order; for gRPC consumers run gantry group create \
+         {group} --orderly true, for remoting consumers use an orderly listener"
+    )
+}
+
 impl Groups {
     /// Creates a client that uses the name servers and connections of `routes`.
     pub fn new(routes: Routes) -> Self {
@@ -167,6 +175,16 @@ impl Groups {
         }
         description.queues.sort_by(|(a, _), (b, _)| sort_key(a).cmp(&sort_key(b)));
         Ok(description)
+    }
+
+    /// Returns the FIFO topics that a group reads without keeping their order. Java brokers report none.
+    pub async fn unordered_topics(&self, group: &str) -> Result<BTreeSet<String>, AdminError> {
+        let (operation, mut topics) = (format!("query consumer group {group}"), BTreeSet::new());
+        for broker in broker_groups(&self.routes).await? {
+            let call = |client| async move { requests::consume_stats(&client, group).await };
+            topics.extend(broker.call(self.routes.connections(), &operation, call).await?.unordered_topics);
+        }
+        Ok(topics)
     }
 
     /// Returns the store time of the group's next message, or `None` if there is none or it cannot be read.

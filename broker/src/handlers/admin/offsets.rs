@@ -1,6 +1,7 @@
 //! Admin requests that query, reset and copy consumer offsets.
 
 use std::collections::BTreeMap;
+use std::time::Instant;
 
 use protocol::bodies::group_list::GroupList;
 use protocol::bodies::offsets::{ConsumerOffsetSerializeWrapper, CorrectionOffsets};
@@ -38,6 +39,9 @@ pub fn consume_stats(broker: &Broker, r: &GetConsumeStats<'_>) -> Result<Consume
     let mut stats = ConsumeStats::default();
     for topic in topics {
         let Some(config) = broker.topics.get(&topic) else { continue };
+        if broker.unordered.contains(broker, &r.consumer_group, &topic, Instant::now()) {
+            stats.unordered_topics.push(topic.clone());
+        }
         stats.consume_tps += broker.stats.per_second("GROUP_GET_NUMS", &key(&topic, &r.consumer_group));
         let committed = broker.offsets.of(&r.consumer_group, &topic);
         let popped = broker.pop.positions(broker, &topic, &r.consumer_group);

@@ -21,6 +21,9 @@ pub struct Changes {
     /// Whether the group may consume in broadcast mode
     #[arg(long, value_name = "BOOL")]
     broadcast: Option<bool>,
+    /// Whether gRPC consumers get the messages of a FIFO topic in order; a new group is not orderly
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
+    orderly: Option<bool>,
 }
 
 impl Changes {
@@ -28,6 +31,7 @@ impl Changes {
         settings.retry_max_times = self.retries.unwrap_or(settings.retry_max_times);
         settings.consume_enable = self.consume.unwrap_or(settings.consume_enable);
         settings.consume_broadcast_enable = self.broadcast.unwrap_or(settings.consume_broadcast_enable);
+        settings.consume_message_orderly = self.orderly.unwrap_or(settings.consume_message_orderly);
     }
 }
 

@@ -11,7 +11,7 @@ use super::topic_config::TopicConfig;
 impl TopicConfig {
     /// Returns whether it is a parent of lite topics.
     pub fn is_lite(&self) -> bool {
-        self.attributes.get("message.type").is_some_and(|kind| kind == "LITE")
+        self.message_type() == Some("LITE")
     }
 
     /// Returns after how many minutes without a message its lite topics expire, if they do.

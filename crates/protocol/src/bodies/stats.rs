@@ -15,6 +15,9 @@ pub struct ConsumeStats {
     pub consume_tps: f64,
     #[serde(deserialize_with = "object_keys")]
     pub offset_table: BTreeMap<MessageQueue, OffsetWrapper>,
+    /// Gantry extension: the FIFO topics that the group reads without keeping their order.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unordered_topics: Vec<String>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -334,6 +334,7 @@ fn locks() {
 fn statistics_have_whole_queues_as_keys() {
     let stats = ConsumeStats {
         consume_tps: 0.5,
+        unordered_topics: Vec::new(),
         offset_table: BTreeMap::from([(
             queue(),
             OffsetWrapper {

@@ -82,6 +82,16 @@ pub struct TopicConfig {
     pub write_queue_nums: i32,
 }
 
+/// The topic attribute that names the type of its messages.
+pub const MESSAGE_TYPE: &str = "message.type";
+
+impl TopicConfig {
+    /// Returns the type of its messages, such as `FIFO`, if it is set.
+    pub fn message_type(&self) -> Option<&str> {
+        self.attributes.get(MESSAGE_TYPE).map(String::as_str)
+    }
+}
+
 impl Default for TopicConfig {
     fn default() -> Self {
         Self {
