@@ -103,6 +103,11 @@ impl Fixture {
         let Fixture { steady, failing, .. } = self;
         match Vec::from_iter(request.split(' '))[..] {
             ["topic", name] => create_topic(steady, name),
+            ["resend", group] => {
+                let arguments =
+                    ["dead-letters", "resend", group, "--group-only", "-n", &steady.name_server(0)];
+                output(Command::new(tests::command::gantry()).args(arguments));
+            }
             ["routed", name] => return (routed_groups(steady, name) > 0).to_string(),
             ["group", name] => {
                 let responses = call_all_groups(

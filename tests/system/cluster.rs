@@ -3,6 +3,7 @@
 
 mod drains;
 mod examples;
+mod groups;
 mod messages;
 mod restarts;
 mod two_masters;

@@ -59,7 +59,7 @@ async function dailyTasks(server) {
   await task('look at dead letters and send them again', async () => {
     await click(/^fraud-check$/);
     await sees('"order":42');
-    await click('Send selected again');
+    await click('To all groups');
     const second = await api.preview({ do: 'resend-letters', group: 'fraud-check', all: true });
     assert.equal(await shop.stored(), ORDERS);
     await click('Confirm');
@@ -195,6 +195,19 @@ async function onGantry() {
     await viewer.click('Skip to the end').then(() => viewer.inspect('preview'));
     await viewer.click('Confirm').then(() => viewer.inspect('result'));
   });
+  await step('the first choice sends a dead letter only to its group', async () => {
+    const { master, msgId } = shop.orders[5];
+    const [stored, retries] = [await shop.stored(), { topic: '%RETRY%shipping', queueId: 0 }];
+    await master(36, { group: 'shipping', offset: parseInt(msgId.slice(16), 16), delayLevel: -1 });
+    await eventually(() => api.refuses({ do: 'resend-letters', group: 'shipping', all: true, to: 'group' }, /start a consumer first/));
+    const subscriptionDataSet = ['orders', retries.topic].map((topic) => ({ topic, subString: '*' }));
+    await master(34, {}, { clientID: 'shipping-0@1', consumerDataSet: [{ groupName: 'shipping', subscriptionDataSet }] });
+    await viewer.page.goto('/dead-letters/shipping');
+    await viewer.click('Send selected again').then(() => viewer.sees('Only the consumer group that failed'));
+    await viewer.click('Confirm').then(() => viewer.sees('DoneContinue'));
+    await becomes(async () => (await api.get('/dead-letters/shipping')).letters.map((letter) => letter.sent_again), [true]);
+    assert.deepEqual([Number((await master(30, retries)).offset), await shop.stored()], [1, stored]);
+  });
   await step('a page updates itself and keeps what is being typed', async () => {
     await viewer.page.goto('/topics/payments');
     await viewer.type('Body', 'half');
@@ -221,6 +234,10 @@ async function onApache() {
   await step('every page is complete', async () => {
     for (const [, path] of await pages(api, shop)) await becomes(async () => (await api.get(path)).not_known, []);
     await api.get('/access');
+  });
+  await step('a resend to one group is rejected with the alternative', async () => {
+    const [{ message }] = (await api.get('/dead-letters/fraud-check')).letters;
+    await api.refuses({ do: 'resend', topic: message.topic, message: `${message.log_offset}@${message.broker}`, to: 'group' }, /resend to all groups/);
   });
 }
 

@@ -23,7 +23,7 @@ use tests::options::Options;
 const GROUP: &str = "billing";
 
 /// Runs CLI commands against a cluster.
-struct ClusterCli(Cluster);
+pub struct ClusterCli(pub Cluster);
 
 impl ClusterCli {
     fn start(name: &str) -> ClusterCli {
@@ -41,19 +41,19 @@ impl ClusterCli {
     }
 
     /// Returns the exit status and what was written to standard output and standard error.
-    fn run(&self, line: &str) -> (i32, String, String) {
+    pub fn run(&self, line: &str) -> (i32, String, String) {
         let output = self.command(line).output().expect("gantry runs");
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         (output.status.code().unwrap_or(-1), text(&output.stdout), text(&output.stderr))
     }
 
-    fn run_ok(&self, line: &str) -> String {
+    pub fn run_ok(&self, line: &str) -> String {
         let (status, stdout, stderr) = self.run(line);
         assert_eq!(status, 0, "gantry {line}: {stdout}{stderr}");
         stdout
     }
 
-    fn json(&self, line: &str) -> Vec<Value> {
+    pub fn json(&self, line: &str) -> Vec<Value> {
         let stdout = self.run_ok(&format!("{line} --output json"));
         stdout.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect()
     }
@@ -65,7 +65,7 @@ impl ClusterCli {
         stderr
     }
 
-    fn wait_until_healthy(&self) {
+    pub fn wait_until_healthy(&self) {
         until("all brokers to be there and in sync", || (self.run("status").0 == 0).then_some(()));
     }
 
@@ -119,7 +119,7 @@ impl ClusterCli {
     }
 }
 
-fn text(value: &Value) -> &str {
+pub fn text(value: &Value) -> &str {
     value.as_str().expect("a text")
 }
 

@@ -124,6 +124,33 @@ fn unauthorized_requests_are_rejected_at_every_port_and_change_nothing() {
 }
 
 #[test]
+fn dead_letter_is_resent_to_its_group_without_permission_to_publish() {
+    let fixture = AclFixture::start("enforce", Setup { members: 2, ..Setup::default() });
+    let resources = ["Topic:T", "Topic:%DLQ%G", "Group:G", "Group:TOOLS_CONSUMER"];
+    let ann = fixture.add_user("ann", &resources.map(|resource| (resource, "Sub")));
+    let offset = physical_offset_of(&fixture.send(&tester(), "T"));
+    let master = fixture.group.broker(fixture.group.wait_healthy()).addr();
+    let names = "consumerGroup topic queueId maxMsgNums invisibleTime pollTime bornTime initMode";
+    let fields = Vec::from_iter(names.split(' ').zip(["G", "T", "-1", "32", "600000", "0", "0", "0"]));
+    let pop = || expect(ResponseCode::SUCCESS, || call_as(&master, &ann, Code::POP_MESSAGE, &fields, ""));
+    let first = ledger::messages(&pop().body)[0];
+    let back = [("offset", &*offset), ("group", "G"), ("delayLevel", "-1"), ("newId", "1")];
+    expect(ResponseCode::SUCCESS, || call_as(&master, &ann, Code::CONSUMER_SEND_MSG_BACK, &back, ""));
+    // The offset is that of the original message, which is not a dead letter.
+    expect(ResponseCode::ILLEGAL_OPERATION, || call_as(&master, &ann, Code::RESEND_DEAD_LETTER, &back, ""));
+    until("a repeated command to find the copy", || {
+        let output = std::process::Command::new(tests::command::gantry())
+            .args(["dead-letters", "resend", "G", "--group-only", "-n", &fixture.group.names.addr()])
+            .envs([("GANTRY_USER", "ann"), ("GANTRY_SECRET", &format!("ann-{PASSWORD_MARKER}"))])
+            .output()
+            .expect("gantry runs");
+        println!("{output:?}");
+        String::from_utf8_lossy(&output.stdout).contains("had been before")
+    });
+    assert_eq!(ledger::messages(&pop().body)[0], first);
+}
+
+#[test]
 fn acl_uses_stored_topic_and_real_address_and_leaks_no_password() {
     let fixture = AclFixture::start("enforce", Setup { members: 2, ..Setup::default() });
     let ann = fixture.add_user("ann", &[("Topic:Mine", "All"), ("Group:Mine", "Sub")]);

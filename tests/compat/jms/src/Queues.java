@@ -78,6 +78,8 @@ public class Queues extends Checks {
         jms.rollback();
         receives(dead, "poison");
         receives(consumer);
+        ask("resend jms-queue-" + name);
+        equal("poison#1", withCount(next(consumer)));
     }
 
     public void theClientsRedeliveryLimitMakesADeadLetterAtOnce() throws Exception {
