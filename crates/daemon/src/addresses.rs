@@ -17,6 +17,11 @@ pub struct BindError {
     source: io::Error,
 }
 
+/// Returns the name of this host, if it can be read.
+pub fn host_name() -> Option<String> {
+    Some(std::fs::read_to_string("/proc/sys/kernel/hostname").ok()?.trim().to_owned())
+}
+
 /// Binds the port configured by the setting `key`, using [`listen`].
 ///
 /// # Errors

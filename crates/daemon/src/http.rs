@@ -20,7 +20,7 @@ use axum::routing::get;
 use tls::{Acceptor, Socket};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpListener;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 use tokio::time::Sleep;
 
 use crate::health::Health;
@@ -62,12 +62,23 @@ pub(crate) async fn serve_bounded(
 }
 
 fn router(health: Health, metrics: Metrics) -> Router {
+    let metrics = Arc::new(Mutex::new(metrics));
     Router::new()
         .route("/startupz", get(async || probe_response(Ok(()))))
         .route("/livez", get(async |State(health): State<Health>| probe_response(health.live())))
         .route("/readyz", get(async |State(health): State<Health>| probe_response(health.ready())))
         .with_state(health)
-        .route("/metrics", get(async move || ([(header::CONTENT_TYPE, OPEN_METRICS)], metrics.encode())))
+        .route("/metrics", get(move || scrape(metrics.clone())))
+}
+
+/// Encodes the metrics outside the runtime, because thousands of series would delay its requests. Scrapes run one at a
+/// time, so that this unauthenticated port cannot occupy more than one core.
+async fn scrape(metrics: Arc<Mutex<Metrics>>) -> Response {
+    let metrics = metrics.lock_owned().await;
+    match tokio::task::spawn_blocking(move || metrics.encode()).await {
+        Ok(text) => ([(header::CONTENT_TYPE, OPEN_METRICS)], text).into_response(),
+        Err(error) => probe_response(Err(format!("encode the metrics: {error}"))),
+    }
 }
 
 fn probe_response(state: Result<(), String>) -> Response {

@@ -9,11 +9,10 @@ use std::sync::Arc;
 
 use parking_lot::RwLock;
 use prometheus_client::collector::Collector;
-use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::{Metric, Registry};
 
-pub use callbacks::Emit;
 use callbacks::{Callback, Condition};
+pub use callbacks::{Emit, Families, Histogram};
 pub use requests::{RequestMetrics, Sample};
 
 /// The metrics registry of a process, shared between clones. Pass full names, but without the `_total` suffix that the
@@ -69,8 +68,7 @@ impl Metrics {
         help: &'static str,
         values: impl Fn(Emit<'_>) + Send + Sync + 'static,
     ) {
-        let condition = self.condition.clone();
-        self.collector(Callback { name, help, metric_type: MetricType::Gauge, condition, values });
+        self.families(move |out| out.gauges(name, help, &values));
     }
 
     /// Adds a counter that is maintained elsewhere and read at each scrape. Its value must never decrease.
@@ -90,8 +88,12 @@ impl Metrics {
         help: &'static str,
         values: impl Fn(Emit<'_>) + Send + Sync + 'static,
     ) {
-        let condition = self.condition.clone();
-        self.collector(Callback { name, help, metric_type: MetricType::Counter, condition, values });
+        self.families(move |out| out.counters(name, help, &values));
+    }
+
+    /// Adds a callback that writes several families at each scrape, for values that come from one computation.
+    pub fn families(&self, write: impl Fn(&mut Families<'_>) + Send + Sync + 'static) {
+        self.collector(Callback { condition: self.condition.clone(), write });
     }
 
     /// Adds a collector that encodes its own metrics.
@@ -127,6 +129,16 @@ mod tests {
                         gantry_queue_depth{topic=\"b\",queue=\"1\"} 5.0\n\
                         # HELP gantry_scrapes Scrapes.\n# TYPE gantry_scrapes counter\ngantry_scrapes_total 7.0\n";
         assert!(text.contains(expected), "{text}");
+    }
+
+    #[test]
+    fn common_labels_come_first_and_label_values_are_escaped() {
+        let metrics = Metrics::new();
+        metrics.families(|out| {
+            out.set_common_labels(&[("broker", "a\"b")]);
+            out.gauges("gantry_lag", "Lag.", |emit| emit(&[("group", "c\\d\n")], 1.0));
+        });
+        assert!(metrics.encode().contains(r#"gantry_lag{broker="a\"b",group="c\\d\n"} 1.0"#));
     }
 
     #[test]

@@ -8,50 +8,105 @@ use prometheus_client::encoding::{DescriptorEncoder, MetricEncoder};
 use prometheus_client::metrics::MetricType;
 
 /// Receives one value with its labels.
-pub type Emit<'a> = &'a mut dyn FnMut(&[(&str, &str)], f64);
+pub type Emit<'a, V = f64> = &'a mut dyn FnMut(&[(&str, &str)], V);
+
+/// The state of a histogram.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Histogram {
+    /// The sum of all observed values.
+    pub sum: f64,
+    /// Upper bound and count of each bucket. The counts are not cumulative, and the last bound is infinite.
+    pub buckets: Vec<(f64, u64)>,
+}
+
+/// Writes metric families into the response to a scrape.
+pub struct Families<'a> {
+    encoder: DescriptorEncoder<'a>,
+    common_labels: Vec<(&'static str, String)>,
+    result: fmt::Result,
+}
 
 type NoLabels = [(&'static str, &'static str); 0];
+
+impl Families<'_> {
+    /// Sets labels that every series written from now on has.
+    pub fn set_common_labels(&mut self, labels: &[(&'static str, &str)]) {
+        self.common_labels = labels.iter().map(|(name, value)| (*name, (*value).to_owned())).collect();
+    }
+
+    /// Writes a gauge with one series.
+    pub fn gauge(&mut self, name: &str, help: &str, value: f64) {
+        self.gauges(name, help, |emit| emit(&[], value));
+    }
+
+    /// Writes a family of gauges.
+    pub fn gauges(&mut self, name: &str, help: &str, values: impl FnOnce(Emit<'_>)) {
+        self.write(name, help, MetricType::Gauge, values, |to, value| to.encode_gauge(&value));
+    }
+
+    /// Writes a counter with one series.
+    pub fn counter(&mut self, name: &str, help: &str, value: f64) {
+        self.counters(name, help, |emit| emit(&[], value));
+    }
+
+    /// Writes a family of counters.
+    pub fn counters(&mut self, name: &str, help: &str, values: impl FnOnce(Emit<'_>)) {
+        self.write(name, help, MetricType::Counter, values, |to, value| {
+            to.encode_counter::<NoLabels, f64, f64>(&value, None)
+        });
+    }
+
+    /// Writes a family of histograms.
+    pub fn histograms(&mut self, name: &str, help: &str, values: impl FnOnce(Emit<'_, Histogram>)) {
+        self.write(name, help, MetricType::Histogram, values, |to, Histogram { sum, buckets }| {
+            to.encode_histogram::<NoLabels>(sum, buckets.iter().map(|(_, count)| count).sum(), &buckets, None)
+        });
+    }
+
+    fn write<V>(
+        &mut self,
+        name: &str,
+        help: &str,
+        metric_type: MetricType,
+        values: impl FnOnce(Emit<'_, V>),
+        encode: fn(&mut MetricEncoder<'_>, V) -> fmt::Result,
+    ) {
+        let Ok(mut family) = self.encoder.encode_descriptor(name, help, None, metric_type) else {
+            self.result = Err(fmt::Error);
+            return;
+        };
+        values(&mut |labels, value| {
+            let common = self.common_labels.iter().map(|(name, value)| (*name, value.as_str()));
+            let labels: Vec<_> = common.chain(labels.iter().copied()).collect();
+            let one = match labels.is_empty() {
+                true => encode(&mut family, value),
+                false => family.encode_family(&labels).and_then(|mut to| encode(&mut to, value)),
+            };
+            self.result = self.result.and(one);
+        });
+    }
+}
 
 /// Decides at each scrape whether a metric is exported, because a server's role can change at runtime.
 pub(super) type Condition = Arc<dyn Fn() -> bool + Send + Sync>;
 
 pub(super) struct Callback<F> {
-    pub name: &'static str,
-    pub help: &'static str,
-    pub metric_type: MetricType,
     pub condition: Condition,
-    pub values: F,
-}
-
-impl<F> Callback<F> {
-    fn encode_value(&self, to: &mut MetricEncoder<'_>, value: f64) -> fmt::Result {
-        match self.metric_type {
-            MetricType::Counter => to.encode_counter::<NoLabels, f64, f64>(&value, None),
-            _ => to.encode_gauge(&value),
-        }
-    }
+    pub write: F,
 }
 
 impl<F> fmt::Debug for Callback<F> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name)
+        f.write_str("Callback")
     }
 }
 
-impl<F: Fn(Emit<'_>) + Send + Sync + 'static> Collector for Callback<F> {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        if !(self.condition)() {
-            return Ok(());
+impl<F: Fn(&mut Families<'_>) + Send + Sync + 'static> Collector for Callback<F> {
+    fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let mut families = Families { encoder, common_labels: Vec::new(), result: Ok(()) };
+        if (self.condition)() {
+            (self.write)(&mut families);
         }
-        let mut family = encoder.encode_descriptor(self.name, self.help, None, self.metric_type)?;
-        let mut result = Ok(());
-        (self.values)(&mut |labels, value| {
-            let one = match labels {
-                [] => self.encode_value(&mut family, value),
-                labels => family.encode_family(&labels).and_then(|mut to| self.encode_value(&mut to, value)),
-            };
-            result = result.and(one);
-        });
-        result
+        families.result
     }
 }

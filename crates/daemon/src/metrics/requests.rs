@@ -13,6 +13,8 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric, MetricEncoder
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 
+use super::Histogram;
+
 /// Upper bounds of the latency buckets in seconds. An unbounded bucket follows the last one.
 const BOUNDS: [f64; 15] =
     [0.00005, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 30.0];
@@ -102,6 +104,11 @@ impl RequestMetrics {
         self.table.slot(sample.request).record(&sample, count);
     }
 
+    /// Returns the latency histogram of a request code in seconds, or `None` if there was no such request.
+    pub fn histogram(&self, request: i32) -> Option<Histogram> {
+        Some(self.table.slot(request)).filter(|slot| slot.count() > 0).map(Slot::histogram)
+    }
+
     /// Returns the combined latency histogram of these request codes, as pairs of upper bound in seconds and count. The
     /// counts are not cumulative, and the last bound is infinite.
     pub fn latencies(&self, requests: &[i32]) -> Vec<(f64, u64)> {
@@ -149,6 +156,13 @@ impl Slot {
     fn latencies(&self) -> impl Iterator<Item = (f64, u64)> {
         let counts = self.buckets.iter().map(|bucket| bucket.load(Ordering::Relaxed));
         BOUNDS.into_iter().chain([f64::INFINITY]).zip(counts)
+    }
+
+    fn histogram(&self) -> Histogram {
+        Histogram {
+            sum: self.nanos.load(Ordering::Relaxed) as f64 / 1e9,
+            buckets: self.latencies().collect(),
+        }
     }
 
     fn count(&self) -> u64 {
@@ -200,9 +214,8 @@ impl Table {
 
     fn encode_latencies(&self, mut to: MetricEncoder<'_>) -> fmt::Result {
         for slot in self.used() {
-            let buckets: Vec<(f64, u64)> = slot.latencies().collect();
+            let Histogram { sum, buckets } = slot.histogram();
             let count = buckets.iter().map(|(_, count)| count).sum();
-            let sum = slot.nanos.load(Ordering::Relaxed) as f64 / 1e9;
             to.encode_family(&[("request", slot.name)])?
                 .encode_histogram::<[(&str, &str); 0]>(sum, count, &buckets, None)?;
         }
