@@ -59,9 +59,10 @@ e2e: ## the scenarios on a real Kubernetes on this host; E2E=name for one, E2E_K
 
 timed: ## the tests with upper bounds on time, one at a time; needs a quiet machine
 	@tests/setup test
-	cargo build --release --package gateway
+	cargo build --release --package gateway --package broker
 	TIMED=1 FAILOVER_TOPICS=50000 FAILOVER_GROUPS=100000 \
 	  GANTRY_GATEWAY=$(abspath $(or $(CARGO_TARGET_DIR),target))/release/gantry-gateway \
+	  GANTRY_BROKER=$(abspath $(or $(CARGO_TARGET_DIR),target))/release/gantry-broker \
 	  $(NEXTEST) --profile timed --run-ignored all --filterset "$${ONLY:-all()}"
 
 sim: ## the simulation of failover with many seeds; SIM_SEEDS=N for another number, SIM_SEED=N replays one

@@ -14,6 +14,7 @@
 //! | [`role`], [`name_servers`] | the master and slave roles, registration with name servers |
 //! | `takeover` | import of a Java master's state |
 //! | [`repair`], [`disk_health`], [`clock`] | handling of damaged data, failing disks and wrong clocks |
+//! | [`lag`] | consumer lag, for admin requests and metrics |
 //! | [`metrics`] | Prometheus metrics, traffic statistics and warnings for administrators |
 //!
 //! A *member* is one broker of a broker group. A *role generation* is the period between two role changes of a broker.
@@ -26,6 +27,7 @@ pub mod connection;
 pub mod disk_health;
 pub mod filter;
 pub mod handlers;
+pub mod lag;
 pub mod lifecycle;
 pub mod lite;
 pub mod metadata;

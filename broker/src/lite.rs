@@ -54,7 +54,7 @@ pub struct Lite {
     suspended: AtomicUsize,
     ended: AtomicU64,
     /// Consumer lag by group, as of the last sweep.
-    lags: Mutex<BTreeMap<String, u64>>,
+    lags: Mutex<BTreeMap<String, lag::GroupLag>>,
 }
 
 struct State {
@@ -84,6 +84,11 @@ impl Lite {
     pub fn end_generation(&self) {
         *self.lock() = None;
         self.lags.lock().clear();
+    }
+
+    /// Returns a group's lag as of the last sweep.
+    pub(crate) fn lag(&self, group: &str) -> Option<lag::GroupLag> {
+        self.lags.lock().get(group).copied()
     }
 
     /// Removes the subscriptions and in-flight messages of a deleted group.

@@ -1,4 +1,4 @@
-//! Prometheus metrics of the broker. All names begin with `gantry_broker_`.
+//! Prometheus metrics of the broker. All names begin with `gantry_broker_`, except those of the module `apache`.
 //!
 //! | Name | Meaning |
 //! |---|---|
@@ -14,6 +14,7 @@
 //! | `open_transactions`, `transactions_*_total`, `oldest_transaction_seconds` | half messages and their resolutions |
 //! | `retried_messages`, `dead_letters` {group} | total messages in a group's retry and dead-letter topics |
 //! | `consumed_messages_total`, `failed_messages_total` {group} | a master: consumption results per group |
+//! | `consumer_lag_messages`, `consumer_lag_seconds` {broker, group, topic}, `consumer_lag_*` | a master: consumer lag |
 //! | `pop_inflight_messages` {group}, `pop_revived_total`, `pop_dropped_total`, `parked_pops` | a master: POP |
 //! | `lite_topics`, `lite_subscriptions`, `lite_topics_ended_total`, `lite_lag_messages` {group} | a master: lite topics |
 //! | `filter_expressions`, `filter_expressions_refused_total` | SQL92 expressions of consumers |
@@ -26,23 +27,31 @@
 //! | `log_cut_bytes_total`, `forwarded_requests_total` | controller mode: truncation and forwarding |
 //! | `connections`, `buffered_bytes`, `connections_*_total`, `network_*_bytes_total` | the remoting port |
 
+mod apache;
+mod consumer_lag;
+mod dead_letters;
 pub mod rates;
+mod sampler;
 pub mod stats;
 pub mod warnings;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use daemon::metrics::{Metrics, RequestMetrics};
+use parking_lot::Mutex;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::names;
 use remoting::Stats;
 use replication::{Master, ProgressSnapshot, SlaveStatus};
+use store::RoleGeneration;
 
 use crate::broker::Broker;
 use crate::clock::now_ms;
+use crate::metrics::consumer_lag::ConsumerLag;
+use crate::metrics::sampler::Sampler;
 use crate::metrics::stats::ConsumeCounts;
 use crate::pop;
 use crate::role::Role;
@@ -53,6 +62,8 @@ use crate::timer;
 /// Maximum number of consumer groups with their own series. Groups with the most dead letters, then the most retries,
 /// are preferred.
 const MAX_GROUPS: usize = 1_000;
+/// How long a scrape waits for the values that need disk I/O before it uses the previous ones.
+const SAMPLE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Creates the per-request metrics.
 pub fn requests() -> RequestMetrics {
@@ -124,6 +135,56 @@ pub fn register(metrics: &Metrics, broker: &Arc<Broker>, stats: &Arc<Stats>) {
         register_failover(metrics, failover);
     }
     register_network(metrics, stats);
+    register_sampled(metrics, broker);
+}
+
+/// The values that may need disk I/O.
+#[derive(Default)]
+struct Sample {
+    generation: RoleGeneration,
+    /// Only of a master.
+    lag: Option<ConsumerLag>,
+    storage: apache::Storage,
+}
+
+impl Sample {
+    fn take(broker: &Broker, previous: &Sample) -> Sample {
+        let (generation, is_apache) = (broker.store.role_generation(), broker.live.load().apache_metrics);
+        Sample {
+            generation,
+            lag: broker.role.is_master().then(|| ConsumerLag::measure(broker, previous.lag(broker))),
+            storage: if is_apache {
+                apache::Storage::measure(broker, &previous.storage)
+            } else {
+                apache::Storage::default()
+            },
+        }
+    }
+
+    /// Returns the lag unless the role has changed since, which can truncate the log and drops the POP state.
+    fn lag(&self, broker: &Broker) -> Option<&ConsumerLag> {
+        self.lag.as_ref().filter(|_| broker.is_master_in(self.generation))
+    }
+}
+
+/// Registers the consumer lag and Apache's metrics, which share one measurement per scrape.
+fn register_sampled(metrics: &Metrics, broker: &Arc<Broker>) {
+    let (broker, sampler) = (broker.clone(), Mutex::new(Sampler::<Sample>::default()));
+    metrics.families(move |out| {
+        let (mut sampler, measured) = (sampler.lock(), broker.clone());
+        let sample = sampler.sample(SAMPLE_TIMEOUT, move |previous| Sample::take(&measured, previous));
+        out.set_common_labels(&[("broker", &broker.config.name)]);
+        if broker.role.is_master() {
+            let help = "0 if the lag is current; otherwise for how long its measurement has been running.";
+            out.gauge("gantry_broker_consumer_lag_stale_seconds", help, sampler.running_for().as_secs_f64());
+        }
+        if let Some(lag) = sample.lag(&broker) {
+            lag.write(out);
+        }
+        if broker.live.load().apache_metrics {
+            apache::write(out, &broker, sample.lag(&broker), &sample.storage);
+        }
+    });
 }
 
 fn register_integrity(metrics: &Metrics, broker: &Arc<Broker>) {

@@ -12,6 +12,8 @@ config_struct! {
     pub struct Config {
         pub frontend: frontend::config::Config = frontend::config::Config::FIELDS,
         pub listen_port: u16 = Custom { read: listen_port, print: |port| key::grpcServerPort.print(port) },
+        pub apache_metrics: bool = key::enableApacheMetrics,
+        pub cluster_name: String = key::proxyClusterName,
         pub check_message_type: bool = key::enableTopicMessageTypeCheck,
         pub max_calls_per_connection: u32 = key::grpcMaxConcurrentCallsPerConnection,
         pub max_clients: usize = key::maxClients,

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 
+use crate::config::Config;
 use crate::state::Proxy;
 use crate::v2::Status;
 
@@ -65,6 +66,7 @@ impl Counters {
 }
 
 pub fn register(metrics: &Metrics, proxy: &Arc<Proxy>) {
+    register_apache(metrics, &proxy.config);
     let gauge = |name, help, read: fn(&Proxy) -> usize| {
         let proxy = proxy.clone();
         metrics.gauge(name, help, move || read(&proxy) as f64);
@@ -108,4 +110,32 @@ pub fn register(metrics: &Metrics, proxy: &Arc<Proxy>) {
             emit(&[("kind", kind)], clients.iter().filter(|client| client.kind == kind).count() as f64);
         }
     });
+}
+
+fn register_apache(metrics: &Metrics, config: &Config) {
+    if !config.apache_metrics {
+        return;
+    }
+    let (cluster, host) = (config.cluster_name.clone(), daemon::addresses::host_name().unwrap_or_default());
+    metrics.gauges("rocketmq_proxy_up", "1 while the proxy runs.", move |emit| {
+        emit(
+            &[("cluster", &cluster), ("node_id", &host), ("node_type", "proxy"), ("proxy_mode", "cluster")],
+            1.0,
+        );
+    });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn apache_metric_is_exported_only_when_enabled() {
+        let up = [false, true].map(|apache_metrics| {
+            let metrics = Metrics::new();
+            register_apache(&metrics, &Config { apache_metrics, ..crate::config::tests::defaults() });
+            testkit::http::sum(&metrics.encode(), "rocketmq_proxy_up", "cluster=\"DefaultCluster\"")
+        });
+        assert_eq!(up, [None, Some(1.0)]);
+    }
 }

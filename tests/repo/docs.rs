@@ -170,6 +170,7 @@ fn dashboard_and_alerts_use_only_existing_metrics() {
     let read = |file: &&str| fs::read_to_string(root().join(file)).unwrap();
     let servers = [
         "broker/src/metrics.rs",
+        "broker/src/metrics/consumer_lag.rs",
         "controller/src/metrics.rs",
         "namesrv/src/metrics.rs",
         "operator/src/metrics.rs",
@@ -178,6 +179,7 @@ fn dashboard_and_alerts_use_only_existing_metrics() {
     let sources: String = servers.iter().map(read).collect();
     let queries = [
         "deploy/dashboards/gantry.json",
+        "deploy/autoscaling/keda.yaml",
         "crates/planner/tests/golden/production.yaml",
         "charts/gantry-operator/templates/prometheusrule.yaml",
     ];
@@ -200,7 +202,12 @@ fn dashboard_and_alerts_use_only_existing_metrics() {
 #[test]
 fn monitoring_page_lists_only_existing_metrics() {
     let read = |file: &str| fs::read_to_string(root().join(file)).unwrap();
-    let broker = ("gantry_broker_", read("broker/src/metrics.rs") + &read("broker/src/lite/metrics.rs"));
+    let broker = (
+        "gantry_broker_",
+        ["metrics", "metrics/consumer_lag", "lite/metrics"]
+            .map(|file| read(&format!("broker/src/{file}.rs")))
+            .concat(),
+    );
     let operator = (
         "gantry_operator_",
         ["metrics", "run", "documents/caches"].map(|file| read(&format!("operator/src/{file}.rs"))).concat(),

@@ -98,11 +98,11 @@ pub fn member(role: &str, config: &Path, environment: Environment<'_>, log: &Pat
     spawn_with_log(&mut command, log)
 }
 
-/// Starts a gateway as [`member`] does, or the `gantry-gateway` that `GANTRY_GATEWAY` names.
-pub fn gateway(config: &Path, log: &Path) -> Child {
-    match std::env::var_os("GANTRY_GATEWAY") {
+/// Starts a server as [`member`] does, or the binary that `GANTRY_GATEWAY` or `GANTRY_BROKER` names for its role.
+pub fn measured(role: &str, config: &Path, log: &Path) -> Child {
+    match std::env::var_os(format!("GANTRY_{}", role.to_uppercase())) {
         Some(binary) => spawn_with_log(Command::new(binary).arg("--config").arg(config), log),
-        None => member("gateway", config, Environment::Inherited, log),
+        None => member(role, config, Environment::Inherited, log),
     }
 }
 

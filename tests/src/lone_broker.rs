@@ -15,6 +15,15 @@ pub struct LoneBroker {
 impl LoneBroker {
     /// Starts a broker and waits until it is ready. `soft_limit` is its initial soft limit on open files.
     pub fn start(more: &[(&str, &str)], soft_limit: u32) -> LoneBroker {
+        LoneBroker::launch(Program::Broker, more, Some(soft_limit))
+    }
+
+    /// Starts a broker for a benchmark and waits until it is ready.
+    pub fn start_measured(more: &[(&str, &str)]) -> LoneBroker {
+        LoneBroker::launch(Program::MeasuredBroker, more, None)
+    }
+
+    fn launch(program: Program, more: &[(&str, &str)], soft_limit: Option<u32>) -> LoneBroker {
         let slot = Slot::take();
         let dir = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary directory");
         let [port, health] = [10911, 10914].map(|port| port + slot.offset);
@@ -34,8 +43,8 @@ impl LoneBroker {
         ];
         let settings: Vec<_> =
             own.iter().chain(more).map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-        let server = Server::new(dir.path(), "lone", Program::Broker, [port, health], None, &settings);
-        let server = server.with_file_limit(soft_limit);
+        let server = Server::new(dir.path(), "lone", program, [port, health], None, &settings);
+        let server = soft_limit.into_iter().fold(server, Server::with_file_limit);
         server.start_and_wait();
         LoneBroker { server, _dir: dir, _slot: slot }
     }

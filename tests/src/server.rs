@@ -28,6 +28,8 @@ pub enum Program {
     NameServer,
     /// Our broker.
     Broker,
+    /// A broker for benchmarks, which `make timed` optimises.
+    MeasuredBroker,
     /// Our controller.
     Controller,
     /// Our proxy.
@@ -118,7 +120,8 @@ impl Server {
             Program::Broker => command::member("broker", &config, environment, &log),
             Program::Controller => command::member("controller", &config, environment, &log),
             Program::Proxy => command::member("proxy", &config, environment, &log),
-            Program::Gateway => command::gateway(&config, &log),
+            Program::Gateway => command::measured("gateway", &config, &log),
+            Program::MeasuredBroker => command::measured("broker", &config, &log),
             Program::JavaBroker => java::broker(&self.dir, &config, &log),
         });
     }

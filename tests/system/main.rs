@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod cluster;
+mod consumer_lag;
 mod crash;
 mod failover;
 mod migrate;

@@ -130,7 +130,7 @@ pub fn group_info(context: &LiteContext<'_>, r: GetLiteGroupInfo) -> Result<Lite
         lite_topic_offset_wrapper: one.map(|lag| offsets_of(context, lag)).transpose()?,
         parent_topic,
         total_lag_count: if is_unknown { NONE.into() } else { lag::total(&lags) as i64 },
-        unread_count: lags.iter().map(|lag| lag.messages as i64).sum(),
+        unread_count: lag::unread(&lags) as i64,
     })
 }
 
@@ -157,6 +157,7 @@ fn offsets_of(context: &LiteContext<'_>, lag: &Lag) -> Result<OffsetWrapper, Res
         } else {
             0
         },
+        oldest_offset: None,
         pull_offset: consumer_offset,
     })
 }

@@ -69,12 +69,11 @@ fn expire_topics(
     state.end(context, parent, &expired)
 }
 
-fn measure(context: &LiteContext<'_>) -> Result<(), ResponseError> {
+/// Updates the lag that the metrics report. Blocks on disk I/O.
+pub fn measure(context: &LiteContext<'_>) -> Result<(), ResponseError> {
     let mut lags = BTreeMap::new();
-    if with_state(context, |state| Ok(state.directory.len() > 0))? {
-        for (name, config) in context.groups.all().0.into_iter().filter(|(_, g)| g.lite_parent().is_some()) {
-            lags.insert(name, lag::total(&lag::of(context, &config, None)?));
-        }
+    for config in context.groups.snapshot().0.iter().filter(|config| config.lite_parent().is_some()) {
+        lags.insert(config.group_name.clone(), lag::of_group(context, config)?);
     }
     let mut published = context.lite.lags.lock();
     // Checked under the lock, so that nothing is published after `Lite::end_generation`.

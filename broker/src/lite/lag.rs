@@ -16,6 +16,28 @@ pub(super) struct Lag {
     pub is_consumed: bool,
 }
 
+/// The lag of a group over the lite topics of its parent.
+#[derive(Clone, Copy)]
+pub(crate) struct GroupLag {
+    /// See [`total`].
+    pub total: u64,
+    /// See [`unread`].
+    pub unread: u64,
+    /// Store time of the oldest unread message. `None` if there is none or it cannot be read.
+    pub oldest_ms: Option<i64>,
+}
+
+/// Sums the lag of a group. Blocks on disk I/O.
+pub(super) fn of_group(
+    context: &LiteContext<'_>,
+    config: &SubscriptionGroupConfig,
+) -> Result<GroupLag, ResponseError> {
+    let lags = of(context, config, None)?;
+    let first_unread = lags.iter().filter(|lag| lag.messages > 0).map(|lag| (&*lag.topic.slot, lag.position));
+    let oldest_ms = crate::lag::oldest_store_time(&context.store, first_unread).ok().flatten();
+    Ok(GroupLag { total: total(&lags), unread: unread(&lags), oldest_ms })
+}
+
 /// Returns the lag of a group in one lite topic of its parent, or in each.
 pub(super) fn of(
     context: &LiteContext<'_>,
@@ -52,4 +74,9 @@ pub(super) fn of(
 /// Returns the total lag in the lite topics that the group subscribes to or has consumed from.
 pub(super) fn total(lags: &[Lag]) -> u64 {
     lags.iter().filter(|lag| lag.is_consumed).map(|lag| lag.messages).sum()
+}
+
+/// Returns the total lag in all lite topics, which does not depend on connected subscribers.
+pub(super) fn unread(lags: &[Lag]) -> u64 {
+    lags.iter().map(|lag| lag.messages).sum()
 }

@@ -32,6 +32,8 @@ pub fn register(metrics: &Metrics, broker: &Arc<Broker>) {
     metrics.gauges(
         "gantry_broker_lite_lag_messages",
         "Unacknowledged messages in the lite topics that a group consumes, as of the last 30 s.",
-        move |emit| b.lite.lags.lock().iter().for_each(|(group, lag)| emit(&[("group", group)], *lag as f64)),
+        move |emit| {
+            b.lite.lags.lock().iter().for_each(|(group, lag)| emit(&[("group", group)], lag.total as f64))
+        },
     );
 }

@@ -62,10 +62,12 @@ struct Series {
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-struct Totals {
-    messages: u64,
-    bytes: u64,
+pub(super) struct Totals {
+    pub messages: u64,
+    pub bytes: u64,
 }
+
+type TotalsByKey = Vec<(String, Totals)>;
 
 impl Stats {
     /// Samples all queues and consumer offsets. Call it every 10 s. The first sample only sets the baseline.
@@ -141,6 +143,15 @@ impl Stats {
     /// Returns the consumption results of a group. The consumed count is as of the last sample.
     pub fn consume_counts(&self, group: &str) -> ConsumeCounts {
         self.consume_counts.lock().get(group).copied().unwrap_or_default()
+    }
+
+    /// Returns the traffic from startup to the last sample: stored by topic, and consumed by `topic@group`.
+    pub(super) fn totals(&self) -> (TotalsByKey, TotalsByKey) {
+        let inner = self.inner.lock();
+        (
+            inner.topics.iter().map(|(topic, series)| (topic.to_string(), series.totals)).collect(),
+            inner.groups.iter().map(|(key, series)| (key.clone(), series.totals)).collect(),
+        )
     }
 
     /// Returns the topics with this prefix that received messages within the last hour, sorted and without the prefix.
@@ -250,10 +261,7 @@ impl std::ops::AddAssign for Totals {
 impl Series {
     /// Adds the traffic, possibly zero, since the previous sample at `since`.
     fn add_traffic(&mut self, traffic: Totals, since: Instant, now: Instant, history_count: &mut usize) {
-        if self.history.is_none() {
-            if traffic == Totals::default() || *history_count >= MAX_HISTORIES {
-                return;
-            }
+        if self.history.is_none() && traffic != Totals::default() && *history_count < MAX_HISTORIES {
             *history_count += 1;
             self.history = Some(Box::new(History::new(since, self.totals)));
         }

@@ -39,6 +39,8 @@ pub struct Position {
     pub next: u64,
     /// Messages before it that are not acknowledged.
     pub in_flight: u64,
+    /// The first offset that is not acknowledged.
+    pub committed: u64,
 }
 
 /// Selects a part of the POP state.
@@ -118,6 +120,7 @@ impl PopState {
         let position = |slot: &Slot| Position {
             next: slot.queue_state.next(),
             in_flight: slot.queue_state.in_flight() as u64,
+            committed: slot.queue_state.committed(),
         };
         subscription.reconciled(catalog).slots.iter().map(|(id, slot)| (*id, position(slot))).collect()
     }

@@ -269,8 +269,7 @@ fn print_hours(hours: &[u8]) -> String {
 }
 
 fn host_name() -> String {
-    std::fs::read_to_string("/proc/sys/kernel/hostname")
-        .map_or_else(|_| "broker".to_owned(), |n| n.trim().to_owned())
+    daemon::addresses::host_name().unwrap_or_else(|| "broker".to_owned())
 }
 
 fn default_store_dir() -> PathBuf {

@@ -288,6 +288,11 @@ pub fn decide_auto_created(name: &str, template: &TopicConfig, requested_queues:
     })
 }
 
+/// Returns how many queues of a topic are written or read.
+pub fn queues_in_use(topic: &TopicConfig) -> i32 {
+    topic.write_queue_nums.max(if perm::is_readable(topic.perm) { topic.read_queue_nums } else { 0 })
+}
+
 /// Returns the configuration of a group's retry topic.
 pub fn retry_topic_config(group: &str, queues: i32) -> TopicConfig {
     read_write_topic(names::retry_topic(group), queues)

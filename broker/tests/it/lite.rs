@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use broker::clock::now_ms;
-use broker::lite::expiry::expire;
+use broker::lite::expiry::{expire, measure};
 use broker::role::TargetRole;
 use broker::tables::cascade::DeleteOffsets;
 use protocol::bodies::lite::{BrokerLiteInfo, LiteClientInfo, LiteGroupInfo, LiteTopicInfo, ParentTopicInfo};
@@ -16,6 +16,7 @@ use protocol::{message, properties};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use crate::consumer_lag::{lags, scrape};
 use crate::support::member::Member;
 use crate::support::*;
 
@@ -572,7 +573,7 @@ async fn requests_over_a_limit_or_unsupported_are_rejected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tools_see_lite_topics_subscribers_and_lag() {
-    let (_dir, _member, mut c) = start(&[], &[]).await;
+    let (_dir, member, mut c) = start(&[], &[]).await;
     c.send_batch(&["a", "a", "b", "b", "other"]).await;
     c.subscribe(&["a", "b"]).await;
     let batch = c.pop(&[("maxMsgNum", "2")]).await;
@@ -601,6 +602,8 @@ async fn tools_see_lite_topics_subscribers_and_lag() {
     let group: LiteGroupInfo = c.query(RequestCode::GET_LITE_GROUP_INFO, &fields[..5]).await;
     let top: Vec<_> = group.lag_count_top_k.iter().map(|lag| (&*lag.lite_topic, lag.lag_count)).collect();
     assert_eq!((group.total_lag_count, group.unread_count, top), (3, 4, vec![("b", 2)]));
+    measure(&member.broker.lite_context()).unwrap();
+    assert_eq!(lags(&scrape(&member.broker)), ["G T 4 0h"]);
 }
 
 /// With `LITE_TOPICS=65536`, alone and with `--nocapture`, this measures the memory that the manual states.

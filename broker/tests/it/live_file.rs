@@ -166,7 +166,8 @@ async fn every_live_setting_can_be_changed_while_the_broker_runs() {
         brokerRole=SYNC_MASTER diskMaxUsedSpaceRatio=50 diskSpaceCleanForciblyRatio=60 diskSpaceWarningLevelRatio=70 \
         fileReservedTime=9 flushDiskType=SYNC_FLUSH flushIntervalCommitLog=9 haCatchUpBytesPerSecond=65536 \
         haMaxTimeSlaveNotCatchup=900 inSyncReplicas=2 listeners=external=mq:1,internal=10.9.8.7:10911 logLevel=warn \
-        namesrvAddr=127.0.0.1:1 slaveReadEnable=true slaveTimeout=9 syncFlushTimeout=9";
+        namesrvAddr=127.0.0.1:1 slaveReadEnable=true slaveTimeout=9 syncFlushTimeout=9 \
+        maxConsumerLagSeries=9 enableApacheMetrics=true";
     let all = all.split_whitespace().map(|pair| format!("{pair}\n")).collect::<String>();
     assert_eq!(broker.push(&format!("{all}configRevision=2")).await.0, 200);
     let mut wire = broker.connect().await;

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod admin;
+mod consumer_lag;
 mod delayed;
 mod features;
 mod flush;

@@ -1,7 +1,7 @@
 //! Tests POP on a broker without sockets or threads, with a test-controlled clock: [`scenarios`] for individual
 //! guarantees, [`long_polling`] for long polling, and randomized runs in [`model`].
 
-mod fixture;
+pub mod fixture;
 mod long_polling;
 mod model;
 mod scenarios;

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::message_queue::MessageQueue;
-use protocol::bodies::stats::TopicOffset;
+use protocol::bodies::stats::{OffsetWrapper, TopicOffset};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::codes::ResponseCode;
 use protocol::names::{LITE_TOPIC, RETRY_PREFIX, SYSTEM_GROUPS};
@@ -70,6 +70,8 @@ pub struct Position {
     pub queue_id: i32,
     /// The next offset that the group consumes; `None` where it never committed one.
     pub committed: Option<i64>,
+    /// The first offset that a POP group has not acknowledged, if it has acknowledged later ones.
+    pub oldest_in_flight: Option<i64>,
     /// The first available offset.
     pub min_offset: i64,
     /// One past the last.
@@ -102,7 +104,7 @@ impl Position {
 pub struct GroupDescription {
     /// Its settings by broker group.
     pub settings: BTreeMap<String, SubscriptionGroupConfig>,
-    /// The position in each queue, with the store time (Unix ms) of the next unread message, if any.
+    /// The position in each queue, with the store time (Unix ms) of the oldest unconsumed message, if any.
     pub queues: Vec<(Position, Option<i64>)>,
     /// Messages that it has not acknowledged in lite topics.
     pub lite_lag: i64,
@@ -187,12 +189,13 @@ impl Groups {
         Ok(topics)
     }
 
-    /// Returns the store time of the group's next message, or `None` if there is none or it cannot be read.
+    /// Returns the store time of the oldest unconsumed message, or `None` if there is none or it cannot be read.
     async fn next_store_time(&self, broker: &BrokerGroup, position: &Position) -> Option<i64> {
         if position.lag() == 0 {
             return None;
         }
-        let request = &PullMessage::new(TOOLS_GROUP, &position.topic, position.queue_id, position.next(), 1);
+        let oldest = position.oldest_in_flight.unwrap_or(position.next()).max(position.min_offset);
+        let request = &PullMessage::new(TOOLS_GROUP, &position.topic, position.queue_id, oldest, 1);
         let pull = |client| async move { broker::pull(&client, request, broker::TIMEOUT).await };
         let pulled = broker.call(self.routes.connections(), "read the next message", pull).await.ok()?;
         let read = read_records(&pulled.records, &broker.name);
@@ -225,6 +228,10 @@ async fn list_at(client: Client) -> Result<BTreeMap<String, Summary>, RequestErr
     }
     let mut bounds: BTreeMap<String, BTreeMap<i32, TopicOffset>> = BTreeMap::new();
     for (name, group) in &mut groups {
+        // The offset table lacks acknowledgements after an in-flight POP message, and retry topics that were never read.
+        let has_consumed = group.settings.is_some() && !group.topics.is_empty() && !is_system_group(name);
+        let stats = if has_consumed { progress(&client, name).await? } else { Progress::new() };
+        group.topics.extend(stats.keys().cloned());
         if let Some(connected) = survey::consumers(&client, name).await? {
             group.message_model = Some(connected.message_model);
             group.members.extend(connected.connection_set.into_iter().map(|member| member.client_id));
@@ -239,7 +246,9 @@ async fn list_at(client: Client) -> Result<BTreeMap<String, Summary>, RequestErr
             }
             let committed = offsets.get(&format!("{topic}@{name}"));
             for (queue_id, bounds) in &bounds[topic] {
-                let committed = committed.and_then(|queues| queues.get(queue_id)).copied();
+                let reported =
+                    stats.get(topic).and_then(|queues| Some(queues.get(queue_id)?.consumer_offset));
+                let committed = reported.or_else(|| committed?.get(queue_id).copied());
                 group.lag += position(topic, *queue_id, committed, bounds).lag();
             }
         }
@@ -263,9 +272,21 @@ fn position(topic: &str, queue_id: i32, committed: Option<i64>, bounds: &TopicOf
         broker_name: String::new(),
         queue_id,
         committed,
+        oldest_in_flight: None,
         min_offset: bounds.min_offset,
         max_offset: bounds.max_offset,
     }
+}
+
+/// A group's progress on one broker, by topic and queue id.
+type Progress = BTreeMap<String, BTreeMap<i32, OffsetWrapper>>;
+
+async fn progress(client: &Client, group: &str) -> Result<Progress, RequestError> {
+    let mut progress = Progress::new();
+    for (queue, at) in requests::consume_stats(client, group).await?.offset_table {
+        progress.entry(queue.topic).or_default().insert(queue.queue_id, at);
+    }
+    Ok(progress)
 }
 
 /// Returns a group's positions on one broker, for the topics it has consumed, those its members subscribe to, and those
@@ -275,25 +296,25 @@ async fn positions(
     group: &str,
     more: &BTreeSet<String>,
 ) -> Result<Vec<Position>, RequestError> {
-    let stats = requests::consume_stats(client, group).await?.offset_table;
-    let mut topics: BTreeSet<String> = stats.keys().map(|queue| queue.topic.clone()).collect();
+    let stats = progress(client, group).await?;
+    let mut topics: BTreeSet<String> = stats.keys().cloned().collect();
     topics.extend(more.iter().cloned());
     if let Some(connected) = survey::consumers(client, group).await? {
         topics.extend(connected.subscription_table.into_keys());
     }
-    let committed: BTreeMap<(&str, i32), i64> = stats
-        .iter()
-        .map(|(queue, at)| ((queue.topic.as_str(), queue.queue_id), at.consumer_offset))
-        .collect();
     let mut positions = Vec::new();
     for topic in &topics {
         for (id, bounds) in survey::queues(client, topic).await? {
-            let committed = match committed.get(&(topic.as_str(), id)) {
-                Some(offset @ 1..) => Some(*offset),
+            let at = stats.get(topic).and_then(|queues| queues.get(&id)).copied().unwrap_or_default();
+            let committed = match at.consumer_offset {
+                offset @ 1.. => Some(offset),
                 // The stats report 0 for a missing offset too, so query it explicitly.
                 _ => broker::consumer_offset(client, group, Queue { topic, id }).await?,
             };
-            positions.push(position(topic, id, committed, &bounds));
+            positions.push(Position {
+                oldest_in_flight: at.oldest_offset,
+                ..position(topic, id, committed, &bounds)
+            });
         }
     }
     Ok(positions)

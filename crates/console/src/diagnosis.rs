@@ -123,6 +123,7 @@ mod tests {
                     broker_name: "b".into(),
                     queue_id,
                     committed: Some(0),
+                    oldest_in_flight: None,
                     min_offset: 0,
                     max_offset,
                 },

@@ -202,3 +202,21 @@ tests:
   - expr: count by (alertname, index) (ALERTS{alertstate="firing",alertname!="GantryNoNameServer"})
     eval_time: 5m
     exp_samples: [{ labels: '{alertname="GantryControllerStateLost",index="11"}', value: 1 }]
+- name: a lasting consumer lag is reported across a failover, a short or small one is not
+  interval: 1m
+  input_series:
+  - series: gantry_broker_consumer_lag_seconds{namespace="default",pod="orders-broker-0-0",group="stuck",topic="T"}
+    values: 0+60x9 stale
+  - series: gantry_broker_consumer_lag_seconds{namespace="default",pod="orders-broker-0-1",group="stuck",topic="T"}
+    values: _x12 720+60x5 0+0x5
+  - series: gantry_broker_consumer_lag_seconds{namespace="default",pod="orders-broker-1-0",group="burst",topic="T"}
+    values: 0+60x13 0+0x10
+  - series: gantry_broker_consumer_lag_seconds{namespace="default",pod="orders-broker-1-0",group="busy",topic="T"}
+    values: 200+0x20
+  promql_expr_test:
+  - expr: count by (group, topic) (ALERTS{alertstate="firing",alertname="GantryConsumerLag"})
+    eval_time: 16m
+    exp_samples: [{ labels: '{group="stuck",topic="T"}', value: 1 }]
+  - expr: count(ALERTS{alertname="GantryConsumerLag"})
+    eval_time: 18m
+    exp_samples: []

@@ -19,6 +19,7 @@ use super::messages::MAX_BODY;
 use crate::broker::Broker;
 use crate::connection::error::ResponseError;
 use crate::handlers::queue_offset;
+use crate::lag::{self, Progress};
 use crate::tables::offsets::{Queues, key};
 
 /// Returns all consumer offsets.
@@ -35,7 +36,7 @@ pub fn consume_stats(broker: &Broker, r: &GetConsumeStats<'_>) -> Result<Consume
     };
     let list = r.topic_list.as_deref().map(named).filter(|list| !list.is_empty());
     let one = || r.topic.as_deref().filter(|topic| !topic.is_empty()).map(|topic| vec![topic.to_owned()]);
-    let topics = list.or_else(one).unwrap_or_else(|| broker.offsets.topics_of(&r.consumer_group));
+    let topics = list.or_else(one).unwrap_or_else(|| Vec::from_iter(lag::topics(broker, &r.consumer_group)));
     let mut stats = ConsumeStats::default();
     for topic in topics {
         let Some(config) = broker.topics.get(&topic) else { continue };
@@ -43,39 +44,26 @@ pub fn consume_stats(broker: &Broker, r: &GetConsumeStats<'_>) -> Result<Consume
             stats.unordered_topics.push(topic.clone());
         }
         stats.consume_tps += broker.stats.per_second("GROUP_GET_NUMS", &key(&topic, &r.consumer_group));
-        let committed = broker.offsets.of(&r.consumer_group, &topic);
-        let popped = broker.pop.positions(broker, &topic, &r.consumer_group);
-        for id in 0..config.read_queue_nums {
-            // One in-flight POP message can hold the committed offset back for hours, which would inflate the backlog.
-            let position = popped.get(&(id as u32));
-            let done = position.map(|at| (at.next - at.in_flight) as i64).or(committed.get(&id).copied());
-            let mut offset = queue_stats(broker, &topic, id, done)?;
-            offset.pull_offset += position.map_or(0, |at| at.in_flight as i64);
-            stats.offset_table.insert(broker.message_queue(&topic, id), offset);
+        let queues = lag::progress(broker, &broker.pop, &r.consumer_group, &topic, config.read_queue_nums);
+        for (id, progress) in (0..).zip(&queues) {
+            stats.offset_table.insert(broker.message_queue(&topic, id), queue_stats(broker, progress)?);
         }
     }
     Ok(stats)
 }
 
-fn queue_stats(
-    broker: &Broker,
-    topic: &str,
-    id: i32,
-    committed: Option<i64>,
-) -> Result<OffsetWrapper, ResponseError> {
-    let mut offset = OffsetWrapper::default();
-    offset.consumer_offset = committed.unwrap_or(0).max(0);
-    offset.pull_offset = offset.consumer_offset;
-    if let Some(queue) = broker.store.queue(topic, id as u32) {
-        // Include unconfirmed messages: a broker group is removed once this count shows no backlog.
-        offset.broker_offset = queue.next() as i64;
-        // When the last consumed message was stored.
-        if offset.consumer_offset > 0 {
-            let last_consumed = offset.consumer_offset as u64 - 1;
-            offset.last_timestamp = queue_offset::store_time(broker, &queue, last_consumed)?.unwrap_or(0);
-        }
-    }
-    Ok(offset)
+fn queue_stats(broker: &Broker, progress: &Progress) -> Result<OffsetWrapper, ResponseError> {
+    let last_consumed_ms = match (&progress.queue, progress.consumed.checked_sub(1)) {
+        (Some(queue), Some(last)) => queue_offset::store_time(broker, queue, last)?,
+        _ => None,
+    };
+    Ok(OffsetWrapper {
+        broker_offset: progress.max as i64,
+        consumer_offset: progress.consumed as i64,
+        last_timestamp: last_consumed_ms.unwrap_or(0),
+        oldest_offset: (progress.oldest < progress.consumed).then_some(progress.oldest as i64),
+        pull_offset: progress.delivered() as i64,
+    })
 }
 
 /// Returns the groups that consume a topic: those connected and those with offsets on it.
@@ -94,24 +82,29 @@ pub fn topics_of_group(broker: &Broker, r: &GroupName<'_>) -> TopicList {
 
 /// Returns offsets and backlog of all groups, as an encoded [`ConsumeStatsList`].
 pub fn broker_consume_stats(broker: &Broker, r: &GetBrokerConsumeStats) -> Result<Vec<u8>, ResponseError> {
-    let mut groups: BTreeMap<_, _> =
-        broker.groups.all().0.into_keys().map(|group| (group, Vec::new())).collect();
     let mut list = ConsumeStatsList { broker_addr: Some(broker.address().to_string()), ..Default::default() };
-    for (topic, group) in broker.offsets.all().0.keys().filter_map(|key| key.rsplit_once('@')) {
-        let is_wanted = broker.topics.get(topic).is_some_and(|topic| topic.order || !r.is_order);
-        // A connected group that no longer subscribes to a topic has no backlog there.
-        let is_read = broker.clients.subscription(group, topic) != Some(None);
-        let Some(of_group) = groups.get_mut(group).filter(|_| is_wanted && is_read) else { continue };
-        let one =
-            GetConsumeStats { consumer_group: group.into(), topic: Some(topic.into()), topic_list: None };
-        let stats = consume_stats(broker, &one)?;
-        for queue in stats.offset_table.values() {
-            list.total_diff += (queue.broker_offset - queue.consumer_offset).max(0);
-            list.total_inflight_diff += (queue.pull_offset - queue.consumer_offset).max(0);
+    for group in broker.groups.all().0.into_keys() {
+        let is_wanted = |topic: &String| {
+            // A connected group that no longer subscribes to a topic has no backlog there.
+            broker.topics.get(topic).is_some_and(|topic| topic.order || !r.is_order)
+                && broker.clients.subscription(&group, topic) != Some(None)
+        };
+        let mut of_group = Vec::new();
+        for topic in lag::topics(broker, &group).into_iter().filter(is_wanted) {
+            let one = GetConsumeStats {
+                consumer_group: (&group).into(),
+                topic: Some(topic.into()),
+                topic_list: None,
+            };
+            let stats = consume_stats(broker, &one)?;
+            for queue in stats.offset_table.values() {
+                list.total_diff += (queue.broker_offset - queue.consumer_offset).max(0);
+                list.total_inflight_diff += (queue.pull_offset - queue.consumer_offset).max(0);
+            }
+            of_group.push(stats);
         }
-        of_group.push(stats);
+        list.consume_stats_list.push(BTreeMap::from([(group, of_group)]));
     }
-    list.consume_stats_list = groups.into_iter().map(|group| BTreeMap::from([group])).collect();
     let body = list.encode();
     if body.len() > MAX_BODY {
         return Err(ResponseError::failed(format!(

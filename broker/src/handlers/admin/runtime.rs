@@ -138,7 +138,7 @@ pub fn info(broker: &Broker) -> KvTable {
 }
 
 /// Returns the store time of the log's first message, or -1 if there is none.
-fn earliest(broker: &Broker) -> i64 {
+pub(crate) fn earliest(broker: &Broker) -> i64 {
     if broker.store.is_empty_log() {
         return -1;
     }

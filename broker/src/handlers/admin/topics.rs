@@ -6,7 +6,7 @@ use std::sync::Arc;
 use protocol::bodies::stats::{TopicOffset, TopicStatsTable};
 use protocol::bodies::topic_config::{
     CreateTopicList, TopicConfig, TopicConfigAndMappingSerializeWrapper, TopicConfigSerializeWrapper,
-    TopicFilterType, perm,
+    TopicFilterType,
 };
 use protocol::bodies::topic_list::TopicList;
 use protocol::json::JsonBody;
@@ -18,7 +18,7 @@ use crate::clock::blocking;
 use crate::connection::error::ResponseError;
 use crate::connection::response::HandlerResult;
 use crate::metadata::MAX_CONFIG;
-use crate::tables::topics::{MAX_QUEUES, check_name};
+use crate::tables::topics::{MAX_QUEUES, check_name, queues_in_use};
 
 /// Creates or updates a topic.
 pub fn put(broker: &Broker, r: CreateTopic<'_>) -> Result<(), ResponseError> {
@@ -121,9 +121,7 @@ pub fn stats(broker: &Broker, r: &TopicName<'_>) -> Result<TopicStatsTable, Resp
     let topic = find(broker, &r.topic)?;
     let topic_put_tps = broker.stats.per_second("TOPIC_PUT_NUMS", &r.topic);
     let mut table = TopicStatsTable { topic_put_tps, ..Default::default() };
-    let queues =
-        topic.write_queue_nums.max(if perm::is_readable(topic.perm) { topic.read_queue_nums } else { 0 });
-    for id in 0..queues {
+    for id in 0..queues_in_use(&topic) {
         let mut offset = TopicOffset::default();
         if let Some(queue) = broker.store.queue(&r.topic, id as u32) {
             let (min, max) = (queue.bounds().0, queue.next());

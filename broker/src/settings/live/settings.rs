@@ -70,6 +70,8 @@ config_struct! {
         pub auto_create_topics: bool = key::autoCreateTopicEnable,
         pub auto_create_groups: bool = key::autoCreateSubscriptionGroup,
         pub log_level: String = logs::level_setting(key::logLevel),
+        pub max_lag_series: usize = key::maxConsumerLagSeries,
+        pub apache_metrics: bool = key::enableApacheMetrics,
         pub permission: i32 = key::brokerPermission.variants(&[6, 4, 0]),
         pub name_servers: Vec<String> = key::namesrvAddr.list(ADDRESSES, read_addresses),
         pub external_name_servers: Vec<String> = key::externalNamesrvAddr.list(ADDRESSES, read_addresses),

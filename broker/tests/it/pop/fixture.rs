@@ -95,7 +95,7 @@ impl Fixture {
         fixture
     }
 
-    fn empty(settings: Settings) -> Fixture {
+    pub fn empty(settings: Settings) -> Fixture {
         let dir = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap();
         Fixture::open(dir, MemoryDisk::new(64 << 20), settings, broker::clock::now_ms())
     }

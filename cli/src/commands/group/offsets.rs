@@ -146,6 +146,7 @@ mod tests {
                 broker_name: "b".to_owned(),
                 queue_id: 0,
                 committed: Some(committed),
+                oldest_in_flight: None,
                 min_offset: 0,
                 max_offset: 20,
             },

@@ -353,6 +353,7 @@ mod tests {
             broker_name: "b".to_owned(),
             queue_id: 1,
             committed,
+            oldest_in_flight: None,
             min_offset: 10,
             max_offset: 30,
         };

@@ -51,6 +51,8 @@ fn labelled(
 const OUT_OF_SYNC: &str = "15m";
 /// Lag above which a slave counts as out of sync.
 const LAG_SECONDS: u32 = 60;
+/// Age of the oldest unconsumed message above which a consumer group counts as behind.
+const CONSUMER_LAG_SECONDS: u32 = 300;
 /// Delay above which scheduled messages count as late.
 const LATE_SECONDS: u32 = 60;
 /// How long a transaction may stay unresolved. Connected producers have been checked 15 times by then.
@@ -126,6 +128,18 @@ fn alerts(desired: &Desired) -> Value {
                 of_brokers("followers")
             ),
             summary: "consumers of {{ $labels.group }} gave up on messages; see gantry dead-letters show {{ $labels.group }}",
+        },
+        Alert {
+            name: "GantryConsumerLag",
+            reason: "ConsumerLag",
+            severity: "warning",
+            after: "10m",
+            // No number of messages suits every topic, so this uses their age. The range bridges a failover.
+            expression: format!(
+                "max by (group, topic) (last_over_time({}[5m])) > {CONSUMER_LAG_SECONDS}",
+                of_brokers("consumer_lag_seconds")
+            ),
+            summary: "{{ $labels.group }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}; see gantry group describe {{ $labels.group }}",
         },
         Alert {
             name: "GantryConsumersFail",

@@ -173,7 +173,8 @@ impl Reason {
 }
 
 /// Reasons that appear outside conditions, and where.
-const ELSEWHERE: [(&str, &str); 15] = [
+const ELSEWHERE: [(&str, &str); 16] = [
+    ("ConsumerLag", "the alert `GantryConsumerLag`"),
     ("ConsumersFail", "the alert `GantryConsumersFail`"),
     ("DeadLetters", "the alert `GantryDeadLetters`, `gantry status`, the message of a member"),
     ("DelayedMessagesLate", "the alert `GantryDelayedMessagesLate`"),
@@ -258,6 +259,15 @@ pub const MANUAL: &[Reason] = &[
          on open files. Connected clients and the other members are still served.",
         "Look for a client that leaks connections. Otherwise raise `maxConnections` in `brokers.config`; the broker's log says \
          whether the limit on open files is the cause instead.",
+    ),
+    entry(
+        "ConsumerLag",
+        "A consumer group has not consumed messages that are more than five minutes old. Retention deletes messages whether or \
+         not they were consumed.",
+        "`gantry group describe GROUP` shows the lag and the consumer of each queue. If no consumer is connected, start the \
+         application. If all queues are behind, add consumers. If one is, look for a blocked handler in its consumer. Remove a \
+         group that is no longer used with `gantry group delete GROUP`, and silence the alert for a group or topic that is \
+         behind on purpose.",
     ),
     entry(
         "ConsumersFail",

@@ -1193,7 +1193,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 54a43c0634f44dfe
+    gantry.rs/intent-hash: 054e15f585a2c162
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: edge
@@ -1270,6 +1270,17 @@ spec:
         (delta(gantry_broker_dead_letters{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+"}[15m]) and on (pod)
         gantry_broker_followers{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+"}) > 0
       for: 0s
+      labels:
+        severity: warning
+    - alert: GantryConsumerLag
+      annotations:
+        description: "`gantry group describe GROUP` shows the lag and the consumer of each queue. If no consumer is connected, start the application. If all queues are behind, add consumers. If one is, look for a blocked handler in its consumer. Remove a group that is no longer used with `gantry group delete GROUP`, and silence the alert for a group or topic that is behind on purpose."
+        runbook: docs/troubleshooting.md#consumerlag
+        summary: "{{ $labels.group }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}; see gantry group describe {{ $labels.group }}"
+      expr: >-
+        max by (group, topic)
+        (last_over_time(gantry_broker_consumer_lag_seconds{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+"}[5m])) > 300
+      for: 10m
       labels:
         severity: warning
     - alert: GantryConsumersFail

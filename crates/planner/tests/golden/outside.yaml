@@ -1726,7 +1726,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 7cc94ffb3be2c280
+    gantry.rs/intent-hash: 5307897abd603f79
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: outside
@@ -1803,6 +1803,17 @@ spec:
         (delta(gantry_broker_dead_letters{namespace="messaging",pod=~"outside-broker-[0-9]+-[0-9]+"}[15m]) and on (pod)
         gantry_broker_followers{namespace="messaging",pod=~"outside-broker-[0-9]+-[0-9]+"}) > 0
       for: 0s
+      labels:
+        severity: warning
+    - alert: GantryConsumerLag
+      annotations:
+        description: "`gantry group describe GROUP` shows the lag and the consumer of each queue. If no consumer is connected, start the application. If all queues are behind, add consumers. If one is, look for a blocked handler in its consumer. Remove a group that is no longer used with `gantry group delete GROUP`, and silence the alert for a group or topic that is behind on purpose."
+        runbook: docs/troubleshooting.md#consumerlag
+        summary: "{{ $labels.group }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}; see gantry group describe {{ $labels.group }}"
+      expr: >-
+        max by (group, topic)
+        (last_over_time(gantry_broker_consumer_lag_seconds{namespace="messaging",pod=~"outside-broker-[0-9]+-[0-9]+"}[5m])) > 300
+      for: 10m
       labels:
         severity: warning
     - alert: GantryConsumersFail

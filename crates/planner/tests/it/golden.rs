@@ -97,13 +97,24 @@ fn alerts_fire_only_when_action_is_needed() {
     run_alert_tests("tests/manifests/stateless.yaml", "mq", "tests/frontend-alerts.yaml");
 }
 
+#[test]
+fn autoscaling_query_is_stable_during_a_failover() {
+    let (_, query) = include_str!("../../../../deploy/autoscaling/keda.yaml").split_once("query: |").unwrap();
+    let rules = json!({ "groups": [{ "name": "keda", "rules": [{ "record": "lag", "expr": query }] }] });
+    run_rule_tests(&rules, "tests/autoscaling.yaml");
+}
+
 fn run_alert_tests(manifest: &str, cluster: &str, cases: &str) {
-    let (dir, scratch) =
-        (Path::new(env!("CARGO_MANIFEST_DIR")), Path::new(env!("CARGO_TARGET_TMPDIR")).join("alerts"));
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR"));
     let secured = "\nspec:\n  tls: {}\n  acl: { enabled: true, superUserSecretRef: { name: admin } }\n";
     let objects = objects(&fs::read_to_string(dir.join(manifest)).unwrap().replace("\nspec:\n", secured));
+    run_rule_tests(&find(&objects, Kind::PrometheusRule, cluster).json["spec"], cases);
+}
+
+fn run_rule_tests(rules: &Value, cases: &str) {
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let scratch = Path::new(env!("CARGO_TARGET_TMPDIR")).join(Path::new(cases).file_stem().unwrap());
     fs::create_dir_all(&scratch).unwrap();
-    let rules = &find(&objects, Kind::PrometheusRule, cluster).json["spec"];
     fs::write(scratch.join("alerts.json"), rules.to_string()).unwrap();
     fs::copy(dir.join(cases), scratch.join("alerts.yaml")).unwrap();
     let output = testkit::tools::tool("promtool")

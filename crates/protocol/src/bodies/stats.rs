@@ -27,6 +27,9 @@ pub struct OffsetWrapper {
     pub consumer_offset: i64,
     /// Milliseconds since 1970 when the message at the consumer's offset was stored.
     pub last_timestamp: i64,
+    /// A Gantry extension: the first offset that a POP group has not acknowledged, if it is below `consumer_offset`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub oldest_offset: Option<i64>,
     pub pull_offset: i64,
 }
 

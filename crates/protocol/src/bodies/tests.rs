@@ -341,6 +341,7 @@ fn statistics_have_whole_queues_as_keys() {
                 broker_offset: 10,
                 consumer_offset: 8,
                 last_timestamp: 1_700_000_000_000,
+                oldest_offset: None,
                 pull_offset: 9,
             },
         )]),

@@ -10,6 +10,10 @@ table! {
     listenPort: Number(0..=65_535) = 8081, Forbidden;
     /// Overrides `listenPort`.
     grpcServerPort: Number(0..=65_535) = listenPort.default, Forbidden;
+    /// Whether `/metrics` also has Apache RocketMQ's `rocketmq_proxy_up`.
+    enableApacheMetrics: Flag = false, Restart;
+    /// The label `cluster` of `rocketmq_proxy_up`.
+    proxyClusterName: Text = "DefaultCluster", Restart;
     /// Whether a message must match the `message.type` of its topic.
     enableTopicMessageTypeCheck: Flag = true, Restart;
     /// Maximum number of open calls per connection.

@@ -42,6 +42,10 @@ table! {
     autoCreateSubscriptionGroup: Flag = true, Field("spec.brokers.autoCreateConsumerGroups");
     /// `error`, `warn`, `info`, `debug` or `trace`, optionally per crate: `info,store=debug`.
     logLevel: Text = "info", Field("spec.logging.level");
+    /// Maximum number of pairs of consumer group and topic with their own lag metrics. The largest lags are kept.
+    maxConsumerLagSeries: Number(0..=100_000) = 10_000, Live;
+    /// Whether `/metrics` also has the metrics of Apache RocketMQ 5, such as `rocketmq_consumer_lag_messages`.
+    enableApacheMetrics: Flag = false, Live;
     /// 6 for read and write, 4 for read-only, 0 for neither, which removes the broker from all routes.
     brokerPermission: Choice(&["6", "4", "0"]) = "6", Forbidden;
     /// The name servers, as `host:port` separated by `;`.

@@ -1,0 +1,89 @@
+//! Consumer lag: how far a pull or POP group is behind in each queue. The admin requests behind `gantry group describe`
+//! and the metrics both use this module. Lite topics have their own offsets; see [`crate::lite`].
+
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::Arc;
+
+use protocol::names;
+use protocol::pop::Source;
+use store::{Entry, Queue, Store};
+
+use crate::pop::Pop;
+use crate::reads::cursor::first_entry;
+use crate::tables::catalog::Catalog;
+
+/// A group's progress in one queue. All offsets are queue offsets.
+pub struct Progress {
+    /// `None` if the queue has never had a message.
+    pub queue: Option<Arc<Queue>>,
+    /// The first offset that retention has not deleted.
+    pub min: u64,
+    /// The end of the queue. Includes unconfirmed messages: a broker group is removed once it shows no backlog.
+    pub max: u64,
+    /// The consumer offset, or 0 without one. For POP, the offset that the group would have if it had acknowledged in
+    /// order: one in-flight message can hold the real one back for hours, which would inflate the lag.
+    pub consumed: u64,
+    /// Messages that are popped and not acknowledged.
+    pub in_flight: u64,
+    /// The first offset that is not consumed. Below `consumed` only for POP.
+    pub oldest: u64,
+}
+
+impl Progress {
+    /// Returns how many stored messages are not consumed yet, including those in flight.
+    pub fn lag(&self) -> u64 {
+        self.max.saturating_sub(self.consumed.max(self.min))
+    }
+
+    /// Returns the first offset that is neither consumed nor in flight.
+    pub fn delivered(&self) -> u64 {
+        self.consumed + self.in_flight
+    }
+}
+
+/// Returns the topics that a group has offsets on, and its retry topics that have messages but no offsets. The latter
+/// hold the messages of consumers that died before they had read any retry.
+pub fn topics(catalog: &Catalog, group: &str) -> BTreeSet<String> {
+    let topics = catalog.offsets.topics_of(group);
+    let of_pops = topics.iter().flat_map(|topic| Source::RETRIES.map(|source| source.topic(topic, group)));
+    // The names of retry topics are ambiguous, so one with offsets belongs to the groups that have those.
+    let is_unread = |topic: &String| {
+        catalog.store.queues_of(topic).iter().any(|queue| queue.next() > 0)
+            && catalog.offsets.groups_of(topic).is_empty()
+    };
+    let unread: Vec<String> = of_pops.chain([names::retry_topic(group)]).filter(is_unread).collect();
+    topics.into_iter().chain(unread).collect()
+}
+
+/// Returns a group's progress in the first `queues` queues of a topic, in the order of their ids.
+pub fn progress(catalog: &Catalog, pop: &Pop, group: &str, topic: &str, queues: i32) -> Vec<Progress> {
+    let (committed, popped) = (catalog.offsets.of(group, topic), pop.positions(catalog, topic, group));
+    let in_queue = |id: i32| {
+        let committed = committed.get(&id).map_or(0, |offset| (*offset).max(0) as u64);
+        let (consumed, in_flight, oldest) = match popped.get(&(id as u32)) {
+            Some(at) => (at.next - at.in_flight, at.in_flight, at.committed),
+            None => (committed, 0, committed),
+        };
+        let queue = catalog.store.queue(topic, id as u32);
+        let (min, max) = queue.as_ref().map_or((0, 0), |queue| (queue.bounds().0, queue.next()));
+        Progress { queue, min, max, consumed, in_flight, oldest }
+    };
+    (0..queues).map(in_queue).collect()
+}
+
+/// Returns the store time of the oldest of the messages at these queue offsets, in ms since the Unix epoch. It reads
+/// only one record, because the log is in order of time. Blocks on disk I/O.
+///
+/// # Errors
+/// An index or the record cannot be read.
+pub fn oldest_store_time<'a>(
+    store: &Store,
+    messages: impl Iterator<Item = (&'a Queue, u64)>,
+) -> io::Result<Option<i64>> {
+    let mut oldest: Option<Entry> = None;
+    for (queue, offset) in messages {
+        oldest = oldest.into_iter().chain(first_entry(queue, offset)?).min_by_key(|entry| entry.physical);
+    }
+    oldest.map(|entry| store.store_time(&entry).map_err(io::Error::other)).transpose()
+}
