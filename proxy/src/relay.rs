@@ -50,11 +50,8 @@ fn check_transaction(proxy: &Proxy, request: &ServerRequest) -> Option<()> {
     };
     let command = RecoverOrphanedTransactionCommand {
         message: Some(stored.message(topic, None)),
-        transaction_id: if fields.get("endsById").is_some() {
-            id.message_id.to_owned()
-        } else {
-            id.to_string()
-        },
+        // A retried send leaves several half messages with one message id. The response must resolve only this one.
+        transaction_id: id.to_string(),
     };
     proxy.sessions.producer_of(topic)?.send(Command::RecoverOrphanedTransactionCommand(command)).ok()
 }

@@ -205,7 +205,6 @@ pub(super) fn send_check(
         transaction_id: id.map(Into::into),
         offset_msg_id: record.offset_msg_id().into(),
         broker_name: context.config.name.as_str().into(),
-        ends_by_id: half::proxied_ids(record.properties).map(|_| true),
     };
     let head = CommandHead::request(Serialization::Json, RequestCode::CHECK_TRANSACTION_STATE.0, 0).oneway();
     let is_allowed = |connection| context.callers.may_check_transaction(context.access, connection, topic);

@@ -237,7 +237,7 @@ async fn transactions_of_grpc_clients_are_found_by_id_and_sender_after_a_restart
     proxy.call(RequestCode::PROXIED_CLIENTS, &[], joined).await;
     assert_eq!(unregistered_senders(&mut wire).await, "{}");
     let check = proxy.request(RequestCode::CHECK_TRANSACTION_STATE).await;
-    assert!(check.contains(&("endsById".into(), "true".into())), "{check:?}");
+    assert!(check.contains(&("msgId".into(), "open".into())), "{check:?}");
     assert_eq!(end_by_id(&mut wire, "T", "open").await, ResponseCode::SUCCESS);
     let pulled = wire.pull("T", "0", "*", "0").await;
     assert_eq!(pulled.messages(), [(0, "early".to_owned()), (1, "open".to_owned())]);

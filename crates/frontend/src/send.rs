@@ -85,7 +85,13 @@ fn choose<'t>(
     if let Some(key) = batch.key {
         return topic.queue_of(key).filter(has_not_rejected);
     }
-    let preferred = batch.affinity.and_then(|key| topic.queue_of(key));
+    // A client's retry has the same affinity, and would fail at the same degraded group.
+    let is_usable = |(broker, _): &(&str, i32)| {
+        cluster.master(broker).is_some_and(|master| !master.is_degraded() && !master.is_avoided())
+    };
+    let preferred = batch.affinity.and_then(|key| {
+        topic.queue_of(key).filter(is_usable).or_else(|| topic.queues_round_robin().find(is_usable))
+    });
     let mut queues = preferred.into_iter().chain(topic.queues_round_robin()).filter(has_not_rejected);
     queues.clone().find(|(broker, _)| cluster.is_healthy(broker)).or_else(|| queues.next())
 }

@@ -6,7 +6,7 @@ use protocol::timer::RecallHandle;
 
 use crate::call::Call;
 use crate::cluster::server::Request;
-use crate::error::{Code, ResponseError, Result, require};
+use crate::error::{Code, ResponseError, Result};
 use crate::message::check_type;
 use crate::names;
 use crate::v2::{MessageType, RecallMessageRequest, RecallMessageResponse};
@@ -22,12 +22,6 @@ pub async fn recall(call: &Call, request: RecallMessageRequest) -> Result<Recall
     let handle = handle.ok_or_else(|| {
         ResponseError::new(Code::BadRequest, format_args!("this is not a recall handle of topic {topic}"))
     })?;
-    require!(
-        call.cluster().has_broker(&handle.broker_name, topic).await?,
-        BadRequest,
-        "the recall handle names broker {:.200}, which does not exist",
-        handle.broker_name
-    );
     let fields = RecallMessage { topic: topic.into(), recall_handle: request.recall_handle.as_str().into() };
     let recall = Request {
         extra_fields: &[("producerGroup", topic)],

@@ -53,11 +53,6 @@ pub async fn end(call: &Call, request: EndTransactionRequest) -> Result<EndTrans
     let end = Request { extra_fields: &extra, ..Request::new(RequestCode::END_TRANSACTION, &fields) };
     match location {
         Some(TransactionId { broker_name, .. }) => {
-            require!(
-                call.cluster().has_broker(broker_name, topic).await?,
-                InvalidTransactionId,
-                "there is no broker {broker_name:.200}"
-            );
             call.cluster().call_with_retry(broker_name, end, call.deadline).await?;
         }
         None => end_by_id(call, topic, message_id, end).await?,

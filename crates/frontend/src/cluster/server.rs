@@ -88,6 +88,7 @@ pub struct Server {
     /// Each pending pop or pull holds a reference to its connection, so the reference count measures the load.
     pops: Mutex<Vec<Arc<LazyConnection>>>,
     avoided_until: Mutex<Option<Instant>>,
+    degraded_at: Mutex<Option<Instant>>,
     retired: watch::Sender<bool>,
 }
 
@@ -118,6 +119,7 @@ impl Server {
             others: Arc::default(),
             pops: Mutex::default(),
             avoided_until: Mutex::default(),
+            degraded_at: Mutex::default(),
             retired: watch::Sender::new(false),
         }
     }
@@ -140,6 +142,11 @@ impl Server {
 
     pub fn is_avoided(&self) -> bool {
         self.avoided_until.lock().is_some_and(|until| Instant::now() < until)
+    }
+
+    /// Returns whether the server has recently failed to flush or to replicate a write.
+    pub fn is_degraded(&self) -> bool {
+        self.degraded_at.lock().is_some_and(|at| at.elapsed() < AVOID_TIME.1)
     }
 
     /// Fails the pending calls after a grace period. Called when another member has become the master.
@@ -178,6 +185,12 @@ impl Server {
             ResponseCode::SERVICE_NOT_AVAILABLE => true,
             // A slave's response to a send.
             ResponseCode::SYSTEM_BUSY => remark.starts_with("[REJECTREQUEST]"),
+            ResponseCode::FLUSH_DISK_TIMEOUT
+            | ResponseCode::FLUSH_SLAVE_TIMEOUT
+            | ResponseCode::SLAVE_NOT_AVAILABLE => {
+                *self.degraded_at.lock() = Some(Instant::now());
+                false
+            }
             _ => false,
         };
         if is_temporary {

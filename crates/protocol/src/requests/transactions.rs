@@ -39,8 +39,6 @@ headers! {
         offset_msg_id: Cow<'a, str> = "offsetMsgId",
         /// The group of the broker.
         broker_name: Cow<'a, str> = "bname",
-        /// Gantry extension: the transaction can be ended with [`EndTransaction::BY_ID`].
-        ends_by_id: Option<bool> = "endsById",
     }
 
     /// RESUME_CHECK_HALF_MESSAGE (323): makes the broker check a half message with its producer again.

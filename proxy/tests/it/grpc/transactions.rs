@@ -9,6 +9,7 @@ use tokio::task::JoinHandle;
 use crate::grpc::acl;
 use crate::grpc::clients::expect_request_containing;
 use crate::grpc::fixture::*;
+use crate::grpc::scripted::ReceivedRequest;
 
 const END: RequestCode = RequestCode::END_TRANSACTION;
 const NOT_OPEN: ResponseCode = ResponseCode::TRANSACTION_FAILED;
@@ -17,6 +18,13 @@ async fn with_two_masters() -> Fixture {
     let w = Fixture::start(&[]).await;
     w.set_masters(&[("a", &w.one), ("b", &w.two)]);
     w
+}
+
+async fn next_send(w: &mut Fixture) -> (ReceivedRequest, &'static str) {
+    tokio::select! {
+        request = w.one.expect(SEND) => (request, "a"),
+        request = w.two.expect(SEND) => (request, "b"),
+    }
 }
 
 fn commit(w: &Fixture, id: &str) -> JoinHandle<Code> {
@@ -41,10 +49,7 @@ async fn the_message_id_is_the_transaction_id_and_selects_the_broker_group() {
     for _ in 0..2 {
         let messages = vec![message(|system| system.set_message_type(MessageType::Transaction))];
         let sent = w.call::<SendMessageResponse>("SendMessage", SendMessageRequest { messages });
-        let (request, group) = tokio::select! {
-            request = w.one.expect(SEND) => (request, "a"),
-            request = w.two.expect(SEND) => (request, "b"),
-        };
+        let (request, group) = next_send(&mut w).await;
         assert!(request.fields(["i"])[0].contains("__TRANSACTION_SENDER\u{1}client\u{2}"));
         request.succeed(&[STORED, &[("endsById", "true")]].concat(), b"");
         assert_eq!(sent.await.unwrap().entries[0].transaction_id, "ID");
@@ -78,7 +83,34 @@ async fn a_transaction_is_found_at_any_master_and_is_unknown_only_if_all_say_so(
         other.expect(END).await.respond_with(second);
         assert_eq!(ended.await.unwrap(), status, "{first:?} {second:?}");
     }
-    assert_eq!(commit(&w, "nowhere 5 900 ID").await.unwrap(), Code::InvalidTransactionId);
+}
+
+#[tokio::test]
+async fn a_commit_waits_for_a_broker_group_that_is_not_registered() {
+    let mut w = Fixture::start(&[]).await;
+    let ended = commit(&w, "b 5 900 ID");
+    // A round trip, so that the first commit has been read before its group registers.
+    let other = commit(&w, "ID");
+    w.one.expect(END).await.succeed(&[], b"");
+    assert_eq!(other.await.unwrap(), Code::Ok);
+    w.set_masters(&[("a", &w.one), ("b", &w.two)]);
+    w.two.expect(END).await.succeed(&[], b"");
+    assert_eq!(ended.await.unwrap(), Code::Ok);
+}
+
+#[tokio::test]
+async fn a_retried_send_avoids_a_broker_group_that_cannot_replicate() {
+    let mut w = with_two_masters().await;
+    let mut groups = Vec::new();
+    for _ in 0..2 {
+        let messages = vec![message(|system| system.set_message_type(MessageType::Transaction))];
+        let sent = w.code("SendMessage", SendMessageRequest { messages });
+        let (request, group) = next_send(&mut w).await;
+        request.respond_with(ResponseCode::FLUSH_SLAVE_TIMEOUT);
+        assert_eq!(sent.await.unwrap(), Code::SlavePersistenceTimeout);
+        groups.push(group);
+    }
+    assert_ne!(groups[0], groups[1]);
 }
 
 #[tokio::test]
@@ -104,7 +136,7 @@ async fn a_producer_gets_checks_for_an_undeclared_topic_if_it_may_publish_there(
     let more_properties = "__transactionId__\u{1}ID\u{2}TRANSACTION_CHECK_TIMES\u{1}1\u{2}";
     registration.send_oneway(
         RequestCode::CHECK_TRANSACTION_STATE,
-        &[("tranStateTableOffset", "5"), ("commitLogOffset", "900"), ("endsById", "true")],
+        &[("tranStateTableOffset", "5"), ("commitLogOffset", "900")],
         &stored(NewRecord { more_properties, ..record() }),
     );
     let command = with_timeout(commands.next::<TelemetryCommand>()).await.unwrap().unwrap().command;
@@ -112,6 +144,6 @@ async fn a_producer_gets_checks_for_an_undeclared_topic_if_it_may_publish_there(
     let properties = check.message.unwrap().user_properties;
     assert_eq!(
         [&check.transaction_id, &properties["__transactionId__"], &properties["TRANSACTION_CHECK_TIMES"]],
-        ["ID", "ID", "1"]
+        ["a 5 900 ID", "ID", "1"]
     );
 }

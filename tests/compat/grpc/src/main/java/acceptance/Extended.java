@@ -59,7 +59,8 @@ final class Extended {
         session.agree(raw.producer(e.topic("NORMAL")));
         Object command = session.arrived.poll(90, TimeUnit.SECONDS);
         ok(command instanceof TelemetryCommand, "expected a transaction check, got " + command);
-        eq(id, ((TelemetryCommand) command).getRecoverOrphanedTransactionCommand().getTransactionId(), "transaction id of the check");
+        var checked = ((TelemetryCommand) command).getRecoverOrphanedTransactionCommand().getMessage();
+        eq(id, checked.getUserPropertiesMap().get("__transactionId__"), "transaction id of the checked message");
         var end = EndTransactionRequest.newBuilder().setTopic(Raw.name(topic)).setMessageId(id).setTransactionId(id)
             .setResolution(TransactionResolution.COMMIT).build();
         Raw.status(Code.OK, raw.call().endTransaction(end).getStatus(), "commit");
@@ -184,13 +185,17 @@ final class Extended {
         Producer p = e.producer(topic);
         Sink sink = new Sink();
         LitePushConsumer consumer;
-        long start;
         // A consumer whose start takes a second may never receive; see docs/client-limits.md.
-        do {
-            start = System.nanoTime();
-            consumer = e.closing(Env.SDK.newLitePushConsumerBuilder().setClientConfiguration(e.settings().build())
-                .setConsumerGroup(group).bindTopic(topic).setMessageListener(sink).build());
-        } while (System.nanoTime() - start >= 1_000_000_000L);
+        for (int attempt = 1; ; attempt++) {
+            long start = System.nanoTime();
+            consumer = Env.SDK.newLitePushConsumerBuilder().setClientConfiguration(e.settings().build())
+                .setConsumerGroup(group).bindTopic(topic).setMessageListener(sink).build();
+            if (System.nanoTime() - start < 1_000_000_000L || attempt == 10) {
+                break;
+            }
+            consumer.close();
+        }
+        e.closing(consumer);
         consumer.subscribeLite("mine");
         for (int round = 1; round <= 2; round++) {
             p.send(message(topic, "other").setLiteTopic("other").build());
