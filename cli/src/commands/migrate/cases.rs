@@ -209,6 +209,17 @@ fn check_finds_client_visible_differences() {
             (fresh().set(New, "externalListener", "out"), "refuse…no address for listener out"),
             (fresh().with(|w| w.group(Old).static_topics.insert("T".into())), "refuse…logical queues"),
             (fresh().set(Old, "enableMultiDispatch", "true"), "refuse…rocketmq-mqtt"),
+            (
+                fresh().set(Old, "enableMultiDispatch", "true").with(|w| {
+                    let topic = w.group(Old).topics.get_mut("T").unwrap();
+                    topic.attributes.insert("message.type".into(), "LITE".into())
+                }),
+                "done…rocketmq-mqtt",
+            ),
+            (
+                fresh().with(|w| w.snapshot.proxy_clients.failures.push("cannot read".into())),
+                "done…cannot read",
+            ),
             (fresh().set(Old, "enableMultiDispatch", "false"), "done…"),
             (fresh().set(Old, "messageStorePlugIn", "a.Store"), "refuse…--accept messageStorePlugIn"),
             (fresh().set(Old, "coldDataFlowControlEnable", "true"), "done…flow control for cold data"),

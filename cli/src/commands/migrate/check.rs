@@ -45,14 +45,13 @@ const ATTRIBUTES: [(&str, &str, &str); 3] = [
 ];
 const STATIC_TOPIC: &str = "logical queues (a static topic, used by RocketMQ Streams)";
 /// Broker settings that enable a feature that Gantry lacks and that applications may depend on.
-const UNSUPPORTED: [(&str, &str); 2] = [
-    (
-        "enableMultiDispatch",
-        "dispatch to light message queues other than lite topics, which rocketmq-mqtt needs",
-    ),
-    ("messageStorePlugIn", "store plugins such as tiered storage"),
-];
-/// Likewise for features that only administrators notice.
+const UNSUPPORTED: [(&str, &str); 2] =
+    [MULTI_DISPATCH, ("messageStorePlugIn", "store plugins such as tiered storage")];
+const MULTI_DISPATCH: (&str, &str) = (
+    "enableMultiDispatch",
+    "dispatch to light message queues other than lite topics, which rocketmq-mqtt needs",
+);
+/// Broker settings that enable a feature that Gantry lacks and that only administrators notice.
 const UNSUPPORTED_OPERATIONS: [(&str, &str); 2] = [
     ("coldDataFlowControlEnable", "flow control for cold data"),
     ("isInBrokerContainer", "broker containers"),
@@ -95,9 +94,12 @@ pub fn problems(snapshot: &Snapshot, options: &StageOptions) -> Vec<String> {
             format!("topic {topic} has {what}, which Gantry does not support; it stays behind"),
         );
     }
-    if !snapshot.behind_remoting_proxy.is_empty() {
-        let groups = abbreviate_list(&snapshot.behind_remoting_proxy);
+    if !snapshot.proxy_clients.remoting_groups.is_empty() {
+        let groups = abbreviate_list(&snapshot.proxy_clients.remoting_groups);
         found.insert("remotingListenPort", format!("consumer groups {groups} use the remoting port of Apache's proxy (8080), which Gantry's proxy lacks; point them at the name servers"));
+    }
+    if has_lite_topics(snapshot) {
+        found.remove(MULTI_DISPATCH.0);
     }
     found.retain(|name, _| !options.accepted.contains(*name));
     let acceptable = found.into_iter().map(|(name, text)| format!("{text} (or --accept {name})"));
@@ -121,6 +123,11 @@ pub fn unsupported_topics(snapshot: &Snapshot) -> BTreeMap<&str, String> {
         }
     }
     found
+}
+
+/// Apache's lite topics need [`MULTI_DISPATCH`], so with them that setting is no evidence of an unsupported use.
+fn has_lite_topics(snapshot: &Snapshot) -> bool {
+    snapshot.old.iter().flat_map(|old| old.topics.values()).any(|topic| topic.is_lite())
 }
 
 /// Describes each of these features that an old group has enabled.
@@ -225,11 +232,14 @@ fn notes(snapshot: &Snapshot, options: &StageOptions) -> Vec<String> {
             reason.description
         ));
     }
-    let unsupported = snapshot.old.iter().flat_map(|old| unsupported_settings(old, &UNSUPPORTED_OPERATIONS));
+    let mut features = UNSUPPORTED_OPERATIONS.to_vec();
+    features.extend(has_lite_topics(snapshot).then_some(MULTI_DISPATCH));
+    let unsupported = snapshot.old.iter().flat_map(|old| unsupported_settings(old, &features));
     notes.extend(BTreeMap::from_iter(unsupported).into_values());
     if snapshot.old.iter().any(|old| old.topics.contains_key(proxies::HEARTBEAT_TOPIC)) {
         notes.push("Apache's proxy has run on this cluster; producers on its remoting port (8080) cannot be detected, and Gantry's proxy lacks that port; point them at the name servers".to_owned());
     }
+    notes.extend(snapshot.proxy_clients.failures.iter().cloned());
     let readers = snapshot.old.iter().flat_map(|at| {
         at.offsets
             .keys()

@@ -40,7 +40,7 @@ pub struct Observer {
     pub only_topics: BTreeSet<String>,
     /// Whether the next poll reads the heartbeats of Apache's proxies. There can be many, so they are read only once.
     pub inspects_proxies: bool,
-    behind_remoting_proxy: BTreeSet<String>,
+    proxy_clients: proxies::ProxyClients,
     /// Broker groups seen in earlier polls. Name servers drop a group that dies, but its messages must still be
     /// accounted for.
     seen: BTreeSet<String>,
@@ -77,7 +77,7 @@ impl Observer {
             exported: None,
             only_topics: BTreeSet::new(),
             inspects_proxies: false,
-            behind_remoting_proxy: BTreeSet::new(),
+            proxy_clients: proxies::ProxyClients::default(),
             seen: BTreeSet::new(),
             consumers: Consumers::default(),
         }
@@ -111,7 +111,10 @@ impl Observer {
         self.seen = names;
         self.add_routes(&mut snapshot).await?;
         self.add_users(&mut snapshot).await.context("list users and ACLs, which requires a super user")?;
-        self.add_proxy_clients(&mut snapshot).await.context("read the heartbeats of Apache's proxies")?;
+        if std::mem::take(&mut self.inspects_proxies) {
+            self.proxy_clients = proxies::inspect(&self.old.connections, &snapshot.old).await;
+        }
+        snapshot.proxy_clients = self.proxy_clients.clone();
         let mut masters = Vec::new();
         for side in [Side::Old, Side::New] {
             for group in snapshot.side(side) {
@@ -199,18 +202,6 @@ impl Observer {
             group.users = users::list_users(&master, TIMEOUT).await?;
             group.acls = users::list_acls(&master, TIMEOUT).await?;
         }
-        Ok(())
-    }
-
-    async fn add_proxy_clients(&mut self, snapshot: &mut Snapshot) -> Result<(), RequestError> {
-        if self.inspects_proxies {
-            for group in snapshot.old.iter().filter(|old| old.topics.contains_key(proxies::HEARTBEAT_TOPIC)) {
-                let master = self.old.connections.to(&group.master).await?;
-                self.behind_remoting_proxy.extend(proxies::remoting_groups(&master).await?);
-            }
-            self.inspects_proxies = false;
-        }
-        snapshot.behind_remoting_proxy = self.behind_remoting_proxy.clone();
         Ok(())
     }
 

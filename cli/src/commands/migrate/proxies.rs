@@ -6,9 +6,11 @@ use std::collections::BTreeSet;
 use client::broker::{self, Queue, TIMEOUT};
 use client::groups::TOOLS_GROUP;
 use client::message::read_records;
-use client::{Client, RequestError, survey};
+use client::{Client, Connections, RequestError, survey};
 use protocol::requests::PullMessage;
 use serde_json::Value;
+
+use super::snapshot::Group;
 
 /// The default of the proxy's `heartbeatSyncerTopicName`.
 pub const HEARTBEAT_TOPIC: &str = "DefaultHeartBeatSyncerTopic";
@@ -18,8 +20,31 @@ const MAX_AGE_MS: i64 = 120_000;
 const MAX_HEARTBEATS: i64 = 100_000;
 const BATCH: i32 = 256;
 
+/// What the heartbeats show about the clients of Apache's proxies.
+#[derive(Clone, Debug, Default)]
+pub struct ProxyClients {
+    /// The consumer groups that use the remoting port.
+    pub remoting_groups: BTreeSet<String>,
+    /// A description of each failure to read heartbeats. A migration does not need that permission, so it continues.
+    pub failures: Vec<String>,
+}
+
+pub async fn inspect(connections: &Connections, groups: &[Group]) -> ProxyClients {
+    let mut clients = ProxyClients::default();
+    for group in groups.iter().filter(|group| group.topics.contains_key(HEARTBEAT_TOPIC)) {
+        match async { remoting_groups(&connections.to(&group.master).await?).await }.await {
+            Ok(found) => clients.remoting_groups.extend(found),
+            Err(error) => clients.failures.push(format!(
+                "cannot read {HEARTBEAT_TOPIC} on {}: {error}; check yourself that no consumer uses the remoting port of Apache's proxy (8080)",
+                group.name
+            )),
+        }
+    }
+    clients
+}
+
 /// Returns the consumer groups whose recent heartbeats at this master arrived through a proxy's remoting port.
-pub async fn remoting_groups(master: &Client) -> Result<BTreeSet<String>, RequestError> {
+async fn remoting_groups(master: &Client) -> Result<BTreeSet<String>, RequestError> {
     let (since_ms, mut groups) = (client::now_ms() - MAX_AGE_MS, BTreeSet::new());
     for (id, range) in survey::queues(master, HEARTBEAT_TOPIC).await? {
         let first = broker::search_offset(master, Queue { topic: HEARTBEAT_TOPIC, id }, since_ms).await?;

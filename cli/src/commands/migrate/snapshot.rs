@@ -54,8 +54,8 @@ pub struct Snapshot {
     /// The old cluster's name servers.
     pub name_servers: Vec<NameServer>,
     pub consumers: Vec<Consumer>,
-    /// Consumer groups that use the remoting port of Apache's proxy. Only read for stages that need it.
-    pub behind_remoting_proxy: BTreeSet<String>,
+    /// Only read for the stages that need it.
+    pub proxy_clients: super::proxies::ProxyClients,
 }
 
 /// A broker group, with its master's metadata. System topics and system consumer groups are excluded.
