@@ -106,7 +106,12 @@ fn messages_of_a_dead_pop_consumer_count_in_flight_and_in_the_retry_topic() {
     popped[1..].iter().for_each(|got| fixture.ack(got).unwrap());
     publish_pop_offsets(&fixture);
     let shown = |fixture: &Fixture| {
-        let request = GetConsumeStats { consumer_group: "G".into(), topic: None, topic_list: None };
+        let request = GetConsumeStats {
+            consumer_group: "G".into(),
+            topic: None,
+            topic_list: None,
+            skip_timestamps: false,
+        };
         let queues = consume_stats(&fixture.broker, &request).unwrap().offset_table.into_values();
         Vec::from_iter(queues.map(|at| (at.broker_offset - at.consumer_offset, at.oldest_offset)))
     };
@@ -154,6 +159,18 @@ fn expired_messages_do_not_count_and_an_unchanged_lag_needs_no_disk_read() {
     fixture.disk.begin(Fault::FailedRead);
     assert_eq!(lags(&encode(&metrics)), [format!("G T {} 100h", max - min)]);
     assert_eq!(lags(&scrape(broker)), [format!("G T {} unknown", max - min)], "a new registry has no cache");
+}
+
+#[test]
+fn progress_has_timestamps_unless_they_are_skipped() {
+    let fixture = with_messages(&[], &[(0, 1)]);
+    commit(&fixture.broker, "G", 0, 1);
+    for skip_timestamps in [true, false] {
+        let request =
+            GetConsumeStats { consumer_group: "G".into(), topic: None, topic_list: None, skip_timestamps };
+        let (_, at) = consume_stats(&fixture.broker, &request).unwrap().offset_table.pop_first().unwrap();
+        assert_eq!((at.consumer_offset, at.last_timestamp == 0), (1, skip_timestamps));
+    }
 }
 
 #[test]

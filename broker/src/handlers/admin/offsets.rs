@@ -46,15 +46,19 @@ pub fn consume_stats(broker: &Broker, r: &GetConsumeStats<'_>) -> Result<Consume
         stats.consume_tps += broker.stats.per_second("GROUP_GET_NUMS", &key(&topic, &r.consumer_group));
         let queues = lag::progress(broker, &broker.pop, &r.consumer_group, &topic, config.read_queue_nums);
         for (id, progress) in (0..).zip(&queues) {
-            stats.offset_table.insert(broker.message_queue(&topic, id), queue_stats(broker, progress)?);
+            stats.offset_table.insert(broker.message_queue(&topic, id), queue_stats(broker, r, progress)?);
         }
     }
     Ok(stats)
 }
 
-fn queue_stats(broker: &Broker, progress: &Progress) -> Result<OffsetWrapper, ResponseError> {
+fn queue_stats(
+    broker: &Broker,
+    r: &GetConsumeStats<'_>,
+    progress: &Progress,
+) -> Result<OffsetWrapper, ResponseError> {
     let last_consumed_ms = match (&progress.queue, progress.consumed.checked_sub(1)) {
-        (Some(queue), Some(last)) => queue_offset::store_time(broker, queue, last)?,
+        (Some(queue), Some(last)) if !r.skip_timestamps => queue_offset::store_time(broker, queue, last)?,
         _ => None,
     };
     Ok(OffsetWrapper {
@@ -95,6 +99,7 @@ pub fn broker_consume_stats(broker: &Broker, r: &GetBrokerConsumeStats) -> Resul
                 consumer_group: (&group).into(),
                 topic: Some(topic.into()),
                 topic_list: None,
+                skip_timestamps: false,
             };
             let stats = consume_stats(broker, &one)?;
             for queue in stats.offset_table.values() {

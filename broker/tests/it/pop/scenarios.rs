@@ -99,7 +99,8 @@ fn tools_see_the_backlog_while_the_consumer_offset_stays_at_the_first_gap() {
     ack::ack_batch(&fixture.broker.pop_context(), &BatchAcks { acks, ..BatchAcks::default() }).unwrap();
     fixture.broker.store.flush_now();
     assert!(fixture.save());
-    let stats_request = GetConsumeStats { consumer_group: "G".into(), topic: None, topic_list: None };
+    let stats_request =
+        GetConsumeStats { consumer_group: "G".into(), topic: None, topic_list: None, skip_timestamps: false };
     let (_, shown) =
         consume_stats(&fixture.broker, &stats_request).unwrap().offset_table.pop_first().unwrap();
     assert_eq!(

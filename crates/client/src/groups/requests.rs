@@ -56,9 +56,14 @@ pub async fn delete(client: &Client, group: &str) -> Result<(), RequestError> {
     call_ok(client, RequestCode::DELETE_SUBSCRIPTIONGROUP, &header, &[]).await
 }
 
-/// Returns a group's offsets in the topics it has consumed.
+/// Returns a group's offsets in the topics it has consumed. Gantry brokers omit the timestamps.
 pub async fn consume_stats(client: &Client, group: &str) -> Result<ConsumeStats, RequestError> {
-    let header = GetConsumeStats { consumer_group: group.into(), topic: None, topic_list: None };
+    let header = GetConsumeStats {
+        consumer_group: group.into(),
+        topic: None,
+        topic_list: None,
+        skip_timestamps: true,
+    };
     body(client, RequestCode::GET_CONSUME_STATS, &header).await
 }
 

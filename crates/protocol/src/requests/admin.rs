@@ -148,6 +148,8 @@ headers! {
         topic: Option<Cow<'a, str>> = "topic",
         /// Only these topics, separated by `;`. Overrides `topic`.
         topic_list: Option<Cow<'a, str>> = "topicList",
+        /// Gantry extension: leaves each `lastTimestamp` at 0, which saves one log read per queue.
+        skip_timestamps: bool = "skipTimestamps" or false,
     }
 
     /// VIEW_BROKER_STATS_DATA (315).
