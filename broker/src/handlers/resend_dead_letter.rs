@@ -38,7 +38,13 @@ const QUEUE: u32 = 0;
 pub fn resend(broker: &Broker, r: &ResendDeadLetter<'_>) -> Result<HandlerResult, ResponseError> {
     let (received_at, mut batch, group) = (Instant::now(), Batch::default(), &*r.group);
     batch.set_role_generation(broker.store.role_generation());
-    check_limits(broker)?;
+    check_limits(broker).map_err(|error| match error.code {
+        // A draining master never becomes writable again, so repeating the request would not help.
+        ResponseCode::NO_PERMISSION => {
+            rejected(group, &format!("{} is read-only; resend to all groups", broker.config.name))
+        }
+        _ => error,
+    })?;
     let missing = || rejected(group, &format!("it has no such dead letter at {}; list them again", r.offset));
     let bytes = by_offset(broker, &ViewMessage { topic: None, offset: r.offset }).map_err(|_| missing())?;
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Err(missing()) };

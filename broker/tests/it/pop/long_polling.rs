@@ -139,6 +139,15 @@ fn empty_pop_gets_a_specific_response_code() {
 }
 
 #[test]
+fn read_only_master_rejects_a_resend_with_the_remedy() {
+    let fixture = Fixture::empty(&[("brokerPermission", "4")]);
+    let request = ResendDeadLetter { group: "G".into(), offset: 0, new_id: "id".into(), dry_run: false };
+    let error = broker::handlers::resend_dead_letter::resend(&fixture.broker, &request).err().unwrap();
+    assert_eq!(error.code, ResponseCode::ILLEGAL_OPERATION);
+    assert!(error.remark.ends_with("is read-only; resend to all groups"), "{error:?}");
+}
+
+#[test]
 fn resent_dead_letter_wakes_a_pop_that_was_suspended_before_its_retry_topic_existed() {
     let fixture = Fixture::new(&[]);
     let (store, orderly) = (&fixture.broker.store, PopMessage { order: true, ..request("G") });
