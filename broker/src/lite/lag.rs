@@ -23,7 +23,7 @@ pub(crate) struct GroupLag {
     pub total: u64,
     /// See [`unread`].
     pub unread: u64,
-    /// Store time of the oldest unread message. `None` if there is none or it cannot be read.
+    /// Store time of the oldest message in `total`. `None` if there is none or it cannot be read.
     pub oldest_ms: Option<i64>,
 }
 
@@ -33,7 +33,10 @@ pub(super) fn of_group(
     config: &SubscriptionGroupConfig,
 ) -> Result<GroupLag, ResponseError> {
     let lags = of(context, config, None)?;
-    let first_unread = lags.iter().filter(|lag| lag.messages > 0).map(|lag| (&*lag.topic.slot, lag.position));
+    let first_unread = lags
+        .iter()
+        .filter(|lag| lag.is_consumed && lag.messages > 0)
+        .map(|lag| (&*lag.topic.slot, lag.position));
     let oldest_ms = crate::lag::oldest_store_time(&context.store, first_unread).ok().flatten();
     Ok(GroupLag { total: total(&lags), unread: unread(&lags), oldest_ms })
 }

@@ -145,7 +145,8 @@ fn series_of(broker: &Broker, config: &SubscriptionGroupConfig) -> Vec<Series> {
         let count = queues_in_use(&*broker.topics.get(&topic)?);
         let (messages, oldest_ms, queues) = if Some(topic.as_str()) == parent {
             let lag = broker.lite.lag(group)?;
-            (lag.unread, lag.oldest_ms, Vec::new())
+            // Messages in other groups' lite topics do not age: a time in the future yields an age of 0.
+            (lag.unread, if lag.total == 0 { Some(i64::MAX) } else { lag.oldest_ms }, Vec::new())
         } else {
             let queues = lag::progress(broker, &broker.pop, group, &topic, count);
             (queues.iter().map(Progress::lag).sum(), None, queues)

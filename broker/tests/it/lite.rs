@@ -606,6 +606,25 @@ async fn tools_see_lite_topics_subscribers_and_lag() {
     assert_eq!(lags(&scrape(&member.broker)), ["G T 4 0h"]);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn lag_age_covers_only_the_lite_topics_that_a_group_consumes() {
+    let (_dir, member, mut c) = start(&[], &[]).await;
+    let age = || {
+        measure(&member.broker.lite_context()).unwrap();
+        testkit::http::sum(&scrape(&member.broker), "gantry_broker_consumer_lag_seconds", "").unwrap()
+    };
+    c.send(&[("other", "1")]).await;
+    c.subscribe(&["a"]).await;
+    let sent_ms = now_ms();
+    testkit::wait::until("the message to age", || now_ms() > sent_ms + 100);
+    assert_eq!(age(), 0.0);
+    let before_ms = now_ms();
+    c.send(&[("a", "2")]).await;
+    assert!(age() <= (now_ms() - before_ms) as f64 / 1e3);
+    c.subscribe(&["a", "other"]).await;
+    assert!(age() >= 0.1);
+}
+
 /// With `LITE_TOPICS=65536`, alone and with `--nocapture`, this measures the memory that the manual states.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_broker_holds_as_many_lite_topics_as_it_is_set_to() {

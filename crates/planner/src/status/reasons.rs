@@ -265,7 +265,8 @@ pub const MANUAL: &[Reason] = &[
         "A consumer group has not consumed messages that are more than five minutes old. Retention deletes messages whether or \
          not they were consumed.",
         "`gantry group describe GROUP` shows the lag and the consumer of each queue. If no consumer is connected, start the \
-         application. If all queues are behind, add consumers. If one is, look for a blocked handler in its consumer. Remove a \
+         application. If all queues are behind, add consumers. If one is, look for a blocked handler in its consumer. In a \
+         gRPC or POP group, also look for a message that keeps failing: it ages while it waits for its retry. Remove a \
          group that is no longer used with `gantry group delete GROUP`, and silence the alert for a group or topic that is \
          behind on purpose.",
     ),
