@@ -24,8 +24,13 @@ pub fn check_type(topic: &Topic, name: &str, kind: MessageType) -> Result<()> {
     require!(
         accepted == actual,
         MessagePropertyConflictWithType,
-        "topic {name} has message.type={accepted} and takes no {actual} messages; use another topic, or run \
-         gantry topic create {name} --type {actual} (MIXED accepts several types)"
+        "topic {name} has message.type={accepted} and takes no {actual} messages; use another topic{}",
+        // Changing a type that was set on purpose would break the topic's other clients.
+        match topic.kind.as_str() {
+            "" | "UNSPECIFIED" =>
+                format!(", or run gantry topic create {name} --type {actual} (MIXED accepts several types)"),
+            _ => String::new(),
+        }
     );
     Ok(())
 }

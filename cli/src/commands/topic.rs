@@ -128,6 +128,9 @@ async fn create(routes: &Routes, update: &TopicUpdate, format: Format) -> anyhow
             }))?;
         }
     }
+    if let Some(warning) = put.on.iter().find_map(type_warning) {
+        output::note(&warning);
+    }
     if !put.without_master.is_empty() {
         output::note(&format!(
             "gantry: no master is registered for {}: create the topic again when it is back",
@@ -135,6 +138,21 @@ async fn create(routes: &Routes, update: &TopicUpdate, format: Format) -> anyhow
         ));
     }
     Ok(())
+}
+
+/// Returns a warning if an existing topic no longer accepts the messages that it did.
+fn type_warning(on: &TopicChange) -> Option<String> {
+    let (old, new) = (on.before.as_ref()?.message_type().unwrap_or("NORMAL"), on.after.message_type()?);
+    let effect = match (old, new) {
+        _ if old == new => return None,
+        ("LITE", _) => "consumers no longer receive the unread messages of its lite topics".to_owned(),
+        (_, "MIXED") => return None,
+        _ => format!("gRPC producers can now send only {new} messages"),
+    };
+    let topic = &on.after.topic_name;
+    Some(format!(
+        "gantry: topic {topic} had type {old}: {effect}; to restore the type, run gantry topic create {topic} --type {old}"
+    ))
 }
 
 fn is_in_route(route: &Route, on: &TopicChange) -> bool {
