@@ -68,10 +68,13 @@ pub struct Position {
     /// Broker group.
     pub broker_name: String,
     pub queue_id: i32,
-    /// The next offset that the group consumes; `None` where it never committed one.
+    /// The next offset that the group consumes; `None` where it never committed one. For POP, the offset that it would
+    /// have if it had acknowledged in order; see [`Position::resume_offset`].
     pub committed: Option<i64>,
     /// The first offset that a POP group has not acknowledged, if it has acknowledged later ones.
     pub oldest_in_flight: Option<i64>,
+    /// Messages that are delivered and not acknowledged.
+    pub in_flight: i64,
     /// The first available offset.
     pub min_offset: i64,
     /// One past the last.
@@ -91,6 +94,16 @@ impl Position {
     /// Returns the offset the group consumes next. Without a commit, that is the queue's first offset.
     pub fn next(&self) -> i64 {
         self.committed.unwrap_or(self.min_offset).max(self.min_offset)
+    }
+
+    /// Returns the offset from which the group misses no message; `None` where it never committed one.
+    pub fn resume_offset(&self) -> Option<i64> {
+        self.oldest_in_flight.or(self.committed)
+    }
+
+    /// Returns the first available offset that the group has not consumed.
+    pub fn oldest(&self) -> i64 {
+        self.resume_offset().unwrap_or(self.min_offset).max(self.min_offset)
     }
 
     /// Returns how many messages are still to be read.
@@ -194,8 +207,8 @@ impl Groups {
         if position.lag() == 0 {
             return None;
         }
-        let oldest = position.oldest_in_flight.unwrap_or(position.next()).max(position.min_offset);
-        let request = &PullMessage::new(TOOLS_GROUP, &position.topic, position.queue_id, oldest, 1);
+        let request =
+            &PullMessage::new(TOOLS_GROUP, &position.topic, position.queue_id, position.oldest(), 1);
         let pull = |client| async move { broker::pull(&client, request, broker::TIMEOUT).await };
         let pulled = broker.call(self.routes.connections(), "read the next message", pull).await.ok()?;
         let read = read_records(&pulled.records, &broker.name);
@@ -229,8 +242,10 @@ async fn list_at(client: Client) -> Result<BTreeMap<String, Summary>, RequestErr
     let mut bounds: BTreeMap<String, BTreeMap<i32, TopicOffset>> = BTreeMap::new();
     for (name, group) in &mut groups {
         // The offset table lacks acknowledgements after an in-flight POP message, and retry topics that were never read.
+        // It is only the fallback for a group whose progress cannot be read.
         let has_consumed = group.settings.is_some() && !group.topics.is_empty() && !is_system_group(name);
-        let stats = if has_consumed { progress(&client, name).await? } else { Progress::new() };
+        let stats =
+            if has_consumed { progress(&client, name).await.unwrap_or_default() } else { Progress::new() };
         group.topics.extend(stats.keys().cloned());
         if let Some(connected) = survey::consumers(&client, name).await? {
             group.message_model = Some(connected.message_model);
@@ -273,6 +288,7 @@ fn position(topic: &str, queue_id: i32, committed: Option<i64>, bounds: &TopicOf
         queue_id,
         committed,
         oldest_in_flight: None,
+        in_flight: 0,
         min_offset: bounds.min_offset,
         max_offset: bounds.max_offset,
     }
@@ -313,6 +329,7 @@ async fn positions(
             };
             positions.push(Position {
                 oldest_in_flight: at.oldest_offset,
+                in_flight: (at.pull_offset - at.consumer_offset).max(0),
                 ..position(topic, id, committed, &bounds)
             });
         }
@@ -322,7 +339,41 @@ async fn positions(
 
 #[cfg(test)]
 mod tests {
+    use protocol::bodies::stats::TopicStatsTable;
+    use protocol::codes::RequestCode;
+    use protocol::json::JsonBody;
+
     use super::*;
+    use crate::Connections;
+    use crate::mock_server::{self, MockResponse};
+
+    #[tokio::test]
+    async fn list_requests_no_timestamps_and_falls_back_to_the_offset_table() {
+        let addr = mock_server::start(|request| match RequestCode(request.code) {
+            RequestCode::GET_ALL_SUBSCRIPTIONGROUP_CONFIG => {
+                MockResponse::body(r#"{"subscriptionGroupTable":{"G":{"groupName":"G"}}}"#.into())
+            }
+            RequestCode::GET_ALL_CONSUMER_OFFSET => {
+                MockResponse::body(r#"{"offsetTable":{"T@G":{"0":7}}}"#.into())
+            }
+            RequestCode::GET_TOPIC_STATS_INFO => {
+                let (mut stats, bounds) = (
+                    TopicStatsTable::default(),
+                    TopicOffset { min_offset: 0, max_offset: 10, last_update_timestamp: 0 },
+                );
+                stats.offset_table.insert(position("T", 0, None, &bounds).queue(), bounds);
+                MockResponse::body(stats.encode())
+            }
+            RequestCode::GET_CONSUME_STATS => {
+                assert_eq!(request.field("skipTimestamps"), Some("true"));
+                MockResponse::error(ResponseCode::SYSTEM_ERROR, "cannot read the log")
+            }
+            _ => MockResponse::error(ResponseCode::CONSUMER_NOT_ONLINE, ""),
+        })
+        .await;
+        let client = Connections::default().to(&addr).await.unwrap();
+        assert_eq!(list_at(client).await.unwrap()["G"].lag, 3);
+    }
 
     #[test]
     fn lag_is_counted_from_next_offset() {

@@ -124,6 +124,7 @@ mod tests {
                     queue_id,
                     committed: Some(0),
                     oldest_in_flight: None,
+                    in_flight: 0,
                     min_offset: 0,
                     max_offset,
                 },

@@ -165,6 +165,13 @@ fn fifo_is_set_up_with_the_commands_that_errors_and_warnings_name() {
     assert_eq!(cli.json("topic create plain --queues 2")[0]["type"], "FIFO");
     assert_eq!(cli.run("topic create plain --type sorted").0, 2);
 
+    for (kind, warnings) in [("LITE", 0), ("LITE", 0), ("DELAY", 1)] {
+        let (status, _, stderr) = cli.run(&format!("topic create typed --type {kind}"));
+        assert_eq!((status, stderr.matches("--type LITE").count()), (0, warnings), "{stderr}");
+    }
+    let status = fixture.send_fifo("typed", "1");
+    assert!(status.code == 40014 && status.message.ends_with("use another topic"), "{status:?}");
+
     cli.run_ok("topic create T --queues 1 --type FIFO");
     assert_eq!(fixture.send_fifo("T", "1").code(), Code::Ok);
     fixture.take("G", "T", 1);
@@ -178,6 +185,29 @@ fn fifo_is_set_up_with_the_commands_that_errors_and_warnings_name() {
     until("the warning to be logged", || cli.0.log(&cli.0.broker_member(0)).contains(&warning));
     assert_eq!(cli.json("group create G --orderly true")[0]["settings"]["orderly"], true);
     assert_eq!(warnings(), BTreeSet::new());
+}
+
+#[test]
+fn reset_and_copy_start_from_the_oldest_message_in_flight() {
+    let fixture = Fixture::start();
+    let cli = &fixture.cli;
+    cli.run_ok("topic create T --queues 1");
+    cli.run_ok("produce T --count 20");
+    for message in fixture.take("G", "T", 20).iter().filter(|message| system(message).queue_offset() != 1) {
+        fixture.ack("G", message);
+    }
+    until("the offsets to be stored", || cli.json("group describe G").len() == 2);
+    let plan = |command: &str| {
+        let row = &cli.json(&format!("group {command}"))[0];
+        json!([row["offset"], row["new_offset"], row["again"], row["skipped"]])
+    };
+    assert_eq!(plan("reset G --to 5 --dry-run"), json!([1, 5, 5, 1]));
+    assert_eq!(plan("copy G H"), json!([null, 1, 0, 1]));
+    cli.run_ok("group reset H --to 5");
+    assert_eq!(plan("copy G H --dry-run"), json!([5, 1, 4, 0]));
+    assert_eq!(plan("copy H G"), json!([1, 5, 5, 1]));
+    cli.run_ok("group reset G --to 1");
+    fixture.take("G", "T", 18);
 }
 
 struct Fixture {
@@ -273,6 +303,16 @@ impl Fixture {
         });
         assert_eq!(messages.len(), count);
         messages
+    }
+
+    fn ack(&self, group: &str, message: &Message) {
+        let entry =
+            AckMessageEntry { receipt_handle: system(message).receipt_handle().into(), ..Default::default() };
+        let request =
+            AckMessageRequest { group: name(group), topic: message.topic.clone(), entries: vec![entry] };
+        let response: AckMessageResponse =
+            self.runtime.block_on(self.channel.call("AckMessage", request)).unwrap();
+        assert_eq!(response.status.unwrap().code(), Code::Ok);
     }
 
     /// Requests a retry, as a push consumer does after a failure.

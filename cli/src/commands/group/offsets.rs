@@ -91,7 +91,7 @@ fn print_plan(plan: &Plan, format: Format) -> anyhow::Result<()> {
             change.from.topic.clone(),
             change.from.broker_name.clone(),
             change.from.queue_id.to_string(),
-            change.from.committed.map_or_else(|| "-".to_owned(), |offset| offset.to_string()),
+            change.from.resume_offset().map_or_else(|| "-".to_owned(), |offset| offset.to_string()),
             change.to.to_string(),
             change.replayed().to_string(),
             change.skipped().to_string(),
@@ -107,7 +107,7 @@ fn print_result(group: &str, plan: &Plan, dry_run: bool, format: Format) -> anyh
         Format::Json => plan.moves.iter().try_for_each(|change| {
             output::json(&json!({
                 "group": group, "topic": change.from.topic, "broker": change.from.broker_name, "queue": change.from.queue_id,
-                "offset": change.from.committed, "new_offset": change.to, "again": change.replayed(), "skipped": change.skipped(),
+                "offset": change.from.resume_offset(), "new_offset": change.to, "again": change.replayed(), "skipped": change.skipped(),
                 "dry_run": dry_run,
             }))
         })?,
@@ -147,6 +147,7 @@ mod tests {
                 queue_id: 0,
                 committed: Some(committed),
                 oldest_in_flight: None,
+                in_flight: 0,
                 min_offset: 0,
                 max_offset: 20,
             },

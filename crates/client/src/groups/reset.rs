@@ -91,12 +91,16 @@ pub struct OffsetChange {
 impl OffsetChange {
     /// Returns the number of messages that the group will consume again.
     pub fn replayed(&self) -> i64 {
-        (self.from.next().min(self.from.max_offset) - self.to.max(self.from.min_offset)).max(0)
+        (self.from.next().min(self.from.max_offset) - self.to.max(self.from.min_offset) + self.skipped())
+            .max(0)
     }
 
-    /// Returns the number of messages that the group will skip.
+    /// Returns the number of messages that the group will skip. Brokers report the offset of only the oldest message in
+    /// flight, so for a new offset among several of them, this and [`Self::replayed`] are upper bounds.
     pub fn skipped(&self) -> i64 {
-        (self.to.min(self.from.max_offset) - self.from.next()).max(0)
+        let to = self.to.min(self.from.max_offset);
+        let in_flight = (to - self.from.oldest()).min(self.from.in_flight);
+        (to - self.from.next()).max(in_flight).max(0)
     }
 
     fn on(self, broker: &BrokerGroup) -> OffsetChange {
@@ -321,17 +325,17 @@ async fn plan_copy_on(
         Some(_) => None,
         None => Some(SubscriptionGroupConfig { group_name: to.to_owned(), ..settings }),
     };
-    let mut moves = Vec::new();
+    let mut offsets = BTreeMap::new();
     for source in positions(client, from, &BTreeSet::new()).await? {
         let is_wanted = match topic {
             Some(topic) => topic == source.topic,
             None => !source.topic.starts_with(RETRY_PREFIX),
         };
-        let Some(offset) = source.committed.filter(|_| is_wanted) else { continue };
-        let queue = Queue { topic: &source.topic, id: source.queue_id };
-        let committed = broker::consumer_offset(client, to, queue).await?;
-        moves.push(OffsetChange { from: Position { committed, ..source }, to: offset });
+        offsets.extend(source.resume_offset().filter(|_| is_wanted).map(|offset| (source.queue(), offset)));
     }
+    let topics = offsets.keys().map(|queue| queue.topic.clone()).collect();
+    let change = |from: Position| Some(OffsetChange { to: *offsets.get(&from.queue())?, from });
+    let moves = positions(client, to, &topics).await?.into_iter().filter_map(change).collect();
     Ok(Some(BrokerCopyPlan { moves, missing, is_broadcasting: is_broadcasting(client, to).await? }))
 }
 
@@ -354,6 +358,7 @@ mod tests {
             queue_id: 1,
             committed,
             oldest_in_flight: None,
+            in_flight: 0,
             min_offset: 10,
             max_offset: 30,
         };
@@ -375,6 +380,16 @@ mod tests {
         for (committed, to, expected) in cases {
             let change = moved(committed, to);
             assert_eq!((change.replayed(), change.skipped()), expected, "{committed:?} to {to}");
+        }
+    }
+
+    #[test]
+    fn messages_in_flight_before_the_new_offset_are_skipped() {
+        // Of the offsets below 25, only 12 and 13 are not acknowledged.
+        let from = Position { oldest_in_flight: Some(12), in_flight: 2, ..moved(Some(23), 0).from };
+        for (to, expected) in [(10, (13, 0)), (12, (11, 0)), (13, (11, 1)), (24, (1, 2)), (30, (0, 7))] {
+            let change = OffsetChange { from: from.clone(), to };
+            assert_eq!((change.replayed(), change.skipped()), expected, "to {to}");
         }
     }
 

@@ -53,7 +53,7 @@ pub async fn reset(ctx: &RequestContext) -> Result<Change> {
                     .clone()
                     .and_then(|offsets| offsets.get(&change.from.queue_id).copied().ok_or_else(missing));
                 // The old offset is included, so that the change can be reverted from the audit log.
-                let detail = offset.map(|offset| format!("from {} to {offset}", change.from.next()));
+                let detail = offset.map(|offset| format!("from {} to {offset}", change.from.oldest()));
                 outcomes.push(Outcome::of(&queue_label(change), detail));
             }
         }
@@ -131,7 +131,9 @@ fn preview(title: String, group: &str, plan: &Plan) -> Result<Preview> {
     let row = |change: &OffsetChange| {
         [queue_label(change)]
             .into_iter()
-            .chain([change.from.next(), change.to, change.replayed(), change.skipped()].map(with_separators))
+            .chain(
+                [change.from.oldest(), change.to, change.replayed(), change.skipped()].map(with_separators),
+            )
             .collect()
     };
     Ok(Preview {
