@@ -13,6 +13,8 @@ ip link set lo up
 out=$(mktemp -d -t gantry-grpc-XXXXXX) namesrv=127.0.0.1:9876 endpoint=127.0.0.1:8081
 echo "127.0.0.1 localhost $(hostname)" > "$out/hosts"
 export JAVA_TOOL_OPTIONS=-Djdk.net.hosts.file=$out/hosts ACCEPTANCE_TMP=$out/checks WORK=$out/java
+# The control socket of gantry up is named after a port, which clusters in other network namespaces use too.
+export TMPDIR=$out
 
 stop() {
   [ ! -d "$WORK" ] || "$here/../reference/cluster" down
