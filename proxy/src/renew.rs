@@ -167,9 +167,11 @@ impl Renewal {
             return Some(Action::Release);
         }
         self.arrival = decide_arrival(self.arrival, self.delivered_ms, &client);
+        let has_stream = client.registered_ms > client.disconnected_ms;
         let may_be_lost = match self.connection_end.get() {
             Some(End::TimedOut) => true,
-            Some(End::Failed(at_ms)) if *at_ms <= self.delivered_ms + TRANSIT_MS => true,
+            // Load balancers routinely reset unused connections, so an open telemetry stream is the better evidence.
+            Some(End::Failed(at_ms)) if !has_stream && *at_ms <= self.delivered_ms + TRANSIT_MS => true,
             _ => self.arrival == Arrival::PossiblyLost,
         };
         if may_be_lost || now_ms - self.delivered_ms >= millis(config.renew_max) {

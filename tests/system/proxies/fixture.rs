@@ -28,6 +28,13 @@ pub struct Fixture {
     _resources: (TempDir, Slot),
 }
 
+impl Drop for Fixture {
+    fn drop(&mut self) {
+        // A graceful stop would wait for the test's connections, which cannot close while this thread is blocked.
+        self.proxies.iter().for_each(Server::kill);
+    }
+}
+
 impl Fixture {
     pub fn start() -> Fixture {
         Fixture::start_with(|_| ())

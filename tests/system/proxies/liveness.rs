@@ -4,9 +4,12 @@ use std::time::Duration;
 
 use proxy::grpc::client::{Channel, Requests, Responses};
 use proxy::time::duration;
-use proxy::v2::{ClientType, Code, ReceiveMessageRequest};
+use proxy::v2::{ClientType, Code, HeartbeatRequest, HeartbeatResponse, ReceiveMessageRequest};
 use serde_json::json;
 use testkit::wait::asynchronous::until;
+use tokio::io::copy_bidirectional;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use super::fixture::{Consumer, Fixture, INVISIBLE, Received, receive};
@@ -25,6 +28,21 @@ async fn hold_message(consumer: &Consumer<'_>, channel: &Channel) -> (Received, 
     (receive(channel, request).await.remove(0), stream)
 }
 
+/// Connects to proxy 1 like HAProxy, which reuses connections and resets unused ones. Aborting the task resets this one.
+async fn connect_pooled(fixture: &Fixture, client_id: &str) -> (Channel, JoinHandle<()>) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let addr = listener.local_addr().unwrap().to_string();
+    let mut upstream = TcpStream::connect(fixture.proxies[1].addr()).await.unwrap();
+    upstream.set_zero_linger().unwrap();
+    let relay = tokio::spawn(async move {
+        let _ = copy_bidirectional(&mut listener.accept().await.unwrap().0, &mut upstream).await;
+    });
+    let mut channel = Channel::connect(&addr, client_id).await.unwrap();
+    channel.timeout = Duration::from_secs(70);
+    let _: HeartbeatResponse = channel.call("Heartbeat", HeartbeatRequest::default()).await.unwrap();
+    (channel, relay)
+}
+
 async fn send_heartbeats(consumer: &Consumer<'_>) {
     loop {
         consumer.notify(0, "Heartbeat").await;
@@ -38,7 +56,9 @@ async fn a_slow_handler_keeps_its_message_although_all_other_calls_go_to_another
     fixture.create_group(&json!({"groupName": "Orderly", "consumeMessageOrderly": true}));
     let check = async |group| {
         let (slow, other) = (fixture.consumer(group, group, "T"), fixture.consumer("other", group, "T"));
-        let (message, _stream) = hold_message(&slow, &slow.connect(1).await).await;
+        let (channel, relay) = connect_pooled(&fixture, group).await;
+        let (message, _stream) = hold_message(&slow, &channel).await;
+        relay.abort();
         tokio::select! {
             _ = timeout(INVISIBLE * 4 / 3, send_heartbeats(&slow)) => {}
             again = other.receive(0) => panic!("group {group} got the message again: {again:?}"),
