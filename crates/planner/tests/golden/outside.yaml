@@ -1726,7 +1726,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5307897abd603f79
+    gantry.rs/intent-hash: b14058c87615e196
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: outside
@@ -1807,7 +1807,7 @@ spec:
         severity: warning
     - alert: GantryConsumerLag
       annotations:
-        description: "`gantry group describe GROUP` shows the lag and the consumer of each queue. If no consumer is connected, start the application. If all queues are behind, add consumers. If one is, look for a blocked handler in its consumer. Remove a group that is no longer used with `gantry group delete GROUP`, and silence the alert for a group or topic that is behind on purpose."
+        description: "`gantry group describe GROUP` shows the lag and the consumer of each queue. If no consumer is connected, start the application. If all queues are behind, add consumers. If one is, look for a blocked handler in its consumer. In a gRPC or POP group, also look for a message that keeps failing: it ages while it waits for its retry. Remove a group that is no longer used with `gantry group delete GROUP`, and silence the alert for a group or topic that is behind on purpose."
         runbook: docs/troubleshooting.md#consumerlag
         summary: "{{ $labels.group }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}; see gantry group describe {{ $labels.group }}"
       expr: >-
