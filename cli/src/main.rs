@@ -18,7 +18,7 @@
 use std::process::ExitCode;
 
 use anyhow::Context;
-use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 mod commands;
 mod credentials;
@@ -111,6 +111,12 @@ fn main() -> ExitCode {
 }
 
 fn arguments() -> Result<Arguments, clap::Error> {
+    // A member runs for a long time, and would keep the memory that the definitions of all other commands take.
+    if std::env::args_os().nth(1).is_some_and(|name| name == "member") {
+        let member = commands::member::Arguments::augment_args(clap::Command::new("member"));
+        let command = clap::Command::new("gantry").subcommand(member);
+        return Arguments::from_arg_matches(&command.try_get_matches()?);
+    }
     let command = match kubernetes::is_plugin() {
         true => Arguments::command().bin_name("kubectl gantry"),
         false => Arguments::command(),
