@@ -39,7 +39,10 @@ from_debian() (
   apt=(apt-get -o "Dir::State::lists=$work/lists" -o "Dir::Cache=$work")
   download apt-get || { rm -f ./*.deb; "${apt[@]}" update; download "${apt[@]}"; } || exit
   for archive in ./*.deb; do dpkg-deb --extract "$archive" root || exit; done
-  install -D "$(find root -path "*bin/$2" | head -n 1)" "$files/$2" && find root -name 'lib*.so.*' -exec cp -Pt "$files" {} + || exit
+  program=$(find root -path "*bin/$2" | head -n 1)
+  # The wrapper needs bash and this host's paths, so a program without extra libraries gets none: it may go into an image.
+  [ -n "$(find root -name 'lib*.so.*')" ] || { install "$program" "$1"; exit; }
+  install -D "$program" "$files/$2" && find root -name 'lib*.so.*' -exec cp -Pt "$files" {} + || exit
   printf '#!/usr/bin/env bash\nLD_LIBRARY_PATH=%q exec %q "$@"\n' "$files" "$files/$2" > wrapper && install wrapper "$1/$2"
 )
 

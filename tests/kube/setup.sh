@@ -52,6 +52,8 @@ box() {
   rm -rf "$t"; mkdir -p "$t/bin" "$t/tmp"; chmod 1777 "$t/tmp"
   from_debian "$t/bin" busybox busybox-static || return
   "$t/bin/busybox" --list | while read -r name; do [ "$name" = busybox ] || ln -s busybox "$t/bin/$name"; done
+  # A shell that does not start would otherwise show only as pods that never become ready.
+  unshare --root="$t" /bin/sh -c true || return
   "$here/image" "$t" gantry-kube/box:1 "$cache/box.tar" /bin/sh -c "trap 'exit 0' TERM; while :; do sleep 3600 & wait; done" || return
   rm -rf "$t"
 }
