@@ -70,9 +70,16 @@ final class Extended {
         eq(id, properties.get("__transactionId__"), "transaction id of the message");
     }
 
-    private static Set<Connection> members(Env e, String group, int count) throws Exception {
-        until(60000, count + " members", () -> e.target.admin().examineConsumerConnectionInfo(group).getConnectionSet().size() == count);
-        return e.target.admin().examineConsumerConnectionInfo(group).getConnectionSet();
+    /** Waits for every master, because they learn of a client at different times and the admin API asks any one. */
+    private static Set<Connection> members(Env e, String topic, String group, int count) throws Exception {
+        var admin = e.target.admin();
+        for (var broker : admin.examineTopicRouteInfo(topic).getBrokerDatas()) {
+            until(60000, count + " members at " + broker.getBrokerName(),
+                () -> admin.examineConsumerConnectionInfo(group, broker.selectBrokerAddr()).getConnectionSet().size() == count);
+        }
+        // Without an address, the admin API needs the route of the group's retry topic.
+        until(60000, count + " members", () -> admin.examineConsumerConnectionInfo(group).getConnectionSet().size() == count);
+        return admin.examineConsumerConnectionInfo(group).getConnectionSet();
     }
 
     /** Administration sees gRPC clients; a consumer that pulls in the same group leaves no queue to them. */
@@ -82,13 +89,14 @@ final class Extended {
         e.producer(topic);
         var first = e.simple(group, Map.of(topic, new FilterExpression("A")), Env.POLL);
         e.simple(group, Map.of(topic, new FilterExpression("A")), Env.POLL);
-        eq("JAVA", members(e, group, 2).iterator().next().getLanguage().name(), "language");
+        eq("JAVA", members(e, topic, group, 2).iterator().next().getLanguage().name(), "language");
         var admin = e.target.admin();
         eq("A", admin.examineConsumerConnectionInfo(group).getSubscriptionTable().get(topic).getSubString(), "filter");
         eq(Set.of(group), admin.queryTopicConsumeByWho(topic).getGroupList(), "groups of the topic");
-        eq(1, admin.examineProducerConnectionInfo(topic, topic).getConnectionSet().size(), "producers");
+        // The producer may use another proxy than the consumers, and each proxy registers its clients on its own schedule.
+        until(60000, "1 producer", () -> admin.examineProducerConnectionInfo(topic, topic).getConnectionSet().size() == 1);
         first.close();
-        members(e, group, 1);
+        members(e, topic, group, 1);
 
         DefaultLitePullConsumer pulling = new DefaultLitePullConsumer(group);
         pulling.setNamesrvAddr(e.target.namesrv);
@@ -97,7 +105,7 @@ final class Extended {
         e.closing(pulling::shutdown);
         int queues = pulling.fetchMessageQueues(topic).size();
         until(60000, "all queues at the pulling consumer", () -> pulling.assignment().size() == queues);
-        members(e, group, 2);
+        members(e, topic, group, 2);
     }
 
     private static void asked(Env e) throws Exception {
@@ -107,7 +115,7 @@ final class Extended {
         e.push(group, topic, sink);
         e.producer(topic).send(message(topic, "twice").setKeys("k").build());
         sink.await(1, 60000);
-        String id = members(e, group, 1).iterator().next().getClientId();
+        String id = members(e, topic, group, 1).iterator().next().getClientId();
         var admin = e.target.admin();
         var info = admin.getConsumerRunningInfo(group, id, true);
         eq(topic, info.getSubscriptionSet().first().getTopic(), "subscription");
