@@ -4,6 +4,7 @@ usage: liveness.py INVISIBLE_SECONDS IDLE_SECONDS NAME:PORT:TLS_PORT...
 The times are the proxies' defaultInvisibleTimeMills and connectionIdleTimeoutMillis. `check liveness` runs this program.
 """
 
+import asyncio
 import multiprocessing
 import os
 import queue
@@ -14,6 +15,7 @@ import traceback
 from concurrent.futures import ThreadPoolExecutor
 
 import rocketmq
+from rocketmq.v5.client.connection import RpcClient
 
 INVISIBLE, IDLE = map(int, sys.argv[1:3])
 # For what must happen. It is shorter than the five minutes after which the SDK replaces a closed telemetry stream.
@@ -58,6 +60,8 @@ def configuration(port):
 
 
 def started(client):
+    # If the route arrives early, the SDK opens its telemetry stream on this thread; see docs/client-limits.md.
+    asyncio.set_event_loop(RpcClient.get_channel_io_loop())
     client.startup()
     return client
 
