@@ -148,3 +148,31 @@ impl Reader {
         history.points(&series)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+    use std::pin::pin;
+
+    use futures::FutureExt;
+    use futures::future::join_all;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn slow_queries_of_one_user_leave_a_permit_to_another() {
+        let routes = Routes::new(Connections::new(client::ClientOptions::default()), "127.0.0.1:1");
+        let console = Reader::new(routes, |_| Box::pin(async { None }), false);
+        let [ann, bob] = ["ann", "bob"].map(|user| console.signed_by(Credentials::new(user, "password")));
+        let started = Cell::new(0);
+        let slow = || async {
+            started.set(started.get() + 1);
+            std::future::pending::<Result<()>>().await
+        };
+        let queries = ["a", "b", "c", "d", "e"].map(|name| ann.cached("slow", name, LIST_TTL, slow()));
+        let mut queries = pin!(join_all(queries));
+        assert!(queries.as_mut().now_or_never().is_none());
+        assert_eq!(started.get(), MAX_QUERIES_PER_USER);
+        assert!(bob.cached("fast", "", LIST_TTL, async { Ok(()) }).now_or_never().is_some());
+    }
+}

@@ -237,9 +237,12 @@ impl Exchange<'_> {
 
     async fn log_in(&self, form: &Fields) -> Response {
         let Console { options, attempts, .. } = &**self.console;
+        // With a single password, a name in the form must not give more guesses.
+        let claimed = form.get("user").filter(|_| matches!(options.login, Login::Users)).unwrap_or_default();
         // Logins by secret link (`Login::Key`) are not rate-limited: a key cannot be guessed, and a limit would let any
         // web page lock the user out.
-        if !matches!(options.login, Login::Key(_)) && !attempts.borrow_mut().admit(self.from, Instant::now())
+        if !matches!(options.login, Login::Key(_))
+            && !attempts.borrow_mut().admit(self.from, claimed, Instant::now())
         {
             let problem =
                 Problem::new(StatusCode::TOO_MANY_REQUESTS, "too many failed logins; wait a minute");
@@ -252,7 +255,7 @@ impl Exchange<'_> {
             Ok(user) => user,
             Err(problem) => return self.login_page(form, Some(problem)),
         };
-        attempts.borrow_mut().succeeded(self.from);
+        attempts.borrow_mut().succeeded(self.from, claimed);
         let (_, cookie) = self.open_session(user);
         let scheme = self.header("origin").or(self.header("x-forwarded-proto")).unwrap_or_default();
         let secure = if scheme.starts_with("https") { "; Secure" } else { "" };

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
+use std::hash::BuildHasher;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
@@ -11,10 +12,11 @@ use remoting::shares::Shares;
 const MAX_AGE: Duration = Duration::from_secs(8 * 3_600);
 const MAX_IDLE: Duration = Duration::from_secs(30 * 60);
 const MAX_SESSIONS: usize = 256;
-/// Maximum number of failed logins per address within [`ATTEMPT_WINDOW`].
+/// Maximum number of failed logins per address and user within [`ATTEMPT_WINDOW`].
 const MAX_ATTEMPTS: u32 = 10;
+const MAX_ATTEMPTS_PER_ADDRESS: u32 = 100;
 const ATTEMPT_WINDOW: Duration = Duration::from_secs(60);
-const MAX_ADDRESSES: usize = 4_096;
+const MAX_TRACKED: usize = 4_096;
 
 /// Returns 144 random bits, encoded to be safe in URLs and cookies.
 pub fn random_token() -> String {
@@ -78,30 +80,46 @@ impl<T: Clone> Sessions<T> {
     }
 }
 
-/// Failed and in-progress login attempts, by address.
+/// Failed and in-progress login attempts. Behind an ingress all viewers have one address, so each user name has its own
+/// limit, and the address a higher one.
 #[derive(Default)]
-pub struct Attempts(HashMap<IpAddr, (Instant, u32)>);
+pub struct Attempts(HashMap<Key, (Instant, u32)>);
+
+/// An address, alone or with the hash of a user name. The name itself can be as long as a form.
+type Key = (IpAddr, Option<u64>);
 
 impl Attempts {
     /// Counts an attempt and returns whether it is allowed. Counting before verification stops concurrent attempts from
     /// exceeding the limit.
-    pub fn admit(&mut self, from: IpAddr, now: Instant) -> bool {
+    pub fn admit(&mut self, from: IpAddr, user: &str, now: Instant) -> bool {
         self.0.retain(|_, (first, _)| now - *first < ATTEMPT_WINDOW);
-        // Refusing new addresses instead would let a caller with many addresses lock everyone out.
-        if self.0.len() >= MAX_ADDRESSES
-            && !self.0.contains_key(&from)
+        let [address, name] = self.keys(from, user);
+        // The address comes first, so that it cannot fill the table with names.
+        self.count(address, now) <= MAX_ATTEMPTS_PER_ADDRESS && self.count(name, now) <= MAX_ATTEMPTS
+    }
+
+    /// Uncounts only this attempt, so that a valid login does not allow more guesses for another account.
+    pub fn succeeded(&mut self, from: IpAddr, user: &str) {
+        for key in self.keys(from, user) {
+            self.0.entry(key).and_modify(|(_, count)| *count = count.saturating_sub(1));
+        }
+    }
+
+    fn keys(&self, from: IpAddr, user: &str) -> [Key; 2] {
+        [(from, None), (from, Some(self.0.hasher().hash_one(user)))]
+    }
+
+    fn count(&mut self, key: Key, now: Instant) -> u32 {
+        // Rejecting new addresses instead would let a caller with many addresses lock everyone out.
+        if self.0.len() >= MAX_TRACKED
+            && !self.0.contains_key(&key)
             && let Some((&fewest, _)) = self.0.iter().min_by_key(|(_, (first, count))| (*count, *first))
         {
             self.0.remove(&fewest);
         }
-        let (_, count) = self.0.entry(from).or_insert((now, 0));
+        let (_, count) = self.0.entry(key).or_insert((now, 0));
         *count += 1;
-        *count <= MAX_ATTEMPTS
-    }
-
-    /// Uncounts only this attempt, so that a valid login does not allow more guesses for another account.
-    pub fn succeeded(&mut self, from: IpAddr) {
-        self.0.entry(from).and_modify(|(_, count)| *count = count.saturating_sub(1));
+        *count
     }
 }
 
@@ -122,16 +140,18 @@ mod tests {
     }
 
     #[test]
-    fn guesses_are_limited_per_address_whatever_succeeds_between_them() {
+    fn guesses_are_limited_per_name_and_address_whatever_succeeds_between_them() {
         let (mut attempts, now, from) = (Attempts::default(), Instant::now(), IpAddr::from([127, 0, 0, 1]));
         for _ in 0..MAX_ATTEMPTS {
-            assert!(attempts.admit(from, now));
-            attempts.succeeded(from);
-            assert!(attempts.admit(from, now));
+            assert!(attempts.admit(from, "ann", now));
+            attempts.succeeded(from, "ann");
+            assert!(attempts.admit(from, "ann", now));
         }
-        assert!(!attempts.admit(from, now));
-        assert!(attempts.admit([127, 0, 0, 2].into(), now));
-        assert!(attempts.admit(from, now + ATTEMPT_WINDOW));
+        assert!(!attempts.admit(from, "ann", now));
+        let other_names = (0..1000).filter(|name| attempts.admit(from, &name.to_string(), now)).count();
+        assert_eq!(other_names as u32, MAX_ATTEMPTS_PER_ADDRESS - MAX_ATTEMPTS - 1);
+        assert!(attempts.admit([127, 0, 0, 2].into(), "ann", now));
+        assert!(attempts.admit(from, "ann", now + ATTEMPT_WINDOW));
     }
 
     #[test]
@@ -145,9 +165,10 @@ mod tests {
     #[test]
     fn guesses_from_many_addresses_do_not_lock_out_another() {
         let (now, address) = (Instant::now(), |number: usize| IpAddr::from((number as u32).to_be_bytes()));
-        let mut attempts = Attempts((0..MAX_ADDRESSES).map(|number| (address(number), (now, 1))).collect());
-        attempts.0.insert(address(0), (now, MAX_ATTEMPTS));
-        assert!(attempts.admit(address(MAX_ADDRESSES), now) && !attempts.admit(address(0), now));
-        assert_eq!(attempts.0.len(), MAX_ADDRESSES);
+        let mut attempts =
+            Attempts((0..MAX_TRACKED).map(|number| ((address(number), None), (now, 1))).collect());
+        attempts.0.insert((address(0), None), (now, MAX_ATTEMPTS_PER_ADDRESS));
+        assert!(attempts.admit(address(MAX_TRACKED), "", now) && !attempts.admit(address(0), "", now));
+        assert_eq!(attempts.0.len(), MAX_TRACKED);
     }
 }

@@ -91,6 +91,14 @@ fn a_header_from_the_proxy_logs_in_with_that_users_permissions() {
             let user = UserInfo { username: name.to_owned(), password, user_type, ..UserInfo::default() };
             users::create_user(&master, &user, DEADLINE).await.unwrap();
         }
+        // Behind an ingress, all viewers have the same address.
+        let log_in = async |form: &str| by_default.send(1, "POST /login", "", form).await.0;
+        for _ in 0..10 {
+            assert_eq!(log_in("user=bob&password=guess").await, 401);
+        }
+        assert_eq!(log_in("user=+bob&password=guess").await, 429);
+        assert_eq!(log_in("user=ann@example.com&password=secret+of+ann@example.com").await, 303);
+
         let (ann, bob) = (named("ann@example.com"), named("bob"));
         assert_eq!(by_default.send(PROXY, "GET /topics", &ann, "").await.0, 401);
         for (host, headers, status) in [
