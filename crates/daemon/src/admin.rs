@@ -7,10 +7,10 @@
 
 use std::hint::black_box;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use axum::Router;
 use axum::body::Bytes;
@@ -19,9 +19,12 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post, put};
+use parking_lot::Mutex;
+use remoting::LogRateLimiter;
 use tls::{Port, Tls};
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
+use tracing::info;
 
 use crate::access::{Audit, Values};
 use crate::http::{CONNECTION_TIMEOUT, Connection, serve_bounded};
@@ -117,7 +120,10 @@ fn routes(process: Arc<dyn AdminApi>, paths: &'static str) -> Router {
 fn with_limit_and_auth(routes: Router, token: Option<PathBuf>) -> Router {
     let routes = routes.layer(DefaultBodyLimit::max(MAX_CONFIG_SIZE));
     match token {
-        Some(token) => routes.layer(middleware::from_fn_with_state(Arc::new(token), check_token)),
+        Some(token) => routes.layer(middleware::from_fn_with_state(
+            Arc::new(Guard { token, rejections: Mutex::default() }),
+            check_token,
+        )),
         None => routes,
     }
 }
@@ -202,15 +208,39 @@ async fn call_blocking(call: impl FnOnce() -> Result<String, String> + Send + 's
     }
 }
 
-async fn check_token(State(token): State<Arc<PathBuf>>, request: Request, next: Next) -> Response {
-    match is_allowed(&token, request.headers()).await {
+/// The state of the token check.
+struct Guard {
+    token: PathBuf,
+    /// With the address of the latest one.
+    rejections: Mutex<(LogRateLimiter, Option<IpAddr>)>,
+}
+
+impl Guard {
+    /// Logs rejections at most once a minute. Accepted requests call this too, which reports the end of a burst.
+    fn audit(&self, rejected: Option<IpAddr>) {
+        let (limiter, latest) = &mut *self.rejections.lock();
+        *latest = rejected.or(*latest);
+        if let Some((times, from)) = limiter.record(rejected.is_some().into(), Instant::now()).zip(*latest) {
+            info!(target: "audit", %from, times, "refused: wrong or missing admin token");
+        }
+    }
+}
+
+async fn check_token(
+    State(guard): State<Arc<Guard>>,
+    ConnectInfo(Connection { peer, permit }): ConnectInfo<Connection>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let token = &guard.token;
+    match is_allowed(token, request.headers()).await {
         Ok(true) => {
-            if let Some(ConnectInfo(Connection { permit, .. })) = request.extensions().get() {
-                permit.set_user("admin token");
-            }
+            guard.audit(None);
+            permit.set_user("admin token");
             next.run(request).await
         }
         Ok(false) => {
+            guard.audit(Some(peer.ip().to_canonical()));
             let reason = "no `Authorization: Bearer TOKEN` with the token of adminTokenFile";
             let scheme = [(header::WWW_AUTHENTICATE, "Bearer")];
             (scheme, text_response(StatusCode::UNAUTHORIZED, reason)).into_response()

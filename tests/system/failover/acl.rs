@@ -134,6 +134,9 @@ fn unauthorized_requests_are_rejected_at_every_port_and_change_nothing() {
         http::admin(fixture.group.quorum.servers[0].health() + 1, "wrong", "GET /admin/v1/status", "")
             .is_err()
     );
+    until("the wrong token to be audited", || {
+        fixture.group.quorum.servers[0].log().contains("audit: refused: wrong or missing admin token")
+    });
 
     // The inner user has never authenticated from this address.
     until("the replication port to reject an unknown peer", || {
