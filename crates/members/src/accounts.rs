@@ -4,8 +4,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::{Client, RequestError, users};
+use planner::documents::QuotaSupport;
 use protocol::bodies::acl::{AclInfo, UserInfo, subject};
 use protocol::codes::ResponseCode;
+
+use crate::quotas::Settings;
 
 /// A broker responds to a change only after it is flushed and replicated.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -45,6 +48,19 @@ pub(crate) async fn read(master: &Client) -> Result<Vec<Account>, RequestError> 
     Ok(users.into_iter().filter(|user| user.password.is_some()).map(account).collect())
 }
 
+/// Removes the quotas if the target's version discards them, as during a rollback. The copy would otherwise never be
+/// complete.
+pub(crate) async fn drop_unsupported_quotas(
+    mut accounts: Vec<&mut Account>,
+    target: &Client,
+) -> Result<(), RequestError> {
+    accounts.retain(|account| account.user.quotas.is_some());
+    if !accounts.is_empty() && Settings::read(target).await?.support == QuotaSupport::Unsupported {
+        accounts.iter_mut().for_each(|account| account.user.quotas = None);
+    }
+    Ok(())
+}
+
 /// Returns the wanted accounts that are missing or different on the target. If a name occurs twice, the first account
 /// wins.
 pub(crate) fn missing<'a>(wanted: impl Iterator<Item = &'a Account>, existing: &[Account]) -> Vec<Account> {
@@ -58,4 +74,42 @@ pub(crate) fn missing<'a>(wanted: impl Iterator<Item = &'a Account>, existing: &
         }
     }
     missing.into_values().cloned().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use protocol::bodies::acl::Quotas;
+    use remoting::handler::HandlerService;
+    use remoting::{Handler, Limits, Peer, Reply, Request};
+
+    use super::*;
+
+    /// A broker that responds with these settings.
+    struct Broker(&'static str);
+
+    impl Handler for Broker {
+        fn handle(&self, _: &Peer, _: &Request<'_>, reply: &mut Reply) {
+            reply.body = self.0.into();
+        }
+    }
+
+    #[tokio::test]
+    async fn a_user_without_its_quotas_is_complete_only_on_a_broker_that_discards_them() {
+        for (settings, expected) in [("aclMode=enforce", 0), ("aclMode=enforce\nquotaMode=enforce", 1)] {
+            let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let (address, (_stop, stopped)) =
+                (listener.local_addr().unwrap(), tokio::sync::watch::channel(false));
+            let service = Arc::new(HandlerService(Arc::new(Broker(settings))));
+            tokio::spawn(remoting::serve(listener, service, Limits::default(), Arc::default(), stopped));
+            let target = Client::connect(&address.to_string(), Default::default()).await.unwrap();
+
+            let copied = Account { user: UserInfo::default(), acl: AclInfo::default() };
+            let mut wanted = copied.clone();
+            wanted.user.quotas = Some(Quotas { connections: Some(1), ..Quotas::default() });
+            drop_unsupported_quotas(vec![&mut wanted], &target).await.unwrap();
+            assert_eq!(missing([&wanted].into_iter(), &[copied]).len(), expected, "{settings}");
+        }
+    }
 }

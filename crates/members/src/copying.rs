@@ -74,15 +74,15 @@ pub(crate) async fn missing(
     connections: &Connections,
     copying: &MetadataCopy,
 ) -> Result<Missing, QueryError> {
-    let from = read_sources(connections, copying).await?;
     let to = open(connections, &copying.to).await?;
+    let from = read_sources(connections, copying, &to).await?;
     Ok(compare(&from, &read_inherited(&to, copying).await?))
 }
 
 /// Creates the missing entries, verifies them by reading back, and returns their number.
 pub(crate) async fn copy(connections: &Connections, copying: &MetadataCopy) -> Result<u32, CopyError> {
-    let from = read_sources(connections, copying).await?;
     let to = open(connections, &copying.to).await?;
+    let from = read_sources(connections, copying, &to).await?;
     let wanted = compare(&from, &read_inherited(&to, copying).await?);
     wanted.create_on(&to).await?;
     let left = compare(&from, &read_inherited(&to, copying).await?);
@@ -123,12 +123,20 @@ async fn read_all(connections: &Connections, masters: &[Master]) -> Result<Vec<B
     try_join_limited(clients.iter().map(read)).await
 }
 
+/// Reads the metadata of the sources, without what the version of the target `to` cannot store.
 async fn read_sources(
     connections: &Connections,
     copying: &MetadataCopy,
+    to: &Client,
 ) -> Result<Vec<BrokerMetadata>, QueryError> {
     let clients = open_all(connections, &copying.from).await?;
-    try_join_limited(clients.iter().map(|client| read_inherited(client, copying))).await
+    let mut from = try_join_limited(clients.iter().map(|client| read_inherited(client, copying))).await?;
+    accounts::drop_unsupported_quotas(
+        from.iter_mut().flat_map(|metadata| &mut metadata.accounts).collect(),
+        to,
+    )
+    .await?;
+    Ok(from)
 }
 
 /// Reads the metadata that a joining (newly added) broker group inherits.
