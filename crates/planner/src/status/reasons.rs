@@ -679,10 +679,10 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "TableNearLimit",
-        "A broker has at least 80 % of the topics, consumer groups or consumer offsets that it allows. At the limit it rejects \
-         new ones; existing ones keep working.",
+        "A broker has at least 80 % of the topics, queues, consumer groups, consumer offsets or bytes of attributes that it \
+         allows. At the limit it rejects new ones; existing ones keep working.",
         "Delete unused topics and groups, or raise the setting that the message names in `brokers.config`: `maxTopics`, \
-         `maxConsumerGroups` or `maxConsumerOffsets`.",
+         `maxTotalQueues`, `maxConsumerGroups`, `maxConsumerOffsets` or `maxAttributeBytes`.",
     ),
     entry(
         "TimedOut",
