@@ -12,6 +12,7 @@ config_struct! {
         pub waiting_per_topic: usize = key::popPollingSize,
         pub waiting: usize = key::maxPopPollingSize,
         pub retry_topic_v2: bool = key::enableRetryTopicV2,
+        pub keeps_retry_topic_v1: bool = key::keepRetryTopicV1,
         pub default_mode: MessageRequestMode =
             key::defaultMessageRequestMode.variants(&[MessageRequestMode::Pull, MessageRequestMode::Pop]),
     }

@@ -68,11 +68,12 @@ pub fn round(context: &PopContext<'_>, pop_state: &PopState, now_ms: i64) -> boo
     has_more
 }
 
-/// Returns the topic in which new retries of a group that pops `topic` are stored. With access control, its name must
-/// identify the group. Without, Java's default name is kept, which Apache's proxies before 5.2 need.
+/// Returns the topic in which new retries of a group that pops `topic` are stored. With access control, its name
+/// identifies the group by default. Otherwise Java's default name is kept, which Apache's proxies before 5.2 need.
 pub fn retry_topic(context: &PopContext<'_>, topic: &str, group: &str) -> String {
     let [v1, v2] = Source::RETRIES.map(|source| source.topic(topic, group));
-    let is_v2 = context.config.pop.retry_topic_v2 || context.access.authorizer.is_on();
+    let config = &context.config.pop;
+    let is_v2 = config.retry_topic_v2 || (context.access.authorizer.is_on() && !config.keeps_retry_topic_v1);
     if is_v2 || is_for_pulls(context, &v1) { v2 } else { v1 }
 }
 

@@ -38,8 +38,13 @@ struct Fixture {
 
 impl Fixture {
     async fn start() -> Fixture {
+        Fixture::with_settings(&[]).await
+    }
+
+    async fn with_settings(settings: &[(&str, &str)]) -> Fixture {
         let dir = tempfile::tempdir().unwrap();
-        let server = Unflushed::start(dir.path(), &[("flushDiskType", "ASYNC_FLUSH")]).await;
+        let server =
+            Unflushed::start(dir.path(), &[&[("flushDiskType", "ASYNC_FLUSH")], settings].concat()).await;
         let authorizer = &server.broker.access.authorizer;
         let [inner_users, super_users] = ["inner", "root"].map(|name| vec![Credentials::new(name, "pw")]);
         authorizer.set_policy(&Policy { mode: Mode::Enforce, inner_users, super_users, ..Policy::default() });
@@ -173,6 +178,18 @@ async fn new_pop_retries_are_stored_under_a_name_with_one_owner() {
     assert_eq!(f.call("owner", Code::ACK_MESSAGE, &ack, "").await.code, OK);
     f.expire_pops();
     assert_eq!(bodies(f.pop("owner", "bills", "pay_eu").await), NOTHING);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pop_retries_that_keep_the_ambiguous_name_reach_only_their_group() {
+    let f = Fixture::with_settings(&[("keepRetryTopicV1", "true")]).await;
+    f.store("bills", "bill", "");
+    f.pop("owner", "bills", "pay_eu").await;
+    f.expire_pops();
+    assert_eq!(bodies(f.pull("root", SHARED, "G").await), ["bill"]);
+    assert_eq!(bodies(f.pull("other", SHARED, "pay_eu_bills").await), NOTHING);
+    assert_eq!(bodies(f.pop("other", "eu_bills", "pay").await), NOTHING);
+    assert_eq!(bodies(f.pop("owner", "bills", "pay_eu").await), ["bill"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

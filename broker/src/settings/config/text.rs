@@ -39,7 +39,7 @@ mod tests {
         let given = "accessMessageInMemoryMaxRatio=41 adminPort=7 adminTokenFile=/t brokerPermission=4 expectedStoreId=s \
             controllerAddr=c:1;d:2 enableControllerMode=true haAddress=h:2 memberAddress=h:3 \
             listeners=internal=h:1 podIP=::2 autoCreateSubscriptionGroup=false autoCreateTopicEnable=false \
-            defaultMessageRequestMode=POP enableRetryTopicV2=true maxPopInflightMessages=9 maxPopPollingSize=8 \
+            defaultMessageRequestMode=POP enableRetryTopicV2=true keepRetryTopicV1=true maxPopInflightMessages=9 maxPopPollingSize=8 \
             aclMode=report aclDefaultPolicy=allow aclFile=/a innerUserFile=/i superUserFile=/s \
             popInflightMessageThreshold=7 popPollingSize=6 \
             bindAddress=::1 brokerClusterName=c brokerIP1=::1 brokerId=3 brokerName=n brokerRole=SLAVE \

@@ -131,8 +131,10 @@ table! {
     popPollingSize: Number(1..=1_000_000) = 1024, Restart;
     /// Maximum number of suspended POP requests on the broker.
     maxPopPollingSize: Number(1..=10_000_000) = 100_000, Restart;
-    /// Whether POP retries go to `%RETRY%group+topic` instead of `%RETRY%group_topic`, as they always do with access control. Both are read.
+    /// Whether POP retries go to `%RETRY%group+topic` instead of `%RETRY%group_topic`, as they do by default with access control. Both are read.
     enableRetryTopicV2: Flag = false, Restart;
+    /// Whether POP retries go to `%RETRY%group_topic` even with access control, for Apache's proxies before 5.2. `enableRetryTopicV2` overrides it.
+    keepRetryTopicV1: Flag = false, Restart;
     /// The mode of consumers that query the broker for their queues and have no mode configured.
     defaultMessageRequestMode: Choice(&["PULL", "POP"]) = "PULL", Restart;
 
