@@ -110,6 +110,15 @@ pub trait Session: Send {
         true
     }
 
+    /// Returns whether the remaining frames of a read must wait. Called after every frame, and after every event
+    /// while they wait. Shutdown ignores it.
+    fn holds_frames(&self) -> bool {
+        false
+    }
+
+    /// Called before frames that were held back are handled, with the time of their read. [`Session::on_read_end`] follows.
+    fn on_resume(&mut self, _read_at: std::time::Instant) {}
+
     /// Called when the server starts to shut down. No further requests are served, and suspended requests should be
     /// completed immediately.
     fn on_stop(&mut self, _out: &mut Vec<u8>) {}
@@ -211,6 +220,7 @@ pub(crate) async fn run(
         shutdown,
         stopping: None,
         going_away: None,
+        held_since: None,
         peer_closed: false,
         open,
         flags: 0,
@@ -232,6 +242,7 @@ fn go_away(request: &FrameView<'_>, out: &mut Vec<u8>) {
 
 enum Event {
     Readable,
+    Resume,
     Other,
     Timer,
     Stop,
@@ -250,6 +261,8 @@ struct Connection {
     stopping: Option<Instant>,
     /// Until when requests get a `GO_AWAY` response.
     going_away: Option<Instant>,
+    /// When the frames that the session holds back were read.
+    held_since: Option<Instant>,
     /// The peer has closed and receives no more responses. Frames that it already sent are still handled, because a
     /// stopping consumer commits its offsets and closes without waiting.
     peer_closed: bool,
@@ -279,7 +292,7 @@ impl Connection {
                     has_read = self.input.read(&mut self.stream)?;
                     if has_read {
                         last_activity = Instant::now();
-                        self.handle_frames(session).await?;
+                        self.handle_frames(session, last_activity, false).await?;
                         reads += 1;
                     } else {
                         reads = 0;
@@ -293,6 +306,10 @@ impl Connection {
                         }
                     }
                 }
+                Event::Resume => {
+                    last_activity = Instant::now();
+                    self.resume(session).await?;
+                }
                 Event::Other => {}
                 Event::Timer => {
                     self.check_timeouts(last_activity, timer.as_mut())?;
@@ -303,6 +320,8 @@ impl Connection {
             if let Some(deadline) = self.stopping {
                 let now = Instant::now();
                 if !std::mem::replace(&mut stop_notified, true) {
+                    // Otherwise the clients of held requests would wait for their timeout, or never notice.
+                    self.resume(session).await?;
                     session.0.on_stop(&mut self.out);
                     let is_in_use = now < last_activity + GO_AWAY;
                     self.going_away = (is_in_use && session.0.follows_go_away()).then_some(now + GO_AWAY);
@@ -341,9 +360,13 @@ impl Connection {
         timer: Pin<&mut Sleep>,
     ) -> Result<Event, CloseReason> {
         let stopping = self.stopping.is_some();
-        let may_read = (!stopping || self.going_away.is_some()) && session.may_read();
+        let is_holding = self.held_since.is_some();
+        if is_holding && !session.holds_frames() {
+            return Ok(Event::Resume);
+        }
+        let may_read = !is_holding && (!stopping || self.going_away.is_some()) && session.may_read();
         if !may_read {
-            // A throttled connection pauses for seconds, so its incomplete frame must count against the budget.
+            // A throttled connection pauses for seconds, so its frames must count against the budget.
             self.input.shrink()?;
         }
         Ok(tokio::select! {
@@ -357,9 +380,23 @@ impl Connection {
         })
     }
 
-    async fn handle_frames(&mut self, session: &mut CloseGuard<impl Session>) -> Result<(), CloseReason> {
+    /// Handles the frames that were held back, if any.
+    async fn resume(&mut self, session: &mut CloseGuard<impl Session>) -> Result<(), CloseReason> {
+        let Some(read_at) = self.held_since.take() else { return Ok(()) };
+        self.handle_frames(session, read_at, true).await
+    }
+
+    async fn handle_frames(
+        &mut self,
+        session: &mut CloseGuard<impl Session>,
+        read_at: Instant,
+        were_held: bool,
+    ) -> Result<(), CloseReason> {
         let limit = self.shared.limits.max_unanswered_bytes.min(BYTES_BEFORE_YIELD);
         loop {
+            if were_held {
+                session.0.on_resume(read_at.into_std());
+            }
             let mut is_rejected = false;
             let (used, more) = self.input.each_frame(|frame| {
                 if self.open.inspects_frames() && !self.open.admit(&session.0, &frame) {
@@ -372,13 +409,18 @@ impl Connection {
                 } else {
                     session.0.on_frame(frame, &mut self.out);
                 }
-                self.out.len() < limit
+                self.out.len() < limit && !session.0.holds_frames()
             })?;
             session.0.on_read_end(&mut self.out);
-            self.input.consume(used);
             if is_rejected {
                 return Err(CloseReason::TooManyConnections);
             }
+            if more && session.0.holds_frames() && self.stopping.is_none() {
+                self.input.hold(used);
+                self.held_since = Some(read_at);
+                return Ok(());
+            }
+            self.input.consume(used);
             if !more {
                 return Ok(());
             }

@@ -17,6 +17,8 @@ use crate::server::Shared;
 /// Bytes that were read from a connection and not handled yet.
 pub(crate) struct ReadBuffer {
     buffer: Vec<u8>,
+    /// Where the frames that are held back begin. It is 0 before every read.
+    start: usize,
     filled: usize,
     /// The buffer's share of the memory budget. `None` while it is a pooled read buffer in use.
     reserved: Option<Reservation>,
@@ -32,6 +34,7 @@ impl ReadBuffer {
     pub fn new(shared: Arc<Shared>, mailbox: Arc<Mailbox>) -> ReadBuffer {
         ReadBuffer {
             buffer: Vec::new(),
+            start: 0,
             filled: 0,
             reserved: None,
             wanted: 0,
@@ -82,13 +85,14 @@ impl ReadBuffer {
         Ok(())
     }
 
-    /// Shrinks the buffer to the incomplete frame, if any. Called when reading pauses.
+    /// Shrinks the buffer to the bytes that are not handled yet. Called when reading pauses.
     pub fn shrink(&mut self) -> Result<(), CloseReason> {
         if self.filled == 0 {
             self.replace(Vec::new());
-        } else if self.filled <= self.buffer.len() / 2 {
-            let partial = self.buffer[..self.filled].to_vec();
-            self.replace(partial);
+        } else if self.filled - self.start <= self.buffer.len() / 2 {
+            let rest = self.buffer[self.start..self.filled].to_vec();
+            (self.start, self.filled) = (0, rest.len());
+            self.replace(rest);
             self.reserve(self.filled)?;
         } else if self.reserved.is_none() {
             self.reserve(self.buffer.len())?;
@@ -110,13 +114,13 @@ impl ReadBuffer {
         self.reserved = None;
     }
 
-    /// Calls `each` for every complete frame until it returns false. Returns the number of bytes consumed and whether
+    /// Calls `each` for every complete frame until it returns false. Returns the end of the handled frames and whether
     /// more complete frames may follow.
     pub fn each_frame(
         &mut self,
         mut each: impl FnMut(FrameView<'_>) -> bool,
     ) -> Result<(usize, bool), MalformedFrame> {
-        let mut at = 0;
+        let mut at = self.start;
         loop {
             match frame::decode(&self.buffer[at..self.filled]) {
                 Decoded::Frame(frame, used) => {
@@ -134,11 +138,17 @@ impl ReadBuffer {
         }
     }
 
+    /// Skips the handled frames without moving the others, because a throttled connection may handle one at a time. The
+    /// frame timeout stops, since it is not the peer that delays them.
+    pub fn hold(&mut self, used: usize) {
+        (self.start, self.frame_started) = (used, None);
+    }
+
     /// Discards the bytes of handled frames.
     pub fn consume(&mut self, used: usize) {
         if used > 0 {
             self.buffer.copy_within(used..self.filled, 0);
-            self.filled -= used;
+            (self.start, self.filled) = (0, self.filled - used);
             self.frame_started = None;
         }
         if self.filled == 0 {

@@ -39,6 +39,31 @@ async fn frames_of_one_read_get_their_responses_in_one_write() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn held_frames_are_handled_in_order_after_each_pause_and_at_shutdown() {
+    // The small buffer stays more than half full, and the large one is replaced at the first pause.
+    for read_buffer in [4096, 256 << 10] {
+        let server = Server::start(Limits { read_buffer, ..Limits::default() }).await;
+        let mut wire = server.connect().await;
+        let step = |i: i32| [request(ECHO, i, &[i as u8; 300]), oneway(THROTTLE, 0)].concat();
+        wire.write(&(0..20).flat_map(step).collect::<Vec<_>>()).await;
+        for i in 0..20 {
+            assert_eq!(wire.read_response().await, Some((i, vec![i as u8; 300])));
+            if i < 17 {
+                let frames = 2 * (i as usize + 1);
+                until("the pause", || server.observed.frames.load(SeqCst) >= frames).await;
+                assert_eq!(server.observed.frames.load(SeqCst), frames);
+            }
+            match i {
+                ..16 => server.observed.mailboxes.lock()[0].token(0),
+                16 => server.trigger_shutdown(),
+                _ => {}
+            }
+        }
+        server.stopped().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn oneway_request_gets_no_response() {
     let server = Server::start(Limits::default()).await;
     let mut wire = server.connect().await;

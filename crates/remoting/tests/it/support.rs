@@ -37,6 +37,8 @@ pub const FOLLOW: i32 = 8;
 pub const JOIN: i32 = 9;
 /// An echo request that authenticates the user named in its body; `inner` is a member.
 pub const LOGIN: i32 = 10;
+/// Like [`CLOSE`], and also holds back the frames that were read with it.
+pub const THROTTLE: i32 = 11;
 
 /// Shorter than the server's frame and idle timeouts, so that no test passes by waiting for those.
 pub const DEADLINE: Duration = Duration::from_secs(20);
@@ -79,6 +81,7 @@ impl Service for ScriptService {
             held: VecDeque::new(),
             suspended: Vec::new(),
             closed: false,
+            holds: false,
             follows: false,
         }
     }
@@ -90,6 +93,7 @@ pub struct Script {
     held: VecDeque<(i32, usize)>,
     suspended: Vec<i32>,
     closed: bool,
+    holds: bool,
     follows: bool,
 }
 
@@ -127,6 +131,7 @@ impl Session for Script {
                 self.suspended.push(opaque);
             }
             CLOSE => self.closed = true,
+            THROTTLE => (self.closed, self.holds) = (true, true),
             BIG => encode_response(out, opaque, &vec![7; number(frame.body)]),
             code => {
                 let started = std::time::Instant::now();
@@ -139,7 +144,7 @@ impl Session for Script {
     }
 
     fn on_token(&mut self, token: u64, out: &mut Vec<u8>) {
-        self.closed = false;
+        (self.closed, self.holds) = (false, false);
         self.observed.max_unwritten.fetch_max(out.len(), Ordering::SeqCst);
         if let Some(at) = self.held.iter().position(|(o, _)| *o as u64 == token) {
             let (opaque, size) = self.held.remove(at).unwrap();
@@ -157,6 +162,10 @@ impl Session for Script {
 
     fn may_read(&self) -> bool {
         !self.closed
+    }
+
+    fn holds_frames(&self) -> bool {
+        self.holds
     }
 
     fn has_pending_responses(&self) -> bool {
