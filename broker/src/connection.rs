@@ -13,5 +13,5 @@ pub mod revocation;
 pub mod router;
 pub mod session;
 pub mod tenant;
-mod throttle;
+pub(crate) mod throttle;
 pub mod wake;

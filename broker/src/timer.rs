@@ -36,7 +36,7 @@ use tracing::{info, warn};
 use self::queue::TimerQueue;
 pub(super) use self::recover::first_needed;
 use self::scheduler::Scheduler;
-use self::shares::TopicShares;
+use self::shares::TimerShares;
 use super::schedule::delays::{RETRY_DELAY, sleep_until_ms};
 use super::schedule::delivery::NextRun;
 use crate::clock::{blocking, now_ms};
@@ -44,8 +44,8 @@ use crate::connection::error::ResponseError;
 use crate::reads::cursor::wait_for_any;
 use crate::replica::Replica;
 use crate::schedule::counters::DeliveryCounters;
-use crate::tables::budget;
 use crate::tables::catalog::Catalog;
+use crate::tables::share::Share;
 use crate::writes::acks::AckCondition;
 
 /// Delay before the scheduler reacts to new timers, so that not every send wakes it.
@@ -59,7 +59,7 @@ pub struct Timers {
     state: Mutex<State>,
     /// Separate from `state`, so that sends and metrics never block on disk I/O.
     status: Mutex<Status>,
-    shares: Mutex<TopicShares>,
+    shares: Mutex<TimerShares>,
     /// Shared with delay levels.
     pub counters: Arc<DeliveryCounters>,
 }
@@ -137,30 +137,32 @@ impl Timers {
         Ok(TimerQueue::of(&replica.store).push(batch, &pending_record))
     }
 
-    /// Calls [`Timers::schedule`] if the topic is within its share of the disk quota.
+    /// Calls [`Timers::schedule`] if the sender is within its share of the disk quota.
     ///
     /// # Errors
-    /// The topic has used its share, or [`Timers::schedule`] fails.
+    /// The sender has used its share, or [`Timers::schedule`] fails.
     pub fn schedule_within_share(
         &self,
         replica: &Replica,
         batch: &mut Batch,
         record: &NewRecord<'_>,
         due_ms: i64,
+        share: Share,
     ) -> Result<usize, ResponseError> {
-        let (topic, now_ms, before) = (record.topic, now_ms() as u64, batch.bytes());
+        let (now_ms, before) = (now_ms() as u64, batch.bytes());
         let Status { pending_bytes, max_pending_bytes, .. } = *self.status.lock();
-        let held = self.shares.lock().held(topic, now_ms);
+        let held = self.shares.lock().held(share, now_ms);
         if let Some(max) = max_pending_bytes
-            && budget::decide(max as usize, pending_bytes as usize, || Some(held), 1) == Err(Exceeded::Share)
+            && remoting::shares::decide(max as usize, pending_bytes as usize, || Some(held), 1)
+                == Err(Exceeded::Share)
         {
             return Err(ResponseError::failed(format!(
-                "timer message is under flow control: topic[{topic}] has used its share of the limit of {max} bytes; \
+                "timer message is under flow control: this user has used its share of the limit of {max} bytes; \
                  enlarge the disk or raise timerMaxPendingRatio"
             )));
         }
         let index = self.schedule(replica, batch, record, due_ms)?;
-        self.shares.lock().add(topic, batch.bytes() - before, due_ms as u64, now_ms);
+        self.shares.lock().add(share.holder, batch.bytes() - before, due_ms as u64, now_ms);
         Ok(index)
     }
 
@@ -329,19 +331,20 @@ mod tests {
     }
 
     #[test]
-    fn topic_that_has_used_its_share_leaves_room_for_others() {
+    fn user_that_has_used_its_share_leaves_room_for_others() {
         let dir = tempfile::tempdir().unwrap();
         let (catalog, timers) =
             (crate::testing::broker::open_catalog(dir.path()), Timers::new(Arc::default()));
         let mut batch = crate::writes::append::internal_batch(catalog.store.role_generation());
-        let accepted = ["a", "a", "b"].map(|topic| {
+        let accepted = [("ann", "a"), ("ann", "b"), ("bob", "c")].map(|(user, topic)| {
             *timers.status.lock() = Status {
                 pending_bytes: batch.bytes() as u64,
                 max_pending_bytes: Some(10_000),
                 ..Status::default()
             };
             let record = NewRecord::of(topic, 0, &[0; 8000]);
-            timers.schedule_within_share(&catalog, &mut batch, &record, now_ms() + 3_600_000).is_ok()
+            let share = Share::new(Some(user), topic);
+            timers.schedule_within_share(&catalog, &mut batch, &record, now_ms() + 3_600_000, share).is_ok()
         });
         assert_eq!(accepted, [true, false, true]);
     }

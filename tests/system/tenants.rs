@@ -81,7 +81,10 @@ impl User {
 
     /// Creates the parent topic `NAME-lite` and a group of the same name.
     fn create_lite(&mut self) -> String {
-        let name = format!("{}-lite", self.name);
+        self.create_lite_named(format!("{}-lite", self.name))
+    }
+
+    fn create_lite_named(&mut self, name: String) -> String {
         assert_ok(self.create_topic(&name, 1, "+message.type=LITE"));
         let group = json!({"groupName": name, "attributes": {"+lite.bind.topic": name}});
         assert_ok(self.call(Code::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, "", &group));
@@ -89,7 +92,10 @@ impl User {
     }
 
     fn subscribe_lite(&mut self, topic: &str) -> Response {
-        let name = format!("{}-lite", self.name);
+        self.subscribe_lite_in(&format!("{}-lite", self.name), topic)
+    }
+
+    fn subscribe_lite_in(&mut self, name: &str, topic: &str) -> Response {
         let entry = json!({"action": "PARTIAL_ADD", "clientId": self.name, "group": name, "topic": name, "liteTopicSet": [topic]});
         self.call(Code::LITE_SUBSCRIPTION_CTL, "", &json!({"subscriptionSet": [entry]}))
     }

@@ -110,7 +110,7 @@ impl BrokerSession {
     fn admit_by_quota(&mut self, frame: &FrameView<'_>, out: &mut Vec<u8>) -> bool {
         let (Some(meter), now) = (meter(&self.auth_cache), Instant::now()) else { return true };
         // A member that forwards has already counted the client's connection.
-        let is_forwarded = self.forwarder.as_ref().is_some_and(|forwarder| forwarder.is_peer_forwarding());
+        let is_forwarded = self.is_peer_forwarding();
         let connected = if is_forwarded { Ok(()) } else { self.throttle.connect(meter) };
         let admitted = connected
             .inspect_err(|_| self.peer.mailbox.close())
@@ -140,23 +140,22 @@ impl BrokerSession {
         // Append first, so that a request sees the messages sent before it.
         self.commit(out);
         let (caller, received_at) = (Caller::of(frame), Instant::now());
-        let is_forwarded = || self.forwarder.as_ref().is_some_and(|forwarder| forwarder.is_peer_forwarding());
         let handle = || match caller.code {
-            RequestCode::HEART_BEAT if is_forwarded() => {
+            RequestCode::HEART_BEAT if self.is_peer_forwarding() => {
                 clients::forwarded_heartbeat(&self.broker, &self.peer, frame)
             }
             _ => router::dispatch(&self.broker, &self.peer, &caller, frame),
         };
         let result = if is_reply(caller.code) {
-            send_reply::send(&self.broker, &self.peer, is_forwarded(), frame)
+            send_reply::send(&self.broker, &self.peer, self.is_peer_forwarding(), frame)
         } else if self.broker.access.authorizer.is_on() || access::changes_users(caller.code) {
             auth::serve(&self.broker, &self.peer, frame, handle)
         } else {
             handle()
         };
-        let meter = meter(&self.auth_cache)
-            .filter(|_| throttle::returns_messages(caller.code) && self.broker.access.authorizer.is_on());
-        self.pending.respond_metered(caller, received_at, meter.cloned(), result, out);
+        let tenant = throttle::returns_messages(caller.code).then(Tenant::current).flatten();
+        let meter = tenant.filter(|tenant| !tenant.is_proxied).and_then(|tenant| tenant.meter);
+        self.pending.respond_metered(caller, received_at, meter, result, out);
     }
 
     /// Serves the requests that the forwarder returns and relays the master's responses. Returns true if `out` must be
@@ -209,6 +208,10 @@ impl BrokerSession {
         self.commit(out);
         let result = crate::lite::send::send(&self.broker, self.address, &self.peer, frame);
         self.pending.respond(Caller::of(frame), received_at, result, out);
+    }
+
+    fn is_peer_forwarding(&self) -> bool {
+        self.forwarder.as_ref().is_some_and(|forwarder| forwarder.is_peer_forwarding())
     }
 
     fn is_forwarding(&self) -> bool {
@@ -301,7 +304,16 @@ impl Session for BrokerSession {
         if is_send { self.on_send(&frame, out) } else { self.on_request(&frame, out) }
     }
 
+    fn holds_frames(&self) -> bool {
+        self.throttle.held_until.is_some()
+    }
+
+    fn on_resume(&mut self, read_at: Instant) {
+        self.throttle.read_at = Some(read_at);
+    }
+
     fn on_read_end(&mut self, out: &mut Vec<u8>) {
+        self.throttle.read_at = None;
         self.commit(out);
         if let Some(forwarder) = &mut self.forwarder {
             forwarder.on_committed();
@@ -314,7 +326,7 @@ impl Session for BrokerSession {
 
     async fn progress(&mut self) {
         let forwarder = self.forwarder.as_mut().filter(|forwarder| forwarder.has_pending());
-        let paused_until = self.throttle.paused_until;
+        let paused_until = self.throttle.due();
         if forwarder.is_none() && paused_until.is_none() {
             return self.pending.progress().await;
         }
@@ -327,12 +339,14 @@ impl Session for BrokerSession {
     }
 
     fn on_progress(&mut self, out: &mut Vec<u8>) -> bool {
-        self.throttle.paused_until.take_if(|until| Instant::now() >= *until);
+        if self.throttle.paused_until.is_some() {
+            self.throttle.expire(Instant::now());
+        }
         (self.is_forwarding() && self.release_forwarded(out)) || self.pending.release(out)
     }
 
     fn on_stop(&mut self, _out: &mut Vec<u8>) {
-        self.throttle.paused_until = None;
+        (self.throttle.paused_until, self.throttle.held_until) = (None, None);
         self.pending.begin_shutdown();
     }
 

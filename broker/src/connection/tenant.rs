@@ -7,35 +7,31 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use access::{AccessDenied, Account, Actions, Authorizer, Mode, Privilege, Requirement};
+use access::{AccessDenied, Account, Actions, Authorizer, Meter, Mode, Privilege, Requirement};
 use protocol::codes::RequestCode;
 use protocol::frame::FrameView;
-use protocol::signature::ON_BEHALF_OF;
-use remoting::Peer;
+use protocol::signature::{ACCESS_KEY, CHARGED_TO, ON_BEHALF_OF};
+use remoting::{Caller, Peer};
 
 use crate::broker::Broker;
 use crate::connection::auth;
+use crate::tables::share::{Holder, Share};
 
 tokio::task_local! {
     static CURRENT: Tenant;
 }
 
-/// The sender of a request.
+/// The user whose shares and quotas a request uses.
 #[derive(Debug, Clone)]
 pub struct Tenant {
-    /// Whose share of a limit the request uses.
-    pub holder: Holder,
+    /// An address for a client without a valid signature, which mode `Report` serves.
+    pub holder: Caller,
+    /// Set if quotas apply to the user.
+    pub meter: Option<Arc<Meter>>,
+    /// Whether the inner user signed the request. A proxy or a gateway checks its clients' permissions and rates itself.
+    pub is_proxied: bool,
     /// The source address that ACL entries are matched against.
     from: IpAddr,
-}
-
-/// The owner of a share of a limit.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub enum Holder {
-    /// An authenticated user.
-    User(Arc<str>),
-    /// A client without a valid signature, which mode `Report` serves.
-    Address(IpAddr),
 }
 
 impl Tenant {
@@ -58,13 +54,53 @@ impl Tenant {
             }
             _ => match broker.access.identify(from, frame) {
                 Ok(principal) => (principal.account, principal.from),
-                Err(_) => return Some(Tenant { holder: Holder::Address(from), from }),
+                Err(_) => {
+                    return Some(Tenant {
+                        holder: Caller::Address(from),
+                        meter: None,
+                        is_proxied: false,
+                        from,
+                    });
+                }
             },
         };
+        let is_proxied = account.privilege == Privilege::Inner;
+        let account = charged_account(broker, frame, account);
         // Administrators and the operator create the topics and groups of all tenants, so no share applies to them.
-        let is_exempt =
-            account.privilege >= Privilege::Super && is_provisioning(RequestCode(frame.header.code));
-        (!is_exempt).then(|| Tenant { holder: Holder::User(account.name.as_str().into()), from })
+        if account.privilege >= Privilege::Super && is_provisioning(RequestCode(frame.header.code)) {
+            return None;
+        }
+        let holder = match account.privilege {
+            Privilege::Inner => Caller::Member,
+            _ => Caller::User(account.name.as_str().into()),
+        };
+        Some(Tenant { holder, meter: account.meter.clone(), is_proxied, from })
+    }
+
+    /// Returns the share that the current request uses when it adds to the topic or group `name`.
+    pub fn share(name: &str) -> Option<Share> {
+        let share = |tenant: &Tenant| match &tenant.holder {
+            Caller::User(user) => Share::new(Some(user), name),
+            Caller::Address(_) | Caller::Member => Share::new(None, name),
+        };
+        CURRENT.try_with(share).ok()
+    }
+
+    /// Returns the holder of an entry that is added to the topic or group `name` now, by a request or otherwise.
+    pub fn holder_of_new(name: &str) -> Holder {
+        Tenant::share(name).map_or_else(|| Holder::of_name(name), |share| share.holder)
+    }
+
+    /// Returns the share that a send to `topic` uses. The authorizer has checked its signature, and a second check would
+    /// double the cost of the send. In mode `Report` the user may therefore be forged, like everything else.
+    pub fn share_of_send(broker: &Broker, frame: &FrameView<'_>, topic: &str) -> Option<Share> {
+        broker.access.authorizer.is_on().then(|| {
+            let signer =
+                frame.header.ext.get(ACCESS_KEY).and_then(|name| broker.access.authorizer.account(&name));
+            let account = signer.map(|signer| charged_account(broker, frame, signer));
+            let user = account.as_ref().filter(|account| account.privilege != Privilege::Inner);
+            Share::new(user.map(|user| user.name.as_str()), topic)
+        })
     }
 
     /// Runs `serve` with `tenant` as the current one.
@@ -90,16 +126,22 @@ impl Tenant {
         group: Option<&'a str>,
         topics: impl IntoIterator<Item = &'a str>,
     ) -> Result<(), AccessDenied> {
-        if authorizer.mode() != Mode::Enforce {
+        if authorizer.mode() != Mode::Enforce || self.is_proxied {
             return Ok(());
         }
-        let Holder::User(name) = &self.holder else { return Err(AccessDenied::unsigned()) };
+        let Caller::User(name) = &self.holder else { return Err(AccessDenied::unsigned()) };
         let account = authorizer.enabled_account(name)?;
         let topics = topics.into_iter().map(|topic| Requirement::topic(topic, Actions::SUB));
         topics
             .chain(group.map(|group| Requirement::group(group, Actions::SUB)))
             .try_for_each(|requirement| authorizer.authorize(&account, &requirement, self.from))
     }
+}
+
+/// Returns the user that the inner user names, or else the signer.
+fn charged_account(broker: &Broker, frame: &FrameView<'_>, signer: Arc<Account>) -> Arc<Account> {
+    let named = (signer.privilege == Privilege::Inner).then(|| frame.header.ext.get(CHARGED_TO)).flatten();
+    named.and_then(|name| broker.access.authorizer.account(&name)).unwrap_or(signer)
 }
 
 fn is_provisioning(code: RequestCode) -> bool {

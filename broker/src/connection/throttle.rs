@@ -12,10 +12,16 @@ use protocol::requests::SendMessage;
 
 use crate::connection::caller::{is_reply, is_send};
 use crate::connection::error::ResponseError;
+use crate::connection::tenant::Tenant;
 
 /// Replaces [`MAX_THROTTLE_DELAY`] for one-way requests, whose senders have no timeout and cannot see a rejection. It is
 /// below the default of `frameTimeoutMillis`.
 const MAX_ONEWAY_DELAY: Duration = Duration::from_secs(30);
+/// Replaces [`MAX_THROTTLE_DELAY`] for copies of stored messages, because a consumer may fail all that it has prefetched.
+const MAX_COPY_DELAY: Duration = Duration::from_secs(30);
+/// How long the two-way requests of one read may be spread out, so that their burst does not delay other users. Longer
+/// would take time from their clients' timeouts, and from a connection with many requests in favour of those with few.
+const MAX_HOLD: Duration = Duration::from_millis(100);
 /// Slows down a client that retries without a backoff.
 const PAUSE_AFTER_REJECTION: Duration = Duration::from_millis(50);
 /// This many of [`Class::Essential`] count as one request, which stops a flood without delaying real clients.
@@ -32,7 +38,9 @@ enum Class {
     Poll,
     /// Returns messages at once.
     Lookup,
-    /// Never rejected, because that would cause redeliveries, rebalancing or transaction checks.
+    /// An administrative request whose handler calls [`charge_copy`].
+    Copy,
+    /// Not rejected on arrival, because that would cause redeliveries, rebalancing or transaction checks.
     Essential,
     Other,
 }
@@ -44,6 +52,10 @@ pub struct Throttle {
     permits: Vec<ConnectionPermit>,
     /// Until when the connection is not read.
     pub paused_until: Option<Instant>,
+    /// Until when the requests that have already been read wait too. Never after `paused_until`.
+    pub held_until: Option<Instant>,
+    /// When the current requests were read, if they have waited.
+    pub read_at: Option<Instant>,
     /// Essential requests since the last one that was charged.
     uncharged: u8,
 }
@@ -71,7 +83,7 @@ impl Throttle {
         let class = classify(frame.code());
         let charges: &[_] = match class {
             Class::Send => &[(Rate::Requests, 1), (Rate::SendBytes, message_bytes(frame))],
-            Class::Lookup => &[(Rate::Requests, 1), (Rate::ReceiveBytes, 0)],
+            Class::Lookup | Class::Copy => &[(Rate::Requests, 1), (Rate::ReceiveBytes, 0)],
             Class::Poll | Class::Other => &[(Rate::Requests, 1)],
             Class::Essential => {
                 self.uncharged = (self.uncharged + 1) % ESSENTIAL_PER_REQUEST;
@@ -81,24 +93,51 @@ impl Throttle {
         let may_reject = class != Class::Essential;
         // Members forward one-way sends as two-way requests, and have already rejected the two-way ones over the quota.
         let is_oneway = frame.header.is_oneway() || (is_forwarded && class == Class::Send);
-        let max_delay = if is_oneway && may_reject { MAX_ONEWAY_DELAY } else { MAX_THROTTLE_DELAY };
+        let (max_delay, max_hold) = match is_oneway && may_reject {
+            true => (MAX_ONEWAY_DELAY, MAX_ONEWAY_DELAY),
+            false => (MAX_THROTTLE_DELAY, MAX_HOLD.saturating_sub(now - self.read_at.unwrap_or(now))),
+        };
         if may_reject
             && let Some((rate, _)) = charges.iter().find(|(rate, _)| meter.delay(*rate, now) > max_delay)
         {
-            self.pause(now, if is_oneway { max_delay } else { PAUSE_AFTER_REJECTION });
+            self.pause(now, if is_oneway { max_delay } else { PAUSE_AFTER_REJECTION }, max_hold);
             return Err(meter.reject(*rate));
         }
         for &(rate, amount) in charges {
             meter.charge(rate, amount, now);
-            self.pause(now, meter.delay(rate, now).min(max_delay));
+            self.pause(now, meter.delay(rate, now).min(max_delay), max_hold);
         }
         Ok(())
     }
 
-    fn pause(&mut self, now: Instant, delay: Duration) {
-        if !delay.is_zero() {
-            self.paused_until = self.paused_until.max(Some(now + delay));
-        }
+    /// Returns when the next part of the pause ends.
+    pub fn due(&self) -> Option<Instant> {
+        self.held_until.or(self.paused_until)
+    }
+
+    /// Ends the parts of the pause that are due.
+    pub fn expire(&mut self, now: Instant) {
+        self.held_until.take_if(|until| now >= *until);
+        self.paused_until.take_if(|until| now >= *until);
+    }
+
+    fn pause(&mut self, now: Instant, delay: Duration, max_hold: Duration) {
+        let end = |delay: Duration| (!delay.is_zero()).then(|| now + delay);
+        self.paused_until = self.paused_until.max(end(delay));
+        self.held_until = self.held_until.max(end(delay.min(max_hold)));
+    }
+}
+
+/// Counts a stored message that the current request copies, to the log or to a client, as received by its tenant.
+/// Otherwise a small request could be repeated to write or read any amount.
+///
+/// # Errors
+/// The tenant is too far over its quota. A consumer then sends the message to its retry topic itself, or keeps it.
+pub fn charge_copy(bytes: usize) -> Result<(), ResponseError> {
+    let Some(meter) = Tenant::current().and_then(|tenant| tenant.meter) else { return Ok(()) };
+    match meter.admit(Rate::ReceiveBytes, bytes as u64, Instant::now(), MAX_COPY_DELAY) {
+        Ok(_) => Ok(()),
+        Err(exceeded) => Err(ResponseError::busy(exceeded.to_string())),
     }
 }
 
@@ -132,6 +171,9 @@ fn classify(code: RequestCode) -> Class {
         | RequestCode::POP_MESSAGE
         | RequestCode::POP_LITE_MESSAGE => Class::Poll,
         RequestCode::PEEK_MESSAGE | RequestCode::QUERY_MESSAGE | RequestCode::VIEW_MESSAGE_BY_ID => Class::Lookup,
+        RequestCode::CONSUME_MESSAGE_DIRECTLY
+        | RequestCode::RESEND_DEAD_LETTER
+        | RequestCode::RESUME_CHECK_HALF_MESSAGE => Class::Copy,
         RequestCode::HEART_BEAT
         | RequestCode::UNREGISTER_CLIENT
         | RequestCode::GET_CONSUMER_LIST_BY_GROUP

@@ -22,6 +22,7 @@ use super::send_message::{check_limits, check_properties};
 use crate::broker::Broker;
 use crate::connection::error::{ResponseError, append_error};
 use crate::connection::response::HandlerResult;
+use crate::connection::throttle;
 use crate::pop::revive;
 use crate::reads::by_offset;
 use crate::tables::topics::{read_write_topic, retry_topic_config};
@@ -61,6 +62,7 @@ pub fn resend(broker: &Broker, r: &ResendDeadLetter<'_>) -> Result<HandlerResult
         return Ok(HandlerResult::success());
     }
 
+    throttle::charge_copy(bytes.len())?;
     let target = &topic_of_group(broker, target)?.topic_name;
     let queue = broker.store.queue_or_create(target, QUEUE).ok_or_else(|| append_error(None))?;
     if mode == Pull && broker.offsets.get(group, target, QUEUE as i32).is_none() {

@@ -19,6 +19,7 @@ use super::send_message::{check_limits, check_properties, check_topic};
 use crate::broker::Broker;
 use crate::connection::error::{FAQ, ResponseError, append_error};
 use crate::connection::response::HandlerResult;
+use crate::connection::throttle;
 use crate::pop::retry_owner;
 use crate::reads::by_offset;
 use crate::schedule::pending;
@@ -47,6 +48,7 @@ pub fn send_back(broker: &Broker, r: &SendMessageBack<'_>) -> Result<HandlerResu
     if !retry_owner::may_send_back(&record, &r.group) {
         return Err(missing());
     }
+    throttle::charge_copy(bytes.len())?;
     let max_retries = r.max_reconsume_times.unwrap_or(group.retry_max_times);
     let failure = Failure { reconsumed: record.reconsume_times, max_retries, requested_level: r.delay_level };
     match retry::decide(failure) {

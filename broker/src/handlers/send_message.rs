@@ -169,7 +169,7 @@ pub fn prepare(
         let record = NewRecord { more_properties: &broker.batch_properties, ..record };
         push_batch(queue, record, batch, &mut pending)?
     } else {
-        push_one(broker, queue, record, batch, &mut pending)?
+        push_one(broker, frame, queue, record, batch, &mut pending)?
     }
     if pending.expects_reply {
         send_reply::record_requester(broker, peer, frame, &request);
@@ -345,6 +345,7 @@ fn transactional_batch_error() -> ResponseError {
 
 fn push_one(
     broker: &Broker,
+    frame: &FrameView<'_>,
     queue: Arc<Queue>,
     record: NewRecord<'_>,
     batch: &mut Batch,
@@ -355,19 +356,26 @@ fn push_one(
         // Strip the receipt handle of a popped message that is being re-sent, or consumers would acknowledge the
         // original with it.
         let properties = properties::without(record.properties, properties::names::POP_HANDLE);
-        return push_one(broker, queue, NewRecord { properties: &properties, ..record }, batch, pending);
+        return push_one(
+            broker,
+            frame,
+            queue,
+            NewRecord { properties: &properties, ..record },
+            batch,
+            pending,
+        );
     }
     check_properties(record.properties_len())?;
     pending.expects_reply = reserved.has_reply_to;
     pending.wait_for_ack = !reserved.no_wait;
     if reserved.priority {
-        return push_by_priority(broker, queue, record, &reserved, batch, pending);
+        return push_by_priority(broker, frame, queue, record, &reserved, batch, pending);
     }
     if reserved.transaction || record.sys_flag & message::SYS_TRANSACTION != 0 {
-        return push_half(broker, queue, record, &reserved, batch, pending);
+        return push_half(broker, frame, queue, record, &reserved, batch, pending);
     }
     if reserved.delay.is_some() {
-        return push_delayed(broker, queue, record, &reserved, batch, pending);
+        return push_delayed(broker, frame, queue, record, &reserved, batch, pending);
     }
     push_with_id(queue, record, &reserved, batch, pending);
     Ok(())
@@ -377,6 +385,7 @@ fn push_one(
 #[cold]
 fn push_delayed(
     broker: &Broker,
+    frame: &FrameView<'_>,
     queue: Arc<Queue>,
     record: NewRecord<'_>,
     reserved: &Reserved<'_>,
@@ -388,7 +397,7 @@ fn push_delayed(
         let due_ms =
             timer::record::requested_time(record.properties, now_ms(), broker.config.timers.max_delay);
         if let Some(due_ms) = due_ms.map_err(ResponseError::illegal_message)? {
-            return push_timer(broker, record, reserved, due_ms, batch, pending);
+            return push_timer(broker, frame, record, reserved, due_ms, batch, pending);
         }
         push_with_id(queue, record, reserved, batch, pending);
         return Ok(());
@@ -406,6 +415,7 @@ fn push_delayed(
 
 fn push_timer(
     broker: &Broker,
+    frame: &FrameView<'_>,
     record: NewRecord<'_>,
     reserved: &Reserved<'_>,
     due_ms: i64,
@@ -415,9 +425,9 @@ fn push_timer(
     let id = reserved.uniq_key.map_or_else(|| format!("{:032X}", unique_number()), str::to_owned);
     let properties = properties::with(record.properties, properties::names::UNIQ_KEY, &id);
     let record = NewRecord { properties: &properties, ..record };
-    match broker.access.authorizer.is_on() {
-        true => broker.timers.schedule_within_share(broker, batch, &record, due_ms)?,
-        false => broker.timers.schedule(broker, batch, &record, due_ms)?,
+    match Tenant::share_of_send(broker, frame, record.topic) {
+        Some(share) => broker.timers.schedule_within_share(broker, batch, &record, due_ms, share)?,
+        None => broker.timers.schedule(broker, batch, &record, due_ms)?,
     };
     let (topic, broker_name) = (record.topic.to_owned(), broker.config.name.clone());
     pending.uniq_key = UniqKey::Timer(Box::new(RecallHandle { topic, broker_name, due_ms, id }));
@@ -428,6 +438,7 @@ fn push_timer(
 #[cold]
 fn push_by_priority(
     broker: &Broker,
+    frame: &FrameView<'_>,
     requested: Arc<Queue>,
     record: NewRecord<'_>,
     reserved: &Reserved<'_>,
@@ -437,7 +448,14 @@ fn push_by_priority(
     let write_queues = broker.topics.get(record.topic).map_or(0, |topic| topic.write_queue_nums);
     let Some(id) = priority::decide_queue(&record, reserved, write_queues) else {
         let properties = properties::without(record.properties, properties::names::PRIORITY);
-        return push_one(broker, requested, NewRecord { properties: &properties, ..record }, batch, pending);
+        return push_one(
+            broker,
+            frame,
+            requested,
+            NewRecord { properties: &properties, ..record },
+            batch,
+            pending,
+        );
     };
     // Do not use a queue that was recreated after a concurrent topic deletion.
     let queue = broker.store.queue_or_create(record.topic, id).filter(|_| !requested.is_removed());
@@ -451,6 +469,7 @@ fn push_by_priority(
 #[cold]
 fn push_half(
     broker: &Broker,
+    frame: &FrameView<'_>,
     queue: Arc<Queue>,
     record: NewRecord<'_>,
     reserved: &Reserved<'_>,
@@ -464,8 +483,8 @@ fn push_half(
     if properties::get(record.properties, properties::names::PRODUCER_GROUP).is_none_or(str::is_empty) {
         return illegal("a half message needs its producer group (PGROUP) for transaction checks");
     }
-    let share_of = broker.access.authorizer.is_on().then_some(record.topic);
-    broker.transactions.admit_half(broker, share_of, batch.role_generation())?;
+    let share = Tenant::share_of_send(broker, frame, record.topic);
+    broker.transactions.admit_half(broker, record.topic, share, batch.role_generation())?;
     let (topic, properties) =
         (names::HALF_TOPIC, half::properties(record.topic, queue.id, record.properties));
     let sys_flag = record.sys_flag & !message::SYS_TRANSACTION;

@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use protocol::codes::ResponseCode;
 use protocol::names::LITE_TOPIC;
-use remoting::shares::Exceeded;
+use remoting::shares::{self, Exceeded, Shares};
 use store::{Queue, RoleGeneration, Store};
 
 use super::Name;
@@ -18,6 +18,7 @@ use crate::clock::now_ms;
 use crate::connection::error::{ResponseError, append_error};
 use crate::replica::Replica;
 use crate::tables::budget;
+use crate::tables::share::{Holder, Share};
 use crate::writes::append::{Appended, append, internal_batch};
 
 pub(super) struct Directory {
@@ -26,6 +27,7 @@ pub(super) struct Directory {
     /// Slots from this one on were never used.
     slots: u32,
     free: BTreeSet<u32>,
+    shares: Shares<Holder>,
 }
 
 /// One lite topic. Offsets are those of its slot; clients see them minus `base`.
@@ -37,6 +39,7 @@ pub(super) struct LiteTopic {
     pub last_ms: i64,
     /// Physical offset of the last message.
     last_physical: u64,
+    holder: Holder,
 }
 
 /// The target lite topics of a send, including new ones.
@@ -70,11 +73,13 @@ impl Directory {
         let queues = replica.store.queues_of(LITE_TOPIC);
         let slots = queues.last().map_or(0, |slot| slot.id + 1);
         let (generation, free) = (replica.store.role_generation(), (0..slots).collect());
-        let mut directory = Directory { generation, parents: HashMap::new(), slots, free };
+        let mut directory =
+            Directory { generation, parents: HashMap::new(), slots, free, shares: Shares::default() };
         for slot in queues {
             let last = pointer::read(&replica.store, &slot, slot.next().saturating_sub(1))?;
             if let Some((Pointer { parent, name, base, at }, last_ms)) = last {
-                directory.put(&parent, &name, LiteTopic { slot, base, last_ms, last_physical: at });
+                let holder = Holder::of_name(&parent);
+                directory.put(&parent, &name, LiteTopic { slot, base, last_ms, last_physical: at, holder });
             }
         }
         Ok(directory)
@@ -110,32 +115,31 @@ impl Directory {
     }
 
     /// Chooses slots for the names that have none. They stay free until [`Directory::append`] has stored a pointer.
-    /// If the broker `has_tenants`, a parent may use only its share of the slots.
     pub fn assign_slots<'a>(
         &self,
         replica: &Replica,
         parent: &str,
         names: &BTreeSet<&'a str>,
-        has_tenants: bool,
+        share: Option<Share>,
     ) -> Result<Assignments<'a>, ResponseError> {
         let limit = replica.config.max_lite_topics;
         let mut free = self.free.iter().copied().chain(self.slots..);
-        let mut added = 0;
+        let (mut added, holder) = (0, share.map_or_else(|| Holder::of_name(parent), |share| share.holder));
         let place = |name: &&'a str| {
             if let Some(topic) = self.find(parent, name) {
                 return Ok((*name, topic.clone()));
             }
             added += 1;
-            let room = budget::decide(limit, self.len(), || has_tenants.then(|| self.len_of(parent)), added);
+            let room = shares::decide(limit, self.len(), || Some(share?.held(&self.shares)), added);
             let mut create = || replica.store.queue_or_create(LITE_TOPIC, free.next()?);
             let slot = room.and_then(|()| create().ok_or(Exceeded::Limit)).map_err(|exceeded| {
-                let reason = budget::explain(exceeded, "parent topic");
+                let reason = budget::explain(exceeded);
                 let remark = format!(
                     "lite topic [{name}] not created: this broker holds at most {limit}{reason}; raise maxLmqConsumeQueueNum, or set lite.topic.expiration on [{parent}]"
                 );
                 ResponseError::new(ResponseCode::LMQ_QUOTA_EXCEEDED, remark)
             })?;
-            Ok((*name, LiteTopic { base: slot.next(), slot, last_ms: 0, last_physical: 0 }))
+            Ok((*name, LiteTopic { base: slot.next(), slot, last_ms: 0, last_physical: 0, holder }))
         };
         names.iter().map(place).collect()
     }
@@ -175,8 +179,10 @@ impl Directory {
         let Some(topics) = self.parents.get_mut(parent).filter(|_| !names.is_empty()) else { return Ok(()) };
         names.iter().for_each(|name| pointer::push(replica, &mut batch, &topics[name].slot, None));
         let Appended { stored, failure, .. } = append(replica, &mut batch, Instant::now());
-        self.free
-            .extend(names[..stored].iter().filter_map(|name| topics.remove(name)).map(|topic| topic.slot.id));
+        for topic in names[..stored].iter().filter_map(|name| topics.remove(name)) {
+            self.free.insert(topic.slot.id);
+            self.shares.remove(&topic.holder, 1);
+        }
         ended.fetch_add(stored as u64, Relaxed);
         if topics.is_empty() {
             self.parents.remove(parent);
@@ -189,6 +195,9 @@ impl Directory {
         self.free.extend(self.slots..id);
         self.free.remove(&id);
         self.slots = self.slots.max(id + 1);
-        self.parents.entry(parent.to_owned()).or_default().insert(name.into(), topic);
+        let holder = topic.holder;
+        if self.parents.entry(parent.to_owned()).or_default().insert(name.into(), topic).is_none() {
+            self.shares.add(holder, 1);
+        }
     }
 }

@@ -14,6 +14,7 @@ use crate::connection::tenant::Tenant;
 use crate::connection::wake::WakeHandle;
 use crate::pop::queue_state::QueueState;
 use crate::tables::budget::{Reservation, shrink};
+use crate::tables::share::Holder;
 
 /// Key of the single inbox that all clients of a wildcard group share.
 const ALL_CLIENTS: &str = "*";
@@ -34,6 +35,8 @@ pub(super) struct Group {
     inboxes: HashMap<Name, Inbox>,
     /// Covers the inbox of a wildcard group, which no number of subscriptions bounds.
     pub wildcard_memory: Reservation,
+    /// All clients and subscriptions count against the user that last subscribed.
+    pub holder: Holder,
 }
 
 /// The attributes of a group that its subscriptions depend on.

@@ -18,8 +18,10 @@ use super::{Name, State, checks, with_state};
 use crate::broker::Broker;
 use crate::connection::error::{ResponseError, append_error};
 use crate::connection::response::HandlerResult;
+use crate::connection::tenant::Tenant;
 use crate::handlers::auto_create::OwnedReply;
 use crate::handlers::send_message::{self, LastTopic, SendError};
+use crate::tables::share::Share;
 use crate::writes::acks::AckCondition;
 use crate::writes::append::append;
 
@@ -44,8 +46,10 @@ pub fn send(
     })?;
     let names = lite_topics(broker, &request, frame.body).map_err(ResponseError::illegal_message)?;
     let context = &broker.lite_context();
-    let (stored, ack_condition) =
-        with_state(context, |state| store(broker, state, &request.topic, &names, &mut batch, received_at))?;
+    let share = Tenant::share_of_send(broker, frame, &request.topic);
+    let (stored, ack_condition) = with_state(context, |state| {
+        store(broker, state, &request.topic, &names, share, &mut batch, received_at)
+    })?;
     let ack_condition = ack_condition.filter(|_| send.wait_for_ack);
     Ok(HandlerResult::fields(OwnedReply { broker: broker.clone(), address, send, stored })
         .defer_until(ack_condition))
@@ -92,6 +96,7 @@ fn store(
     state: &mut State,
     parent: &str,
     names: &[Option<&str>],
+    share: Option<Share>,
     batch: &mut Batch,
     received_at: Instant,
 ) -> Result<(Vec<Stored>, Option<AckCondition>), ResponseError> {
@@ -103,8 +108,7 @@ fn store(
     };
     let deleted: Vec<Name> = distinct.iter().copied().filter(is_deleted).map(Name::from).collect();
     state.end(context, parent, &deleted)?;
-    let assignments =
-        state.directory.assign_slots(context, parent, &distinct, broker.access.authorizer.is_on())?;
+    let assignments = state.directory.assign_slots(context, parent, &distinct, share)?;
 
     let appended = append(context, batch, received_at);
     let stored: Option<Vec<Stored>> = (0..batch.len()).map(|number| batch.stored(number)).collect();

@@ -47,6 +47,7 @@ pub fn control(
                 let bytes = directory.len_of(&entry.topic) * INBOX_ENTRY_BYTES;
                 context.budgets.memory.resize(&mut group.wildcard_memory, bytes)?;
             }
+            group.holder = Tenant::holder_of_new(&config.group_name);
             apply(context, directory, group, peer, entry, action, &change);
             for (name, option) in decide_seeks(&config, entry, &change) {
                 seek(context, directory, group, entry, name, option)?;
@@ -83,12 +84,23 @@ fn admit(
     let joins = action != LiteAction::CompleteRemove && !group.clients.contains_key(entry.client_id.as_str());
     let limit = context.config.max_lite_subscriptions;
     let decide = |count: fn(&Group) -> usize, growth| {
-        let held = || Tenant::current().and(groups.by_name.get(&config.group_name)).map(count);
-        budget::decide(limit, groups.sum(count), held, growth)
+        let held = || {
+            let share = Tenant::share(&config.group_name)?;
+            let is_own = |name, group: &Group| name == &config.group_name || share.includes(group.holder);
+            Some(
+                groups
+                    .by_name
+                    .iter()
+                    .filter(|(name, group)| is_own(*name, group))
+                    .map(|(_, group)| count(group))
+                    .sum(),
+            )
+        };
+        remoting::shares::decide(limit, groups.sum(count), held, growth)
     };
     let subscriptions = decide(|group| group.subscriptions.len(), change.growth());
     if let Err(exceeded) = subscriptions.and(decide(|group| group.clients.len(), joins.into())) {
-        let reason = budget::explain(exceeded, "group");
+        let reason = budget::explain(exceeded);
         let remark =
             format!("lite subscription quota exceeded {limit}{reason}; raise maxLiteSubscriptionCount");
         return Err(ResponseError::new(ResponseCode::LITE_SUBSCRIPTION_QUOTA_EXCEEDED, remark));

@@ -36,8 +36,8 @@ pub fn set(
     named.map_err(ResponseError::invalid)?;
     let is_new = modes.get(&mode.topic, &mode.consumer_group).is_none();
     let (used, held) = (modes.table.read().len(), || Some(modes.usage.held()?.entries));
-    budget::decide(MAX_MODES, used, held, is_new.into()).map_err(|exceeded| {
-        let reason = budget::explain(exceeded, "user");
+    remoting::shares::decide(MAX_MODES, used, held, is_new.into()).map_err(|exceeded| {
+        let reason = budget::explain(exceeded);
         ResponseError::failed(format!(
             "at most {MAX_MODES} request modes are allowed{reason}; set defaultMessageRequestMode instead"
         ))

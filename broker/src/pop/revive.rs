@@ -21,7 +21,6 @@ use super::state::PopState;
 use super::subscription::{Slot, Subscription};
 use crate::reads::cursor::count_fitting;
 use crate::schedule::retry;
-use crate::tables::budget;
 use crate::tables::catalog::Catalog;
 use crate::tables::topics::read_write_topic;
 use crate::writes::append;
@@ -61,7 +60,8 @@ pub fn round(context: &PopContext<'_>, pop_state: &PopState, now_ms: i64) -> boo
         }
     }
     let before = pop_state.recount();
-    let may_have_limited = budget::decide(context.config.pop.in_flight, before, || Some(before), 1).is_err();
+    let may_have_limited =
+        remoting::shares::decide(context.config.pop.in_flight, before, || Some(before), 1).is_err();
     if may_have_limited && pop_state.in_flight() < before {
         context.pop.polling.wake_all();
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering::Relaxed};
 
 use parking_lot::{Mutex, RwLock};
-use remoting::shares::Shares;
+use remoting::shares::{self, Shares};
 use store::RoleGeneration;
 use tracing::warn;
 
@@ -16,7 +16,8 @@ use super::waiters::Polling;
 use crate::clock::now_ms;
 use crate::connection::tenant::Tenant;
 use crate::tables::catalog::Catalog;
-use crate::tables::{budget, offsets};
+use crate::tables::offsets;
+use crate::tables::share::Holder;
 
 /// Maximum number of remembered group deletions.
 const MAX_DELETIONS: usize = 1024;
@@ -28,8 +29,8 @@ pub struct PopState {
     subscriptions: RwLock<BTreeMap<String, Arc<Subscription>>>,
     journal: Mutex<Journal>,
     in_flight: AtomicUsize,
-    /// The part of `in_flight` that each group has, by [`budget::key_of`].
-    by_group: Mutex<Shares<u64>>,
+    /// The part of `in_flight` that each user has.
+    shares: Mutex<Shares<Holder>>,
     /// The groups whose offsets were deleted, and when. Newest first.
     deletions: Mutex<VecDeque<(String, i64)>>,
     /// The period in which [`super::revive::round`] last checked the timestamps of all in-flight messages.
@@ -85,7 +86,7 @@ impl PopState {
             subscriptions: RwLock::default(),
             journal: Mutex::new(journal),
             in_flight: 0.into(),
-            by_group: Mutex::default(),
+            shares: Mutex::default(),
             deletions: Mutex::default(),
             times_checked: 0.into(),
         };
@@ -212,13 +213,13 @@ impl PopState {
 
     /// Returns how many of `wanted` more messages a group may have in flight.
     pub(super) fn room(&self, limit: usize, group: &str, wanted: usize) -> usize {
-        let held = || Tenant::current().map(|_| self.by_group.lock().held(&budget::key_of(group)));
-        (1..=wanted).rfind(|count| budget::decide(limit, self.in_flight(), held, *count).is_ok()).unwrap_or(0)
+        let held = || Tenant::share(group).map(|share| share.held(&self.shares.lock()));
+        (1..=wanted).rfind(|count| shares::decide(limit, self.in_flight(), held, *count).is_ok()).unwrap_or(0)
     }
 
     pub(super) fn on_delivered(&self, group: &str, messages: usize) {
         if messages > 0 {
-            self.by_group.lock().add(budget::key_of(group), messages);
+            self.shares.lock().add(Tenant::holder_of_new(group), messages);
         }
         self.in_flight.fetch_add(messages, Relaxed);
     }
@@ -227,12 +228,14 @@ impl PopState {
     /// pops can have seen.
     pub(super) fn recount(&self) -> usize {
         let before = self.in_flight();
-        let mut by_group = Shares::default();
+        let mut shares = Shares::default();
         for subscription in self.all() {
-            by_group.add(budget::key_of(&subscription.group), subscription.lock().in_flight());
+            let state = subscription.lock();
+            let holder = Tenant::scope(state.tenant.clone(), || Tenant::holder_of_new(&subscription.group));
+            shares.add(holder, state.in_flight());
         }
-        let counted = by_group.used();
-        *self.by_group.lock() = by_group;
+        let counted = shares.used();
+        *self.shares.lock() = shares;
         self.in_flight.fetch_add(counted.wrapping_sub(before), Relaxed)
     }
 }

@@ -16,6 +16,7 @@ use super::checkpoint::{Change, Row};
 use super::queue_state::QueueState;
 use crate::clock::blocking;
 use crate::connection::error::ResponseError;
+use crate::connection::tenant::Tenant;
 use crate::reads::in_memory;
 use crate::tables::catalog::Catalog;
 use crate::tables::offsets::{self, Queues};
@@ -37,6 +38,8 @@ pub struct State {
     pub slots: BTreeMap<u32, Slot>,
     /// Number of pops that returned messages. Determines the queue that the next pop starts at.
     pub turn: usize,
+    /// The user of the latest request. Background tasks count offsets and messages in flight against its shares.
+    pub tenant: Option<Tenant>,
     /// Queues whose state was dropped since the last checkpoint.
     removed: BTreeSet<u32>,
     /// When the group was started on this master, and how many milliseconds before that its start lies. Not persisted.
@@ -131,6 +134,7 @@ impl Subscription {
     /// near its end.
     pub fn fill(&self, catalog: &Catalog, queues: u32, start: Start) -> Result<bool, ResponseError> {
         let mut state = self.reconciled(catalog);
+        state.tenant = Tenant::current();
         // Queues that are added later are read from their start, or the messages before the next pop would be skipped.
         let start = if start != Start::First && self.is_new(catalog, &state) { start } else { Start::First };
         match start {
@@ -179,7 +183,8 @@ impl Subscription {
             slot.pending.get_or_insert(now);
         }
         if !moved.is_empty() {
-            catalog.offsets.put(&offsets::key(&self.topic, &self.group), moved);
+            let key = offsets::key(&self.topic, &self.group);
+            Tenant::scope(state.tenant.clone(), || catalog.offsets.put(&key, moved));
         }
     }
 

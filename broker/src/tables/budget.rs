@@ -2,14 +2,15 @@
 //! removing the entry also returns its part of the limit.
 
 use std::collections::HashMap;
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
+use std::hash::Hash;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use remoting::shares::{self, Exceeded, Shares};
+use remoting::Caller;
+use remoting::shares::{Exceeded, Shares, decide};
 
 use crate::connection::error::ResponseError;
-use crate::connection::tenant::{Holder, Tenant};
+use crate::connection::tenant::Tenant;
 use crate::settings::config::Config;
 
 /// Memory of a suspended request that the limits on their number cover. Only the excess is reserved, so that ordinary
@@ -37,7 +38,7 @@ struct Limit {
     name: &'static str,
     value: usize,
     /// All that is reserved, and the part of it that tenants hold.
-    used: Mutex<(usize, Shares<Holder>)>,
+    used: Mutex<(usize, Shares<Caller>)>,
 }
 
 /// A part of a budget, which is released on drop. The default is empty.
@@ -88,7 +89,7 @@ impl Budget {
         let (used, shares) = &mut *used.lock();
         let held = || tenant.as_ref().map(|tenant| shares.held(&tenant.holder));
         decide(*value, *used, held, amount.saturating_sub(reservation.amount)).map_err(|exceeded| {
-            let reason = explain(exceeded, "user");
+            let reason = explain(exceeded);
             ResponseError::busy(format!(
                 "no room within {name}={value}{reason}; use fewer clients or raise {name}"
             ))
@@ -113,7 +114,7 @@ impl Reservation {
         self.amount
     }
 
-    fn release(&self, used: &mut usize, shares: &mut Shares<Holder>) {
+    fn release(&self, used: &mut usize, shares: &mut Shares<Caller>) {
         *used -= self.amount;
         self.tenant.iter().for_each(|tenant| shares.remove(&tenant.holder, self.amount));
     }
@@ -128,59 +129,15 @@ impl Drop for Reservation {
     }
 }
 
-/// Decides whether `amount` more fits into a limit. `held` returns how much of `used` the caller holds, or `None` if it may
-/// use the whole limit. It is called only near the limit.
-///
-/// # Errors
-/// The limit or the caller's share would be exceeded.
-pub fn decide(
-    limit: usize,
-    used: usize,
-    held: impl FnOnce() -> Option<usize>,
-    amount: usize,
-) -> Result<(), Exceeded> {
-    // Decide on the last unit, or a caller that holds nothing could take the whole limit with one request.
-    let Some(before_last) = amount.checked_sub(1) else { return Ok(()) };
-    let holding = |held: usize| shares::decide(limit, used + before_last, held + before_last, 1);
-    match holding(used) {
-        Err(Exceeded::Share) => held().map_or(Ok(()), holding),
-        result => result,
-    }
-}
-
-/// Returns the text that follows a limit in an error. `holder` is the kind of caller that has a share.
-pub fn explain(exceeded: Exceeded, holder: &str) -> String {
+/// Returns the text that follows a limit in an error.
+pub fn explain(exceeded: Exceeded) -> &'static str {
     match exceeded {
-        Exceeded::Limit => String::new(),
-        Exceeded::Share => format!(", of which this {holder} has used its share"),
+        Exceeded::Limit => "",
+        Exceeded::Share => ", of which this user has used its share",
     }
 }
 
 /// Frees the slots of a map that is mostly empty, because no reservation covers them.
 pub fn shrink<K: Hash + Eq, V>(map: &mut HashMap<K, V>) {
     map.shrink_to(2 * map.len());
-}
-
-/// Returns a key for the share of a topic or group that needs no allocation.
-pub fn key_of(name: &str) -> u64 {
-    BuildHasherDefault::<DefaultHasher>::default().hash_one(name)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn share_applies_to_the_first_request_and_only_to_tenants() {
-        for (used, held, amount, expected) in [
-            (0, Some(0), 80, Ok(())),
-            (0, Some(0), 81, Err(Exceeded::Share)),
-            (99, Some(0), 1, Ok(())),
-            (0, None, 100, Ok(())),
-            (0, None, 101, Err(Exceeded::Limit)),
-            (200, Some(200), 0, Ok(())),
-        ] {
-            assert_eq!(decide(100, used, || held, amount), expected, "{used} {held:?} {amount}");
-        }
-    }
 }

@@ -3,6 +3,7 @@
 
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
+use remoting::shares;
 
 use crate::connection::error::ResponseError;
 use crate::connection::tenant::Tenant;
@@ -40,8 +41,8 @@ impl Table {
         additional: usize,
     ) -> Result<(), ResponseError> {
         let Usage { entry_kind, setting, used, limit } = self.usage(catalog);
-        budget::decide(limit, used, held, additional).map_err(|exceeded| {
-            let reason = budget::explain(exceeded, if matches!(self, Table::Offsets) { "group" } else { "user" });
+        shares::decide(limit, used, held, additional).map_err(|exceeded| {
+            let reason = budget::explain(exceeded);
             ResponseError::failed(format!(
                 "no room for {name}: this broker has {used} {entry_kind} and {setting}={limit}{reason}; delete unused ones or raise {setting}"
             ))
@@ -132,13 +133,13 @@ pub fn check_offsets(
     queues: impl ExactSizeIterator<Item = i32>,
 ) -> Result<(), ResponseError> {
     let used = catalog.offsets.count();
-    if budget::decide(catalog.config.max_offsets, used, || Tenant::current().map(|_| used), queues.len())
+    if shares::decide(catalog.config.max_offsets, used, || Tenant::current().map(|_| used), queues.len())
         .is_ok()
     {
         return Ok(());
     }
     let missing = queues.filter(|queue| catalog.offsets.get(group, topic, *queue).is_none()).count();
-    let held = || Tenant::current().map(|_| catalog.offsets.count_of(group));
+    let held = || Tenant::share(group).map(|share| catalog.offsets.held(share));
     Table::Offsets.check_capacity(
         catalog,
         &format!("offsets of group[{group}] on topic[{topic}]"),

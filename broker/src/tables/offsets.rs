@@ -14,6 +14,7 @@ use protocol::bodies::data_version::DataVersion;
 
 use crate::tables::persist::{Journal, LoadError};
 use crate::tables::resets::Resets;
+use crate::tables::share::Share;
 use table::Table;
 
 /// Offset by queue id.
@@ -93,10 +94,9 @@ impl Offsets {
         self.count.load(Ordering::Relaxed)
     }
 
-    /// Returns how many offsets a group has.
-    pub fn count_of(&self, group: &str) -> usize {
-        let table = &self.inner.lock().table;
-        table.topics_of(group).filter_map(|topic| table.get(&key(topic, group))).map(Queues::len).sum()
+    /// Returns how many offsets count against a share.
+    pub fn held(&self, share: Share) -> usize {
+        share.held(&self.inner.lock().table.shares)
     }
 
     /// Returns the next offset a group will consume.

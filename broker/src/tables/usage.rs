@@ -6,8 +6,9 @@ use std::collections::{BTreeMap, HashMap};
 use parking_lot::Mutex;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
+use remoting::Caller;
 
-use crate::connection::tenant::{Holder, Tenant};
+use crate::connection::tenant::Tenant;
 
 /// Approximate memory that a string in a collection takes beside its text.
 const STRING_BYTES: usize = 40;
@@ -30,9 +31,9 @@ pub struct Usage(Mutex<Inner>);
 #[derive(Default)]
 struct Inner {
     total: Size,
-    held: HashMap<Holder, Size>,
+    held: HashMap<Caller, Size>,
     /// The entries that tenants have created or changed, by name.
-    charged: HashMap<String, (Holder, Size)>,
+    charged: HashMap<String, (Caller, Size)>,
 }
 
 impl Size {

@@ -1,37 +1,37 @@
-//! Estimates the bytes of pending timers per topic, from the sends that this master has accepted. The timer index does not
-//! know topics, and reading all pending records would delay a failover. No I/O.
+//! Estimates the bytes of pending timers per user, from the sends that this master has accepted. The timer index does not
+//! know users, and reading all pending records would delay a failover. No I/O.
 
 use std::collections::BTreeMap;
 
 use remoting::shares::Shares;
 
-use crate::tables::budget::key_of;
+use crate::tables::share::{Holder, Share};
 
-/// Topics are hashed to this many keys, which bounds the memory.
+/// Holders are hashed to this many keys, which bounds the memory.
 const KEYS: u64 = 4096;
 /// Delivery times are rounded up by about this fraction of the delay, so that each key has few of them.
 const STEPS_PER_DELAY: u64 = 16;
 
 #[derive(Default)]
-pub struct TopicShares {
-    bytes: Shares<u64>,
+pub struct TimerShares {
+    bytes: Shares<Holder>,
     /// Bytes by rounded delivery time and key.
-    due: BTreeMap<(u64, u64), usize>,
+    due: BTreeMap<(u64, Holder), usize>,
 }
 
-impl TopicShares {
-    /// Returns the bytes of a topic's timers that are not due yet.
-    pub fn held(&mut self, topic: &str, now_ms: u64) -> usize {
+impl TimerShares {
+    /// Returns the bytes of a share's timers that are not due yet.
+    pub fn held(&mut self, share: Share, now_ms: u64) -> usize {
         while let Some(first) = self.due.first_entry().filter(|first| first.key().0 <= now_ms) {
             let ((_, key), bytes) = first.remove_entry();
             self.bytes.remove(&key, bytes);
         }
-        self.bytes.held(&(key_of(topic) % KEYS))
+        share.reduce(KEYS).held(&self.bytes)
     }
 
-    pub fn add(&mut self, topic: &str, bytes: usize, due_ms: u64, now_ms: u64) {
+    pub fn add(&mut self, holder: Holder, bytes: usize, due_ms: u64, now_ms: u64) {
         let (key, step_ms) =
-            (key_of(topic) % KEYS, (due_ms.saturating_sub(now_ms) / STEPS_PER_DELAY).next_power_of_two());
+            (holder.reduce(KEYS), (due_ms.saturating_sub(now_ms) / STEPS_PER_DELAY).next_power_of_two());
         *self.due.entry((due_ms.next_multiple_of(step_ms), key)).or_default() += bytes;
         self.bytes.add(key, bytes);
     }
@@ -43,11 +43,12 @@ mod tests {
 
     #[test]
     fn timers_count_until_they_are_due_and_take_few_entries() {
-        let mut shares = TopicShares::default();
-        (1..=10_000).for_each(|n| shares.add("a", 1, n * 1000, 0));
+        let mut shares = TimerShares::default();
+        let [a, b] = ["a", "b"].map(|user| Share::new(Some(user), "t"));
+        (1..=10_000).for_each(|n| shares.add(a.holder, 1, n * 1000, 0));
         assert!(shares.due.len() < 200);
-        assert_eq!((shares.held("a", 999), shares.held("b", 999)), (10_000, 0));
-        assert!((5000..5700).contains(&shares.held("a", 5_000_000)));
-        assert_eq!((shares.held("a", 11_250_000), shares.due.len()), (0, 0));
+        assert_eq!((shares.held(a, 999), shares.held(b, 999)), (10_000, 0));
+        assert!((5000..5700).contains(&shares.held(a, 5_000_000)));
+        assert_eq!((shares.held(a, 11_250_000), shares.due.len()), (0, 0));
     }
 }

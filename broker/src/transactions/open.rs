@@ -7,10 +7,13 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use protocol::names::MAX_GROUP;
-use remoting::shares::{Exceeded, Shares};
+use remoting::shares::{self, Exceeded, Shares};
 
 use super::proxied::ProxiedHalves;
-use crate::tables::budget;
+use crate::tables::share::{Holder, Share};
+
+/// Maximum number of topics whose sender is remembered. A sender is needed only until its half message is read.
+const MAX_SENDERS: usize = 65_536;
 
 /// A half message.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,8 +26,8 @@ pub struct Half {
     pub due: i64,
     /// The producer group.
     pub group: Arc<str>,
-    /// The [key](budget::key_of) of its topic.
-    pub topic: u64,
+    /// Whose share of the limit it uses.
+    pub holder: Holder,
     /// Rounds of this role generation that tried to check it, whether or not a producer was connected.
     pub attempts: usize,
     /// The number of its last check in this role generation, or 0. Unlike the rounds, it includes a round that is in
@@ -83,8 +86,10 @@ pub struct Open {
     rounds: HashMap<Arc<str>, Vec<i64>>,
     /// The half messages of gRPC clients, including those being resolved.
     pub proxied: ProxiedHalves,
-    /// The weight of the half messages of each topic, including those being resolved.
-    by_topic: Shares<u64>,
+    /// The weight of the half messages of each holder, including those being resolved.
+    shares: Shares<Holder>,
+    /// The user that last sent a half message to each topic. Half messages are read back from the log, which has no users.
+    senders: HashMap<Holder, Holder>,
 }
 
 impl Open {
@@ -107,28 +112,39 @@ impl Open {
         halves.for_each(|half| half.correct_times(now_ms));
     }
 
-    /// Decides whether another half message fits into `limit`, and into the share of its topic if that is given.
-    pub fn decide_room(&self, limit: usize, topic: Option<&str>) -> Result<(), Exceeded> {
-        budget::decide(limit, self.by_topic.used(), || Some(self.by_topic.held(&budget::key_of(topic?))), 1)
+    /// Checks that another half message for `topic` fits into `limit` and its sender's share, and remembers the sender.
+    pub fn admit(&mut self, limit: usize, topic: &str, share: Option<Share>) -> Result<(), Exceeded> {
+        shares::decide(limit, self.shares.used(), || Some(share?.held(&self.shares)), 1)?;
+        if self.senders.len() >= MAX_SENDERS {
+            self.senders.clear();
+        }
+        self.senders.extend(share.map(|share| (Holder::of_name(topic), share.holder)));
+        Ok(())
+    }
+
+    /// Returns the holder of a half message for `topic` that is read from the log.
+    pub fn holder_of(&self, topic: &str) -> Holder {
+        let topic = Holder::of_name(topic);
+        self.senders.get(&topic).copied().unwrap_or(topic)
     }
 
     /// Adds an unresolved half message.
     pub fn insert(&mut self, physical: u64, half: Half) {
-        self.by_topic.add(half.topic, half.weight());
+        self.shares.add(half.holder, half.weight());
         self.halves.insert(physical, half);
     }
 
     /// Removes a half message that is already resolved.
     pub fn remove(&mut self, physical: u64) -> Option<Half> {
         self.proxied.remove(physical);
-        self.halves.remove(&physical).inspect(|half| self.by_topic.remove(&half.topic, half.weight()))
+        self.halves.remove(&physical).inspect(|half| self.shares.remove(&half.holder, half.weight()))
     }
 
     /// Retains the half messages for which `is_open` returns true.
     pub fn retain(&mut self, is_open: impl Fn(&Half) -> bool) {
         for (physical, half) in self.halves.extract_if(.., |_, half| !is_open(half)) {
             self.proxied.remove(physical);
-            self.by_topic.remove(&half.topic, half.weight());
+            self.shares.remove(&half.holder, half.weight());
         }
     }
 
@@ -202,7 +218,7 @@ impl Open {
     pub fn finish_resolving(&mut self, physical: u64) {
         self.proxied.remove(physical);
         if let Some((half, _)) = self.resolving.remove(&physical) {
-            self.by_topic.remove(&half.topic, half.weight());
+            self.shares.remove(&half.holder, half.weight());
         }
     }
 
@@ -262,7 +278,7 @@ mod tests {
             stored_at: 0,
             due,
             group: group.into(),
-            topic: budget::key_of(group),
+            holder: Holder::default(),
             attempts: 0,
             last_check: 0,
             corrected_ms: 0,
@@ -274,18 +290,26 @@ mod tests {
     }
 
     #[test]
-    fn topic_has_a_share_of_the_limit_until_its_transactions_end() {
+    fn user_has_one_share_of_the_limit_until_its_transactions_end() {
         let mut open = Open::default();
-        (0..8).for_each(|at| open.insert(at, half(at, 0, "a")));
-        let room = [Some("a"), Some("b"), None].map(|topic| open.decide_room(10, topic));
+        let mut send = |at: u64, user: Option<&str>| {
+            let topic = format!("t{at}");
+            open.admit(10, &topic, user.map(|user| Share::new(Some(user), &topic)))?;
+            if at < 8 {
+                open.insert(at, Half { holder: open.holder_of(&topic), ..half(at, 0, "a") });
+            }
+            Ok(())
+        };
+        assert_eq!((0..8).try_for_each(|at| send(at, Some("ann"))), Ok(()));
+        let room = [Some("ann"), Some("bob"), None].map(|user| send(8, user));
         assert_eq!(room, [Err(Exceeded::Share), Ok(()), Ok(())]);
         open.insert(8, half(8, 0, &"g".repeat(2 * MAX_GROUP)));
-        assert_eq!(open.decide_room(10, None), Err(Exceeded::Limit));
+        assert_eq!(open.admit(10, "t", None), Err(Exceeded::Limit));
         open.take(0, 9);
         open.finish_resolving(0);
         open.remove(1);
         open.retain(|_| false);
-        assert_eq!(open.by_topic.used(), 0);
+        assert_eq!(open.shares.used(), 0);
     }
 
     #[test]

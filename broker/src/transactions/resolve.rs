@@ -26,6 +26,7 @@ use crate::schedule::checkpoint::{self, Progress};
 use crate::schedule::{pending, restore};
 use crate::tables::budget;
 use crate::tables::catalog::Catalog;
+use crate::tables::share::Share;
 use crate::tables::topics::read_write_topic;
 use crate::writes::acks::AckCondition;
 use crate::writes::append::{self, Appended, append};
@@ -100,15 +101,16 @@ struct Halves {
 
 impl Transactions {
     /// Enforces the limit on open transactions and writes the initial checkpoint if needed. Call it before storing a
-    /// half message. `topic` is given if that topic may use only its share.
+    /// half message for `topic`. Without a `share`, the sender may use the whole limit.
     pub fn admit_half(
         &self,
         catalog: &Catalog,
-        topic: Option<&str>,
+        topic: &str,
+        share: Option<Share>,
         generation: RoleGeneration,
     ) -> Result<(), ResponseError> {
-        if let Some(Err(exceeded)) = self.with_loaded(|open| open.decide_room(MAX_OPEN, topic)) {
-            let reason = budget::explain(exceeded, "topic");
+        if let Some(Err(exceeded)) = self.with_loaded(|open| open.admit(MAX_OPEN, topic, share)) {
+            let reason = budget::explain(exceeded);
             return Err(ResponseError::busy(format!(
                 "at most {MAX_OPEN} transactions may be open{reason}; commit or roll back some"
             )));
@@ -344,9 +346,10 @@ impl Halves {
             last = Some(group.clone());
             let (offset, stored_at) = (record.queue_offset as u64, record.store_timestamp);
             let due = stored_at.saturating_add(half::check_delay_ms(record.properties, default_ms));
-            let topic = budget::key_of(properties::get(record.properties, names::REAL_TOPIC).unwrap_or(""));
+            let holder =
+                self.open.holder_of(properties::get(record.properties, names::REAL_TOPIC).unwrap_or(""));
             let mut half =
-                Half { offset, stored_at, due, group, topic, attempts: 0, last_check: 0, corrected_ms: 0 };
+                Half { offset, stored_at, due, group, holder, attempts: 0, last_check: 0, corrected_ms: 0 };
             half.correct_times(now_ms);
             self.open.insert(record.physical_offset as u64, half);
             if let Some((message_id, client_id)) = half::proxied_ids(record.properties) {
@@ -514,7 +517,7 @@ pub(super) mod tests {
 
     pub fn put_half_with(broker: &Broker, body: &str, more_properties: &str) {
         let generation = broker.store.role_generation();
-        broker.transactions.admit_half(broker, None, generation).unwrap();
+        broker.transactions.admit_half(broker, "T", None, generation).unwrap();
         let properties =
             half::properties("T", 0, &format!("TRAN_MSG\u{1}true\u{2}PGROUP\u{1}P\u{2}{more_properties}"));
         let queue = broker.store.queue_or_create(HALF_TOPIC, 0).unwrap();

@@ -12,6 +12,7 @@ use super::resolve::not_open;
 use super::{TransactionContext, checks, half};
 use crate::clock::now_ms;
 use crate::connection::error::{ResponseError, append_error};
+use crate::connection::throttle;
 use crate::reads::by_offset;
 use crate::schedule::pending;
 use crate::writes::acks::AckCondition;
@@ -34,6 +35,7 @@ pub fn resume(
     let missing = || by_offset::missing(physical as i64);
     let bytes = by_offset::message(&context.store, physical as i64)?;
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Err(missing()) };
+    throttle::charge_copy(bytes.len())?;
     let (physical, ack_condition) = match record.topic {
         HALF_TOPIC => (physical, None),
         CHECK_MAX_TIME_TOPIC => reopen(context, &record)?,
@@ -63,7 +65,7 @@ fn reopen(
     let mut batch = Batch::default();
     let generation = context.store.role_generation();
     batch.set_role_generation(generation);
-    context.transactions.admit_half(context, None, generation)?;
+    context.transactions.admit_half(context, topic, None, generation)?;
     let queue = context.system_queue(HALF_TOPIC, 0);
     let properties = half::without_check_count(discarded.properties);
     let record = NewRecord {

@@ -85,6 +85,11 @@ impl Budget {
         self.ancestors().find_map(|budget| Some((budget.caller.as_ref()?, budget.used())))
     }
 
+    /// Returns the caller whose share this budget counts against.
+    pub fn caller(&self) -> Option<&Caller> {
+        self.holder().map(|(caller, _)| caller)
+    }
+
     /// Returns whether this budget counts against a caller's share that is used up.
     pub fn is_share_exhausted(&self) -> bool {
         self.ancestors().any(|budget| budget.caller.is_some() && budget.decide(budget.used(), 0).is_err())
@@ -110,7 +115,7 @@ impl Budget {
         match (&self.caller, &self.parent) {
             // The cap lets a message pass that is larger than any share of a small limit.
             (Some(_), Some(whole)) => {
-                shares::decide(self.limit, whole.used(), held, amount.min(self.limit / 2).max(1))
+                shares::decide(self.limit, whole.used(), || Some(held), amount.min(self.limit / 2).max(1))
             }
             _ if held < self.limit => Ok(()),
             _ => Err(Exceeded::Limit),

@@ -21,6 +21,9 @@ pub const ACCESS_KEY: &str = "AccessKey";
 pub const SIGNATURE: &str = "Signature";
 /// The field with which the inner user has a request authorized as another user: `name@address`.
 pub const ON_BEHALF_OF: &str = "onBehalfOf";
+/// The field with which the inner user names the user whose shares of a broker's limits a request uses. Unlike
+/// [`ON_BEHALF_OF`], it does not affect permissions.
+pub const CHARGED_TO: &str = "chargedTo";
 /// Clients up to 4.9.3 add this field to a query after they have signed it.
 const UNIQUE_KEY_QUERY: &str = "_UNIQUE_KEY_QUERY";
 

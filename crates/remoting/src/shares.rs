@@ -18,17 +18,23 @@ pub enum Exceeded {
     Share,
 }
 
-/// Decides whether a caller that holds `held` of the `used` part of `limit` may take `amount` more. A caller that holds
-/// nothing may take whatever is free.
+/// Decides whether `amount` more fits into a limit. `held` returns how much of `used` the caller holds, or `None` if it may
+/// use the whole limit. It is called only near the limit. A caller that holds nothing may always take one free unit.
 ///
 /// # Errors
 /// The limit or the caller's share would be exceeded.
-pub fn decide(limit: usize, used: usize, held: usize, amount: usize) -> Result<(), Exceeded> {
-    match limit.checked_sub(used.saturating_add(amount)) {
-        None => Err(Exceeded::Limit),
-        Some(free) if held > 0 && held + amount > free.saturating_mul(HELD_PER_FREE) => Err(Exceeded::Share),
-        Some(_) => Ok(()),
+pub fn decide(
+    limit: usize,
+    used: usize,
+    held: impl FnOnce() -> Option<usize>,
+    amount: usize,
+) -> Result<(), Exceeded> {
+    if amount == 0 {
+        return Ok(());
     }
+    let free = limit.checked_sub(used.saturating_add(amount)).ok_or(Exceeded::Limit)?;
+    let is_too_much = |held: usize| held + amount > free.saturating_mul(HELD_PER_FREE).max(1);
+    if is_too_much(used) && held().is_some_and(is_too_much) { Err(Exceeded::Share) } else { Ok(()) }
 }
 
 /// What each caller holds of one limit. Callers that hold nothing have no entry.
@@ -67,7 +73,7 @@ impl<K: Hash + Eq> Shares<K> {
     /// # Errors
     /// The limit or the caller's share would be exceeded.
     pub fn try_add(&mut self, caller: K, amount: usize, limit: usize) -> Result<(), Exceeded> {
-        decide(limit, self.used, self.held(&caller), amount).map(|()| self.add(caller, amount))
+        decide(limit, self.used, || Some(self.held(&caller)), amount).map(|()| self.add(caller, amount))
     }
 
     /// Records `amount` regardless of any limit.
@@ -105,8 +111,22 @@ mod tests {
         assert_eq!(taken, [800, 160, 32]);
         assert_eq!(shares.try_add("a", 1, 1000), Err(Exceeded::Share));
         assert_eq!(shares.try_add("d", 9, 1000), Err(Exceeded::Limit));
-        assert_eq!(shares.try_add("d", 8, 1000), Ok(()));
+        assert_eq!(shares.try_add("d", 6, 1000), Ok(()));
         shares.remove("a", usize::MAX);
-        assert_eq!((shares.used(), shares.largest()), (200, Some((&"b", 160))));
+        assert_eq!((shares.used(), shares.largest()), (198, Some((&"b", 160))));
+    }
+
+    #[test]
+    fn a_share_applies_to_the_first_request_and_only_to_known_callers() {
+        for (used, held, amount, expected) in [
+            (0, Some(0), 80, Ok(())),
+            (0, Some(0), 81, Err(Exceeded::Share)),
+            (99, Some(0), 1, Ok(())),
+            (0, None, 100, Ok(())),
+            (0, None, 101, Err(Exceeded::Limit)),
+            (200, Some(200), 0, Ok(())),
+        ] {
+            assert_eq!(decide(100, used, || held, amount), expected, "{used} {held:?} {amount}");
+        }
     }
 }

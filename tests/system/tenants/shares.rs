@@ -128,6 +128,49 @@ fn messages_in_flight_are_shared() {
 }
 
 #[test]
+fn more_topics_and_groups_give_a_user_no_more_shares() {
+    let (topics, subscriptions) = ("maxLmqConsumeQueueNum", "maxLiteSubscriptionCount");
+    let (_broker, mut users) =
+        start(&[(topics, "50"), (subscriptions, "50"), ("maxPopInflightMessages", "50")]);
+    let send = |user: &mut User, n| {
+        let parent = user.create_lite_named(format!("{}-parent{n}", user.name));
+        is_within(topics, &user.send(&parent, "__LITE_TOPIC\u{1}t\u{2}"))
+    };
+    assert_eq!(share(&mut users, send), 40);
+    let subscribe = |user: &mut User, n| {
+        is_within(subscriptions, &user.subscribe_lite_in(&format!("{}-parent{n}", user.name), "t"))
+    };
+    assert_eq!(share(&mut users, subscribe), 40);
+    let pop = |user: &mut User, n| {
+        let name = format!("{}{n}", user.name);
+        assert_ok(user.create_topic(&name, 1, ""));
+        assert_ok(user.send(&name, ""));
+        user.poll(Code::POP_MESSAGE, &name, "").map(assert_ok).is_some()
+    };
+    share(&mut users, pop);
+
+    let (_broker, mut users) = start(&[("maxConsumerOffsets", "100")]);
+    let commit = |user: &mut User, n| {
+        let fields = format!("consumerGroup={0}{n} topic={0} queueId=0 commitOffset=0", user.name);
+        is_within("maxConsumerOffsets", &user.call(Code::UPDATE_CONSUMER_OFFSET, &fields, &Value::Null))
+    };
+    assert_eq!(share(&mut users, commit), 80);
+}
+
+#[test]
+fn only_the_inner_user_can_use_the_share_of_another() {
+    let (broker, [mut ann, mut bob]) = start(&[("maxPopPollingSize", "50")]);
+    let suspend = |user: &mut User, name, more| {
+        (0..50).take_while(|_| user.poll(Code::POP_MESSAGE, name, more).is_none()).count()
+    };
+    assert_eq!(suspend(&mut ann, "ann", "chargedTo=bob"), 40);
+    let mut proxy = User::connect(&broker.server, "inner");
+    assert_eq!(suspend(&mut proxy, "ann", "chargedTo=ann"), 0);
+    assert_eq!(suspend(&mut proxy, "bob", "chargedTo=bob"), 8);
+    assert_eq!(suspend(&mut bob, "bob", ""), 0);
+}
+
+#[test]
 fn automatic_topics_groups_and_offsets_are_shared() {
     let (broker, mut users) =
         start(&["maxTopics", "maxConsumerGroups", "maxConsumerOffsets"].map(|key| (key, "100")));

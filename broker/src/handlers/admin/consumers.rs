@@ -15,6 +15,7 @@ use crate::broker::Broker;
 use crate::connection::client_calls::RelayedRequest;
 use crate::connection::error::ResponseError;
 use crate::connection::response::{HandlerResult, LongPoll};
+use crate::connection::throttle;
 use crate::connection::wake::WakeHandle;
 use crate::reads::by_offset;
 
@@ -37,6 +38,7 @@ pub fn consume_directly(broker: &Broker, r: &ConsumeDirectly<'_>) -> Result<Hand
         return Err(ResponseError::invalid(remark));
     };
     let record = by_offset::message(&broker.store, offset)?;
+    throttle::charge_copy(record.len())?;
     let topic = r.topic.as_deref().and_then(|topic| broker.topics.get(topic));
     let fields = ConsumeDirectly {
         broker_name: Some(broker.config.name.as_str().into()),

@@ -4,27 +4,33 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
+use remoting::shares::Shares;
+
 use super::Queues;
+use crate::connection::tenant::Tenant;
+use crate::tables::share::Holder;
 
 type Index = BTreeSet<(Box<str>, Box<str>)>;
 
 #[derive(Default)]
 pub(super) struct Table {
     /// By `topic@group`.
-    entries: HashMap<String, Queues>,
+    entries: HashMap<String, (Queues, Holder)>,
     by_topic: Index,
     by_group: Index,
     /// Total number of offsets across all entries.
     pub count: Arc<AtomicUsize>,
+    /// The offsets of an entry count against the user that last added one.
+    pub shares: Shares<Holder>,
 }
 
 impl Table {
     pub fn get(&self, key: &str) -> Option<&Queues> {
-        self.entries.get(key)
+        self.entries.get(key).map(|(queues, _)| queues)
     }
 
     pub fn iter(&self) -> impl Iterator<Item = (&String, &Queues)> {
-        self.entries.iter()
+        self.entries.iter().map(|(key, (queues, _))| (key, queues))
     }
 
     pub fn len(&self) -> usize {
@@ -33,13 +39,16 @@ impl Table {
 
     /// Sets an offset and returns whether it changed.
     pub fn set(&mut self, key: &str, queue: i32, offset: i64) -> bool {
-        let Some(queues) = self.entries.get_mut(key) else {
+        let Some((queues, holder)) = self.entries.get_mut(key) else {
             self.insert(key.to_owned(), Queues::from([(queue, offset)]));
             return true;
         };
         let before = queues.insert(queue, offset);
         if before.is_none() {
             self.count.fetch_add(1, Relaxed);
+            self.shares.remove(holder, queues.len() - 1);
+            *holder = Tenant::share(group_of(key)).map_or(*holder, |share| share.holder);
+            self.shares.add(*holder, queues.len());
         }
         before != Some(offset)
     }
@@ -50,11 +59,14 @@ impl Table {
             self.by_group.insert((group.into(), topic.into()));
         }
         self.count.fetch_add(queues.len(), Relaxed);
-        self.entries.insert(key, queues);
+        let holder = Tenant::holder_of_new(group_of(&key));
+        self.shares.add(holder, queues.len());
+        self.entries.insert(key, (queues, holder));
     }
 
     pub fn remove(&mut self, key: &str) -> Option<Queues> {
-        let queues = self.entries.remove(key)?;
+        let (queues, holder) = self.entries.remove(key)?;
+        self.shares.remove(&holder, queues.len());
         if let Some((topic, group)) = key.rsplit_once('@') {
             self.by_topic.remove(&(topic.into(), group.into()));
             self.by_group.remove(&(group.into(), topic.into()));
@@ -81,6 +93,10 @@ impl FromIterator<(String, Queues)> for Table {
         entries.into_iter().for_each(|(key, queues)| table.insert(key, queues));
         table
     }
+}
+
+fn group_of(key: &str) -> &str {
+    key.rsplit_once('@').map_or(key, |(_, group)| group)
 }
 
 fn paired_with<'a>(index: &'a Index, name: &'a str) -> impl Iterator<Item = &'a str> {

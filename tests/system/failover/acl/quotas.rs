@@ -1,5 +1,7 @@
 //! Tests quotas in a broker group. Times are only lower bounds, which a busy machine cannot break.
 
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use protocol::codes::{RequestCode as Code, ResponseCode};
@@ -60,6 +62,89 @@ fn clients_over_a_rate_are_slowed_down_and_lose_nothing() {
         oneway.send_oneway(Code::SEND_MESSAGE_V2, &SEND, &vec![0; bytes]).expect("a connection");
     }
     until("all one-way sends are stored", || end().is_ok_and(|end| end == expected));
+}
+
+#[test]
+fn requests_behind_a_throttled_one_wait_or_are_rejected_and_none_is_dropped() {
+    let fixture = start();
+    let quotas = json!({"sendBytesPerSecond": 1000});
+    let mut connection = connect(&fixture.master(), Some(&tenant(&fixture, "ann", quotas)));
+    let end =
+        || ledger::bound(&mut connect(&fixture.master(), Some(&tester())), Code::GET_MAX_OFFSET, TOPIC, 0);
+    let first = end().expect("a response");
+
+    // Their client would time out long before the quota covers them all.
+    for _ in 0..40 {
+        connection.send(Code::SEND_MESSAGE_V2, &SEND, &[0; 500]).expect("a connection");
+    }
+    let responses = (0..40).map(|_| connection.receive().expect("a response").1);
+    let (stored, rejected): (Vec<_>, Vec<_>) = responses.partition(|response| response.code == SUCCESS);
+    assert!(!stored.is_empty() && !rejected.is_empty(), "{} are stored", stored.len());
+    for response in &rejected {
+        assert_rejected(response, ResponseCode::SYSTEM_BUSY, "sendBytesPerSecond=1000");
+    }
+    let first = first + stored.len() as i64;
+    assert_eq!(end().expect("a response"), first);
+
+    // Together they need the quota of 100 s.
+    for _ in 0..100 {
+        connection.send_oneway(Code::SEND_MESSAGE_V2, &SEND, &[0; 1000]).expect("a connection");
+    }
+    until("some one-way sends are stored", || end().is_ok_and(|end| end > first + 1));
+    assert!(end().expect("a response") < first + 30, "the others wait");
+    fixture.change(Code::UPDATE_USER, "ann", &json!({"quotas": {}}));
+    until("all one-way sends are stored", || end().is_ok_and(|end| end == first + 100));
+}
+
+#[test]
+fn a_connection_with_many_sends_is_not_rejected_beside_others_of_its_user() {
+    let fixture = start();
+    let ann = tenant(&fixture, "ann", json!({"sendBytesPerSecond": 10_000}));
+    let (addr, is_done) = (fixture.master(), AtomicBool::new(false));
+    // The concurrent sends amount to 0.6 s of the quota, but 30 turns of all connections would take 9 s.
+    let codes = std::thread::scope(|scope| {
+        for _ in 0..30 {
+            scope.spawn(|| {
+                let mut connection = connect(&addr, Some(&ann));
+                while !is_done.load(Relaxed) && send(&mut connection, 100).code == SUCCESS {}
+            });
+        }
+        let master = fixture.group.broker(fixture.group.wait_healthy());
+        until("the user to be throttled", || {
+            master.metric("gantry_throttled_seconds_total", "ann") > Some(0.0)
+        });
+        let mut connection = connect(&addr, Some(&ann));
+        for _ in 0..30 {
+            connection.send(Code::SEND_MESSAGE_V2, &SEND, &[0; 100]).expect("a connection");
+        }
+        let codes = [(); 30].map(|()| connection.receive().ok().map(|(_, response)| response.code));
+        is_done.store(true, Relaxed);
+        codes
+    });
+    assert_eq!(codes, [Some(SUCCESS); 30]);
+}
+
+#[test]
+fn copies_of_stored_messages_count_as_received() {
+    let fixture = start();
+    let ann = tenant(&fixture, "ann", json!({"receiveBytesPerSecond": 1}));
+    let bob = tenant(&fixture, "bob", json!({"receiveBytesPerSecond": 1}));
+    let mut connection = connect(&fixture.master(), Some(&ann));
+    let id = send(&mut connection, 1000).field("msgId").to_owned();
+    let offset = u64::from_str_radix(&id[id.len() - 16..], 16).expect("an offset").to_string();
+    let back = Fields(&[("offset", &offset), ("group", "G"), ("delayLevel", "-1")]);
+    let mut send_back = || connection.call(Code::CONSUMER_SEND_MSG_BACK, &back, b"").expect("a response");
+    assert_eq!(send_back().code, SUCCESS);
+    assert_rejected(&send_back(), ResponseCode::SYSTEM_BUSY, "receiveBytesPerSecond=1");
+
+    let [mut consumer, mut tool] = [(); 2].map(|()| connect(&fixture.master(), Some(&bob)));
+    let heartbeat = json!({"clientID": "c", "consumerDataSet": [{"groupName": "G"}]}).to_string();
+    let joined = consumer.call(Code::HEART_BEAT, &Fields(&[]), heartbeat.as_bytes());
+    assert_eq!(joined.expect("a response").code, SUCCESS);
+    let directly = Fields(&[("consumerGroup", "G"), ("clientId", "c"), ("msgId", &id), ("topic", TOPIC)]);
+    tool.send(Code::CONSUME_MESSAGE_DIRECTLY, &directly, b"").expect("a connection");
+    let second = tool.call(Code::CONSUME_MESSAGE_DIRECTLY, &directly, b"").expect("a response");
+    assert_rejected(&second, ResponseCode::SYSTEM_BUSY, "receiveBytesPerSecond=1");
 }
 
 #[test]
