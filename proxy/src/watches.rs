@@ -11,6 +11,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use protocol::codes::RequestCode;
 use protocol::requests::Fields;
+use remoting::Caller;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
@@ -55,6 +56,8 @@ pub struct Watch {
     masters: Mutex<HashMap<String, Master>>,
     /// Wakes one receive when a master becomes ready. A receive that leaves a master ready must wake the next one.
     pub ready: Notify,
+    /// The user of the first receive. The watch uses its shares, here and at the brokers.
+    caller: Option<Caller>,
     _permit: Permit,
 }
 
@@ -81,6 +84,7 @@ impl Watches {
         }
         let watch = Arc::new(Watch {
             _permit: bytes.try_acquire(WATCH_BYTES + subscription.expression.len())?,
+            caller: bytes.caller().cloned(),
             subscription: Arc::new(subscription),
             watches: self.clone(),
             masters: Mutex::default(),
@@ -146,7 +150,7 @@ impl Watch {
             fields.extend([("isLiteConsumer", "true"), ("clientId", client_id)]);
         }
         let (fields, deadline) = (Fields(&fields), Instant::now() + POLL_TIME + CALL_TIMEOUT);
-        let request = Request::new(RequestCode::NOTIFICATION, &fields);
+        let request = Request::new(RequestCode::NOTIFICATION, &fields).charged_to(self.caller.as_ref());
         let response = self.watches.cluster.attempt(broker, request, deadline).await;
         response.is_ok_and(|response| response.field("hasMsg").is_some_and(|value| value == "true"))
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use access::Rate;
 use protocol::codes::RequestCode;
 use protocol::pop::Handle;
 use protocol::requests::{AckMessage, ChangeInvisibleTimeReply, DecodeExt, Fields, SendMessageBack};
@@ -12,6 +13,7 @@ use crate::cluster::server::Request;
 use crate::cluster::{CALL_TIMEOUT, Cluster};
 use crate::error::{Code, ResponseError, Result, require};
 use crate::receipt::{Receipt, record_at};
+use crate::throttle::Throttle;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct InFlightMessage {
@@ -83,10 +85,12 @@ impl InFlightMessage {
         let _ = self.change_invisible_time(cluster, 1, true, Instant::now() + CALL_TIMEOUT).await;
     }
 
-    /// Moves the message to the dead letter queue. Acknowledges it only after the dead letter is stored.
-    pub async fn dead_letter(&self, cluster: &Cluster, deadline: Instant) -> Result<()> {
+    /// Moves the message to the dead letter queue. Acknowledges it only after the dead letter is stored. The message
+    /// counts as received for `throttle`, because a client may repeat this with one handle.
+    pub async fn dead_letter(&self, cluster: &Cluster, throttle: &Throttle, deadline: Instant) -> Result<()> {
         let Receipt { handle, physical } = self.receipt()?;
-        let id = self.check_position(cluster, deadline).await?;
+        throttle.admit(Rate::ReceiveBytes, 0, deadline).await?;
+        let id = self.check_position(cluster, throttle, deadline).await?;
         let fields = SendMessageBack {
             offset: physical,
             group: self.group.as_str().into(),
@@ -112,7 +116,12 @@ impl InFlightMessage {
 
     /// Returns the id of the record that the receipt handle points at. Brokers trust the proxy, so without this check a
     /// client could have any topic's messages copied to its own dead letters.
-    async fn check_position(&self, cluster: &Cluster, deadline: Instant) -> Result<String> {
+    async fn check_position(
+        &self,
+        cluster: &Cluster,
+        throttle: &Throttle,
+        deadline: Instant,
+    ) -> Result<String> {
         let Receipt { handle, physical } = self.receipt()?;
         let (topic, offset) = (handle.source.topic(&self.topic, &self.group), physical.to_string());
         let fields = Fields(&[("topic", &topic), ("offset", &offset)]);
@@ -124,6 +133,7 @@ impl InFlightMessage {
             )
             .await?
             .body;
+        throttle.on_delivered(body.len());
         let record = record_at(&body, 0)?;
         let is_in_place =
             (record.queue_id as u32, record.queue_offset as u64) == (handle.queue_id, handle.queue_offset);

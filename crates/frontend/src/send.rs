@@ -137,5 +137,11 @@ async fn attempt(
         max_reconsume_times: None,
         batch: batch.items.len() > 1,
     };
-    cluster.attempt(broker, Request { body, ..Request::new(code, &fields) }, deadline).await
+    cluster
+        .attempt(
+            broker,
+            Request { body, caller: batch.bytes.caller(), ..Request::new(code, &fields) },
+            deadline,
+        )
+        .await
 }

@@ -16,8 +16,8 @@ use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
 use protocol::names::{DLQ_PREFIX, retry_topic};
-use protocol::requests::{Fields, NoFields};
-use remoting::Response;
+use protocol::requests::{EncodeExt, Fields, NoFields};
+use remoting::{Caller, Response};
 use tokio::time::{Instant, sleep};
 
 use super::error::{Condition, Error, ensure};
@@ -33,13 +33,15 @@ const KINDS: [(&str, Kind); 3] =
 pub struct Group<'a> {
     gateway: &'a Gateway,
     name: &'a str,
+    /// The user whose shares of the brokers' limits the group uses.
+    caller: Option<&'a Caller>,
     deadline: Instant,
 }
 
 impl<'a> Group<'a> {
     /// Creates a handle whose calls share one deadline of `sendTimeoutMillis`.
-    pub fn new(gateway: &'a Gateway, name: &'a str) -> Group<'a> {
-        Group { gateway, name, deadline: Instant::now() + gateway.config.send_timeout }
+    pub fn new(gateway: &'a Gateway, name: &'a str, caller: Option<&'a Caller>) -> Group<'a> {
+        Group { gateway, name, caller, deadline: Instant::now() + gateway.config.send_timeout }
     }
 
     /// Joins the group, which creates it if the brokers allow that.
@@ -54,7 +56,7 @@ impl<'a> Group<'a> {
         let client_id = self.gateway.amqp.id.clone();
         let body =
             HeartbeatData { client_id, consumer_data_set: vec![consumer], ..Default::default() }.encode();
-        let request = Request { body: &body, ..Request::new(RequestCode::HEART_BEAT, &NoFields) };
+        let request = Request { body: &body, ..self.request(RequestCode::HEART_BEAT, &NoFields) };
         self.try_each(request, |broker| route.is_on(broker)).await;
     }
 
@@ -179,7 +181,7 @@ impl<'a> Group<'a> {
             ("commitOffset", &end),
         ];
         let fields = Fields(&fields);
-        let attempt = |code| self.gateway.cluster.attempt(broker, Request::new(code, &fields), self.deadline);
+        let attempt = |code| self.gateway.cluster.attempt(broker, self.request(code, &fields), self.deadline);
         let known = attempt(RequestCode::QUERY_CONSUMER_OFFSET).await?;
         if known.code != ResponseCode::QUERY_NOT_FOUND {
             return success(known).map(drop);
@@ -207,9 +209,13 @@ impl<'a> Group<'a> {
         change(&mut config);
         let request = Request {
             body: &config.encode(),
-            ..Request::new(RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &NoFields)
+            ..self.request(RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &NoFields)
         };
         self.gateway.cluster.call_with_retry(broker, request, self.deadline).await.map(drop)
+    }
+
+    fn request<'r>(&'r self, code: RequestCode, fields: &'r (dyn EncodeExt + Sync)) -> Request<'r> {
+        Request::new(code, fields).charged_to(self.caller)
     }
 
     async fn call(
@@ -218,12 +224,12 @@ impl<'a> Group<'a> {
         code: RequestCode,
         fields: &[(&str, &str)],
     ) -> Result<Response, ResponseError> {
-        self.gateway.cluster.call_with_retry(broker, Request::new(code, &Fields(fields)), self.deadline).await
+        self.gateway.cluster.call_with_retry(broker, self.request(code, &Fields(fields)), self.deadline).await
     }
 
     /// Sends a request once to every master and returns the responses received.
     async fn try_all(&self, code: RequestCode, fields: &[(&str, &str)]) -> Vec<Response> {
-        self.try_each(Request::new(code, &Fields(fields)), |_| true).await
+        self.try_each(self.request(code, &Fields(fields)), |_| true).await
     }
 
     /// Sends a request once to each selected master and returns the responses received.

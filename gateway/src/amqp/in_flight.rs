@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use frontend::budget::Budget;
 use frontend::error::Result;
 use frontend::in_flight::InFlightMessage;
+use frontend::throttle::Throttle;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout};
@@ -69,6 +70,6 @@ async fn report_outcome(gateway: &Gateway, in_flight: &InFlightMessage, outcome:
         Outcome::Failed => {
             in_flight.change_invisible_time(cluster, delay_ms, false, deadline).await.map(drop)
         }
-        Outcome::Rejected => in_flight.dead_letter(cluster, deadline).await,
+        Outcome::Rejected => in_flight.dead_letter(cluster, &Throttle::default(), deadline).await,
     }
 }

@@ -370,7 +370,7 @@ async fn open(
         }
         Terminus::Lookup(group) => {
             login.authorize(Requirement::group(&group, Actions::SUB))?;
-            Group::new(&gateway, &group).look_up().await.map(Role::Found)
+            Group::new(&gateway, &group, None).look_up().await.map(Role::Found)
         }
     }
 }

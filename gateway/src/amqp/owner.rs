@@ -10,6 +10,7 @@ use frontend::cluster::metadata::{Topic, is_readable};
 use frontend::error::ResponseError;
 use frontend::now_ms;
 use parking_lot::Mutex;
+use remoting::Caller;
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
@@ -63,8 +64,14 @@ async fn send_command<T>(
     let start = |name: &String| {
         let (sender, commands) = mpsc::unbounded_channel();
         gateway.amqp.spawn(
-            Owner { gateway: gateway.clone(), name: name.clone(), running: None, last_heartbeat: None }
-                .run(commands),
+            Owner {
+                gateway: gateway.clone(),
+                name: name.clone(),
+                caller: None,
+                running: None,
+                last_heartbeat: None,
+            }
+            .run(commands),
         );
         sender
     };
@@ -75,6 +82,8 @@ async fn send_command<T>(
 struct Owner {
     gateway: Arc<Gateway>,
     name: String,
+    /// The user of the latest consumer.
+    caller: Option<Caller>,
     running: Option<Running>,
     last_heartbeat: Option<Instant>,
 }
@@ -121,6 +130,7 @@ impl Owner {
         bytes: Arc<Budget>,
         wake: Arc<Notify>,
     ) -> Result<FeedReceiver, Error> {
+        self.caller = bytes.caller().cloned();
         let route = self.gateway.cluster.topic(&desired.topic).await?;
         let is_same = self.running.as_ref().is_some_and(|running| running.feed.subscription == desired);
         if self.is_used() {
@@ -242,7 +252,7 @@ impl Owner {
     }
 
     fn group(&self) -> Group<'_> {
-        Group::new(&self.gateway, &self.name)
+        Group::new(&self.gateway, &self.name, self.caller.as_ref())
     }
 }
 

@@ -175,7 +175,12 @@ impl Reader {
                 suspend_timeout_millis: wait_ms,
                 ..PullMessage::new(PULL_GROUP, topic, queue_id, queue_offset, max_messages)
             };
-            return Ok(master.call(Request::new(RequestCode::PULL_MESSAGE, &pull), deadline).await?);
+            return Ok(master
+                .call(
+                    Request::new(RequestCode::PULL_MESSAGE, &pull).charged_to(self.bytes.caller()),
+                    deadline,
+                )
+                .await?);
         }
         let pop = PopMessage {
             consumer_group: group.into(),
@@ -192,7 +197,7 @@ impl Reader {
             attempt_id: None,
         };
         let code = if wait.is_zero() { RequestCode::POP_MESSAGE } else { RequestCode::NOTIFICATION };
-        Ok(master.call(Request::new(code, &pop), deadline).await?)
+        Ok(master.call(Request::new(code, &pop).charged_to(self.bytes.caller()), deadline).await?)
     }
 
     fn is_removable(&self) -> bool {

@@ -58,7 +58,7 @@ pub async fn dead_letter(
 ) -> Result<ForwardMessageToDeadLetterQueueResponse> {
     let consumer = Consumer::authorize(call, &request.topic, &request.group)?;
     let popped = consumer.release(&request.receipt_handle, request.lite_topic()).await?;
-    popped.dead_letter(call.cluster(), call.deadline).await?;
+    popped.dead_letter(call.cluster(), &call.throttle, call.deadline).await?;
     Ok(Default::default())
 }
 

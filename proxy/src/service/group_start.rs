@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use protocol::codes::RequestCode;
 use protocol::requests::{DecodeExt, StartPopGroup, StartPopGroupReply};
+use remoting::Caller;
 use tokio::time::Instant;
 
 use crate::cluster::Cluster;
@@ -20,6 +21,7 @@ const ROUNDING_MS: i64 = 3;
 /// A group that is new on at least one master of a topic.
 pub struct NewGroup<'a> {
     pub cluster: &'a Cluster,
+    pub caller: Option<&'a Caller>,
     pub topic: &'a str,
     pub group: &'a str,
 }
@@ -53,7 +55,7 @@ impl NewGroup<'_> {
     async fn call(&self, broker: &str, start_time: Option<i64>) -> Result<(StartPopGroupReply, Instant)> {
         let fields =
             StartPopGroup { consumer_group: self.group.into(), topic: self.topic.into(), start_time };
-        let request = Request::new(RequestCode::START_POP_GROUP, &fields);
+        let request = Request::new(RequestCode::START_POP_GROUP, &fields).charged_to(self.caller);
         let response = self.cluster.call_with_retry(broker, request, Instant::now() + ROUND_TIMEOUT).await?;
         let reply = StartPopGroupReply::decode(&response.fields()).map_err(ResponseError::internal)?;
         Ok((reply, Instant::now()))

@@ -89,7 +89,11 @@ fn offset_option(given: OffsetType) -> OffsetOption {
 async fn update_brokers(call: &Call, subscription: LiteSubscription) -> Result<()> {
     let topic = call.cluster().topic(&subscription.topic).await?;
     let body = LiteSubscriptionCtl { subscription_set: vec![subscription] }.encode();
-    let request = Request { body: &body, ..Request::new(RequestCode::LITE_SUBSCRIPTION_CTL, &NoFields) };
+    let request = Request {
+        body: &body,
+        caller: call.bytes().caller(),
+        ..Request::new(RequestCode::LITE_SUBSCRIPTION_CTL, &NoFields)
+    };
     let calls: Vec<_> = topic
         .readable_round_robin()
         .map(|broker| call.cluster().call_with_retry(broker, request, call.deadline))

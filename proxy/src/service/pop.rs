@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use frontend::throttle::Throttle;
 use futures::FutureExt;
 use futures::future::join_all;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
@@ -107,13 +108,24 @@ impl Pop {
             let permit = call.share(&call.proxy().receives).force_acquire(1);
             tokio::spawn(settle(call.cluster().clone(), undelivered).map(|()| drop(permit)));
         }
+        // The client may have stopped reading while this waited.
+        call.bytes().try_acquire(0)?;
+        // Otherwise a user's waiting receives could together exceed its share.
+        if self.is_push && call.client().caller.is_some() {
+            call.share(&call.proxy().renewing).try_acquire(0)?;
+        }
         call.throttle.on_delivered(response.body.len());
         Ok(Outcome::Delivered(delivery))
     }
 
     /// Starts the group where it is new, as of this receive. Fails if it could not be started on `required`.
     pub async fn start_group(&self, call: &Call, required: &str) -> Result<()> {
-        let group = NewGroup { cluster: call.cluster(), topic: &self.topic_name, group: &self.group_name };
+        let group = NewGroup {
+            cluster: call.cluster(),
+            caller: call.bytes().caller(),
+            topic: &self.topic_name,
+            group: &self.group_name,
+        };
         group.start(&self.topic.broker_names(), required, self.started).await
     }
 
@@ -171,7 +183,9 @@ impl Pop {
             None => Request::new(RequestCode::POP_MESSAGE, &fields),
         };
         // Wait beyond the client's deadline, so that late messages can be released.
-        call.cluster().attempt(broker, request, self.poll_end + CALL_TIMEOUT).await
+        call.cluster()
+            .attempt(broker, request.charged_to(call.bytes().caller()), self.poll_end + CALL_TIMEOUT)
+            .await
     }
 
     fn partition(&self, call: &Call, broker: &str, response: &Response) -> Result<(Delivery, Undelivered)> {
@@ -198,12 +212,6 @@ impl Pop {
                     .len();
                 delivery.in_flight.push(popped);
             }
-        }
-        // The client may have stopped reading while this waited.
-        call.bytes().try_acquire(0)?;
-        // Otherwise a user's waiting receives could together exceed its share.
-        if self.is_push && call.client().caller.is_some() {
-            call.share(&call.proxy().renewing).try_acquire(0)?;
         }
         Ok((delivery, undelivered))
     }
@@ -267,7 +275,7 @@ async fn settle(cluster: Arc<Cluster>, messages: Undelivered) {
             UndeliveredAction::Skip => _ = popped.ack(cluster, deadline).await,
             UndeliveredAction::Release => popped.release(cluster).await,
             UndeliveredAction::DeadLetter => {
-                if let Err(error) = popped.dead_letter(cluster, deadline).await {
+                if let Err(error) = popped.dead_letter(cluster, &Throttle::default(), deadline).await {
                     tracing::warn!(
                         group = popped.group,
                         "dead letter not stored, will retry later: {}",

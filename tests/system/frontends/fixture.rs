@@ -1,4 +1,4 @@
-//! Test fixture: a proxy and a gateway that enforce ACLs. The users `shop` and `bank` may use topic `t` and every group;
+//! Test fixture: a broker, a proxy and a gateway that enforce ACLs. The users `shop` and `bank` may use topic `t` and every group;
 //! `guest` has no permission.
 
 use std::time::Duration;
@@ -33,15 +33,26 @@ pub struct Fixture {
 impl Fixture {
     /// Starts both servers with `settings`. Each ignores those of the other.
     pub fn start(settings: &[(&str, &str)]) -> Fixture {
-        let cluster = Cluster::start("shared", &Options::default());
+        Fixture::with_broker_settings(settings, &[])
+    }
+
+    pub fn with_broker_settings(settings: &[(&str, &str)], config: &[(&str, &str)]) -> Fixture {
+        let dir = tempfile::tempdir().unwrap();
+        let secret = dir.path().join("admin");
+        std::fs::create_dir(&secret).unwrap();
+        for (key, value) in [("username", "admin"), ("password", PASSWORD)] {
+            std::fs::write(secret.join(key), value).unwrap();
+        }
+        let manifest = Options { config, ..Options::default() }.manifest("shared")
+            + "  acl: { enabled: true, superUserSecretRef: { name: admin } }\n";
+        let cluster = Cluster::with_arguments(&manifest, &[format!("--secret=admin={}", secret.display())]);
         let (inner, names) = (cluster.data().join("shared-access/inner-users"), cluster.name_server(0));
         let secured = [
             ("aclMode", "enforce"),
             ("innerUserFile", inner.to_str().unwrap()),
             ("allowPlainPasswords", "true"),
         ];
-        let (settings, slot, dir) =
-            ([&secured, settings].concat(), Slot::take(), tempfile::tempdir().unwrap());
+        let (settings, slot) = ([&secured, settings].concat(), Slot::take());
         let ports = [9910, 9913].map(|port| port + slot.offset);
         let own = [
             ("bindAddress", "127.0.0.1"),

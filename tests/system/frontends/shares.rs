@@ -78,6 +78,27 @@ async fn a_user_leaves_memory_streams_receives_and_renewals_of_a_proxy_to_others
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_user_of_a_proxy_leaves_the_tables_of_a_broker_to_its_other_users() {
+    let fixture =
+        Fixture::with_broker_settings(&[], &[("maxPopPollingSize", "5"), ("maxConsumerGroups", "100")]);
+    let (shop, bank, briefly) =
+        (fixture.grpc("shop").await, fixture.grpc("bank").await, Duration::from_millis(500));
+    let idle = vec![(bank.clone(), receive_request("idle", DEADLINE)); 5].into_iter();
+    let mut idle = JoinSet::from_iter(
+        idle.map(async |(bank, idle)| code(bank.start("ReceiveMessage", idle).await.unwrap()).await),
+    );
+    assert_eq!(idle.join_next().await.unwrap().unwrap(), Code::TooManyRequests);
+    assert_eq!(consume(&shop, "g", briefly).await, Err(Code::MessageNotFound));
+
+    let mut groups = 0;
+    while consume(&bank, &format!("bank{groups}"), Duration::ZERO).await == Err(Code::MessageNotFound) {
+        groups += 1;
+    }
+    assert!((50..80).contains(&groups), "{groups} groups");
+    assert_eq!(consume(&shop, "new", Duration::ZERO).await, Err(Code::MessageNotFound));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn connections_without_a_login_are_closed_first_and_a_user_leaves_some_to_others() {
     let fixture = Fixture::start(&[("maxConnections", "5")]);
     let silent = |addr: String| [(); 8].map(|()| TcpStream::connect(&addr).unwrap());

@@ -8,7 +8,8 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::ExtWriter;
 use protocol::header::Serialization;
 use protocol::requests::{EncodeExt, Fields};
-use remoting::{CallError, Client, ClientOptions, Response};
+use protocol::signature::CHARGED_TO;
+use remoting::{CallError, Caller, Client, ClientOptions, Response};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -31,11 +32,17 @@ pub struct Request<'a> {
     /// Fields that the typed header lacks.
     pub extra_fields: &'a [(&'a str, &'a str)],
     pub body: &'a [u8],
+    /// The client's user, whose shares of the broker's limits the request uses.
+    pub caller: Option<&'a Caller>,
 }
 
 impl<'a> Request<'a> {
     pub fn new(code: RequestCode, fields: &'a (dyn EncodeExt + Sync)) -> Request<'a> {
-        Request { code, fields, extra_fields: &[], body: &[] }
+        Request { code, fields, extra_fields: &[], body: &[], caller: None }
+    }
+
+    pub fn charged_to(self, caller: Option<&'a Caller>) -> Request<'a> {
+        Request { caller, ..self }
     }
 }
 
@@ -43,6 +50,9 @@ impl EncodeExt for Request<'_> {
     fn encode(&self, w: &mut ExtWriter<'_>) {
         self.fields.encode(w);
         Fields(self.extra_fields).encode(w);
+        if let Some(Caller::User(name)) = self.caller {
+            w.text(CHARGED_TO, name);
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! Tests of access control with users and ACLs fetched from brokers.
 
 use protocol::codes::{RequestCode, ResponseCode};
+use protocol::message::NewRecord;
 use proxy::v2::*;
 use serde_json::json;
 
@@ -10,7 +11,11 @@ const INNER: (&str, &str) =
     ("innerClientAuthenticationCredentials", r#"{"accessKey":"inner","secretKey":"the-secret-of-a-test"}"#);
 
 pub async fn start(mode: &str, permissions: &[(&str, &str)]) -> Fixture {
-    let mut w = Fixture::start(&[("aclMode", mode), INNER, ("metadataRefreshMillis", "50")]).await;
+    start_with(&[("aclMode", mode)], permissions).await
+}
+
+async fn start_with(settings: &[(&str, &str)], permissions: &[(&str, &str)]) -> Fixture {
+    let mut w = Fixture::start(&[settings, &[INNER, ("metadataRefreshMillis", "50")]].concat()).await;
     w.set_response(RequestCode::GET_USER, json!({"username": "app", "password": "right"}));
     grant(&w, permissions);
     w.channel.sign("app", "right");
@@ -33,7 +38,7 @@ async fn route(w: &Fixture) -> Code {
 async fn only_the_correct_password_is_accepted_and_brokers_see_the_inner_user() {
     let mut w = start("enforce", &[("Topic:T", "Pub")]).await;
     let (sent, request) = (w.send(|_| ()), w.one.expect(SEND).await);
-    assert_eq!(request.fields(["AccessKey"]), ["inner"]);
+    assert_eq!(request.fields(["AccessKey", "chargedTo"]), ["inner", "app"]);
     request.succeed(STORED, b"");
     assert_eq!(sent.await.unwrap(), Code::Ok);
     w.channel.sign("app", "wrong");
@@ -110,6 +115,63 @@ async fn a_client_id_belongs_to_its_user() {
         w.open_telemetry(producer()).await.err().unwrap().to_string().contains("belongs to another user")
     );
     assert_eq!(w.code("NotifyClientTermination", ()).await.unwrap(), Code::UnrecognizedClientType);
+}
+
+#[tokio::test]
+async fn a_receive_that_is_rejected_at_its_share_still_stores_its_dead_letters() {
+    let settings = [("aclMode", "enforce"), ("maxRenewingMessages", "1")];
+    let mut w = start_with(&settings, &[("Topic:T", "Sub"), ("Group:G", "Sub")]).await;
+    let (first, first_pop) = (w.receive(push()), w.one.expect(POP).await);
+    let (second, second_pop) = (w.receive(push()), w.one.expect(POP).await);
+    respond_with_handle(&first_pop, &stored(record()));
+    assert_eq!(first.await.unwrap().0, Code::Ok);
+    let exhausted = NewRecord { reconsume_times: 99, ..record() };
+    respond_with_handle(&second_pop, &[stored(exhausted), stored(record())].concat());
+    assert_eq!(second.await.unwrap().0, Code::TooManyRequests);
+    while w.one.next().await.code() != RequestCode::VIEW_MESSAGE_BY_ID {}
+}
+
+#[tokio::test]
+async fn forwarding_a_dead_letter_again_counts_against_the_quota() {
+    let mut w = start("enforce", &[("Topic:T", "Sub"), ("Group:G", "Sub")]).await;
+    let quotas = json!({"receiveBytesPerSecond": 1});
+    w.set_response(RequestCode::GET_USER, json!({"username": "app", "password": "right", "quotas": quotas}));
+    let receipt_handle = "0 1 60000 0 0 a 0 0 900".to_owned();
+    let forward = ForwardMessageToDeadLetterQueueRequest {
+        topic: name("T"),
+        group: name("G"),
+        receipt_handle,
+        ..Default::default()
+    };
+    let first = w.code("ForwardMessageToDeadLetterQueue", forward.clone());
+    w.one
+        .expect(RequestCode::VIEW_MESSAGE_BY_ID)
+        .await
+        .succeed(&[], &stored(NewRecord::of("Other", 0, &[0; 1000])));
+    assert_eq!(first.await.unwrap(), Code::InvalidReceiptHandle);
+    assert_eq!(w.code("ForwardMessageToDeadLetterQueue", forward).await.unwrap(), Code::TooManyRequests);
+    w.one.assert_no_request();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_send_waits_while_its_user_has_filled_its_share_of_the_queue_to_a_broker() {
+    let mut w = start("enforce", &[("Topic:T", "Pub")]).await;
+    let large =
+        SendMessageRequest { messages: vec![Message { body: vec![7; 4 << 20].into(), ..message(|_| ()) }] };
+    let (mut sends, mut held) = (Vec::new(), Vec::new());
+    for _ in 0..12 {
+        sends.push(w.code("SendMessage", large.clone()));
+        held.push(w.one.expect(SEND).await);
+    }
+    sends.push(w.code("SendMessage", large));
+    w.until_page("/metrics", |page| {
+        testkit::http::sum(page, "gantry_proxy_broker_retries_total", "") > Some(0.0)
+    })
+    .await;
+    w.one.assert_no_request();
+    held.iter().for_each(|request| request.succeed(STORED, b""));
+    w.one.expect(SEND).await.succeed(STORED, b"");
+    assert_eq!(futures::future::try_join_all(sends).await.unwrap(), [Code::Ok; 13]);
 }
 
 #[tokio::test]

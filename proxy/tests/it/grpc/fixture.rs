@@ -165,9 +165,12 @@ impl Fixture {
     }
 
     pub async fn until_page_contains(&self, path: &str, text: &str) {
+        self.until_page(path, |page| page.contains(text)).await;
+    }
+
+    pub async fn until_page(&self, path: &str, holds: impl Fn(&str) -> bool) {
         let port = self.http.parse::<std::net::SocketAddr>().unwrap().port();
-        until(async || testkit::http::get_async(port, path).await.is_some_and(|page| page.contains(text)))
-            .await;
+        until(async || testkit::http::get_async(port, path).await.is_some_and(|page| holds(&page))).await;
     }
 }
 
