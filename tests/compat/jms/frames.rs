@@ -1,12 +1,15 @@
-//! Sends the gateway AMQP frames that no JMS client would: handcrafted ones and seeded mutations (`JMS_FRAMES`,
-//! `JMS_SEED`).
+//! Sends the gateway AMQP frames that no JMS client would: handcrafted ones, seeded mutations and large ones
+//! (`JMS_FRAMES`, `JMS_SEED`).
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpStream};
 
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::requests::Fields;
 use testkit::random::Random;
 use testkit::setting::setting;
 use testkit::wait::DEADLINE;
+use tests::connection::Connection;
 use tests::gateway::Gateway;
 use tests::mutate::mutate;
 
@@ -19,6 +22,8 @@ const ZERO: &[u8] = b"\x43";
 const ONE: &[u8] = b"\x52\x01";
 const TWO: &[u8] = b"\x52\x02";
 const MANY: &[u8] = b"\x52\xff";
+/// How far the gateway's peak memory may grow. Its allocations fail at four times as much, which includes unused mappings.
+const MEMORY_CAP: u64 = 80 << 20;
 
 #[test]
 fn malformed_frames_close_only_their_connection() {
@@ -78,10 +83,99 @@ fn malformed_frames_close_only_their_connection() {
     expect(&mut connect(&short_timeout, &opening.concat()), &["amqpIdleTimeoutMillis"]);
 }
 
-fn opening() -> Vec<Vec<u8>> {
-    let attach = |name, handle, role, source, target| {
-        frame(0, &list(0x12, &[&text(name), handle, role, NULL, NULL, source, target, NULL, NULL, ZERO]))
+#[test]
+fn large_and_repeated_fields_of_a_user_without_permissions_stay_within_the_memory_of_a_gateway() {
+    let cluster = cluster(1, 1, "Async");
+    create_topic(&cluster, "T");
+    let mut master = Connection::connect(&cluster.broker(0)).unwrap().signing(Some(cluster.inner_user()));
+    for (name, kind) in [("u", "Super"), ("g", "Normal")] {
+        let body = format!(r#"{{"password":"p","userType":"{kind}"}}"#);
+        let created = master.call(RequestCode::CREATE_USER, &Fields(&[("username", name)]), body.as_bytes());
+        assert_eq!(created.unwrap().code, ResponseCode::SUCCESS);
+    }
+    let inner = cluster.data().join("jms-access/inner-users").display().to_string();
+    let settings = [
+        ("aclMode", "enforce"),
+        ("innerUserFile", &inner),
+        ("allowPlainPasswords", "true"),
+        ("maxBufferedBytes", "16MiB"),
+        ("workerThreads", "2"),
+    ];
+    let gateway = Gateway::start(&cluster.name_server(0), &settings);
+    let (process, mut random) = (gateway.process().unwrap(), Random::new(setting("JMS_SEED", 1)));
+    let serve_another_user = || {
+        let mut socket = connect(&gateway, &opening().concat());
+        expect(&mut socket, &["producer", "consumer", "coordinator"]);
+        socket
+            .write_all(&[transfer(ZERO, NULL, &message("still served")), traffic()[0].clone()].concat())
+            .unwrap();
+        expect(&mut socket, &["still served"]);
     };
+    serve_another_user();
+    process.cap_memory(4 * MEMORY_CAP);
+    let before = process.peak();
+
+    let mut login = opening()[..5].to_vec();
+    login[1] = frame(1, &list(0x41, &[b"\xa3\x05PLAIN", b"\xa0\x04\0g\0p"]));
+    let (target, source) = (list(0x29, &[&text("T")]), list(0x28, &[&text("T")]));
+    // Neither of these links needs a permission: the first names its topic in each message.
+    let links = [attach("any", ZERO, NO, NULL, &list(0x29, &[])), opening()[7].clone()].concat();
+    let performatives: [(u8, &[&[u8]]); 9] = [
+        (0x10, &[&text("client")]),
+        (0x11, &[NULL, ZERO, MANY, MANY]),
+        (0x12, &[&text("link"), ONE, NO, NULL, NULL, &source, &target, NULL, NULL, ZERO]),
+        (0x13, &[ZERO, MANY, ZERO, MANY, ZERO, ZERO, MANY]),
+        (0x14, &[ZERO, ZERO, b"\xa0\0", ZERO, NO, YES, NULL, NULL]),
+        (0x15, &[YES, ZERO, MANY, YES, NULL]),
+        (0x16, &[ZERO, YES, NULL]),
+        (0x17, &[NULL]),
+        (0x18, &[NULL]),
+    ];
+    for (descriptor, valid) in performatives {
+        // The last round leaves the fields valid, and adds a payload.
+        for at in 0..=valid.len() {
+            let guests = [(); 4].map(|()| {
+                let (large, mut fields) = (large_value(&mut random), valid.to_vec());
+                let payload = fields.get_mut(at).map(|field| *field = &large).map_or(&large[..], |()| &[]);
+                let flood = frame(0, &[&list(descriptor, &fields), payload].concat());
+                let mut guest = connect(&gateway, &[login.concat(), links.clone()].concat());
+                expect(&mut guest, &["any", "coordinator"]);
+                let mut reader = guest.try_clone().unwrap();
+                let closed = std::thread::spawn(move || std::io::copy(&mut reader, &mut std::io::sink()));
+                // The gateway may close the connection at any frame.
+                let _ = guest.write_all(&flood.repeat((8 << 20) / flood.len().max(8 << 10)));
+                (guest, closed)
+            });
+            serve_another_user();
+            for (guest, closed) in guests {
+                let _ = guest.shutdown(Shutdown::Write);
+                let _ = closed.join().unwrap();
+            }
+            let grown = process.peak() - before;
+            assert!(grown < MEMORY_CAP, "{} MiB after field {at} of {descriptor:#x}", grown >> 20);
+        }
+    }
+    await_empty(&gateway);
+}
+
+/// Returns a long string or binary, a long list or map, or an array that announces more elements than it has bytes.
+fn large_value(random: &mut Random) -> Vec<u8> {
+    let size = 2 * (25_000 + random.below(5000));
+    let sized = |code: u8, body: &[u8]| [&[code][..], &(body.len() as u32).to_be_bytes(), body].concat();
+    let counted =
+        |code, count: usize, items: &[u8]| sized(code, &[&(count as u32).to_be_bytes(), items].concat());
+    match random.below(3) {
+        0 => sized(*random.pick(&[0xb0, 0xb1]), &vec![b'a'; size]),
+        1 => counted(*random.pick(&[0xd0, 0xd1]), size, &NULL.repeat(size)),
+        _ => counted(0xf0, size << 12, NULL),
+    }
+}
+
+fn attach(name: &str, handle: &[u8], role: &[u8], source: &[u8], target: &[u8]) -> Vec<u8> {
+    frame(0, &list(0x12, &[&text(name), handle, role, NULL, NULL, source, target, NULL, NULL, ZERO]))
+}
+
+fn opening() -> Vec<Vec<u8>> {
     let filter = map(
         b"\xa3\x01s",
         &[b"\0\x80\0\0\x46\x8c\0\0\0\x04", &*text("p LIKE 'still%' OR (n + 1 > 2)")].concat(),

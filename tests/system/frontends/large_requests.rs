@@ -14,7 +14,7 @@ use crate::mqtt::client::{Client, message};
 
 const SCHEMA: &str = include_str!("../../../proxy/proto/messaging.proto");
 const SETTINGS: &[(&str, &str)] = &[("maxBufferedBytes", "16MiB")];
-/// How far a server's peak memory may grow.
+/// How far a server's peak memory may grow. Its allocations fail at four times as much, which includes unused mappings.
 const MEMORY_CAP: u64 = 80 << 20;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -22,7 +22,7 @@ async fn every_field_of_every_rpc_stays_within_the_memory_of_a_proxy() {
     let (fixture, mut random) = (Fixture::start(SETTINGS), seeded());
     let (shop, guest) = (fixture.grpc("shop").await, fixture.grpc("guest").await);
     assert_eq!(consume(&shop, "g", Duration::ZERO).await, Err(Code::MessageNotFound));
-    let before = peak(&fixture.proxy);
+    let before = cap(&fixture.proxy);
     let rpcs = Vec::from_iter(
         SCHEMA.lines().filter_map(|line| line.strip_prefix("  rpc ")?.split_once(')')?.0.split_once('(')),
     );
@@ -70,7 +70,7 @@ fn every_mqtt_packet_stays_within_the_memory_of_a_gateway() {
     let [mut shop, mut bank] = ["shop", "bank"].map(|user| fixture.device(user, "").unwrap());
     assert_eq!(bank.subscribe("t", 1), 1);
     let (gateway, property) = (&fixture.mqtt.gateway, &b"\x26\0\0\0\0"[..]);
-    let before = peak(gateway);
+    let before = cap(gateway);
     // The first byte, the bytes before a list, its element, and the bytes after it.
     type Template = (u8, &'static [u8], &'static [u8], &'static [u8]);
     let packets: [Template; 9] = [
@@ -110,6 +110,12 @@ fn seeded() -> Random {
     let seed = setting("FRONTEND_SEED", 1);
     println!("FRONTEND_SEED={seed}");
     Random::new(seed)
+}
+
+/// Caps a server's memory, and returns its peak so far.
+fn cap(server: &Server) -> u64 {
+    server.process().unwrap().cap_memory(4 * MEMORY_CAP);
+    peak(server)
 }
 
 fn peak(server: &Server) -> u64 {
