@@ -106,7 +106,9 @@ fn a_connection_with_many_sends_is_not_rejected_beside_others_of_its_user() {
         for _ in 0..30 {
             scope.spawn(|| {
                 let mut connection = connect(&addr, Some(&ann));
-                while !is_done.load(Relaxed) && send(&mut connection, 100).code == SUCCESS {}
+                while !is_done.load(Relaxed) {
+                    assert_eq!(send(&mut connection, 100).code, SUCCESS);
+                }
             });
         }
         let master = fixture.group.broker(fixture.group.wait_healthy());
