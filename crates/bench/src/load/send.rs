@@ -47,6 +47,13 @@ enum Field {
     Digits(usize),
 }
 
+impl Messages {
+    /// Returns the size of one message's body and properties, without those that the broker adds.
+    pub fn sent_bytes(&self) -> usize {
+        self.body + properties().len()
+    }
+}
+
 impl Sender {
     /// Creates the load of one connection; different `seed`s never send the same message key.
     pub fn new(messages: &Messages, seed: usize) -> Self {
@@ -116,7 +123,7 @@ pub fn send_header<'a>(topic: &'a str, queue: usize, properties: &'a str) -> Sen
 
 impl Template {
     fn new(messages: &Messages, queue: usize) -> Self {
-        let properties = format!("UNIQ_KEY\u{1}{KEY_START}00000000\u{2}WAIT\u{1}true\u{2}");
+        let properties = properties();
         let request = send_header(&messages.topic, queue, &properties);
         let opaque = Slot::at(0).opaque();
         let head = CommandHead::request(messages.header, RequestCode::SEND_MESSAGE_V2.0, opaque);
@@ -143,6 +150,10 @@ impl Template {
         }
         write_digits(&mut copy[self.key_count..self.key_count + 8], count, 16);
     }
+}
+
+fn properties() -> String {
+    format!("UNIQ_KEY\u{1}{KEY_START}00000000\u{2}WAIT\u{1}true\u{2}")
 }
 
 fn write_digits(digits: &mut [u8], mut value: u32, base: u32) {

@@ -75,7 +75,7 @@ pub fn measure(env: &Environment, options: &Options) -> Result<ScenarioResults> 
     ];
     let of_quota =
         |messages_per_second: f64, bytes: f64| messages_per_second * bytes / BYTES_PER_SECOND as f64;
-    let (message_bytes, record_bytes) = sizes(&broker.sender)?;
+    let (message_bytes, record_bytes) = (broker.messages.sent_bytes(), record_bytes(&broker.sender)?);
     let measurements = vec![
         ("bytes sent / quota", of_quota(median(sends_per_second), message_bytes as f64)),
         ("bytes received / quota", of_quota(pulled.ensure_no_errors()?.per_second(), record_bytes as f64)),
@@ -86,13 +86,13 @@ pub fn measure(env: &Environment, options: &Options) -> Result<ScenarioResults> 
     Ok(ScenarioResults { name: "tenants", comparisons, measurements })
 }
 
-/// Returns what one message costs when it is sent and when it is received, in bytes.
-fn sizes(target: &Target) -> Result<(usize, usize)> {
+/// Returns what one message costs when it is received.
+fn record_bytes(target: &Target) -> Result<usize> {
     let (mut stream, pull) = (target.connect(Duration::from_secs(30))?, pull_header(TOPIC, 0, 0));
     let response = exchange(&mut stream, target.user.as_ref(), RequestCode::PULL_MESSAGE, &pull, b"")?;
     let records = response.view().body;
     match message::decode(records, records.len()) {
-        Decoded::Record(record) => Ok((record.body.len() + record.properties.len(), record.total_size)),
+        Decoded::Record(record) => Ok(record.total_size),
         _ => bail!("the first pull of {TOPIC} returned no message"),
     }
 }
