@@ -343,6 +343,7 @@ fn transactional_batch_error() -> ResponseError {
     ResponseError::illegal_message("transactional messages cannot be sent in a batch")
 }
 
+#[inline(always)]
 fn push_one(
     broker: &Broker,
     frame: &FrameView<'_>,
@@ -355,15 +356,7 @@ fn push_one(
     if reserved.pop_handle {
         // Strip the receipt handle of a popped message that is being re-sent, or consumers would acknowledge the
         // original with it.
-        let properties = properties::without(record.properties, properties::names::POP_HANDLE);
-        return push_one(
-            broker,
-            frame,
-            queue,
-            NewRecord { properties: &properties, ..record },
-            batch,
-            pending,
-        );
+        return push_without(properties::names::POP_HANDLE, broker, frame, queue, record, batch, pending);
     }
     check_properties(record.properties_len())?;
     pending.expects_reply = reserved.has_reply_to;
@@ -379,6 +372,22 @@ fn push_one(
     }
     push_with_id(queue, record, &reserved, batch, pending);
     Ok(())
+}
+
+/// Stores a message without one of its properties.
+#[cold]
+#[inline(never)]
+fn push_without(
+    property: &str,
+    broker: &Broker,
+    frame: &FrameView<'_>,
+    queue: Arc<Queue>,
+    record: NewRecord<'_>,
+    batch: &mut Batch,
+    pending: &mut PendingSend,
+) -> Result<(), ResponseError> {
+    let properties = properties::without(record.properties, property);
+    push_one(broker, frame, queue, NewRecord { properties: &properties, ..record }, batch, pending)
 }
 
 /// Stores a message with a delay in the schedule or timer topic, or in its own queue if it is already due.
@@ -447,15 +456,7 @@ fn push_by_priority(
 ) -> Result<(), ResponseError> {
     let write_queues = broker.topics.get(record.topic).map_or(0, |topic| topic.write_queue_nums);
     let Some(id) = priority::decide_queue(&record, reserved, write_queues) else {
-        let properties = properties::without(record.properties, properties::names::PRIORITY);
-        return push_one(
-            broker,
-            frame,
-            requested,
-            NewRecord { properties: &properties, ..record },
-            batch,
-            pending,
-        );
+        return push_without(properties::names::PRIORITY, broker, frame, requested, record, batch, pending);
     };
     // Do not use a queue that was recreated after a concurrent topic deletion.
     let queue = broker.store.queue_or_create(record.topic, id).filter(|_| !requested.is_removed());
