@@ -2,10 +2,16 @@
 
 use std::time::Duration;
 
+use protocol::bodies::acl::Quotas;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
 use protocol::requests::{DecodeExt, EncodeExt};
 use remoting::{CallError, Client, Response};
+use tokio::time::{Instant, sleep};
+
+/// How long a request is repeated while a quota rejects it.
+const MAX_QUOTA_WAIT: Duration = Duration::from_secs(60);
+const QUOTA_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Why a request failed.
 #[derive(Debug, thiserror::Error)]
@@ -66,9 +72,20 @@ pub(crate) struct Call<'a> {
 }
 
 impl Call<'_> {
-    /// Sends the request and returns the response, whatever its code.
+    /// Sends the request and returns the response, whatever its code. While the user is over a quota, it repeats the
+    /// request for up to [`MAX_QUOTA_WAIT`], so that commands slow down instead of stopping halfway.
     pub async fn send(&self, ext: &impl EncodeExt, body: &[u8]) -> Result<Response, RequestError> {
-        Ok(self.client.call(self.code, ext, body, self.timeout).await?)
+        let deadline = Instant::now() + MAX_QUOTA_WAIT;
+        loop {
+            let response = self.client.call(self.code, ext, body, self.timeout).await?;
+            let is_over_quota =
+                matches!(response.code, ResponseCode::SYSTEM_BUSY | ResponseCode::FLOW_CONTROL)
+                    && response.remark.as_deref().is_some_and(Quotas::is_rate_rejection);
+            if !is_over_quota || Instant::now() >= deadline {
+                return Ok(response);
+            }
+            sleep(QUOTA_RETRY_INTERVAL).await;
+        }
     }
 
     /// Sends the request and turns any code but `SUCCESS` into an error.
