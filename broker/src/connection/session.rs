@@ -116,6 +116,7 @@ impl BrokerSession {
             .inspect_err(|_| self.peer.mailbox.close())
             .and_then(|()| self.throttle.admit(meter, frame, is_forwarded, now));
         let Err(exceeded) = admitted else { return true };
+        self.broker.access.on_over_quota(&exceeded, auth::source(&self.broker, &self.peer));
         self.pending.reject(&Caller::of(frame), &throttle::rejection(frame.code(), &exceeded), now, out);
         false
     }

@@ -104,7 +104,17 @@ struct Bucket {
     spent_until_ns: AtomicU64,
     amount: AtomicU64,
     throttled_ns: AtomicU64,
+    /// The time up to which `throttled_ns` is complete.
+    counted_until_ns: AtomicU64,
     rejections: AtomicU64,
+}
+
+impl Bucket {
+    /// Counts the time over the quota that has passed. Future time is left out, because the quota may be raised.
+    fn count_throttled(&self, spent_until_ns: u64, now_ns: u64) {
+        let from_ns = self.counted_until_ns.fetch_max(now_ns, Relaxed);
+        self.throttled_ns.fetch_add(spent_until_ns.min(now_ns).saturating_sub(from_ns), Relaxed);
+    }
 }
 
 /// One of a user's connections. It is released on drop.
@@ -171,7 +181,7 @@ impl Meter {
         let spend = |until: u64| until.max(now - BURST_NS).saturating_add(cost).min(cap).max(until);
         let (Ok(before) | Err(before)) =
             bucket.spent_until_ns.fetch_update(Relaxed, Relaxed, |until| Some(spend(until)));
-        bucket.throttled_ns.fetch_add(spend(before).saturating_sub(before.max(now)), Relaxed);
+        bucket.count_throttled(before, now);
     }
 
     /// Returns how long it takes until the user is within the quota again. Always zero in report mode.
@@ -207,8 +217,9 @@ impl Meter {
         &self.user
     }
 
-    pub fn usage(&self, rate: Rate) -> Usage {
+    pub fn usage(&self, rate: Rate, now: Instant) -> Usage {
         let bucket = &self.buckets[rate as usize];
+        bucket.count_throttled(bucket.spent_until_ns.load(Relaxed), self.ns(now));
         Usage {
             amount: bucket.amount.load(Relaxed),
             throttled: Duration::from_nanos(bucket.throttled_ns.load(Relaxed)),
@@ -273,7 +284,7 @@ mod tests {
             assert_eq!(sent, 10_500);
         }
         assert_eq!(
-            meter.usage(Rate::SendBytes),
+            meter.usage(Rate::SendBytes, origin + 7200 * SECOND),
             Usage { amount: 21_000, throttled: 20 * SECOND, rejections: 0 }
         );
     }
@@ -285,6 +296,7 @@ mod tests {
         assert_eq!(admit(3500, now), Ok(Duration::ZERO));
         let error = admit(9000, now).unwrap_err().to_string();
         assert!(error.starts_with("User:ann exceeds its quota sendBytesPerSecond=1000"), "{error}");
+        assert!(Quotas::is_rate_rejection(&error));
         assert_eq!(admit(u64::MAX, now + SECOND), Ok(2 * SECOND));
         assert_eq!(meter.delay(Rate::Requests, now), Duration::ZERO);
     }
@@ -300,6 +312,15 @@ mod tests {
     }
 
     #[test]
+    fn throttled_time_is_counted_as_it_passes() {
+        let (meter, now) = meter(sending(10), false);
+        meter.charge(Rate::SendBytes, 10_000, now);
+        assert_eq!(meter.usage(Rate::SendBytes, now + SECOND).throttled, SECOND);
+        meter.configure(sending(0), false);
+        assert_eq!(meter.usage(Rate::SendBytes, now + 9 * SECOND).throttled, SECOND);
+    }
+
+    #[test]
     fn report_mode_only_counts_and_leaves_nothing_to_enforce() {
         let quotas = Quotas { connections: Some(1), ..sending(1000) };
         let (meter, now) = meter(quotas, true);
@@ -307,13 +328,13 @@ mod tests {
             assert_eq!(meter.admit(Rate::SendBytes, 50_000, now, Duration::ZERO), Ok(Duration::ZERO));
         }
         assert_eq!(
-            meter.usage(Rate::SendBytes),
+            meter.usage(Rate::SendBytes, now + 9 * SECOND),
             Usage { amount: 100_000, throttled: 2 * SECOND, rejections: 0 }
         );
         let permits = [meter.connect().unwrap(), meter.connect().unwrap()];
         meter.configure(quotas, false);
         assert_eq!(meter.delay(Rate::SendBytes, now), Duration::ZERO);
-        assert!(meter.connect().is_err());
+        assert!(!Quotas::is_rate_rejection(&meter.connect().unwrap_err().to_string()));
         drop(permits);
         assert!(meter.connect().is_ok());
     }

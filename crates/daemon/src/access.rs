@@ -11,8 +11,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use access::{
-    AccessDenied, AuthCache, Authorizer, Keyring, Mode, Policy, Principal, Privilege, QuotaPolicy, Reason,
-    Server, changes_users,
+    AccessDenied, AuthCache, Authorizer, Keyring, Mode, Policy, Principal, Privilege, QuotaExceeded,
+    QuotaPolicy, Reason, Server, changes_users,
 };
 use parking_lot::Mutex;
 use protocol::codes::RequestCode;
@@ -216,6 +216,15 @@ impl Access {
         let is_enforced = self.authorizer.mode() == Mode::Enforce;
         self.record_denial(denial, from, request, is_enforced);
         is_enforced
+    }
+
+    /// Logs which client a quota has rejected, once a minute. The metrics have no addresses.
+    #[cold]
+    pub fn on_over_quota(&self, exceeded: &QuotaExceeded, from: IpAddr) {
+        if self.denials.lock().is_first_over_quota(exceeded, from) {
+            let QuotaExceeded { user, quota, limit } = exceeded;
+            info!(target: "audit", user = &**user, %from, quota, limit, "over quota");
+        }
     }
 
     /// Starts the audit record of a change. Call it before making the change, which may delete its own author. In off

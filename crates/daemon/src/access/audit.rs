@@ -1,9 +1,10 @@
 //! The `audit` log target: one line per change, and a bounded number of lines about denied requests.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
+use std::sync::Arc;
 
-use access::{AccessDenied, Reason, audit};
+use access::{AccessDenied, QuotaExceeded, Reason, audit};
 use protocol::codes::ResponseCode;
 use tracing::info;
 
@@ -62,6 +63,8 @@ pub(super) struct Denials {
     /// Number of further denials after the one that was logged.
     repeated: HashMap<Reason, HashMap<(String, IpAddr), u64>>,
     untracked: u64,
+    /// The users, quotas and addresses whose rejection was logged. Metrics count these.
+    over_quota: HashSet<(Arc<str>, &'static str, IpAddr)>,
 }
 
 impl Denials {
@@ -76,6 +79,12 @@ impl Denials {
             self.untracked += 1;
         }
         false
+    }
+
+    /// Returns whether a rejection is the first for its user, quota and address.
+    pub fn is_first_over_quota(&mut self, exceeded: &QuotaExceeded, from: IpAddr) -> bool {
+        self.over_quota.len() < MAX_TRACKED_CALLERS
+            && self.over_quota.insert((exceeded.user.clone(), exceeded.quota, from))
     }
 
     /// Logs the number of denials that were not logged individually.

@@ -178,6 +178,13 @@ fn a_user_far_over_a_quota_is_rejected_until_the_quota_changes() {
     let mut second = connect(&addr, Some(&bob));
     assert_rejected(&send(&mut second, 1), ResponseCode::SYSTEM_BUSY, "connections=1");
     assert!(second.drain(testkit::wait::DEADLINE).expect("a connection"), "it is closed");
+    until("the client to be logged", || {
+        fixture
+            .group
+            .broker(master)
+            .log()
+            .contains(r#"over quota user="bob" from=127.0.0.1 quota="connections""#)
+    });
     drop(first);
     expect(SUCCESS, || login(&addr, &bob));
 
