@@ -19,9 +19,10 @@ use crate::table::table;
 /// Shows or changes what a user may use of each broker, proxy and gateway
 ///
 /// A value is an amount, `unlimited` (or 0), or `default` for the cluster's default. Quotas that are not named keep their
-/// values.
+/// values. If a RocketMQUser document manages the user, change that instead: it reverts this change within 10 minutes.
 #[derive(Args)]
 #[group(id = "quotas")]
+#[command(allow_negative_numbers = true)]
 pub struct Arguments {
     pub name: String,
     /// Message bytes that it may send per second, such as 10Mi
@@ -95,7 +96,9 @@ async fn set(subject: &Subject<'_>, arguments: &Arguments) -> anyhow::Result<()>
     });
     let on = on.await?;
     anyhow::ensure!(!on.is_empty(), "there is no user {name}; gantry access users lists them");
-    subject.print_result("quotas set", &on, None)
+    subject.print_result("quotas set", &on, None)?;
+    // A forgotten unit all but stops the user, so show what is now in effect.
+    if subject.format == Format::Text { show(subject).await } else { Ok(()) }
 }
 
 async fn show(Subject { routes, name, format }: &Subject<'_>) -> anyhow::Result<()> {
@@ -143,7 +146,7 @@ fn size(text: &str) -> Result<Value, &'static str> {
 
 fn count(text: &str) -> Result<Value, &'static str> {
     let amount = text.parse::<u32>().ok().map(|count| Value::Own(count.into()));
-    amount.or(keyword(text)).ok_or("must be a whole number of 32 bits, unlimited or default")
+    amount.or(keyword(text)).ok_or("must be a whole number from 0 to 4294967295, unlimited or default")
 }
 
 fn keyword(text: &str) -> Option<Value> {

@@ -184,7 +184,10 @@ fn quotas_are_declared_changed_by_command_and_get_new_defaults_without_a_restart
     assert_eq!(limits("checkout"), ["10Mi User", none, none, none]);
 
     admin("access create app");
-    admin("access quota app --receive-bytes-per-second 2MiB --requests-per-second 100");
+    assert!(
+        admin("access quota app --receive-bytes-per-second 2MiB --requests-per-second 100").contains(" 2Mi ")
+    );
+    place.assert_rejected(ADMIN, "access quota app --connections -1", "from 0 to");
     admin("access quota app --requests-per-second default --connections unlimited");
     admin("access update app --rotate");
     assert!(admin("access users").contains("receiveBytesPerSecond=2Mi,connections=unlimited"));
@@ -210,6 +213,22 @@ fn quotas_are_declared_changed_by_command_and_get_new_defaults_without_a_restart
         "brokers": ["shop-broker-0", "shop-broker-1"],
     });
     assert_eq!(admin("access quota app --output json").lines().next().unwrap(), expected.to_string());
+    assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
+}
+
+#[test]
+fn commands_wait_for_a_quota_instead_of_stopping_halfway() {
+    let place = ClusterDir::new(&example().replace("groups: 2", "groups: 1"));
+    let mut up = Up::start(place.command());
+    up.event("cluster_ready");
+    let admin = |line: &str| place.run_as(ADMIN, line).unwrap();
+    let password = admin("access create app --super");
+    admin("topic create large --queues 1");
+    admin("access quota app --send-bytes-per-second 50k --receive-bytes-per-second 50k");
+    // Each message takes 4 s of the quotas, and is too large to share a pull with the other.
+    let app = |line: &str| place.run_as(("app", password.trim()), line).unwrap();
+    app("produce large --count 2 --size 200000");
+    assert_eq!(app("consume large --output json").lines().count(), 2);
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
 }
 
