@@ -93,9 +93,11 @@ impl Throttle {
         let may_reject = class != Class::Essential;
         // Members forward one-way sends as two-way requests, and have already rejected the two-way ones over the quota.
         let is_oneway = frame.header.is_oneway() || (is_forwarded && class == Class::Send);
-        let (max_delay, max_hold) = match is_oneway && may_reject {
-            true => (MAX_ONEWAY_DELAY, MAX_ONEWAY_DELAY),
-            false => (MAX_THROTTLE_DELAY, MAX_HOLD.saturating_sub(now - self.read_at.unwrap_or(now))),
+        let max_delay = if is_oneway && may_reject { MAX_ONEWAY_DELAY } else { MAX_THROTTLE_DELAY };
+        // A forwarded send may have a client that waits, and the member has already spread out the one-way sends.
+        let max_hold = match frame.header.is_oneway() && may_reject {
+            true => MAX_ONEWAY_DELAY,
+            false => MAX_HOLD.saturating_sub(now - self.read_at.unwrap_or(now)),
         };
         if may_reject
             && let Some((rate, _)) = charges.iter().find(|(rate, _)| meter.delay(*rate, now) > max_delay)

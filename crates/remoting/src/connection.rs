@@ -307,6 +307,8 @@ impl Connection {
                     }
                 }
                 Event::Resume => {
+                    // Very short holds end before the task has waited for anything.
+                    tokio::task::coop::consume_budget().await;
                     last_activity = Instant::now();
                     self.resume(session).await?;
                 }

@@ -1,7 +1,6 @@
 //! Tests quotas in a broker group. Times are only lower bounds, which a busy machine cannot break.
 
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use protocol::codes::{RequestCode as Code, ResponseCode};
@@ -100,30 +99,33 @@ fn requests_behind_a_throttled_one_wait_or_are_rejected_and_none_is_dropped() {
 fn a_connection_with_many_sends_is_not_rejected_beside_others_of_its_user() {
     let fixture = start();
     let ann = tenant(&fixture, "ann", json!({"sendBytesPerSecond": 10_000}));
-    let (addr, is_done) = (fixture.master(), AtomicBool::new(false));
-    // The concurrent sends amount to 0.6 s of the quota, but 30 turns of all connections would take 9 s.
-    let codes = std::thread::scope(|scope| {
-        for _ in 0..30 {
-            scope.spawn(|| {
-                let mut connection = connect(&addr, Some(&ann));
-                while !is_done.load(Relaxed) {
-                    assert_eq!(send(&mut connection, 100).code, SUCCESS);
-                }
-            });
-        }
-        let master = fixture.group.broker(fixture.group.wait_healthy());
-        until("the user to be throttled", || {
-            master.metric("gantry_throttled_seconds_total", "ann") > Some(0.0)
-        });
-        let mut connection = connect(&addr, Some(&ann));
+    let master = fixture.group.wait_healthy();
+    let [master, slave] = [master, fixture.group.next(master)].map(|member| fixture.group.broker(member));
+    // The other connections send until this is dropped, also by a failed assertion.
+    let running = Arc::new(());
+    let others = [(); 30].map(|()| {
+        let (mut connection, running) = (connect(&master.addr(), Some(&ann)), Arc::downgrade(&running));
+        std::thread::spawn(move || {
+            while running.strong_count() > 0 {
+                assert_eq!(send(&mut connection, 100).code, SUCCESS);
+            }
+        })
+    });
+    until("the user to be throttled", || master.metric("gantry_throttled_seconds_total", "ann") > Some(0.0));
+    // The concurrent sends amount to 0.6 s of the quota. If all connections took turns, the others would send 900 times.
+    for server in [master, slave] {
+        let mut connection = connect(&server.addr(), Some(&ann));
         for _ in 0..30 {
             connection.send(Code::SEND_MESSAGE_V2, &SEND, &[0; 100]).expect("a connection");
         }
-        let codes = [(); 30].map(|()| connection.receive().ok().map(|(_, response)| response.code));
-        is_done.store(true, Relaxed);
-        codes
-    });
-    assert_eq!(codes, [Some(SUCCESS); 30]);
+        let responses = [(); 30].map(|()| connection.receive().expect("a response").1);
+        assert!(responses.iter().all(|response| response.code == SUCCESS), "{responses:?}");
+        let offsets = responses.map(|response| response.number("queueOffset"));
+        let turns = offsets.windows(2).filter(|pair| pair[1] > pair[0] + 20).count();
+        assert!(turns < 20, "{}: {offsets:?}", server.name);
+    }
+    drop(running);
+    others.into_iter().for_each(|other| other.join().expect("no failed send"));
 }
 
 #[test]
