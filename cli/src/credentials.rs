@@ -1,6 +1,7 @@
 //! Credentials and TLS settings of a command. Flags take precedence over the environment, and that over a profile.
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context, bail};
 use clap::Args;
@@ -8,6 +9,9 @@ use client::tls::Connector;
 use client::{ClientOptions, Credentials, Signer};
 
 use crate::manifest_file;
+
+/// How long a request is repeated while a quota rejects it, so that commands slow down instead of stopping halfway.
+const MAX_QUOTA_WAIT: Duration = Duration::from_secs(60);
 
 const HEADING: &str = "Access";
 /// No flag takes the secret itself, because command lines are visible to all users of a machine.
@@ -149,6 +153,7 @@ impl Login {
         Ok(ClientOptions {
             signer: Signer::new(self.credentials()?),
             tls: self.connector()?,
+            quota_wait: MAX_QUOTA_WAIT,
             ..ClientOptions::default()
         })
     }

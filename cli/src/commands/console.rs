@@ -90,7 +90,7 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     login.check(address.ip())?;
     let routes = match &arguments.member_tls {
         Some(file) => member::routes(&arguments.target, file)?,
-        None => arguments.target.routes().await?,
+        None => arguments.target.routes().await?.without_quota_wait(),
     };
     let options = Options {
         routes,

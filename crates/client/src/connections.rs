@@ -44,6 +44,12 @@ impl Connections {
         Self { options, tunnel: self.tunnel.clone(), ..Self::default() }
     }
 
+    /// Returns a pool like this one whose requests fail as soon as a quota rejects them.
+    pub(crate) fn without_quota_wait(self) -> Self {
+        let options = ClientOptions { quota_wait: std::time::Duration::ZERO, ..self.options };
+        Self { options, tunnel: self.tunnel, ..Self::default() }
+    }
+
     /// Returns the request signer that the connections share.
     pub fn signer(&self) -> &Signer {
         &self.options.signer

@@ -9,8 +9,6 @@ use protocol::requests::{DecodeExt, EncodeExt};
 use remoting::{CallError, Client, Response};
 use tokio::time::{Instant, sleep};
 
-/// How long a request is repeated while a quota rejects it.
-const MAX_QUOTA_WAIT: Duration = Duration::from_secs(60);
 const QUOTA_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Why a request failed.
@@ -73,9 +71,9 @@ pub(crate) struct Call<'a> {
 
 impl Call<'_> {
     /// Sends the request and returns the response, whatever its code. While the user is over a quota, it repeats the
-    /// request for up to [`MAX_QUOTA_WAIT`], so that commands slow down instead of stopping halfway.
+    /// request for up to [`Client::quota_wait`].
     pub async fn send(&self, ext: &impl EncodeExt, body: &[u8]) -> Result<Response, RequestError> {
-        let deadline = Instant::now() + MAX_QUOTA_WAIT;
+        let deadline = Instant::now() + self.client.quota_wait();
         loop {
             let response = self.client.call(self.code, ext, body, self.timeout).await?;
             let is_over_quota =

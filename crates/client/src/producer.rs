@@ -25,7 +25,7 @@ use crate::routes::{Route, RouteError, RoutedQueue, Routes};
 pub struct ProducerOptions {
     /// Producer group.
     pub group: String,
-    /// How long one attempt may take.
+    /// How long one attempt waits for its response.
     pub timeout: Duration,
     /// Attempts after the first.
     pub retries: usize,

@@ -125,6 +125,11 @@ impl Routes {
         Self { connections: self.connections.signed_by(user), ..self.clone() }
     }
 
+    /// Makes requests fail as soon as a quota rejects them, for servers in which a waiting user would block others.
+    pub fn without_quota_wait(self) -> Self {
+        Self { connections: self.connections.without_quota_wait(), ..self }
+    }
+
     /// Returns the cluster to which these routes are limited.
     pub fn cluster(&self) -> Option<&str> {
         self.cluster.as_deref()

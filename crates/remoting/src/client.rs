@@ -36,6 +36,8 @@ pub struct ClientOptions {
     pub signer: Signer,
     /// Maximum number of bytes queued for sending. Further requests are rejected.
     pub max_queued_bytes: usize,
+    /// How long callers should repeat a request that a quota rejects. The connection itself repeats nothing.
+    pub quota_wait: Duration,
     /// Handles requests that the server sends. If `None`, they are rejected as unsupported.
     pub on_request: Option<OnRequest>,
 }
@@ -48,6 +50,7 @@ impl Default for ClientOptions {
             serialization: Serialization::Binary,
             signer: Signer::default(),
             max_queued_bytes: 64 * 1024 * 1024,
+            quota_wait: Duration::ZERO,
             on_request: None,
         }
     }
@@ -141,6 +144,11 @@ impl Client {
     /// Returns the server's address.
     pub fn addr(&self) -> &str {
         &self.inner.addr
+    }
+
+    /// Returns [`ClientOptions::quota_wait`].
+    pub fn quota_wait(&self) -> Duration {
+        self.inner.options.quota_wait
     }
 
     /// Returns how the connection is protected.

@@ -224,11 +224,11 @@ fn commands_wait_for_a_quota_instead_of_stopping_halfway() {
     let admin = |line: &str| place.run_as(ADMIN, line).unwrap();
     let password = admin("access create app --super");
     admin("topic create large --queues 1");
-    admin("access quota app --send-bytes-per-second 50k --receive-bytes-per-second 50k");
-    // Each message takes 4 s of the quotas, and is too large to share a pull with the other.
-    let app = |line: &str| place.run_as(("app", password.trim()), line).unwrap();
-    app("produce large --count 2 --size 200000");
-    assert_eq!(app("consume large --output json").lines().count(), 2);
+    admin("access quota app --receive-bytes-per-second 40k");
+    // Each message takes 5 s of the quota, and is too large to share a pull with the other.
+    admin("produce large --count 2 --size 200000");
+    let consumed = place.run_as(("app", password.trim()), "consume large --output json");
+    assert_eq!(consumed.unwrap().lines().count(), 2);
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
 }
 
