@@ -110,10 +110,12 @@ impl Attempts {
     }
 
     fn count(&mut self, key: Key, now: Instant) -> u32 {
-        // Rejecting new addresses instead would let a caller with many addresses lock everyone out.
+        // Rejecting new addresses instead would let a caller with many addresses lock everyone out. Names go
+        // first, or the two counters of a new address would evict each other.
         if self.0.len() >= MAX_TRACKED
             && !self.0.contains_key(&key)
-            && let Some((&fewest, _)) = self.0.iter().min_by_key(|(_, (first, count))| (*count, *first))
+            && let Some((&fewest, _)) =
+                self.0.iter().min_by_key(|((_, name), (first, count))| (name.is_none(), *count, *first))
         {
             self.0.remove(&fewest);
         }
@@ -170,5 +172,8 @@ mod tests {
         attempts.0.insert((address(0), None), (now, MAX_ATTEMPTS_PER_ADDRESS));
         assert!(attempts.admit(address(MAX_TRACKED), "", now) && !attempts.admit(address(0), "", now));
         assert_eq!(attempts.0.len(), MAX_TRACKED);
+        attempts.0.values_mut().for_each(|(_, count)| *count = MAX_ATTEMPTS);
+        let guesses = (0..200).filter(|_| attempts.admit(address(MAX_TRACKED + 1), "", now)).count();
+        assert!(guesses <= MAX_ATTEMPTS_PER_ADDRESS as usize, "{guesses}");
     }
 }
