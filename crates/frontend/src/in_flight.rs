@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use access::Rate;
 use protocol::codes::RequestCode;
 use protocol::pop::Handle;
 use protocol::requests::{AckMessage, ChangeInvisibleTimeReply, DecodeExt, Fields, SendMessageBack};
@@ -89,7 +88,6 @@ impl InFlightMessage {
     /// counts as received for `throttle`, because a client may repeat this with one handle.
     pub async fn dead_letter(&self, cluster: &Cluster, throttle: &Throttle, deadline: Instant) -> Result<()> {
         let Receipt { handle, physical } = self.receipt()?;
-        throttle.admit(Rate::ReceiveBytes, 0, deadline).await?;
         let id = self.check_position(cluster, throttle, deadline).await?;
         let fields = SendMessageBack {
             offset: physical,

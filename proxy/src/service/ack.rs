@@ -57,6 +57,8 @@ pub async fn dead_letter(
     request: ForwardMessageToDeadLetterQueueRequest,
 ) -> Result<ForwardMessageToDeadLetterQueueResponse> {
     let consumer = Consumer::authorize(call, &request.topic, &request.group)?;
+    // Before the release, so that a rejected message is still renewed until the client retries.
+    call.throttle.admit(access::Rate::ReceiveBytes, 0, call.deadline).await?;
     let popped = consumer.release(&request.receipt_handle, request.lite_topic()).await?;
     popped.dead_letter(call.cluster(), &call.throttle, call.deadline).await?;
     Ok(Default::default())
