@@ -78,37 +78,39 @@ pub(crate) fn missing<'a>(wanted: impl Iterator<Item = &'a Account>, existing: &
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use protocol::bodies::acl::Quotas;
-    use remoting::handler::HandlerService;
-    use remoting::{Handler, Limits, Peer, Reply, Request};
+    use protocol::frame::{self, CommandHead, Decoded};
+    use protocol::requests::NoFields;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
 
     use super::*;
 
-    /// A broker that responds with these settings.
-    struct Broker(&'static str);
-
-    impl Handler for Broker {
-        fn handle(&self, _: &Peer, _: &Request<'_>, reply: &mut Reply) {
-            reply.body = self.0.into();
-        }
+    /// Connects to a broker that responds to one request with these settings.
+    async fn broker(settings: &'static str) -> Client {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        tokio::spawn(async move {
+            let (mut socket, mut input, mut out) =
+                (listener.accept().await.unwrap().0, Vec::new(), Vec::new());
+            while socket.read_buf(&mut input).await.is_ok_and(|read| read > 0) {
+                if let Decoded::Frame(request, _) = frame::decode(&input) {
+                    let head = CommandHead::response(&request.header, ResponseCode::SUCCESS.0, None);
+                    frame::encode(&mut out, &head, &NoFields, settings.as_bytes());
+                    socket.write_all(&out).await.unwrap();
+                }
+            }
+        });
+        Client::connect(&address, Default::default()).await.unwrap()
     }
 
     #[tokio::test]
     async fn a_user_without_its_quotas_is_complete_only_on_a_broker_that_discards_them() {
         for (settings, expected) in [("aclMode=enforce", 0), ("aclMode=enforce\nquotaMode=enforce", 1)] {
-            let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-            let (address, (_stop, stopped)) =
-                (listener.local_addr().unwrap(), tokio::sync::watch::channel(false));
-            let service = Arc::new(HandlerService(Arc::new(Broker(settings))));
-            tokio::spawn(remoting::serve(listener, service, Limits::default(), Arc::default(), stopped));
-            let target = Client::connect(&address.to_string(), Default::default()).await.unwrap();
-
             let copied = Account { user: UserInfo::default(), acl: AclInfo::default() };
             let mut wanted = copied.clone();
             wanted.user.quotas = Some(Quotas { connections: Some(1), ..Quotas::default() });
-            drop_unsupported_quotas(vec![&mut wanted], &target).await.unwrap();
+            drop_unsupported_quotas(vec![&mut wanted], &broker(settings).await).await.unwrap();
             assert_eq!(missing([&wanted].into_iter(), &[copied]).len(), expected, "{settings}");
         }
     }
