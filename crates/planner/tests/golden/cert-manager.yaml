@@ -1193,7 +1193,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: b04a167d2d9f7917
+    gantry.rs/intent-hash: 72f867b1266a0fbb
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: edge
@@ -1399,7 +1399,7 @@ spec:
         severity: warning
     - alert: GantryTableNearLimit
       annotations:
-        description: "Delete unused topics and groups, or raise the setting that the message names in `brokers.config`: `maxTopics`, `maxConsumerGroups` or `maxConsumerOffsets`."
+        description: "Delete unused topics and groups, or raise the setting that the message names in `brokers.config`: `maxTopics`, `maxTotalQueues`, `maxConsumerGroups`, `maxConsumerOffsets` or `maxAttributeBytes`."
         runbook: docs/troubleshooting.md#tablenearlimit
         summary: a metadata table of {{ $labels.pod }} is nearly full
       expr: >-

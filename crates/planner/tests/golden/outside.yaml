@@ -1726,7 +1726,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: b14058c87615e196
+    gantry.rs/intent-hash: f7dd954a1af77aba
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: outside
@@ -1932,7 +1932,7 @@ spec:
         severity: warning
     - alert: GantryTableNearLimit
       annotations:
-        description: "Delete unused topics and groups, or raise the setting that the message names in `brokers.config`: `maxTopics`, `maxConsumerGroups` or `maxConsumerOffsets`."
+        description: "Delete unused topics and groups, or raise the setting that the message names in `brokers.config`: `maxTopics`, `maxTotalQueues`, `maxConsumerGroups`, `maxConsumerOffsets` or `maxAttributeBytes`."
         runbook: docs/troubleshooting.md#tablenearlimit
         summary: a metadata table of {{ $labels.pod }} is nearly full
       expr: >-

@@ -3014,7 +3014,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 42b3cf45c595bc0f
+    gantry.rs/intent-hash: 6f7d6b7e8b1aa585
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
@@ -3220,7 +3220,7 @@ spec:
         severity: warning
     - alert: GantryTableNearLimit
       annotations:
-        description: "Delete unused topics and groups, or raise the setting that the message names in `brokers.config`: `maxTopics`, `maxConsumerGroups` or `maxConsumerOffsets`."
+        description: "Delete unused topics and groups, or raise the setting that the message names in `brokers.config`: `maxTopics`, `maxTotalQueues`, `maxConsumerGroups`, `maxConsumerOffsets` or `maxAttributeBytes`."
         runbook: docs/troubleshooting.md#tablenearlimit
         summary: a metadata table of {{ $labels.pod }} is nearly full
       expr: >-

@@ -2055,7 +2055,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: d8838f2faed75c19
+    gantry.rs/intent-hash: f2cab53faa009aef
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
@@ -2261,7 +2261,7 @@ spec:
         severity: warning
     - alert: GantryTableNearLimit
       annotations:
-        description: "Delete unused topics and groups, or raise the setting that the message names in `brokers.config`: `maxTopics`, `maxConsumerGroups` or `maxConsumerOffsets`."
+        description: "Delete unused topics and groups, or raise the setting that the message names in `brokers.config`: `maxTopics`, `maxTotalQueues`, `maxConsumerGroups`, `maxConsumerOffsets` or `maxAttributeBytes`."
         runbook: docs/troubleshooting.md#tablenearlimit
         summary: a metadata table of {{ $labels.pod }} is nearly full
       expr: >-
