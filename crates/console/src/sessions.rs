@@ -111,11 +111,14 @@ impl Attempts {
 
     fn count(&mut self, key: Key, now: Instant) -> u32 {
         // Rejecting new addresses instead would let a caller with many addresses lock everyone out. Names go
-        // first, or the two counters of a new address would evict each other.
+        // first and never evict their own address, or the two counters of a new address would evict each other.
         if self.0.len() >= MAX_TRACKED
             && !self.0.contains_key(&key)
-            && let Some((&fewest, _)) =
-                self.0.iter().min_by_key(|((_, name), (first, count))| (name.is_none(), *count, *first))
+            && let Some((&fewest, _)) = self
+                .0
+                .iter()
+                .filter(|(other, _)| **other != (key.0, None))
+                .min_by_key(|((_, name), (first, count))| (name.is_none(), *count, *first))
         {
             self.0.remove(&fewest);
         }
