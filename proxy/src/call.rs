@@ -158,7 +158,8 @@ impl Call {
         Body { first: Some(grpc::counted(bytes, permit)), more: None, ends_ok: true }
     }
 
-    /// Returns whether the quotas on requests and connections do not apply to the call, because delaying it would cause redeliveries or open transactions.
+    /// Returns whether the quotas on requests and connections do not apply to the call, because delaying it would cause
+    /// redeliveries or open transactions.
     fn is_exempt(&self) -> bool {
         matches!(
             self.rpc,

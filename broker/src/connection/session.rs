@@ -327,15 +327,15 @@ impl Session for BrokerSession {
 
     async fn progress(&mut self) {
         let forwarder = self.forwarder.as_mut().filter(|forwarder| forwarder.has_pending());
-        let paused_until = self.throttle.due();
-        if forwarder.is_none() && paused_until.is_none() {
+        let due = self.throttle.due();
+        if forwarder.is_none() && due.is_none() {
             return self.pending.progress().await;
         }
         tokio::select! {
             () = self.pending.progress() => {}
             // Boxed to keep this future small: it is created for every read, and these cases are rare.
             Some(()) = Box::pin(async { forwarder?.progress().await; Some(()) }) => {}
-            () = Box::pin(sleep_until(paused_until)) => {}
+            () = Box::pin(sleep_until(due)) => {}
         }
     }
 

@@ -85,16 +85,10 @@ fn admit(
     let limit = context.config.max_lite_subscriptions;
     let decide = |count: fn(&Group) -> usize, growth| {
         let held = || {
-            let share = Tenant::share(&config.group_name)?;
-            let is_own = |name, group: &Group| name == &config.group_name || share.includes(group.holder);
-            Some(
-                groups
-                    .by_name
-                    .iter()
-                    .filter(|(name, group)| is_own(*name, group))
-                    .map(|(_, group)| count(group))
-                    .sum(),
-            )
+            let holder = Tenant::share(&config.group_name)?.holder;
+            let all = groups.by_name.iter();
+            let own = all.filter(|(name, group)| **name == config.group_name || group.holder == holder);
+            Some(own.map(|(_, group)| count(group)).sum())
         };
         remoting::shares::decide(limit, groups.sum(count), held, growth)
     };

@@ -41,11 +41,6 @@ impl Share {
         Share { holder: user.map_or(name, |user| Holder::hash(true, user)), name }
     }
 
-    /// Returns whether the entries of `holder` count against this share.
-    pub fn includes(&self, holder: Holder) -> bool {
-        holder == self.holder || holder == self.name
-    }
-
     /// Returns how much of a table counts against this share.
     pub fn held(&self, shares: &Shares<Holder>) -> usize {
         shares.held(&self.holder) + if self.name == self.holder { 0 } else { shares.held(&self.name) }
