@@ -1,7 +1,7 @@
 // An application to look at. Of the groups that read `orders`, billing is online and has read all, shipping is
 // offline and has read nothing, and fraud-check has given up three messages.
 const { randomBytes } = require('node:crypto');
-const { connect } = require('./wire');
+const { connect, keepRegistered } = require('./wire');
 
 const ORDERS = 150;
 const QUEUES = [0, 1];
@@ -30,7 +30,6 @@ async function openShop(api) {
   }
   const sum = async (code, fields) => (await eachQueue((master, queue) => master(code, { ...queue, ...fields }))).reduce((all, { offset }) => all + Number(offset), 0);
   const consumerDataSet = [{ groupName: 'billing', consumeType: 'CONSUME_PASSIVELY', messageModel: 'CLUSTERING', consumeFromWhere: 'CONSUME_FROM_FIRST_OFFSET', subscriptionDataSet: subscriptions }];
-  const heartbeat = () => Promise.all(masters.map((master) => master(34, {}, { clientID: 'billing-0@1', consumerDataSet, producerDataSet: [{ groupName: 'checkout' }] })));
 
   const orders = [];
   for (let order = 0; order < ORDERS; order += 1) {
@@ -46,8 +45,8 @@ async function openShop(api) {
   for (const { master, msgId, id } of orders.slice(41, 44)) {
     await master(36, { group: 'fraud-check', offset: parseInt(msgId.slice(16), 16), delayLevel: -1, originMsgId: id, originTopic: 'orders', maxReconsumeTimes: 16 });
   }
-  await heartbeat();
-  return { orders, send, heartbeat, stored: () => sum(30), consumed: (consumerGroup) => sum(14, { consumerGroup }) };
+  await keepRegistered(masters, { clientID: 'billing-0@1', consumerDataSet, producerDataSet: [{ groupName: 'checkout' }] });
+  return { orders, send, stored: () => sum(30), consumed: (consumerGroup) => sum(14, { consumerGroup }) };
 }
 
 module.exports = { ORDERS, openShop };

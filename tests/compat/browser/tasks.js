@@ -4,6 +4,7 @@ const { NAME_SERVER, defer, eventually, gantry, sleep, startConsole, step, up, u
 const { logIn } = require('./script');
 const { ORDERS, openShop } = require('./shop');
 const { HOSTILE, openBrowser } = require('./viewer');
+const { keepRegistered } = require('./wire');
 
 const becomes = (read, expected) => eventually(async () => assert.deepEqual(await read(), expected));
 
@@ -107,10 +108,7 @@ async function finding(api, shop) {
     assert(then.some(({ id }) => id === message.id) && then.every((other) => other.stored_ms === message.stored_ms));
   });
   await step('a group shows who holds its queues, and looking for one creates none', async () => {
-    await eventually(async () => {
-      await shop.heartbeat();
-      assert.equal((await api.get('/groups/billing')).queues.at(-1).held_by, 'billing-0@1');
-    });
+    await becomes(async () => (await api.get('/groups/billing')).queues.at(-1).held_by, 'billing-0@1');
     assert.equal((await api.get('/topics/orders')).lag.shipping, ORDERS + 3);
     await api.get('/groups/mistyped', 404);
     assert.doesNotMatch((await gantry('group', 'list', '-n', NAME_SERVER)).stdout, /mistyped/);
@@ -176,7 +174,7 @@ async function pages(api, shop) {
 async function trade(api, shop) {
   for (let second = 0; second < 45; second += 1) {
     for (let sent = 0; sent < 30 + 20 * Math.sin(second / 5); sent += 1) await shop.send('orders', 'bulk', '{}');
-    await Promise.all([sleep(1000), shop.heartbeat(), api.get('/'), api.get('/topics/orders'), api.get('/groups/shipping')]);
+    await Promise.all([sleep(1000), api.get('/'), api.get('/topics/orders'), api.get('/groups/shipping')]);
   }
 }
 
@@ -201,7 +199,7 @@ async function onGantry() {
     await master(36, { group: 'shipping', offset: parseInt(msgId.slice(16), 16), delayLevel: -1 });
     await eventually(() => api.refuses({ do: 'resend-letters', group: 'shipping', all: true, to: 'group' }, /start a consumer first/));
     const subscriptionDataSet = ['orders', retries.topic].map((topic) => ({ topic, subString: '*' }));
-    await master(34, {}, { clientID: 'shipping-0@1', consumerDataSet: [{ groupName: 'shipping', subscriptionDataSet }] });
+    await keepRegistered([master], { clientID: 'shipping-0@1', consumerDataSet: [{ groupName: 'shipping', subscriptionDataSet }] });
     await viewer.page.goto('/dead-letters/shipping');
     await viewer.click('Send selected again').then(() => viewer.sees('Only the consumer group that failed'));
     await viewer.click('Confirm').then(() => viewer.sees('DoneContinue'));

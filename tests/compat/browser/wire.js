@@ -4,6 +4,9 @@ const { once } = require('node:events');
 const net = require('node:net');
 const { DEADLINE_MS, defer } = require('./processes');
 
+// The default of Apache's Java client.
+const HEARTBEAT_INTERVAL_MS = 30_000;
+
 function write(socket, header, body = '') {
   const head = Buffer.from(JSON.stringify({ language: 'JAVA', version: 475, flag: 0, ...header }));
   const content = Buffer.from(typeof body === 'string' || Buffer.isBuffer(body) ? body : JSON.stringify(body));
@@ -44,7 +47,6 @@ function connect(address, runningInfo) {
   };
   return async (code, fields, body) => {
     const extFields = Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, String(value)]));
-    // A broker closes a connection that was idle for two minutes, and on a busy machine one step can last that long.
     if (!socket?.writable) socket = open();
     opaque += 1;
     write(socket, { code, extFields, opaque }, body);
@@ -54,6 +56,16 @@ function connect(address, runningInfo) {
     assert.equal(answer.code, 0, `request ${code}: ${answer.remark}`);
     return answer.extFields;
   };
+}
+
+// Sends heartbeats until the suite ends. Two minutes after a client's last heartbeat a broker closes its connection,
+// which unregisters every other client on that connection too.
+async function keepRegistered(brokers, client) {
+  const heartbeat = () => Promise.all(brokers.map((broker) => broker(34, {}, client)));
+  await heartbeat();
+  // A step may suspend a broker on purpose, so a failure is only logged.
+  const timer = setInterval(() => heartbeat().catch(console.log), HEARTBEAT_INTERVAL_MS);
+  defer(() => clearInterval(timer));
 }
 
 // Starts a server whose `answers` are bodies by request code. A number refuses with that code, and null hangs up.
@@ -73,4 +85,4 @@ async function serve(answers) {
   return { address: `127.0.0.1:${server.address().port}`, asked, answers };
 }
 
-module.exports = { connect, serve };
+module.exports = { connect, keepRegistered, serve };
