@@ -1,5 +1,7 @@
 //! The console in a real browser. The checks are the Node programs in `browser/`.
 
+use std::process::Stdio;
+
 use testkit::ports::Slot;
 use tests::command::{gantry, script};
 
@@ -27,5 +29,10 @@ fn check(suite: &str) {
     let slot = Slot::take();
     let mut run = script("compat/browser/run");
     run.arg(suite).env("GANTRY_BIN", gantry()).env("PORT_OFFSET", slot.offset.to_string());
-    assert!(run.status().unwrap().success());
+    // The steps go to standard output, which nextest still shows if it has to kill the test.
+    let output = run.stdout(Stdio::inherit()).output().unwrap();
+    let errors = String::from_utf8_lossy(&output.stderr);
+    eprint!("{errors}");
+    // A shortened log keeps only the panic, so the panic repeats the cause.
+    assert!(output.status.success(), "suite {suite} failed: {}", errors.lines().last().unwrap_or_default());
 }
