@@ -79,11 +79,15 @@ impl Tenant {
 
     /// Returns the share that the current request uses when it adds to the topic or group `name`.
     pub fn share(name: &str) -> Option<Share> {
-        let share = |tenant: &Tenant| match &tenant.holder {
+        CURRENT.try_with(|tenant| tenant.share_in(name)).ok()
+    }
+
+    /// Returns the share that this tenant uses in the topic or group `name`.
+    pub fn share_in(&self, name: &str) -> Share {
+        match &self.holder {
             Caller::User(user) => Share::new(Some(user), name),
             Caller::Address(_) | Caller::Member => Share::new(None, name),
-        };
-        CURRENT.try_with(share).ok()
+        }
     }
 
     /// Returns the holder of an entry that is added to the topic or group `name` now, by a request or otherwise.

@@ -231,7 +231,10 @@ impl PopState {
         let mut shares = Shares::default();
         for subscription in self.all() {
             let state = subscription.lock();
-            let holder = Tenant::scope(state.tenant.clone(), || Tenant::holder_of_new(&subscription.group));
+            let holder = match &state.tenant {
+                Some(tenant) => tenant.share_in(&subscription.group).holder,
+                None => Holder::of_name(&subscription.group),
+            };
             shares.add(holder, state.in_flight());
         }
         let counted = shares.used();
