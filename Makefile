@@ -1,4 +1,4 @@
-# Each target first calls tests/setup, which installs what it needs. docs/testing.md describes the test targets.
+# Each target first calls tests/setup, which installs what it needs. docs/internals/testing.md describes the test targets.
 .PHONY: run test check lint fix bench e2e timed fuzz sim chaos registry images deploy dist generate
 
 GANTRY_CACHE ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/gantry
@@ -120,11 +120,11 @@ generate: ## the definitions of the kinds and their references; the page on trou
 	cargo run --quiet --package manifest --example definition > target/definition.yaml
 	mv target/definition.yaml crates/manifest/crds/rocketmqclusters.yaml
 	cargo run --quiet --package manifest --example reference > target/page.md
-	mv target/page.md docs/manifest.md
+	mv target/page.md docs/reference/manifest.md
 	cargo run --quiet --package manifest --example definition documents > target/definition.yaml
 	mv target/definition.yaml crates/manifest/crds/documents.yaml
 	cargo run --quiet --package manifest --example reference documents > target/page.md
-	mv target/page.md docs/document-fields.md
+	mv target/page.md docs/reference/custom-resources.md
 	cargo run --quiet --package planner --example troubleshooting > target/page.md
 	mv target/page.md docs/troubleshooting.md
 	cargo run --quiet --package proxy --example generate > target/v2.rs

@@ -1,7 +1,7 @@
 # Three groups of three brokers with automatic failover, on a dedicated storage class. An acknowledged message is on at least
 # two disks, and no two members of a group share a node. Non-urgent restarts wait for the window on Saturday at 02:00.
 #
-# Clients need TLS, with ca.crt of the ConfigMap orders-client, and a user (docs/security.md). Create the super user first:
+# Clients need TLS, with ca.crt of the ConfigMap orders-client, and a user (docs/deploy/access-control.md). Create the super user first:
 #
 #   mkdir admin && echo admin > admin/username && openssl rand -hex 16 > admin/password
 #   kubectl create secret generic orders-admin --from-file=admin && kubectl apply -f production.yaml
@@ -41,7 +41,7 @@ spec:
   acl:
     enabled: true
     superUserSecretRef: { name: orders-admin }
-    # For a cluster that teams share (docs/quotas.md):
+    # For a cluster that teams share (docs/deploy/quotas.md):
     # quotas: { sendBytesPerSecond: 10Mi, receiveBytesPerSecond: 30Mi, connections: 1000 }
   monitoring:
     podMonitor: { enabled: true }

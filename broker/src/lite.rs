@@ -1,4 +1,4 @@
-//! Lite topics: many short-lived, ordered queues under one parent topic. See `docs/decisions/0024-lite-topics.md`.
+//! Lite topics: many short-lived, ordered queues under one parent topic. See `docs/internals/decisions/0024-lite-topics.md`.
 //!
 //! - `pointer`: the records that make up a lite topic; `directory`: the existing lite topics
 //! - `subscriptions`: subscriptions of a group's clients; `group`: a group's clients, in-flight messages and suspended

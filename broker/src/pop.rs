@@ -1,6 +1,6 @@
 //! POP consumption: the consumers of a group share queues message by message. A popped message is invisible to the
 //! others until it is acknowledged or its invisible time expires. Only a master serves POP. Design:
-//! `docs/decisions/0023-pop.md`.
+//! `docs/internals/decisions/0023-pop.md`.
 //!
 //! - [`queue_state`]: a group's progress in one queue; `subscription`: in one topic; [`state`]: all subscriptions;
 //!   `checkpoint`: their persistence in the commit log

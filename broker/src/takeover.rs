@@ -1,6 +1,6 @@
 //! Takeover from Java RocketMQ: the slave of a Java master restarts as the master and resumes its scheduled, half and
 //! in-flight messages. Java keeps its progress outside the log. The slave saves that progress every few seconds and
-//! derives later events from the log, so the old master need not cooperate. See `docs/takeover.md`.
+//! derives later events from the log, so the old master need not cooperate. See `docs/deploy/takeover.md`.
 //!
 //! - [`position`]: the master's saved progress, fetched by `role::slave::java`
 //! - [`delivered`]: detects the messages that it delivered after that

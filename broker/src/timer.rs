@@ -1,5 +1,5 @@
 //! Timer messages, which are stored in `rmq_sys_wheel_timer` until an arbitrary delivery time. This is the broker's
-//! entry point to them. Design: `docs/decisions/0022-timers.md`.
+//! entry point to them. Design: `docs/internals/decisions/0022-timers.md`.
 //!
 //! - [`record`]: properties of pending, copied, delivered and recall records
 //! - `queue`: the timers in log order; `index`: the pending timers in time order, mostly in the sorted files of `run`

@@ -1,4 +1,4 @@
-# Health checks for Argo CD; see docs/gitops.md. This is a merge patch, not a complete ConfigMap:
+# Health checks for Argo CD; see docs/deploy/gitops.md. This is a merge patch, not a complete ConfigMap:
 #
 #   kubectl patch configmap argocd-cm -n argocd --type merge --patch-file deploy/gitops/argocd-cm.yaml
 #

@@ -1,4 +1,4 @@
-# A Kustomization with health checks, for Flux 2.5 or newer; see docs/gitops.md. Set the name, sourceRef and path.
+# A Kustomization with health checks, for Flux 2.5 or newer; see docs/deploy/gitops.md. Set the name, sourceRef and path.
 #
 # Flux evaluates the expressions only when status.observedGeneration equals metadata.generation, so the conditions
 # exist. It evaluates `failed` before `current`. If neither is true, the object is in progress.

@@ -1,5 +1,5 @@
 # Egress rules for the cluster `orders` in the namespace `mq`, with the default ports, and for the operator in
-# `gantry-system`. Replace these names. docs/ports.md explains each rule, and lists the settings that need more rules.
+# `gantry-system`. Replace these names. docs/reference/ports.md explains each rule, and lists the settings that need more rules.
 #
 # All pods of the cluster may query DNS. Any other egress needs one of the policies below.
 apiVersion: networking.k8s.io/v1

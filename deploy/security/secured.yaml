@@ -5,7 +5,7 @@
 #   gantry up secured.yaml --secret admin=admin      # the same on this machine
 #   make run MANIFEST=deploy/security/secured.yaml ARGS="--secret admin=admin"      # or in a clone
 #
-# Clients trust ca.crt of the ConfigMap secured-client. To secure a cluster that has clients, see docs/security.md.
+# Clients trust ca.crt of the ConfigMap secured-client. To secure a cluster that has clients, see docs/deploy/access-control.md.
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata:

@@ -1,5 +1,5 @@
 # A Gantry slave of the Java group broker-a, on the volume that the first master of the cluster `shop` will use.
-# Create one for each group; see docs/takeover.md.
+# Create one for each group; see docs/deploy/takeover.md.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

@@ -1,4 +1,4 @@
-//! AMQP 1.0 as JMS clients use it. See `docs/jms.md` for the manual and `docs/decisions/0034-jms.md` for the rationale.
+//! AMQP 1.0 as JMS clients use it. See `docs/develop/jms.md` for the manual and `docs/internals/decisions/0034-jms.md` for the rationale.
 //!
 //! - No I/O: `value`, `encode`, `frame`, `error`: the wire format; `endpoint`: sessions, links and credit; `terminus`:
 //!   link sources and targets; `message`: conversion to and from stored messages; `selector`

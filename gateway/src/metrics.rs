@@ -1,4 +1,4 @@
-//! Prometheus metrics of both protocols, listed in `docs/mqtt.md`.
+//! Prometheus metrics of both protocols, listed in `docs/develop/mqtt.md`.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;

@@ -1,4 +1,4 @@
-//! MQTT 3.1.1 and 5. A session lasts as long as its connection. See `docs/mqtt.md` for the manual.
+//! MQTT 3.1.1 and 5. A session lasts as long as its connection. See `docs/develop/mqtt.md` for the manual.
 //!
 //! - `connect`: from CONNECT to CONNACK; `clients`: client id registry; `connection`: the established connection
 //! - `socket`: socket buffers; `decode`, `encode`: packets; `reason`: MQTT reason codes

@@ -5,7 +5,7 @@ use std::process::Command;
 use tests::cluster::Cluster;
 use tests::command::{gantry, output, script};
 
-const PAGE: &str = include_str!("../../docs/proxy-examples.md");
+const PAGE: &str = include_str!("../../docs/develop/grpc-sdks.md");
 const EXAMPLES: [(&str, &str); 3] = [
     ("python", include_str!("sdks/python/example.py")),
     ("node", include_str!("sdks/node/example.js")),

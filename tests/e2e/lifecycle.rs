@@ -85,7 +85,7 @@ pub fn lifecycle(kube: &Kube, namespace: &str) -> String {
 /// Creates a topic with the command from the manual, run outside the cluster where name server DNS names do not
 /// resolve.
 fn create_topic_as_documented(namespace: &str) -> String {
-    let manual = include_str!("../../docs/kubernetes.md");
+    let manual = include_str!("../../docs/deploy/kubernetes.md");
     let (_, rest) = manual.split_once("\nkubectl gantry topic create ").expect("the manual creates a topic");
     let words = rest.lines().next().unwrap_or_default();
     let command =

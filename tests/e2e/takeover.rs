@@ -1,4 +1,4 @@
-//! Tests the steps of docs/takeover.md: a pod replicates from a Java master outside Kubernetes, then a new cluster
+//! Tests the steps of docs/deploy/takeover.md: a pod replicates from a Java master outside Kubernetes, then a new cluster
 //! takes over its volume.
 
 use tests::migration::OldCluster;

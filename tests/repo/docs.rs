@@ -8,12 +8,8 @@ use std::path::PathBuf;
 use crate::layers::{root, workspace};
 
 fn pages() -> Vec<PathBuf> {
-    let mut pages = vec![root().join("README.md")];
-    for dir in ["docs", "docs/decisions"] {
-        let entries = fs::read_dir(root().join(dir)).unwrap().map(|entry| entry.unwrap().path());
-        pages.extend(entries.filter(|path| path.extension().is_some_and(|extension| extension == "md")));
-    }
-    pages
+    let is_page = |file: &String| file.ends_with(".md") && (file.starts_with("docs/") || !file.contains('/'));
+    files().into_iter().filter(is_page).map(|file| root().join(file)).collect()
 }
 
 /// Returns a page's anchors: those generated from headings, as on GitHub, and explicit ones.
@@ -116,7 +112,7 @@ fn every_file_that_is_named_exists() {
 /// In the style guide, an arrow points to an example of the rule.
 #[test]
 fn every_arrow_of_the_style_guide_points_at_a_file_or_a_command() {
-    let (files, style) = (files(), fs::read_to_string(root().join("docs/style.md")).unwrap());
+    let (files, style) = (files(), fs::read_to_string(root().join("docs/internals/style.md")).unwrap());
     let arrows: Vec<&str> =
         style.lines().filter_map(|line| line.split_once("→ ")).map(|(_, to)| to).collect();
     assert!(arrows.len() >= 15, "{arrows:?}");
@@ -128,9 +124,9 @@ fn every_arrow_of_the_style_guide_points_at_a_file_or_a_command() {
     }
 }
 
-/// Parses the table in docs/architecture.md into directories and their workspace dependencies.
+/// Parses the table in docs/internals/architecture.md into directories and their workspace dependencies.
 fn documented_dependencies() -> BTreeMap<String, BTreeSet<String>> {
-    let page = fs::read_to_string(root().join("docs/architecture.md")).unwrap();
+    let page = fs::read_to_string(root().join("docs/internals/architecture.md")).unwrap();
     let table = page.split("| Contents | Uses |").nth(1).unwrap().split("\n\n").next().unwrap().to_owned();
     let code = |cell: &str| -> BTreeSet<String> {
         cell.split('`').skip(1).step_by(2).map(|name| name.trim_end_matches('/').to_owned()).collect()
@@ -200,7 +196,7 @@ fn dashboard_and_alerts_use_only_existing_metrics() {
     }
 }
 
-/// docs/monitoring.md omits the prefixes of metric names.
+/// docs/operate/monitoring.md omits the prefixes of metric names.
 #[test]
 fn monitoring_page_lists_only_existing_metrics() {
     let read = |file: &str| fs::read_to_string(root().join(file)).unwrap();
@@ -216,7 +212,7 @@ fn monitoring_page_lists_only_existing_metrics() {
     );
     let controller = ("gantry_controller_", read("controller/src/metrics.rs"));
     let name_server = ("gantry_namesrv_", read("namesrv/src/metrics.rs"));
-    let page = read("docs/monitoring.md");
+    let page = read("docs/operate/monitoring.md");
     let metrics = page.split("## Metrics").nth(1).unwrap().split("\n## ").next().unwrap();
     let mut named = 0;
     for table in metrics.split("\n| Of ").skip(1) {

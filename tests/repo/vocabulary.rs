@@ -1,4 +1,4 @@
-//! Rejects everyday words that stand in for standard terms. The rule is in `docs/style.md`.
+//! Rejects everyday words that stand in for standard terms. The rule is in `docs/internals/style.md`.
 
 use std::fs;
 
@@ -19,7 +19,7 @@ const REJECTED: &[(&str, &str)] = &[
     ("unfold", "decompress"),
     ("unfolded", "decompressed"),
     ("whoever", "the name of the component"),
-    ("p\u{a7}", "the fact itself, or a link to docs/protocol.md"),
+    ("p\u{a7}", "the fact itself, or a link to docs/internals/protocol.md"),
 ];
 
 /// Released text that contains a rejected word: a JSON key, a flag, and messages that golden files record.

@@ -1,5 +1,5 @@
 //! Fixtures for tests that run Gantry as processes: clusters that can be killed, a ledger of acknowledged messages, and
-//! malformed input. `docs/testing.md` describes the test suites; helpers that need no server are in `testkit`.
+//! malformed input. `docs/internals/testing.md` describes the test suites; helpers that need no server are in `testkit`.
 //!
 //! - Clusters: [`cluster`] runs `gantry up` with [`options`]; [`acceptance`] runs one for third-party clients
 //! - Single processes: [`server`], [`lone_broker`], [`gateway`], [`java`]; [`command`] starts them and [`process`]

@@ -3,7 +3,7 @@
 //! when one side is Apache RocketMQ.
 //!
 //! Variables that scale the tests: `REPLICATION_KILLS`, `SLAVE_FAULTS`, `MESSAGES`, `CUTS`, `CATCH_UP_MIB`,
-//! `REPLICATION_SEED`; see `docs/chaos.md`.
+//! `REPLICATION_SEED`; see `docs/internals/fault-testing.md`.
 
 mod catch_up;
 mod damage;

@@ -2,7 +2,7 @@
 //! acknowledged message is delivered once and never early, and no transaction outcome changes.
 //!
 //! Variables that scale the tests: `WAITING_KILLS`, `WAITING_SEED`, `FAILING_GROUPS`, `OPEN_HALVES`,
-//! `DELAYED_MESSAGES`, `PENDING_TIMERS`; see `docs/chaos.md`.
+//! `DELAYED_MESSAGES`, `PENDING_TIMERS`; see `docs/internals/fault-testing.md`.
 
 mod kills;
 mod many;

@@ -1,6 +1,6 @@
 //! Applies a user's quotas to a connection. Nothing is queued: a request is served and charged, and then the connection
 //! is not read until the user is within its quotas again. Pulls and pops stay suspended instead, so that the
-//! acknowledgements behind them are not delayed. See docs/quotas.md.
+//! acknowledgements behind them are not delayed. See docs/deploy/quotas.md.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

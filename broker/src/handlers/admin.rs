@@ -1,4 +1,4 @@
-//! Administrative requests, one file per resource. See "Administration of brokers" in docs/protocol.md.
+//! Administrative requests, one file per resource. See "Administration of brokers" in docs/internals/protocol.md.
 
 mod attributes;
 pub mod cleaning;

@@ -1,5 +1,5 @@
 //! Client registration: HEART_BEAT (34), UNREGISTER_CLIENT (35), GET_CONSUMER_LIST_BY_GROUP (38), CHECK_CLIENT_CONFIG
-//! (46), and PROXIED_CLIENTS (19003), a proxy's heartbeat for its clients. See "Heartbeats" in docs/protocol.md.
+//! (46), and PROXIED_CLIENTS (19003), a proxy's heartbeat for its clients. See "Heartbeats" in docs/internals/protocol.md.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! Queue locks for ordered consumption: LOCK_BATCH_MQ (41) and UNLOCK_BATCH_MQ (42). See "Locks" in docs/protocol.md.
+//! Queue locks for ordered consumption: LOCK_BATCH_MQ (41) and UNLOCK_BATCH_MQ (42). See "Locks" in docs/internals/protocol.md.
 
 use std::time::{Duration, Instant};
 

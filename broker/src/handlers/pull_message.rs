@@ -1,5 +1,5 @@
 //! Handles PULL_MESSAGE (11) and LITE_PULL_MESSAGE (361): validation, message selection and responses for empty
-//! results. A suspended pull is retried here when it is woken or times out. See "Pulls" in docs/protocol.md.
+//! results. A suspended pull is retried here when it is woken or times out. See "Pulls" in docs/internals/protocol.md.
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
 //! Handles RECALL_MESSAGE (370), with which a producer cancels a timer message. Codes and remark prefixes are Java's.
-//! See "Delay levels and timers" in docs/protocol.md.
+//! See "Delay levels and timers" in docs/internals/protocol.md.
 
 use protocol::codes::ResponseCode;
 use protocol::requests::{RecallMessage, RecallMessageReply};

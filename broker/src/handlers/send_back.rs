@@ -1,7 +1,7 @@
 //! Retries and dead letters for messages that a consumer failed to process.
 //!
 //! Handles CONSUMER_SEND_MSG_BACK (36), and direct sends to a retry topic, which orderly consumers always use and
-//! others fall back to. See "Retry and dead letters" in docs/protocol.md.
+//! others fall back to. See "Retry and dead letters" in docs/internals/protocol.md.
 
 use std::borrow::Cow;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Handles SEND_MESSAGE (10), SEND_MESSAGE_V2 (310) and SEND_BATCH_MESSAGE (320). Validates a send and adds its records
 //! to the batch that is appended at the end of the socket read. Sends to unknown topics go through
-//! [`super::auto_create`]. See "Between clients and brokers" and "Batches" in docs/protocol.md.
+//! [`super::auto_create`]. See "Between clients and brokers" and "Batches" in docs/internals/protocol.md.
 
 use std::net::SocketAddr;
 use std::ops::Range;

@@ -1,6 +1,6 @@
 //! Handles SEND_REPLY_MESSAGE (324) and its V2 (325). A reply is stored like any message and pushed to the
 //! requester. It is acknowledged once the requester has received it and the record is durable. See "Request and reply"
-//! in docs/protocol.md.
+//! in docs/internals/protocol.md.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,5 @@
 //! Metrics with the names, labels and units of Apache RocketMQ 5's Prometheus exporter, for `enableApacheMetrics`. None
-//! adds work to a request. `docs/apache-metrics.md` lists the differences.
+//! adds work to a request. `docs/reference/apache-metrics.md` lists the differences.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

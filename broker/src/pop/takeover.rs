@@ -1,5 +1,5 @@
 //! Imports POP state at a [takeover](crate::takeover). Java advances the consumer offset on delivery and records each
-//! pop and acknowledgement as a timer message for its revive topic (see "POP" in docs/protocol.md). Unacknowledged
+//! pop and acknowledgement as a timer message for its revive topic (see "POP" in docs/internals/protocol.md). Unacknowledged
 //! messages become in-flight messages, and their handles stay valid.
 
 use std::collections::{BTreeMap, HashSet};

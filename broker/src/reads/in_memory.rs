@@ -1,5 +1,5 @@
 //! The size of the log's tail that is assumed to be in memory. Consumers that read older messages count as far behind
-//! (see "Reading from slaves" in docs/protocol.md), and groups without a committed offset do not start there.
+//! (see "Reading from slaves" in docs/internals/protocol.md), and groups without a committed offset do not start there.
 
 use crate::reads::cursor::first_entry;
 use crate::reads::memory;

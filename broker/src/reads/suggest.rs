@@ -1,5 +1,5 @@
 //! Chooses the member of a broker group that a consumer should pull from next (see "Reading from slaves" in
-//! docs/protocol.md). No I/O.
+//! docs/internals/protocol.md). No I/O.
 //!
 //! A master sends consumers that are far behind to a slave, which serves their cold reads. A slave sends all others
 //! back while there is a master, because it may lag and only the master knows where a queue ends.

@@ -100,7 +100,7 @@ config_struct! {
 }
 
 config_struct! {
-    /// Settings for timer messages. See "Delay levels and timers" in docs/protocol.md.
+    /// Settings for timer messages. See "Delay levels and timers" in docs/internals/protocol.md.
     #[derive(Debug, Clone, PartialEq)]
     pub struct TimerConfig {
         pub enabled: bool = key::timerWheelEnable,
@@ -112,7 +112,7 @@ config_struct! {
 }
 
 config_struct! {
-    /// Timing of transaction checks. See "Transactions" in docs/protocol.md.
+    /// Timing of transaction checks. See "Transactions" in docs/internals/protocol.md.
     #[derive(Debug, Clone, PartialEq)]
     pub struct TransactionConfig {
         pub timeout: Duration = key::transactionTimeOut,
@@ -123,7 +123,7 @@ config_struct! {
 }
 
 config_struct! {
-    /// Settings for replication between a master and its slaves. See "Stream" in docs/protocol.md.
+    /// Settings for replication between a master and its slaves. See "Stream" in docs/internals/protocol.md.
     #[derive(Debug, Clone, PartialEq)]
     pub struct HaConfig {
         pub master_address: Option<String> = address(key::haMasterAddress),

@@ -1,6 +1,6 @@
 //! Connected producers and consumers by group, built from their heartbeats. A client is removed when its connection
 //! closes or its heartbeats stop. Consumers are notified of every change in their group. See "Heartbeats" in
-//! docs/protocol.md.
+//! docs/internals/protocol.md.
 
 mod presence;
 mod proxied;

@@ -1,5 +1,5 @@
 //! Queue locks for ordered consumption: one client per group holds a queue until 60 s after its last renewal. See
-//! "Locks" in docs/protocol.md.
+//! "Locks" in docs/internals/protocol.md.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};

@@ -1,6 +1,6 @@
 //! Maps client ids to the connections that receive their replies. Both heartbeats and request messages register a
 //! connection, because after a restart or failover the next heartbeat may be 30 s away. Each connection has one client
-//! id, which bounds the table. See "Request and reply" in docs/protocol.md.
+//! id, which bounds the table. See "Request and reply" in docs/internals/protocol.md.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;

@@ -54,7 +54,7 @@ pub struct Topics {
 }
 
 /// Returns the topics that every broker has from startup. `default_queues` is the queue count of TBW102, and
-/// `delay_queues` that of the schedule topic. See "System topics and groups" in docs/protocol.md.
+/// `delay_queues` that of the schedule topic. See "System topics and groups" in docs/internals/protocol.md.
 pub fn system_topics(
     cluster: &str,
     broker: &str,

@@ -277,7 +277,7 @@ async fn apache_metrics_have_the_names_and_labels_of_a_java_broker() {
     // Whatever Java has and Gantry lacks must be in the manual.
     let (java, ours) = (label_names(include_str!("consumer_lag/apache-5.3.3.txt")), label_names(&text));
     let (exported, missing) =
-        include_str!("../../../docs/apache-metrics.md").split_once("## Not exported").unwrap();
+        include_str!("../../../docs/reference/apache-metrics.md").split_once("## Not exported").unwrap();
     assert_eq!(Vec::from_iter(ours.keys().filter(|name| !java.contains_key(*name))), [&""; 0]);
     for (name, labels) in &java {
         let cell = format!("`{}`", name.trim_end_matches("_count"));

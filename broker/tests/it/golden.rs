@@ -1,4 +1,4 @@
-//! Checks the exact bytes of send and pull responses, in both encodings, against docs/protocol.md.
+//! Checks the exact bytes of send and pull responses, in both encodings, against docs/internals/protocol.md.
 
 use protocol::codes::RequestCode;
 use protocol::header::Serialization;

@@ -1,4 +1,4 @@
-//! `gantry migrate`: replaces a running RocketMQ cluster, one reversible stage at a time (docs/migration.md).
+//! `gantry migrate`: replaces a running RocketMQ cluster, one reversible stage at a time (docs/deploy/migration.md).
 //!
 //! A stage is a loop: observe both clusters, decide, act. It keeps no state, so it can be killed and repeated.
 //!

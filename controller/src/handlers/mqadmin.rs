@@ -1,4 +1,4 @@
-//! Handlers for requests from `mqadmin`; see "To controllers" in docs/protocol.md.
+//! Handlers for requests from `mqadmin`; see "To controllers" in docs/internals/protocol.md.
 //!
 //! `mqadmin` identifies a member by its slave broker id in routes, which is the member number plus one. It has no admin
 //! token, so no request that works without one may be able to lose a message.

@@ -1,5 +1,5 @@
 //! The parts of an ACL entry: resources, actions and source addresses, in Java RocketMQ's text form (see "ACL 2.0" in
-//! docs/protocol.md).
+//! docs/internals/protocol.md).
 
 use std::cmp::Reverse;
 use std::fmt;

@@ -1,4 +1,4 @@
-//! Prints the field reference of the manifest; `make generate` writes it to `docs/manifest.md`. With the argument
+//! Prints the field reference of the manifest; `make generate` writes it to `docs/reference/manifest.md`. With the argument
 //! `documents`, prints the reference of topics, groups and users.
 
 fn main() {

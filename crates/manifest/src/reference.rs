@@ -17,7 +17,7 @@ const HEAD: &str = "<!-- Generated from crates/manifest/src/cluster by `make gen
 
 A `RocketMQCluster` (`gantry.rs/v1alpha1`, short `rktmq`) describes the desired state of a cluster. Only
 `spec.brokers.storage` is required. `kubectl explain rktmq.spec` shows the same descriptions, and `gantry plan FILE` shows what a change
-would do. Examples are in [deploy](../deploy); operating a running cluster is covered in [day-2.md](day-2.md).
+would do. Examples are in [deploy](../../deploy); operating a running cluster is covered in [day-2.md](../operate/day-2.md).
 
 **Names.** `metadata.name` has at most 36 characters: lower-case letters, digits and dashes, a letter first, no dash last. All
 objects of the cluster are named after it.
@@ -59,7 +59,7 @@ pub fn documents_reference() -> String {
         "<!-- Generated from crates/manifest/src/documents by `make generate`; a test fails when it is stale. -->
 # Fields of topics, groups and users
 
-The fields under `spec` of each kind. How to use them: [documents.md](documents.md).
+The fields under `spec` of each kind. How to use them: [custom resources](../deploy/custom-resources.md).
 "
         .to_owned();
     for kind in Kind::ALL {
@@ -292,8 +292,8 @@ mod tests {
 
     #[test]
     fn the_committed_reference_is_current() {
-        let committed = include_str!("../../../docs/manifest.md");
-        assert!(committed == reference(), "docs/manifest.md is stale: run make generate");
+        let committed = include_str!("../../../docs/reference/manifest.md");
+        assert!(committed == reference(), "docs/reference/manifest.md is stale: run make generate");
     }
 
     #[test]

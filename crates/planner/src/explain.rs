@@ -351,7 +351,7 @@ const ACTION_OVERRIDES: [(&str, &str); 9] = [
         "Fix what keeps the master's pod from running. With a fixed mode no other member takes over; the master comes back \
          with its own volume. \
          In mode `Controller` bring back a member that was in sync; if all of those are lost, see the unclean election in \
-         docs/day-2.md.",
+         docs/operate/day-2.md.",
     ),
     (
         "MemberNotReady",
@@ -549,7 +549,7 @@ Available=False GroupWithoutMaster
   means: A group takes no messages: its master is not ready. Slaves that are ready serve consumers meanwhile.
   do:    Fix what keeps the master's pod from running. With a fixed mode no other member takes over; the master comes back \
 with its own volume. In mode `Controller` bring back a member that was in sync; if all of those are \
-             lost, see the unclean election in docs/day-2.md.
+             lost, see the unclean election in docs/operate/day-2.md.
   more:  docs/troubleshooting.md#groupwithoutmaster
 ";
         assert_eq!(text(&explanation), expected);

@@ -1,4 +1,4 @@
-//! Named request and response codes. See "Requests" and "Response codes" in docs/protocol.md.
+//! Named request and response codes. See "Requests" and "Response codes" in docs/internals/protocol.md.
 
 use std::fmt;
 

@@ -1,5 +1,5 @@
 //! Decodes frames from a byte stream and encodes them. Limits are checked before any allocation. See "Frame" in
-//! docs/protocol.md.
+//! docs/internals/protocol.md.
 
 use crate::codes::RequestCode;
 use crate::header::{

@@ -1,5 +1,5 @@
 //! Decodes frame headers in both encodings without building a map. `requests/` interprets the custom fields and
-//! `frame.rs` does the framing. See "JSON header" and "Binary header" in docs/protocol.md.
+//! `frame.rs` does the framing. See "JSON header" and "Binary header" in docs/internals/protocol.md.
 
 use std::borrow::Cow;
 

@@ -1,6 +1,6 @@
 //! The record format of a stored message, used both in the commit log and in pull responses. Encoding leaves three
 //! fields to be set at append time: queue offset, physical offset and store timestamp. See "Record" in
-//! docs/protocol.md.
+//! docs/internals/protocol.md.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
@@ -96,7 +96,7 @@ impl<'a> NewRecord<'a> {
     }
 
     /// Appends the record to `out`, with zeros in the fields that [`assign`] sets. The caller must have checked the
-    /// sizes (see "Limits" in docs/protocol.md).
+    /// sizes (see "Limits" in docs/internals/protocol.md).
     pub fn encode(&self, out: &mut Vec<u8>) {
         // Monomorphize per address family, so that every field has a constant offset.
         match (self.born_host.ip(), self.store_host.ip()) {
@@ -444,7 +444,7 @@ pub fn read_offset_msg_id(id: &str) -> Option<(SocketAddr, i64)> {
     Some((SocketAddr::new(ip, port), i64::from_str_radix(&rest[8..], 16).ok()?))
 }
 
-/// One message in the body of a batch send. See "Batches" in docs/protocol.md.
+/// One message in the body of a batch send. See "Batches" in docs/internals/protocol.md.
 #[derive(Debug, PartialEq, Eq, Clone, Copy)]
 pub struct BatchItem<'a> {
     /// Application-defined flag.

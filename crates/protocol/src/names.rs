@@ -1,4 +1,4 @@
-//! Reserved topic and group names, and name validation. See "System topics and groups" in docs/protocol.md.
+//! Reserved topic and group names, and name validation. See "System topics and groups" in docs/internals/protocol.md.
 
 /// Template for auto-created topics. It has a route, so that producers can find a broker for a new topic.
 pub const AUTO_CREATE_TOPIC: &str = "TBW102";

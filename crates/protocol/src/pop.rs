@@ -1,4 +1,4 @@
-//! Receipt handles of popped messages, and names of POP retry topics. See "POP" in docs/protocol.md.
+//! Receipt handles of popped messages, and names of POP retry topics. See "POP" in docs/internals/protocol.md.
 
 use std::fmt;
 

@@ -1,5 +1,5 @@
 //! Reads and edits message properties, a string of `key 0x01 value 0x02` entries, without building a map. See
-//! "Properties" in docs/protocol.md.
+//! "Properties" in docs/internals/protocol.md.
 
 use memchr::memchr;
 

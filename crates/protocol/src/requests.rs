@@ -1,5 +1,5 @@
 //! Typed custom headers of requests and responses, one file per area. Each type is declared once with its wire field
-//! names. Decoding is one pass without a map, and encoding omits null fields. See "Fields" in docs/protocol.md.
+//! names. Decoding is one pass without a map, and encoding omits null fields. See "Fields" in docs/internals/protocol.md.
 
 use std::borrow::Cow;
 

@@ -1,5 +1,5 @@
 //! Signs and verifies requests. A signature is the Base64 HMAC-SHA1 of all field values, sorted by name, and the body.
-//! Authorization is done elsewhere. See "Signature" in docs/protocol.md.
+//! Authorization is done elsewhere. See "Signature" in docs/internals/protocol.md.
 
 use std::fmt;
 use std::sync::{Arc, PoisonError, RwLock};

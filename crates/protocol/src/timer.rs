@@ -1,4 +1,4 @@
-//! Index codes and recall handles of timer messages. See "Delay levels and timers" in docs/protocol.md.
+//! Index codes and recall handles of timer messages. See "Delay levels and timers" in docs/internals/protocol.md.
 
 use std::sync::LazyLock;
 

@@ -1,4 +1,4 @@
-//! Commit log replication from a master to its slaves. Uses RocketMQ's HA protocol (see "Stream" in docs/protocol.md),
+//! Commit log replication from a master to its slaves. Uses RocketMQ's HA protocol (see "Stream" in docs/internals/protocol.md),
 //! so either side can be a Java broker. Request handling, topics and master discovery are outside this crate.
 //!
 //! - [`master`]: accepts slaves and tracks the replicated offset; `connection` serves one slave

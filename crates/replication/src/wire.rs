@@ -1,4 +1,4 @@
-//! Wire format of the HA protocol; see "Stream" in docs/protocol.md. All numbers are big-endian.
+//! Wire format of the HA protocol; see "Stream" in docs/internals/protocol.md. All numbers are big-endian.
 //!
 //! | Direction | Bytes | Meaning |
 //! |---|---|---|

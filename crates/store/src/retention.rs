@@ -1,4 +1,4 @@
-//! Decides which segments to delete; see "Retention" in docs/protocol.md. Expired segments are deleted at the
+//! Decides which segments to delete; see "Retention" in docs/internals/protocol.md. Expired segments are deleted at the
 //! configured hours, or immediately when disk usage is high. When it is very high, unexpired segments are deleted too,
 //! except the last. Does no I/O.
 

@@ -1,5 +1,5 @@
 //! One fixed-size file of the commit log, named after the physical offset of its first byte; see "Segments" in
-//! docs/protocol.md.
+//! docs/internals/protocol.md.
 
 use std::io;
 use std::ops::Range;

@@ -2,7 +2,7 @@
 //!
 //! | path | content |
 //! |---|---|
-//! | `commitlog/<base>` | segments, see "Record" in docs/protocol.md |
+//! | `commitlog/<base>` | segments, see "Record" in docs/internals/protocol.md |
 //! | `index/<base>.idx` | [`crate::index::sealed`] |
 //! | `checksums/` | `checksums.rs` |
 //! | `set-aside/` | [`crate::set_aside`] |

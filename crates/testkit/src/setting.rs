@@ -1,4 +1,4 @@
-//! Sizes and seeds from the environment. `docs/chaos.md` lists the variables.
+//! Sizes and seeds from the environment. `docs/internals/fault-testing.md` lists the variables.
 
 /// Returns the number in the variable `name`, `default` when it is not set.
 ///

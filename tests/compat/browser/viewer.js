@@ -6,7 +6,7 @@ const { DEADLINE_MS, defer, step } = require('./processes');
 
 const HOSTILE = '"\'></pre></title><img/src=/x><b/id=injected>&lt;';
 const LAPTOP = { width: 1280, height: 800 };
-// The pictures of docs/console.md.
+// The pictures of docs/operate/console.md.
 const MANUAL = { overview: 'light', group: 'dark', message: 'light' };
 
 async function openBrowser(origin) {

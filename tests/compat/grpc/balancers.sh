@@ -1,4 +1,4 @@
-# Runs nginx and HAProxy with the configurations of docs/load-balancers.md. Only addresses and file names differ from that
+# Runs nginx and HAProxy with the configurations of docs/deploy/load-balancers.md. Only addresses and file names differ from that
 # page. Sourced after cluster.sh, not run.
 PATH=${GANTRY_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/gantry}/bin:$PATH:/usr/sbin
 
@@ -12,7 +12,7 @@ unpooled=unpooled:7003:7443 shared=shared:7004:7444
 configuration() {
   local port tls_port
   IFS=: read -r _ port tls_port <<< "$2"
-  sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/{/^\`\`\`/!p}" "$here/../../../docs/load-balancers.md" | sed -E "
+  sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/{/^\`\`\`/!p}" "$here/../../../docs/deploy/load-balancers.md" | sed -E "
     s/\*:8081/127.0.0.1:$port/; s/\*:8443/127.0.0.1:$tls_port/; s|/etc/ssl/private|$out|
     s/proxy-([12])\.example\.com:8081/127.0.0.1:808\1/; s/(:808([12]) .*port) 5557/\1 798\2/"
 }

@@ -60,7 +60,7 @@ def configuration(port):
 
 
 def started(client):
-    # If the route arrives early, the SDK opens its telemetry stream on this thread; see docs/client-limits.md.
+    # If the route arrives early, the SDK opens its telemetry stream on this thread; see docs/develop/client-limits.md.
     asyncio.set_event_loop(RpcClient.get_channel_io_loop())
     client.startup()
     return client

@@ -32,7 +32,7 @@ impl Application {
             format!("-Duser.home={}", home.display()),
             "-Drocketmq.client.logLevel=WARN".to_owned(),
             "-Drocketmq.log.level=WARN".to_owned(),
-            // With one processor, client 5.x cannot report its running info; see docs/migration.md.
+            // With one processor, client 5.x cannot report its running info; see docs/deploy/migration.md.
             "-XX:ActiveProcessorCount=2".to_owned(),
         ];
         let mut command =

@@ -1,5 +1,5 @@
 //! Validates and applies changes to topic and group attributes. See "Attributes of topics and groups" in
-//! docs/protocol.md.
+//! docs/internals/protocol.md.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
 //! Handles GET_BROKER_RUNTIME_INFO (28). `mqadmin` and rocketmq-exporter require every key listed under "Bodies of
-//! clients and tools" in docs/protocol.md, so keys for Java components that Gantry lacks report them as idle.
+//! clients and tools" in docs/internals/protocol.md, so keys for Java components that Gantry lacks report them as idle.
 
 use std::sync::atomic::Ordering;
 use std::time::Instant;

@@ -1,4 +1,4 @@
-//! Admin requests for users and ACLs (request codes 3001 to 3010). See "Users and ACLs" in docs/protocol.md.
+//! Admin requests for users and ACLs (request codes 3001 to 3010). See "Users and ACLs" in docs/internals/protocol.md.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 //! Full sync of the master's tables, at every join and periodically, with requests that Java masters also serve. See
-//! "What slaves copy besides the log" in docs/protocol.md.
+//! "What slaves copy besides the log" in docs/internals/protocol.md.
 //!
 //! Entries that differ are overwritten. Entries that the master lacks are removed, unless its tables are damaged. With
 //! a Gantry master, messages are deleted only for the topic deletions that it reports.

@@ -69,7 +69,7 @@ fn row(member: &Member) -> [String; 6] {
     ]
 }
 
-/// Formats a client's version number as a release (see "Versions" in docs/protocol.md). Since 4.1.0 each minor version
+/// Formats a client's version number as a release (see "Versions" in docs/internals/protocol.md). Since 4.1.0 each minor version
 /// has twenty numbers, two per patch: the snapshot, then the release.
 fn version(number: i32) -> String {
     const BEFORE_4_1_0: i32 = 213;

@@ -13,7 +13,7 @@ use crate::Timestamp;
 const MAX_TEXT_CHARS: usize = 1_024;
 const MAX_DRIFT_ENTRIES: usize = 64;
 
-/// The reason of the condition `Ready`; `docs/documents.md` explains each.
+/// The reason of the condition `Ready`; `docs/deploy/custom-resources.md` explains each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reason {
     InSync,

@@ -55,7 +55,7 @@ fn node_finding(node: &str, input: &ExplainInput) -> Finding {
     let action = format!(
         "bring the node back (kubectl describe node {node}). If it will not return, make sure that it is off, and run \
          kubectl delete node {node}: pods whose volumes can move then start elsewhere. For members on local volumes, see \
-         \"Nodes\" in docs/day-2.md"
+         \"Nodes\" in docs/operate/day-2.md"
     );
     object_finding("Node", node, "NodeNotReady", message, action)
 }

@@ -400,7 +400,7 @@ pub const MANUAL: &[Reason] = &[
         "`gantry explain NAME` says why the master's pod does not run: most often its image, its volume, its node, or its \
          store. With a fixed mode no other member takes over; the master comes back with its own volume. \
          In mode `Controller` bring back a member that was in sync; if all of those are lost, see the unclean election in \
-         docs/day-2.md.",
+         docs/operate/day-2.md.",
     ),
     entry("Idle", "Nothing is to be done.", "Nothing."),
     entry(
@@ -785,7 +785,7 @@ kubectl describe rktmq NAME            # all conditions, and the events
 ```
 
 `STATUS` is the reason of the condition `Ready`. `NAME` is the cluster's name, fields are
-those of `spec` in [manifest.md](manifest.md). To check the operator itself:
+those of `spec` in [manifest.md](reference/manifest.md). To check the operator itself:
 
 ```bash
 kubectl logs -n gantry-system -l app.kubernetes.io/name=gantry-operator --prefix --tail=100

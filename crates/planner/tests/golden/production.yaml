@@ -3441,7 +3441,7 @@ spec:
         severity: critical
     - alert: GantryGroupNotWritable
       annotations:
-        description: "`gantry explain orders` says why the master's pod does not run: most often its image, its volume, its node, or its store. With a fixed mode no other member takes over; the master comes back with its own volume. In mode `Controller` bring back a member that was in sync; if all of those are lost, see the unclean election in docs/day-2.md."
+        description: "`gantry explain orders` says why the master's pod does not run: most often its image, its volume, its node, or its store. With a fixed mode no other member takes over; the master comes back with its own volume. In mode `Controller` bring back a member that was in sync; if all of those are lost, see the unclean election in docs/operate/day-2.md."
         runbook: docs/troubleshooting.md#groupwithoutmaster
         runbook_url: docs/troubleshooting.md#groupwithoutmaster
         summary: "{{ $labels.group }} has no master that can acknowledge; see kubectl gantry explain"

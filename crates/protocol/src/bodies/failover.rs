@@ -1,5 +1,5 @@
 //! Messages between brokers and controllers. The request codes are RocketMQ's (see "To controllers" in
-//! docs/protocol.md) and the bodies are Gantry's. The `token` field of each request carries the cluster token.
+//! docs/internals/protocol.md) and the bodies are Gantry's. The `token` field of each request carries the cluster token.
 //!
 //! | Code | Body | Response |
 //! |---|---|---|

@@ -1,5 +1,5 @@
 //! Timer state that slaves fetch from their master: pending message counts (GET_TIMER_METRICS, JSON) and the checkpoint
-//! (GET_TIMER_CHECK_POINT). See "Timer checkpoint" in docs/protocol.md.
+//! (GET_TIMER_CHECK_POINT). See "Timer checkpoint" in docs/internals/protocol.md.
 
 use std::collections::BTreeMap;
 

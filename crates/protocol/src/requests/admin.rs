@@ -1,5 +1,5 @@
 //! Headers of broker admin requests: topics, subscription groups and message lookup. See "Administration of brokers" in
-//! docs/protocol.md.
+//! docs/internals/protocol.md.
 
 use std::borrow::Cow;
 

@@ -1,5 +1,5 @@
 //! Headers for client management: heartbeat, unregistration, group membership and running info (codes 34, 35, 38, 40,
-//! 307). See "Heartbeats" in docs/protocol.md.
+//! 307). See "Heartbeats" in docs/internals/protocol.md.
 
 use std::borrow::Cow;
 

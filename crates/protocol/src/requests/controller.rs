@@ -1,4 +1,4 @@
-//! Headers of admin requests to controllers. See "To controllers" in docs/protocol.md.
+//! Headers of admin requests to controllers. See "To controllers" in docs/internals/protocol.md.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! Headers of name server requests. See "To the name server" in docs/protocol.md.
+//! Headers of name server requests. See "To the name server" in docs/internals/protocol.md.
 
 use std::borrow::Cow;
 

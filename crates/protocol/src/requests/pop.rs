@@ -1,4 +1,4 @@
-//! Headers of POP_MESSAGE (200050) and related requests. See "POP" in docs/protocol.md.
+//! Headers of POP_MESSAGE (200050) and related requests. See "POP" in docs/internals/protocol.md.
 
 use std::borrow::Cow;
 

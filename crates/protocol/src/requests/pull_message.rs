@@ -1,4 +1,4 @@
-//! Headers of PULL_MESSAGE (11) and LITE_PULL_MESSAGE (361). See "Pulls" in docs/protocol.md.
+//! Headers of PULL_MESSAGE (11) and LITE_PULL_MESSAGE (361). See "Pulls" in docs/internals/protocol.md.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! Headers of RECALL_MESSAGE (370). See "Delay levels and timers" in docs/protocol.md.
+//! Headers of RECALL_MESSAGE (370). See "Delay levels and timers" in docs/internals/protocol.md.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! Headers of requests between the brokers of a group. See "Between brokers" in docs/protocol.md.
+//! Headers of requests between the brokers of a group. See "Between brokers" in docs/internals/protocol.md.
 
 use std::borrow::Cow;
 

@@ -1,5 +1,5 @@
 //! Headers of SEND_MESSAGE (10), its V2 form (310) and its batch form (320). See "A send's fields by letter" in
-//! docs/protocol.md.
+//! docs/internals/protocol.md.
 
 use std::borrow::Cow;
 
@@ -157,7 +157,7 @@ fn letter_of(name: &[u8]) -> u8 {
 
 headers! {
     /// PUSH_REPLY_MESSAGE_TO_CLIENT (326): the broker delivers a reply to the requesting client. See "Request and
-    /// reply" in docs/protocol.md.
+    /// reply" in docs/internals/protocol.md.
     PushReply<'a> {
         /// Producer group of the reply's sender.
         producer_group: Cow<'a, str> = "producerGroup",

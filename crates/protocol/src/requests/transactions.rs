@@ -1,5 +1,5 @@
 //! Headers for transactions: commit or rollback (37), transaction checks (39) and admin requests (323, 19001). See
-//! "Transactions" in docs/protocol.md.
+//! "Transactions" in docs/internals/protocol.md.
 
 use std::borrow::Cow;
 

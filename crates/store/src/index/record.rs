@@ -12,7 +12,7 @@ use super::table::{MAX_QUEUES, QueueTable};
 use crate::dropped::DeletedTopics;
 use crate::segment::Segment;
 
-/// Transaction states in a record's flags; see "sysFlag" in docs/protocol.md.
+/// Transaction states in a record's flags; see "sysFlag" in docs/internals/protocol.md.
 const PREPARED: i32 = 4;
 const ROLLBACK: i32 = 12;
 

@@ -168,7 +168,7 @@ fn split_by_segment(
         let offset = at + used as u64;
         let size_mismatch = AppendLogError::SegmentSize { at: offset, local_size: segment_bytes };
         match parse_item(&bytes[used..], offset, bytes.len()) {
-            // Every record must leave room for a blank; see "Record" in docs/protocol.md.
+            // Every record must leave room for a blank; see "Record" in docs/internals/protocol.md.
             Item::Record(r) if offset + (r.total_size + BLANK_HEAD) as u64 > segment_end => {
                 return Err(size_mismatch);
             }

@@ -6,7 +6,7 @@
 //! - **Strides**, while producers wait for many small flushes. The first flush of a preallocated block also writes file
 //!   system metadata. Filling a whole stride lets one flush do that for all of its blocks.
 //!
-//! `docs/decisions/0035-zeros-ahead-no-recycled-segments.md` explains why old segments are not reused instead.
+//! `docs/internals/decisions/0035-zeros-ahead-no-recycled-segments.md` explains why old segments are not reused instead.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 

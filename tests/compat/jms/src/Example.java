@@ -2,7 +2,7 @@ import jakarta.jms.JMSContext;
 import jakarta.jms.Queue;
 import org.apache.qpid.jms.JmsConnectionFactory;
 
-/** The first example of docs/jms.md. */
+/** The first example of docs/develop/jms.md. */
 public class Example {
     public static void main(String[] arguments) {
         System.out.println(run("amqp://localhost:5672"));

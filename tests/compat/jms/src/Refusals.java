@@ -6,7 +6,7 @@ import java.util.*;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
 
-/** The list of refusals in docs/jms.md, and rights. */
+/** The list of refusals in docs/develop/jms.md, and rights. */
 public class Refusals extends Checks {
     public void whatIsNotSupportedIsRefusedAndCostsNoMessage() throws Exception {
         send("kept");

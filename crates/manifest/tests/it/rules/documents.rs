@@ -30,7 +30,8 @@ fn the_committed_definitions_and_their_page_are_current() {
         "run make generate"
     );
     assert!(
-        include_str!("../../../../../docs/document-fields.md") == manifest::reference::documents_reference(),
+        include_str!("../../../../../docs/reference/custom-resources.md")
+            == manifest::reference::documents_reference(),
         "run make generate"
     );
 }

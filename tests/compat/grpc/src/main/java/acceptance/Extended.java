@@ -215,7 +215,7 @@ final class Extended {
         Producer p = e.producer(topic);
         Sink sink = new Sink();
         LitePushConsumer consumer;
-        // A consumer whose start takes a second may never receive; see docs/client-limits.md.
+        // A consumer whose start takes a second may never receive; see docs/develop/client-limits.md.
         for (int attempt = 1; ; attempt++) {
             long start = System.nanoTime();
             consumer = Env.SDK.newLitePushConsumerBuilder().setClientConfiguration(e.settings().build())
