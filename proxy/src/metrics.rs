@@ -1,4 +1,4 @@
-//! Prometheus metrics of the proxy, listed in `docs/deploy/proxy.md`.
+//! Prometheus metrics of the proxy, listed in `docs/reference/metrics.md`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
