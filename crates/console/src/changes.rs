@@ -20,6 +20,7 @@ use tokio::time::timeout;
 use crate::context::RequestContext;
 use crate::problem::{Problem, Result};
 use crate::sessions::random_token;
+use crate::text::{Text, t};
 
 mod messages;
 mod offsets;
@@ -52,10 +53,10 @@ pub struct Change {
 
 #[derive(Default, Serialize)]
 pub struct Preview {
-    pub title: String,
-    pub effects: Vec<String>,
-    pub columns: &'static [&'static str],
-    pub rows: Vec<Vec<String>>,
+    pub title: Text,
+    pub effects: Vec<Text>,
+    pub columns: Vec<Text>,
+    pub rows: Vec<Vec<Text>>,
     /// Whether the change can lose data or disrupt clients.
     pub dangerous: bool,
     /// Path of the page for the affected resource.
@@ -65,9 +66,9 @@ pub struct Preview {
 /// The result of a change for one broker, queue or message.
 #[derive(Serialize)]
 pub struct Outcome {
-    pub target: String,
+    pub target: Text,
     pub state: State,
-    pub detail: String,
+    pub detail: Text,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -96,7 +97,9 @@ pub async fn preview(ctx: &RequestContext) -> Result<String> {
         "revoke" => users::revoke(ctx).await,
         "restart" => operator::restart(ctx).await,
         "approve" => operator::approve(ctx).await,
-        other => Err(Problem::invalid(format!("there is no change called {other:?}"))),
+        other => {
+            Err(Problem::invalid(t!("there is no change called {other:?}", "不存在名为 {other:?} 的变更")))
+        }
     }?;
     let (token, mut changes) = (random_token(), ctx.session.changes.0.borrow_mut());
     changes.push_front((token.clone(), Rc::new(change)));
@@ -111,7 +114,10 @@ pub async fn confirm(ctx: &RequestContext, token: &str) -> Result<()> {
     let owner = ctx.session.owner().to_owned();
     if ctx.console.queued_changes.borrow_mut().try_add(owner.clone(), 1, MAX_QUEUED_CHANGES).is_err() {
         change.work.set(Some(work));
-        let text = "too many confirmed changes are waiting; confirm this one again when they are done";
+        let text = t!(
+            "too many confirmed changes are waiting; confirm this one again when they are done",
+            "等待执行的变更过多，请在它们完成后再次确认"
+        );
         return Err(Problem::new(StatusCode::TOO_MANY_REQUESTS, text));
     }
     change.is_confirmed.set(true);
@@ -119,10 +125,11 @@ pub async fn confirm(ctx: &RequestContext, token: &str) -> Result<()> {
     let user = ctx.user().map(str::to_owned);
     let task = spawn_local(async move {
         let _guard = console.change_lock.lock().await;
-        let title = &change.preview.title;
+        let title = change.preview.title.english();
         tracing::info!(target: "audit", user, %from, change = title, "confirmed");
         let outcomes = work.await;
         for Outcome { target, state, detail } in &outcomes {
+            let (target, detail) = (target.english(), detail.english());
             tracing::info!(target: "audit", user, %from, change = title, on = target, ?state, detail, "result");
         }
         reader.invalidate();
@@ -140,7 +147,10 @@ impl Changes {
         let found =
             found.filter(|change| change.is_confirmed.get() || change.created.elapsed() < PREVIEW_TTL);
         found.ok_or_else(|| {
-            Problem::not_found("this preview has expired or belongs to another login; make a new one")
+            Problem::not_found(t!(
+                "this preview has expired or belongs to another login; create a new one",
+                "该预览已过期或属于其他登录会话，请重新预览"
+            ))
         })
     }
 }
@@ -159,13 +169,16 @@ impl Preview {
 }
 
 impl Outcome {
-    fn of(target: &str, result: std::result::Result<impl Into<String>, impl Into<Problem>>) -> Outcome {
+    fn of(
+        target: impl Into<Text>,
+        result: std::result::Result<impl Into<Text>, impl Into<Problem>>,
+    ) -> Outcome {
         let (state, detail) = match result.map_err(Into::into) {
             Ok(detail) => (State::Done, detail.into()),
             Err(Problem { may_be_done: true, text, .. }) => (State::Unknown, text),
             Err(Problem { text, .. }) => (State::Failed, text),
         };
-        Outcome { target: target.to_owned(), state, detail }
+        Outcome { target: target.into(), state, detail }
     }
 }
 
@@ -174,9 +187,10 @@ async fn all_masters(ctx: &RequestContext) -> Result<Vec<BrokerGroup>> {
     let cluster = ctx.reader().cluster().await?;
     match without_master(&cluster.brokers).join(", ").as_str() {
         "" => Ok(cluster.brokers.clone()),
-        unavailable => {
-            Err(Problem::conflict(format!("there is no master of {unavailable}; try again when it is back")))
-        }
+        unavailable => Err(Problem::conflict(t!(
+            "there is no master of {unavailable}; try again when it is back",
+            "{unavailable} 没有主节点，请在其恢复后重试"
+        ))),
     }
 }
 
@@ -184,8 +198,9 @@ async fn all_masters(ctx: &RequestContext) -> Result<Vec<BrokerGroup>> {
 fn name(ctx: &RequestContext, field: &str, max_len: usize) -> Result<String> {
     let name = ctx.fields.required(field)?;
     if name.len() > max_len || illegal_character(name).is_some() {
-        return Err(Problem::invalid(format!(
-            "{field} is {name:?}; use at most {max_len} letters, digits, _, -, % and |"
+        return Err(Problem::invalid(t!(
+            "{field} is {name:?}; use at most {max_len} letters, digits, _, -, % and |",
+            "{field} 的值为 {name:?}；只能包含字母、数字、_、-、% 和 |，且不超过 {max_len} 个字符"
         )));
     }
     Ok(name.to_owned())
@@ -202,8 +217,8 @@ mod tests {
     fn lost_response_is_unknown_and_unsent_request_is_failed() {
         let state = |error: CallError| {
             Outcome::of(
-                "b",
-                Err::<&str, _>(AdminError::Server { operation: "reset".into(), source: error.into() }),
+                Text::default(),
+                Err::<Text, _>(AdminError::Server { operation: "reset".into(), source: error.into() }),
             )
             .state
         };

@@ -14,6 +14,7 @@ use crate::changes::Changes;
 use crate::problem::Result;
 use crate::reading::Reader;
 use crate::run::Console;
+use crate::text::Text;
 use crate::url::Fields;
 
 /// A viewer who has logged in.
@@ -41,12 +42,12 @@ pub struct RequestContext {
     /// The query, or the form of a POST.
     pub fields: Fields,
     /// Errors for the data that could not be loaded, shown as a warning on the page.
-    pub warnings: RefCell<BTreeSet<String>>,
+    pub warnings: RefCell<BTreeSet<Text>>,
 }
 
 /// A page, rendered as both HTML and JSON.
 pub struct Page {
-    pub title: String,
+    pub title: Text,
     pub html: Markup,
     /// Always a JSON object.
     pub json: Value,
@@ -55,11 +56,11 @@ pub struct Page {
 }
 
 impl Page {
-    pub fn live(title: &str, json: Value, html: Markup) -> Page {
-        Page { title: title.to_owned(), html, json, live: true }
+    pub fn live(title: impl Into<Text>, json: Value, html: Markup) -> Page {
+        Page { title: title.into(), html, json, live: true }
     }
 
-    pub fn snapshot(title: &str, json: Value, html: Markup) -> Page {
+    pub fn snapshot(title: impl Into<Text>, json: Value, html: Markup) -> Page {
         Page { live: false, ..Page::live(title, json, html) }
     }
 }
@@ -82,7 +83,7 @@ impl RequestContext {
         result.map_err(|problem| self.warnings.borrow_mut().insert(problem.text)).ok()
     }
 
-    pub fn record_warnings(&self, warnings: &[String]) {
-        self.warnings.borrow_mut().extend(warnings.iter().cloned());
+    pub fn record_warnings(&self, warnings: &[impl Clone + Into<Text>]) {
+        self.warnings.borrow_mut().extend(warnings.iter().cloned().map(Into::into));
     }
 }

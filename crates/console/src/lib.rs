@@ -12,6 +12,7 @@
 //! | `pages/` | one file per page |
 //! | `changes.rs`, `changes/` | previewing and applying changes |
 //! | `view.rs`, `view/` | HTML for the layout, tables, charts and message bodies |
+//! | `text.rs`, `text/`, `language.rs` | text in English and Chinese; the language of a request |
 //! | `kubernetes.rs` | the interface to the Kubernetes API server |
 //! | `url.rs`, `problem.rs` | paths and forms; user-facing errors |
 //!
@@ -23,6 +24,7 @@ mod context;
 mod diagnosis;
 mod history;
 pub mod kubernetes;
+mod language;
 mod login;
 mod options;
 mod origin;
@@ -32,6 +34,7 @@ mod reading;
 mod router;
 mod run;
 mod sessions;
+mod text;
 mod trusted_header;
 mod url;
 mod view;

@@ -14,6 +14,7 @@ use subtle::ConstantTimeEq;
 
 use crate::problem::{Problem, Result};
 use crate::sessions::random_token;
+use crate::text::{Text, t};
 use crate::url::Fields;
 
 const MIN_KEY: usize = 16;
@@ -22,7 +23,7 @@ const TICKET_TTL: Duration = Duration::from_secs(600);
 
 /// How viewers log in.
 pub enum Login {
-    /// By a link with this key. For loopback only.
+    /// By a link with this key. For loopback, and for `gantry up`, whose key is random.
     Key(String),
     /// By the password in this file, which is read at each login, or by a [`ticket`].
     Password(PathBuf),
@@ -60,9 +61,10 @@ impl Login {
         let (key, password) = (form.verbatim("key"), form.verbatim("password"));
         match self {
             Login::Key(expected) if constant_time_eq(expected, key.trim()) => Ok(None),
-            Login::Key(_) => {
-                Err(unauthorized("the key is wrong; open the link that was printed at the last start"))
-            }
+            Login::Key(_) => Err(unauthorized(t!(
+                "the key is wrong; open the link that was printed at the last start",
+                "密钥错误；请打开最近一次启动时输出的链接"
+            ))),
             Login::Password(file) => match read_password(file).map_err(|error| unavailable(error.into()))? {
                 expected
                     if constant_time_eq(&expected, password)
@@ -70,14 +72,20 @@ impl Login {
                 {
                     Ok(None)
                 }
-                _ if key.is_empty() => Err(unauthorized("the password is wrong")),
-                _ => Err(unauthorized("the link has expired; enter the password")),
+                _ if key.is_empty() => Err(unauthorized(t!("the password is wrong", "密码错误"))),
+                _ => Err(unauthorized(t!(
+                    "the link has expired; enter the password",
+                    "链接已过期，请输入密码"
+                ))),
             },
             Login::Users => {
                 let user = Credentials::new(form.required("user")?, password);
                 match brokers_accept(routes, &user).await.map_err(unavailable)? {
                     true => Ok(Some(user)),
-                    false => Err(unauthorized("the user or the password is wrong, or the user is disabled")),
+                    false => Err(unauthorized(t!(
+                        "the user or the password is wrong, or the user is disabled",
+                        "用户名或密码错误，或该用户已被禁用"
+                    ))),
                 }
             }
         }
@@ -92,9 +100,10 @@ pub(crate) async fn brokers_accept(routes: &Routes, user: &Credentials) -> Resul
             // A broker that does not check signatures accepts any user.
             let unknown_user = Credentials::new("gantry-console-probe", random_token());
             if authenticates(routes, &broker, &unknown_user).await? {
-                return Err(Problem::upstream(format!(
-                    "{} does not check users; enforce access control, or start the console with --password-file",
-                    broker.name
+                return Err(Problem::upstream(t!(
+                    "{name} does not check users; enforce access control, or start the console with --password-file",
+                    "{name} 未启用用户认证；请启用访问控制，或使用 --password-file 启动控制台",
+                    name = broker.name
                 )));
             }
         }
@@ -158,14 +167,17 @@ fn constant_time_eq(expected: &str, actual: &str) -> bool {
     expected.as_bytes().ct_eq(actual.as_bytes()).into()
 }
 
-fn unauthorized(text: &str) -> Problem {
+fn unauthorized(text: Text) -> Problem {
     Problem::new(StatusCode::UNAUTHORIZED, text)
 }
 
 /// Logs the error and returns a generic one, which hides addresses and paths from unauthenticated clients.
 pub(crate) fn unavailable(problem: Problem) -> Problem {
-    tracing::warn!("a login cannot be checked: {:?}", problem.text);
-    Problem::upstream("logins cannot be checked now; the console's log says why")
+    tracing::warn!("a login cannot be checked: {:?}", problem.text.english());
+    Problem::upstream(t!(
+        "logins cannot be checked now; the console's log says why",
+        "暂时无法验证登录，原因见控制台日志"
+    ))
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use hyper::http::uri::Authority;
 
 use crate::problem::{Problem, Result};
+use crate::text::t;
 
 /// Rejects unknown host names, because another site can point its own name at the console's address (DNS rebinding).
 pub fn check_host(host: &str, allowed: &[String]) -> Result<()> {
@@ -16,8 +17,9 @@ pub fn check_host(host: &str, allowed: &[String]) -> Result<()> {
     {
         return Ok(());
     }
-    Err(Problem::forbidden(format!(
-        "this console is not served as {host:?}; allow the name with --host or spec.console.hosts"
+    Err(Problem::forbidden(t!(
+        "this console is not served as {host:?}; allow the name with --host or spec.console.hosts",
+        "此控制台不接受主机名 {host:?}；请通过 --host 或 spec.console.hosts 允许该名称"
     )))
 }
 
@@ -26,8 +28,9 @@ pub fn check_host(host: &str, allowed: &[String]) -> Result<()> {
 pub fn check_origin(host: &str, origin: Option<&str>) -> Result<()> {
     match origin {
         Some(origin) if origin.split_once("://").is_none_or(|(_, site)| !site.eq_ignore_ascii_case(host)) => {
-            Err(Problem::forbidden(format!(
-                "the form was sent from {origin}, not from {host}; use the console's own pages"
+            Err(Problem::forbidden(t!(
+                "the form was sent from {origin}, not from {host}; use the console's own pages",
+                "表单来自 {origin} 而不是 {host}；请使用控制台自己的页面"
             )))
         }
         _ => Ok(()),

@@ -6,38 +6,40 @@ use client::{CallError, RequestError};
 use hyper::StatusCode;
 use protocol::codes::ResponseCode;
 
+use crate::text::Text;
+
 pub type Result<T> = std::result::Result<T, Problem>;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
     pub status: StatusCode,
-    pub text: String,
+    pub text: Text,
     /// The request was sent but its response was lost, so it may have taken effect.
     pub may_be_done: bool,
 }
 
 impl Problem {
-    pub fn new(status: StatusCode, text: impl Into<String>) -> Problem {
+    pub fn new(status: StatusCode, text: impl Into<Text>) -> Problem {
         Problem { status, text: text.into(), may_be_done: false }
     }
 
-    pub fn invalid(text: impl Into<String>) -> Problem {
+    pub fn invalid(text: impl Into<Text>) -> Problem {
         Problem::new(StatusCode::BAD_REQUEST, text)
     }
 
-    pub fn forbidden(text: impl Into<String>) -> Problem {
+    pub fn forbidden(text: impl Into<Text>) -> Problem {
         Problem::new(StatusCode::FORBIDDEN, text)
     }
 
-    pub fn not_found(text: impl Into<String>) -> Problem {
+    pub fn not_found(text: impl Into<Text>) -> Problem {
         Problem::new(StatusCode::NOT_FOUND, text)
     }
 
-    pub fn conflict(text: impl Into<String>) -> Problem {
+    pub fn conflict(text: impl Into<Text>) -> Problem {
         Problem::new(StatusCode::CONFLICT, text)
     }
 
-    pub fn upstream(text: impl Into<String>) -> Problem {
+    pub fn upstream(text: impl Into<Text>) -> Problem {
         Problem::new(StatusCode::BAD_GATEWAY, text)
     }
 
@@ -48,7 +50,7 @@ impl Problem {
 
 impl<E: Error + 'static> From<E> for Problem {
     fn from(error: E) -> Problem {
-        let mut problem = Problem::upstream(error.to_string());
+        let mut problem = Problem::upstream(Text::from_client(&error));
         let mut causes = std::iter::successors(Some(&error as &dyn Error), |cause| (*cause).source());
         match causes.find_map(|cause| cause.downcast_ref()) {
             Some(RequestError::Rejected { code: ResponseCode::NO_PERMISSION, .. }) => {

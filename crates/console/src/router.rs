@@ -8,7 +8,7 @@ use bytes::Bytes;
 use client::Credentials;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
-use hyper::header::{CONTENT_TYPE, HeaderName, HeaderValue, LOCATION, SET_COOKIE};
+use hyper::header::{CONTENT_TYPE, HeaderName, HeaderValue, LOCATION, SET_COOKIE, VARY};
 use hyper::http::request::Parts;
 use hyper::{Method, Request, StatusCode};
 use maud::Markup;
@@ -17,9 +17,11 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use crate::context::{Page, RequestContext, Session};
+use crate::language::Language;
 use crate::origin::{check_host, check_origin};
 use crate::problem::{Problem, Result};
 use crate::run::Console;
+use crate::text::t;
 use crate::url::{self, Fields};
 use crate::view::frame;
 use crate::{Login, changes, pages};
@@ -31,6 +33,10 @@ const FORM_TIMEOUT: Duration = Duration::from_secs(15);
 const PAGE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the credentials of a user from a trusted header are used before they are read again.
 const CREDENTIALS_TTL: Duration = Duration::from_secs(60);
+
+/// Holds the language that a viewer has chosen instead of the browser's.
+const LANGUAGE_COOKIE: &str = "gantry-language=";
+const LANGUAGE_COOKIE_TTL: Duration = Duration::from_secs(365 * 86_400);
 
 const HEADERS: [(&str, &str); 5] = [
     (
@@ -63,9 +69,18 @@ pub async fn handle(
     }
     let query = Fields::parse(head.uri.query().unwrap_or_default());
     let exchange = Exchange { console, from, permit, head, query };
-    exchange.dispatch(body).await.unwrap_or_else(|problem| {
-        exchange.render(problem.status, &json!({ "error": problem.text }), pages::login::rejected(&problem))
-    })
+    let language = Language::from_tag(exchange.cookie_named(LANGUAGE_COOKIE))
+        .unwrap_or_else(|| Language::negotiate(exchange.header("accept-language").unwrap_or_default()));
+    let response = async {
+        exchange.dispatch(body).await.unwrap_or_else(|problem| {
+            exchange.render(
+                problem.status,
+                &json!({ "error": problem.text }),
+                pages::login::rejected(&problem),
+            )
+        })
+    };
+    language.scope(response).await
 }
 
 async fn page(ctx: &RequestContext, path: &[&str]) -> Result<Page> {
@@ -83,7 +98,7 @@ async fn page(ctx: &RequestContext, path: &[&str]) -> Result<Page> {
         ["brokers", group, id] => pages::brokers::show(ctx, group, id).await,
         ["access"] => pages::access::show(ctx).await,
         ["changes", token] => pages::change::show(ctx, token),
-        _ => Err(Problem::not_found("there is no such page")),
+        _ => Err(Problem::not_found(t!("there is no such page", "页面不存在"))),
     }
 }
 
@@ -105,7 +120,12 @@ impl Exchange<'_> {
                 check_origin(host, self.header("origin"))?;
                 read_form(body).await?
             }
-            _ => return Err(Problem::new(StatusCode::METHOD_NOT_ALLOWED, "only GET and POST are served")),
+            _ => {
+                return Err(Problem::new(
+                    StatusCode::METHOD_NOT_ALLOWED,
+                    t!("only GET and POST are served", "只支持 GET 和 POST 请求"),
+                ));
+            }
         };
         // A login link carries a secret in its `key` parameter. It cannot identify a user of the cluster.
         let accepts_login_links = !matches!(self.console.options.login, Login::Users);
@@ -115,6 +135,7 @@ impl Exchange<'_> {
             }
             (true, "/login") => return Ok(self.log_in(&fields).await),
             (false, "/login") => return Ok(self.login_page(&fields, None)),
+            (false, "/language") => return switch_language(&fields),
             (true, "/logout") => {
                 self.console.sessions.borrow_mut().close(self.cookie());
                 return Ok(redirect("/login"));
@@ -139,9 +160,10 @@ impl Exchange<'_> {
                     })
                     .await)
             }
-            None if self.wants_json() => {
-                Err(Problem::new(StatusCode::UNAUTHORIZED, "log in first: POST /login"))
-            }
+            None if self.wants_json() => Err(Problem::new(
+                StatusCode::UNAUTHORIZED,
+                t!("log in first: POST /login", "请先登录：POST /login"),
+            )),
             None if self.is_post() => Ok(redirect("/login")),
             None => Ok(redirect(&format!("/login?next={}", url::encode(&self.head.uri.to_string())))),
         }
@@ -151,21 +173,22 @@ impl Exchange<'_> {
         let path: Vec<String> =
             self.head.uri.path().split('/').filter(|part| !part.is_empty()).map(url::decode).collect();
         let path: Vec<&str> = path.iter().map(String::as_str).collect();
+        let address = (!self.is_post()).then(|| self.head.uri.to_string());
         let framed = |status, mut page: Page| {
             page.json["not_known"] = json!(*ctx.warnings.borrow());
-            self.render(status, &page.json, frame::page(ctx, &path, self.is_post(), &page))
+            self.render(status, &page.json, frame::page(ctx, &path, address.as_deref(), &page))
         };
         let response = async {
             Ok(match (self.is_post(), &path[..]) {
                 (true, _) if !ctx.may_change() => {
-                    return Err(Problem::forbidden("this console is read-only"));
+                    return Err(Problem::forbidden(t!("this console is read-only", "此控制台为只读模式")));
                 }
                 (true, ["changes"]) => redirect(&url::path(&["changes", &changes::preview(ctx).await?])),
                 (true, ["changes", token]) => {
                     changes::confirm(ctx, token).await?;
                     redirect(&url::path(&path))
                 }
-                (true, _) => return Err(Problem::not_found("there is no such form")),
+                (true, _) => return Err(Problem::not_found(t!("there is no such form", "表单不存在"))),
                 (false, ["messages", topic, broker, offset, "body"]) => {
                     let message = ctx.reader().message(topic, broker, url::number("offset", offset)?).await?;
                     respond("application/octet-stream", message.body)
@@ -173,8 +196,12 @@ impl Exchange<'_> {
                 (false, path) => framed(StatusCode::OK, page(ctx, path).await?),
             })
         };
-        let timed_out =
-            |_| Err(Problem::upstream(format!("the cluster has not responded within {PAGE_TIMEOUT:?}")));
+        let timed_out = |_| {
+            Err(Problem::upstream(t!(
+                "the cluster has not responded within {PAGE_TIMEOUT:?}",
+                "集群在 {PAGE_TIMEOUT:?} 内没有响应"
+            )))
+        };
         let response = timeout(PAGE_TIMEOUT, response).await.unwrap_or_else(timed_out);
         response.unwrap_or_else(|problem| framed(problem.status, frame::problem(&problem)))
     }
@@ -187,9 +214,10 @@ impl Exchange<'_> {
         let Some(name) = header.user(self.from, &self.head.headers)? else { return Ok(None) };
         // The proxy's cookie may lack `SameSite`, which leaves the origin as the only protection against forged forms.
         if self.is_post() && self.header("origin").is_none() {
-            return Err(Problem::forbidden(
+            return Err(Problem::forbidden(t!(
                 "the form has no Origin header; send one, and let the proxy pass it on",
-            ));
+                "表单请求缺少 Origin 头；请发送该请求头，并让代理转发它"
+            )));
         }
         let find = || {
             let mut sessions = sessions.borrow_mut();
@@ -244,8 +272,10 @@ impl Exchange<'_> {
         if !matches!(options.login, Login::Key(_))
             && !attempts.borrow_mut().admit(self.from, claimed, Instant::now())
         {
-            let problem =
-                Problem::new(StatusCode::TOO_MANY_REQUESTS, "too many failed logins; wait a minute");
+            let problem = Problem::new(
+                StatusCode::TOO_MANY_REQUESTS,
+                t!("too many failed logins; wait a minute", "登录失败次数过多，请一分钟后再试"),
+            );
             return self.login_page(form, Some(problem));
         }
         let verified = options.login.verify(form, &options.routes).await;
@@ -269,7 +299,7 @@ impl Exchange<'_> {
         self.render(
             status,
             &json!({ "error": error }),
-            pages::login::form(&self.console.options.login, form, error.as_deref()),
+            pages::login::form(&self.console.options.login, form, error.as_ref()),
         )
     }
 
@@ -279,7 +309,7 @@ impl Exchange<'_> {
             false => respond("text/html; charset=utf-8", html.into_string()),
         };
         *response.status_mut() = status;
-        response
+        with_header(response, VARY, "Accept, Accept-Language, Cookie")
     }
 
     fn is_post(&self) -> bool {
@@ -296,8 +326,13 @@ impl Exchange<'_> {
     }
 
     fn cookie(&self) -> &str {
+        self.cookie_named(&self.cookie_prefix())
+    }
+
+    /// Returns the value of the cookie that starts with `prefix`, which is its name and `=`.
+    fn cookie_named(&self, prefix: &str) -> &str {
         let mut cookies = self.header("cookie").unwrap_or_default().split(';');
-        cookies.find_map(|cookie| cookie.trim().strip_prefix(&self.cookie_prefix())).unwrap_or_default()
+        cookies.find_map(|cookie| cookie.trim().strip_prefix(prefix)).unwrap_or_default()
     }
 
     /// Includes the port in the cookie name. Cookies are not scoped by port, so two consoles on one host would
@@ -308,11 +343,19 @@ impl Exchange<'_> {
     }
 }
 
+fn switch_language(fields: &Fields) -> Result<Response> {
+    fields.choice("to", &[Language::English, Language::Chinese].map(Language::tag))?;
+    let (tag, seconds) = (fields.required("to")?, LANGUAGE_COOKIE_TTL.as_secs());
+    let cookie = format!("{LANGUAGE_COOKIE}{tag}; Path=/; Max-Age={seconds}; HttpOnly; SameSite=Lax");
+    Ok(with_header(redirect(safe_redirect_path(fields.verbatim("next"))), SET_COOKIE, &cookie))
+}
+
 async fn read_form(body: Incoming) -> Result<Fields> {
     match timeout(FORM_TIMEOUT, Limited::new(body, MAX_FORM_BYTES).collect()).await {
         Ok(Ok(body)) => Ok(Fields::parse(&String::from_utf8_lossy(&body.to_bytes()))),
-        _ => Err(Problem::invalid(format!(
-            "a form must have at most {MAX_FORM_BYTES} bytes and arrive within {FORM_TIMEOUT:?}"
+        _ => Err(Problem::invalid(t!(
+            "a form must have at most {MAX_FORM_BYTES} bytes and arrive within {FORM_TIMEOUT:?}",
+            "表单不能超过 {MAX_FORM_BYTES} 字节，且须在 {FORM_TIMEOUT:?} 内提交完毕"
         ))),
     }
 }

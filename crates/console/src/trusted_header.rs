@@ -14,6 +14,7 @@ use remoting::Networks;
 
 use crate::login::{brokers_accept, unavailable};
 use crate::problem::{Problem, Result};
+use crate::text::t;
 
 const MAX_NAME_BYTES: usize = 1_024;
 
@@ -33,27 +34,31 @@ impl TrustedHeader {
         let (name, mut values) = (&self.name, headers.get_all(&self.name).iter());
         let Some(value) = values.next() else { return Ok(None) };
         if !self.from.contains(from) {
-            return Err(Problem::forbidden(format!(
+            return Err(Problem::forbidden(t!(
                 "the header {name} is not accepted from {from}; if that is your proxy, add it to --trusted-header-from \
-                 or spec.console.trustedHeader.from"
+                 or spec.console.trustedHeader.from",
+                "不接受来自 {from} 的请求头 {name}；如果这是你的代理，请将其加入 --trusted-header-from \
+                 或 spec.console.trustedHeader.from"
             )));
         }
         // A proxy that appends to the header would leave the viewer's own value in first place.
         match (str::from_utf8(value.as_bytes()), values.next()) {
             (Ok(user), None) if (1..=MAX_NAME_BYTES).contains(&user.len()) => Ok(Some(user)),
-            _ => Err(Problem::forbidden(format!(
-                "the header {name} must occur once, with a user name of 1 to {MAX_NAME_BYTES} bytes; check the proxy's settings"
+            _ => Err(Problem::forbidden(t!(
+                "the header {name} must occur once, with a user name of 1 to {MAX_NAME_BYTES} bytes; check the proxy's settings",
+                "请求头 {name} 只能出现一次，且用户名须为 1 到 {MAX_NAME_BYTES} 字节；请检查代理的配置"
             ))),
         }
     }
 
-    /// Returns the credentials of an enabled user. Brokers do not return those of the inner user or of other users
+    /// Returns the credentials of an enabled user. Brokers do not return those of the internal user or of other users
     /// from their files.
     pub(crate) async fn credentials(&self, user: &str, routes: &Routes) -> Result<Credentials> {
         match self.look_up(user, routes).await.map_err(unavailable)? {
             Some(found) if brokers_accept(routes, &found).await.map_err(unavailable)? => Ok(found),
-            _ => Err(Problem::forbidden(format!(
-                "the cluster stores no enabled user {user:?}; ask an administrator to create it"
+            _ => Err(Problem::forbidden(t!(
+                "the cluster stores no enabled user {user:?}; ask an administrator to create it",
+                "集群中没有已启用的用户 {user:?}；请联系管理员创建"
             ))),
         }
     }
@@ -74,8 +79,13 @@ impl TrustedHeader {
 
     fn super_user(&self) -> Result<Credentials> {
         let file = &self.super_user_file;
-        let failed =
-            |why: String| Problem::upstream(format!("read the super user in {}: {why}", file.display()));
+        let failed = |why: String| {
+            Problem::upstream(t!(
+                "read the super user in {file}: {why}",
+                "无法从 {file} 读取超级用户：{why}",
+                file = file.display()
+            ))
+        };
         let text = std::fs::read_to_string(file).map_err(|error| failed(error.to_string()))?;
         let users = Credentials::parse_lines(&text).map_err(|error| failed(error.to_string()))?;
         users.into_iter().next().ok_or_else(|| failed("it has no line name:secret".to_owned()))

@@ -2,10 +2,12 @@
 
 use std::str::FromStr;
 
-use client::format::parse_utc;
+use client::format::{parse_utc, utc};
+use jiff::fmt::temporal::Pieces;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use crate::problem::{Problem, Result};
+use crate::text::t;
 
 /// The fields of a query or a form, in their order.
 #[derive(Clone, Default)]
@@ -32,14 +34,17 @@ impl Fields {
     }
 
     pub fn required(&self, name: &str) -> Result<&str> {
-        self.get(name).ok_or_else(|| Problem::invalid(format!("{name} is empty; fill it in")))
+        self.get(name)
+            .ok_or_else(|| Problem::invalid(t!("{name} is empty; fill it in", "{name} 为空，请填写")))
     }
 
     pub fn choice(&self, name: &str, allowed: &[&str]) -> Result<Option<&str>> {
         match self.get(name) {
-            Some(other) if !allowed.contains(&other) => {
-                Err(Problem::invalid(format!("{name} is {other:?}; choose one of {}", allowed.join(", "))))
-            }
+            Some(other) if !allowed.contains(&other) => Err(Problem::invalid(t!(
+                "{name} is {other:?}; choose one of {allowed}",
+                "{name} 的值为 {other:?}，请选择以下之一：{allowed}",
+                allowed = allowed.join(", ")
+            ))),
             chosen => Ok(chosen),
         }
     }
@@ -53,10 +58,24 @@ impl Fields {
         let Some(text) = self.get(name) else { return Ok(None) };
         match parse_utc(text) {
             Some(ms) => Ok(Some(ms.max(0))),
-            None => {
-                Err(Problem::invalid(format!("{name} is {text:?}; write a time such as 2026-11-21T13:27")))
-            }
+            None => Err(Problem::invalid(t!(
+                "{name} is {text:?}; write a time such as 2026-11-21T13:27",
+                "{name} 的值为 {text:?}，请填写时间，例如 2026-11-21T13:27"
+            ))),
         }
+    }
+
+    /// Returns the time that [`Fields::time`] reads, written in the time zone in which it was entered.
+    pub fn describe_time(&self, name: &str) -> Result<Option<String>> {
+        let offset = self.get(name).and_then(|text| Pieces::parse(text).ok()?.to_numeric_offset());
+        Ok(self.time(name)?.map(|ms| match offset.map_or(0, |offset| i64::from(offset.seconds()) / 60) {
+            0 => utc(ms),
+            minutes => {
+                let local = utc(ms + minutes * 60_000).replace('T', " ").replace(".000", "").replace('Z', "");
+                let zone = format!("{}:{:02}", minutes.abs() / 60, minutes.abs() % 60).replace(":00", "");
+                format!("{local} UTC{}{zone}", if minutes < 0 { '-' } else { '+' })
+            }
+        }))
     }
 
     /// Returns the query with one field replaced.
@@ -69,7 +88,12 @@ impl Fields {
 }
 
 pub fn number<T: FromStr>(name: &str, text: &str) -> Result<T> {
-    text.parse().map_err(|_| Problem::invalid(format!("{name} is {text:?}; write a whole number from 0 up")))
+    text.parse().map_err(|_| {
+        Problem::invalid(t!(
+            "{name} is {text:?}; write a non-negative integer",
+            "{name} 的值为 {text:?}，请填写非负整数"
+        ))
+    })
 }
 
 pub fn path(segments: &[&str]) -> String {
@@ -107,5 +131,18 @@ mod tests {
         let fields = Fields::parse("a=1970-01-01T00%3A01&b=1970-01-01T01:00:02%2B01:00&c=soon");
         assert_eq!(["a", "b", "d"].map(|name| fields.time(name).unwrap()), [Some(60_000), Some(2_000), None]);
         assert!(fields.time("c").is_err());
+    }
+
+    #[test]
+    fn a_time_is_described_in_the_zone_in_which_it_was_entered() {
+        let cases = [
+            ("2026-11-21T13:10", "2026-11-21T13:10:00.000Z"),
+            ("2026-11-21T03:10+08:00", "2026-11-21 03:10:00 UTC+8"),
+            ("2026-11-21T23:10:05.5-03:30", "2026-11-21 23:10:05.500 UTC-3:30"),
+        ];
+        for (entered, described) in cases {
+            let fields = Fields::parse(&format!("time={}", encode(entered)));
+            assert_eq!(fields.describe_time("time").unwrap().unwrap(), described);
+        }
     }
 }

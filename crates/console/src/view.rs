@@ -4,6 +4,7 @@ use client::format;
 use client::now_ms;
 use maud::{Markup, Render, html};
 
+use crate::text::{Text, t};
 use crate::url;
 
 pub mod body;
@@ -32,36 +33,40 @@ impl Render for Tone {
     }
 }
 
-pub fn card(title: &str, content: Markup) -> Markup {
-    html! { section.card { h2 { (title) } (content) } }
+pub fn card(title: impl Into<Text>, content: Markup) -> Markup {
+    html! { section.card { h2 { (title.into()) } (content) } }
 }
 
-/// Renders a table, or the hint `if_empty` if there are no rows. A column whose name begins with `#` is numeric.
-pub fn table(columns: &[&str], if_empty: &str, rows: Markup) -> Markup {
+/// Renders a table, or the hint `if_empty` if there are no rows. A column whose English name begins with `#` is
+/// numeric.
+pub fn table(columns: &[impl Clone + Into<Text>], if_empty: impl Into<Text>, rows: Markup) -> Markup {
     html! {
-        @if rows.0.is_empty() { p.empty { (if_empty) } } @else {
+        @if rows.0.is_empty() { p.empty { (if_empty.into()) } } @else {
             .scroll tabindex="0" { table {
-                thead { tr { @for column in columns { th.n[column.starts_with('#')] { (column.trim_start_matches('#')) } } } }
+                thead { tr { @for column in columns.iter().cloned().map(Into::<Text>::into) {
+                    th.n[column.english().starts_with('#')] { (column.localized().trim_start_matches('#')) }
+                } } }
                 tbody { (rows) }
             } }
         }
     }
 }
 
-pub fn tiles(tiles: &[(&str, Markup)]) -> Markup {
-    html! { dl.tiles { @for (label, value) in tiles { div { dt { (label) } dd { (value) } } } } }
+pub fn tiles(tiles: &[(impl Clone + Into<Text>, Markup)]) -> Markup {
+    html! { dl.tiles { @for (label, value) in tiles { div { dt { (label.clone().into()) } dd { (value) } } } } }
 }
 
 pub fn pairs<'a>(pairs: impl IntoIterator<Item = (&'a String, &'a String)>) -> Markup {
     html! { dl.pairs.mono { @for (name, value) in pairs { dt { (name) } dd { (value) } } } }
 }
 
-pub fn notice(tone: Tone, headline: &str, more: &str) -> Markup {
+pub fn notice(tone: Tone, headline: impl Into<Text>, more: impl Into<Text>) -> Markup {
+    let (headline, more): (Text, Text) = (headline.into(), more.into());
     html! { .notice.(tone) { strong { (headline) } @if !more.is_empty() { p { (more) } } } }
 }
 
-pub fn badge(tone: Tone, text: &str) -> Markup {
-    html! { span.badge.(tone) { (text) } }
+pub fn badge(tone: Tone, text: impl Into<Text>) -> Markup {
+    html! { span.badge.(tone) { (text.into()) } }
 }
 
 pub fn link(section: &str, name: &str) -> Markup {
@@ -70,7 +75,7 @@ pub fn link(section: &str, name: &str) -> Markup {
 
 /// Renders a value, or a placeholder if it is unknown, so that missing data never appears as 0.
 pub fn or_unknown(value: Option<impl Render>) -> Markup {
-    html! { @if let Some(value) = value { (value) } @else { span.unknown { "not known here" } } }
+    html! { @if let Some(value) = value { (value) } @else { span.unknown { (t!("unknown", "未知")) } } }
 }
 
 pub fn count(number: impl Into<Option<i64>>) -> Markup {
@@ -83,25 +88,49 @@ pub fn rate(per_second: Option<f64>) -> Markup {
 
 pub fn disk(percent: Option<i64>) -> Markup {
     or_unknown(percent.map(|percent| html! {
-        meter max="100" low="75" high="85" optimum="0" value=(percent) aria-label="Disk used" {} (percent) " %"
+        meter max="100" low="75" high="85" optimum="0" value=(percent) aria-label=(t!("Disk usage", "磁盘使用率")) {} (percent) " %"
     }))
 }
 
+/// Renders a time in UTC. `console.js` converts it to the browser's time zone.
 pub fn time(ms: i64) -> Markup {
     let utc = format::utc(ms);
-    html! { time datetime=(utc) { (utc.replace('T', " ").trim_end_matches('Z')) } }
+    match utc.strip_suffix('Z') {
+        Some(clock) => {
+            html! { time.local datetime=(utc) { span { (clock.replace('T', " ")) } " " span.zone { "UTC" } } }
+        }
+        None => html! { (utc) },
+    }
+}
+
+/// Renders how long ago `ms` was, or a dash for `None`.
+pub fn ago(ms: Option<i64>) -> Markup {
+    relative_time(ms, |duration| t!("{duration} ago", "{duration}前"))
 }
 
 /// Renders the time elapsed since `ms`, or a dash for `None`.
+pub fn elapsed(ms: Option<i64>) -> Markup {
+    relative_time(ms, |duration| duration)
+}
+
 pub fn age(ms: Option<i64>, suffix: &str) -> Markup {
+    if suffix.is_empty() { elapsed(ms) } else { ago(ms) }
+}
+
+fn relative_time(ms: Option<i64>, phrase: impl Fn(Text) -> Text) -> Markup {
     let Some(ms) = ms else { return html! { span.muted { "–" } } };
-    let text = match (now_ms().saturating_sub(ms) / 1_000).max(0) {
-        seconds @ ..120 => format!("{seconds} s"),
-        seconds @ 120..7_200 => format!("{} min", seconds / 60),
-        seconds @ 7_200..172_800 => format!("{} h", seconds / 3_600),
-        seconds => format!("{} days", seconds / 86_400),
-    };
-    html! { time datetime=(format::utc(ms)) title=(format::utc(ms)) { (text) (suffix) } }
+    let text = phrase(duration(now_ms().saturating_sub(ms) / 1_000));
+    html! { time datetime=(format::utc(ms)) title=(format::utc(ms)) { (text) } }
+}
+
+/// Writes a duration in a single unit, rounded down.
+pub fn duration(seconds: i64) -> Text {
+    match seconds {
+        ..120 => t!("{n} s", "{n} 秒", n = seconds.max(0)),
+        120..7_200 => t!("{n} min", "{n} 分钟", n = seconds / 60),
+        7_200..172_800 => t!("{n} h", "{n} 小时", n = seconds / 3_600),
+        _ => t!("{n} days", "{n} 天", n = seconds / 86_400),
+    }
 }
 
 pub fn with_separators(number: i64) -> String {
@@ -119,6 +148,8 @@ pub fn amount(value: f64) -> String {
     }
 }
 
-pub fn pluralize(number: i64, noun: &str) -> String {
-    format!("{} {noun}{}", with_separators(number), if number == 1 { "" } else { "s" })
+/// Writes a number with its noun. The Chinese noun includes its measure word, as in `条消息`.
+pub fn pluralize(number: i64, noun: impl Into<Text>) -> Text {
+    let (digits, noun, ending) = (with_separators(number), noun.into(), if number == 1 { "" } else { "s" });
+    Text::format(format_args!("{digits} {noun}{ending}"), format_args!("{digits} {noun}"))
 }

@@ -5,6 +5,7 @@ use client::format::utc;
 use client::groups::Groups;
 use client::groups::requests::{self, Target};
 use client::groups::reset::{OffsetChange, Plan, ResetRequest, ResetTarget};
+use client::guards::check_reset_time;
 use client::now_ms;
 use protocol::codes::ResponseCode;
 use protocol::names::MAX_GROUP;
@@ -22,8 +23,7 @@ pub async fn reset(ctx: &RequestContext) -> Result<Change> {
     let (reset_target, target, description) = match (ctx.fields.required("to")?, ctx.fields.time("time")?) {
         ("earliest", _) => (ResetTarget::Earliest, Target::Time(0), "the oldest message".to_owned()),
         ("latest", _) => (ResetTarget::Latest, Target::End, "the end".to_owned()),
-        // Reject future times: a local time east of UTC, entered by mistake, would skip all messages.
-        ("time", Some(ms)) if ms > now_ms() => {
+        ("time", Some(ms)) if check_reset_time(ms, now_ms()).is_err() => {
             return Err(Problem::invalid(format!(
                 "time is {}, which is in the future; give it in UTC",
                 utc(ms)
@@ -38,7 +38,7 @@ pub async fn reset(ctx: &RequestContext) -> Result<Change> {
     let mut preview = preview(format!("Reset {group} to {description}"), &group, &plan)?;
     if reset_target == ResetTarget::Latest {
         preview.dangerous = true;
-        preview.effects.push("Messages that arrive before you confirm are skipped too.".to_owned());
+        preview.effects.push("Messages that arrive before you confirm are skipped too.".into());
     }
     preview.with_work(async move {
         let mut outcomes = Vec::new();
@@ -54,7 +54,7 @@ pub async fn reset(ctx: &RequestContext) -> Result<Change> {
                     .and_then(|offsets| offsets.get(&change.from.queue_id).copied().ok_or_else(missing));
                 // The old offset is included, so that the change can be reverted from the audit log.
                 let detail = offset.map(|offset| format!("from {} to {offset}", change.from.oldest()));
-                outcomes.push(Outcome::of(&queue_label(change), detail));
+                outcomes.push(Outcome::of(queue_label(change), detail));
             }
         }
         outcomes.extend(skipped_brokers(&plan));
@@ -72,7 +72,7 @@ pub async fn copy(ctx: &RequestContext) -> Result<Change> {
     let groups = Groups::new(ctx.reader().routes.clone());
     let plan = groups.plan_copy(&from, &group, None).await?;
     let mut preview = preview(format!("Copy the offsets of {from} to {group}"), &group, &plan)?;
-    preview.effects.push(format!("The offsets are those that {from} has when you confirm."));
+    preview.effects.push(format!("The offsets are those that {from} has when you confirm.").into());
     let brokers = ctx.reader().cluster().await?.brokers.clone();
     preview.with_work(async move {
         let mut outcomes = Vec::from_iter(skipped_brokers(&plan));
@@ -114,10 +114,7 @@ fn preview(title: String, group: &str, plan: &Plan) -> Result<Preview> {
     if plan.moves.is_empty() {
         return Err(Problem::conflict("there are no offsets to move: the group has not read such a topic"));
     }
-    let (again, skipped) = (
-        plan.moves.iter().map(OffsetChange::replayed).sum(),
-        plan.moves.iter().map(OffsetChange::skipped).sum(),
-    );
+    let (again, skipped) = (plan.replayed(), plan.skipped());
     let mut effects = vec![format!(
         "{} will be delivered again, and {} skipped.",
         pluralize(again, "message"),
@@ -134,12 +131,13 @@ fn preview(title: String, group: &str, plan: &Plan) -> Result<Preview> {
             .chain(
                 [change.from.oldest(), change.to, change.replayed(), change.skipped()].map(with_separators),
             )
+            .map(Into::into)
             .collect()
     };
     Ok(Preview {
-        title,
-        effects,
-        columns: &["Queue", "Offset", "New offset", "Redelivered", "Skipped"],
+        title: title.into(),
+        effects: effects.into_iter().map(Into::into).collect(),
+        columns: ["Queue", "Offset", "New offset", "Redelivered", "Skipped"].map(Into::into).into(),
         rows: plan.moves.iter().map(row).collect(),
         dangerous: skipped > 0,
         path: url::path(&["groups", group]),

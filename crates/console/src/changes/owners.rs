@@ -1,38 +1,48 @@
-//! Detects topics and users that are managed by a RocketMQTopic or RocketMQUser document. The operator would revert a
-//! direct change, so the console shows which lines of the document to edit instead.
+//! Detects topics, consumer groups and users that a custom resource manages. The operator would revert a direct change,
+//! so the console shows which lines of the custom resource to edit instead.
 
 use std::io::ErrorKind;
 
-use serde_json::Value;
+use client::owners::{Kind, Owners};
 
 use crate::context::RequestContext;
 use crate::problem::{Problem, Result};
+use crate::text::{Text, t};
 
-/// A table name in the owners file, and the kind of the documents that it lists.
-pub type Kind = (&'static str, &'static str);
-pub const TOPIC: Kind = ("topics", "RocketMQTopic");
-pub const USER: Kind = ("users", "RocketMQUser");
+pub const TOPIC: Kind = Kind::Topic;
+pub const GROUP: Kind = Kind::Group;
+pub const USER: Kind = Kind::User;
 
-/// Explains how to delete a topic or user that a document manages.
-pub const HOW_TO_DELETE: &str =
-    "set this line there, then delete the document:\nspec:\n  reclaimPolicy: Delete";
+/// Explains how to delete a topic or user that a custom resource manages.
+pub fn how_to_delete() -> Text {
+    t!(
+        "set this line there, then delete the custom resource:\n{yaml}",
+        "请在其中设置以下内容，再删除该自定义资源：\n{yaml}",
+        yaml = "spec:\n  reclaimPolicy: Delete"
+    )
+}
 
-/// Returns the kind and `namespace/name` of the document that manages `name`, if any.
-pub fn owner(ctx: &RequestContext, (table, kind): Kind, name: &str) -> Result<Option<String>> {
+/// Returns the kind and `namespace/name` of the custom resource that manages `name`, if any.
+pub fn owner(ctx: &RequestContext, kind: Kind, name: &str) -> Result<Option<String>> {
     let Some(file) = &ctx.console.options.owners_file else { return Ok(None) };
-    match std::fs::read(file).and_then(|json| Ok(serde_json::from_slice::<Value>(&json)?)) {
-        Ok(owners) => Ok(owners[table][name].as_str().map(|document| format!("{kind} {document}"))),
+    match std::fs::read(file).and_then(|json| Ok(serde_json::from_slice::<Owners>(&json)?)) {
+        Ok(owners) => Ok(owners.of(kind, name)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(Problem::upstream(format!("read {}: {error}", file.display()))),
+        Err(error) => Err(Problem::upstream(t!(
+            "read {file}: {error}",
+            "无法读取 {file}：{error}",
+            file = file.display()
+        ))),
     }
 }
 
-/// Fails if a document manages `name`. The error includes `instead`, which explains what to edit.
-pub fn ensure_unmanaged(ctx: &RequestContext, kind: Kind, name: &str, instead: &str) -> Result<()> {
+/// Fails if a custom resource manages `name`. The error includes `instead`, which explains what to edit.
+pub fn ensure_unmanaged(ctx: &RequestContext, kind: Kind, name: &str, instead: Text) -> Result<()> {
     match owner(ctx, kind, name)? {
-        Some(document) => {
-            Err(Problem::conflict(format!("the document {document} manages {name}; {instead}")))
-        }
+        Some(resource) => Err(Problem::conflict(t!(
+            "the custom resource {resource} manages {name}; {instead}",
+            "{name} 由自定义资源 {resource} 管理；{instead}"
+        ))),
         None => Ok(()),
     }
 }

@@ -1,16 +1,19 @@
 //! Creating, changing and deleting a topic on all masters.
 
 use client::admin::{DEFAULT_QUEUES, find_topic};
+use client::guards::{self, TopicRisk};
 use client::system_topics::is_system_topic;
+pub use client::topic_settings::{PERMISSIONS, permission};
 use client::{broker, namesrv};
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::names::MAX_TOPIC;
 
-use super::owners::{HOW_TO_DELETE, TOPIC, ensure_unmanaged};
+use super::owners::{TOPIC, ensure_unmanaged, how_to_delete};
 use super::{Change, Outcome, Preview, State, all_masters, name};
 use crate::context::RequestContext;
 use crate::problem::{Problem, Result};
 use crate::reading::Reader;
+use crate::text::{Text, t};
 use crate::url;
 use crate::view::{pluralize, with_separators};
 
@@ -18,12 +21,26 @@ pub const MAX_QUEUES: i32 = 1_024;
 pub const TYPE_ATTRIBUTE: &str = "message.type";
 pub const TYPES: [&str; 4] = ["NORMAL", "FIFO", "DELAY", "TRANSACTION"];
 const READ_WRITE: i32 = perm::READ | perm::WRITE;
-/// Permission names as in a RocketMQTopic, with their bits.
-pub const PERMISSIONS: [(&str, i32); 3] =
-    [("ReadWrite", READ_WRITE), ("Read", perm::READ), ("Write", perm::WRITE)];
 
-pub fn permission(config: &TopicConfig) -> &'static str {
-    PERMISSIONS.iter().find(|(_, bits)| config.perm & READ_WRITE == *bits).map_or("None", |(word, _)| word)
+/// Returns the label of a name that [`permission`] returns.
+pub fn permission_label(name: &str) -> Text {
+    match name {
+        "ReadWrite" => t!("ReadWrite", "读写"),
+        "Read" => t!("Read", "只读"),
+        "Write" => t!("Write", "只写"),
+        _ => t!("None", "禁止读写"),
+    }
+}
+
+/// Returns the label of a topic's message type.
+pub fn type_label(kind: &str) -> Text {
+    match kind {
+        "NORMAL" => t!("NORMAL", "普通消息"),
+        "FIFO" => t!("FIFO", "顺序消息"),
+        "DELAY" => t!("DELAY", "定时消息"),
+        "TRANSACTION" => t!("TRANSACTION", "事务消息"),
+        other => Text::verbatim(other),
+    }
 }
 
 pub async fn put(ctx: &RequestContext, is_new: bool) -> Result<Change> {
@@ -44,34 +61,54 @@ pub async fn put(ctx: &RequestContext, is_new: bool) -> Result<Change> {
         steps.push((broker, before, after));
     }
     let Some((.., first)) = steps.first() else {
-        let state = if is_new { "exists already; change it on its page" } else { "does not exist" };
-        return Err(Problem::conflict(format!("topic {topic} {state}")));
+        return Err(Problem::conflict(match is_new {
+            true => t!(
+                "topic {topic} exists already; change it on its page",
+                "主题 {topic} 已存在，请在其页面中修改"
+            ),
+            false => t!("topic {topic} does not exist", "主题 {topic} 不存在"),
+        }));
     };
-    let lines = format!(
-        "set these lines there:\nspec:\n  writeQueues: {}\n  readQueues: {}\n  permission: {}",
+    let yaml = format!(
+        "spec:\n  writeQueues: {}\n  readQueues: {}\n  permission: {}",
         first.write_queue_nums,
         first.read_queue_nums,
         permission(first)
     );
-    ensure_unmanaged(ctx, TOPIC, &topic, &lines)?;
-    let mut effects = vec![format!(
-        "The topic is {} on {}.",
-        if is_new { "created" } else { "changed" },
-        pluralize(steps.len() as i64, "broker group")
-    )];
-    if steps.iter().any(|(_, before, after)| {
-        before.as_ref().is_some_and(|before| before.write_queue_nums != after.write_queue_nums)
-    }) {
-        effects.push("Ordered messages with the same key may go to another queue from now on.".to_owned());
+    ensure_unmanaged(
+        ctx,
+        TOPIC,
+        &topic,
+        t!("set these lines there:\n{yaml}", "请在其中设置以下内容：\n{yaml}"),
+    )?;
+    let brokers = pluralize(steps.len() as i64, t!("broker group", "个 Broker 组"));
+    let (title, effect) = match is_new {
+        true => (
+            t!("Create topic {topic}", "创建主题 {topic}"),
+            t!("The topic is created on {brokers}.", "将在 {brokers}上创建该主题。"),
+        ),
+        false => (
+            t!("Change topic {topic}", "修改主题 {topic}"),
+            t!("The topic is changed on {brokers}.", "将在 {brokers}上修改该主题。"),
+        ),
+    };
+    let mut effects = vec![effect];
+    let existing = steps.iter().filter_map(|(_, before, after)| Some((before.as_ref()?, after)));
+    let mut risks = existing.flat_map(|(before, after)| guards::topic_change(before, after));
+    if risks.any(|risk| matches!(risk, TopicRisk::QueueCount { .. })) {
+        effects.push(t!(
+            "Ordered messages with the same key may go to another queue from now on.",
+            "此后，分区键相同的顺序消息可能会发往不同的队列。"
+        ));
     }
     let preview = Preview {
-        title: format!("{} topic {topic}", if is_new { "Create" } else { "Change" }),
+        title,
         effects,
-        columns: &["Broker group", "Now", "Afterwards"],
+        columns: vec![t!("Broker group", "Broker 组"), t!("Now", "当前"), t!("Afterwards", "变更后")],
         rows: Vec::from_iter(steps.iter().map(|(broker, before, after)| {
             vec![
-                broker.name.clone(),
-                before.as_ref().map_or("no such topic".to_owned(), describe),
+                Text::verbatim(&broker.name),
+                before.as_ref().map_or(t!("no such topic", "主题不存在"), describe),
                 describe(after),
             ]
         })),
@@ -83,14 +120,16 @@ pub async fn put(ctx: &RequestContext, is_new: bool) -> Result<Change> {
         for (broker, before, after) in &steps {
             let put = async |client| {
                 if find_topic(&client, &topic).await? != *before {
-                    return Ok(Err(Problem::conflict(
-                        "the topic has changed since the preview; make a new one",
-                    )));
+                    return Ok(Err(Problem::conflict(t!(
+                        "the topic has changed since the preview; create a new preview",
+                        "预览之后主题已被修改，请重新预览"
+                    ))));
                 }
                 broker::create_topic(&client, after).await.map(|()| Ok(describe(after)))
             };
             let response = broker.call_master(reader.connections(), "write the topic", put).await;
-            outcomes.push(Outcome::of(&broker.name, response.map_err(Problem::from).flatten()));
+            outcomes
+                .push(Outcome::of(Text::verbatim(&broker.name), response.map_err(Problem::from).flatten()));
         }
         outcomes
     })
@@ -99,31 +138,29 @@ pub async fn put(ctx: &RequestContext, is_new: bool) -> Result<Change> {
 pub async fn delete(ctx: &RequestContext) -> Result<Change> {
     let (topic, reader) = (name(ctx, "topic", MAX_TOPIC)?, ctx.reader().clone());
     ensure_user_topic(&reader, &topic).await?;
-    ensure_unmanaged(ctx, TOPIC, &topic, HOW_TO_DELETE)?;
-    let (brokers, found) = (all_masters(ctx).await?, reader.topic(&topic).await?);
-    if let Some(gap) = found.warnings.first() {
-        return Err(Problem::upstream(gap));
+    ensure_unmanaged(ctx, TOPIC, &topic, how_to_delete())?;
+    let (brokers, lost) = (all_masters(ctx).await?, guards::topic_deletion(&reader.routes, &topic).await?);
+    if lost.messages.is_empty() {
+        return Err(Problem::not_found(t!("topic {topic} does not exist", "主题 {topic} 不存在")));
     }
-    let message_count = |broker: &str| {
-        found
-            .queues
-            .iter()
-            .filter(|queue| queue.broker == broker)
-            .map(|queue| queue.max_offset - queue.min_offset)
-            .sum()
-    };
-    let readers = found.groups.iter().map(|group| format!("Consumer group {group} reads it."));
+    let readers = lost
+        .groups
+        .keys()
+        .map(|group| t!("Consumer group {group} subscribes to it.", "消费者组 {group} 订阅了该主题。"));
     let preview = Preview {
-        title: format!("Delete topic {topic}"),
-        effects: ["All its messages are deleted. This cannot be undone.".to_owned()]
-            .into_iter()
-            .chain(readers)
-            .collect(),
-        columns: &["Broker group", "Messages"],
-        rows: found
-            .settings
-            .keys()
-            .map(|broker| vec![broker.clone(), with_separators(message_count(broker))])
+        title: t!("Delete topic {topic}", "删除主题 {topic}"),
+        effects: [t!(
+            "All its messages are deleted. This cannot be undone.",
+            "该主题的全部消息都将被删除，且无法恢复。"
+        )]
+        .into_iter()
+        .chain(readers)
+        .collect(),
+        columns: vec![t!("Broker group", "Broker 组"), t!("Messages", "消息数")],
+        rows: lost
+            .messages
+            .iter()
+            .map(|(broker, count)| vec![Text::verbatim(broker), Text::verbatim(with_separators(*count))])
             .collect(),
         dangerous: true,
         path: "/topics".to_owned(),
@@ -131,9 +168,10 @@ pub async fn delete(ctx: &RequestContext) -> Result<Change> {
     preview.with_work(async move {
         let mut outcomes = Vec::new();
         for broker in &brokers {
-            let delete = async |client| broker::delete_topic(&client, &topic).await.map(|()| "deleted");
+            let delete =
+                async |client| broker::delete_topic(&client, &topic).await.map(|()| t!("deleted", "已删除"));
             outcomes.push(Outcome::of(
-                &broker.name,
+                Text::verbatim(&broker.name),
                 broker.call_master(reader.connections(), "delete the topic", delete).await,
             ));
         }
@@ -142,8 +180,12 @@ pub async fn delete(ctx: &RequestContext) -> Result<Change> {
             for address in reader.routes.name_servers() {
                 let delete =
                     async |client| namesrv::delete_topic(&client, &topic, reader.routes.cluster()).await;
-                let result = reader.connections().call(address, delete).await.map(|()| "route removed");
-                outcomes.push(Outcome::of(&format!("name server {address}"), result));
+                let result = reader
+                    .connections()
+                    .call(address, delete)
+                    .await
+                    .map(|()| t!("route removed", "路由已删除"));
+                outcomes.push(Outcome::of(t!("name server {address}", "NameServer（{address}）"), result));
             }
         }
         outcomes
@@ -153,7 +195,10 @@ pub async fn delete(ctx: &RequestContext) -> Result<Change> {
 /// Fails for a system topic, which users may not change or send to.
 pub async fn ensure_user_topic(reader: &Reader, topic: &str) -> Result<()> {
     if is_system_topic(topic, &reader.cluster().await?.info) {
-        return Err(Problem::invalid(format!("topic {topic} belongs to the brokers; choose another")));
+        return Err(Problem::invalid(t!(
+            "topic {topic} is a system topic; choose another",
+            "{topic} 是系统主题，请选择其他主题"
+        )));
     }
     Ok(())
 }
@@ -169,7 +214,10 @@ fn edited(ctx: &RequestContext, topic: &str, before: Option<&TopicConfig>) -> Re
     let mut config = before.cloned().unwrap_or_else(new);
     let queues = ctx.fields.number("queues")?.unwrap_or(config.write_queue_nums);
     if !(1..=MAX_QUEUES).contains(&queues) {
-        return Err(Problem::invalid(format!("queues is {queues}; give 1 to {MAX_QUEUES}")));
+        return Err(Problem::invalid(t!(
+            "queues is {queues}; give 1 to {MAX_QUEUES}",
+            "队列数为 {queues}，应在 1 到 {MAX_QUEUES} 之间"
+        )));
     }
     // Read queues never shrink here: producers with an old route still fill them.
     (config.write_queue_nums, config.read_queue_nums) = (queues, config.read_queue_nums.max(queues));
@@ -183,12 +231,13 @@ fn edited(ctx: &RequestContext, topic: &str, before: Option<&TopicConfig>) -> Re
     Ok(config)
 }
 
-fn describe(config: &TopicConfig) -> String {
-    let kind = config.attributes.get(TYPE_ATTRIBUTE).map(|kind| format!(", {kind}")).unwrap_or_default();
-    format!(
-        "{} write and {} read queues, {}{kind}",
-        config.write_queue_nums,
-        config.read_queue_nums,
-        permission(config)
-    )
+fn describe(config: &TopicConfig) -> Text {
+    let queues = t!(
+        "{write} write and {read} read queues",
+        "{write} 个写队列、{read} 个读队列",
+        write = config.write_queue_nums,
+        read = config.read_queue_nums
+    );
+    let kind = config.attributes.get(TYPE_ATTRIBUTE).map(|kind| type_label(kind));
+    Text::join([queues, permission_label(permission(config))].into_iter().chain(kind), t!(", ", "，"))
 }

@@ -5,16 +5,42 @@ use client::{Client, RequestError, Secret, users};
 use protocol::bodies::acl::{ALLOW, DENY, DISABLE, ENABLE, EntryInfo, NORMAL, SUPER, UserInfo};
 use serde_json::json;
 
-use super::owners::{HOW_TO_DELETE, USER, ensure_unmanaged};
+use super::owners::{USER, ensure_unmanaged, how_to_delete};
 use super::{Change, Outcome, Preview, all_masters};
 use crate::context::RequestContext;
 use crate::problem::{Problem, Result};
+use crate::text::{Text, t};
 
 pub const ACTIONS: [&str; 8] = ["Pub", "Sub", "Get", "List", "Create", "Update", "Delete", "All"];
 
+pub fn user_type(is_super: bool) -> Text {
+    if is_super { t!("Super", "超级用户") } else { t!("Normal", "普通用户") }
+}
+
+pub fn user_status(is_enabled: bool) -> Text {
+    if is_enabled { t!("Enabled", "启用") } else { t!("Disabled", "禁用") }
+}
+
+/// Returns the label of an ACL entry's decision.
+pub fn decision(value: &str) -> Text {
+    match value {
+        ALLOW => t!("Allow", "允许"),
+        DENY => t!("Deny", "拒绝"),
+        other => Text::verbatim(other),
+    }
+}
+
 pub async fn put(ctx: &RequestContext) -> Result<Change> {
     let (fields, name) = (&ctx.fields, ctx.fields.required("user")?);
-    ensure_unmanaged(ctx, USER, name, "set spec.type, spec.state or spec.password there")?;
+    ensure_unmanaged(
+        ctx,
+        USER,
+        name,
+        t!(
+            "set spec.type, spec.state or spec.password there",
+            "请在其中设置 spec.type、spec.state 或 spec.password"
+        ),
+    )?;
     let user = UserInfo {
         username: name.to_owned(),
         password: fields.get("password").map(|_| Secret::new(fields.verbatim("password"))),
@@ -27,29 +53,53 @@ pub async fn put(ctx: &RequestContext) -> Result<Change> {
         fields.required("password")?;
     }
     let set = [
-        user.password.as_ref().map(|_| "new password"),
-        user.user_type.as_deref(),
-        user.user_status.as_deref(),
+        user.password.as_ref().map(|_| t!("new password", "新密码")),
+        user.user_type.as_ref().map(|kind| user_type(kind == SUPER)),
+        user.user_status.as_ref().map(|status| user_status(status == ENABLE)),
     ];
-    let set = Vec::from_iter(set.into_iter().flatten()).join(", ");
+    let set = Text::join(set.into_iter().flatten(), t!(", ", "，"));
     if set.is_empty() {
-        return Err(Problem::invalid("nothing would change; give a password, a type or a status"));
+        return Err(Problem::invalid(t!(
+            "nothing would change; give a password, a type or a status",
+            "没有任何修改；请填写密码、类型或状态"
+        )));
     }
-    let (verb, effect) = match exists {
-        true => ("Change", "This takes effect immediately, also for clients that are connected."),
-        false => ("Create", "A super user may do everything; others need permissions."),
+    let (title, effect) = match exists {
+        true => (
+            t!("Change user {name} ({set})", "修改用户 {name}（{set}）"),
+            t!(
+                "This takes effect immediately, also for clients that are connected.",
+                "立即生效，对已连接的客户端同样有效。"
+            ),
+        ),
+        false => (
+            t!("Create user {name} ({set})", "创建用户 {name}（{set}）"),
+            t!(
+                "A super user may do everything; others need permissions.",
+                "超级用户拥有全部权限，普通用户需要授权。"
+            ),
+        ),
     };
     let put = async move |client: Client| users::put_user(&client, &user, TIMEOUT).await;
-    on_all_masters(ctx, format!("{verb} user {name} ({set})"), effect, exists, put).await
+    on_all_masters(ctx, title, effect, exists, put).await
 }
 
 pub async fn delete(ctx: &RequestContext) -> Result<Change> {
     let name = ctx.fields.required("user")?.to_owned();
-    ensure_unmanaged(ctx, USER, &name, HOW_TO_DELETE)?;
-    let title = format!("Delete user {name}");
+    ensure_unmanaged(ctx, USER, &name, how_to_delete())?;
+    let title = t!("Delete user {name}", "删除用户 {name}");
     let delete = async move |client: Client| users::delete_user(&client, &name, TIMEOUT).await;
-    on_all_masters(ctx, title, "Clients that sign as this user are rejected from then on.", true, delete)
-        .await
+    on_all_masters(
+        ctx,
+        title,
+        t!(
+            "Clients that authenticate as this user are rejected from then on.",
+            "此后，使用该用户的客户端将被拒绝。"
+        ),
+        true,
+        delete,
+    )
+    .await
 }
 
 pub async fn grant(ctx: &RequestContext) -> Result<Change> {
@@ -69,16 +119,39 @@ pub async fn grant(ctx: &RequestContext) -> Result<Change> {
     let EntryInfo { resource, actions, source_ips, decision } = &entry;
     let policy =
         json!({ "resource": resource, "actions": actions, "effect": decision, "sourceIPs": source_ips });
-    ensure_unmanaged(ctx, USER, name, &format!("add this entry there:\nspec:\n  policies:\n    - {policy}"))?;
-    let from = if source_ips.is_empty() { "anywhere".to_owned() } else { source_ips.join(", ") };
-    let (title, denies) =
-        (format!("{decision} {name} {} on {resource} from {from}", actions.join(", ")), decision == DENY);
+    ensure_unmanaged(
+        ctx,
+        USER,
+        name,
+        t!(
+            "add this entry there:\n{yaml}",
+            "请在其中添加以下条目：\n{yaml}",
+            yaml = format!("spec:\n  policies:\n    - {policy}")
+        ),
+    )?;
+    let from = if source_ips.is_empty() {
+        t!("any address", "任意地址")
+    } else {
+        Text::verbatim(source_ips.join(", "))
+    };
+    let (title, denies) = (
+        t!(
+            "{decision} {name} {actions} on {resource} from {from}",
+            "{decision} {name} 对 {resource} 执行 {actions}（来源：{from}）",
+            decision = self::decision(decision),
+            actions = actions.join(", ")
+        ),
+        decision == DENY,
+    );
     let acl = users::custom_acl(name, entry);
     let put = async move |client: Client| users::put_acl(&client, &acl, TIMEOUT).await;
     on_all_masters(
         ctx,
         title,
-        "This replaces the user's entry for that resource, if there is one.",
+        t!(
+            "This replaces the user's entry for that resource, if there is one.",
+            "如果该用户已有此资源的 ACL 条目，原条目将被替换。"
+        ),
         denies,
         put,
     )
@@ -88,8 +161,13 @@ pub async fn grant(ctx: &RequestContext) -> Result<Change> {
 pub async fn revoke(ctx: &RequestContext) -> Result<Change> {
     let (name, resource) =
         (ctx.fields.required("user")?.to_owned(), ctx.fields.required("resource")?.to_owned());
-    ensure_unmanaged(ctx, USER, &name, &format!("remove {resource} from spec.policies there"))?;
-    let title = format!("Remove the entry of {name} for {resource}");
+    ensure_unmanaged(
+        ctx,
+        USER,
+        &name,
+        t!("remove {resource} from spec.policies there", "请从其 spec.policies 中移除 {resource}"),
+    )?;
+    let title = t!("Remove the ACL entry of {name} for {resource}", "移除 {name} 对 {resource} 的 ACL 条目");
     let delete = async move |client: Client| {
         // Rewrite the whole ACL, because a delete request would not remove an entry of the default policy.
         let Some(mut acl) = users::get_acl(&client, &name, TIMEOUT).await? else { return Ok(()) };
@@ -100,7 +178,10 @@ pub async fn revoke(ctx: &RequestContext) -> Result<Change> {
     on_all_masters(
         ctx,
         title,
-        "The user's other entries and the default policy decide from then on.",
+        t!(
+            "The user's other entries and the default policy decide from then on.",
+            "此后由该用户的其他条目和默认策略决定权限。"
+        ),
         true,
         delete,
     )
@@ -109,17 +190,17 @@ pub async fn revoke(ctx: &RequestContext) -> Result<Change> {
 
 async fn on_all_masters(
     ctx: &RequestContext,
-    title: String,
-    effect: &str,
+    title: Text,
+    effect: Text,
     dangerous: bool,
     request: impl AsyncFn(Client) -> std::result::Result<(), RequestError> + 'static,
 ) -> Result<Change> {
     let (brokers, reader) = (all_masters(ctx).await?, ctx.reader().clone());
-    let rows = brokers.iter().map(|broker| vec![broker.name.clone()]).collect();
+    let rows = brokers.iter().map(|broker| vec![Text::verbatim(&broker.name)]).collect();
     let preview = Preview {
         title,
-        effects: vec![effect.to_owned()],
-        columns: &["Broker group"],
+        effects: vec![effect],
+        columns: vec![t!("Broker group", "Broker 组")],
         rows,
         dangerous,
         path: "/access".to_owned(),
@@ -129,7 +210,8 @@ async fn on_all_masters(
         for broker in &brokers {
             let response =
                 broker.call_master(reader.connections(), "change access", |client| request(client)).await;
-            outcomes.push(Outcome::of(&broker.name, response.map(|()| "saved")));
+            outcomes
+                .push(Outcome::of(Text::verbatim(&broker.name), response.map(|()| t!("saved", "已保存"))));
         }
         outcomes
     })

@@ -10,19 +10,21 @@ use crate::context::{Page, RequestContext};
 use crate::problem::Result;
 use crate::reading::browse::Filter;
 use crate::reading::topics::TopicSize;
+use crate::text::{Text, t};
 use crate::view::forms::change;
 use crate::view::paging::paged;
-use crate::view::{Tone, age, badge, count, link, or_unknown, table, time};
+use crate::view::{Tone, ago, badge, count, link, or_unknown, table, time};
 
 pub fn group_of(size: &TopicSize) -> &str {
     size.topic.strip_prefix(DLQ_PREFIX).unwrap_or(&size.topic)
 }
 
-/// Renders the two ways to resend dead letters. The first is the form's default, because it affects no other group.
-pub fn resend_buttons(label: &str, is_primary: bool) -> Markup {
+/// Renders the two ways to resend dead letters. The first is the form's default, because it affects no other
+/// consumer group.
+pub fn resend_buttons(label: Text, is_primary: bool) -> Markup {
     html! {
-        button.primary[is_primary] name="to" value="group" { (label) " to this group…" }
-        button name="to" value="topic" { "To all groups…" }
+        button.primary[is_primary] name="to" value="group" { (label) }
+        button name="to" value="topic" { (t!("To all consumer groups…", "重发给所有消费者组…")) }
     }
 }
 
@@ -31,12 +33,12 @@ pub async fn list(ctx: &RequestContext) -> Result<Page> {
     ctx.record_warnings(&all.warnings);
     let page = paged(&ctx.fields, &all.topics, group_of)?;
     let html = html! {
-        p.muted { "Messages that a group failed on too often. They stay until they expire, also after they were sent again." }
+        p.muted { (t!("Messages for which a consumer group has used up its retries. They are kept until they expire, also after a resend.", "消费失败且超过最大重试次数的消息。即使已经重发，死信消息也会保留到过期为止。")) }
         section.card {
-            (table(&["Group", "#Letters", "#Newest", "#Action"], "No group has dead letters. There is nothing to do.", html! {
+            (table(&[t!("Consumer group", "消费者组"), t!("#Messages", "消息数"), t!("#Newest", "最新一条"), t!("#Action", "操作")], t!("No consumer group has dead-letter messages.", "所有消费者组都没有死信消息。"), html! {
                 @for size in &page.rows { tr {
-                    td { (link("dead-letters", group_of(size))) } td.n { (count(size.messages)) } td.n { (age(size.newest_ms, " ago")) }
-                    td.n { (change(ctx, "resend-letters", &[("group", group_of(size)), ("all", "true")], resend_buttons("Send all again", false))) }
+                    td { (link("dead-letters", group_of(size))) } td.n { (count(size.messages)) } td.n { (ago(size.newest_ms)) }
+                    td.n { (change(ctx, "resend-letters", &[("group", group_of(size)), ("all", "true")], resend_buttons(t!("Resend all to this consumer group…", "全部重投给该消费者组…"), false))) }
                 } }
             }))
             (page.links)
@@ -45,7 +47,11 @@ pub async fn list(ctx: &RequestContext) -> Result<Page> {
     let groups = page.rows.iter().map(
         |size| json!({ "group": group_of(size), "letters": size.messages, "newest_ms": size.newest_ms }),
     );
-    Ok(Page::live("Dead letters", json!({ "total": page.total, "groups": Vec::from_iter(groups) }), html))
+    Ok(Page::live(
+        t!("Dead letters", "死信消息"),
+        json!({ "total": page.total, "groups": Vec::from_iter(groups) }),
+        html,
+    ))
 }
 
 pub async fn show(ctx: &RequestContext, group: &str) -> Result<Page> {
@@ -60,19 +66,26 @@ pub async fn show(ctx: &RequestContext, group: &str) -> Result<Page> {
         letters.push((letter, sent));
     }
     let rows = table(
-        &["Dead-lettered", "Topic", "Keys", "Body", "#Failures", "State"],
-        "Its dead letters have expired.",
+        &[
+            t!("Dead-lettered", "进入死信队列时间"),
+            t!("Topic", "主题"),
+            t!("Keys", "消息 Key"),
+            t!("Body", "消息体"),
+            t!("#Failures", "失败次数"),
+            t!("State", "状态"),
+        ],
+        t!("The dead-letter messages of this consumer group have expired.", "该消费者组的死信消息已过期。"),
         html! {
             @for (letter, sent) in &letters { tr {
                 td {
                     @if ctx.may_change() {
                         input type="checkbox" name="message" value={ (letter.log_offset) "@" (letter.broker) } checked[*sent == Some(false)]
-                            disabled[*sent == Some(true)] aria-label={ "Select " (letter.id) };
+                            disabled[*sent == Some(true)] aria-label=(t!("Select {id}", "选择 {id}", id = letter.id));
                     }
                     a href=(letter.path) { (time(letter.stored_ms)) }
                 }
                 td { (or_unknown(letter.first_topic.as_ref())) } td.short { (letter.keys) } (excerpt(letter)) td.n { (letter.failed) }
-                td { (or_unknown(sent.map(|sent| if sent { badge(Tone::Good, "Sent again") } else { badge(Tone::Warn, "Not sent again") }))) }
+                td { (or_unknown(sent.map(|sent| if sent { badge(Tone::Good, t!("Resent", "已重发")) } else { badge(Tone::Warn, t!("Not resent", "未重发")) }))) }
             } }
         },
     );
@@ -85,8 +98,8 @@ pub async fn show(ctx: &RequestContext, group: &str) -> Result<Page> {
             &[("group", group)],
             html! {
                 @if letters.iter().any(|(_, sent)| *sent != Some(true)) {
-                    (resend_buttons("Send selected again", true))
-                    button #toggle type="button" hidden { "Select all or none" }
+                    (resend_buttons(t!("Resend selected to this consumer group…", "将所选消息重投给该消费者组…"), true))
+                    button #toggle type="button" hidden { (t!("Select all or none", "全选 / 全不选")) }
                 }
                 (list)
             },
@@ -94,7 +107,7 @@ pub async fn show(ctx: &RequestContext, group: &str) -> Result<Page> {
     };
     let letters = letters.iter().map(|(letter, sent)| json!({ "message": letter, "sent_again": sent }));
     Ok(Page::snapshot(
-        group,
+        Text::verbatim(group),
         json!({ "group": group, "letters": Vec::from_iter(letters), "next": found.next }),
         html,
     ))

@@ -4,40 +4,42 @@ use maud::{Markup, html};
 
 use crate::Login;
 use crate::problem::Problem;
-use crate::url::Fields;
-use crate::view::frame::{brand, document};
+use crate::text::{Text, t};
+use crate::url::{Fields, encode};
+use crate::view::frame::{brand, document, language_switch};
 
-pub fn form(login: &Login, fields: &Fields, error: Option<&str>) -> Markup {
+pub fn form(login: &Login, fields: &Fields, error: Option<&Text>) -> Markup {
     let form = html! {
         form.stack method="post" action="/login" {
             input type="hidden" name="next" value=(fields.verbatim("next"));
             @match login {
                 Login::Key(_) => {
-                    p.muted { "Open the link that " code { "gantry" } " printed when it started, or paste its key." }
-                    label { "Key" input type="password" name="key" required autofocus autocomplete="off"; }
+                    p.muted { (t!("Open the link that gantry printed when it started, or paste its key.", "请打开 gantry 启动时输出的链接，或粘贴链接中的密钥。")) }
+                    label { (t!("Key", "密钥")) input type="password" name="key" required autofocus autocomplete="off"; }
                 }
                 Login::Password(_) => {
-                    label { "Password" input type="password" name="password" required autofocus autocomplete="current-password"; }
+                    label { (t!("Password", "密码")) input type="password" name="password" required autofocus autocomplete="current-password"; }
                 }
                 Login::Users => {
-                    p.muted { "Use your RocketMQ account. Its permissions apply here too." }
-                    label { "User" input name="user" value=(fields.verbatim("user")) required autofocus autocomplete="username"; }
-                    label { "Password" input type="password" name="password" required autocomplete="current-password"; }
+                    p.muted { (t!("Use your RocketMQ account. Its permissions apply here too.", "请使用 RocketMQ 账号登录，该账号的权限在此同样生效。")) }
+                    label { (t!("User", "用户名")) input name="user" value=(fields.verbatim("user")) required autofocus autocomplete="username"; }
+                    label { (t!("Password", "密码")) input type="password" name="password" required autocomplete="current-password"; }
                 }
             }
-            button.primary { "Log in" }
+            button.primary { (t!("Log in", "登录")) }
+            (language_switch(&format!("/login?next={}", encode(fields.verbatim("next")))))
         }
     };
-    standalone_page("Log in", error, form)
+    standalone_page(t!("Log in", "登录"), error, form)
 }
 
 pub fn rejected(problem: &Problem) -> Markup {
-    standalone_page("Refused", Some(&problem.text), html! {})
+    standalone_page(t!("Request rejected", "请求被拒绝"), Some(&problem.text), html! {})
 }
 
-fn standalone_page(title: &str, error: Option<&str>, content: Markup) -> Markup {
+fn standalone_page(title: Text, error: Option<&Text>, content: Markup) -> Markup {
     document(
-        title,
+        &title,
         html! {
             main.alone.card {
                 (brand())

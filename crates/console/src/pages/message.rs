@@ -11,6 +11,7 @@ use serde_json::json;
 use crate::context::{Page, RequestContext};
 use crate::problem::Result;
 use crate::reading::messages::Summary;
+use crate::text::{Text, t};
 use crate::url::{encode, number};
 use crate::view::forms::change;
 use crate::view::{Tone, badge, body, card, link, notice, or_unknown, pairs, table, time};
@@ -18,7 +19,7 @@ use crate::view::{Tone, badge, body, card, link, notice, or_unknown, pairs, tabl
 pub async fn show(ctx: &RequestContext, topic: &str, broker: &str, log_offset: &str) -> Result<Page> {
     let message = ctx.reader().message(topic, broker, number("offset", log_offset)?).await?;
     let tracks = ctx.optional(ctx.reader().tracks(&message).await).map(|tracks| {
-        ctx.record_warnings(&Vec::from_iter(tracks.unreachable.iter().map(ToString::to_string)));
+        ctx.record_warnings(&Vec::from_iter(tracks.unreachable.iter().map(Text::from_client)));
         tracks.groups
     });
     let (summary, forms) = (Summary::of(&message), body::formats(&message.body));
@@ -32,53 +33,59 @@ pub async fn show(ctx: &RequestContext, topic: &str, broker: &str, log_offset: &
         "consumers": tracks.as_ref().map(|tracks| Vec::from_iter(tracks.iter().map(track_json))),
     });
     let resend = match topic.starts_with(protocol::names::DLQ_PREFIX) {
-        true => super::dead_letters::resend_buttons("Send again", false),
-        false => html! { button { "Send again…" } },
+        true => super::dead_letters::resend_buttons(
+            t!("Resend to this consumer group…", "重投给该消费者组…"),
+            false,
+        ),
+        false => html! { button { (t!("Resend…", "重新发送…")) } },
     };
     let html = html! {
         .actions {
             (change(ctx, "resend", &[("topic", topic), ("message", &format!("{log_offset}@{broker}"))], resend))
-            a.button href={ (summary.path) "/body" } download="message.bin" { "Download body" }
-            a.button href={ "/messages?q=" (encode(&message.id)) } { "All records with this id" }
+            a.button href={ (summary.path) "/body" } download="message.bin" { (t!("Download body", "下载消息体")) }
+            a.button href={ "/messages?q=" (encode(&message.id)) } { (t!("All records with this ID", "该 ID 的全部记录")) }
         }
-        @if let Some(damage) = message.damage { (notice(Tone::Bad, "The body is shown as it is stored", damage)) }
+        @if let Some(damage) = message.damage { (notice(Tone::Bad, t!("The body is shown as it is stored", "消息体按存储的原始字节显示"), Text::from_client(damage))) }
         .columns {
-            (card("Who has consumed it", or_unknown(tracks.map(|tracks| table(&["Group", "State", "#Failures"], "No group reads this topic.", html! {
+            (card(t!("Who has consumed it", "消费情况"), or_unknown(tracks.map(|tracks| table(&[t!("Consumer group", "消费者组"), t!("State", "状态"), t!("#Failures", "失败次数")], t!("No consumer group subscribes to this topic.", "暂无消费者组订阅该主题。"), html! {
                 @for track in &tracks {
                     @let (_, tone, words) = state(track);
                     tr { td { (link("groups", &track.group)) } td { (badge(tone, words)) } td.n { (track.failed) } }
                 }
             })))))
-            (card("Details", html! { dl.pairs {
-                dt { "Topic" } dd { (link("topics", topic)) }
-                dt { "Place" } dd { (broker) ", queue " (message.queue_id) ", offset " (message.queue_offset) }
-                dt { "Stored" } dd { (time(message.store_timestamp)) }
-                dt { "Sent" } dd { (time(message.born_timestamp)) " from " (message.born_host.ip().to_string()) }
-                dt { "Offset id" } dd.mono { (message.offset_id()) }
-                @if let Some(origin) = describe_origin(&message) { dt { "History" } dd.sentence { (origin) } }
+            (card(t!("Details", "详情"), html! { dl.pairs {
+                dt { (t!("Topic", "主题")) } dd { (link("topics", topic)) }
+                dt { (t!("Position", "位置")) } dd { (t!("{broker}, queue {queue}, offset {offset}", "{broker}，队列 {queue}，位点 {offset}", queue = message.queue_id, offset = message.queue_offset)) }
+                dt { (t!("Stored", "存储时间")) } dd { (time(message.store_timestamp)) }
+                dt { (t!("Sent", "发送时间")) } dd { (time(message.born_timestamp)) }
+                dt { (t!("Producer address", "生产者地址")) } dd { (message.born_host.ip().to_string()) }
+                dt { (t!("Offset message ID", "位点消息 ID")) } dd.mono { (message.offset_id()) }
+                @if let Some(origin) = describe_origin(&message) { dt { (t!("History", "来源")) } dd.sentence { (Text::from_client(origin)) } }
             } }))
         }
-        (card(&format!("Body, {}", format::bytes(message.body.len() as i64)), html! {
-            nav.tabs aria-label="Form of the body" { @for other in forms {
-                a href=(ctx.fields.with("as", other)) aria-current=[(*other == form).then_some("true")] { (other) }
+        (card(t!("Body, {size}", "消息体，{size}", size = format::bytes(message.body.len() as i64)), html! {
+            nav.tabs aria-label=(t!("Body format", "消息体格式")) { @for other in forms {
+                a href=(ctx.fields.with("as", other)) aria-current=[(*other == form).then_some("true")] { (body::label(other)) }
             } }
             pre.hex[form == "Hex"] tabindex="0" { code { (text) } }
-            @if is_truncated { p.empty { "These are the first " (format::bytes(body::MAX_SHOWN as i64)) ". The download has all of it." } }
+            @if is_truncated { p.empty { (t!("Only the first {size} are shown. The download has the whole body.", "仅显示前 {size}，完整内容请下载消息体。", size = format::bytes(body::MAX_SHOWN as i64))) } }
         }))
-        (card("Properties", pairs(&properties)))
+        (card(t!("Properties", "属性"), pairs(&properties)))
     };
-    Ok(Page::snapshot(&summary.id, json, html))
+    Ok(Page::snapshot(Text::verbatim(&summary.id), json, html))
 }
 
 /// Returns the state's JSON value (as in `gantry message consumers`), its badge tone and its label.
-fn state(track: &Track) -> (&'static str, Tone, &'static str) {
+fn state(track: &Track) -> (&'static str, Tone, Text) {
     match track.state {
-        State::Consumed => ("consumed", Tone::Good, "Consumed"),
-        State::Retrying => ("tried_again", Tone::Warn, "Failed, will be retried"),
-        State::DeadLetter => ("dead_letter", Tone::Bad, "Dead letter"),
-        State::Filtered => ("filtered", Tone::Plain, "Filtered out by tag"),
-        State::NotYet => ("not_yet", Tone::Plain, "Not yet"),
-        State::NotOnline => ("not_online", Tone::Warn, "Not yet, group offline"),
-        State::Broadcast => ("broadcast", Tone::Plain, "Broadcast: not known here"),
+        State::Consumed => ("consumed", Tone::Good, t!("Consumed", "已消费")),
+        State::Retrying => ("tried_again", Tone::Warn, t!("Failed, will be retried", "消费失败，等待重试")),
+        State::DeadLetter => ("dead_letter", Tone::Bad, t!("Dead-lettered", "已进入死信队列")),
+        State::Filtered => ("filtered", Tone::Plain, t!("Filtered out by tag", "已被 Tag 过滤")),
+        State::NotYet => ("not_yet", Tone::Plain, t!("Not consumed yet", "未消费")),
+        State::NotOnline => {
+            ("not_online", Tone::Warn, t!("Not consumed, consumers offline", "未消费，消费者不在线"))
+        }
+        State::Broadcast => ("broadcast", Tone::Plain, t!("Unknown: broadcast mode", "广播消费，状态未知")),
     }
 }

@@ -8,7 +8,8 @@ use crate::context::{Page, RequestContext};
 use crate::problem::{Problem, Result};
 use crate::reading::browse::Filter;
 use crate::reading::messages::{SearchResults, Summary};
-use crate::view::forms::input;
+use crate::text::t;
+use crate::view::forms::{self, input};
 use crate::view::{card, link, table, time};
 
 /// Maximum number of topics that the form suggests.
@@ -22,21 +23,32 @@ pub async fn list(ctx: &RequestContext) -> Result<Page> {
     let has_filter = ["contains", "broker", "queue", "offset"].iter().any(|name| fields.get(name).is_some());
     let (found, if_empty) = match (term, topic) {
         (Some(_), _) if has_filter => {
-            return Err(Problem::invalid("search by id or key, or by text and place; leave one out"));
+            return Err(Problem::invalid(t!(
+                "search either by ID or key, or by text and position; clear one of them",
+                "按 ID 或 Key 查询与按内容和位置查询不能同时使用，请清空其中一项"
+            )));
         }
         (Some(term), _) => {
             let times = fields.time("since")?.unwrap_or(0)..=fields.time("until")?.unwrap_or(i64::MAX);
             (
                 reader.find(term, topic, times).await?,
-                "No message with exactly this id or key was found. It may have expired.",
+                t!(
+                    "No message with exactly this ID or key was found. It may have expired.",
+                    "没有找到与该 ID 或 Key 完全匹配的消息，消息可能已过期。"
+                ),
             )
         }
-        (None, Some(topic)) => {
-            (reader.browse(topic, &Filter::read(fields)?).await?, "No message was found here.")
-        }
-        (None, None) => {
-            (SearchResults::default(), "Enter an id or a key, or choose a topic to see its newest messages.")
-        }
+        (None, Some(topic)) => (
+            reader.browse(topic, &Filter::read(fields)?).await?,
+            t!("No message was found.", "没有找到消息。"),
+        ),
+        (None, None) => (
+            SearchResults::default(),
+            t!(
+                "Enter a message ID or a key, or choose a topic to see its newest messages.",
+                "请输入消息 ID 或 Key，或选择一个主题查看最新消息。"
+            ),
+        ),
     };
     ctx.record_warnings(&found.warnings);
     let name = term.filter(|_| topic.is_none()).map(str::to_lowercase);
@@ -54,24 +66,24 @@ pub async fn list(ctx: &RequestContext) -> Result<Page> {
     let field = |label, name, kind| input(label, name, kind, fields.verbatim(name));
     let html = html! {
         section.card { form.fields {
-            (field("Id or key", "q", "text"))
-            label { "Topic" input name="topic" value=[topic] list="topics" autocomplete="off"; }
+            (field(t!("Message ID or key", "消息 ID 或 Key"), "q", "text"))
+            label { (t!("Topic", "主题")) input name="topic" value=[topic] list="topics" autocomplete="off"; }
             datalist #topics { @for topic in names.user_topics.iter().take(MAX_SUGGESTED) { option value=(topic) {} } }
-            (field("Since (UTC)", "since", "datetime-local")) (field("Until (UTC)", "until", "datetime-local"))
-            button.primary { "Find" }
-            details.wide open[has_filter] { summary { "By text or place in a topic" } .fields {
-                (field("Body or property contains", "contains", "text")) (field("Broker group", "broker", "text"))
-                (field("Queue", "queue", "number")) (field("Up to offset", "offset", "number"))
+            (forms::time(t!("Since", "开始时间"), "since", fields)) (forms::time(t!("Until", "结束时间"), "until", fields))
+            button.primary { (t!("Find", "查询")) }
+            details.wide open[has_filter] { summary { (t!("By text or position in a topic", "按内容或位置查询")) } .fields {
+                (field(t!("Body or property contains", "消息体或属性包含"), "contains", "text")) (field(t!("Broker group", "Broker 组"), "broker", "text"))
+                (field(t!("Queue", "队列"), "queue", "number")) (field(t!("Up to offset", "截止位点"), "offset", "number"))
             } }
         } }
         @if topics.len() + groups.len() > 0 {
-            (card("Names that match", html! { dl.pairs {
-                @for topic in &topics { dt { "Topic" } dd { (link("topics", topic)) } }
-                @for group in &groups { dt { "Consumer group" } dd { (link("groups", group)) } }
+            (card(t!("Matching names", "名称匹配"), html! { dl.pairs {
+                @for topic in &topics { dt { (t!("Topic", "主题")) } dd { (link("topics", topic)) } }
+                @for group in &groups { dt { (t!("Consumer group", "消费者组")) } dd { (link("groups", group)) } }
             } }))
         }
         section.card {
-            (table(&["Stored", "Topic", "Tag", "Keys", "Body", "#Offset"], if_empty, html! {
+            (table(&[t!("Stored", "存储时间"), t!("Topic", "主题"), t!("Tag", "消息 Tag"), t!("Keys", "消息 Key"), t!("Body", "消息体"), t!("#Offset", "位点")], if_empty, html! {
                 @for message in &found.messages { tr {
                     td { a href=(message.path) { (time(message.stored_ms)) } } td { (message.topic) }
                     td.short { (message.tag) } td.short { (message.keys) } (excerpt(message)) td.n { (message.offset) }
@@ -81,7 +93,7 @@ pub async fn list(ctx: &RequestContext) -> Result<Page> {
         }
     };
     Ok(Page::snapshot(
-        "Messages",
+        t!("Messages", "消息"),
         json!({ "messages": found.messages, "next": found.next, "topics": topics, "groups": groups }),
         html,
     ))
@@ -89,10 +101,10 @@ pub async fn list(ctx: &RequestContext) -> Result<Page> {
 
 pub fn excerpt(message: &Summary) -> Markup {
     html! {
-        td.excerpt.mono { @if let Some(text) = &message.excerpt { (text) } @else { (format::bytes(message.bytes as i64)) ", binary" } }
+        td.excerpt.mono { @if let Some(text) = &message.excerpt { (text) } @else { (t!("{size}, binary", "{size}，二进制", size = format::bytes(message.bytes as i64))) } }
     }
 }
 
 pub fn older(ctx: &RequestContext, found: &SearchResults) -> Markup {
-    html! { @if let Some(next) = &found.next { .pager { a.button href=(ctx.fields.with("before", next)) { "Look further back" } } } }
+    html! { @if let Some(next) = &found.next { .pager { a.button href=(ctx.fields.with("before", next)) { (t!("Older messages", "更早的消息")) } } } }
 }

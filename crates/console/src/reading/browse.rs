@@ -12,6 +12,7 @@ use protocol::requests::PullMessage;
 use super::Reader;
 use super::messages::{MAX_MESSAGES, SearchResults, Summary};
 use crate::problem::{Problem, Result};
+use crate::text::{Text, t};
 use crate::url::{Fields, number};
 
 /// A page ends with a continuation link after this many messages, or `MAX_SCANNED_BYTES`, have been scanned.
@@ -45,7 +46,10 @@ impl<'a> Filter<'a> {
                     Some((number("before", time)?, number("before", offset)?, *broker))
                 }
                 Some(_) => {
-                    return Err(Problem::invalid("before is not what a page gave as next; leave it out"));
+                    return Err(Problem::invalid(t!(
+                        "before is not what a page gave as next; leave it out",
+                        "before 不是上一页返回的 next 值，请去掉该参数"
+                    )));
                 }
             };
         Ok(Filter {
@@ -140,7 +144,7 @@ impl Reader {
         &self,
         cursor: &mut Cursor<'_>,
         filter: &Filter<'_>,
-        warnings: &mut Vec<String>,
+        warnings: &mut Vec<Text>,
     ) -> Result<()> {
         let mut wanted = cursor.unread.start.max(cursor.unread.end - cursor.batch)..cursor.unread.end;
         (cursor.unread.end, cursor.batch) = (wanted.start, MAX_BATCH.min(cursor.batch * 2));
@@ -150,9 +154,11 @@ impl Reader {
             let pulled = cursor.broker.call(self.connections(), "read messages", call).await?;
             for message in each_record(&pulled.records, &cursor.broker.name) {
                 let Some(message) = message else {
-                    warnings.push(format!(
-                        "a record in queue {} on {} cannot be read",
-                        cursor.queue.id, cursor.broker.name
+                    warnings.push(t!(
+                        "a record in queue {queue} on {broker} cannot be read",
+                        "{broker} 的队列 {queue} 中有一条记录无法读取",
+                        queue = cursor.queue.id,
+                        broker = cursor.broker.name
                     ));
                     continue;
                 };

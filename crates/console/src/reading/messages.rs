@@ -16,6 +16,7 @@ use serde::Serialize;
 
 use super::Reader;
 use crate::problem::{Problem, Result};
+use crate::text::{Text, t};
 use crate::url;
 
 /// Messages on one page.
@@ -54,7 +55,7 @@ pub struct SearchResults {
     /// The value of `before` that gives the next page.
     pub next: Option<String>,
     /// Reasons why the result is incomplete.
-    pub warnings: Vec<String>,
+    pub warnings: Vec<Text>,
 }
 
 impl Summary {
@@ -100,8 +101,9 @@ impl Reader {
         };
         let record = group.call(self.connections(), "read a message", request).await?;
         each_record(&record, broker).flatten().find(|message| message.topic == topic).ok_or_else(|| {
-            Problem::not_found(format!(
-                "{broker} has no message of topic {topic} at {log_offset}; it may have expired"
+            Problem::not_found(t!(
+                "{broker} has no message of topic {topic} at {log_offset}; it may have expired",
+                "{broker} 的物理位点 {log_offset} 处没有主题 {topic} 的消息，消息可能已过期"
             ))
         })
     }
@@ -141,9 +143,11 @@ impl Reader {
         let all = all.filter(|topic| ![TRACE_TOPIC, SCHEDULE_TOPIC].contains(topic)).chain([SCHEDULE_TOPIC]);
         let topics = topic.map_or_else(|| all.collect(), |topic| vec![topic]);
         if topics.len() > MAX_TOPICS {
-            found
-                .warnings
-                .push(format!("only {MAX_TOPICS} of {} topics were searched; name the topic", topics.len()));
+            found.warnings.push(t!(
+                "only {MAX_TOPICS} of {all} topics were searched; name the topic",
+                "只查询了 {all} 个主题中的 {MAX_TOPICS} 个，请指定主题",
+                all = topics.len()
+            ));
         }
         // Brokers store ids and keys in one index, so this query finds both.
         let key = SearchKey::Application(term.to_owned());
@@ -165,7 +169,10 @@ impl Reader {
                         }
                     }
                     Err(problem) if problem.is_forbidden() => {
-                        failed = Some("topics that you may not read were not searched".to_owned())
+                        failed = Some(t!(
+                            "topics that you may not read were not searched",
+                            "未查询你无权读取的主题"
+                        ))
                     }
                     Err(problem) => {
                         failed = Some(problem.text);
@@ -178,9 +185,12 @@ impl Reader {
             }
             found.warnings.extend(failed);
         }
-        found.warnings.extend(
-            is_truncated.then(|| "older messages may have this key too; set Until to see them".to_owned()),
-        );
+        found.warnings.extend(is_truncated.then(|| {
+            t!(
+                "older messages may have this key too; set Until to see them",
+                "更早的消息也可能带有该 Key，请设置结束时间后再查询"
+            )
+        }));
         Ok(found)
     }
 }

@@ -13,6 +13,7 @@ use serde::Serialize;
 use super::{LIST_TTL, Reader, VALUE_TTL};
 use crate::history::{Point, Series, per_second};
 use crate::problem::{Problem, Result};
+use crate::text::{Text, t};
 
 /// Sorted topic names, split into user topics and system topics.
 pub struct Names {
@@ -32,7 +33,7 @@ pub struct TopicSize {
 pub struct TopicSizes {
     pub topics: Vec<TopicSize>,
     /// Reasons why the result is incomplete.
-    pub warnings: Vec<String>,
+    pub warnings: Vec<Text>,
 }
 
 #[derive(Default)]
@@ -43,7 +44,7 @@ pub struct Topic {
     pub groups: BTreeSet<String>,
     pub rate_in: Vec<Point>,
     /// Reasons why the result is incomplete.
-    pub warnings: Vec<String>,
+    pub warnings: Vec<Text>,
 }
 
 #[derive(Clone, Serialize)]
@@ -127,7 +128,7 @@ impl Reader {
         let cluster = self.cluster().await?;
         self.cached("topic", name, VALUE_TTL, async {
             let mut topic = Topic::default();
-            let mut missing = Problem::not_found(format!("topic {name} does not exist"));
+            let mut missing = Problem::not_found(t!("topic {name} does not exist", "主题 {name} 不存在"));
             for broker in &cluster.brokers {
                 let request = |client| async move {
                     let Some(settings) = find_topic(&client, name).await? else { return Ok(None) };

@@ -2,6 +2,8 @@
 
 use serde::de::IgnoredAny;
 
+use crate::text::{Text, t};
+
 /// Maximum number of bytes shown on a page. The download contains the whole body.
 pub const MAX_SHOWN: usize = 64 << 10;
 /// Deeper levels are not indented further, which bounds the output.
@@ -13,6 +15,15 @@ pub fn formats(body: &[u8]) -> &'static [&'static str] {
         Ok(text) if serde_json::from_str::<IgnoredAny>(text).is_ok() => &["JSON", "Text", "Hex"],
         Ok(_) => &["Text", "Hex"],
         Err(_) => &["Hex", "Text"],
+    }
+}
+
+/// Returns the name of one of [`formats`].
+pub fn label(format: &str) -> Text {
+    match format {
+        "Text" => t!("Text", "文本"),
+        "Hex" => t!("Hex", "十六进制"),
+        name => Text::verbatim(name),
     }
 }
 

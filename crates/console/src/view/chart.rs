@@ -2,15 +2,16 @@
 
 use maud::{Markup, html};
 
-use super::amount;
+use super::{amount, duration};
 use crate::history::{GAP_MS, Point};
+use crate::text::{Text, t};
 
 /// Draws up to two named series that end now.
-pub fn chart(series: &[(&str, &[Point])]) -> Markup {
+pub fn chart(series: &[(impl Clone + Into<Text>, &[Point])]) -> Markup {
     let all = || series.iter().flat_map(|(_, points)| points.iter());
     let (Some(first), Some(last)) = (all().map(|point| point.0).min(), all().map(|point| point.0).max())
     else {
-        return html! { p.empty.chart { "No samples yet. The chart grows while this page is open." } };
+        return html! { p.empty.chart { (t!("No samples yet. The chart grows while this page is open.", "暂无采样数据。保持页面打开，图表会持续更新。")) } };
     };
     let seconds = [30, 60, 120, 300, 900, 1_800]
         .into_iter()
@@ -26,7 +27,7 @@ pub fn chart(series: &[(&str, &[Point])]) -> Markup {
     html! {
         figure.chart {
             figcaption { @for (index, (name, points)) in series.iter().enumerate() {
-                @if let Some((_, value)) = points.last() { span.{ "series" (index) } { (name) " " b { (amount(*value)) } } }
+                @if let Some((_, value)) = points.last() { span.{ "series" (index) } { (name.clone().into()) " " b { (amount(*value)) } } }
             } }
             .y { span { (amount(top)) } span { (amount(top / 2.0)) } span { "0" } }
             svg viewBox="0 0 1000 100" preserveAspectRatio="none" aria-hidden="true" {
@@ -39,7 +40,7 @@ pub fn chart(series: &[(&str, &[Point])]) -> Markup {
                     @if let Some(last) = points.last() { path.line.dot d={ "M" (line(&[*last])) "h0" } {} }
                 } }
             }
-            .x { span { @if seconds < 60 { (seconds) " s" } @else { (seconds / 60) " min" } " ago" } span { "now" } }
+            .x { span { (t!("{window} ago", "{window}前", window = duration(seconds))) } span { (t!("now", "现在")) } }
         }
     }
 }
@@ -56,7 +57,7 @@ mod tests {
 
     #[test]
     fn no_line_is_drawn_where_nothing_was_sampled() {
-        let svg = chart(&[("In", &[(0, 0.0), (6_000, 30.0), (60_000, 10.0)])]).into_string();
+        let svg = chart(&[(Text::default(), &[(0, 0.0), (6_000, 30.0), (60_000, 10.0)])]).into_string();
         assert!(svg.contains(r#""M0 100.0 100 25.0 h0""#) && svg.contains(r#""M1000 75.0 h0""#), "{svg}");
     }
 }

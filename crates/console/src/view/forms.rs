@@ -1,9 +1,12 @@
 //! Forms and their fields. They work without scripts.
 
+use client::format::utc;
 use maud::{Markup, html};
 
 use super::card;
 use crate::context::RequestContext;
+use crate::text::Text;
+use crate::url::Fields;
 
 /// Renders a form that leads to the preview of a change. Renders nothing if the console is read-only.
 pub fn change(ctx: &RequestContext, action: &str, hidden: &[(&str, &str)], content: Markup) -> Markup {
@@ -21,7 +24,7 @@ pub fn change(ctx: &RequestContext, action: &str, hidden: &[(&str, &str)], conte
 /// Renders a change form inside a titled card. Renders nothing if the console is read-only.
 pub fn change_card(
     ctx: &RequestContext,
-    title: &str,
+    title: impl Into<Text>,
     action: &str,
     hidden: &[(&str, &str)],
     content: Markup,
@@ -29,18 +32,35 @@ pub fn change_card(
     html! { @if ctx.may_change() { (card(title, change(ctx, action, hidden, content))) } }
 }
 
-pub fn input(label: &str, name: &str, kind: &str, value: &str) -> Markup {
-    html! { label { (label) input type=(kind) name=(name) value=(value) autocomplete="off" spellcheck="false"; } }
+pub fn input(label: impl Into<Text>, name: &str, kind: &str, value: &str) -> Markup {
+    html! { label { (label.into()) input type=(kind) name=(name) value=(value) autocomplete="off" spellcheck="false"; } }
 }
 
-pub fn required(label: &str, name: &str) -> Markup {
-    html! { label { (label) input name=(name) required autocomplete="off" spellcheck="false"; } }
+pub fn required(label: impl Into<Text>, name: &str) -> Markup {
+    html! { label { (label.into()) input name=(name) required autocomplete="off" spellcheck="false"; } }
+}
+
+/// Renders a time field in UTC, with the value that `fields` has for it. `console.js` converts it to the browser's time
+/// zone, and submits it with that zone's offset.
+pub fn time(label: Text, name: &str, fields: &Fields) -> Markup {
+    let value = fields.time(name).ok().flatten().map(utc).unwrap_or_default();
+    html! {
+        label {
+            span { (label) " (" span.zone { "UTC" } ")" }
+            input type="datetime-local" name=(name) value=(value.trim_end_matches('Z')) autocomplete="off";
+        }
+    }
+}
+
+/// Renders a drop-down list of values with their labels.
+pub fn choose(label: Text, name: &str, options: &[(&str, Text)]) -> Markup {
+    html! { label { (label) select name=(name) { @for (value, label) in options { option value=(value) { (label) } } } } }
 }
 
 /// Renders a drop-down list. `blank` is the label of an optional first entry with an empty value.
-pub fn select(label: &str, name: &str, blank: Option<&str>, options: &[&str]) -> Markup {
+pub fn select(label: impl Into<Text>, name: &str, blank: Option<&str>, options: &[&str]) -> Markup {
     html! {
-        label { (label) select name=(name) {
+        label { (label.into()) select name=(name) {
             @if let Some(blank) = blank { option value="" { (blank) } }
             @for option in options { option { (option) } }
         } }

@@ -4,6 +4,7 @@ use maud::{Markup, html};
 
 use super::with_separators;
 use crate::problem::Result;
+use crate::text::t;
 use crate::url::Fields;
 
 const ROWS: usize = 50;
@@ -25,10 +26,10 @@ pub fn paged<'a, T>(fields: &Fields, all: &'a [T], name: impl Fn(&T) -> &str) ->
     let page = fields.number("page")?.unwrap_or(1).clamp(1, pages);
     let links = html! {
         @if pages > 1 {
-            nav.pager aria-label="Pages" {
-                span.muted { "Page " (page) " of " (pages) ", " (with_separators(total as i64)) " in all" }
-                @if page > 1 { a.button href=(fields.with("page", &(page - 1).to_string())) { "Previous" } }
-                @if page < pages { a.button href=(fields.with("page", &(page + 1).to_string())) { "Next" } }
+            nav.pager aria-label=(t!("Pages", "分页")) {
+                span.muted { (t!("Page {page} of {pages}, {total} in total", "第 {page} / {pages} 页，共 {total} 项", total = with_separators(total as i64))) }
+                @if page > 1 { a.button href=(fields.with("page", &(page - 1).to_string())) { (t!("Previous", "上一页")) } }
+                @if page < pages { a.button href=(fields.with("page", &(page + 1).to_string())) { (t!("Next", "下一页")) } }
             }
         }
     };
@@ -38,9 +39,9 @@ pub fn paged<'a, T>(fields: &Fields, all: &'a [T], name: impl Fn(&T) -> &str) ->
 pub fn filter(fields: &Fields, more: Markup) -> Markup {
     html! {
         form.fields.filter {
-            input type="search" name="filter" value=(fields.verbatim("filter")) placeholder="Filter by name" aria-label="Filter by name";
+            input type="search" name="filter" value=(fields.verbatim("filter")) placeholder=(t!("Filter by name", "按名称筛选")) aria-label=(t!("Filter by name", "按名称筛选"));
             (more)
-            button { "Filter" }
+            button { (t!("Filter", "筛选")) }
         }
     }
 }
