@@ -79,8 +79,8 @@ pub fn production(kube: &Kube, namespace: &str) -> String {
 
 /// Returns the arguments of the manual's commands for one node.
 fn drain_commands() -> Vec<&'static str> {
-    let (_, section) =
-        include_str!("../../docs/operate/day-2.md").split_once("\n## Nodes\n").expect("the manual's section");
+    let page = include_str!("../../docs/operate/maintenance.md");
+    let (_, section) = page.split_once("\n## Drain a node\n").expect("the manual's section");
     let block = section.split("```").nth(1).expect("its commands");
     let commands = Vec::from_iter(block.lines().filter_map(|line| line.strip_prefix("kubectl ")));
     assert!(commands.iter().any(|command| command.starts_with("drain NODE")), "{block}");

@@ -196,41 +196,60 @@ fn dashboard_and_alerts_use_only_existing_metrics() {
     }
 }
 
-/// docs/operate/monitoring.md omits the prefixes of metric names.
-#[test]
-fn monitoring_page_lists_only_existing_metrics() {
-    let read = |file: &str| fs::read_to_string(root().join(file)).unwrap();
-    let broker = (
-        "gantry_broker_",
-        ["metrics", "metrics/consumer_lag", "lite/metrics"]
-            .map(|file| read(&format!("broker/src/{file}.rs")))
-            .concat(),
-    );
-    let operator = (
-        "gantry_operator_",
-        ["metrics", "run", "documents/caches"].map(|file| read(&format!("operator/src/{file}.rs"))).concat(),
-    );
-    let controller = ("gantry_controller_", read("controller/src/metrics.rs"));
-    let name_server = ("gantry_namesrv_", read("namesrv/src/metrics.rs"));
-    let page = read("docs/operate/monitoring.md");
-    let metrics = page.split("## Metrics").nth(1).unwrap().split("\n## ").next().unwrap();
-    let mut named = 0;
-    for table in metrics.split("\n| Of ").skip(1) {
-        let (prefix, source) = match table.split(' ').nth(1).unwrap() {
-            "broker" | "master" | "slave" => &broker,
-            "controller" => &controller,
-            "name" => &name_server,
-            _ => &operator,
-        };
-        let names = table.lines().skip(2).filter_map(|row| row.split('|').nth(1));
-        for name in names.flat_map(|cell| cell.split('`').skip(1).step_by(2)) {
-            let name = name.trim_end_matches("_total");
-            // Request metrics are defined in `daemon`.
-            let of_requests =
-                ["requests", "request_", "response_"].iter().any(|start| name.starts_with(start));
-            assert!(of_requests || source.contains(&format!("\"{prefix}{name}\"")), "{prefix}{name}");
-            named += 1;
+/// Returns the metrics of docs/reference/metrics.md, without `_total`. A table's first header is the prefix of its names.
+fn documented_metrics() -> BTreeSet<String> {
+    let page = fs::read_to_string(root().join("docs/reference/metrics.md")).unwrap();
+    let mut metrics = BTreeSet::new();
+    for table in page.split("\n\n").filter(|block| block.starts_with('|')) {
+        let first_cells = table.lines().filter_map(|row| row.split('|').nth(1));
+        let mut names = first_cells.flat_map(|cell| cell.split('`').skip(1).step_by(2));
+        let prefix = names.next().unwrap();
+        metrics.extend(names.map(|name| format!("{prefix}{}", name.trim_end_matches("_total"))));
+    }
+    metrics
+}
+
+/// Returns the metrics that the servers register, without `_total`.
+fn registered_metrics() -> BTreeSet<String> {
+    let files = [
+        "broker/src/lite/metrics.rs",
+        "broker/src/metrics.rs",
+        "broker/src/metrics/consumer_lag.rs",
+        "controller/src/metrics.rs",
+        "crates/daemon/src/access.rs",
+        "crates/daemon/src/access/usage.rs",
+        "crates/daemon/src/tls.rs",
+        "gateway/src/amqp.rs",
+        "gateway/src/metrics.rs",
+        "namesrv/src/metrics.rs",
+        "operator/src/documents/caches.rs",
+        "operator/src/metrics.rs",
+        "operator/src/run.rs",
+        "proxy/src/metrics.rs",
+    ];
+    let mut metrics = BTreeSet::new();
+    for file in files {
+        let source = fs::read_to_string(root().join(file)).unwrap();
+        let code = source.split("\nmod tests {").next().unwrap();
+        for name in code.split("\"gantry_").skip(1).filter_map(|rest| rest.split('"').next()) {
+            // `daemon` derives the request metrics from a server's bare prefix.
+            let suffixes: &[&str] = match name {
+                "broker" | "controller" | "namesrv" => {
+                    &["_requests", "_request_duration_seconds", "_request_bytes", "_response_bytes"]
+                }
+                _ => &[""],
+            };
+            metrics.extend(suffixes.iter().map(|suffix| format!("gantry_{name}{suffix}")));
         }
     }
-    assert!(named >= 40, "{named}");
+    metrics
+}
+
+#[test]
+fn metrics_page_lists_exactly_the_existing_metrics() {
+    let (documented, registered) = (documented_metrics(), registered_metrics());
+    assert!(documented.len() >= 100, "{documented:?}");
+    let unknown = Vec::from_iter(documented.difference(&registered));
+    let undocumented = Vec::from_iter(registered.difference(&documented));
+    assert_eq!((unknown, undocumented), (vec![], vec![]));
 }

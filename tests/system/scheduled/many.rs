@@ -1,5 +1,5 @@
 //! Tests large numbers of retries, open transactions and delayed messages. Each test prints its measurements; recorded
-//! figures are in `docs/internals/fault-testing.md`.
+//! figures are in `docs/internals/benchmarks.md`.
 
 use std::collections::BTreeSet;
 use std::io::{Error, ErrorKind, Result};
