@@ -23,19 +23,27 @@ use crate::{block_on, manifest_file};
 use lines::{Line, Summary, longest_name};
 use watched::WatchedFile;
 
+pub mod addresses;
 mod lines;
 mod watched;
 
-/// Runs a RocketMQCluster manifest as processes on this machine, until Ctrl-C or SIGTERM.
+/// Runs a RocketMQCluster manifest as local processes, until Ctrl-C or SIGTERM.
 ///
 /// Edits of the manifest are applied while it runs, with the same plan as on Kubernetes; with --data, so are edits made
 /// between runs.
 #[derive(Args)]
+#[command(after_help = "Examples:
+  # The quickstart: one name server, broker, proxy and gateway
+  gantry up
+  # A broker group with automatic failover, whose data is kept
+  gantry up deploy/failover.yaml --data ./data
+  # Serve clients on other machines
+  gantry up --bind 0.0.0.0 --advertise mq.example.com")]
 pub struct Arguments {
-    /// The manifest, a YAML file with one RocketMQCluster and any topics, groups, users and Secrets; without it a quickstart, one name server, broker, proxy and gateway
+    /// The manifest, a YAML file with one RocketMQCluster and any topics, consumer groups, users and Secrets [default: the quickstart]
     file: Option<PathBuf>,
     /// Keeps data and logs in this directory across runs; without it they are deleted on exit
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", env = local::variables::DATA, hide_env_values = true)]
     data: Option<PathBuf>,
     /// Adds this to every port
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u16).range(0..=i64::from(local::ports::MAX_OFFSET)))]
@@ -47,8 +55,10 @@ pub struct Arguments {
     #[arg(long)]
     no_console: bool,
     /// Output format: text, or one JSON object per line
-    #[arg(long, value_enum, default_value_t = Format::Text)]
+    #[arg(short, long, value_enum, default_value_t = Format::Text)]
     output: Format,
+    #[command(flatten, next_help_heading = "Clients on other machines, or outside a container")]
+    addresses: addresses::Arguments,
 }
 
 /// Signals within this time of the first one count as a single stop request.
@@ -102,15 +112,16 @@ fn ignored(manifest: &Validated) -> Option<String> {
 async fn run_cluster(
     manifest: &Validated,
     mut file: Option<WatchedFile>,
-    options: LocalOptions,
+    mut options: LocalOptions,
     arguments: &Arguments,
 ) -> anyhow::Result<()> {
     let mut stop = Stop::on_signals().context("listen for signals")?;
+    options.exposure = arguments.addresses.exposure().await;
     let persistent = options.data.is_some();
     let effective = manifest::resolve(manifest);
     let (lines, writer) = start_writer(arguments.output, longest_name(&effective));
     let notes = file.is_none().then(|| BUILT_IN.to_owned()).into_iter().chain(ignored(manifest));
-    notes.for_each(|note| emit(&lines, Line::Event(Event::Note(note))));
+    notes.chain(arguments.addresses.warning()).for_each(|note| emit(&lines, Line::Event(Event::Note(note))));
     let event_lines = lines.clone();
     let cluster = Cluster::launch(manifest, options, move |event| emit(&event_lines, Line::Event(event)))
         .map_err(|error| Failure::with_status(status_of(&error), error))?;
@@ -124,6 +135,9 @@ async fn run_cluster(
         };
         if failed.is_none() && stop.requested_at.is_none() {
             let unwritable = unwritable_masters(&cluster).await;
+            if let Some(warning) = cluster.addresses().unused_mappings {
+                emit(&lines, Line::Event(Event::Note(warning)));
+            }
             emit(&lines, Line::ClusterReady(Summary::of(&cluster, manifest, persistent, unwritable)));
             failed = tokio::select! {
                 failed = cluster.failed() => Some(failed),
@@ -152,7 +166,7 @@ async fn unwritable_masters(cluster: &Cluster) -> Vec<String> {
     // Unresponsive members are reported by other events.
     let Ok(observed) = observe(&routes, None).await else { return Vec::new() };
     let masters = evaluate(observed).rows.into_iter().filter(|row| row.takes_messages == Some(false));
-    let why = |row: Row| row.problem.unwrap_or_else(|| "takes no messages: it is read-only".to_owned());
+    let why = |row: Row| row.problem.unwrap_or_else(|| "rejects sends: it is read-only".to_owned());
     masters.map(|row| format!("{} {}", row.group.clone(), why(row))).collect()
 }
 

@@ -1,6 +1,7 @@
 //! End-to-end tests of `gantry up`: its output, exit status and cleanup. They use clusters of only name servers, which
 //! start in milliseconds; full clusters are tested in `tests`.
 
+mod exposed;
 mod stateless;
 
 use std::io::{BufRead, BufReader};

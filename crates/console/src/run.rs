@@ -20,7 +20,7 @@ use tokio::time::{sleep, timeout};
 use crate::context::Session;
 use crate::reading::Reader;
 use crate::sessions::{Attempts, Sessions};
-use crate::{Options, Shutdown, StartError, router};
+use crate::{Options, Shutdown, router};
 
 const MAX_CONNECTIONS: usize = 256;
 const MAX_HEAD_BYTES: usize = 32 << 10;
@@ -45,23 +45,22 @@ pub struct Console {
     pub change_lock: Mutex<()>,
     /// The confirmed changes that have not finished, by [`Session::owner`].
     pub queued_changes: RefCell<Shares<String>>,
+    /// The running exports, by [`Session::owner`].
+    pub exports: RefCell<Shares<String>>,
 }
 
 /// Serves the console until shutdown. The cluster does not need to be running.
 ///
-/// # Errors
-/// Fails if the login method is not secure enough for the listener's address.
-pub async fn run(options: Options, listener: TcpListener, shutdown: Shutdown) -> Result<(), StartError> {
-    let address =
-        listener.local_addr().map_err(|error| StartError(format!("read the listener's address: {error}")))?;
-    options.login.check(address.ip())?;
+/// The caller decides whether the login method is secure enough for the listener; see [`crate::Login::check`].
+pub async fn run(options: Options, listener: TcpListener, shutdown: Shutdown) {
     let console = Rc::new(Console {
-        reader: Rc::new(Reader::new(options.routes.clone(), options.expected, options.kubernetes.is_some())),
+        reader: Rc::new(Reader::new(options.routes.clone(), options.find_local, options.kubernetes.is_some())),
         options,
         sessions: RefCell::new(Sessions::new()),
         attempts: RefCell::default(),
         change_lock: Mutex::default(),
         queued_changes: RefCell::default(),
+        exports: RefCell::default(),
     });
     let serve = async {
         tokio::select! {
@@ -74,7 +73,6 @@ pub async fn run(options: Options, listener: TcpListener, shutdown: Shutdown) ->
         }
     };
     LocalSet::new().run_until(serve).await;
-    Ok(())
 }
 
 async fn accept(console: &Rc<Console>, listener: TcpListener) {

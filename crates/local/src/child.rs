@@ -14,6 +14,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::Command;
 
 use crate::kept_ports;
+use crate::options::variables;
 use crate::placement::Placement;
 
 /// A log of at least this size is rotated to `log.1` before the next start.
@@ -101,5 +102,9 @@ pub(crate) fn command(gantry_bin: &Path, stdin: UnixStream, path: &Path) -> io::
     let mut command = Command::new(gantry_bin);
     // Use a separate process group, so that Ctrl-C reaches only the runner, which stops the members in order.
     command.stdin(OwnedFd::from(stdin)).stdout(log.try_clone()?).stderr(log).process_group(0);
+    // Servers would take these for unknown settings, because they have the same prefix.
+    for name in variables::ALL {
+        command.env_remove(name);
+    }
     Ok(command)
 }

@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use manifest::cluster::status::Endpoints;
 use manifest::documents::Documents;
 use manifest::versions::{CURRENT, is_later};
 use manifest::{Bundle, Role, Validated};
@@ -16,6 +15,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
+use crate::addresses::Addresses;
 use crate::control::ControlRequest;
 use crate::documents::{Declared, DocumentReconciler};
 use crate::event::Event;
@@ -35,7 +35,7 @@ const DOCUMENTS_TIMEOUT: Duration = Duration::from_secs(60);
 /// for them.
 pub struct Cluster {
     states: MemberStates,
-    console: Option<String>,
+    addresses: watch::Receiver<Addresses>,
     data: PathBuf,
     access: PathBuf,
     name: String,
@@ -74,16 +74,16 @@ impl Cluster {
         let (calls, calls_rx) = mpsc::channel(1);
         let runner = Runner::start(manifest, options, states.clone(), Arc::clone(&listener), calls)?;
         let (data, access) = (runner.data().to_owned(), runner.access_dir());
-        let console = runner.console_link();
+        let (publish, addresses) = watch::channel(runner.addresses());
         let (commands, commands_rx) = watch::channel(Commands::default());
         let (declared, (done, applied)) = (watch::Sender::new(runner.declared()), watch::channel(false));
         let documents_task =
             DocumentReconciler::open(data.join(record_name(manifest.name())), Arc::clone(&listener));
         let documents_task = tokio::spawn(documents_task.run(declared.subscribe(), done));
-        let reconcile_task = tokio::spawn(reconcile_loop(runner, commands_rx, calls_rx, declared));
+        let reconcile_task = tokio::spawn(reconcile_loop(runner, commands_rx, calls_rx, declared, publish));
         Ok(Cluster {
             states,
-            console,
+            addresses,
             data,
             access,
             name: manifest.name().to_owned(),
@@ -145,20 +145,15 @@ impl Cluster {
         self.commands.send_modify(|commands| commands.edited = Some((manifest, documents)));
     }
 
-    /// Returns the name servers' addresses in the format of `namesrvAddr`: `127.0.0.1:9876;127.0.0.1:9877`.
+    /// Returns the name servers for clients on this machine, as `namesrvAddr`: `127.0.0.1:9876;127.0.0.1:9877`.
     pub fn name_server_address(&self) -> String {
         let addresses = self.states.addresses(Role::NameServer);
         addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(";")
     }
 
-    /// Returns the client endpoints for `manifest`.
-    pub fn endpoints(&self, manifest: &Validated) -> Endpoints {
-        self.states.endpoints(manifest)
-    }
-
-    /// Returns the link that opens the console; it contains the key.
-    pub fn console_link(&self) -> Option<&str> {
-        self.console.as_deref()
+    /// Returns the addresses that clients connect to, as of the last reconcile.
+    pub fn addresses(&self) -> Addresses {
+        self.addresses.borrow().clone()
     }
 
     /// Returns the process id of a member, if it is running.
@@ -211,6 +206,7 @@ async fn reconcile_loop(
     mut commands: watch::Receiver<Commands>,
     mut calls: mpsc::Receiver<ControlRequest>,
     declared: watch::Sender<Declared>,
+    addresses: watch::Sender<Addresses>,
 ) {
     let mut interval = MIN_RECONCILE_INTERVAL;
     loop {
@@ -223,10 +219,16 @@ async fn reconcile_loop(
                 }
                 edited = commands.edited.clone();
             }
-            Some(call) = calls.recv() => {
-                call.change.into_iter().for_each(|change| runner.annotate(change));
-                caller = Some(call.reply);
-            }
+            Some(call) = calls.recv() => match call {
+                ControlRequest::Query { change, reply } => {
+                    change.into_iter().for_each(|change| runner.annotate(change));
+                    caller = Some(reply);
+                }
+                ControlRequest::Advertise { change, reply } => {
+                    let registered = runner.advertise(change);
+                    tokio::spawn(async { reply.send(registered.await).ok() });
+                }
+            },
             () = runner.member_ended() => {}
             () = sleep(interval) => {}
         }
@@ -240,6 +242,7 @@ async fn reconcile_loop(
             // Also completes if the `Cluster` is dropped.
             _ = stop.wait_for(|commands| commands.stop) => break,
         };
+        addresses.send_replace(runner.addresses());
         let now = runner.declared();
         if *declared.borrow() != now {
             declared.send_replace(now);

@@ -5,7 +5,7 @@
 
 use std::ffi::OsString;
 use std::io;
-use std::net::TcpListener;
+use std::net::{Ipv4Addr, TcpListener};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
@@ -24,7 +24,7 @@ use crate::child::{command, last_log_line};
 use crate::event::Event;
 use crate::model::ClusterModel;
 use crate::placement::HostLayout;
-use crate::ports::{CONSOLE, loopback};
+use crate::ports::CONSOLE;
 use crate::supervisor::Listener;
 use crate::{files, kept_ports, state_file};
 
@@ -47,7 +47,9 @@ pub fn inherit() -> anyhow::Result<TcpListener> {
 
 /// The console's listening port and the task that starts its process on demand.
 pub(crate) struct Console {
-    pub(crate) link: String,
+    pub(crate) port: u16,
+    /// The key of the link. Used even if viewers log in as users, because an edit may disable access control.
+    pub(crate) key: String,
     args: watch::Sender<Vec<OsString>>,
     task: JoinHandle<()>,
 }
@@ -60,15 +62,14 @@ impl Console {
         gantry_bin: PathBuf,
         listener: Listener,
     ) -> anyhow::Result<Console> {
-        let socket = TcpListener::bind(loopback(CONSOLE.saturating_add(layout.offset)))
-            .or_else(|_| TcpListener::bind(loopback(0)))?;
+        let bind = layout.exposure.as_ref().map_or(Ipv4Addr::LOCALHOST.into(), |exposure| exposure.bind);
+        let socket = TcpListener::bind((bind, CONSOLE.saturating_add(layout.offset)))
+            .or_else(|_| TcpListener::bind((bind, 0)))?;
         socket.set_nonblocking(true)?;
-        let key = state_file::generate_token();
-        // Include the key even if viewers log in as users, because an edit may disable access control.
-        let link = format!("http://{}/?key={key}", socket.local_addr()?);
+        let (port, key) = (socket.local_addr()?.port(), state_file::generate_token());
         let (args, args_rx) = watch::channel(args(model, layout));
-        let activator = Activator { socket, gantry_bin, dir: console_dir(model, layout), key };
-        Ok(Console { link, args, task: tokio::spawn(activator.run(args_rx, listener)) })
+        let activator = Activator { socket, gantry_bin, dir: console_dir(model, layout), key: key.clone() };
+        Ok(Console { port, key, args, task: tokio::spawn(activator.run(args_rx, listener)) })
     }
 
     /// Restarts the process if an edit has changed its arguments.
@@ -105,7 +106,8 @@ fn args(model: &ClusterModel, layout: &HostLayout) -> Vec<OsString> {
     ];
     // Sample only without ACLs, because the console has no user of its own to sign requests with.
     let sample = (!acl.enabled).then(|| "--sample".into());
-    options.into_iter().flat_map(|(option, value)| [option.into(), value]).chain(sample).collect()
+    let host = layout.exposure.as_ref().map(|exposure| ("--host", exposure.host.to_string().into()));
+    options.into_iter().chain(host).flat_map(|(option, value)| [option.into(), value]).chain(sample).collect()
 }
 
 struct Activator {

@@ -2,8 +2,8 @@
 //! with its status and to annotate it.
 //!
 //! It is a Unix socket in the temporary directory, named after the user and the first name server's port. Each end
-//! checks that the peer is the same user. A connection carries one JSON request (an optional [`Annotation`], or the
-//! string `"latest"`) and one JSON response (the cluster).
+//! checks that the peer is the same user. A connection carries one JSON request and one JSON response: the cluster for
+//! an optional [`Annotation`] or the string `"latest"`, and the [`Addresses`] or an error for `{"advertise": ...}`.
 
 use std::io;
 use std::path::PathBuf;
@@ -18,6 +18,9 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
+use crate::addresses::Addresses;
+use crate::exposure::Advertise;
+
 /// Timeout of one exchange. It includes querying the members, some of which may not respond.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum size of a request or response.
@@ -28,6 +31,11 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 const MAX_CONNECTIONS: usize = 16;
 /// The request for the result of the last reconcile.
 const LATEST: &str = "latest";
+/// The key of a request that changes the advertised addresses.
+const ADVERTISE: &str = "advertise";
+
+/// The key, in the returned status, of the path of the file that lists what custom resources manage.
+pub const OWNERS_FILE: &str = "ownersFile";
 
 /// A change of one annotation; without a value it is removed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,7 +61,15 @@ pub async fn latest(name_server_port: u16) -> io::Result<Value> {
     call(name_server_port, &LATEST).await
 }
 
-async fn call(name_server_port: u16, request: &impl Serialize) -> io::Result<Value> {
+/// Changes the advertised addresses, and returns all addresses once clients get the new ones, or else the reason.
+///
+/// # Errors
+/// Fails in the same cases as [`query`].
+pub async fn advertise(name_server_port: u16, change: &Advertise) -> io::Result<Result<Addresses, String>> {
+    call(name_server_port, &serde_json::json!({ ADVERTISE: change })).await
+}
+
+async fn call<T: DeserializeOwned>(name_server_port: u16, request: &impl Serialize) -> io::Result<T> {
     let exchange = async {
         let mut stream = UnixStream::connect(path(name_server_port)).await?;
         check_peer(&stream)?;
@@ -64,9 +80,9 @@ async fn call(name_server_port: u16, request: &impl Serialize) -> io::Result<Val
 }
 
 /// A control request that waits for the next reconcile.
-pub(crate) struct ControlRequest {
-    pub(crate) change: Option<Annotation>,
-    pub(crate) reply: oneshot::Sender<Value>,
+pub(crate) enum ControlRequest {
+    Query { change: Option<Annotation>, reply: oneshot::Sender<Value> },
+    Advertise { change: Advertise, reply: oneshot::Sender<Result<Addresses, String>> },
 }
 
 /// An open control socket, which is closed and removed on drop.
@@ -135,8 +151,14 @@ async fn serve(
         let cluster = latest.borrow().clone();
         return write(&mut stream, &cluster).await;
     }
+    if let Some(change) = request.get(ADVERTISE) {
+        let (reply, addresses) = oneshot::channel();
+        let call = ControlRequest::Advertise { change: Advertise::deserialize(change)?, reply };
+        calls.send(call).await.map_err(io::Error::other)?;
+        return write(&mut stream, &addresses.await.map_err(io::Error::other)?).await;
+    }
     let (reply, cluster) = oneshot::channel();
-    let call = ControlRequest { change: serde_json::from_value(request)?, reply };
+    let call = ControlRequest::Query { change: serde_json::from_value(request)?, reply };
     calls.send(call).await.map_err(io::Error::other)?;
     write(&mut stream, &cluster.await.map_err(io::Error::other)?).await
 }

@@ -32,10 +32,11 @@ pub(crate) fn assign_ports(model: &ClusterModel, layout: &mut HostLayout) -> Vec
 }
 
 fn next_free(preferred: Ports, mut assigned: Vec<u16>) -> Ports {
+    let bind = preferred.bind;
     let mut next = |preferred: u16| {
         let port = (preferred..u16::MAX)
             .take(TRIES)
-            .find(|port| !assigned.contains(port) && is_free(*port))
+            .find(|port| !assigned.contains(port) && is_free(bind, *port))
             .unwrap_or(preferred);
         assigned.push(port);
         port

@@ -1,6 +1,6 @@
-//! The local runner behind `gantry up`: runs any manifest as a cluster of processes on the loopback interface.
+//! The local runner behind `gantry up`: runs any manifest as a cluster of processes on this machine.
 //!
-//! A member is a process, a volume is a directory, and a Service is a loopback port. This crate does not use the
+//! A member is a process, a volume is a directory, and a Service is a port. This crate does not use the
 //! terminal: the caller receives [`Event`]s and decides when to stop.
 //!
 //! The planner decides what runs, as on Kubernetes. It works on an in-memory model of Kubernetes, whose pods the runner
@@ -19,6 +19,8 @@
 //! | `progress.rs` | turns plans into deduplicated events (no I/O) |
 //! | `settings.rs`, `placement.rs` | a member's settings, directory and ports (no I/O) |
 //! | `ports.rs` | the port layout (no I/O) |
+//! | `exposure.rs` | the listeners for clients outside this machine or container (no I/O) |
+//! | `addresses.rs` | the addresses that clients connect to |
 //! | `member_states.rs` | shared, watchable state of each member |
 //! | `event.rs` | events reported to the caller |
 //! | `options.rs` | options and timeouts |
@@ -34,12 +36,14 @@
 //! | `member.rs` | the entry point of a member's process |
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+mod addresses;
 mod child;
 mod cluster;
 pub mod console;
 pub mod control;
 mod documents;
 mod event;
+pub mod exposure;
 mod files;
 mod free_ports;
 mod frontends;
@@ -62,9 +66,10 @@ mod start_error;
 mod state_file;
 mod supervisor;
 
+pub use addresses::Addresses;
 pub use cluster::Cluster;
 pub use event::{Event, Ready};
 pub use member_states::MemberFailed;
-pub use options::LocalOptions;
+pub use options::{LocalOptions, variables};
 pub use port_holder::PortHolder;
 pub use start_error::{PortInUse, StartError};

@@ -8,7 +8,6 @@ use planner::observed::ObservedPod;
 
 use crate::model::{ClusterModel, role};
 use crate::placement::HostLayout;
-use crate::ports::loopback;
 
 /// Returns the queries to send to the members in this reconcile.
 pub(crate) fn member_queries(model: &ClusterModel, layout: &HostLayout) -> Probes {
@@ -18,7 +17,7 @@ pub(crate) fn member_queries(model: &ClusterModel, layout: &HostLayout) -> Probe
     };
     let is_secret_delivery_pending = model.is_secret_delivery_pending();
     let health = |pod: &ObservedPod| {
-        (pod.name.clone(), layout.ports(model, &pod.name).map(|ports| loopback(ports.health)))
+        (pod.name.clone(), layout.ports(model, &pod.name).map(|ports| ports.address(ports.health)))
     };
     Probes {
         mounted: model
@@ -34,9 +33,9 @@ pub(crate) fn member_queries(model: &ClusterModel, layout: &HostLayout) -> Probe
 
 /// Returns the admin port of a broker or a controller.
 pub(crate) fn admin_port(model: &ClusterModel, layout: &HostLayout, member: &str) -> Option<AdminPort> {
-    let address = loopback(layout.ports(model, member)?.admin?);
+    let ports = layout.ports(model, member)?;
     Some(AdminPort {
-        address,
+        address: ports.address(ports.admin?),
         token: Token(model.persisted.token.clone()),
         caller: Caller::from_secret(&model.access()),
     })
@@ -44,7 +43,8 @@ pub(crate) fn admin_port(model: &ClusterModel, layout: &HostLayout, member: &str
 
 /// Returns the addresses of the groups' masters and of the name servers.
 pub(crate) fn groups(model: &ClusterModel, layout: &HostLayout) -> Groups {
-    let address = |pod: &ObservedPod| Some(loopback(layout.ports(model, &pod.name)?.remoting));
+    let address =
+        |pod: &ObservedPod| layout.ports(model, &pod.name).map(|ports| ports.address(ports.remoting));
     let master = |group: u32| model.master(group).map(|pod| (pod, address(pod)));
     let name_servers = model.pods().values().filter(|pod| role(pod) == Role::NameServer).filter_map(address);
     let cluster = model.manifest().name().to_owned();
@@ -70,6 +70,7 @@ mod tests {
 
     use super::*;
     use crate::model::PersistedState;
+    use crate::ports::loopback;
 
     /// Otherwise the consumers of the missing master would look idle, and their unread messages would be deleted with
     /// the group.
@@ -87,6 +88,7 @@ mod tests {
             offset: 0,
             stop_timeout: Duration::from_secs(30),
             frontends: Default::default(),
+            exposure: None,
         };
         let master =
             |name: &str, port: u16| Master { name: name.to_owned(), address: loopback(port).to_string() };

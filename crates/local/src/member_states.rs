@@ -4,13 +4,8 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use manifest::cluster::TlsMode;
-use manifest::cluster::status::Endpoints;
-use manifest::{Role, Validated};
-use planner::names::INTERNAL;
+use manifest::Role;
 use tokio::sync::watch;
-
-use crate::ports::{GatewayPorts, loopback};
 
 /// A member that has failed permanently: it crashed too often in a row, or its settings are invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -28,9 +23,8 @@ pub struct MemberFailed {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct MemberState {
     pub(crate) role: Role,
-    /// Where clients connect.
+    /// Where processes on this machine connect.
     pub(crate) address: SocketAddr,
-    pub(crate) gateway: Option<GatewayPorts>,
     /// Whether its permanent failure ends the cluster. True for the initial members.
     pub(crate) essential: bool,
     /// The process id, if the member is running.
@@ -48,16 +42,7 @@ pub(crate) struct MemberStates(watch::Sender<BTreeMap<String, MemberState>>);
 impl MemberState {
     /// Returns the state of a member that is about to start.
     pub(crate) fn new(role: Role, address: SocketAddr) -> MemberState {
-        MemberState {
-            role,
-            address,
-            gateway: None,
-            essential: true,
-            pid: None,
-            ready: false,
-            late: false,
-            failed: None,
-        }
+        MemberState { role, address, essential: true, pid: None, ready: false, late: false, failed: None }
     }
 }
 
@@ -83,32 +68,6 @@ impl MemberStates {
     pub(crate) fn addresses(&self, role: Role) -> Vec<SocketAddr> {
         let members = self.0.borrow();
         members.values().filter(|state| state.role == role).map(|state| state.address).collect()
-    }
-
-    /// Returns where clients connect; several addresses are joined by `;`.
-    pub(crate) fn endpoints(&self, manifest: &Validated) -> Endpoints {
-        let mut listeners = manifest.cluster().spec.listeners.iter();
-        let needs_tls =
-            listeners.any(|listener| listener.name == INTERNAL && listener.tls.mode == TlsMode::Required);
-        let gateway_ports = |member: &MemberState| {
-            let GatewayPorts { mqtt_tls, amqp, amqp_tls } = member.gateway?;
-            Some(if needs_tls {
-                (loopback(mqtt_tls), loopback(amqp_tls))
-            } else {
-                (member.address, loopback(amqp))
-            })
-        };
-        let (mqtt, amqp) = self.0.borrow().values().filter_map(gateway_ports).unzip();
-        let join = |all: Vec<SocketAddr>| {
-            (!all.is_empty()).then(|| Vec::from_iter(all.iter().map(ToString::to_string)).join(";"))
-        };
-        Endpoints {
-            name_servers: join(self.addresses(Role::NameServer)),
-            proxy: join(self.addresses(Role::Proxy)),
-            mqtt: join(mqtt),
-            amqp: join(amqp),
-            ..Endpoints::default()
-        }
     }
 
     /// Returns whether a member is ready.

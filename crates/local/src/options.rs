@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use manifest::documents::Documents;
 
+use crate::exposure::Exposure;
 use crate::restart::RestartPolicy;
 
 /// Where and how a cluster runs on this machine.
@@ -16,6 +17,8 @@ pub struct LocalOptions {
     pub data: Option<PathBuf>,
     /// Offset added to every port, from 0 to 48000. Allows several clusters, or other software on RocketMQ's ports.
     pub port_offset: u16,
+    /// How other machines reach the cluster. `None` serves only the loopback interface.
+    pub exposure: Option<Exposure>,
     /// Directories that provide the Secrets that the manifest refers to, by name. Each file is a key.
     pub secrets: BTreeMap<String, PathBuf>,
     /// The initial topics, groups, users and Secrets. A directory in `secrets` overrides a Secret of the same name.
@@ -42,6 +45,7 @@ impl LocalOptions {
         LocalOptions {
             data: None,
             port_offset: 0,
+            exposure: None,
             secrets: BTreeMap::new(),
             documents: Documents::default(),
             gantry_bin,
@@ -53,4 +57,13 @@ impl LocalOptions {
             name_server_stop_timeout: Duration::from_secs(10),
         }
     }
+}
+
+/// The environment variables of `gantry up`.
+pub mod variables {
+    pub const ADVERTISE: &str = "GANTRY_ADVERTISE";
+    pub const BIND: &str = "GANTRY_BIND";
+    pub const DATA: &str = "GANTRY_DATA";
+    pub const MAPPED_PORTS: &str = "GANTRY_MAPPED_PORTS";
+    pub(crate) const ALL: [&str; 4] = [ADVERTISE, BIND, DATA, MAPPED_PORTS];
 }

@@ -11,8 +11,9 @@ use planner::Timestamp;
 use planner::names::ordinal_of;
 use planner::observed::ObservedPod;
 
+use crate::exposure::Exposure;
 use crate::model::{ClusterModel, PersistedState, Rejected, ordinal, role};
-use crate::ports::{PortSlot, PortTooLarge, Ports, loopback, ports};
+use crate::ports::{PortSlot, PortTooLarge, Ports, exposed, ports};
 use crate::settings::{LocalConfig, Settings, is_controller_mode, live_settings, static_settings};
 
 /// The directory, ports and settings of one member on this machine.
@@ -89,6 +90,7 @@ pub fn of_new_cluster(manifest: &Validated, data: &Path, offset: u16) -> anyhow:
         offset,
         stop_timeout: Duration::from_secs(30),
         frontends: BTreeMap::new(),
+        exposure: None,
     };
     let placed = model.pods_in_order().into_iter().map(|pod| Ok(layout.place(&model, pod)?));
     placed.collect()
@@ -105,6 +107,8 @@ pub(crate) struct HostLayout {
     pub(crate) stop_timeout: Duration,
     /// The ports of proxies and gateways, by name.
     pub(crate) frontends: BTreeMap<String, Ports>,
+    /// How other machines reach the cluster, if they do.
+    pub(crate) exposure: Option<Exposure>,
 }
 
 impl HostLayout {
@@ -126,11 +130,12 @@ impl HostLayout {
         let role = role(pod);
         let ports_of = |member: &str| self.ports(model, member);
         let slot = port_slot(model, &pod.name).unwrap_or(PortSlot::NameServer(u32::MAX));
-        let ports = self.frontends.get(&pod.name).copied().unwrap_or(ports(slot, self.offset)?);
+        let ports = self.frontends.get(&pod.name).copied().unwrap_or(self.ports_at(slot)?);
         let name_servers = self.name_servers(model);
         let dir = self.member_dir(&pod.name);
         let local_config = LocalConfig {
             ports,
+            exposure: self.exposure.as_ref(),
             name_servers: &name_servers,
             ports_of: &ports_of,
             dir: &dir,
@@ -152,12 +157,18 @@ impl HostLayout {
     pub(crate) fn name_servers(&self, model: &ClusterModel) -> String {
         let ordinals = 0..model.manifest().cluster().spec.name_servers.replicas.unsigned_abs();
         let known = ordinals.filter_map(|ordinal| self.ports(model, &model.names().name_server(ordinal)));
-        known.map(|ports| loopback(ports.remoting).to_string()).collect::<Vec<_>>().join(";")
+        known.map(|ports| ports.address(ports.remoting).to_string()).collect::<Vec<_>>().join(";")
     }
 
     /// Returns a member's ports, if it has any.
     pub(crate) fn ports(&self, model: &ClusterModel, member: &str) -> Option<Ports> {
-        self.frontends.get(member).copied().or_else(|| ports(port_slot(model, member)?, self.offset).ok())
+        self.frontends.get(member).copied().or_else(|| self.ports_at(port_slot(model, member)?).ok())
+    }
+
+    /// Returns the ports of a slot.
+    pub(crate) fn ports_at(&self, slot: PortSlot) -> Result<Ports, PortTooLarge> {
+        let ports = ports(slot, self.offset)?;
+        Ok(self.exposure.as_ref().map_or(ports, |exposure| exposed(slot, ports, exposure.bind)))
     }
 
     /// Returns a member's directory.

@@ -1,10 +1,13 @@
 //! The port layout of a local cluster. The first members get RocketMQ's default ports, so that clients work with their
 //! defaults.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 /// The first name server's port, RocketMQ's default.
-pub(crate) const NAME_SERVER: u16 = 9876;
+const NAME_SERVER: u16 = 9876;
+/// Distances from a name server's default port down to the ports of its other listeners; see `exposure.rs`.
+const NETWORK_PORT_DISTANCE: u16 = 10;
+const INTERNAL_PORT_DISTANCE: u16 = 20;
 /// The health port of the first name server.
 const NAME_SERVER_HEALTH: u16 = 9776;
 /// The first controller's port. RocketMQ's default, 9878, is the third name server's here.
@@ -28,9 +31,11 @@ pub(crate) const CONSOLE: u16 = 9875;
 /// The largest offset: the largest cluster a manifest allows still fits below port 65536.
 pub const MAX_OFFSET: u16 = 48_000;
 
-/// A member's ports on loopback.
+/// A member's ports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Ports {
+    /// The address that the member listens on. Unspecified means all.
+    pub bind: IpAddr,
     /// The main client port. For a gateway, this is the MQTT port.
     pub remoting: u16,
     /// Probes and metrics.
@@ -41,6 +46,15 @@ pub struct Ports {
     pub broker: Option<BrokerPorts>,
     /// Additional ports of a gateway.
     pub gateway: Option<GatewayPorts>,
+    /// Additional ports of a name server that serves other machines. `remoting` is then its internal listener.
+    pub listeners: Option<ListenerPorts>,
+}
+
+/// The ports of a name server's additional listeners.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ListenerPorts {
+    pub advertised: u16,
+    pub network: u16,
 }
 
 /// The additional ports of a gateway.
@@ -71,17 +85,36 @@ pub enum PortSlot {
 }
 
 impl Ports {
+    /// Returns the address at which processes on this machine reach one of the ports.
+    pub fn address(&self, port: u16) -> SocketAddr {
+        if self.bind.is_unspecified() { loopback(port) } else { SocketAddr::new(self.bind, port) }
+    }
+
+    /// Returns the main port of clients outside.
+    pub(crate) fn advertised(&self) -> u16 {
+        self.listeners.map_or(self.remoting, |ports| ports.advertised)
+    }
+
+    /// Returns the ports that a user may want to publish.
+    pub(crate) fn for_clients(&self) -> impl Iterator<Item = u16> {
+        let gateway = self.gateway.map(|ports| [ports.mqtt_tls, ports.amqp, ports.amqp_tls]);
+        gateway.into_iter().flatten().chain([self.advertised()])
+    }
+
     /// Returns the ports that must be free, each with its label.
     pub fn labeled(&self) -> impl Iterator<Item = (&'static str, u16)> {
         let broker_ports = self.broker.map(|ports| [("fast port", ports.fast), ("HA port", ports.ha)]);
         let gateway = self.gateway.map(|ports| {
             [("MQTT TLS port", ports.mqtt_tls), ("AMQP port", ports.amqp), ("AMQP TLS port", ports.amqp_tls)]
         });
+        let listeners =
+            self.listeners.map(|ports| [("port", ports.advertised), ("network port", ports.network)]);
         let first = [("port", self.remoting), ("health port", self.health)];
         first
             .into_iter()
             .chain(broker_ports.into_iter().flatten())
             .chain(gateway.into_iter().flatten())
+            .chain(listeners.into_iter().flatten())
             .chain(self.admin.map(|port| ("admin port", port)))
     }
 }
@@ -103,7 +136,9 @@ pub fn ports(slot: PortSlot, offset: u16) -> Result<Ports, PortTooLarge> {
         PortSlot::Broker(number) => (BROKER, BROKER + 3, BROKER_STEP.saturating_mul(number)),
     };
     let (remoting, health) = (port_at(main, index)?, port_at(health, index)?);
-    let mut ports = Ports { remoting, health, admin: None, broker: None, gateway: None };
+    let bind = Ipv4Addr::LOCALHOST.into();
+    let mut ports =
+        Ports { bind, remoting, health, admin: None, broker: None, gateway: None, listeners: None };
     match slot {
         PortSlot::NameServer(_) | PortSlot::Proxy(_) => {}
         PortSlot::Gateway(_) => {
@@ -120,6 +155,25 @@ pub fn ports(slot: PortSlot, offset: u16) -> Result<Ports, PortTooLarge> {
         }
     }
     Ok(ports)
+}
+
+/// Returns a member's ports in a cluster that serves other machines on `bind`.
+pub(crate) fn exposed(slot: PortSlot, ports: Ports, bind: IpAddr) -> Ports {
+    match slot {
+        // No client needs a controller, and Raft stores the addresses of its peers.
+        PortSlot::Controller(_) => ports,
+        PortSlot::NameServer(_) => {
+            let listeners =
+                ListenerPorts { advertised: ports.remoting, network: ports.remoting - NETWORK_PORT_DISTANCE };
+            Ports {
+                bind,
+                remoting: ports.remoting - INTERNAL_PORT_DISTANCE,
+                listeners: Some(listeners),
+                ..ports
+            }
+        }
+        PortSlot::Broker(_) | PortSlot::Proxy(_) | PortSlot::Gateway(_) => Ports { bind, ..ports },
+    }
 }
 
 /// Returns the loopback address of a port.
@@ -141,14 +195,20 @@ mod tests {
 
     #[test]
     fn members_get_rocketmqs_usual_ports_and_those_after_them() {
-        let name_server =
-            |remoting, health| Ports { remoting, health, admin: None, broker: None, gateway: None };
-        let broker = |fast, remoting, ha, health, admin| Ports {
+        let bind = Ipv4Addr::LOCALHOST.into();
+        let name_server = |remoting, health| Ports {
+            bind,
             remoting,
             health,
-            admin: Some(admin),
+            admin: None,
+            broker: None,
             gateway: None,
+            listeners: None,
+        };
+        let broker = |fast, remoting, ha, health, admin| Ports {
+            admin: Some(admin),
             broker: Some(BrokerPorts { fast, ha }),
+            ..name_server(remoting, health)
         };
         let cases = [
             (PortSlot::NameServer(0), 0, name_server(9876, 9776)),

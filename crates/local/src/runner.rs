@@ -16,10 +16,12 @@ use planner::observed::Observation;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
+use crate::addresses::{Addresses, wait_until_registered};
 use crate::console::Console;
 use crate::control::{Annotation, ControlRequest, Socket};
 use crate::documents::Declared;
 use crate::event::Event;
+use crate::exposure::Advertise;
 use crate::files::{self, DataDir};
 use crate::free_ports::ports_in_use;
 use crate::frontends;
@@ -29,7 +31,7 @@ use crate::member_states::{MemberState, MemberStates};
 use crate::model::{ClusterModel, Rejected, is_broker};
 use crate::options::LocalOptions;
 use crate::placement::{HostLayout, Placement, store};
-use crate::ports::{NAME_SERVER, loopback};
+use crate::ports::PortSlot;
 use crate::progress::ProgressReporter;
 use crate::secrets;
 use crate::start_error::StartError;
@@ -67,7 +69,8 @@ pub(crate) struct Runner {
     member_calls: Vec<MemberCall>,
     /// Members whose stores must be deleted.
     deleted_stores: Vec<String>,
-    socket: Option<Socket>,
+    /// One control socket for each port of the first name server.
+    sockets: Vec<Socket>,
     console: Option<Console>,
     /// The error of the last command to the controllers. Commands are retried, but each error is reported only once.
     last_command_error: Option<String>,
@@ -93,6 +96,10 @@ impl Runner {
         listener: Listener,
         calls: mpsc::Sender<ControlRequest>,
     ) -> Result<Runner, StartError> {
+        if let Some(address) = options.exposure.as_ref().map(|exposure| exposure.bind) {
+            std::net::TcpListener::bind((address, 0))
+                .map_err(|source| StartError::Bind { address, source })?;
+        }
         let data = DataDir::open(options.data.as_deref(), manifest.name())?;
         let rejected = |Rejected(why)| StartError::Rejected(why);
         let local_manifest = manifest.outside_kubernetes().map_err(|problems| rejected(problems.into()))?;
@@ -105,6 +112,7 @@ impl Runner {
             offset: options.port_offset,
             stop_timeout: options.broker_stop_timeout,
             frontends: BTreeMap::new(),
+            exposure: options.exposure.clone(),
         };
         let mut runner = Runner {
             model,
@@ -124,18 +132,22 @@ impl Runner {
             dirty: false,
             member_calls: Vec::new(),
             deleted_stores: Vec::new(),
-            socket: None,
+            sockets: Vec::new(),
             console: None,
             last_command_error: None,
         };
-        if let Err(error) = runner.begin(manifest, calls) {
+        if let Err(error) = runner.begin(manifest, &calls) {
             runner.data.remove_if_temporary();
             return Err(error);
         }
         Ok(runner)
     }
 
-    fn begin(&mut self, manifest: &Validated, calls: mpsc::Sender<ControlRequest>) -> Result<(), StartError> {
+    fn begin(
+        &mut self,
+        manifest: &Validated,
+        calls: &mpsc::Sender<ControlRequest>,
+    ) -> Result<(), StartError> {
         secrets::read(&self.options.secrets).try_for_each(|secret| secret.map(drop))?;
         self.model.secrets = self.user_secrets();
         // Stores that exist without a state file need the inner user that sealed their passwords.
@@ -160,7 +172,7 @@ impl Runner {
         }
         placements.iter().try_for_each(files::prepare)?;
         placements.into_iter().for_each(|placement| self.spawn(placement, true));
-        self.open_socket(calls);
+        self.open_sockets(calls);
         self.open_console();
         Ok(())
     }
@@ -173,7 +185,7 @@ impl Runner {
         self.observe(&probes.join_all().await.into_iter().flatten().collect());
         self.model.secrets = self.user_secrets();
         let converged = self.model.converge(&self.responses, now());
-        self.socket.iter().for_each(|socket| socket.publish(self.cluster()));
+        self.sockets.iter().for_each(|socket| socket.publish(self.cluster()));
         for event in self.progress.new_events(&converged) {
             (self.listener)(event);
         }
@@ -222,7 +234,10 @@ impl Runner {
     /// Returns the cluster with the status of the last reconcile.
     pub(crate) fn cluster(&self) -> serde_json::Value {
         let mut cluster = self.model.cluster();
-        cluster["status"]["endpoints"] = serde_json::json!(self.states.endpoints(self.model.manifest()));
+        cluster["status"]["endpoints"] = serde_json::json!(self.addresses().endpoints);
+        let record = self.data().join(planner::documents::record_name(self.model.manifest().name()));
+        let owners = record.join(planner::documents::OWNERS);
+        cluster["status"][crate::control::OWNERS_FILE] = owners.to_string_lossy().into();
         cluster
     }
 
@@ -262,7 +277,7 @@ impl Runner {
     /// volumes, and the data directory if it is temporary.
     pub(crate) async fn stop(mut self) {
         // Remove the control socket while this cluster still owns the port that it is named after.
-        self.socket.take();
+        self.sockets.clear();
         if let Some(console) = self.console.take() {
             console.close().await;
         }
@@ -288,9 +303,37 @@ impl Runner {
         }
     }
 
-    /// Returns the link to the console, if there is one.
-    pub(crate) fn console_link(&self) -> Option<String> {
-        self.console.as_ref().map(|console| console.link.clone())
+    /// Returns the addresses that clients connect to.
+    pub(crate) fn addresses(&self) -> Addresses {
+        let servers = self.running.values().map(|running| (running.placement.role, running.placement.ports));
+        let console = self.console.as_ref().map(|console| (console.port, console.key.as_str()));
+        Addresses::of(&Vec::from_iter(servers), console, self.model.manifest(), self.layout.exposure.as_ref())
+    }
+
+    /// Changes the advertised addresses. The returned future completes when name servers return them.
+    pub(crate) fn advertise(
+        &mut self,
+        change: Advertise,
+    ) -> impl Future<Output = Result<Addresses, String>> + use<> {
+        let is_change = change != Advertise::default();
+        if let Some(exposure) = &mut self.layout.exposure {
+            change.host.into_iter().for_each(|host| exposure.host = host);
+            change.mapped_ports.into_iter().for_each(|ports| exposure.mapped_ports = ports);
+        }
+        self.write_live_files();
+        let (addresses, exposure) = (self.addresses(), self.layout.exposure.clone());
+        let ports = self.running.values().map(|running| running.placement.ports);
+        let name_servers = Vec::from_iter(ports.filter(|ports| ports.listeners.is_some()));
+        let caller = groups(&self.model, &self.layout).caller;
+        async move {
+            if is_change {
+                let exposure = exposure.ok_or(
+                    "this cluster serves only this machine; start gantry up with --bind or --advertise first",
+                )?;
+                wait_until_registered(&name_servers, &exposure, &caller).await?;
+            }
+            Ok(addresses)
+        }
     }
 
     /// Returns the data directory.
@@ -340,8 +383,8 @@ impl Runner {
             running.placement.role == manifest::Role::NameServer && self.states.is_ready(name)
         });
         let probes = name_servers.map(|(name, running)| {
-            let (name, port) = (name.clone(), loopback(running.placement.ports.health));
-            async move { (!health::is_ready(port).await).then_some(name) }
+            let (name, ports) = (name.clone(), running.placement.ports);
+            async move { (!health::is_ready(ports.address(ports.health)).await).then_some(name) }
         });
         probes.collect()
     }
@@ -389,9 +432,8 @@ impl Runner {
 
     fn spawn(&mut self, placement: Placement, is_initial: bool) {
         let name = placement.name.clone();
-        let state = MemberState::new(placement.role, loopback(placement.ports.remoting));
-        let gateway = placement.ports.gateway;
-        self.states.add(&name, MemberState { essential: is_initial, gateway, ..state });
+        let state = MemberState::new(placement.role, placement.ports.address(placement.ports.remoting));
+        self.states.add(&name, MemberState { essential: is_initial, ..state });
         let stop = watch::Sender::new(false);
         let supervisor = Supervisor {
             placement: placement.clone(),
@@ -424,9 +466,11 @@ impl Runner {
         }
     }
 
-    fn open_socket(&mut self, calls: mpsc::Sender<ControlRequest>) {
-        match Socket::open(NAME_SERVER.saturating_add(self.layout.offset), calls) {
-            Ok(socket) => self.socket = Some(socket),
+    fn open_sockets(&mut self, calls: &mpsc::Sender<ControlRequest>) {
+        let Ok(ports) = self.layout.ports_at(PortSlot::NameServer(0)) else { return };
+        let others = ports.listeners.into_iter().flat_map(|ports| [ports.advertised, ports.network]);
+        match others.chain([ports.remoting]).map(|port| Socket::open(port, calls.clone())).collect() {
+            Ok(sockets) => self.sockets = sockets,
             Err(why) => self.note(why),
         }
     }

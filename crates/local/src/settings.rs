@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use planner::{access, properties};
 
-use crate::ports::{Ports, loopback};
+use crate::exposure::{ADVERTISED, Exposure, NETWORK};
+use crate::ports::Ports;
 
 /// Settings by key.
 pub(crate) type Settings = BTreeMap<String, String>;
@@ -15,6 +16,7 @@ pub(crate) type Settings = BTreeMap<String, String>;
 /// The local addresses and paths of a member and its peers.
 pub(crate) struct LocalConfig<'a> {
     pub(crate) ports: Ports,
+    pub(crate) exposure: Option<&'a Exposure>,
     /// The name servers' addresses, separated by `;`.
     pub(crate) name_servers: &'a str,
     /// Looks up the ports of any member by name.
@@ -33,7 +35,7 @@ pub(crate) struct LocalConfig<'a> {
 pub(crate) fn static_settings(text: &str, local: &LocalConfig) -> Settings {
     let mut settings = properties::read(text).unwrap_or_default();
     let mut set = |key: &str, value: String| settings.insert(key.to_owned(), value);
-    set("bindAddress", "127.0.0.1".to_owned());
+    set("bindAddress", local.ports.bind.to_string());
     set("healthPort", local.ports.health.to_string());
     if let Some(gateway) = local.ports.gateway {
         set("mqttPort", local.ports.remoting.to_string());
@@ -42,6 +44,9 @@ pub(crate) fn static_settings(text: &str, local: &LocalConfig) -> Settings {
         set("amqpTlsPort", gateway.amqp_tls.to_string());
     } else {
         set("listenPort", local.ports.remoting.to_string());
+    }
+    if let Some(ports) = local.ports.listeners {
+        set("listenerPorts", format!("{ADVERTISED}={},{NETWORK}={}", ports.advertised, ports.network));
     }
     if let Some(broker) = local.ports.broker {
         set("haListenPort", broker.ha.to_string());
@@ -69,7 +74,7 @@ pub(crate) fn static_settings(text: &str, local: &LocalConfig) -> Settings {
             *value = local.access_dir.join(file).display().to_string();
         }
     }
-    let own = loopback(local.ports.remoting).to_string();
+    let own = local.ports.address(local.ports.remoting).to_string();
     if is_controller_mode(&settings) {
         settings.insert("memberAddress".to_owned(), own);
     } else if let Some(address) = settings.get_mut("controllerAddress") {
@@ -97,19 +102,24 @@ pub(crate) fn live_settings(text: &str, local: &LocalConfig) -> Settings {
     let mut settings = properties::read(text).unwrap_or_default();
     let mut set = |key: &str, value: String| settings.insert(key.to_owned(), value);
     if local.ports.broker.is_some() {
-        set("brokerIP1", "127.0.0.1".to_owned());
-        set("listeners", format!("internal={}", loopback(local.ports.remoting)));
+        let (port, own) = (local.ports.remoting, local.ports.address(local.ports.remoting));
+        let others = local.exposure.map(|exposure| {
+            format!(",{ADVERTISED}={},{NETWORK}={}", exposure.advertised(port), exposure.on_network(port))
+        });
+        set("brokerIP1", own.ip().to_string());
+        set("listeners", format!("internal={own}{}", others.unwrap_or_default()));
     }
     for key in ["namesrvAddr", "controllerAddr", "controllerPeers"] {
         let Some(list) = settings.get_mut(key) else { continue };
         let known = list.split(';').filter_map(|address| (local.ports_of)(member_of(address)));
-        *list = known.map(|ports| loopback(ports.remoting).to_string()).collect::<Vec<_>>().join(";");
+        *list = known.map(|ports| ports.address(ports.remoting).to_string()).collect::<Vec<_>>().join(";");
     }
     settings
 }
 
 fn ha_address(address: &str, local: &LocalConfig) -> Option<String> {
-    Some(loopback((local.ports_of)(member_of(address))?.broker?.ha).to_string())
+    let ports = (local.ports_of)(member_of(address))?;
+    Some(ports.address(ports.broker?.ha).to_string())
 }
 
 /// Returns the member name, which is the first label of a Kubernetes address.
@@ -139,6 +149,7 @@ mod tests {
         let dir = PathBuf::from("/data").join(member);
         let local = LocalConfig {
             ports: ports_of(member).unwrap(),
+            exposure: None,
             name_servers: "127.0.0.1:9976;127.0.0.1:9977",
             ports_of: &ports_of,
             dir: &dir,

@@ -1,6 +1,8 @@
 //! Errors that prevent a local cluster from starting. Each message names the remedy.
 
 use std::fmt::Write;
+use std::io::ErrorKind;
+use std::net::IpAddr;
 use std::path::PathBuf;
 
 use crate::port_holder::PortHolder;
@@ -37,6 +39,9 @@ pub enum StartError {
         path.display()
     )]
     StateFile { path: PathBuf, why: String },
+    /// The address to listen on does not belong to this machine.
+    #[error("--bind {address}: {source}; give an address of this machine, or 0.0.0.0 for all")]
+    Bind { address: IpAddr, source: std::io::Error },
     /// Other processes listen on ports that the cluster needs.
     #[error("{}", ports_in_use(.0))]
     PortsInUse(Vec<PortInUse>),
@@ -44,7 +49,7 @@ pub enum StartError {
     #[error("data directory {}: in use by another gantry up{}; stop it or give another directory with --data", path.display(), by_pid(.pid))]
     DataInUse { path: PathBuf, pid: Option<u32> },
     /// A file system operation failed.
-    #[error("{what} {}: {source}", path.display())]
+    #[error("{what} {}: {source}{}", path.display(), file_remedy(.source))]
     Files { what: &'static str, path: PathBuf, source: std::io::Error },
 }
 
@@ -77,6 +82,20 @@ fn format_rejection(problems: &[String]) -> String {
     format!("the manifest is incompatible with the state in the data directory:{lines}")
 }
 
+fn file_remedy(error: &std::io::Error) -> String {
+    let user = rustix::process::geteuid().as_raw();
+    match error.kind() {
+        ErrorKind::PermissionDenied => format!(
+            "; gantry runs as user {user}: make that user the owner of the directory (chown -R {user} DIR), or give \
+             another with --data"
+        ),
+        ErrorKind::ReadOnlyFilesystem | ErrorKind::NotFound => {
+            "; give a writable directory with --data".to_owned()
+        }
+        _ => String::new(),
+    }
+}
+
 fn by_pid(pid: &Option<u32>) -> String {
     pid.map(|pid| format!(" (process {pid})")).unwrap_or_default()
 }
@@ -104,6 +123,18 @@ mod tests {
                 "port 9876 of a-namesrv-0 is in use by java (process 7)\n\
                  fast port 10909 of a-broker-0-0 is in use by another process (ss -ltnp 'sport = :10909' may show it)\n\
                  stop it, or move all ports with --port-offset 1000",
+            ),
+            (
+                StartError::Files {
+                    what: "open lock",
+                    path: "/data".into(),
+                    source: ErrorKind::PermissionDenied.into(),
+                },
+                &format!(
+                    "open lock /data: permission denied; gantry runs as user {0}: make that user the owner of the \
+                     directory (chown -R {0} DIR), or give another with --data",
+                    rustix::process::geteuid().as_raw()
+                ),
             ),
             (
                 StartError::DataInUse { path: "d".into(), pid: Some(7) },

@@ -18,7 +18,6 @@ use crate::health::{NotReady, wait_until_ready};
 use crate::member_states::{MemberFailed, MemberState, MemberStates};
 use crate::options::LocalOptions;
 use crate::placement::Placement;
-use crate::ports::loopback;
 use crate::restart::{Decision, Failures};
 
 /// The exit status of a member whose settings are invalid. It is not restarted.
@@ -127,7 +126,8 @@ impl Supervisor {
     }
 
     async fn watch(&mut self, child: &mut Child, started: Instant, ran_before: bool) -> Result<(), Crash> {
-        let health = loopback(self.placement.ports.health);
+        let ports = self.placement.ports;
+        let health = ports.address(ports.health);
         let mut last = NotReady::default();
         let mut stop = self.stop.clone();
         tokio::select! {
@@ -146,7 +146,7 @@ impl Supervisor {
             member: self.name(),
             role: self.placement.role,
             role_label: self.placement.role_label(),
-            address: loopback(self.placement.ports.remoting),
+            address: ports.address(ports.remoting),
             health,
             pid: child.pid(),
             took: ready_since - started,

@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use local::{Cluster, Event, Ready};
-use manifest::cluster::status::Endpoints;
+use local::{Addresses, Cluster, Event, Ready};
 use manifest::cluster::{ClientAuth, TlsMode};
 use manifest::{Effective, Validated};
 use planner::names::INTERNAL;
 use serde_json::{Value, json};
 
+use super::addresses;
 use crate::output::{self, Format};
 
 /// One item of output.
@@ -21,12 +21,12 @@ pub enum Line {
 /// What a user needs to know about a cluster that is ready.
 pub struct Summary {
     cluster_name: String,
+    /// The name servers for commands on this machine.
     name_server: String,
     authority: Option<PathBuf>,
     /// The TLS and credential flags that commands need to connect.
     login: String,
-    endpoints: Box<Endpoints>,
-    console: Option<String>,
+    addresses: Box<Addresses>,
     data: PathBuf,
     persistent: bool,
     topics_are_created: bool,
@@ -44,8 +44,7 @@ impl Summary {
             login: login(cluster, manifest),
             cluster_name: effective.cluster_name.clone(),
             name_server: cluster.name_server_address(),
-            endpoints: Box::new(cluster.endpoints(manifest)),
-            console: cluster.console_link().map(str::to_owned),
+            addresses: Box::new(cluster.addresses()),
             data: cluster.data().to_owned(),
             persistent,
             topics_are_created: effective.brokers.auto_create_topics,
@@ -55,40 +54,41 @@ impl Summary {
 
     fn text(&self) -> String {
         let persistent = if self.persistent { "" } else { "  (deleted on exit; keep it with --data DIR)" };
-        let Endpoints { proxy, mqtt, amqp, .. } = &*self.endpoints;
-        let frontends: String =
-            [("Proxy for gRPC", proxy), ("Gateway for MQTT", mqtt), ("Gateway for AMQP and JMS", amqp)]
-                .into_iter()
-                .filter_map(|(what, address)| Some(format!("\n{what} clients: {}", address.as_ref()?)))
-                .collect();
-        let console = self.console.as_ref().map(|link| format!("\nConsole: {link}")).unwrap_or_default();
-        let is_default = self.name_server == "127.0.0.1:9876";
+        let default = std::env::var("NAMESRV_ADDR");
+        let is_default = self.name_server == default.as_deref().unwrap_or("127.0.0.1:9876");
         let address = if is_default { String::new() } else { format!(" -n '{}'", self.name_server) };
         let address = address + &self.login;
-        let authority =
-            self.authority.as_ref().map(|file| format!("\nAuthority for TLS clients: {}", file.display()));
+        let authority = self
+            .authority
+            .as_ref()
+            .map(|file| format!("\nCA certificate for TLS clients: {}", file.display()));
         let authority = authority.unwrap_or_default();
         let create = if self.topics_are_created {
             String::new()
         } else {
             format!("\n  gantry topic create TopicTest{address}")
         };
+        let grpc = if self.topics_are_created && self.addresses.endpoints.proxy.is_some() {
+            format!("\ngRPC clients do not create topics. For them:\n  gantry topic create NAME{address}")
+        } else {
+            String::new()
+        };
         let next = match self.unwritable.as_slice() {
             [] => format!(
                 "Send a first message and read it back:{create}\n  \
                  gantry produce TopicTest --body hello{address}\n  \
-                 gantry consume TopicTest --from earliest{address}"
+                 gantry consume TopicTest --from earliest{address}{grpc}"
             ),
             unwritable => format!(
-                "Not all of it takes messages:\n  {}\nIf a disk is full: free some space, or give --data a directory on another disk.",
+                "Some brokers reject sends:\n  {}\nIf a disk is full: free some space, or give --data a directory on another disk.",
                 unwritable.join("\n  ")
             ),
         };
         format!(
-            "\nCluster {} is ready. Name server: {}{frontends}{console}{authority}\nData and logs: {}{persistent}\n\n{next}\n\n\
+            "\nCluster {} is ready. {}{authority}\nData and logs: {}{persistent}\n\n{next}\n\n\
              Ctrl-C stops the cluster.",
             self.cluster_name,
-            self.name_server,
+            addresses::text(&self.addresses),
             self.data.display(),
         )
     }
@@ -118,7 +118,7 @@ impl Line {
     pub fn write(&self, format: Format, width: usize) -> std::io::Result<()> {
         match format {
             Format::Json => output::json(&self.json()),
-            Format::Text => output::line(&self.text(width)),
+            Format::Text => output::lines(&self.text(width)),
         }
     }
 
@@ -161,11 +161,11 @@ impl Line {
             Line::Event(Event::Converged) => json!({ "event": "as_wanted" }),
             Line::Event(Event::Note(text)) => json!({ "event": "note", "text": text }),
             Line::ClusterReady(summary) => {
-                let mut line = json!({
-                    "event": "cluster_ready", "cluster": summary.cluster_name, "console": summary.console,
-                    "proxy": summary.endpoints.proxy, "mqtt": summary.endpoints.mqtt, "amqp": summary.endpoints.amqp,
-                    "name_server": summary.name_server, "data": summary.data, "closed": summary.unwritable,
-                });
+                let mut line = addresses::json(&summary.addresses);
+                line["event"] = json!("cluster_ready");
+                line["cluster"] = json!(summary.cluster_name);
+                line["data"] = json!(summary.data);
+                line["closed"] = json!(summary.unwritable);
                 if let Some(file) = &summary.authority {
                     line["ca"] = json!(file);
                 }
