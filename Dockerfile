@@ -3,14 +3,15 @@
 #   docker build --target broker --tag gantry-broker .        the binary is built here, in the stage `build`
 #   make images                                               binaries built on the host stand in for that stage
 #
-# Targets: broker, namesrv, controller, proxy, gateway, operator, gantry (the command line tool and the console).
+# Targets: broker, namesrv, controller, proxy, gateway, operator, gantry (the command line tool and the console),
+# and dev (a whole cluster for development and tests; see docs/start/docker.md).
 # deploy/images adds the labels that this file cannot know: version, revision, created and source.
 
 FROM docker.io/library/rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
 RUN binaries="gantry-broker gantry-namesrv gantry-controller gantry-proxy gantry-gateway gantry-operator gantry" \
- && deploy/static / $binaries && deploy/licenses / $binaries
+ && deploy/static / $binaries && deploy/licenses / $binaries && deploy/directories /directories
 
 FROM scratch AS broker
 COPY --from=build /gantry-broker.copyright /usr/share/doc/gantry/copyright
@@ -67,3 +68,15 @@ LABEL org.opencontainers.image.title="gantry" org.opencontainers.image.licenses=
       org.opencontainers.image.description="Gantry's command line tool and console"
 USER 65532:65532
 ENTRYPOINT ["/gantry"]
+
+FROM gantry AS dev
+COPY --from=build --chown=65532:65532 /directories/ /
+LABEL org.opencontainers.image.title="gantry-dev" \
+      org.opencontainers.image.description="A Gantry cluster in one container, for development and tests"
+# Commands in the container use the internal listener, whose broker addresses do not depend on published ports.
+ENV PATH=/ GANTRY_BIND=0.0.0.0 GANTRY_ADVERTISE=localhost GANTRY_DATA=/data NAMESRV_ADDR=127.0.0.1:9856
+VOLUME /data
+# Name server, broker, proxy (gRPC), MQTT, AMQP, console.
+EXPOSE 9876 10911 8081 1883 5672 9875
+HEALTHCHECK --interval=2s --timeout=10s --start-period=30s CMD ["/gantry", "explain"]
+CMD ["up"]

@@ -4,6 +4,9 @@
 PATH=${GANTRY_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/gantry}/bin:$PATH
 version=$(sed -n '/^\[workspace.package\]/,/^\[/s/^version = "\(.*\)"/\1/p' Cargo.toml)
 binaries=(gantry-broker gantry-namesrv gantry-controller gantry-proxy gantry-gateway gantry-operator gantry)
+# Each binary has an image of its name. The development image runs the binary `gantry`.
+images=("${binaries[@]}" gantry-dev)
+binary_of() { echo "${1%-dev}"; }
 
 die() { echo "${0##*/}: $*" >&2; exit 1; }
 have() { command -v "$1" >/dev/null 2>&1; }

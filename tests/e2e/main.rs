@@ -10,6 +10,7 @@ mod addresses;
 mod admission;
 mod children;
 mod cluster;
+mod container;
 mod diagnostics;
 mod documents;
 mod drains;
@@ -76,6 +77,7 @@ const SCENARIOS: &[Scenario] = &[
     Scenario { name: "helm", round: 1, run: helm::wait },
     Scenario { name: "migration", round: 1, run: failover::migration },
     Scenario { name: "gateway", round: 1, run: gateway::gateway },
+    Scenario { name: "container", round: 1, run: container::container },
     Scenario { name: "addresses", round: 1, run: addresses::addresses },
     Scenario { name: "leftovers", round: 1, run: leftovers::leftovers },
     Scenario { name: "rules", round: 1, run: rules::rules },
