@@ -1,71 +1,9 @@
-// Keeps a live page up to date, shows times in the browser's time zone, and adds three conveniences.
-// Every page works without this file.
+// Keeps a live page up to date, and three conveniences. Every page works without this file.
 'use strict';
 
 const REFRESH_MS = 5000;
-const TIME_FIELD = 'input[type=datetime-local]';
 const live = document.getElementById('live');
 let paused = false;
-
-/**
- * Returns the browser's offset from UTC at a time, such as `+08:00`. Daylight saving time makes it depend on the date.
- * @param {Date} date
- * @returns {string}
- */
-function offsetAt(date) {
-  const minutes = -date.getTimezoneOffset();
-  return (minutes < 0 ? '-' : '+') + new Date(Math.abs(minutes) * 60_000).toISOString().slice(11, 16);
-}
-
-/** @type {(date: Date) => string} */
-const zoneAt = (date) => `UTC${offsetAt(date).replace(/(?<=[+-])0|:00$/g, '')}`.replace(/\+0$/, '');
-/** @type {(date: Date) => string} */
-const clockAt = (date) => new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, -1);
-
-/**
- * Shows in the label of a time field the zone in which its value is understood.
- * @param {HTMLInputElement} field
- * @param {string} value
- */
-function showZone(field, value) {
-  field.closest('label').querySelector('.zone').textContent = zoneAt(value ? new Date(value) : new Date());
-}
-
-/**
- * Converts the times of a page from UTC, in which the server writes them, to the browser's time zone.
- * @param {Document} page
- */
-function showLocalTimes(page) {
-  for (const zone of page.querySelectorAll('.zone')) zone.textContent = zoneAt(new Date());
-  for (const time of page.querySelectorAll('time')) {
-    const date = new Date(time.dateTime);
-    if (Number.isNaN(date.getTime())) continue;
-    const [clock, zone] = [clockAt(date).replace('T', ' '), zoneAt(date)];
-    if (time.title) time.title = `${clock} ${zone}`;
-    else [time.firstChild.textContent, time.lastChild.textContent] = [clock, zone];
-  }
-  for (const field of page.querySelectorAll(TIME_FIELD)) {
-    if (field.defaultValue) {
-      const date = new Date(`${field.defaultValue}Z`);
-      field.defaultValue = clockAt(date);
-      field.dataset.offset = offsetAt(date);
-    }
-    // A refresh keeps what is being typed, so the label must follow that value.
-    showZone(field, document.querySelector(`${TIME_FIELD}[name="${field.name}"]`)?.value ?? '');
-  }
-}
-
-showLocalTimes(document);
-document.addEventListener('input', ({ target }) => target.matches(TIME_FIELD) && showZone(target, target.value));
-// The server reads a time without an offset as UTC.
-document.addEventListener('formdata', ({ target: form, formData }) => {
-  for (const { name, value, defaultValue, dataset } of form.querySelectorAll(TIME_FIELD)) {
-    if (!value) continue;
-    // When daylight saving time ends, one hour occurs twice. A value that was not edited keeps its offset.
-    const isUnchanged = new Date(value).getTime() === new Date(defaultValue).getTime();
-    formData.set(name, value + (isUnchanged ? dataset.offset : offsetAt(new Date(value))));
-  }
-});
 
 // Changes only what differs, so that focus, selection, scrolling and typed text stay.
 function morph(old, fresh) {

@@ -22,6 +22,7 @@ use crate::problem::{Problem, Result};
 use crate::sessions::random_token;
 use crate::text::{Text, t};
 
+pub mod groups;
 mod messages;
 mod offsets;
 mod operator;
@@ -89,6 +90,9 @@ pub async fn preview(ctx: &RequestContext) -> Result<String> {
         "send" => messages::send(ctx).await,
         "resend" => messages::resend(ctx).await,
         "resend-letters" => messages::resend_dead_letters(ctx).await,
+        "create-group" => groups::put(ctx, true).await,
+        "change-group" => groups::put(ctx, false).await,
+        "delete-group" => groups::delete(ctx).await,
         "reset-offsets" => offsets::reset(ctx).await,
         "copy-offsets" => offsets::copy(ctx).await,
         "put-user" => users::put(ctx).await,
@@ -169,16 +173,13 @@ impl Preview {
 }
 
 impl Outcome {
-    fn of(
-        target: impl Into<Text>,
-        result: std::result::Result<impl Into<Text>, impl Into<Problem>>,
-    ) -> Outcome {
+    fn of(target: Text, result: std::result::Result<Text, impl Into<Problem>>) -> Outcome {
         let (state, detail) = match result.map_err(Into::into) {
-            Ok(detail) => (State::Done, detail.into()),
+            Ok(detail) => (State::Done, detail),
             Err(Problem { may_be_done: true, text, .. }) => (State::Unknown, text),
             Err(Problem { text, .. }) => (State::Failed, text),
         };
-        Outcome { target: target.into(), state, detail }
+        Outcome { target, state, detail }
     }
 }
 

@@ -56,11 +56,11 @@ pub struct Page {
 }
 
 impl Page {
-    pub fn live(title: impl Into<Text>, json: Value, html: Markup) -> Page {
-        Page { title: title.into(), html, json, live: true }
+    pub fn live(title: Text, json: Value, html: Markup) -> Page {
+        Page { title, html, json, live: true }
     }
 
-    pub fn snapshot(title: impl Into<Text>, json: Value, html: Markup) -> Page {
+    pub fn snapshot(title: Text, json: Value, html: Markup) -> Page {
         Page { live: false, ..Page::live(title, json, html) }
     }
 }
@@ -83,7 +83,7 @@ impl RequestContext {
         result.map_err(|problem| self.warnings.borrow_mut().insert(problem.text)).ok()
     }
 
-    pub fn record_warnings(&self, warnings: &[impl Clone + Into<Text>]) {
-        self.warnings.borrow_mut().extend(warnings.iter().cloned().map(Into::into));
+    pub fn record_warnings(&self, warnings: &[Text]) {
+        self.warnings.borrow_mut().extend(warnings.iter().cloned());
     }
 }

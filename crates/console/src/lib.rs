@@ -9,8 +9,10 @@
 //! | `reading.rs`, `reading/` | cluster queries, cached across viewers |
 //! | `history.rs` | the last hour of rates and lag |
 //! | `diagnosis.rs` | causes of consumer lag |
+//! | `topology.rs` | names of replicas, components besides brokers, failovers |
 //! | `pages/` | one file per page |
 //! | `changes.rs`, `changes/` | previewing and applying changes |
+//! | `export.rs` | messages as a JSON Lines download |
 //! | `view.rs`, `view/` | HTML for the layout, tables, charts and message bodies |
 //! | `text.rs`, `text/`, `language.rs` | text in English and Chinese; the language of a request |
 //! | `kubernetes.rs` | the interface to the Kubernetes API server |
@@ -22,6 +24,7 @@
 mod changes;
 mod context;
 mod diagnosis;
+mod export;
 mod history;
 pub mod kubernetes;
 mod language;
@@ -35,6 +38,7 @@ mod router;
 mod run;
 mod sessions;
 mod text;
+mod topology;
 mod trusted_header;
 mod url;
 mod view;
@@ -42,7 +46,7 @@ mod view;
 pub use daemon::signals::Shutdown;
 pub use hyper::header::HeaderName;
 pub use login::{Login, StartError, ticket};
-pub use options::Options;
+pub use options::{LocalCluster, Options};
 pub use remoting::Networks;
 pub use run::run;
 pub use sessions::random_token;

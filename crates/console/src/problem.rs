@@ -19,28 +19,33 @@ pub struct Problem {
 }
 
 impl Problem {
-    pub fn new(status: StatusCode, text: impl Into<Text>) -> Problem {
-        Problem { status, text: text.into(), may_be_done: false }
+    pub fn new(status: StatusCode, text: Text) -> Problem {
+        Problem { status, text, may_be_done: false }
     }
 
-    pub fn invalid(text: impl Into<Text>) -> Problem {
+    pub fn invalid(text: Text) -> Problem {
         Problem::new(StatusCode::BAD_REQUEST, text)
     }
 
-    pub fn forbidden(text: impl Into<Text>) -> Problem {
+    pub fn forbidden(text: Text) -> Problem {
         Problem::new(StatusCode::FORBIDDEN, text)
     }
 
-    pub fn not_found(text: impl Into<Text>) -> Problem {
+    pub fn not_found(text: Text) -> Problem {
         Problem::new(StatusCode::NOT_FOUND, text)
     }
 
-    pub fn conflict(text: impl Into<Text>) -> Problem {
+    pub fn conflict(text: Text) -> Problem {
         Problem::new(StatusCode::CONFLICT, text)
     }
 
-    pub fn upstream(text: impl Into<Text>) -> Problem {
+    pub fn upstream(text: Text) -> Problem {
         Problem::new(StatusCode::BAD_GATEWAY, text)
+    }
+
+    /// Replaces the text of a broker's denial with one that names the missing permission.
+    pub fn explain_denial(self, text: Text) -> Problem {
+        if self.is_forbidden() { Problem::forbidden(text) } else { self }
     }
 
     pub fn is_forbidden(&self) -> bool {

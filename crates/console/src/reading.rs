@@ -15,15 +15,20 @@ use protocol::bodies::cluster_info::ClusterInfo;
 use tokio::sync::{Mutex, Semaphore};
 
 use crate::history::{History, MembershipHistory, Point, Series};
-use crate::options::FindExpected;
+use crate::options::FindLocal;
 use crate::problem::{Problem, Result};
+use crate::text::t;
 
 pub mod brokers;
 pub mod browse;
 mod cache;
+mod components;
 pub mod groups;
 pub mod messages;
+pub mod pending;
+mod scan;
 pub mod topics;
+mod trace;
 pub mod users;
 
 /// Cache lifetime of cheap queries.
@@ -38,7 +43,7 @@ const MAX_QUERIES_PER_USER: usize = MAX_CONCURRENT_QUERIES - 1;
 /// Queries the cluster as one identity. Results are never shared between identities, whose permissions may differ.
 pub struct Reader {
     pub routes: Routes,
-    expected: FindExpected,
+    find_local: FindLocal,
     /// Whether pages also show the operator's assessment of the cluster.
     has_operator: bool,
     cache: cache::Cache,
@@ -61,10 +66,10 @@ pub struct Cluster {
 }
 
 impl Reader {
-    pub fn new(routes: Routes, expected: FindExpected, has_operator: bool) -> Reader {
+    pub fn new(routes: Routes, find_local: FindLocal, has_operator: bool) -> Reader {
         Reader {
             routes,
-            expected,
+            find_local,
             has_operator,
             cache: Default::default(),
             permits: Rc::new(Semaphore::new(MAX_CONCURRENT_QUERIES)),
@@ -82,7 +87,7 @@ impl Reader {
             history: self.history.clone(),
             membership: self.membership.clone(),
             consumer_query_lock: self.consumer_query_lock.clone(),
-            ..Reader::new(self.routes.signed_by(user), self.expected, self.has_operator)
+            ..Reader::new(self.routes.signed_by(user), self.find_local, self.has_operator)
         }
     }
 
@@ -105,7 +110,10 @@ impl Reader {
             let info = Admin::new(self.routes.clone()).cluster_info().await?;
             let brokers = broker_groups::groups(&info, self.routes.cluster());
             if brokers.is_empty() {
-                return Err(Problem::upstream("no broker is registered at the name server"));
+                return Err(Problem::upstream(t!(
+                    "no broker is registered at the name server",
+                    "NameServer 上没有已注册的 Broker"
+                )));
             }
             Ok(Cluster { info, brokers })
         })
@@ -114,7 +122,9 @@ impl Reader {
 
     pub async fn broker(&self, name: &str) -> Result<BrokerGroup> {
         let found = self.cluster().await?.brokers.iter().find(|broker| broker.name == name).cloned();
-        found.ok_or_else(|| Problem::not_found(format!("broker group {name} is not registered")))
+        found.ok_or_else(|| {
+            Problem::not_found(t!("broker group {name} is not registered", "Broker 组 {name} 未注册"))
+        })
     }
 
     /// Returns a cached result, or runs `fetch`. `fetch` holds a permit, so it must not query the reader itself: that

@@ -6,9 +6,11 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use client::Credentials;
-use http_body_util::{BodyExt, Full, Limited};
-use hyper::body::Incoming;
-use hyper::header::{CONTENT_TYPE, HeaderName, HeaderValue, LOCATION, SET_COOKIE, VARY};
+use futures::TryStreamExt;
+use futures::stream::{LocalBoxStream, StreamExt};
+use http_body_util::{BodyExt, Either, Full, Limited, StreamBody};
+use hyper::body::{Frame, Incoming};
+use hyper::header::{CONTENT_DISPOSITION, CONTENT_TYPE, HeaderName, HeaderValue, LOCATION, SET_COOKIE, VARY};
 use hyper::http::request::Parts;
 use hyper::{Method, Request, StatusCode};
 use maud::Markup;
@@ -23,10 +25,11 @@ use crate::problem::{Problem, Result};
 use crate::run::Console;
 use crate::text::t;
 use crate::url::{self, Fields};
-use crate::view::frame;
-use crate::{Login, changes, pages};
+use crate::view::{controls, frame};
+use crate::{Login, changes, export, pages};
 
-type Response = hyper::Response<Full<Bytes>>;
+type Frames = LocalBoxStream<'static, std::io::Result<Frame<Bytes>>>;
+type Response = hyper::Response<Either<Full<Bytes>, StreamBody<Frames>>>;
 
 const MAX_FORM_BYTES: usize = 64 << 10;
 const FORM_TIMEOUT: Duration = Duration::from_secs(15);
@@ -64,6 +67,7 @@ pub async fn handle(
         "/console.js" => {
             return respond("text/javascript; charset=utf-8", include_str!("../assets/console.js"));
         }
+        "/times.js" => return respond("text/javascript; charset=utf-8", include_str!("../assets/times.js")),
         "/icon.svg" => return respond("image/svg+xml", include_str!("../assets/icon.svg")),
         _ => {}
     }
@@ -94,6 +98,7 @@ async fn page(ctx: &RequestContext, path: &[&str]) -> Result<Page> {
         ["groups", group] => pages::groups::show(ctx, group).await,
         ["dead-letters"] => pages::dead_letters::list(ctx).await,
         ["dead-letters", group] => pages::dead_letters::show(ctx, group).await,
+        ["pending"] => pages::pending::show(ctx).await,
         ["brokers"] => Ok(pages::brokers::list(ctx).await),
         ["brokers", group, id] => pages::brokers::show(ctx, group, id).await,
         ["access"] => pages::access::show(ctx).await,
@@ -193,6 +198,7 @@ impl Exchange<'_> {
                     let message = ctx.reader().message(topic, broker, url::number("offset", offset)?).await?;
                     respond("application/octet-stream", message.body)
                 }
+                (false, ["export"]) => download(&export::file_name(&ctx.fields), export::start(ctx).await?),
                 (false, path) => framed(StatusCode::OK, page(ctx, path).await?),
             })
         };
@@ -306,7 +312,7 @@ impl Exchange<'_> {
     fn render(&self, status: StatusCode, json: &Value, html: Markup) -> Response {
         let mut response = match self.wants_json() {
             true => respond("application/json", format!("{json}\n")),
-            false => respond("text/html; charset=utf-8", html.into_string()),
+            false => respond("text/html; charset=utf-8", controls::neutralize(html)),
         };
         *response.status_mut() = status;
         with_header(response, VARY, "Accept, Accept-Language, Cookie")
@@ -368,11 +374,17 @@ fn safe_redirect_path(next: &str) -> &str {
 }
 
 fn respond(content_type: &str, body: impl Into<Bytes>) -> Response {
-    let mut response = Response::new(Full::new(body.into()));
+    let mut response = Response::new(Either::Left(Full::new(body.into())));
     for (name, value) in HEADERS {
         response.headers_mut().insert(name, HeaderValue::from_static(value));
     }
     with_header(response, CONTENT_TYPE, content_type)
+}
+
+fn download(file_name: &str, chunks: export::Chunks) -> Response {
+    let body = StreamBody::new(chunks.map_ok(Frame::data).boxed_local());
+    let response = respond("application/jsonl; charset=utf-8", "").map(|_| Either::Right(body));
+    with_header(response, CONTENT_DISPOSITION, &format!("attachment; filename=\"{file_name}\""))
 }
 
 fn redirect(to: &str) -> Response {

@@ -106,24 +106,6 @@ impl Serialize for Text {
     }
 }
 
-impl From<&str> for Text {
-    fn from(text: &str) -> Text {
-        Text::verbatim(text)
-    }
-}
-
-impl From<String> for Text {
-    fn from(text: String) -> Text {
-        Text::verbatim(text)
-    }
-}
-
-impl From<&String> for Text {
-    fn from(text: &String) -> Text {
-        Text::verbatim(text)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use maud::html;

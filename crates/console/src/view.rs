@@ -9,6 +9,7 @@ use crate::url;
 
 pub mod body;
 pub mod chart;
+pub mod controls;
 pub mod forms;
 pub mod frame;
 pub mod paging;
@@ -33,17 +34,17 @@ impl Render for Tone {
     }
 }
 
-pub fn card(title: impl Into<Text>, content: Markup) -> Markup {
-    html! { section.card { h2 { (title.into()) } (content) } }
+pub fn card(title: Text, content: Markup) -> Markup {
+    html! { section.card { h2 { (title) } (content) } }
 }
 
 /// Renders a table, or the hint `if_empty` if there are no rows. A column whose English name begins with `#` is
 /// numeric.
-pub fn table(columns: &[impl Clone + Into<Text>], if_empty: impl Into<Text>, rows: Markup) -> Markup {
+pub fn table(columns: &[Text], if_empty: Text, rows: Markup) -> Markup {
     html! {
-        @if rows.0.is_empty() { p.empty { (if_empty.into()) } } @else {
+        @if rows.0.is_empty() { p.empty { (if_empty) } } @else {
             .scroll tabindex="0" { table {
-                thead { tr { @for column in columns.iter().cloned().map(Into::<Text>::into) {
+                thead { tr { @for column in columns {
                     th.n[column.english().starts_with('#')] { (column.localized().trim_start_matches('#')) }
                 } } }
                 tbody { (rows) }
@@ -52,21 +53,20 @@ pub fn table(columns: &[impl Clone + Into<Text>], if_empty: impl Into<Text>, row
     }
 }
 
-pub fn tiles(tiles: &[(impl Clone + Into<Text>, Markup)]) -> Markup {
-    html! { dl.tiles { @for (label, value) in tiles { div { dt { (label.clone().into()) } dd { (value) } } } } }
+pub fn tiles(tiles: &[(Text, Markup)]) -> Markup {
+    html! { dl.tiles { @for (label, value) in tiles { div { dt { (label) } dd { (value) } } } } }
 }
 
 pub fn pairs<'a>(pairs: impl IntoIterator<Item = (&'a String, &'a String)>) -> Markup {
     html! { dl.pairs.mono { @for (name, value) in pairs { dt { (name) } dd { (value) } } } }
 }
 
-pub fn notice(tone: Tone, headline: impl Into<Text>, more: impl Into<Text>) -> Markup {
-    let (headline, more): (Text, Text) = (headline.into(), more.into());
+pub fn notice(tone: Tone, headline: Text, more: Text) -> Markup {
     html! { .notice.(tone) { strong { (headline) } @if !more.is_empty() { p { (more) } } } }
 }
 
-pub fn badge(tone: Tone, text: impl Into<Text>) -> Markup {
-    html! { span.badge.(tone) { (text.into()) } }
+pub fn badge(tone: Tone, text: Text) -> Markup {
+    html! { span.badge.(tone) { (text) } }
 }
 
 pub fn link(section: &str, name: &str) -> Markup {
@@ -92,7 +92,7 @@ pub fn disk(percent: Option<i64>) -> Markup {
     }))
 }
 
-/// Renders a time in UTC. `console.js` converts it to the browser's time zone.
+/// Renders a time in UTC. `times.js` converts it to the browser's time zone.
 pub fn time(ms: i64) -> Markup {
     let utc = format::utc(ms);
     match utc.strip_suffix('Z') {
@@ -111,10 +111,6 @@ pub fn ago(ms: Option<i64>) -> Markup {
 /// Renders the time elapsed since `ms`, or a dash for `None`.
 pub fn elapsed(ms: Option<i64>) -> Markup {
     relative_time(ms, |duration| duration)
-}
-
-pub fn age(ms: Option<i64>, suffix: &str) -> Markup {
-    if suffix.is_empty() { elapsed(ms) } else { ago(ms) }
 }
 
 fn relative_time(ms: Option<i64>, phrase: impl Fn(Text) -> Text) -> Markup {
@@ -149,7 +145,7 @@ pub fn amount(value: f64) -> String {
 }
 
 /// Writes a number with its noun. The Chinese noun includes its measure word, as in `条消息`.
-pub fn pluralize(number: i64, noun: impl Into<Text>) -> Text {
-    let (digits, noun, ending) = (with_separators(number), noun.into(), if number == 1 { "" } else { "s" });
+pub fn pluralize(number: i64, noun: Text) -> Text {
+    let (digits, ending) = (with_separators(number), if number == 1 { "" } else { "s" });
     Text::format(format_args!("{digits} {noun}{ending}"), format_args!("{digits} {noun}"))
 }

@@ -5,12 +5,13 @@ use maud::{Markup, html};
 use protocol::names::{DLQ_PREFIX, dlq_topic};
 use serde_json::json;
 
-use super::messages::{excerpt, older};
+use super::messages::{excerpt, export_link, older};
 use crate::context::{Page, RequestContext};
 use crate::problem::Result;
 use crate::reading::browse::Filter;
 use crate::reading::topics::TopicSize;
 use crate::text::{Text, t};
+use crate::url::encode;
 use crate::view::forms::change;
 use crate::view::paging::paged;
 use crate::view::{Tone, ago, badge, count, link, or_unknown, table, time};
@@ -90,8 +91,13 @@ pub async fn show(ctx: &RequestContext, group: &str) -> Result<Page> {
         },
     );
     let list = html! { section.card.wide { (rows) (older(ctx, &found)) } };
+    let export =
+        html! { @if !letters.is_empty() { (export_link(&format!("?topic={}", encode(&dlq_topic(group))))) } };
     let html = match ctx.may_change() {
-        false => list,
+        false => html! { .actions { (export) }
+            (export)
+            (list)
+        },
         true => change(
             ctx,
             "resend-letters",
@@ -101,6 +107,7 @@ pub async fn show(ctx: &RequestContext, group: &str) -> Result<Page> {
                     (resend_buttons(t!("Resend selected to this consumer group…", "将所选消息重投给该消费者组…"), true))
                     button #toggle type="button" hidden { (t!("Select all or none", "全选 / 全不选")) }
                 }
+                (export)
                 (list)
             },
         ),

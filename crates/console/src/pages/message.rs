@@ -6,6 +6,7 @@ use client::format;
 use client::resend::describe_origin;
 use client::tracks::{State, Track};
 use maud::html;
+use protocol::properties::names;
 use serde_json::json;
 
 use crate::context::{Page, RequestContext};
@@ -23,13 +24,18 @@ pub async fn show(ctx: &RequestContext, topic: &str, broker: &str, log_offset: &
         tracks.groups
     });
     let (summary, forms) = (Summary::of(&message), body::formats(&message.body));
-    let form = ctx.fields.choice("as", forms)?.unwrap_or(forms[0]);
+    let chosen = ctx.fields.choice("as", forms)?;
+    // JSON has a GBK body as text only on request, because scripts rely on hexadecimal for what is not UTF-8.
+    let json_form = chosen.unwrap_or(if forms[0] == body::GBK { "Hex" } else { forms[0] });
+    let form = chosen.unwrap_or(forms[0]);
     let (text, is_truncated) = (body::render(&message.body, form), message.body.len() > body::MAX_SHOWN);
     let properties: BTreeMap<String, String> = message.properties.iter().cloned().collect();
     let track_json = |track: &Track| json!({ "group": track.group, "state": state(track).0, "failed": track.failed, "clients": track.clients });
+    let (trace, trace_card) = super::trace::section(ctx, &message.id).await;
     let json = json!({
         "message": summary, "offset_id": message.offset_id(), "sent_ms": message.born_timestamp, "sent_from": message.born_host,
-        "properties": properties, "body": text, "body_as": form, "body_is_cut": is_truncated, "damage": message.damage,
+        "properties": properties, "body": body::render(&message.body, json_form), "body_as": json_form, "body_is_cut": is_truncated, "damage": message.damage,
+        "trace": trace,
         "consumers": tracks.as_ref().map(|tracks| Vec::from_iter(tracks.iter().map(track_json))),
     });
     let resend = match topic.starts_with(protocol::names::DLQ_PREFIX) {
@@ -42,7 +48,7 @@ pub async fn show(ctx: &RequestContext, topic: &str, broker: &str, log_offset: &
     let html = html! {
         .actions {
             (change(ctx, "resend", &[("topic", topic), ("message", &format!("{log_offset}@{broker}"))], resend))
-            a.button href={ (summary.path) "/body" } download="message.bin" { (t!("Download body", "下载消息体")) }
+            a.button href={ (summary.path) "/body" } download={ (topic) "-" (message.queue_id) "-" (message.queue_offset) ".bin" } { (t!("Download body", "下载消息体")) }
             a.button href={ "/messages?q=" (encode(&message.id)) } { (t!("All records with this ID", "该 ID 的全部记录")) }
         }
         @if let Some(damage) = message.damage { (notice(Tone::Bad, t!("The body is shown as it is stored", "消息体按存储的原始字节显示"), Text::from_client(damage))) }
@@ -58,6 +64,9 @@ pub async fn show(ctx: &RequestContext, topic: &str, broker: &str, log_offset: &
                 dt { (t!("Position", "位置")) } dd { (t!("{broker}, queue {queue}, offset {offset}", "{broker}，队列 {queue}，位点 {offset}", queue = message.queue_id, offset = message.queue_offset)) }
                 dt { (t!("Stored", "存储时间")) } dd { (time(message.store_timestamp)) }
                 dt { (t!("Sent", "发送时间")) } dd { (time(message.born_timestamp)) }
+                @if let Some(ms) = message.property(names::TIMER_OUT_MS).and_then(|ms| ms.parse().ok()) {
+                    dt { (t!("Scheduled for", "定时投递时间")) } dd { (time(ms)) }
+                }
                 dt { (t!("Producer address", "生产者地址")) } dd { (message.born_host.ip().to_string()) }
                 dt { (t!("Offset message ID", "位点消息 ID")) } dd.mono { (message.offset_id()) }
                 @if let Some(origin) = describe_origin(&message) { dt { (t!("History", "来源")) } dd.sentence { (Text::from_client(origin)) } }
@@ -70,6 +79,7 @@ pub async fn show(ctx: &RequestContext, topic: &str, broker: &str, log_offset: &
             pre.hex[form == "Hex"] tabindex="0" { code { (text) } }
             @if is_truncated { p.empty { (t!("Only the first {size} are shown. The download has the whole body.", "仅显示前 {size}，完整内容请下载消息体。", size = format::bytes(body::MAX_SHOWN as i64))) } }
         }))
+        (trace_card)
         (card(t!("Properties", "属性"), pairs(&properties)))
     };
     Ok(Page::snapshot(Text::verbatim(&summary.id), json, html))

@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use serde_json::json;
 
 use crate::context::{Page, RequestContext};
-use crate::problem::{Problem, Result};
+use crate::problem::Result;
 use crate::reading::browse::Filter;
 use crate::reading::messages::{SearchResults, Summary};
 use crate::text::t;
@@ -20,24 +20,15 @@ const MAX_NAMED: usize = 10;
 pub async fn list(ctx: &RequestContext) -> Result<Page> {
     let (reader, fields) = (ctx.reader(), &ctx.fields);
     let (term, topic, names) = (fields.get("q"), fields.get("topic"), reader.topic_names().await?);
-    let has_filter = ["contains", "broker", "queue", "offset"].iter().any(|name| fields.get(name).is_some());
-    let (found, if_empty) = match (term, topic) {
-        (Some(_), _) if has_filter => {
-            return Err(Problem::invalid(t!(
-                "search either by ID or key, or by text and position; clear one of them",
-                "按 ID 或 Key 查询与按内容和位置查询不能同时使用，请清空其中一项"
-            )));
-        }
-        (Some(term), _) => {
-            let times = fields.time("since")?.unwrap_or(0)..=fields.time("until")?.unwrap_or(i64::MAX);
-            (
-                reader.find(term, topic, times).await?,
-                t!(
-                    "No message with exactly this ID or key was found. It may have expired.",
-                    "没有找到与该 ID 或 Key 完全匹配的消息，消息可能已过期。"
-                ),
-            )
-        }
+    let has_filter = Filter::has_text_or_position(fields);
+    let (found, if_empty) = match (reader.find_by_term(fields).await?, topic) {
+        (Some(found), _) => (
+            found,
+            t!(
+                "No message with exactly this ID or key was found. It may have expired.",
+                "没有找到与该 ID 或 Key 完全匹配的消息，消息可能已过期。"
+            ),
+        ),
         (None, Some(topic)) => (
             reader.browse(topic, &Filter::read(fields)?).await?,
             t!("No message was found.", "没有找到消息。"),
@@ -82,6 +73,7 @@ pub async fn list(ctx: &RequestContext) -> Result<Page> {
                 @for group in &groups { dt { (t!("Consumer group", "消费者组")) } dd { (link("groups", group)) } }
             } }))
         }
+        @if !found.messages.is_empty() { .actions { (export_link(&fields.with("before", ""))) } }
         section.card {
             (table(&[t!("Stored", "存储时间"), t!("Topic", "主题"), t!("Tag", "消息 Tag"), t!("Keys", "消息 Key"), t!("Body", "消息体"), t!("#Offset", "位点")], if_empty, html! {
                 @for message in &found.messages { tr {
@@ -101,8 +93,13 @@ pub async fn list(ctx: &RequestContext) -> Result<Page> {
 
 pub fn excerpt(message: &Summary) -> Markup {
     html! {
-        td.excerpt.mono { @if let Some(text) = &message.excerpt { (text) } @else { (t!("{size}, binary", "{size}，二进制", size = format::bytes(message.bytes as i64))) } }
+        td.excerpt.mono { @if let Some(text) = message.excerpt.as_ref().or(message.gbk_excerpt.as_ref()) { (text) } @else { (t!("{size}, binary", "{size}，二进制", size = format::bytes(message.bytes as i64))) } }
     }
+}
+
+/// Renders the link that exports all results of a query, not only those on the page.
+pub fn export_link(query: &str) -> Markup {
+    html! { a.button href={ "/export" (query) } { (t!("Export all as JSON Lines", "全部导出为 JSON Lines")) } }
 }
 
 pub fn older(ctx: &RequestContext, found: &SearchResults) -> Markup {

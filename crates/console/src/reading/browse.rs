@@ -2,23 +2,25 @@
 
 use std::ops::Range;
 
-use client::broker::{self, Queue, TIMEOUT};
+use client::broker::{self, PullResult, Queue, TIMEOUT};
 use client::broker_groups::BrokerGroup;
 use client::groups::TOOLS_GROUP;
 use client::message::{ReceivedMessage, each_record};
 use client::now_ms;
 use protocol::requests::PullMessage;
 
-use super::Reader;
 use super::messages::{MAX_MESSAGES, SearchResults, Summary};
+use super::topics::Topic;
+use super::{Cluster, Reader};
 use crate::problem::{Problem, Result};
 use crate::text::{Text, t};
 use crate::url::{Fields, number};
+use crate::view::body::decode_gbk;
 
 /// A page ends with a continuation link after this many messages, or `MAX_SCANNED_BYTES`, have been scanned.
 const MAX_SCANNED: usize = 10_000;
 const MAX_SCANNED_BYTES: usize = 32 << 20;
-const MAX_BATCH: i64 = 32;
+pub(super) const MAX_BATCH: i64 = 32;
 const MAX_PULL_BYTES: i32 = 1 << 20;
 
 /// A sort key that orders all messages of a cluster: store time, physical offset, broker group.
@@ -27,11 +29,11 @@ type SortKey<'a> = (i64, i64, &'a str);
 /// Criteria for the messages to list.
 #[derive(Default)]
 pub struct Filter<'a> {
-    since_ms: Option<i64>,
+    pub(super) since_ms: Option<i64>,
     before: Option<SortKey<'a>>,
     /// Text to find in the body or a property.
     contains: Option<&'a str>,
-    broker: Option<&'a str>,
+    pub(super) broker: Option<&'a str>,
     queue: Option<i32>,
     /// The highest queue offset to include.
     offset: Option<i64>,
@@ -62,9 +64,36 @@ impl<'a> Filter<'a> {
         })
     }
 
+    pub fn has_text_or_position(fields: &Fields) -> bool {
+        ["contains", "broker", "queue", "offset"].iter().any(|name| fields.get(name).is_some())
+    }
+
+    /// Returns the readable queues of a topic that the filter selects.
+    pub(super) fn queues<'c>(
+        &self,
+        cluster: &'c Cluster,
+        name: &'c str,
+        topic: &Topic,
+    ) -> Vec<(&'c BrokerGroup, Queue<'c>)> {
+        let brokers =
+            cluster.brokers.iter().filter(|broker| self.broker.is_none_or(|name| name == broker.name));
+        let queues = brokers.flat_map(|broker| {
+            let readable = topic.settings.get(&broker.name).map_or(0, |settings| settings.read_queue_nums);
+            (0..readable).map(move |id| (broker, Queue { topic: name, id }))
+        });
+        queues.filter(|(_, queue)| self.queue.is_none_or(|wanted| wanted == queue.id)).collect()
+    }
+
+    /// Returns whether a message of one of those queues has the wanted time and text.
+    pub(super) fn accepts(&self, message: &ReceivedMessage) -> bool {
+        let key = (message.store_timestamp, message.log_offset, message.broker_name.as_str());
+        Some(key.0) >= self.since_ms && self.before.is_none_or(|before| key < before) && self.matches(message)
+    }
+
     fn matches(&self, message: &ReceivedMessage) -> bool {
         self.contains.is_none_or(|text| {
             String::from_utf8_lossy(&message.body).contains(text)
+                || decode_gbk(&message.body).is_some_and(|body| body.contains(text))
                 || message.properties.iter().any(|(_, value)| value.contains(text))
         })
     }
@@ -88,20 +117,9 @@ impl Reader {
         let _permit = self.permits.acquire().await;
         let mut found = SearchResults { warnings: topic.warnings.clone(), ..SearchResults::default() };
         let mut cursors = Vec::new();
-        for broker in
-            cluster.brokers.iter().filter(|broker| filter.broker.is_none_or(|name| name == broker.name))
-        {
-            let readable = topic.settings.get(&broker.name).map_or(0, |settings| settings.read_queue_nums);
-            for id in (0..readable).filter(|id| filter.queue.is_none_or(|wanted| wanted == *id)) {
-                let queue = Queue { topic: name, id };
-                cursors.push(Cursor {
-                    broker,
-                    queue,
-                    unread: self.range(broker, queue, filter).await?,
-                    batch: 1,
-                    read: Vec::new(),
-                });
-            }
+        for (broker, queue) in filter.queues(&cluster, name, &topic) {
+            let unread = self.range(broker, queue, filter).await?;
+            cursors.push(Cursor { broker, queue, unread, batch: 1, read: Vec::new() });
         }
         let (mut scanned, mut bytes, mut last) = (0, 0, None);
         loop {
@@ -127,7 +145,12 @@ impl Reader {
         }
     }
 
-    async fn range(&self, group: &BrokerGroup, queue: Queue<'_>, filter: &Filter<'_>) -> Result<Range<i64>> {
+    pub(super) async fn range(
+        &self,
+        group: &BrokerGroup,
+        queue: Queue<'_>,
+        filter: &Filter<'_>,
+    ) -> Result<Range<i64>> {
         let call = |client| async move {
             let mut end = broker::max_offset(&client, queue).await?;
             if let Some((time, ..)) = filter.before {
@@ -149,17 +172,10 @@ impl Reader {
         let mut wanted = cursor.unread.start.max(cursor.unread.end - cursor.batch)..cursor.unread.end;
         (cursor.unread.end, cursor.batch) = (wanted.start, MAX_BATCH.min(cursor.batch * 2));
         while !wanted.is_empty() {
-            let request = &pull(cursor.queue, &wanted);
-            let call = |client| async move { broker::pull(&client, request, TIMEOUT).await };
-            let pulled = cursor.broker.call(self.connections(), "read messages", call).await?;
+            let pulled = self.pull(cursor.broker, cursor.queue, &wanted).await?;
             for message in each_record(&pulled.records, &cursor.broker.name) {
                 let Some(message) = message else {
-                    warnings.push(t!(
-                        "a record in queue {queue} on {broker} cannot be read",
-                        "{broker} 的队列 {queue} 中有一条记录无法读取",
-                        queue = cursor.queue.id,
-                        broker = cursor.broker.name
-                    ));
+                    warnings.push(unreadable_record(cursor.broker, cursor.queue));
                     continue;
                 };
                 let summary = Summary::of(&message);
@@ -175,17 +191,33 @@ impl Reader {
         }
         Ok(())
     }
+
+    pub(super) async fn pull(
+        &self,
+        group: &BrokerGroup,
+        queue: Queue<'_>,
+        offsets: &Range<i64>,
+    ) -> Result<PullResult> {
+        let count = (offsets.end - offsets.start) as i32;
+        let request = &PullMessage {
+            sub_version: now_ms(),
+            max_msg_bytes: Some(MAX_PULL_BYTES),
+            ..PullMessage::new(TOOLS_GROUP, queue.topic, queue.id, offsets.start, count)
+        };
+        let call = |client| async move { broker::pull(&client, request, TIMEOUT).await };
+        Ok(group.call(self.connections(), "read messages", call).await?)
+    }
+}
+
+pub(super) fn unreadable_record(group: &BrokerGroup, queue: Queue) -> Text {
+    t!(
+        "a record in queue {id} on {name} cannot be read",
+        "{name} 的队列 {id} 中有一条记录无法读取",
+        id = queue.id,
+        name = group.name
+    )
 }
 
 fn sort_key(message: &Summary) -> SortKey<'_> {
     (message.stored_ms, message.log_offset, &message.broker)
-}
-
-fn pull<'a>(queue: Queue<'a>, offsets: &Range<i64>) -> PullMessage<'a> {
-    let count = (offsets.end - offsets.start) as i32;
-    PullMessage {
-        sub_version: now_ms(),
-        max_msg_bytes: Some(MAX_PULL_BYTES),
-        ..PullMessage::new(TOOLS_GROUP, queue.topic, queue.id, offsets.start, count)
-    }
 }

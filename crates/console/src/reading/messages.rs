@@ -15,9 +15,11 @@ use protocol::properties::names;
 use serde::Serialize;
 
 use super::Reader;
+use super::browse::Filter;
 use crate::problem::{Problem, Result};
 use crate::text::{Text, t};
-use crate::url;
+use crate::url::{self, Fields};
+use crate::view::body::decode_gbk;
 
 /// Messages on one page.
 pub const MAX_MESSAGES: usize = 64;
@@ -38,8 +40,11 @@ pub struct Summary {
     pub tag: String,
     pub keys: String,
     pub bytes: usize,
-    /// `None` if the body is not text.
+    /// `None` if the body is not UTF-8.
     pub excerpt: Option<String>,
+    /// Set instead of `excerpt` if the body is GBK.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gbk_excerpt: Option<String>,
     pub failed: i32,
     pub first_topic: Option<String>,
     /// Path of the message's page.
@@ -73,6 +78,7 @@ impl Summary {
             keys: excerpt(message.property(names::KEYS).unwrap_or_default()),
             bytes: message.body.len(),
             excerpt: str::from_utf8(&message.body).ok().map(excerpt),
+            gbk_excerpt: decode_gbk(&message.body).as_deref().map(excerpt),
             failed: message.reconsume_times,
             first_topic: original_topic(message).map(str::to_owned),
             path: url::path(&[
@@ -121,8 +127,21 @@ impl Reader {
         found.map_err(|unreachable| Problem { may_be_done: false, ..unreachable.into() })
     }
 
+    /// Finds the messages with the ID or key in the field `q`. Returns `None` if that field is empty.
+    pub async fn find_by_term(&self, fields: &Fields) -> Result<Option<SearchResults>> {
+        let Some(term) = fields.get("q") else { return Ok(None) };
+        if Filter::has_text_or_position(fields) {
+            return Err(Problem::invalid(t!(
+                "search either by ID or key, or by text and position; clear one of them",
+                "按 ID 或 Key 查询与按内容和位置查询不能同时使用，请清空其中一项"
+            )));
+        }
+        let times = fields.time("since")?.unwrap_or(0)..=fields.time("until")?.unwrap_or(i64::MAX);
+        self.find(term, fields.get("topic"), times).await.map(Some)
+    }
+
     /// Finds the messages whose id, offset id or key is `term`.
-    pub async fn find(
+    async fn find(
         &self,
         term: &str,
         topic: Option<&str>,

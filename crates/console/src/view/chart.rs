@@ -7,7 +7,7 @@ use crate::history::{GAP_MS, Point};
 use crate::text::{Text, t};
 
 /// Draws up to two named series that end now.
-pub fn chart(series: &[(impl Clone + Into<Text>, &[Point])]) -> Markup {
+pub fn chart(series: &[(Text, &[Point])]) -> Markup {
     let all = || series.iter().flat_map(|(_, points)| points.iter());
     let (Some(first), Some(last)) = (all().map(|point| point.0).min(), all().map(|point| point.0).max())
     else {
@@ -27,7 +27,7 @@ pub fn chart(series: &[(impl Clone + Into<Text>, &[Point])]) -> Markup {
     html! {
         figure.chart {
             figcaption { @for (index, (name, points)) in series.iter().enumerate() {
-                @if let Some((_, value)) = points.last() { span.{ "series" (index) } { (name.clone().into()) " " b { (amount(*value)) } } }
+                @if let Some((_, value)) = points.last() { span.{ "series" (index) } { (name) " " b { (amount(*value)) } } }
             } }
             .y { span { (amount(top)) } span { (amount(top / 2.0)) } span { "0" } }
             svg viewBox="0 0 1000 100" preserveAspectRatio="none" aria-hidden="true" {

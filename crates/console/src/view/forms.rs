@@ -24,7 +24,7 @@ pub fn change(ctx: &RequestContext, action: &str, hidden: &[(&str, &str)], conte
 /// Renders a change form inside a titled card. Renders nothing if the console is read-only.
 pub fn change_card(
     ctx: &RequestContext,
-    title: impl Into<Text>,
+    title: Text,
     action: &str,
     hidden: &[(&str, &str)],
     content: Markup,
@@ -32,15 +32,15 @@ pub fn change_card(
     html! { @if ctx.may_change() { (card(title, change(ctx, action, hidden, content))) } }
 }
 
-pub fn input(label: impl Into<Text>, name: &str, kind: &str, value: &str) -> Markup {
-    html! { label { (label.into()) input type=(kind) name=(name) value=(value) autocomplete="off" spellcheck="false"; } }
+pub fn input(label: Text, name: &str, kind: &str, value: &str) -> Markup {
+    html! { label { (label) input type=(kind) name=(name) value=(value) autocomplete="off" spellcheck="false"; } }
 }
 
-pub fn required(label: impl Into<Text>, name: &str) -> Markup {
-    html! { label { (label.into()) input name=(name) required autocomplete="off" spellcheck="false"; } }
+pub fn required(label: Text, name: &str) -> Markup {
+    html! { label { (label) input name=(name) required autocomplete="off" spellcheck="false"; } }
 }
 
-/// Renders a time field in UTC, with the value that `fields` has for it. `console.js` converts it to the browser's time
+/// Renders a time field in UTC, with the value that `fields` has for it. `times.js` converts it to the browser's time
 /// zone, and submits it with that zone's offset.
 pub fn time(label: Text, name: &str, fields: &Fields) -> Markup {
     let value = fields.time(name).ok().flatten().map(utc).unwrap_or_default();
@@ -55,14 +55,4 @@ pub fn time(label: Text, name: &str, fields: &Fields) -> Markup {
 /// Renders a drop-down list of values with their labels.
 pub fn choose(label: Text, name: &str, options: &[(&str, Text)]) -> Markup {
     html! { label { (label) select name=(name) { @for (value, label) in options { option value=(value) { (label) } } } } }
-}
-
-/// Renders a drop-down list. `blank` is the label of an optional first entry with an empty value.
-pub fn select(label: impl Into<Text>, name: &str, blank: Option<&str>, options: &[&str]) -> Markup {
-    html! {
-        label { (label.into()) select name=(name) {
-            @if let Some(blank) = blank { option value="" { (blank) } }
-            @for option in options { option { (option) } }
-        } }
-    }
 }

@@ -18,6 +18,7 @@ fn sections() -> Vec<(&'static str, Text, &'static str)> {
         ("messages", t!("Messages", "消息"), "M3 5h14v10H3zM3 5l7 6 7-6"),
         ("groups", t!("Consumer groups", "消费者组"), "M2 10h15M6 10c4 0 2-6 7-6h4M6 10c4 0 2 6 7 6h4"),
         ("dead-letters", t!("Dead letters", "死信消息"), "M3 4h14v4H3zM4 8v8h12V8M8 11h4"),
+        ("pending", t!("Pending", "待投递消息"), "M10 3a7 7 0 1 0 0 14 7 7 0 0 0 0-14zM10 6v4l3 2"),
         ("brokers", t!("Brokers", "Broker 节点"), "M3 3h14v6H3zM3 11h14v6H3zM6 6h1M6 14h1"),
         ("access", t!("Access control", "访问控制"), "M4 9h12v8H4zM7 9V6a3 3 0 0 1 6 0v3"),
     ]
@@ -33,6 +34,7 @@ pub fn document(title: &Text, body: Markup) -> Markup {
                 title { (title) " · Gantry" }
                 link rel="icon" href="/icon.svg";
                 link rel="stylesheet" href="/console.css";
+                script src="/times.js" defer {}
                 script src="/console.js" defer {}
             }
             body { (body) }
