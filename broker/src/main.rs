@@ -1,64 +1,141 @@
-//! The broker binary: reads settings and runs until SIGTERM or SIGINT. Started as `gantry-broker -c FILE`, or in pods
-//! as `gantry-broker run --config FILE --live FILE --store DIR`.
+//! The broker binary: reads settings and runs until SIGTERM or SIGINT. Started as `gantry-broker -n HOST:PORT -c FILE`,
+//! or in pods as `gantry-broker run --config FILE --live FILE --store DIR`.
 
 use broker::settings::live_file::BaseConfig;
 use broker::{AdminListeners, Config, Listeners, Sockets};
 use clap::{Parser, Subcommand};
-use daemon::config::ServerArguments;
+use daemon::config::{Given, NamesrvVariable, ServerArguments};
 use daemon::startup::Startup;
+use settings::broker as key;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
+/// The settings that `-m` prints.
+const IMPORTANT: [&str; 18] = [
+    key::brokerClusterName.name,
+    key::brokerName.name,
+    key::brokerId.name,
+    key::brokerRole.name,
+    key::namesrvAddr.name,
+    key::brokerIP1.name,
+    key::listenPort.name,
+    key::storePathRootDir.name,
+    key::flushDiskType.name,
+    key::inSyncReplicas.name,
+    key::enableControllerMode.name,
+    key::controllerAddr.name,
+    key::fileReservedTime.name,
+    key::deleteWhen.name,
+    key::autoCreateTopicEnable.name,
+    key::autoCreateSubscriptionGroup.name,
+    settings::access::aclMode.name,
+    settings::tls::serverMode.name,
+];
+
 /// RocketMQ-compatible broker.
 #[derive(Parser)]
 #[command(name = "gantry-broker", version = daemon::build::VERSION, args_conflicts_with_subcommands = true)]
+#[command(
+    after_help = "Without -n or the setting namesrvAddr, the name servers are taken from NAMESRV_ADDR."
+)]
 struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
-    run: ServerArguments,
+    run: RunArguments,
 }
 
 #[derive(Subcommand)]
 enum Command {
     /// Runs a broker; the same as without a command.
-    Run(ServerArguments),
+    Run(RunArguments),
+}
+
+#[derive(clap::Args)]
+struct RunArguments {
+    #[command(flatten)]
+    server: ServerArguments,
+    /// Check all settings and print the important ones, then exit
+    #[arg(short = 'm', long, alias = "printImportantConfig")]
+    print_important: bool,
+    /// An option of `mqbroker`, declared so that the error can name the alternative.
+    #[arg(long, hide = true)]
+    enable_proxy: bool,
 }
 
 fn main() -> anyhow::Result<()> {
     let arguments = Arguments::parse();
-    let run = match arguments.command {
+    let RunArguments { server, print_important, enable_proxy } = match arguments.command {
         Some(Command::Run(run)) => run,
         None => arguments.run,
     };
-    let given = load_properties(&run)?;
-    let base = match run.live {
-        Some(_) => BaseConfig::without_live(given)?,
-        None => BaseConfig { config: Config::from_properties(&given)?, given },
+    anyhow::ensure!(
+        !enable_proxy,
+        "--enable-proxy: the proxy is its own process; remove this option and also start `gantry-proxy -n HOST:PORT`, \
+         or run all servers with `gantry up`"
+    );
+    let given = load(&server)?;
+    let parsed = match server.live {
+        Some(_) => BaseConfig::without_live(given.pairs.clone()).map(|base| base.config),
+        None => Config::from_properties(&given.pairs),
     };
+    if server.settings.print_config || print_important {
+        return given.print(parsed, Config::FIELDS.read, |config| {
+            let mut properties = config.to_properties();
+            properties.retain(|(key, _)| server.settings.print_config || IMPORTANT.contains(&key.as_str()));
+            (properties, config.unknown)
+        });
+    }
+    let base = BaseConfig { config: parsed?, given: given.pairs.clone() };
+    check_new_store(&given, &base.config)?;
     let startup = Startup {
         log_format: base.config.log_format,
         log_level: base.config.live.log_level.clone(),
         worker_threads: None,
     };
-    startup.run(async |shutdown| match run.live {
-        Some(file) => {
-            let admin_listeners = AdminListeners::bind(&base.config).await?;
-            Ok(broker::run_with_live_config(base, file, admin_listeners, Sockets::bind, shutdown).await?)
-        }
-        None => {
-            let listeners = Listeners::bind(&base.config).await?;
-            Ok(broker::run(base.config, listeners, shutdown).await?)
+    startup.run(async |shutdown| {
+        given.log_comments(&base.config.unknown);
+        match server.live {
+            Some(file) => {
+                let admin_listeners = AdminListeners::bind(&base.config).await?;
+                Ok(broker::run_with_live_config(base, file, admin_listeners, Sockets::bind, shutdown).await?)
+            }
+            None => {
+                let listeners = Listeners::bind(&base.config).await?;
+                Ok(broker::run(base.config, listeners, shutdown).await?)
+            }
         }
     })
 }
 
-/// Returns all configured properties, in ascending order of precedence.
-fn load_properties(run: &ServerArguments) -> anyhow::Result<Vec<(String, String)>> {
-    let mut given = run.load("storePathRootDir")?;
+fn load(server: &ServerArguments) -> anyhow::Result<Given> {
+    // The author of a live file decides where the broker registers. A pod may inherit the variable from a ConfigMap
+    // that is meant for clients.
+    let variable = if server.live.is_some() { NamesrvVariable::Ignored } else { NamesrvVariable::Used };
+    let mut given = server.load(key::storePathRootDir.name, variable)?;
     if let Ok(ip) = std::env::var("POD_IP") {
-        given.insert(0, ("podIP".to_owned(), ip));
+        given.set_default(key::podIP.name, ip);
     }
     Ok(given)
+}
+
+/// Rejects a comment in a name or path that a new store would keep for good. An existing store already has that name or
+/// path, and must keep starting.
+fn check_new_store(given: &Given, config: &Config) -> anyhow::Result<()> {
+    if ["store.json", "commitlog"].iter().any(|name| config.store_dir.join(name).exists()) {
+        return Ok(());
+    }
+    for (key, value) in [
+        (key::brokerClusterName.name, &config.cluster),
+        (key::brokerName.name, &config.name),
+        (key::storePathRootDir.name, &config.store_dir.display().to_string()),
+    ] {
+        anyhow::ensure!(
+            !given.has_comment(key),
+            "{key}={value}: a # after a value is part of the value, so move the comment to its own line; \
+             to use this value anyway, pass it with --set"
+        );
+    }
+    Ok(())
 }

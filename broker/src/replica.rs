@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use daemon::addresses::Host;
 use parking_lot::Mutex;
 use protocol::bodies::message_queue::MessageQueue;
 use protocol::message::NewRecord;
@@ -106,11 +107,22 @@ impl Replica {
         }
     }
 
-    /// Returns the address advertised to clients, which is part of every offset message id. It changes with
-    /// `brokerIP1`.
+    /// Returns the address that is part of every offset message id. It changes with `brokerIP1`, unless that is a host
+    /// name.
     pub fn address(&self) -> SocketAddr {
-        let ip = self.live.load().advertised_ip.unwrap_or(self.own_address.ip());
-        SocketAddr::new(ip, self.own_address.port())
+        match self.live.load().advertised {
+            Some(Host::Ip(ip)) => SocketAddr::new(ip, self.own_address.port()),
+            Some(Host::Name(_)) | None => self.own_address,
+        }
+    }
+
+    /// Returns the `host:port` that is advertised to clients.
+    pub fn advertised_address(&self) -> String {
+        self.advertised_host().with_port(self.own_address.port())
+    }
+
+    fn advertised_host(&self) -> Host {
+        self.live.load().advertised.clone().unwrap_or(Host::Ip(self.own_address.ip()))
     }
 
     /// Returns a record that this broker writes for its own bookkeeping.
@@ -132,9 +144,9 @@ impl Replica {
 
     /// Returns the address at which slaves replicate from this broker when it is the master.
     pub fn ha_address(&self) -> String {
-        let ip = if self.failover.is_some() { self.own_address.ip() } else { self.address().ip() };
-        let own = || SocketAddr::new(ip, self.config.ha.listen_port).to_string();
-        self.config.ha.address.clone().unwrap_or_else(own)
+        let host =
+            if self.failover.is_some() { Host::Ip(self.own_address.ip()) } else { self.advertised_host() };
+        self.config.ha.address.clone().unwrap_or_else(|| host.with_port(self.config.ha.listen_port))
     }
 
     /// Starts rejecting sends and pulls with a code that makes clients try another broker.

@@ -47,8 +47,15 @@ pub enum RunError {
     #[error(transparent)]
     Tls(#[from] tls::StartError),
     /// No address that clients could use is known.
-    #[error("the address of this broker is not known: {0}; set brokerIP1")]
+    #[error(
+        "the address of this broker is not known: {0}; correct namesrvAddr, or set brokerIP1 to an IP address"
+    )]
     Address(io::Error),
+    /// The broker registers nowhere. This stops it only if it also does not know its own address.
+    #[error(
+        "no name server is configured, so clients cannot find this broker; pass -n HOST:PORT, or set NAMESRV_ADDR or the setting namesrvAddr"
+    )]
+    NoNameServer,
     /// The store cannot be opened.
     #[error("open the store {dir}: {source}")]
     Open {
@@ -214,9 +221,7 @@ impl Process {
         shutdown: Shutdown,
     ) -> Result<Process, RunError> {
         daemon::open_files::raise_limit();
-        for unknown in &base.config.unknown {
-            warn!("{unknown}");
-        }
+        daemon::config::log_unknown(&base.config.unknown);
         let (health, metrics) = (Health::new(), Metrics::new());
         let tls = tls::start(&base.config.tls, &metrics)?;
         let token = base.config.admin_token_file.clone();
@@ -266,6 +271,9 @@ impl Process {
             warn!("cannot change the log level: {e}");
         }
         let address = address(&config, &sockets.clients[0]).await?;
+        if config.live.name_servers.is_empty() && config.live.external_name_servers.is_empty() {
+            warn!("{}", RunError::NoNameServer);
+        }
         if let Some(listener) = &sockets.slaves {
             // Advertise the port that was actually bound.
             config.ha.listen_port = listener.local_addr().map_err(RunError::Address)?.port();
@@ -418,7 +426,7 @@ async fn watch_readiness(broker: Arc<Broker>, health: Health, mut registered: wa
             match &current {
                 Ok(()) => {
                     health.set_ready();
-                    info!(address = %broker.address(), name = broker.config.name, "broker ready");
+                    info!(address = %broker.advertised_address(), name = broker.config.name, "broker ready");
                 }
                 Err(reason) => {
                     health.set_not_ready(reason);
@@ -494,18 +502,29 @@ async fn watch_clients(broker: Arc<Broker>) {
     }
 }
 
-/// Returns the address for clients, unless `brokerIP1` overrides it: the pod's IP, else the bound IP, else the local IP
-/// that reaches the first name server.
+/// Returns the address for clients, unless `brokerIP1` overrides it: the pod's IP, else the bound IP, else the IP of
+/// `brokerIP1`, else the local IP that reaches the first name server.
 async fn address(config: &Config, listener: &TcpListener) -> Result<SocketAddr, RunError> {
     let bound = listener.local_addr().map_err(RunError::Address)?;
-    let ip = match (config.pod_ip, config.live.advertised_ip) {
+    let known = config.pod_ip.or(Some(bound.ip()).filter(|ip| !ip.is_unspecified()));
+    let known = match (known, &config.live.advertised) {
+        // A name may resolve only where the clients are, such as outside a container.
+        (None, Some(host)) => host
+            .resolve()
+            .await
+            .inspect_err(|e| warn!("brokerIP1={host} does not resolve here, and is registered anyway: {e}"))
+            .ok(),
+        _ => known,
+    };
+    let ip = match (known, config.live.name_servers.first()) {
         (Some(ip), _) => ip,
-        (None, _) if !bound.ip().is_unspecified() => bound.ip(),
-        (None, Some(ip)) => ip,
-        (None, None) => match config.live.name_servers.first() {
-            Some(name_server) => addresses::local_ip_for(name_server).await.map_err(RunError::Address)?,
-            None => return Err(RunError::Address(io::Error::other("no name server is configured"))),
-        },
+        (None, Some(name_server)) => addresses::local_ip_for(name_server).await.map_err(|e| {
+            RunError::Address(io::Error::new(
+                e.kind(),
+                format!("find a route to the name server {name_server}: {e}"),
+            ))
+        })?,
+        (None, None) => return Err(RunError::NoNameServer),
     };
     Ok(SocketAddr::new(ip, bound.port()))
 }

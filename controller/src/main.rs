@@ -3,7 +3,7 @@
 
 use clap::Parser;
 use controller::{Config, Listeners};
-use daemon::config::ServerArguments;
+use daemon::config::{NamesrvVariable, ServerArguments};
 use daemon::startup::Startup;
 
 #[global_allocator]
@@ -13,22 +13,27 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 #[derive(Parser)]
 #[command(name = "gantry-controller", version = daemon::build::VERSION)]
 struct Arguments {
-    /// The action. `run` is the only one and may be omitted.
-    #[arg(value_name = "run", value_parser = ["run"])]
-    _action: Option<String>,
     #[command(flatten)]
     server: ServerArguments,
 }
 
 fn main() -> anyhow::Result<()> {
     let arguments = Arguments::parse().server;
-    let config = Config::from_properties(&arguments.load("controllerStorePath")?)?;
+    let given = arguments.load("controllerStorePath", NamesrvVariable::Ignored)?;
+    let parsed = Config::from_properties(&given.pairs);
+    if arguments.settings.print_config {
+        return given.print(parsed, Config::FIELDS.read, |config| {
+            ([config.static_properties(), config.live.to_properties()].concat(), config.unknown)
+        });
+    }
+    let config = parsed?;
     let startup = Startup {
         log_format: config.log_format,
         log_level: config.live.log_level.clone(),
         worker_threads: Some(2),
     };
     startup.run(async |shutdown| {
+        given.log_comments(&config.unknown);
         let listeners = Listeners::bind(&config).await?;
         Ok(controller::run(config, arguments.live, listeners, shutdown).await?)
     })

@@ -13,7 +13,7 @@ use daemon::signals::Shutdown;
 use daemon::tls::{self, Port, Tls};
 use remoting::Limits;
 use tokio::net::TcpListener;
-use tracing::{info, warn};
+use tracing::info;
 
 use crate::config::Config;
 use crate::controller::Controller;
@@ -88,7 +88,7 @@ pub async fn run(
     listeners: Listeners,
     shutdown: Shutdown,
 ) -> Result<(), RunError> {
-    config.unknown.iter().for_each(|unknown| warn!("{unknown}"));
+    daemon::config::log_unknown(&config.unknown);
     daemon::open_files::raise_limit();
     let (path, token_file) = (config.store.clone(), config.token_file.clone());
     let (health, metrics) = (Health::new(), Metrics::new());

@@ -4,7 +4,7 @@ use daemon::addresses::bind_optional;
 use daemon::signals::Shutdown;
 use frontend::run::Process;
 use tokio::net::TcpListener;
-use tracing::{info, warn};
+use tracing::info;
 
 use crate::port::{Listener, Protocol};
 use crate::state::Gateway;
@@ -46,7 +46,7 @@ impl Listeners {
 /// # Errors
 /// [`RunError`]; all tasks have stopped by then.
 pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Result<(), RunError> {
-    config.unknown.iter().for_each(|key| warn!("{key}"));
+    daemon::config::log_unknown(&config.unknown);
     let process = Process::start(&config, |state| info!("gateway {state}"))?;
     let gateway = Gateway::new(config, &process);
     crate::amqp::register(&process.metrics, &gateway);

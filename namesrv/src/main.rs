@@ -1,6 +1,6 @@
 //! Entry point of `gantry-namesrv run -c FILE`. Reads the settings and runs a name server until SIGTERM or SIGINT.
 
-use daemon::config::StatelessArguments;
+use daemon::config::{NamesrvVariable, StatelessArguments};
 use daemon::startup::Startup;
 use namesrv::{Config, Listeners};
 
@@ -8,18 +8,19 @@ use namesrv::{Config, Listeners};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> anyhow::Result<()> {
-    let arguments = StatelessArguments::parse_for("gantry-namesrv", "RocketMQ-compatible name server");
-    let mut pairs = Vec::new();
+    let words = std::env::args_os();
+    let arguments = StatelessArguments::parse_for("gantry-namesrv", "RocketMQ-compatible name server", words);
+    // Here `namesrvAddr` names the peers, and the variable may be meant for the clients of another cluster.
+    let mut given = arguments.load(NamesrvVariable::Ignored)?;
     if let Some(file) = &arguments.config {
         // Live changes are written back to the configuration file, unless it sets another `configStorePath`.
-        pairs.push(("configStorePath".to_owned(), file.display().to_string()));
+        given.set_default("configStorePath", file.display().to_string());
     }
-    pairs.extend(arguments.load()?);
-    let config = Config::from_properties(&pairs)?;
+    let parsed = Config::from_properties(&given.pairs);
     if arguments.print_config {
-        print!("{}", daemon::config::write(&config.to_properties()));
-        return Ok(());
+        return given.print(parsed, Config::FIELDS.read, |config| (config.to_properties(), config.unknown));
     }
+    let config = parsed?;
     // Two threads, so that one can serve while the other blocks on disk I/O for a KV change.
     let startup = Startup {
         log_format: config.log_format,
@@ -27,6 +28,7 @@ fn main() -> anyhow::Result<()> {
         worker_threads: Some(2),
     };
     startup.run(async |shutdown| {
+        given.log_comments(&config.unknown);
         let listeners = Listeners::bind(&config).await?;
         Ok(namesrv::run(config, listeners, shutdown).await?)
     })

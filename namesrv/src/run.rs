@@ -15,7 +15,7 @@ use remoting::Stats;
 use remoting::handler::HandlerService;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
-use tracing::{info, warn};
+use tracing::info;
 
 use crate::config::Config;
 use crate::kv_config::{KvConfig, LoadError};
@@ -78,9 +78,7 @@ impl Listeners {
 /// # Errors
 /// [`RunError`]. The server has stopped by then.
 pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Result<(), RunError> {
-    for unknown in &config.unknown {
-        warn!("{unknown}");
-    }
+    daemon::config::log_unknown(&config.unknown);
     daemon::open_files::raise_limit();
     let limits = config.limits();
     let kv = KvConfig::load(config.kv_config_path.clone())?;

@@ -1,19 +1,22 @@
 //! `gantry-proxy run -c FILE`: reads settings and runs a proxy until SIGTERM or SIGINT.
 
-use daemon::config::StatelessArguments;
+use daemon::config::{NamesrvVariable, StatelessArguments};
 use proxy::{Config, Listeners};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> anyhow::Result<()> {
-    let arguments = StatelessArguments::parse_for("gantry-proxy", "RocketMQ-compatible gRPC proxy");
-    let config = Config::from_properties(&arguments.load()?)?;
+    let words = daemon::config::from_mqproxy(std::env::args_os())?;
+    let arguments = StatelessArguments::parse_for("gantry-proxy", "RocketMQ-compatible gRPC proxy", words);
+    let given = arguments.load(NamesrvVariable::Used)?;
+    let parsed = Config::from_properties(&given.pairs);
     if arguments.print_config {
-        print!("{}", daemon::config::write(&config.to_properties()));
-        return Ok(());
+        return given.print(parsed, Config::FIELDS.read, |config| (config.to_properties(), config.unknown));
     }
+    let config = parsed?;
     config.startup().run(async |shutdown| {
+        given.log_comments(&config.unknown);
         let listeners = Listeners::bind(&config).await?;
         Ok(proxy::run(config, listeners, shutdown).await?)
     })

@@ -7,7 +7,7 @@ use daemon::signals::Shutdown;
 use frontend::run::Process;
 pub use frontend::run::RunError;
 use tokio::net::TcpListener;
-use tracing::{info, warn};
+use tracing::info;
 
 use crate::handshake::Handshake;
 use crate::state::Proxy;
@@ -37,7 +37,7 @@ impl Listeners {
 /// # Errors
 /// [`RunError`]; all tasks have stopped by then.
 pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Result<(), RunError> {
-    config.unknown.iter().for_each(|key| warn!("{key}"));
+    daemon::config::log_unknown(&config.unknown);
     let mut process = Process::start(&config, |state| info!("proxy {state}"))?;
     let handshake = Arc::new(Handshake::new(&config, &process.tls).map_err(RunError::Certificate)?);
     let proxy = Proxy::new(config, &process);

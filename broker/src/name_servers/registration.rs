@@ -86,7 +86,7 @@ impl Registrations {
     /// Returns the registration for a name server of the cluster.
     pub(super) fn internal(&self) -> Registration {
         let live = self.broker.live.load();
-        let (address, listeners) = addresses(&live.listeners, &self.broker.address().to_string());
+        let (address, listeners) = addresses(&live.listeners, &self.broker.advertised_address());
         let plain = self.plain(address, live.permission, !0);
         let administrators = self.broker.users.administrators().filter(|_| plain.scope.id == 0);
         Registration { listeners, administrators, ..plain }
@@ -98,7 +98,7 @@ impl Registrations {
         let live = self.broker.live.load();
         live.external_in_effect().find(|name| *name == name_server)?;
         let address = live.listeners.get(&live.external_listener);
-        let address = address.map_or_else(|| self.broker.address().to_string(), str::to_owned);
+        let address = address.map_or_else(|| self.broker.advertised_address(), str::to_owned);
         Some(self.plain(address, live.permission, live.external_permission))
     }
 

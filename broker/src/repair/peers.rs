@@ -23,7 +23,7 @@ async fn addresses(broker: &Broker, connections: &Connections) -> Vec<String> {
     }
     addresses.sort_unstable();
     addresses.dedup();
-    addresses.retain(|address| *address != broker.address().to_string());
+    addresses.retain(|address| *address != broker.advertised_address());
     addresses
 }
 

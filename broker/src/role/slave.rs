@@ -112,7 +112,7 @@ fn master_target(broker: &Broker, link: &SlaveLink) -> Option<Target> {
         return None;
     }
     let configured = broker.config.ha.master_address.as_deref().filter(|_| broker.failover.is_none());
-    decide_target(configured, &link.state(), &broker.address().to_string())
+    decide_target(configured, &link.state(), &broker.advertised_address())
 }
 
 fn replication_config(broker: &Broker, joined: &Joined) -> SlaveConfig {

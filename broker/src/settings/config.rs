@@ -27,6 +27,9 @@ const UNSUPPORTED_SETTINGS: [(&str, &str); 1] = [(
     "false: there is no DLedger; for failover, set enableControllerMode and controllerAddr",
 )];
 
+/// Apache RocketMQ's setting for the directory of the commit log, which Gantry cannot move.
+const COMMIT_LOG_KEY: &str = "storePathCommitLog";
+
 /// Heartbeat interval of the replication stream in controller mode. Reads from slaves lag by up to this much.
 pub const ELECTED_HEARTBEAT: Duration = Duration::from_millis(100);
 
@@ -37,7 +40,7 @@ config_struct! {
         pub bind_address: IpAddr = key::bindAddress,
         pub cluster: String = key::brokerClusterName,
         pub name: String = key::brokerName.text_or(host_name),
-        pub id: i64 = key::brokerId,
+        pub id: i64 = Custom { read: read_id, print: |id| key::brokerId.print(id) },
         pub listen_port: u16 = key::listenPort,
         pub pod_ip: Option<IpAddr> = key::podIP,
         pub register_period: Duration = key::registerNameServerPeriod,
@@ -196,6 +199,11 @@ impl Config {
             read.reject("mappedFileSizeCommitLog", "maxMessageSize plus 64 KiB and 8 bytes at least");
         }
         config.unknown = read.finish()?;
+        // Most files name the directory that the commit log has anyway.
+        let commit_log = Reader::new(pairs).optional(COMMIT_LOG_KEY).map(PathBuf::from);
+        if commit_log == Some(config.store_dir.join("commitlog")) {
+            config.unknown.retain(|unknown| unknown.key != COMMIT_LOG_KEY);
+        }
         Ok(config)
     }
 
@@ -256,6 +264,17 @@ impl TimerConfig {
     pub const MAX_DELAY: Duration = Duration::from_secs(key::MAX_TIMER_DELAY_SECS);
 }
 
+/// Apache RocketMQ's files for controller mode have `brokerId=-1`, because its controllers assign the ids.
+fn read_id(read: &mut Reader<'_>) -> i64 {
+    if read.optional(key::brokerId.name).is_some_and(|id| id == "-1") {
+        let allowed =
+            "0 or more; with enableControllerMode, number the replicas of a broker group 0, 1, 2 and so on";
+        read.reject(key::brokerId.name, allowed);
+        return 0;
+    }
+    key::brokerId.read(read)
+}
+
 fn address(setting: Setting<Text>) -> Parsed<Option<String>> {
     let parse = |text: &str| is_address(text).then(|| Some(text.to_owned()));
     setting.parsed("host:port", parse, |address| address.clone().unwrap_or_default())
@@ -296,7 +315,7 @@ mod tests {
             ("haSendHeartbeatInterval", "20000"),
             ("registerNameServerPeriod", "80"),
             ("flushDiskType", "SOMETIMES"),
-            ("brokerIP1", "localhost"),
+            ("brokerIP1", "localhost:10911"),
             ("deleteWhen", "24"),
             ("mappedFileSizeCommitLog", "1MiB"),
         ])
@@ -325,6 +344,14 @@ mod tests {
             let error = read(&[(key, "true")]).unwrap_err().to_string();
             assert!(error.starts_with(&format!("{key}=true: allowed is false: there is no ")), "{error}");
             assert_eq!(read(&[(key, "false")]).unwrap().unknown, []);
+        }
+    }
+
+    #[test]
+    fn a_commit_log_path_is_reported_only_if_it_is_not_the_one_in_use() {
+        for (path, reported) in [("/store/commitlog/", 0), ("/fast/commitlog", 1)] {
+            let config = read(&[("storePathRootDir", "/store"), ("storePathCommitLog", path)]).unwrap();
+            assert_eq!(config.unknown.len(), reported, "{path}");
         }
     }
 

@@ -288,7 +288,7 @@ mod tests {
             (&master, "slaveTimeout=20\nbrokerPermission=2", "brokerPermission=2: allowed is 6 or 4 or 0"),
             (&master, "slaveTimeout=20\nlogLevel=loud", "logLevel=loud: allowed is error, warn"),
             (&master, "slaveTimeout=20\nnamesrvAddr=a:1;b", "namesrvAddr=a:1;b: allowed is host:port"),
-            (&master, "slaveTimeout=20\nbrokerIP1=mq", "brokerIP1=mq: allowed is an IP address"),
+            (&master, "slaveTimeout=20\nbrokerIP1=mq:1", "brokerIP1=mq:1: allowed is an IP address"),
             (&master, "slaveTimeout=20\nlisteners=internal", "listeners=internal: allowed is name=host:port"),
             (&master, "diskSpaceWarningLevelRatio=80", "allowed is diskSpaceCleanForciblyRatio or more"),
             (&master, "slaveTimeout=20\nflushDiskType=OFTEN", "ASYNC_FLUSH or SYNC_FLUSH"),

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod admin;
+mod command_line;
 mod consumer_lag;
 mod delayed;
 mod features;

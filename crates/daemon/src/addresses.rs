@@ -1,5 +1,6 @@
 //! Binds listening sockets and finds the host's own address, on hosts with IPv4, IPv6 or both.
 
+use std::fmt;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
@@ -15,6 +16,54 @@ pub struct BindError {
     addr: SocketAddr,
     key: &'static str,
     source: io::Error,
+}
+
+/// An IP address or a host name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Host {
+    Ip(IpAddr),
+    Name(String),
+}
+
+impl Host {
+    /// Parses a host without a port. A name may have underscores, as those of Compose services do.
+    pub fn parse(text: &str) -> Option<Host> {
+        let is_label = |label: &str| {
+            (1..=63).contains(&label.len())
+                && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
+        };
+        let name = text.strip_suffix('.').unwrap_or(text);
+        // A name that ends in a number is a mistyped IP address.
+        let is_numeric = name.rsplit('.').take(1).flat_map(str::bytes).all(|byte| byte.is_ascii_digit());
+        let is_name = name.len() <= 253 && name.split('.').all(is_label) && !is_numeric;
+        text.parse().ok().map(Host::Ip).or_else(|| is_name.then(|| Host::Name(text.to_owned())))
+    }
+
+    /// Returns `host:port`, with an IPv6 address in brackets.
+    pub fn with_port(&self, port: u16) -> String {
+        match self {
+            Host::Ip(ip) => SocketAddr::new(*ip, port).to_string(),
+            Host::Name(name) => format!("{name}:{port}"),
+        }
+    }
+
+    /// Returns the host's IP address. Like Java, it prefers IPv4.
+    ///
+    /// # Errors
+    /// The name does not resolve.
+    pub async fn resolve(&self) -> io::Result<IpAddr> {
+        let found = tokio::net::lookup_host(self.with_port(0)).await?;
+        found.map(|address| address.ip()).min_by_key(IpAddr::is_ipv6).ok_or(io::ErrorKind::NotFound.into())
+    }
+}
+
+impl fmt::Display for Host {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Host::Ip(ip) => ip.fmt(f),
+            Host::Name(name) => name.fmt(f),
+        }
+    }
 }
 
 /// Returns the name of this host, if it can be read.
@@ -96,6 +145,23 @@ mod tests {
     use super::*;
 
     const NEEDS_IPV6: &str = "this test needs the loopback address ::1";
+
+    #[test]
+    fn a_host_is_an_address_or_a_name_but_not_a_mistyped_address() {
+        for (text, expected) in [
+            ("10.0.0.1", Some("10.0.0.1:1")),
+            ("::1", Some("[::1]:1")),
+            ("localhost", Some("localhost:1")),
+            ("rmq_broker-0.example.", Some("rmq_broker-0.example.:1")),
+            ("10.0.0.256", None),
+            ("10.0.1", None),
+            ("mq:10911", None),
+            ("a..b", None),
+            ("${HOST}", None),
+        ] {
+            assert_eq!(Host::parse(text).map(|host| host.with_port(1)).as_deref(), expected, "{text}");
+        }
+    }
 
     #[tokio::test]
     async fn wildcard_address_listens_on_ipv4_and_ipv6() {

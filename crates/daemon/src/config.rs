@@ -13,8 +13,11 @@
 //! ```
 
 mod arguments;
+mod given;
 mod sources;
 
-pub use arguments::{ServerArguments, StatelessArguments};
+pub use arguments::{NamesrvVariable, ServerArguments, SettingArguments, StatelessArguments, from_mqproxy};
+pub use given::{Given, log_unknown};
 pub use settings::{ConfigErrors, Problem, Reader, SyntaxError, Unit, UnknownKey, parse, write};
+pub(crate) use sources::reload;
 pub use sources::{LoadError, load};

@@ -54,7 +54,8 @@ fn load(config: &Config) -> Result<(Settings, Vec<String>), String> {
     let in_file = |reason: &dyn std::fmt::Display| format!("tls.config.file: {reason}");
     let dir = config.file.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
     let mut pairs = config.to_properties();
-    for (key, mut value) in config::load(config.file.as_deref(), [], &[]).map_err(|e| in_file(&e))? {
+    let given = config.file.as_deref().map(config::reload).transpose();
+    for (key, mut value) in given.map_err(|e| in_file(&e))?.unwrap_or_default() {
         if config.client_only && key.starts_with("tls.server.") {
             continue;
         }

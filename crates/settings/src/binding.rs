@@ -109,6 +109,7 @@ bind!(
     |s, read| read.duration(s.name, Unit::Milliseconds, s.default, s.kind.0.clone()),
     |duration| duration.as_millis()
 );
+bind!(Millis => u64, |s, read| Binding::<Duration>::read(s, read).as_millis() as u64, |millis| millis);
 bind!(
     Seconds => Duration,
     |s, read| read.duration(s.name, Unit::Seconds, s.default, s.kind.0.clone()),
@@ -158,6 +159,13 @@ impl Setting<Choice> {
         let choices: Vec<_> = self.kind.0.iter().copied().zip(values.iter().copied()).collect();
         let default = choices.iter().find(|(word, _)| *word == self.default);
         Variants { name: self.name, default: default.expect("the default is one of the words").1, choices }
+    }
+}
+
+impl<T> Variants<T> {
+    /// Replaces the default with one that is only known at run time.
+    pub fn with_default(self, default: T) -> Self {
+        Self { default, ..self }
     }
 }
 

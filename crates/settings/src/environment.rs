@@ -3,6 +3,14 @@
 /// Prefix of the environment variables that contain settings.
 pub const ENV_PREFIX: &str = "GANTRY_";
 
+/// The variable in which Apache RocketMQ's servers and tools look for the name servers.
+pub const NAMESRV_ENV: &str = "NAMESRV_ADDR";
+
+/// Returns whether a setting was given under the name of an environment variable.
+pub(crate) fn is_variable(given: &str) -> bool {
+    given.starts_with(ENV_PREFIX) || given == NAMESRV_ENV
+}
+
 /// Returns the environment variable of a key: `listenPort` is `GANTRY_LISTEN_PORT`.
 pub fn env_name(key: &str) -> String {
     let mut name = ENV_PREFIX.to_owned();
@@ -19,11 +27,14 @@ pub fn env_name(key: &str) -> String {
 
 /// Returns whether the name `given` refers to the setting `key`. Environment variables are matched ignoring case and
 /// underscores, so `GANTRY_listenPort` works too.
-pub(super) fn matches_key(given: &str, key: &str) -> bool {
-    given == key || given.strip_prefix(ENV_PREFIX).is_some_and(|name| normalized(name).eq(normalized(key)))
+pub fn matches_key(given: &str, key: &str) -> bool {
+    given == key
+        || (given, key) == (NAMESRV_ENV, "namesrvAddr")
+        || given.strip_prefix(ENV_PREFIX).is_some_and(|name| normalized(name).eq(normalized(key)))
 }
 
-fn normalized(name: &str) -> impl Iterator<Item = u8> {
+/// Returns the letters and digits of a name, in lower case.
+pub(crate) fn normalized(name: &str) -> impl Iterator<Item = u8> {
     name.bytes().filter(u8::is_ascii_alphanumeric).map(|b| b.to_ascii_lowercase())
 }
 

@@ -55,12 +55,14 @@ pub struct ConfigKey {
     pub class: KeyClass,
     /// Returns the default as text, which is empty if the table has none.
     pub default: fn() -> String,
+    /// Returns the unit and the range that the server accepts, as Markdown.
+    pub values: fn() -> String,
     pub description: &'static str,
 }
 
 /// Declares a key that has no row in a table, so that the manifest can explain why it is rejected.
 pub(crate) const fn key(name: &'static str, class: KeyClass) -> ConfigKey {
-    ConfigKey { name, class, default: String::new, description: "" }
+    ConfigKey { name, class, default: String::new, values: String::new, description: "" }
 }
 
 /// Merges tables and sorts their keys by name.

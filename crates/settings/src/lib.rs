@@ -9,10 +9,11 @@
 //! | `keys` | the rows as the manifest uses them |
 //! | `properties` | the `.properties` text format |
 //! | `reader` | conversion of key-value pairs to typed values, and the resulting errors |
+//! | `unknown` | keys that a server does not read: misspellings, and Apache RocketMQ's settings without effect |
 //! | `environment` | the environment variable of a setting |
+//! | `reference` | the generated page `docs/reference/settings.md` |
 //!
-//! This crate does no I/O. Files, environment variables and flags are loaded by `daemon::config`. The TLS and access
-//! control settings are declared in `daemon::tls` and `daemon::access`.
+//! This crate does no I/O. Files, environment variables and flags are loaded by `daemon::config`.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod binding;
@@ -20,13 +21,17 @@ mod environment;
 mod keys;
 mod properties;
 mod reader;
+mod reference;
 mod servers;
 mod table;
+mod unknown;
 
 pub use binding::{Binding, Custom, Pairs, Parsed, owned, unprinted};
-pub use environment::ENV_PREFIX;
+pub use environment::{ENV_PREFIX, NAMESRV_ENV, matches_key};
 pub use keys::{ConfigKey, KeyClass, ValueForm};
-pub use properties::{SyntaxError, parse, write};
-pub use reader::{ConfigErrors, Problem, Reader, Unit, UnknownKey, edit_distance, parse_bytes};
+pub use properties::{SyntaxError, has_trailing_comment, parse, parse_startup, write};
+pub use reader::{ConfigErrors, Problem, Reader, Unit, edit_distance, parse_bytes};
+pub use reference::reference;
 pub use servers::*;
 pub use table::{Setting, Text};
+pub use unknown::{Report, UnknownKey};

@@ -1,12 +1,14 @@
 //! Parses settings into typed values. Collects all errors, so that a user can fix them in one pass.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display};
 use std::ops::RangeInclusive;
 use std::str::FromStr;
 use std::time::Duration;
 
-use crate::environment::{ENV_PREFIX, env_name, matches_key};
+use crate::environment::{env_name, is_variable, matches_key};
+use crate::properties::has_trailing_comment;
+use crate::unknown::{UnknownKey, critical_key_like};
 
 /// An invalid or missing setting.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,24 +50,6 @@ impl Display for ConfigErrors {
 }
 
 impl std::error::Error for ConfigErrors {}
-
-/// A key that the server does not read: a typo, or a Java broker option that has no meaning in Gantry.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct UnknownKey {
-    /// The key as given.
-    pub key: String,
-    /// A known key with a similar spelling.
-    pub similar: Option<String>,
-}
-
-impl Display for UnknownKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.similar {
-            Some(similar) => write!(f, "unknown setting {}, did you mean {similar}?", self.key),
-            None => write!(f, "unknown setting {}", self.key),
-        }
-    }
-}
 
 /// The unit in which a duration is given.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -195,8 +179,10 @@ impl<'a> Reader<'a> {
             Some((name, value)) => (name, Some(value.to_owned())),
             None => (key, None),
         };
-        let remedy = if given_as.starts_with(ENV_PREFIX) {
+        let remedy = if is_variable(given_as) {
             format!("correct the environment variable {given_as}")
+        } else if value.as_deref().is_some_and(has_trailing_comment) {
+            "a # after a value is part of the value, so move the comment to its own line".to_owned()
         } else {
             format!("set it in the configuration file, by --set {key}=VALUE or by {}", env_name(key))
         };
@@ -208,28 +194,41 @@ impl<'a> Reader<'a> {
     /// of that name.
     ///
     /// # Errors
-    /// All invalid settings. The process should not start.
-    pub fn finish(self) -> Result<Vec<UnknownKey>, ConfigErrors> {
+    /// All invalid settings, and misspelled keys that decide durability or security. The process should not start.
+    pub fn finish(mut self) -> Result<Vec<UnknownKey>, ConfigErrors> {
+        let is_known = |given: &str| self.known.iter().any(|key| matches_key(given, key));
+        let unknown: BTreeMap<&str, &str> = self
+            .pairs
+            .iter()
+            .filter(|(key, _)| !is_known(key))
+            .map(|(key, value)| (&**key, &**value))
+            .collect();
+        let misspelled = unknown.keys().filter_map(|given| {
+            critical_key_like(given).filter(|key| self.known.contains(key)).map(|key| misspelling(given, key))
+        });
+        self.problems.extend(misspelled);
         if !self.problems.is_empty() {
             return Err(ConfigErrors(self.problems));
         }
-        let unknown: BTreeSet<&str> = self
-            .pairs
-            .iter()
-            .map(|(key, _)| key.as_str())
-            .filter(|key| !key.starts_with(ENV_PREFIX) && !self.known.contains(key))
-            .collect();
-        // A known key within two edits is probably the one that was meant.
-        let similar = |key: &str| self.known.iter().copied().find(|known| edit_distance(known, key) <= 2);
-        let describe =
-            |key: &str| UnknownKey { key: key.to_owned(), similar: similar(key).map(str::to_owned) };
-        Ok(unknown.into_iter().map(describe).collect())
+        let keys = unknown.into_iter().filter(|(key, _)| !is_variable(key));
+        Ok(keys.map(|(key, value)| UnknownKey::new(key, value, &self.known)).collect())
     }
 
     fn given(&mut self, key: &'static str) -> Option<(&'a str, &'a str)> {
         self.known.insert(key);
         let (name, value) = self.pairs.iter().rev().find(|(name, _)| matches_key(name, key))?;
         (!value.is_empty()).then_some((name, value))
+    }
+}
+
+/// The value is left out, because it may be a secret.
+fn misspelling(given: &str, key: &str) -> Problem {
+    let spelling = if is_variable(given) { env_name(key) } else { key.to_owned() };
+    Problem {
+        key: given.to_owned(),
+        value: Some("...".to_owned()),
+        allowed: format!("only the spelling {spelling}"),
+        remedy: "correct the key; it affects durability or security, so it is not ignored".to_owned(),
     }
 }
 
@@ -324,6 +323,31 @@ mod tests {
              namesrvAddr is missing: allowed is host:port, several joined by ;; \
              set it in the configuration file, by --set namesrvAddr=VALUE or by GANTRY_NAMESRV_ADDR"
         );
+    }
+
+    #[test]
+    fn a_misspelled_durability_or_security_key_is_an_error_even_beside_the_right_one() {
+        for (given, spelling) in
+            [("flushDisktype", "flushDiskType"), ("GANTRY_FLUSH_DISK_TYP", "GANTRY_FLUSH_DISK_TYPE")]
+        {
+            let given = pairs(&[("flushDiskType", "ASYNC_FLUSH"), (given, "SYNC_FLUSH"), ("aclmode", "off")]);
+            let mut reader = Reader::new(&given);
+            reader.optional("flushDiskType");
+            let expected = format!(
+                "{}=...: allowed is only the spelling {spelling}; \
+                 correct the key; it affects durability or security, so it is not ignored",
+                given[1].0
+            );
+            assert_eq!(reader.finish().unwrap_err().to_string(), expected);
+        }
+    }
+
+    #[test]
+    fn a_comment_after_a_value_is_named_as_the_cause() {
+        let given = pairs(&[("listenPort", "1 # clients")]);
+        let mut reader = Reader::new(&given);
+        reader.number("listenPort", 1, 1..=2);
+        assert!(reader.finish().unwrap_err().to_string().ends_with("move the comment to its own line"));
     }
 
     #[test]

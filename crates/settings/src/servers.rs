@@ -1,5 +1,6 @@
 //! One table of settings per server, and the tables that several servers include.
 
+pub mod access;
 pub mod broker;
 pub mod connections;
 pub mod controller;
@@ -9,3 +10,4 @@ pub mod namesrv;
 pub mod process;
 pub mod proxy;
 pub mod remoting;
+pub mod tls;

@@ -24,6 +24,9 @@ impl<K: Kind> Setting<K> {
 pub trait Kind {
     type Default: Copy + Display;
 
+    /// Describes the unit and the range for the reference documentation.
+    fn values(&self) -> String;
+
     /// Formats a default for the reference documentation.
     fn describe(default: Self::Default) -> String {
         default.to_string()
@@ -45,17 +48,40 @@ pub struct Choice(pub &'static [&'static str]);
 /// A string, which the server may parse further. An empty default means none, or one that the server computes.
 pub struct Text;
 
-/// Implements [`Kind`] for kinds that have the same type of default.
-macro_rules! kinds {
-    ($default:ty: $($kind:ty),+) => { $(impl Kind for $kind { type Default = $default; })+ };
+/// Implements [`Kind`] from the type of the default and the description of the values.
+macro_rules! kind {
+    ($kind:ty, $default:ty, |$this:pat_param| $values:expr) => {
+        impl Kind for $kind {
+            type Default = $default;
+
+            fn values(&self) -> String {
+                let $this = self;
+                $values
+            }
+        }
+    };
 }
 
-kinds!(bool: Flag);
-kinds!(u64: Number, Millis, Seconds);
-kinds!(&'static str: Choice, Text);
+kind!(Flag, bool, |_| "boolean".to_owned());
+kind!(Number, u64, |number| describe_range(&number.0, |bound| bound.to_string()));
+kind!(Millis, u64, |millis| describe_range(&millis.0, |bound| bound.to_string()) + " ms");
+kind!(Seconds, u64, |seconds| describe_range(&seconds.0, |bound| bound.to_string()) + " s");
+kind!(Choice, &'static str, |choice| format!("`{}`", choice.0.join("`, `")));
+kind!(Text, &'static str, |_| "string".to_owned());
+
+fn describe_range(range: &RangeInclusive<u64>, format: fn(u64) -> String) -> String {
+    match i64::try_from(*range.end()) {
+        Ok(end) if end < i64::MAX => format!("{} to {}", format(*range.start()), format(*range.end())),
+        _ => format!("{} or more", format(*range.start())),
+    }
+}
 
 impl Kind for Bytes {
     type Default = u64;
+
+    fn values(&self) -> String {
+        format!("bytes, {}", describe_range(&self.0, format_bytes))
+    }
 
     fn describe(default: u64) -> String {
         format_bytes(default)
@@ -98,12 +124,25 @@ macro_rules! class {
     };
 }
 
+/// Expands to the name of a row.
+macro_rules! name {
+    ($constant:ident) => {
+        stringify!($constant)
+    };
+    ($constant:ident $name:literal) => {
+        $name
+    };
+}
+
 /// Declares settings, one per row:
 ///
 /// ```text
 /// /// Description.
 /// name: Kind(range) = default, Class;
 /// ```
+///
+/// A name that is not an identifier is written as `constant as "the.name"`. The description is the user documentation.
+/// If the server computes the default, the description ends with `Default: ...`.
 ///
 /// The class, a variant of [`crate::KeyClass`], says whether a manifest may set the key and when a change takes effect.
 /// `Live`, `Restart` and `Immutable` take the accepted values from the kind, unless the row passes a [`ValueForm`]
@@ -118,7 +157,8 @@ macro_rules! table {
         $(reserve $reserved:expr;)?
         $(
             $(#[doc = $description:literal])+
-            $name:ident: $kind:ident $(($range:expr))? = $default:expr, $class:ident $(($argument:expr))?;
+            $name:ident $(as $spelling:literal)?: $kind:ident $(($range:expr))? = $default:expr,
+                $class:ident $(($argument:expr))?;
         )+
     ) => {
         use $crate::{keys::*, table::*};
@@ -128,16 +168,18 @@ macro_rules! table {
             $(#[doc = $description])+
             #[allow(non_upper_case_globals)]
             pub const $name: Setting<$kind> =
-                Setting { name: stringify!($name), kind: $kind $(($range))?, default: $default };
+                Setting { name: name!($name $($spelling)?), kind: $kind $(($range))?, default: $default };
         )+
 
         /// The names of this table's own rows, in declaration order.
         pub const NAMES: [&str; ROWS.len()] = [$($name.name),+];
 
-        const ROWS: &[ConfigKey] = &[$(ConfigKey {
+        /// This table's own rows, in declaration order.
+        pub(crate) const ROWS: &[ConfigKey] = &[$(ConfigKey {
             name: $name.name,
             class: class!($class $(($argument))?, form!($kind $(($range))?)),
             default: || $kind::describe($name.default),
+            values: || $name.kind.values(),
             description: concat!($($description),+).trim_ascii(),
         }),+];
 
@@ -147,4 +189,4 @@ macro_rules! table {
     };
 }
 
-pub(crate) use {class, form, table};
+pub(crate) use {class, form, name, table};

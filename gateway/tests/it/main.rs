@@ -22,7 +22,13 @@ fn a_setting_on_the_command_line_overrides_the_file() {
 
 #[test]
 fn a_missing_name_server_address_is_an_error_that_names_the_setting() {
-    let output = print_config(&[]);
+    let output = Command::new(env!("CARGO_BIN_EXE_gantry-gateway")).env_clear().output().unwrap();
     assert!(!output.status.success());
     assert!(String::from_utf8_lossy(&output.stderr).contains("namesrvAddr is missing"), "{output:?}");
+}
+
+#[test]
+fn printing_needs_no_name_server_address() {
+    let output = print_config(&[]);
+    assert!(output.status.success() && output.stdout.starts_with(b"namesrvAddr=\n"), "{output:?}");
 }

@@ -1,4 +1,5 @@
 //! Integration tests of `proxy`. They share one binary to save link time.
 #![allow(clippy::unwrap_used)]
 
+mod command_line;
 mod grpc;

@@ -90,12 +90,12 @@ pub fn groups_of_topic(broker: &Broker, r: &TopicName<'_>) -> Result<GroupList, 
 pub fn topics_of_group(broker: &Broker, r: &GroupName<'_>) -> TopicList {
     let topics = broker.offsets.topics_of(&r.group).into_iter();
     let topic_list = topics.filter(|topic| !topic.starts_with(names::LITE_TOPIC)).collect();
-    TopicList { topic_list, broker_addr: Some(broker.address().to_string()) }
+    TopicList { topic_list, broker_addr: Some(broker.advertised_address()) }
 }
 
 /// Returns offsets and backlog of all groups, as an encoded [`ConsumeStatsList`].
 pub fn broker_consume_stats(broker: &Broker, r: &GetBrokerConsumeStats) -> Result<Vec<u8>, ResponseError> {
-    let mut list = ConsumeStatsList { broker_addr: Some(broker.address().to_string()), ..Default::default() };
+    let mut list = ConsumeStatsList { broker_addr: Some(broker.advertised_address()), ..Default::default() };
     for group in broker.groups.all().0.into_keys() {
         let is_wanted = |topic: &String| {
             // A connected group that no longer subscribes to a topic has no backlog there.

@@ -45,7 +45,7 @@ pub fn exchange_ha_info(
         master_ha_address: Some(broker.ha_address().into()),
         // As in Java: the end of the log at startup.
         master_flush_offset: Some(broker.store.opened().end as i64),
-        master_address: Some(broker.address().to_string().into()),
+        master_address: Some(broker.advertised_address().into()),
         cluster_name: None,
         broker_name: None,
     };

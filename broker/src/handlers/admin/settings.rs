@@ -12,7 +12,7 @@ use crate::connection::response::HandlerResult;
 
 /// Atomically applies the settings in a properties text.
 pub fn update(broker: &Broker, text: &[u8]) -> Result<(), ResponseError> {
-    let updates = config::parse(&String::from_utf8_lossy(text)).map_err(ResponseError::failed)?;
+    let updates = config::parse(text).map_err(ResponseError::failed)?;
     broker.change_settings(&updates).map(drop).map_err(ResponseError::failed)
 }
 

@@ -150,7 +150,7 @@ pub fn stats(broker: &Broker, r: &TopicName<'_>) -> Result<TopicStatsTable, Resp
 /// Returns the system topics.
 pub fn system(broker: &Broker) -> TopicList {
     let topic_list = broker.topics.system_names().iter().cloned().collect();
-    TopicList { topic_list, broker_addr: Some(broker.address().to_string()) }
+    TopicList { topic_list, broker_addr: Some(broker.advertised_address()) }
 }
 
 /// Returns a topic, or the error that Java's statistics requests give for an unknown one.

@@ -1,9 +1,9 @@
 //! The settings that can be changed at run time, as typed values. Defaults, ranges and descriptions are in
 //! [`settings::broker::live`].
 
-use std::net::IpAddr;
 use std::time::Duration;
 
+use daemon::addresses::Host;
 use daemon::logs;
 use protocol::listeners::{INTERNAL, ListenerAddresses};
 use settings::{Binding, Custom, Reader, broker as key, config_struct, unprinted};
@@ -32,6 +32,7 @@ pub enum FlushMode {
     Sync,
 }
 
+const HOST: &str = "an IP address or a host name, without a port; to advertise another port, set listeners";
 const ADDRESSES: &str = "host:port, several separated by ;";
 const LISTENERS: &str = "name=host:port, at most 8 of them separated by commas, each name a small letter and at most 11 more \
                  small letters and digits";
@@ -77,7 +78,9 @@ config_struct! {
         pub external_name_servers: Vec<String> = key::externalNamesrvAddr.list(ADDRESSES, read_addresses),
         pub external_listener: String = key::externalListener,
         pub external_permission: i32 = key::externalPermission.variants(&[6, 4]),
-        pub advertised_ip: Option<IpAddr> = key::brokerIP1,
+        pub advertised: Option<Host> = key::brokerIP1.parsed(HOST, |text| Host::parse(text).map(Some), |host| {
+            host.as_ref().map(Host::to_string).unwrap_or_default()
+        }),
         pub listeners: ListenerAddresses =
             key::listeners.parsed(LISTENERS, |text| ListenerAddresses::parse(text).ok(), ToString::to_string),
         pub expected_store_id: Option<String> = key::expectedStoreId,

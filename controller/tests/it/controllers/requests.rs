@@ -173,6 +173,16 @@ async fn live_settings_never_go_back_to_an_older_revision() {
 }
 
 #[test]
+fn binary_prints_its_startup_and_live_settings() {
+    let mut controller = Command::new(env!("CARGO_BIN_EXE_gantry-controller"));
+    let ended = controller.env_clear().args(["-p", "listenPort=7"]).output().unwrap();
+    let printed = String::from_utf8_lossy(&ended.stdout);
+    for line in ["controllerAddress=127.0.0.1:7", "electionTimeoutMillis=3000"] {
+        assert!(printed.lines().any(|printed| printed == line), "{ended:?}");
+    }
+}
+
+#[test]
 fn binary_reports_an_invalid_setting() {
     let ended = Command::new(env!("CARGO_BIN_EXE_gantry-controller"))
         .args(["run", "--set", "listenPort=x"])

@@ -37,7 +37,7 @@ pub(crate) enum Values {
 
 impl Values {
     pub(crate) fn of_settings(text: &[u8]) -> Values {
-        let pairs = config::parse(&String::from_utf8_lossy(text));
+        let pairs = config::parse(text);
         pairs.map_or(Values::Omitted, |pairs| Values::IfAccepted(audit::settings(pairs)))
     }
 }

@@ -8,36 +8,29 @@ use std::path::{Path, PathBuf};
 use access::{Decision, Mode, Policy, QuotaPolicy};
 use protocol::bodies::acl::Quotas;
 use protocol::signature::{Credentials, Secret};
+use settings::Binding;
+use settings::access::{self as key, quotas};
 
 use crate::config::{self, Reader};
 
 /// Maximum size of each file in bytes.
 const MAX_FILE_SIZE: u64 = 256 << 10;
 
-const MODES: [(&str, Mode); 3] = [("off", Mode::Off), ("report", Mode::Report), ("enforce", Mode::Enforce)];
-const DECISIONS: [(&str, Decision); 2] = [("deny", Decision::Deny), ("allow", Decision::Allow)];
-const JAVA_SUPER: &str = "initAuthenticationUser";
-const JAVA_INNER: &str = "innerClientAuthenticationCredentials";
+const MODES: [Mode; 3] = [Mode::Off, Mode::Report, Mode::Enforce];
+const DECISIONS: [Decision; 2] = [Decision::Deny, Decision::Allow];
+const JAVA_SUPER: &str = key::initAuthenticationUser.name;
+const JAVA_INNER: &str = key::innerClientAuthenticationCredentials.name;
 
-/// Access control settings. They cannot be changed by a request. The files are reloaded every second.
+/// Access control settings, which [`settings::access`] describes. They cannot be changed by a request. The files are
+/// reloaded every second.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Settings {
-    /// `aclMode`: `off`, `report` or `enforce`. Default `off`; `enforce` with Java's `authenticationEnabled=true` or
-    /// `authorizationEnabled=true`.
     pub mode: Mode,
-    /// `aclDefaultPolicy`: `deny` or `allow`, for topics and groups that no entry matches. Default `deny`.
     pub default: Decision,
-    /// `aclFile`: a properties file that overrides `aclMode` and `aclDefaultPolicy` at runtime, and has the quota
-    /// settings. It must exist. Default none.
     pub file: Option<PathBuf>,
-    /// `innerUserFile`: lines of `name:secret`. The first is used to sign and encrypt; all are accepted. Default none.
     pub inner_user_file: Option<PathBuf>,
-    /// `superUserFile`: lines `name:secret`. Default none.
     pub super_user_file: Option<PathBuf>,
-    /// `innerClientAuthenticationCredentials`: Java's `{"accessKey":..,"secretKey":..}`. Treated as the last line of
-    /// `innerUserFile`.
     pub inner_user: Option<Secret>,
-    /// `initAuthenticationUser`: Java's `{"username":..,"password":..}`. Treated as the last line of `superUserFile`.
     pub super_user: Option<Secret>,
 }
 
@@ -45,8 +38,8 @@ impl Settings {
     /// Reads the settings. Those that contain a secret are validated at server startup instead, because `Reader` echoes
     /// invalid values in its errors.
     pub fn read(read: &mut Reader<'_>) -> Settings {
-        let java = read.boolean("authenticationEnabled", false) | read.boolean("authorizationEnabled", false);
-        if read.boolean("aclEnable", false) {
+        let java = key::authenticationEnabled.read(read) | key::authorizationEnabled.read(read);
+        if key::aclEnable.read(read) {
             read.reject(
                 "aclEnable",
                 "false: convert plain_acl.yml with `gantry access import`, and use aclMode",
@@ -56,9 +49,9 @@ impl Settings {
         Settings {
             mode,
             default,
-            file: read.optional("aclFile").map(PathBuf::from),
-            inner_user_file: read.optional("innerUserFile").map(PathBuf::from),
-            super_user_file: read.optional("superUserFile").map(PathBuf::from),
+            file: key::aclFile.read(read),
+            inner_user_file: key::innerUserFile.read(read),
+            super_user_file: key::superUserFile.read(read),
             inner_user: read.optional(JAVA_INNER).map(Secret::new),
             super_user: read.optional(JAVA_SUPER).map(Secret::new),
         }
@@ -130,7 +123,7 @@ impl Settings {
             }
         }
         if desired.0 != Mode::Off && policy.inner_users.is_empty() {
-            let mode = MODES[desired.0 as usize].0;
+            let mode = key::aclMode.kind.0[desired.0 as usize];
             return Err(format!(
                 "aclMode={mode} needs an inner user; put a line name:secret into innerUserFile"
             ));
@@ -142,27 +135,27 @@ impl Settings {
 
 pub(super) fn live_properties(mode: Mode, default: Decision) -> [(&'static str, String); 2] {
     [
-        ("aclMode", MODES[mode as usize].0.to_owned()),
-        ("aclDefaultPolicy", DECISIONS[default as usize].0.to_owned()),
+        ("aclMode", key::aclMode.kind.0[mode as usize].to_owned()),
+        ("aclDefaultPolicy", key::aclDefaultPolicy.kind.0[default as usize].to_owned()),
     ]
 }
 
 fn read_live(read: &mut Reader<'_>, mode: Mode, default: Decision) -> (Mode, Decision) {
-    (read.choice("aclMode", mode, &MODES), read.choice("aclDefaultPolicy", default, &DECISIONS))
+    (
+        key::aclMode.variants(&MODES).with_default(mode).read(read),
+        key::aclDefaultPolicy.variants(&DECISIONS).with_default(default).read(read),
+    )
 }
 
 fn read_quotas(read: &mut Reader<'_>) -> QuotaPolicy {
     let quota = |value: u64| (value > 0).then_some(value);
     let defaults = Quotas {
-        connections: quota(read.number("quotaConnections", 0, 0..=u64::MAX)),
-        receive_bytes_per_second: quota(read.bytes("quotaReceiveBytesPerSecond", 0, 0..=u64::MAX)),
-        requests_per_second: quota(read.number("quotaRequestsPerSecond", 0, 0..=u64::MAX)),
-        send_bytes_per_second: quota(read.bytes("quotaSendBytesPerSecond", 0, 0..=u64::MAX)),
+        connections: quota(quotas::quotaConnections.read(read)),
+        receive_bytes_per_second: quota(quotas::quotaReceiveBytesPerSecond.read(read)),
+        requests_per_second: quota(quotas::quotaRequestsPerSecond.read(read)),
+        send_bytes_per_second: quota(quotas::quotaSendBytesPerSecond.read(read)),
     };
-    QuotaPolicy {
-        defaults,
-        report_only: read.choice("quotaMode", false, &[("enforce", false), ("report", true)]),
-    }
+    QuotaPolicy { defaults, report_only: quotas::quotaMode.variants(&[false, true]).read(read) }
 }
 
 fn read_users(key: &str, path: Option<&Path>) -> Result<Vec<Credentials>, String> {

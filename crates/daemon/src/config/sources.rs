@@ -15,15 +15,13 @@ pub enum LoadError {
         /// The OS error.
         source: std::io::Error,
     },
-    /// The file is not UTF-8.
-    #[error("read configuration {}: line {line} is {encoding}; save the file as UTF-8", path.display())]
-    Encoding {
+    /// The file starts like JSON, but is not valid.
+    #[error("read configuration {}: {problem}", path.display())]
+    Json {
         /// The file.
         path: PathBuf,
-        /// The first line that is not UTF-8, starting at 1.
-        line: usize,
-        /// A description of the encoding that was found.
-        encoding: &'static str,
+        /// A description of the error.
+        problem: String,
     },
     /// The file is not in `.properties` form.
     #[error("read configuration {}: {source}", path.display())]
@@ -67,24 +65,42 @@ pub fn load(
     Ok(pairs)
 }
 
-fn read_file(path: &Path) -> Result<Vec<(String, String)>, LoadError> {
-    let at = || path.to_owned();
-    let bytes = std::fs::read(path).map_err(|source| LoadError::Read { path: at(), source })?;
-    let text =
-        decode_utf8(&bytes).map_err(|(line, encoding)| LoadError::Encoding { path: at(), line, encoding })?;
-    settings::parse(text).map_err(|source| LoadError::Syntax { path: at(), source })
+/// Reads a properties file that changes while the server runs, by the stricter rules of [`settings::parse`].
+pub(crate) fn reload(path: &Path) -> Result<Vec<(String, String)>, LoadError> {
+    settings::parse(&read(path)?).map_err(|source| LoadError::Syntax { path: path.to_owned(), source })
 }
 
-/// Decodes a file as UTF-8. On failure, returns the first invalid line and a description of its encoding.
-fn decode_utf8(bytes: &[u8]) -> Result<&str, (usize, &'static str)> {
-    // Without a byte-order mark, UTF-16 is valid UTF-8 with a zero byte next to every letter.
-    if bytes.starts_with(&[0xff, 0xfe]) || bytes.starts_with(&[0xfe, 0xff]) || bytes.contains(&0) {
-        return Err((1, "UTF-16"));
+pub(super) fn read_file(path: &Path) -> Result<Vec<(String, String)>, LoadError> {
+    let bytes = read(path)?;
+    match as_json(&bytes) {
+        Some(json) => parse_json(json).map_err(|problem| LoadError::Json { path: path.to_owned(), problem }),
+        None => settings::parse_startup(&bytes)
+            .map_err(|source| LoadError::Syntax { path: path.to_owned(), source }),
     }
-    std::str::from_utf8(bytes).map_err(|error| {
-        let before = &bytes[..error.valid_up_to()];
-        (before.iter().filter(|byte| **byte == b'\n').count() + 1, "not UTF-8")
-    })
+}
+
+fn read(path: &Path) -> Result<Vec<u8>, LoadError> {
+    std::fs::read(path).map_err(|source| LoadError::Read { path: path.to_owned(), source })
+}
+
+/// Returns the text after any byte-order mark and leading comments, if it starts like a JSON object.
+pub(super) fn as_json(bytes: &[u8]) -> Option<&[u8]> {
+    let text = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
+    let is_comment =
+        |line: &&[u8]| matches!(line.trim_ascii_start().first(), None | Some(b'#' | b'/' | b'*'));
+    let skipped = text.split_inclusive(|byte| *byte == b'\n').take_while(is_comment).map(<[u8]>::len).sum();
+    Some(&text[skipped..]).filter(|rest| rest.trim_ascii_start().starts_with(b"{"))
+}
+
+/// Parses the format of Apache RocketMQ's `rmq-proxy.json`.
+fn parse_json(text: &[u8]) -> Result<Vec<(String, String)>, String> {
+    let object = protocol::json::parse(text).map_err(|error| error.to_string())?;
+    let given = object.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
+    let pairs = given.map(|(key, value)| match value.as_str() {
+        Some(text) => (key.clone(), text.trim().to_owned()),
+        None => (key.clone(), value.to_string()),
+    });
+    Ok(pairs.collect())
 }
 
 #[cfg(test)]
@@ -111,16 +127,16 @@ mod tests {
     }
 
     #[test]
-    fn encoding_error_names_the_line_and_the_remedy() {
-        let utf16 = |mark: &[u8]| {
-            [mark, &"a=1".encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>()].concat()
+    fn a_file_is_json_or_properties_with_comments_in_any_encoding() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let read = |bytes: &[u8]| {
+            std::fs::write(&file, bytes).unwrap();
+            read_file(file.path()).map(|pairs| settings::write(&pairs)).map_err(|error| error.to_string())
         };
-        assert_eq!(decode_utf8(&utf16(&[0xff, 0xfe])), Err((1, "UTF-16")));
-        assert_eq!(decode_utf8(&utf16(&[])), Err((1, "UTF-16")));
-        assert_eq!(decode_utf8(b"a=1\nb=\xe9\n"), Err((2, "not UTF-8")));
-        assert_eq!(decode_utf8("a=é".as_bytes()), Ok("a=é"));
-        let error = LoadError::Encoding { path: "b.conf".into(), line: 2, encoding: "not UTF-8" };
-        let expected = "read configuration b.conf: line 2 is not UTF-8; save the file as UTF-8";
-        assert_eq!(error.to_string(), expected);
+        assert_eq!(read(b"#\xbc\xaf\xc8\xba\na=1\nb=x y").unwrap(), "a=1\nb=x y\n");
+        assert_eq!(read(b"\xef\xbb\xbf\n{\"a\": 1, \"b\": \"x y\", \"c\": null}").unwrap(), "a=1\nb=x y\n");
+        assert_eq!(read(b"// proxy\n{\"a\": true}").unwrap(), "a=true\n");
+        assert!(read(b"{\"a\": ").unwrap_err().starts_with("read configuration "));
+        assert!(read(b"\xff\xfea\0=\x001\0").unwrap_err().ends_with("UTF-16 or binary; save it as UTF-8"));
     }
 }

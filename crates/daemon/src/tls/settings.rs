@@ -1,41 +1,26 @@
-//! TLS settings shared by all servers, under Java RocketMQ's names where they exist. The doc comments are the user
-//! documentation.
+//! The TLS settings of every server as typed values. Defaults, ranges and descriptions are in [`settings::tls`].
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use settings::{Binding, tls as key};
 use tls::{ClientTls, Mode, Trust};
 
-use crate::config::{Reader, Unit};
+use crate::config::Reader;
 
-const FILE: &str = "tls.config.file";
-const SERVER: [&str; 3] = ["tls.server.certPath", "tls.server.keyPath", "tls.server.trustCertPath"];
-const INTERNAL: [&str; 3] = ["tls.internal.certPath", "tls.internal.keyPath", "tls.internal.trustCertPath"];
-const CLIENT: [&str; 3] = ["tls.client.certPath", "tls.client.keyPath", "tls.client.trustCertPath"];
-const OTHERS: [&str; 10] = [
-    FILE,
-    "tls.revision",
-    "tls.server.mode",
-    "tls.server.listenerModes",
-    "tls.server.need.client.auth",
-    "tls.internal.mode",
-    "tls.enable",
-    "tls.client.authServer",
-    "tls.client.serverName",
-    "tlsHandshakeTimeoutMillis",
-];
+const FILE: &str = key::configFile.name;
+const SERVER: [&str; 3] = [key::serverCertPath.name, key::serverKeyPath.name, key::serverTrustCertPath.name];
+const INTERNAL: [&str; 3] =
+    [key::internalCertPath.name, key::internalKeyPath.name, key::internalTrustCertPath.name];
+const CLIENT: [&str; 3] = [key::clientCertPath.name, key::clientKeyPath.name, key::clientTrustCertPath.name];
 /// Keys that appear in Java's files and have no effect. Client certificates are always verified, and an encrypted key
 /// is rejected when it is read.
 const IGNORED: [&str; 3] = ["tls.server.authClient", "tls.server.keyPassword", "tls.client.keyPassword"];
 
-const MODES: &[(&str, Mode)] =
-    &[("disabled", Mode::Disabled), ("permissive", Mode::Permissive), ("enforcing", Mode::Enforcing)];
-const CLIENT_AUTH_MODES: &[(&str, ClientAuthMode)] = &[
-    ("none", ClientAuthMode::None),
-    ("optional", ClientAuthMode::Optional),
-    ("require", ClientAuthMode::Require),
-];
+const MODES: &[Mode] = &[Mode::Disabled, Mode::Permissive, Mode::Enforcing];
+const CLIENT_AUTH_MODES: &[ClientAuthMode] =
+    &[ClientAuthMode::None, ClientAuthMode::Optional, ClientAuthMode::Require];
 
 /// Returns whether `key` is a TLS setting.
 pub fn is_key(key: &str) -> bool {
@@ -60,7 +45,7 @@ impl Config {
         if file.is_none() {
             settings.check_complete(read);
         }
-        let keys = OTHERS.into_iter().chain(SERVER).chain(INTERNAL).chain(CLIENT);
+        let keys = key::NAMES.into_iter().filter(|name| *name != key::testMode.name);
         Config {
             file,
             client_only: false,
@@ -89,24 +74,14 @@ pub(super) enum ClientAuthMode {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Settings {
-    /// `tls.revision`: any number. It is exported as a metric, so that the writer of the file can see when it has been
-    /// applied. Default 0.
     pub revision: u64,
-    /// `tls.server.mode`: whether clients use TLS: `disabled` (default), `permissive` or `enforcing`.
     pub mode: Mode,
-    /// `tls.server.listenerModes`: `name=mode` separated by `,`, for a name server's `listenerPorts`. Default none.
     pub listener_modes: BTreeMap<String, Mode>,
-    /// `tls.server.need.client.auth`: whether clients present a certificate: `none` (default), `optional` or `require`.
     pub client_auth: ClientAuthMode,
-    /// `tls.internal.mode`: whether members use TLS with each other: `disabled` (default), `permissive` or `enforcing`.
     pub internal_mode: Mode,
-    /// `tls.enable`: use TLS on outgoing connections that are not between members. Default false.
     pub encrypts_calls: bool,
-    /// `tls.client.authServer`: verify server certificates on those connections. Default true.
     pub verifies_servers: bool,
-    /// `tls.client.serverName`: the name that server certificates must contain. Default none.
     pub server_name: Option<String>,
-    /// `tlsHandshakeTimeoutMillis`: how long a handshake may take. Default 10000, 100 to 600000.
     pub handshake_timeout: Duration,
     pub server: Paths,
     pub internal: Paths,
@@ -134,36 +109,31 @@ impl Paths {
 
 impl Settings {
     pub fn read(read: &mut Reader<'_>) -> Settings {
-        if read.boolean("tls.test.mode.enable", false) {
+        if key::testMode.read(read) {
             read.reject(
                 "tls.test.mode.enable",
                 "false, with a certificate in tls.server.certPath and tls.server.keyPath",
             );
         }
         IGNORED.into_iter().chain([FILE]).for_each(|key| _ = read.optional(key));
-        let client_auth = read.choice("tls.server.need.client.auth", ClientAuthMode::None, CLIENT_AUTH_MODES);
-        let internal_mode = read.choice("tls.internal.mode", Mode::Disabled, MODES);
+        let client_auth = key::clientAuth.variants(CLIENT_AUTH_MODES).read(read);
+        let internal_mode = key::internalMode.variants(MODES).read(read);
         let uses_internal_tls = internal_mode != Mode::Disabled;
-        let encrypts_calls = read.boolean("tls.enable", false);
-        let verifies_servers = read.boolean("tls.client.authServer", true);
+        let encrypts_calls = key::enable.read(read);
+        let verifies_servers = key::authServer.read(read);
         let modes = "name=mode separated by commas; a mode is disabled, permissive or enforcing";
         let name =
             |text: &str| ClientTls::new(Trust::Any, None, Some(text)).ok().map(|_| Some(text.to_owned()));
         Settings {
-            revision: read.number("tls.revision", 0, 0..=u64::MAX),
-            mode: read.choice("tls.server.mode", Mode::Disabled, MODES),
-            listener_modes: read.parsed("tls.server.listenerModes", BTreeMap::new(), modes, listener_modes),
+            revision: key::revision.read(read),
+            mode: key::serverMode.variants(MODES).read(read),
+            listener_modes: read.parsed(key::listenerModes.name, BTreeMap::new(), modes, listener_modes),
             client_auth,
             internal_mode,
             encrypts_calls,
             verifies_servers,
-            server_name: read.parsed("tls.client.serverName", None, "a DNS name or an IP address", name),
-            handshake_timeout: read.duration(
-                "tlsHandshakeTimeoutMillis",
-                Unit::Milliseconds,
-                10_000,
-                100..=600_000,
-            ),
+            server_name: read.parsed(key::serverName.name, None, "a DNS name or an IP address", name),
+            handshake_timeout: key::tlsHandshakeTimeoutMillis.read(read),
             // Loaded in every mode, because `secureListenPort` needs the certificate.
             server: Paths::read(read, SERVER, true, client_auth != ClientAuthMode::None),
             internal: Paths::read(read, INTERNAL, uses_internal_tls, uses_internal_tls),
@@ -198,8 +168,8 @@ impl Settings {
 fn listener_modes(text: &str) -> Option<BTreeMap<String, Mode>> {
     let one = |entry: &str| {
         let (name, given) = entry.split_once('=')?;
-        let (_, mode) = MODES.iter().find(|(word, _)| word.eq_ignore_ascii_case(given.trim()))?;
-        Some((name.trim().to_owned(), *mode))
+        let mode = key::serverMode.kind.0.iter().position(|word| word.eq_ignore_ascii_case(given.trim()))?;
+        Some((name.trim().to_owned(), MODES[mode]))
     };
     text.split(',').map(one).collect()
 }

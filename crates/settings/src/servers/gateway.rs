@@ -8,38 +8,41 @@ table! {
 
     /// Timeout of the TLS handshake, and separately of the login.
     handshakeTimeoutMillis: Millis(100..=600_000) = 10_000, Restart;
-    /// How long a send waits for a master.
+    /// How long a send waits for a master. After that, an MQTT publisher is disconnected without a PUBACK.
     sendTimeoutMillis: Millis(100..=600_000) = 30_000, Restart;
-    /// Whether users may log in without TLS.
+    /// Whether users may log in without TLS. Enable it if a load balancer terminates TLS.
     allowPlainPasswords: Flag = false, Restart;
 
     /// The port for MQTT, or 0 for none.
     mqttPort: Number(0..=65_535) = 1883, Forbidden;
     /// The port for MQTT that requires TLS, or 0 for none.
     mqttTlsPort: Number(0..=65_535) = 8883, Forbidden;
-    /// Maximum number of unacknowledged messages per client and direction.
+    /// Maximum number of unacknowledged messages per client and direction. It is also the Receive Maximum in CONNACK.
     mqttMaxInflight: Number(1..=1024) = 64, Restart;
-    /// How far a subscriber may fall behind.
+    /// Maximum backlog of one subscriber. A subscriber that lags by both this size and one second is disconnected.
     mqttMaxQueuedBytes: Bytes(1 << 10..=1 << 40) = 16 << 20, Restart;
     /// Maximum number of topic filters per client.
     mqttMaxSubscriptions: Number(1..=100_000) = 100, Restart;
-    /// Memory for the topic filters of all clients.
+    /// Memory for the topic filters of all clients. A filter with three levels counts about 0.8 KiB.
     mqttMaxFilterBytes: Bytes(1 << 10..=1 << 40) = 128 << 20, Restart;
 
     /// The port for AMQP 1.0, or 0 for none.
     amqpPort: Number(0..=65_535) = 5672, Forbidden;
     /// The port for AMQP 1.0 that requires TLS, or 0 for none.
     amqpTlsPort: Number(0..=65_535) = 5671, Forbidden;
-    /// Maximum number of links per connection. The same limit applies to sessions and to transactions.
+    /// Maximum number of links (producers and consumers) per connection. The same limit applies to sessions and to
+    /// transactions.
     amqpMaxLinks: Number(1..=65_536) = 1024, Restart;
-    /// Maximum number of unacknowledged messages per consumer.
+    /// Maximum number of unacknowledged messages per consumer. At the limit, delivery to that consumer pauses.
     amqpMaxUnsettled: Number(1..=1_000_000) = 10_000, Restart;
-    /// Maximum size of the unacknowledged messages of an ordinary topic subscriber.
+    /// Maximum size of the unacknowledged messages of an ordinary topic subscriber. At the limit, delivery to that
+    /// subscriber pauses.
     amqpMaxUnsettledBytes: Bytes(2 << 20..=1 << 30) = 16 << 20, Restart;
-    /// Idle time after which a connection is closed.
+    /// Idle time after which an AMQP connection is closed. Clients send heartbeats.
     amqpIdleTimeoutMillis: Millis(1_000..=3_600_000) = 60_000, Restart;
     /// How long the in-flight messages of a crashed gateway stay invisible.
     amqpInvisibleTimeMillis: Millis(1_000..=60_000) = 30_000, Restart;
-    /// Delay before a failed message is redelivered.
+    /// Delay before a message is redelivered after a rollback, a listener's exception, or the end of its session or
+    /// connection.
     amqpRedeliveryDelayMillis: Millis(0..=7_200_000) = 1_000, Restart;
 }

@@ -24,19 +24,19 @@ table! {
     /// Longest wait for brokers before the server reports ready. The wait ends early once new brokers stop registering.
     /// Requests are served meanwhile.
     warmUpMillis: Millis(0..=600_000) = 0, Field("spec.nameServers.warmUp");
-    /// The file of the KV configuration. Defaults to `$HOME/namesrv/kvConfig.json`.
+    /// The file of the KV configuration. Default: `$HOME/namesrv/kvConfig.json`.
     kvConfigPath: Text = "", Forbidden;
     /// The name servers of the cluster, as `host:port` separated by `;`; may include this one. Their KV configuration
-    /// is fetched at start-up, and the newest version of each entry wins.
+    /// is fetched at startup, and the newest version of each entry wins.
     namesrvAddr: Text = "", Forbidden;
     /// Longest wait for the KV configuration of the other name servers before the server reports ready.
     kvConfigWaitMillis: Millis(0..=60_000) = 5_000, Restart;
-    /// The file to which all settings are written after a live change. Defaults to the file given with `--config`.
-    /// Without a file, live changes are lost at exit.
+    /// The file to which all settings are written after a live change. Without a file, live changes are lost at exit.
+    /// Default: the file of `--config`.
     configStorePath: Text = "", Forbidden;
     /// Settings that cannot be changed at run time, separated by `;`.
     configBlackList: Text = "configBlackList;configStorePath;kvConfigPath", Restart;
-    /// `error`, `warn`, `info`, `debug` or `trace`, optionally per crate: `info,store=debug`.
+    /// `error`, `warn`, `info`, `debug`, `trace` or `off`, optionally per crate: `info,store=debug`.
     logLevel: Text = "info", Field("spec.logging.level");
     /// File descriptors that client connections may not use, capped at half of the process's limit.
     openFilesReserve: Number(16..=1_000_000) = 32, Restart;
@@ -49,25 +49,26 @@ pub mod live {
     use crate::table::table;
 
     table! {
-        /// Whether routes present the lowest broker id of a group without a master as its master.
+        /// Whether the routes of a broker group without a master present its lowest broker ID as the master.
         supportActingMaster: Flag = false, Live;
         /// Whether a registration removes the broker from topics that it does not list.
         deleteTopicWithBrokerRegistration: Flag = false, Live;
-        /// Whether the members of a group are notified when its lowest broker id changes.
+        /// Whether the brokers of a broker group are notified when its lowest broker ID changes. The name server calls
+        /// them at their advertised addresses.
         notifyMinBrokerIdChanged: Flag = false, Live;
         /// Whether routes include the topic's order configuration.
         orderMessageEnable: Flag = false, Live;
         /// Whether responses to registrations include all order configurations.
         returnOrderTopicConfigToBroker: Flag = true, Live;
-        /// Whether the list of all topics is served (GET_ALL_TOPIC_LIST_FROM_NAMESERVER).
+        /// Whether the list of all topics is served (`GET_ALL_TOPIC_LIST_FROM_NAMESERVER`).
         enableAllTopicList: Flag = true, Live;
         /// Whether topic lists that are filtered by cluster or by unit flag are served.
         enableTopicList: Flag = true, Live;
-        /// Whether route queries are rejected for `waitSecondsForService` after start-up.
+        /// Whether route queries are rejected for `waitSecondsForService` after startup.
         needWaitForService: Flag = false, Live;
-        /// Time after start-up that brokers get to register, with `needWaitForService`.
+        /// Time after startup that brokers get to register, with `needWaitForService`.
         waitSecondsForService: Seconds(0..=3_600) = 45, Live;
-        /// Milliseconds between scans for inactive brokers. A change applies after the next scan.
+        /// Time between scans for inactive brokers. A change applies after the next scan.
         scanNotActiveBrokerInterval: Millis(10..=3_600_000) = 5_000, Restart;
     }
 }

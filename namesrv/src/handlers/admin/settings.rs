@@ -15,7 +15,7 @@ use crate::persist;
 /// [`ResponseError::BlackListed`], [`ResponseError::Setting`]. Nothing was changed.
 pub fn update(server: &NameServer, text: &[u8]) -> Result<(), ResponseError> {
     let setting = |error: &dyn std::fmt::Display| ResponseError::Setting(error.to_string());
-    let updates = config::parse(&String::from_utf8_lossy(text)).map_err(|error| setting(&error))?;
+    let updates = config::parse(text).map_err(|error| setting(&error))?;
     if updates.is_empty() {
         return Ok(());
     }

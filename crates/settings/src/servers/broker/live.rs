@@ -6,33 +6,34 @@ use crate::table::table;
 const MAX_IN_SYNC_REPLICAS: usize = 5;
 
 table! {
-    /// The role at start-up. Switching between the two master roles is live; switching to or from `SLAVE` needs a
+    /// The role at startup. Switching between the two master roles is live; switching to or from `SLAVE` needs a
     /// restart.
     brokerRole: Choice(&["ASYNC_MASTER", "SYNC_MASTER", "SLAVE"]) = "ASYNC_MASTER",
         Field("spec.brokers.replication.mode");
-    /// Members, including the master, that must store a message before it is acknowledged. An `ASYNC_MASTER` ignores
+    /// Replicas, including the master, that must store a message before it is acknowledged. An `ASYNC_MASTER` ignores
     /// it.
     inSyncReplicas: Number(1..=MAX_IN_SYNC_REPLICAS as u64) = 1, Field("spec.brokers.replication.requiredAcks");
-    /// Whether a message is acknowledged before or after it is flushed.
+    /// Whether a message is acknowledged before (`ASYNC_FLUSH`) or after (`SYNC_FLUSH`) it is flushed to disk.
     flushDiskType: Choice(&["ASYNC_FLUSH", "SYNC_FLUSH"]) = "ASYNC_FLUSH", Field("spec.brokers.flush.mode");
-    /// Milliseconds after which a send that awaits its flush gets FLUSH_DISK_TIMEOUT.
+    /// Time after which a send that awaits its flush gets `FLUSH_DISK_TIMEOUT`.
     syncFlushTimeout: Millis(1..=60_000) = 5_000, Live;
-    /// Milliseconds after which a send that awaits slaves gets FLUSH_SLAVE_TIMEOUT. The response is immediate if too
-    /// few slaves have been connected for that long. The default is below Java's 3000, at which clients time out.
+    /// Time after which a send that awaits slaves gets `FLUSH_SLAVE_TIMEOUT`. The response is immediate if too few
+    /// slaves have been connected for that long. The default is below Java's 3000, at which clients time out.
     slaveTimeout: Millis(1..=60_000) = 2_000, Live;
     /// On a slave, whether it serves pulls. On a master, whether it redirects consumers that are far behind to a slave.
     slaveReadEnable: Flag = false, Field("spec.brokers.slaveRead");
     /// The total rate at which a master reads from disk for lagging slaves: at least 64KiB, or 0 for no limit.
     haCatchUpBytesPerSecond: Bytes(0..=64 << 30) = 0, Field("spec.brokers.replication.catchUpBytesPerSecond");
-    /// Milliseconds that a slave may lag and still count as in sync and ready.
+    /// How long a slave may lag and still count as in sync and ready.
     haMaxTimeSlaveNotCatchup: Millis(100..=3_600_000) = 15_000, Field("spec.brokers.replication.maxSlaveLag");
-    /// Milliseconds between flushes while no send awaits one.
+    /// Time between flushes while no send awaits one.
     flushIntervalCommitLog: Millis(1..=60_000) = 500, Field("spec.brokers.flush.interval");
-    /// Hours that a segment is retained after its last message.
+    /// Hours that a segment is retained after its last message. It applies to all topics.
     fileReservedTime: Number(1..=87_600) = 72, Field("spec.brokers.storage.fileReservedTime");
     /// Disk usage in percent from which expired segments are deleted immediately.
     diskMaxUsedSpaceRatio: Number(10..=99) = 75, Field("spec.brokers.storage.diskFullPercent");
-    /// Disk usage in percent from which any segment but the last may be deleted.
+    /// Disk usage in percent from which the oldest segments are deleted even if they have not expired. The newest
+    /// segment is always kept.
     diskSpaceCleanForciblyRatio: Number(10..=99) = 85, Field("spec.brokers.storage.diskFullPercent");
     /// Disk usage in percent from which writes are rejected. At least `diskSpaceCleanForciblyRatio`.
     diskSpaceWarningLevelRatio: Number(10..=100) = 90, Field("spec.brokers.storage.diskFullPercent");
@@ -40,7 +41,7 @@ table! {
     autoCreateTopicEnable: Flag = true, Field("spec.brokers.autoCreateTopics");
     /// Whether a consumer group is created by its first consumer.
     autoCreateSubscriptionGroup: Flag = true, Field("spec.brokers.autoCreateConsumerGroups");
-    /// `error`, `warn`, `info`, `debug` or `trace`, optionally per crate: `info,store=debug`.
+    /// `error`, `warn`, `info`, `debug`, `trace` or `off`, optionally per crate: `info,store=debug`.
     logLevel: Text = "info", Field("spec.logging.level");
     /// Maximum number of pairs of consumer group and topic with their own lag metrics. The largest lags are kept.
     maxConsumerLagSeries: Number(0..=100_000) = 10_000, Live;
@@ -48,24 +49,27 @@ table! {
     enableApacheMetrics: Flag = false, Live;
     /// 6 for read and write, 4 for read-only, 0 for neither, which removes the broker from all routes.
     brokerPermission: Choice(&["6", "4", "0"]) = "6", Forbidden;
-    /// The name servers, as `host:port` separated by `;`.
+    /// The name servers, as `host:port` separated by `;`. Without any, clients cannot find the broker, and it logs a
+    /// warning. Default: the environment variable `NAMESRV_ADDR`.
     namesrvAddr: Text = "", Forbidden;
     /// Name servers of another cluster that the broker also registers with, in the same format.
     externalNamesrvAddr: Text = "", Field("spec.nameServers.external");
     /// The listener whose address is registered with the external name servers. The broker does not register with them
     /// while that listener has no address.
     externalListener: Text = "internal", Field("spec.nameServers.externalListener");
-    /// The highest permission in the routes of the external name servers.
+    /// The highest permission in the routes of the external name servers: 6 for read and write, 4 for read-only.
     externalPermission: Choice(&["6", "4"]) = "4", Field("spec.nameServers.externalAccess");
-    /// The address at which clients reach the broker. Defaults to `podIP`, then the bind address, then the local
-    /// address that reaches the first name server.
+    /// The IP address or host name, without a port or brackets, at which clients reach the broker. A host name is
+    /// registered as given; offset message IDs contain the broker's IP address at startup. Default: `podIP`, else the
+    /// bind address, else the local address that reaches the first name server.
     brokerIP1: Text = "", Field("spec.listeners");
     /// The address of each listener, as registered with the name servers: `internal=10.0.0.1:10911,external=mq:20911`.
-    /// By default only the broker's own address is registered.
+    /// At most 8. Set `internal` if clients reach the broker through another port than `listenPort`. Default:
+    /// `brokerIP1` and `listenPort`.
     listeners: Text = "", Forbidden;
-    /// The id that the member's `store.json` must have. With a different or empty store, the member runs but serves
-    /// nothing. By default any store of this member, or none, is accepted.
+    /// The ID that the broker's `store.json` must have. With a different or empty store, the broker serves nothing.
+    /// Without this setting, any store of this broker is accepted, and so is an empty one.
     expectedStoreId: Text = "", Forbidden;
-    /// All controllers, as `host:port` separated by `;`.
+    /// With `enableControllerMode`, all controllers, as `host:port` separated by `;`.
     controllerAddr: Text = "", Forbidden;
 }
