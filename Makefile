@@ -125,6 +125,8 @@ generate: ## the definitions of the kinds and their references; the page on trou
 	mv target/definition.yaml crates/manifest/crds/documents.yaml
 	cargo run --quiet --package manifest --example reference documents > target/page.md
 	mv target/page.md docs/reference/custom-resources.md
+	cargo run --quiet --package settings --example settings_reference > target/page.md
+	mv target/page.md docs/reference/settings.md
 	cargo run --quiet --package planner --example troubleshooting > target/page.md
 	mv target/page.md docs/troubleshooting.md
 	cargo run --quiet --package proxy --example generate > target/v2.rs

@@ -138,8 +138,7 @@ pub fn get_config(controller: &Controller) -> Reply {
 /// Handles `updateControllerConfig`. Changes the live settings of this controller only, until it stops.
 pub async fn update_config(controller: Arc<Controller>, body: Vec<u8>) -> ReplyResult {
     let settings = controller.settings.clone();
-    let changes =
-        config::parse(&String::from_utf8_lossy(&body)).map_err(|e| ResponseError::Invalid(e.to_string()))?;
+    let changes = config::parse(&body).map_err(|e| ResponseError::Invalid(e.to_string()))?;
     let live = settings.live().to_properties();
     if let Some((key, _)) = changes.iter().find(|(key, _)| live.iter().all(|(known, _)| known != key)) {
         let keys: Vec<_> = live.iter().map(|(key, _)| key.as_str()).collect();
