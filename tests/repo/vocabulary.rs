@@ -23,8 +23,7 @@ const REJECTED: &[(&str, &str)] = &[
 ];
 
 /// Released text that contains a rejected word: a JSON key, a flag, and messages that golden files record.
-const RELEASED: &[&str] =
-    &["\"duty\":", "--patience", "whoever can read its network", "is mended, ", "Otherwise mend what keeps"];
+const RELEASED: &[&str] = &["\"duty\":", "--patience", "whoever can read its network"];
 
 /// Splits text into lower-case words, also inside `snake_case` and `CamelCase` names, with a space around each.
 fn words(text: &str) -> String {

@@ -71,7 +71,7 @@ spec:
                 properties:
                   defaultPolicy:
                     default: Deny
-                    description: "The decision for topics and groups that no policy matches. Default: `Deny`. Live."
+                    description: "The decision for topics and consumer groups that no policy matches. Default: `Deny`. Live."
                     enum:
                     - Deny
                     - Allow
@@ -128,7 +128,7 @@ spec:
                     type: object
                   superUserSecretRef:
                     description: >-
-                      The secret with `username` and `password` of the super user; required when
+                      The Secret with `username` and `password` of the super user; required when
                       enabled. Live.
                     properties:
                       name:
@@ -148,7 +148,7 @@ spec:
                     type: string
                 type: object
               allowedNamespaces:
-                description: "Label selector of the namespaces whose topics, groups and users may refer to this cluster. Default: none. Operator."
+                description: "Label selector of the namespaces whose topics, consumer groups and users may refer to this cluster. Default: none. Operator."
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               brokers:
@@ -156,7 +156,7 @@ spec:
                 properties:
                   autoCreateConsumerGroups:
                     default: true
-                    description: "Whether a consumer of an unknown group creates it. Default: true. Live."
+                    description: "Whether a consumer of an unknown consumer group creates it. Default: true. Live."
                     type: boolean
                   autoCreateTopics:
                     default: false
@@ -172,18 +172,18 @@ spec:
                     maxProperties: 128
                     type: object
                   fenced:
-                    description: Members that keep running but receive no traffic. Live.
+                    description: Replicas that keep running but receive no traffic. Live.
                     items:
-                      description: A member that keeps running but receives no traffic.
+                      description: A replica that keeps running but receives no traffic.
                       properties:
                         group:
-                          description: The index of the member's group, 0 to 999.
+                          description: The index of the replica's broker group, 0 to 999.
                           format: int32
                           maximum: 999
                           minimum: 0
                           type: integer
                         ordinal:
-                          description: The member's ordinal in the group, 0 to 4.
+                          description: The replica's ordinal in the broker group, 0 to 4.
                           format: int32
                           maximum: 4
                           minimum: 0
@@ -214,7 +214,7 @@ spec:
                     type: object
                   groupNameTemplate:
                     default: "{cluster}-broker-{group}"
-                    description: "The broker name of a group, with `{cluster}` (`metadata.name`) and `{group}` (its index) or `{letter}` (`a` for group 0, `aa` for group 26). Default: `{cluster}-broker-{group}`. Fixed."
+                    description: "The `brokerName` of a broker group, with `{cluster}` (`metadata.name`) and `{group}` (its index) or `{letter}` (`a` for index 0, `aa` for index 26). Default: `{cluster}-broker-{group}`. Fixed."
                     maxLength: 127
                     type: string
                   groups:
@@ -231,7 +231,7 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   remove:
-                    description: "Indexes of the groups to remove first when `groups` decreases. Default: the highest. Operator."
+                    description: "Indexes of the broker groups to remove first when `groups` decreases. Default: the highest. Operator."
                     items:
                       format: int32
                       maximum: 999
@@ -242,17 +242,17 @@ spec:
                     x-kubernetes-list-type: set
                   replicasPerGroup:
                     default: 2
-                    description: "Members per group, 1 to 5: one master, the rest slaves. Default: 2. Staged."
+                    description: "Replicas per broker group, 1 to 5: one master, the rest slaves. Default: 2. Staged."
                     format: int32
                     maximum: 5
                     minimum: 1
                     type: integer
                   replication:
                     default: {}
-                    description: Replication between the members of a group.
+                    description: Replication between the replicas of a broker group.
                     properties:
                       allAckInSyncStateSet:
-                        description: "Whether all members in sync store a message before it is acknowledged; only with mode `Controller`, and false is not supported yet. Default: true. Live."
+                        description: "Whether all replicas in sync store a message before it is acknowledged; only with mode `Controller`, and false is not supported yet. Default: true. Live."
                         type: boolean
                       catchUpBytesPerSecond:
                         description: "The total rate at which a master reads old messages from disk for lagging slaves, in bytes per second, a quantity between 64Ki and 64Gi. Default: unlimited. Live."
@@ -266,21 +266,21 @@ spec:
                         pattern: ^([0-9]+(ms|s|m|h))+$
                         type: string
                       minInSyncReplicas:
-                        description: "How many members must be in sync for a message to be accepted, 1 to 5; only with mode `Controller`. Default: 1 with up to 2 members per group, else 2. Live."
+                        description: "How many replicas must be in sync for a message to be accepted, 1 to 5; only with mode `Controller`. Default: 1 with up to 2 replicas per broker group, else 2. Live."
                         format: int32
                         maximum: 5
                         minimum: 1
                         type: integer
                       mode:
                         default: Async
-                        description: "How the master is chosen and when a message is acknowledged. `Async`: the first member is the master and acknowledges once it has stored the message. `Sync`: the first member is the master and acknowledges once `requiredAcks` members have stored it. `Controller`: controllers elect the master and replace it when it fails, and it acknowledges once all in-sync members have stored the message. Default: `Async`. Live between `Async` and `Sync`; the change to `Controller` restarts each group as a whole and cannot be reverted."
+                        description: "How the master is chosen and when a message is acknowledged. `Async`: the first replica is the master and acknowledges once it has stored the message. `Sync`: the first replica is the master and acknowledges once `requiredAcks` replicas have stored it. `Controller`: controllers elect the master and replace it when it fails, and it acknowledges once all in-sync replicas have stored the message. Default: `Async`. Live between `Async` and `Sync`; the change to `Controller` restarts each broker group as a whole and cannot be reverted."
                         enum:
                         - Async
                         - Sync
                         - Controller
                         type: string
                       requiredAcks:
-                        description: "How many members, the master included, store a message before it is acknowledged: 2 to 5, at most `replicasPerGroup`; only with mode `Sync`. Default: 2. Live."
+                        description: "How many replicas, the master included, store a message before it is acknowledged: 2 to 5, at most `replicasPerGroup`; only with mode `Sync`. Default: 2. Live."
                         format: int32
                         maximum: 5
                         minimum: 2
@@ -288,7 +288,7 @@ spec:
                     type: object
                   resources:
                     default: {}
-                    description: CPU and memory of each member. Restart.
+                    description: CPU and memory of each broker. Restart.
                     properties:
                       limits:
                         additionalProperties:
@@ -320,14 +320,14 @@ spec:
                         type: string
                       maxGroupsInParallel:
                         default: 1
-                        description: "How many groups may have a member down for a restart at once, 1 to 8; above 1, node drains may evict one member of every group. Default: 1. Live."
+                        description: "How many broker groups may have a replica down for a restart at once, 1 to 8; above 1, node drains may evict one replica of every broker group. Default: 1. Live."
                         format: int32
                         maximum: 8
                         minimum: 1
                         type: integer
                       pauseBetween:
                         default: 0s
-                        description: "How long to wait between two groups, a duration. Default: `0s`. Operator."
+                        description: "How long to wait between two broker groups, a duration. Default: `0s`. Operator."
                         maxLength: 32
                         pattern: ^([0-9]+(ms|s|m|h))+$
                         type: string
@@ -369,7 +369,7 @@ spec:
                     type: object
                   scaleIn:
                     default: {}
-                    description: Settings for removing groups.
+                    description: Settings for removing broker groups.
                     properties:
                       drainTimeout:
                         default: 24h
@@ -402,7 +402,7 @@ spec:
                         type: string
                       policy:
                         default: Drain
-                        description: "`Drain`: a group is removed once its consumers have read everything; `Refuse`: no group is removed; `Force`: a group is removed at once, including its unread messages. Default: `Drain`. Operator."
+                        description: "`Drain`: a broker group is removed once its consumers have read everything; `Refuse`: no broker group is removed; `Force`: a broker group is removed at once, including its unread messages. Default: `Drain`. Operator."
                         enum:
                         - Drain
                         - Refuse
@@ -411,11 +411,11 @@ spec:
                     type: object
                   scaleOut:
                     default: {}
-                    description: Settings for adding groups.
+                    description: Settings for adding broker groups.
                     properties:
                       readOnlyTime:
                         default: 60s
-                        description: "How long a new group stays read-only before it accepts messages, a duration up to `1h`. A consumer needs up to 50 s to discover a new queue and may start at its end, which would skip earlier messages. Default: `60s`. Operator."
+                        description: "How long a new broker group stays read-only before it accepts messages, a duration up to `1h`. A consumer needs up to 50 s to discover a new queue and may start at its end, which would skip earlier messages. Default: `60s`. Operator."
                         maxLength: 32
                         pattern: ^([0-9]+(ms|s|m|h))+$
                         type: string
@@ -424,7 +424,7 @@ spec:
                     default:
                       antiAffinity: Preferred
                       zoneSpread: Preferred
-                    description: Pod scheduling of the members. Restart.
+                    description: Pod scheduling of the brokers. Restart.
                     properties:
                       affinity:
                         description: Affinity of the pods, in addition to `antiAffinity` and `zones`.
@@ -432,7 +432,7 @@ spec:
                         x-kubernetes-preserve-unknown-fields: true
                       antiAffinity:
                         default: Preferred
-                        description: "Whether members of one group, or of the role, run on different nodes. Default: `Preferred`."
+                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
@@ -477,14 +477,14 @@ spec:
                         type: array
                       zoneSpread:
                         default: Preferred
-                        description: "Whether members are spread over zones. Default: `Preferred`."
+                        description: "Whether pods are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
                         type: string
                       zones:
-                        description: "Pins each group to one zone: group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
+                        description: "Pins each broker group to one zone: broker group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
                         items:
                           maxLength: 63
                           minLength: 1
@@ -519,7 +519,7 @@ spec:
                             pattern: ^\+?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]iB?|[kMGTPE]|[eE]\+?[0-9]+)?$
                             x-kubernetes-int-or-string: true
                           storageClassName:
-                            description: "The storage class of the volume. Default: the Kubernetes cluster's. Fixed."
+                            description: "The storage class of the volume. Default: that of the Kubernetes cluster. Fixed."
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -545,20 +545,20 @@ spec:
                         type: string
                       onLostVolume:
                         default: Block
-                        description: "The reaction to a lost volume: `Block` waits for an administrator; `Replace` copies the data from other members. Default: `Block`. Operator."
+                        description: "The reaction to a lost volume: `Block` waits for an administrator; `Replace` copies the data from other replicas. Default: `Block`. Operator."
                         enum:
                         - Block
                         - Replace
                         type: string
                       size:
                         description: >-
-                          The size of each member's volume, a quantity; required with a
+                          The size of each broker's volume, a quantity; required with a
                           `PersistentVolumeClaim`. Staged; volumes only grow.
                         maxLength: 32
                         pattern: ^\+?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]iB?|[kMGTPE]|[eE]\+?[0-9]+)?$
                         x-kubernetes-int-or-string: true
                       storageClassName:
-                        description: "The storage class of the volumes. Default: the Kubernetes cluster's. Fixed, as soon as there is a volume."
+                        description: "The storage class of the volumes. Default: that of the Kubernetes cluster. Fixed, as soon as there is a volume."
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -578,7 +578,7 @@ spec:
                         type: string
                       whenScaled:
                         default: Retain
-                        description: "Whether the volumes of members removed by a scale-in are retained. Default: `Retain`. Operator."
+                        description: "Whether the volumes of replicas removed by a scale-in are retained. Default: `Retain`. Operator."
                         enum:
                         - Retain
                         - Delete
@@ -603,13 +603,13 @@ spec:
                       rule: has(self.commitLog) == has(oldSelf.commitLog)
                   terminationGracePeriod:
                     default: 120s
-                    description: "How long a member may take to stop, a duration. Default: `120s`. Restart."
+                    description: "How long a broker may take to stop, a duration. Default: `120s`. Restart."
                     maxLength: 32
                     pattern: ^([0-9]+(ms|s|m|h))+$
                     type: string
                   topicInheritance:
                     default: CopyUnmanaged
-                    description: "The topics that a new group starts with; users and their ACLs are always copied. Default: `CopyUnmanaged`. Operator."
+                    description: "The topics that a new broker group starts with; users and their ACLs are always copied. Default: `CopyUnmanaged`. Operator."
                     enum:
                     - None
                     - CopyUnmanaged
@@ -713,7 +713,7 @@ spec:
                     maxItems: 64
                     type: array
                   passwordSecretRef:
-                    description: "A Secret with the login password under the key `password`. Where `acl` is enforced, people log in as users of the cluster instead. Default: a random password in the Secret `<name>-console`. Restart."
+                    description: "A Secret with the login password under the key `password`. Where `acl` is enforced, administrators log in as users of the cluster instead. Default: a random password in the Secret `<name>-console`. Restart."
                     properties:
                       name:
                         description: The name of the Secret.
@@ -764,7 +764,7 @@ spec:
                         x-kubernetes-preserve-unknown-fields: true
                       antiAffinity:
                         default: Preferred
-                        description: "Whether members of one group, or of the role, run on different nodes. Default: `Preferred`."
+                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
@@ -809,14 +809,14 @@ spec:
                         type: array
                       zoneSpread:
                         default: Preferred
-                        description: "Whether members are spread over zones. Default: `Preferred`."
+                        description: "Whether pods are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
                         type: string
                       zones:
-                        description: "Pins each group to one zone: group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
+                        description: "Pins each broker group to one zone: broker group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
                         items:
                           maxLength: 63
                           minLength: 1
@@ -901,7 +901,7 @@ spec:
                         type: string
                       unclean:
                         default: Never
-                        description: "Whether an administrator may promote a member that may lack acknowledged messages. Default: `Never`. Live."
+                        description: "Whether an administrator may promote a replica that may lack acknowledged messages. Default: `Never`. Live."
                         enum:
                         - Never
                         - Manual
@@ -962,7 +962,7 @@ spec:
                         x-kubernetes-preserve-unknown-fields: true
                       antiAffinity:
                         default: Preferred
-                        description: "Whether members of one group, or of the role, run on different nodes. Default: `Preferred`."
+                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
@@ -1007,14 +1007,14 @@ spec:
                         type: array
                       zoneSpread:
                         default: Preferred
-                        description: "Whether members are spread over zones. Default: `Preferred`."
+                        description: "Whether pods are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
                         type: string
                       zones:
-                        description: "Pins each group to one zone: group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
+                        description: "Pins each broker group to one zone: broker group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
                         items:
                           maxLength: 63
                           minLength: 1
@@ -1038,7 +1038,7 @@ spec:
                         pattern: ^\+?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]iB?|[kMGTPE]|[eE]\+?[0-9]+)?$
                         x-kubernetes-int-or-string: true
                       storageClassName:
-                        description: "The storage class of the volumes. Default: the Kubernetes cluster's. Fixed."
+                        description: "The storage class of the volumes. Default: that of the Kubernetes cluster. Fixed."
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -1180,7 +1180,7 @@ spec:
                         x-kubernetes-preserve-unknown-fields: true
                       antiAffinity:
                         default: Preferred
-                        description: "Whether members of one group, or of the role, run on different nodes. Default: `Preferred`."
+                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
@@ -1225,14 +1225,14 @@ spec:
                         type: array
                       zoneSpread:
                         default: Preferred
-                        description: "Whether members are spread over zones. Default: `Preferred`."
+                        description: "Whether pods are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
                         type: string
                       zones:
-                        description: "Pins each group to one zone: group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
+                        description: "Pins each broker group to one zone: broker group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
                         items:
                           maxLength: 63
                           minLength: 1
@@ -1322,7 +1322,7 @@ spec:
                   pullSecrets:
                     description: Secrets for the registry, in the cluster's namespace. Restart.
                     items:
-                      description: A secret for the registry.
+                      description: A Secret for the registry.
                       properties:
                         name:
                           description: The name of the Secret.
@@ -1360,7 +1360,7 @@ spec:
                           minLength: 1
                           type: string
                         portTemplate:
-                          description: "The port, with `{group}` and `{ordinal}`. Default: the listener's."
+                          description: "The port, with `{group}` and `{ordinal}`. Default: the listener's `port`."
                           maxLength: 64
                           minLength: 1
                           type: string
@@ -1380,7 +1380,7 @@ spec:
                           maxProperties: 64
                           type: object
                         class:
-                          description: "The load balancer class. Default: the Kubernetes cluster's. Fixed."
+                          description: "The load balancer class. Default: that of the Kubernetes cluster. Fixed."
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -1423,7 +1423,7 @@ spec:
                           - InternalIP
                           type: string
                         base:
-                          description: "The first node port; a broker uses this plus 10 times its group index plus its ordinal. Default: allocated by Kubernetes. Live."
+                          description: "The first node port; a broker uses this plus 10 times its broker group index plus its ordinal. Default: allocated by Kubernetes. Live."
                           format: int32
                           maximum: 65535
                           minimum: 1024
@@ -1487,7 +1487,7 @@ spec:
                 x-kubernetes-list-type: map
               logging:
                 default: {}
-                description: Logging of the members.
+                description: Logging of the servers.
                 properties:
                   format:
                     default: Json
@@ -1541,7 +1541,7 @@ spec:
                     type: object
                   podMonitor:
                     default: {}
-                    description: A PodMonitor for all members.
+                    description: A PodMonitor for all pods.
                     properties:
                       enabled:
                         default: false
@@ -1665,7 +1665,7 @@ spec:
                         x-kubernetes-preserve-unknown-fields: true
                       antiAffinity:
                         default: Preferred
-                        description: "Whether members of one group, or of the role, run on different nodes. Default: `Preferred`."
+                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
@@ -1710,14 +1710,14 @@ spec:
                         type: array
                       zoneSpread:
                         default: Preferred
-                        description: "Whether members are spread over zones. Default: `Preferred`."
+                        description: "Whether pods are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
                         type: string
                       zones:
-                        description: "Pins each group to one zone: group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
+                        description: "Pins each broker group to one zone: broker group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
                         items:
                           maxLength: 63
                           minLength: 1
@@ -1777,7 +1777,7 @@ spec:
                 type: object
               paused:
                 default: false
-                description: "While true, the operator changes nothing in the cluster and its members keep running. Deleting the cluster still works. Default: false. Operator."
+                description: "While true, the operator changes nothing in the cluster and its pods keep running. Deleting the cluster still works. Default: false. Operator."
                 type: boolean
               podDisruptionBudget:
                 default: {}
@@ -1884,7 +1884,7 @@ spec:
                         x-kubernetes-preserve-unknown-fields: true
                       antiAffinity:
                         default: Preferred
-                        description: "Whether members of one group, or of the role, run on different nodes. Default: `Preferred`."
+                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
@@ -1929,14 +1929,14 @@ spec:
                         type: array
                       zoneSpread:
                         default: Preferred
-                        description: "Whether members are spread over zones. Default: `Preferred`."
+                        description: "Whether pods are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
                         type: string
                       zones:
-                        description: "Pins each group to one zone: group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
+                        description: "Pins each broker group to one zone: broker group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
                         items:
                           maxLength: 63
                           minLength: 1
@@ -1977,7 +1977,7 @@ spec:
                 type: string
               stopped:
                 default: false
-                description: "Stops all members and retains their volumes. Default: false. Staged."
+                description: "Stops all pods. Their volumes are kept. Default: false. Staged."
                 type: boolean
               tls:
                 description: TLS settings; if absent, connections are not encrypted.
@@ -2068,7 +2068,7 @@ spec:
                     type: string
                   internal:
                     default: Disabled
-                    description: "Whether connections between members use TLS. Default: `Disabled`. Staged."
+                    description: "Whether connections between servers use TLS. Default: `Disabled`. Staged."
                     enum:
                     - Disabled
                     - Required
@@ -2102,7 +2102,7 @@ spec:
                         type: object
                       secretName:
                         description: >-
-                          The secret with `tls.crt`, `tls.key` and, for `clientAuth`, `ca.crt`, with type
+                          The Secret with `tls.crt`, `tls.key` and, for `clientAuth`, `ca.crt`, with type
                           `Secret`.
                         maxLength: 253
                         minLength: 1
@@ -2227,12 +2227,12 @@ spec:
                     type: string
                   groupStatuses:
                     default: []
-                    description: The status of each group.
+                    description: The status of each broker group.
                     items:
                       description: A broker group.
                       properties:
                         drain:
-                          description: The progress of the group's drain.
+                          description: The progress of the broker group's drain.
                           properties:
                             phase:
                               default: ""
@@ -2263,14 +2263,14 @@ spec:
                           type: integer
                         inSync:
                           default: []
-                          description: Ordinals of the members that are known to be in sync.
+                          description: Ordinals of the replicas that are known to be in sync.
                           items:
                             format: int32
                             type: integer
                           maxItems: 5
                           type: array
                         index:
-                          description: The group's index.
+                          description: The broker group's index.
                           format: int32
                           type: integer
                         master:
@@ -2279,20 +2279,20 @@ spec:
                           type: string
                         members:
                           default: []
-                          description: The status of each member.
+                          description: The status of each replica.
                           items:
-                            description: A member of a broker group.
+                            description: A replica of a broker group.
                             properties:
                               address:
                                 description: The address that clients connect to.
                                 maxLength: 1024
                                 type: string
                               brokerId:
-                                description: The member's broker id.
+                                description: The replica's broker id.
                                 format: int64
                                 type: integer
                               configHash:
-                                description: The hash of the settings that the member runs with.
+                                description: The hash of the settings that the replica runs with.
                                 maxLength: 1024
                                 type: string
                               diskUsedPercent:
@@ -2304,28 +2304,30 @@ spec:
                                 format: int64
                                 type: integer
                               message:
-                                description: The reason why the member is not ready, or a warning for an administrator.
+                                description: The reason why the replica is not ready, or a warning for an administrator.
                                 maxLength: 1024
                                 type: string
                               ordinal:
-                                description: The member's ordinal in the group.
+                                description: The replica's ordinal in the broker group.
                                 format: int32
                                 type: integer
                               pod:
                                 default: ""
-                                description: The member's pod.
+                                description: The replica's pod.
                                 maxLength: 1024
                                 type: string
                               ready:
                                 default: false
-                                description: Whether the member is ready.
+                                description: Whether the replica is ready.
                                 type: boolean
                               role:
                                 description: "`master` or `slave`."
                                 maxLength: 1024
                                 type: string
                               storeId:
-                                description: The store id that the member must have; the member's own until one is recorded.
+                                description: >-
+                                  The store id that the replica must have; the replica's own until one is
+                                  recorded.
                                 maxLength: 1024
                                 type: string
                             required:
@@ -2338,7 +2340,7 @@ spec:
                           x-kubernetes-list-type: map
                         name:
                           default: ""
-                          description: The group's broker name.
+                          description: The broker group's `brokerName`.
                           maxLength: 1024
                           type: string
                         state:
@@ -2362,23 +2364,23 @@ spec:
                   inSyncMembers:
                     default: 0
                     description: >-
-                      The number of members known to be in sync, masters included. An unreachable
-                      member does not count.
+                      The number of replicas known to be in sync, masters included. An unreachable
+                      replica does not count.
                     format: int32
                     type: integer
                   members:
                     default: 0
-                    description: The number of members in all groups.
+                    description: The number of replicas in all broker groups.
                     format: int32
                     type: integer
                   nextGroupIndex:
                     default: 0
-                    description: The index of the next new group; indexes are never reused.
+                    description: The index of the next new broker group; indexes are never reused.
                     format: int32
                     type: integer
                   readyGroups:
                     default: 0
-                    description: Groups whose members are all ready.
+                    description: Broker groups whose replicas are all ready.
                     format: int32
                     type: integer
                   selector:
@@ -2387,7 +2389,7 @@ spec:
                     type: string
                   writableGroups:
                     default: 0
-                    description: Groups that accept messages.
+                    description: Broker groups that accept messages.
                     format: int32
                     type: integer
                 type: object
@@ -2623,7 +2625,7 @@ spec:
                     type: string
                   group:
                     default: 0
-                    description: The group's index.
+                    description: The broker group's index.
                     format: int32
                     type: integer
                   possibleLoss:
@@ -2638,8 +2640,8 @@ spec:
                   writable:
                     default: ""
                     description: >-
-                      The duration from `at` until the group accepted messages again; empty until it
-                      does.
+                      The duration from `at` until the broker group accepted messages again; empty
+                      until it does.
                     maxLength: 1024
                     type: string
                 type: object
@@ -2679,7 +2681,7 @@ spec:
                     type: string
                   group:
                     default: 0
-                    description: The group's index.
+                    description: The broker group's index.
                     format: int32
                     type: integer
                   possibleLoss:
@@ -2694,8 +2696,8 @@ spec:
                   writable:
                     default: ""
                     description: >-
-                      The duration from `at` until the group accepted messages again; empty until it
-                      does.
+                      The duration from `at` until the broker group accepted messages again; empty
+                      until it does.
                     maxLength: 1024
                     type: string
                 type: object
@@ -2763,12 +2765,12 @@ spec:
                 description: The rolling restart in progress.
                 properties:
                   current:
-                    description: The member that is restarting.
+                    description: The pod that is restarting.
                     maxLength: 1024
                     type: string
                   done:
                     default: 0
-                    description: The number of members that have restarted.
+                    description: The number of pods that have restarted.
                     format: int32
                     type: integer
                   id:
@@ -2783,7 +2785,7 @@ spec:
                     type: string
                   total:
                     default: 0
-                    description: The total number of members.
+                    description: The total number of pods.
                     format: int32
                     type: integer
                   waitingFor:
@@ -2815,11 +2817,11 @@ spec:
                     type: array
                 type: object
               targetVersion:
-                description: The version that members are being updated to.
+                description: The version that pods are being updated to.
                 maxLength: 1024
                 type: string
               version:
-                description: The version that all members run.
+                description: The version that all pods run.
                 maxLength: 1024
                 type: string
             type: object

@@ -133,18 +133,18 @@ pub struct ClusterSpec {
     /// Container image settings.
     #[serde(default)]
     pub image: Image,
-    /// While true, the operator changes nothing in the cluster and its members keep running. Deleting the cluster still
+    /// While true, the operator changes nothing in the cluster and its pods keep running. Deleting the cluster still
     /// works. Default: false. Operator.
     #[serde(default)]
     pub paused: bool,
-    /// Stops all members and retains their volumes. Default: false. Staged.
+    /// Stops all pods. Their volumes are kept. Default: false. Staged.
     #[serde(default)]
     pub stopped: bool,
     /// The handling of volumes when the cluster is deleted, and deletion protection.
     #[serde(default)]
     pub deletion: Deletion,
-    /// Label selector of the namespaces whose topics, groups and users may refer to this cluster. Default: none.
-    /// Operator.
+    /// Label selector of the namespaces whose topics, consumer groups and users may refer to this cluster. Default:
+    /// none. Operator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::object")]
     pub allowed_namespaces: Option<Object>,
@@ -202,7 +202,7 @@ pub struct ClusterSpec {
     /// Objects created for Prometheus and Grafana.
     #[serde(default)]
     pub monitoring: Monitoring,
-    /// Logging of the members.
+    /// Logging of the servers.
     #[serde(default)]
     pub logging: Logging,
 }

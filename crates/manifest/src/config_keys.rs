@@ -146,7 +146,7 @@ fn check_entry(name: &str, value: &str, keys: &[ConfigKey]) -> Result<(), (Reaso
             check_form(form, value).map_err(|text| (Reason::InvalidSpec, text))
         }
         Forbidden => forbidden(
-            "cannot be set: it follows from who the member is and where it runs; remove it".to_owned(),
+            "cannot be set: it is derived from the server's identity and placement; remove it".to_owned(),
         ),
         Field(field) => forbidden(format!("cannot be set here; set {field} instead")),
         Unsupported(why) => forbidden(format!("not supported yet: {why}; remove it")),
@@ -188,7 +188,7 @@ fn check_form(form: ValueForm, value: &str) -> Result<(), String> {
 }
 
 /// Formats a byte size as the servers write it: `64KiB`, where a quantity would be `64Ki`.
-pub(crate) fn format_bytes(bytes: u64) -> String {
+fn format_bytes(bytes: u64) -> String {
     let text = ByteSize(bytes).to_string();
     if text.ends_with('i') { text + "B" } else { text }
 }

@@ -12,6 +12,7 @@
 //! | `parse` | YAML parsing; [`load`] is the entry point |
 //! | `normalize` | conversion of quantities and settings to their canonical form |
 //! | `null_keys` | detection of typos that YAML reads as a key without a value |
+//! | `spaces` | detection of no-break and ideographic spaces as the cause of an error |
 //! | `defaults` | schema defaults, applied as the API server does |
 //! | `validate` | schema checks, cross-field rules and update rules; returns [`Validated`] |
 //! | [`config_keys`] | validation of the `config` maps against the tables in `settings` |
@@ -40,6 +41,7 @@ mod problem;
 pub mod reference;
 mod resolve;
 pub mod schedule;
+mod spaces;
 mod suggest;
 mod support;
 pub mod units;

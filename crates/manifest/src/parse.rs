@@ -8,6 +8,7 @@ use crate::documents::{self, Documents};
 use crate::normalize;
 use crate::null_keys;
 use crate::problem::{Problem, Problems};
+use crate::spaces;
 use crate::validate::schema;
 use crate::validate::{Validated, validate};
 
@@ -41,6 +42,10 @@ pub fn load(text: &str) -> Result<Validated, Problems> {
 /// # Errors
 /// All problems of the cluster, then those of each other document.
 pub fn load_all(text: &str) -> Result<Bundle, Problems> {
+    spaces::explain(text, read_bundle)
+}
+
+fn read_bundle(text: &str) -> Result<Bundle, Problems> {
     let mut others = values(text)?;
     let cluster = take_cluster(&mut others)?;
     check_kind(&cluster)?;

@@ -6,10 +6,10 @@ use serde_json::Value;
 
 use crate::change_class::{ChangeClass, change_class_of};
 use crate::cluster::schema::{DURATION_PATTERN, QUANTITY_PATTERN, is_text_or_number};
-use crate::config_keys::{KeyClass, ValueForm, format_bytes, keys_at};
+use crate::config_keys::{BROKER_KEYS, KeyClass};
 use crate::crd;
 use crate::documents::Kind;
-use crate::documents::definition::spec_schema;
+use crate::documents::definition::{schema, spec_schema};
 use crate::support;
 
 const HEAD: &str = "<!-- Generated from crates/manifest/src/cluster by `make generate`; a test fails when it is stale. -->
@@ -17,7 +17,7 @@ const HEAD: &str = "<!-- Generated from crates/manifest/src/cluster by `make gen
 
 A `RocketMQCluster` (`gantry.rs/v1alpha1`, short `rktmq`) describes the desired state of a cluster. Only
 `spec.brokers.storage` is required. `kubectl explain rktmq.spec` shows the same descriptions, and `gantry plan FILE` shows what a change
-would do. Examples are in [deploy](../../deploy); operating a running cluster is covered in [day-2.md](../operate/day-2.md).
+would do. Examples are in [deploy](../../deploy). To change a running cluster, see [changing settings](../operate/settings.md).
 
 **Names.** `metadata.name` has at most 36 characters: lower-case letters, digits and dashes, a letter first, no dash last. All
 objects of the cluster are named after it.
@@ -29,9 +29,9 @@ objects of the cluster are named after it.
 
 | Class | Effect |
 |---|---|
-| live | running members apply it, or only other Kubernetes objects change |
-| restart | members restart one by one, slaves before masters |
-| staged | a longer operation in safe steps |
+| live | running pods apply it, or only other Kubernetes objects change |
+| restart | pods restart one by one, slaves before masters |
+| staged | the operator applies it in several safe steps |
 | fixed | it cannot change; the API server rejects the update |
 | operator | it only affects the operator's behavior |
 
@@ -46,20 +46,20 @@ const SHARED_AT: &str = "spec.brokers";
 pub fn reference() -> String {
     let mut page = HEAD.to_owned();
     object("spec", crd::spec_schema(), &mut page);
-    for role in ["brokers", "nameServers", "proxy", "gateway"] {
-        keys(&format!("spec.{role}.config"), &mut page);
-    }
+    config_maps(&mut page);
     reserved(&mut page);
+    status(&crd::schema()["properties"]["status"], &mut page);
     page
 }
 
-/// Returns the reference page of topics, groups and users.
+/// Returns the reference page of topics, consumer groups and users.
 pub fn documents_reference() -> String {
     let mut page =
         "<!-- Generated from crates/manifest/src/documents by `make generate`; a test fails when it is stale. -->
-# Fields of topics, groups and users
+# Custom resources: topics, consumer groups and users
 
-The fields under `spec` of each kind. How to use them: [custom resources](../deploy/custom-resources.md).
+This page lists the fields of each custom resource. Paths are under `spec`, except in the last section. For examples, see
+[custom resources](../deploy/custom-resources.md). The fields of `RocketMQCluster` are in [the manifest](manifest.md).
 "
         .to_owned();
     for kind in Kind::ALL {
@@ -70,16 +70,14 @@ The fields under `spec` of each kind. How to use them: [custom resources](../dep
         );
         flat_rows("", spec_schema(kind), &mut page);
     }
+    // All three have the same status.
+    status(&schema(Kind::Topic)["properties"]["status"], &mut page);
     page
 }
 
 fn flat_rows(prefix: &str, schema: &Value, page: &mut String) {
     for (name, field) in schema["properties"].as_object().into_iter().flatten() {
-        let kind = match (field.get("properties"), field["items"].get("properties")) {
-            (Some(_), _) => "object".to_owned(),
-            (_, Some(_)) => "list".to_owned(),
-            _ => kind(field),
-        };
+        let kind = flat_kind(field);
         let default = match field.get("default") {
             Some(default) if !default.is_object() => code(default),
             _ if is_required(schema, name) => "required".to_owned(),
@@ -91,9 +89,34 @@ fn flat_rows(prefix: &str, schema: &Value, page: &mut String) {
     }
 }
 
+/// Writes the section of the fields that the operator reports.
+fn status(schema: &Value, page: &mut String) {
+    page.push_str(
+        "\n## status\n\nThe operator writes these fields.\n\n| Field | Type | Meaning |\n|---|---|---|\n",
+    );
+    status_rows("status.", schema, page);
+}
+
+fn status_rows(prefix: &str, schema: &Value, page: &mut String) {
+    for (name, field) in schema["properties"].as_object().into_iter().flatten() {
+        let _ = writeln!(page, "| `{prefix}{name}` | {} | {} |", flat_kind(field), meaning(field));
+        status_rows(&format!("{prefix}{name}."), field, page);
+        status_rows(&format!("{prefix}{name}[]."), &field["items"], page);
+    }
+}
+
+/// Returns the type of a field whose own fields follow in the same table.
+fn flat_kind(field: &Value) -> String {
+    match (field.get("properties"), field["items"].get("properties")) {
+        (Some(_), _) => "object".to_owned(),
+        (_, Some(_)) => "list".to_owned(),
+        _ => kind(field),
+    }
+}
+
 /// Lists the fields of unsupported objects, because they are in the CRD and `kubectl explain` shows them.
 fn reserved(page: &mut String) {
-    page.push_str("\n## Reserved fields\n\nPart of the definition, and not supported yet.\n\n| Field | In |\n|---|---|\n");
+    page.push_str("\n## Reserved fields\n\nThese fields are part of the CRD, but are not supported yet.\n\n| Field | In |\n|---|---|\n");
     reserved_below("spec", crd::spec_schema(), page);
 }
 
@@ -183,7 +206,7 @@ fn kind(field: &Value) -> String {
     match (field["type"].as_str().unwrap_or_default(), field["pattern"].as_str()) {
         (_, Some(DURATION_PATTERN)) => "duration".to_owned(),
         (_, Some(QUANTITY_PATTERN)) => "quantity".to_owned(),
-        ("boolean", _) => "true or false".to_owned(),
+        ("boolean", _) => "boolean".to_owned(),
         ("integer", _) => match (field["minimum"].as_i64(), field["maximum"].as_i64()) {
             (Some(min), Some(max)) => format!("{min} to {max}"),
             _ => "integer".to_owned(),
@@ -226,51 +249,21 @@ fn unsupported_note(path: &str) -> String {
     why.map(|why| format!(" *Not supported yet: {why}.*")).unwrap_or_default()
 }
 
-fn keys(map: &str, page: &mut String) {
-    let _ = write!(
-        page,
-        "\n## Keys of {map}\n\nValues are strings or unquoted integers. An unset key has RocketMQ's default, or the server's own where RocketMQ has no such \
-         key.\n\n| Key | Value | Default | Change | Meaning |\n|---|---|---|---|---|\n"
+fn config_maps(page: &mut String) {
+    page.push_str(
+        "\n## Config maps\n\n`config` holds further settings of the [brokers](settings.md#broker), the \
+         [name servers](settings.md#name-server), the [proxies](settings.md#proxy) and the \
+         [gateways](settings.md#gateway). Values are strings or unquoted integers. [Server settings](settings.md) lists \
+         every key; those marked `config` are allowed. A key that a field sets, or that the operator manages, is \
+         rejected.\n\nThese broker keys have no row there:\n\n| Key | Why it is rejected |\n|---|---|\n",
     );
-    let (mut by_field, mut forbidden, mut unsupported) = (Vec::new(), Vec::new(), Vec::new());
-    for key in keys_at(map).unwrap_or_default() {
-        let name = key.name;
-        match key.class {
-            KeyClass::Live(form) | KeyClass::Restart(form) | KeyClass::Immutable(form) => {
-                let class = class_label(change_class_of(&format!("{map}.{name}")));
-                let default = (key.default)();
-                let default = if default.is_empty() { default } else { format!("`{default}`") };
-                let (values, meaning) = (describe_form(form), key.description);
-                let _ = writeln!(page, "| `{name}` | {values} | {default} | {class} | {meaning} |");
-            }
-            KeyClass::Field(field) => by_field.push(format!("`{name}` (set `{field}`)")),
-            KeyClass::Forbidden => forbidden.push(format!("`{name}`")),
-            KeyClass::Unsupported(why) => unsupported.push(format!("`{name}` ({why})")),
-        }
-    }
-    let _ = write!(
-        page,
-        "\nRejected, because a field sets it: {}.\n\nRejected, because it is derived from a member's identity and placement: {}.\n",
-        by_field.join(", "),
-        forbidden.join(", ")
-    );
-    if !unsupported.is_empty() {
-        let _ = write!(page, "\nNot supported yet: {}.\n", unsupported.join(", "));
-    }
-}
-
-fn describe_form(form: ValueForm) -> String {
-    match form {
-        ValueForm::Flag => "`true` or `false`".to_owned(),
-        ValueForm::Number(min, max) => format!("{min} to {max}"),
-        ValueForm::Bytes(min, max) => {
-            format!("{} to {}, in bytes, `KiB`, `MiB`, `GiB`", format_bytes(min), format_bytes(max))
-        }
-        ValueForm::Text => "string".to_owned(),
-        ValueForm::Networks => "networks: `10.0.0.0/8,fd00::/8`, or `none`".to_owned(),
-        ValueForm::Delays => "1 to 64 delays: `1s 10m 2h 1d`".to_owned(),
-        ValueForm::Word(words) => format!("`{}`", words.join("` or `")),
-        ValueForm::HoursOfDay => "hours of the day: `04`, `04;16`".to_owned(),
+    for key in BROKER_KEYS.iter().filter(|key| key.description.is_empty()) {
+        let why = match key.class {
+            KeyClass::Field(field) => format!("set `{field}` instead"),
+            KeyClass::Unsupported(why) => why.to_owned(),
+            _ => "the operator manages it".to_owned(),
+        };
+        let _ = writeln!(page, "| `{}` | {why} |", key.name);
     }
 }
 

@@ -348,15 +348,14 @@ const ACTION_OVERRIDES: [(&str, &str); 9] = [
     ("Creating", "Wait. If it takes more than a few minutes, fix the problems listed above."),
     (
         "GroupWithoutMaster",
-        "Fix what keeps the master's pod from running. With a fixed mode no other member takes over; the master comes back \
-         with its own volume. \
-         In mode `Controller` bring back a member that was in sync; if all of those are lost, see the unclean election in \
-         docs/operate/day-2.md.",
+        "Fix what keeps the master's pod from running. In modes `Async` and `Sync` no slave takes over; the master \
+         restarts with its own volume. In mode `Controller`, restore a replica that was in sync; if all of those are \
+         lost, see docs/operate/failover.md#unclean-election.",
     ),
     (
         "MemberNotReady",
-        "Fix what keeps its pod from running. A pod on a node that is lost comes back when the node does, or when you \
-         delete the node from Kubernetes.",
+        "Fix what keeps the pod from running. A pod on a lost node restarts when the node returns, or when you delete \
+         the node from Kubernetes.",
     ),
     (
         "NoGateway",
@@ -546,10 +545,10 @@ StatefulSet mq-broker-0 NoPriorityClass
   do:    create that PriorityClass, or name another one in `scheduling.priorityClassName`
 
 Available=False GroupWithoutMaster
-  means: A group takes no messages: its master is not ready. Slaves that are ready serve consumers meanwhile.
-  do:    Fix what keeps the master's pod from running. With a fixed mode no other member takes over; the master comes back \
-with its own volume. In mode `Controller` bring back a member that was in sync; if all of those are \
-             lost, see the unclean election in docs/operate/day-2.md.
+  means: A broker group rejects sends, because its master is not ready. Slaves that are ready keep serving consumers.
+  do:    Fix what keeps the master's pod from running. In modes `Async` and `Sync` no slave takes over; the \
+             master restarts with its own volume. In mode `Controller`, restore a replica that was in sync; if all of \
+             those are lost, see docs/operate/failover.md#unclean-election.
   more:  docs/troubleshooting.md#groupwithoutmaster
 ";
         assert_eq!(text(&explanation), expected);

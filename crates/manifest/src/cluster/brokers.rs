@@ -21,50 +21,50 @@ pub struct Brokers {
     /// The number of broker groups, 0 to 64. Default: 2. Staged.
     #[schemars(range(min = 0, max = 64))]
     pub groups: i32,
-    /// Members per group, 1 to 5: one master, the rest slaves. Default: 2. Staged.
+    /// Replicas per broker group, 1 to 5: one master, the rest slaves. Default: 2. Staged.
     #[schemars(range(min = 1, max = 5))]
     pub replicas_per_group: i32,
-    /// Indexes of the groups to remove first when `groups` decreases. Default: the highest. Operator.
+    /// Indexes of the broker groups to remove first when `groups` decreases. Default: the highest. Operator.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(range(min = 0, max = 999)), extend("x-kubernetes-list-type" = "set"))]
     pub remove: Vec<i32>,
-    /// The broker name of a group, with `{cluster}` (`metadata.name`) and `{group}` (its index) or `{letter}` (`a` for
-    /// group 0, `aa` for group 26). Default: `{cluster}-broker-{group}`. Fixed.
+    /// The `brokerName` of a broker group, with `{cluster}` (`metadata.name`) and `{group}` (its index) or `{letter}`
+    /// (`a` for index 0, `aa` for index 26). Default: `{cluster}-broker-{group}`. Fixed.
     #[schemars(length(max = 127))]
     pub group_name_template: String,
     /// Whether consumers read from a slave while the master is down or too far ahead of them. Default: true. Live.
     pub slave_read: bool,
-    /// Replication between the members of a group.
+    /// Replication between the replicas of a broker group.
     pub replication: Replication,
     /// Flushing of messages to disk.
     pub flush: Flush,
     /// Message storage and retention; required.
     pub storage: Storage,
-    /// The topics that a new group starts with; users and their ACLs are always copied. Default: `CopyUnmanaged`.
-    /// Operator.
+    /// The topics that a new broker group starts with; users and their ACLs are always copied. Default:
+    /// `CopyUnmanaged`. Operator.
     pub topic_inheritance: TopicInheritance,
     /// Whether a send to an unknown topic creates it. Default: false. Live.
     pub auto_create_topics: bool,
-    /// Whether a consumer of an unknown group creates it. Default: true. Live.
+    /// Whether a consumer of an unknown consumer group creates it. Default: true. Live.
     pub auto_create_consumer_groups: bool,
     /// Additional broker settings by key, at most 128. Live or restart, by key.
     #[schemars(schema_with = "schema::settings", extend("maxProperties" = 128))]
     pub config: BTreeMap<String, String>,
-    /// Settings for adding groups.
+    /// Settings for adding broker groups.
     pub scale_out: ScaleOut,
-    /// Settings for removing groups.
+    /// Settings for removing broker groups.
     pub scale_in: ScaleIn,
     /// Settings for rolling restarts.
     pub rollout: Rollout,
-    /// Members that keep running but receive no traffic. Live.
+    /// Replicas that keep running but receive no traffic. Live.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub fenced: Vec<FencedMember>,
-    /// How long a member may take to stop, a duration. Default: `120s`. Restart.
+    /// How long a broker may take to stop, a duration. Default: `120s`. Restart.
     #[schemars(schema_with = "schema::duration")]
     pub termination_grace_period: String,
-    /// CPU and memory of each member. Restart.
+    /// CPU and memory of each broker. Restart.
     pub resources: Resources,
-    /// Pod scheduling of the members. Restart.
+    /// Pod scheduling of the brokers. Restart.
     pub scheduling: Scheduling,
     /// A partial PodTemplateSpec, merged last; the broker's own container is called `broker`, its volume `data`.
     /// Restart.
@@ -73,28 +73,28 @@ pub struct Brokers {
     pub pod_template: Option<Object>,
 }
 
-/// Replication between the members of a group.
+/// Replication between the replicas of a broker group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Replication {
-    /// How the master is chosen and when a message is acknowledged. `Async`: the first member is the master and
-    /// acknowledges once it has stored the message. `Sync`: the first member is the master and acknowledges once
-    /// `requiredAcks` members have stored it. `Controller`: controllers elect the master and replace it when it fails,
-    /// and it acknowledges once all in-sync members have stored the message. Default: `Async`. Live between `Async` and
-    /// `Sync`; the change to `Controller` restarts each group as a whole and cannot be reverted.
+    /// How the master is chosen and when a message is acknowledged. `Async`: the first replica is the master and
+    /// acknowledges once it has stored the message. `Sync`: the first replica is the master and acknowledges once
+    /// `requiredAcks` replicas have stored it. `Controller`: controllers elect the master and replace it when it fails,
+    /// and it acknowledges once all in-sync replicas have stored the message. Default: `Async`. Live between `Async`
+    /// and `Sync`; the change to `Controller` restarts each broker group as a whole and cannot be reverted.
     pub mode: ReplicationMode,
-    /// How many members, the master included, store a message before it is acknowledged: 2 to 5, at most
+    /// How many replicas, the master included, store a message before it is acknowledged: 2 to 5, at most
     /// `replicasPerGroup`; only with mode `Sync`. Default: 2. Live.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 2, max = 5))]
     pub required_acks: Option<i32>,
-    /// How many members must be in sync for a message to be accepted, 1 to 5; only with mode `Controller`. Default: 1
-    /// with up to 2 members per group, else 2. Live.
+    /// How many replicas must be in sync for a message to be accepted, 1 to 5; only with mode `Controller`. Default: 1
+    /// with up to 2 replicas per broker group, else 2. Live.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 5))]
     pub min_in_sync_replicas: Option<i32>,
-    /// Whether all members in sync store a message before it is acknowledged; only with mode `Controller`, and
-    /// false is not supported yet. Default: true. Live.
+    /// Whether all replicas in sync store a message before it is acknowledged; only with mode `Controller`, and false
+    /// is not supported yet. Default: true. Live.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub all_ack_in_sync_state_set: Option<bool>,
     /// The longest time since a slave was last caught up with the master for it to count as in sync, a duration between
@@ -142,14 +142,14 @@ pub enum FlushMode {
     Sync,
 }
 
-/// A member that keeps running but receives no traffic.
+/// A replica that keeps running but receives no traffic.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FencedMember {
-    /// The index of the member's group, 0 to 999.
+    /// The index of the replica's broker group, 0 to 999.
     #[schemars(range(min = 0, max = 999))]
     pub group: i32,
-    /// The member's ordinal in the group, 0 to 4.
+    /// The replica's ordinal in the broker group, 0 to 4.
     #[schemars(range(min = 0, max = 4))]
     pub ordinal: i32,
 }

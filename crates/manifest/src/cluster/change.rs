@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::schema;
 
-/// The topics that a new group starts with.
+/// The topics that a new broker group starts with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum TopicInheritance {
     None,
@@ -17,23 +17,23 @@ pub enum TopicInheritance {
     CopyUnmanaged,
 }
 
-/// Settings for adding groups.
+/// Settings for adding broker groups.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ScaleOut {
-    /// How long a new group stays read-only before it accepts messages, a duration up to `1h`. A consumer needs up to
-    /// 50 s to discover a new queue and may start at its end, which would skip earlier messages. Default: `60s`.
+    /// How long a new broker group stays read-only before it accepts messages, a duration up to `1h`. A consumer needs
+    /// up to 50 s to discover a new queue and may start at its end, which would skip earlier messages. Default: `60s`.
     /// Operator.
     #[schemars(schema_with = "schema::duration")]
     pub read_only_time: String,
 }
 
-/// Settings for removing groups.
+/// Settings for removing broker groups.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ScaleIn {
-    /// `Drain`: a group is removed once its consumers have read everything; `Refuse`: no group is removed; `Force`: a
-    /// group is removed at once, including its unread messages. Default: `Drain`. Operator.
+    /// `Drain`: a broker group is removed once its consumers have read everything; `Refuse`: no broker group is
+    /// removed; `Force`: a broker group is removed at once, including its unread messages. Default: `Drain`. Operator.
     pub policy: ScaleInPolicy,
     /// The time after which a drain is reported as blocked, a duration; the timeout removes nothing. Default: `24h`.
     /// Operator.
@@ -51,7 +51,7 @@ pub struct ScaleIn {
     pub migrate_remaining: bool,
 }
 
-/// Whether a group waits for its consumers before it is removed.
+/// Whether a broker group waits for its consumers before it is removed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum ScaleInPolicy {
     #[default]
@@ -77,11 +77,11 @@ pub struct Rollout {
     pub primary_update: PrimaryUpdate,
     /// With `Supervised`, masters restart only after an administrator approves. Default: `Automatic`. Operator.
     pub approval: Approval,
-    /// How many groups may have a member down for a restart at once, 1 to 8; above 1, node drains may evict one member
-    /// of every group. Default: 1. Live.
+    /// How many broker groups may have a replica down for a restart at once, 1 to 8; above 1, node drains may evict one
+    /// replica of every broker group. Default: 1. Live.
     #[schemars(range(min = 1, max = 8))]
     pub max_groups_in_parallel: i32,
-    /// How long to wait between two groups, a duration. Default: `0s`. Operator.
+    /// How long to wait between two broker groups, a duration. Default: `0s`. Operator.
     #[schemars(schema_with = "schema::duration")]
     pub pause_between: String,
     /// `Any`, or the ordinal of the preferred master: after a rollout the master role moves back to it. Default: `Any`.

@@ -18,8 +18,8 @@ pub struct Console {
     pub enabled: bool,
     /// Whether the console rejects all changes. Default: false. Restart.
     pub read_only: bool,
-    /// A Secret with the login password under the key `password`. Where `acl` is enforced, people log in as users of the cluster
-    /// instead. Default: a random password in the Secret `<name>-console`. Restart.
+    /// A Secret with the login password under the key `password`. Where `acl` is enforced, administrators log in as
+    /// users of the cluster instead. Default: a random password in the Secret `<name>-console`. Restart.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub password_secret_ref: Option<SecretRef>,
     /// Lets an authenticating proxy, such as oauth2-proxy, name the user in a header. Needs an enforced `acl`, and gives the

@@ -43,7 +43,7 @@ pub struct ControllerStorage {
     /// The size of each volume, a quantity. Default: `2Gi`. Staged; volumes only grow.
     #[schemars(schema_with = "schema::quantity")]
     pub size: String,
-    /// The storage class of the volumes. Default: the Kubernetes cluster's. Fixed.
+    /// The storage class of the volumes. Default: that of the Kubernetes cluster. Fixed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub storage_class_name: Option<String>,
@@ -64,13 +64,13 @@ pub struct Failover {
     /// than `leaseDuration`. Default: `3s`. Live.
     #[schemars(schema_with = "schema::duration")]
     pub election_timeout: String,
-    /// Whether an administrator may promote a member that may lack acknowledged messages. Default: `Never`. Live.
+    /// Whether an administrator may promote a replica that may lack acknowledged messages. Default: `Never`. Live.
     pub unclean: UncleanElection,
     /// The behavior of masters while no controller is reachable. Default: `KeepServing`. Live.
     pub on_controller_loss: ControllerLoss,
 }
 
-/// Whether a member that may lack acknowledged messages may become master.
+/// Whether a replica that may lack acknowledged messages may become master.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum UncleanElection {
     #[default]

@@ -53,7 +53,7 @@ pub enum PullPolicy {
     Never,
 }
 
-/// A secret for the registry.
+/// A Secret for the registry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PullSecret {
@@ -120,7 +120,7 @@ pub struct Dns {
     pub cluster_domain: String,
 }
 
-/// The source of the user and group ids that members run as.
+/// The source of the user and group ids that pods run as.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum UserIds {
     #[default]
@@ -128,7 +128,7 @@ pub enum UserIds {
     Platform,
 }
 
-/// CPU and memory of a member.
+/// CPU and memory of a pod.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Resources {
@@ -146,12 +146,13 @@ pub struct Resources {
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Scheduling {
-    /// Whether members of one group, or of the role, run on different nodes. Default: `Preferred`.
+    /// Whether the replicas of one broker group, or the pods of another role, run on different nodes. Default:
+    /// `Preferred`.
     pub anti_affinity: AntiAffinity,
-    /// Whether members are spread over zones. Default: `Preferred`.
+    /// Whether pods are spread over zones. Default: `Preferred`.
     pub zone_spread: Spread,
-    /// Pins each group to one zone: group g runs in the zone at index g modulo the length of this list. Requires
-    /// `zoneSpread: Disabled`.
+    /// Pins each broker group to one zone: broker group g runs in the zone at index g modulo the length of this list.
+    /// Requires `zoneSpread: Disabled`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(inner(length(min = 1, max = 63)))]
     pub zones: Vec<String>,
@@ -184,7 +185,7 @@ pub struct Scheduling {
     pub runtime_class_name: Option<String>,
 }
 
-/// How strictly members are spread over nodes or zones.
+/// How strictly pods are spread over nodes or zones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum Spread {
     Required,
@@ -193,7 +194,7 @@ pub enum Spread {
     Disabled,
 }
 
-/// Whether members run on different nodes.
+/// Whether pods run on different nodes.
 pub type AntiAffinity = Spread;
 
 /// A feature that is enabled by default.

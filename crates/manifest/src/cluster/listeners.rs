@@ -71,7 +71,7 @@ pub struct Advertised {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub host_template: Option<String>,
-    /// The port, with `{group}` and `{ordinal}`. Default: the listener's.
+    /// The port, with `{group}` and `{ordinal}`. Default: the listener's `port`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 64))]
     pub port_template: Option<String>,
@@ -98,7 +98,7 @@ pub enum TlsMode {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct LoadBalancer {
-    /// The load balancer class. Default: the Kubernetes cluster's. Fixed.
+    /// The load balancer class. Default: that of the Kubernetes cluster. Fixed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub class: Option<String>,
@@ -115,8 +115,8 @@ pub struct LoadBalancer {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct NodePort {
-    /// The first node port; a broker uses this plus 10 times its group index plus its ordinal. Default: allocated by
-    /// Kubernetes. Live.
+    /// The first node port; a broker uses this plus 10 times its broker group index plus its ordinal. Default:
+    /// allocated by Kubernetes. Live.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1024, max = 65535))]
     pub base: Option<i32>,

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::kubernetes::{Object, Resources, Scheduling};
 use super::schema;
 
-/// The name servers: equal, independent, each with all routes in memory.
+/// The name servers: independent peers, each of which keeps all routes in memory.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct NameServers {

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::kubernetes::ToggleOff;
 use super::schema;
 
-/// Logging of the members.
+/// Logging of the servers.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Logging {
@@ -62,7 +62,7 @@ impl LogLevel {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Monitoring {
-    /// A PodMonitor for all members.
+    /// A PodMonitor for all pods.
     pub pod_monitor: PodMonitor,
     /// A PrometheusRule with alerts.
     pub prometheus_rule: PrometheusRule,
@@ -70,7 +70,7 @@ pub struct Monitoring {
     pub dashboards: ToggleOff,
 }
 
-/// A PodMonitor for all members.
+/// A PodMonitor for all pods.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct PodMonitor {

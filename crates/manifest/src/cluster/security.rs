@@ -24,7 +24,7 @@ pub struct Tls {
     pub renew_before: String,
     /// Whether clients may or must present a certificate. Default: `None`. Live.
     pub client_auth: ClientAuth,
-    /// Whether connections between members use TLS. Default: `Disabled`. Staged.
+    /// Whether connections between servers use TLS. Default: `Disabled`. Staged.
     pub internal: InternalTls,
     /// Further DNS names and IP addresses for the certificate, such as `mq.example.com` or `*.mq.example.com`. Live.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -106,7 +106,7 @@ pub struct TlsIssuer {
     /// The issuer, with type `CertManager`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub issuer_ref: Option<IssuerRef>,
-    /// The secret with `tls.crt`, `tls.key` and, for `clientAuth`, `ca.crt`, with type `Secret`.
+    /// The Secret with `tls.crt`, `tls.key` and, for `clientAuth`, `ca.crt`, with type `Secret`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub secret_name: Option<String>,
@@ -155,7 +155,7 @@ pub enum ClientAuth {
     Required,
 }
 
-/// Whether connections between members use TLS.
+/// Whether connections between servers use TLS.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum InternalTls {
     #[default]
@@ -175,10 +175,10 @@ pub struct Acl {
     /// The version of RocketMQ's ACL; `V1` is rejected, but `gantry access import` converts its files. Default: `V2`.
     /// Fixed.
     pub version: AclVersion,
-    /// The secret with `username` and `password` of the super user; required when enabled. Live.
+    /// The Secret with `username` and `password` of the super user; required when enabled. Live.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub super_user_secret_ref: Option<SecretRef>,
-    /// The decision for topics and groups that no policy matches. Default: `Deny`. Live.
+    /// The decision for topics and consumer groups that no policy matches. Default: `Deny`. Live.
     pub default_policy: AclPolicy,
     /// The default quotas of each normal user, on each broker, proxy and gateway; requires `enabled`. Users of other
     /// namespaces cannot exceed them. Live.
@@ -194,7 +194,7 @@ pub enum Enforcement {
     Enforce,
 }
 
-/// A secret in the cluster's namespace.
+/// A Secret in the cluster's namespace.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SecretRef {
@@ -211,7 +211,7 @@ pub enum AclVersion {
     V2,
 }
 
-/// The decision for topics and groups that no policy matches.
+/// The decision for topics and consumer groups that no policy matches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum AclPolicy {
     #[default]

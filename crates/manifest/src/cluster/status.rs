@@ -23,10 +23,10 @@ pub struct ClusterStatus {
         extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"])
     )]
     pub conditions: Vec<Condition>,
-    /// The version that all members run.
+    /// The version that all pods run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
-    /// The version that members are being updated to.
+    /// The version that pods are being updated to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub target_version: Option<String>,
     /// The addresses that clients connect to.
@@ -190,20 +190,20 @@ pub struct BrokersStatus {
     /// The label selector of the broker pods.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub selector: Option<String>,
-    /// Groups whose members are all ready.
+    /// Broker groups whose replicas are all ready.
     pub ready_groups: i32,
-    /// Groups that accept messages.
+    /// Broker groups that accept messages.
     pub writable_groups: i32,
-    /// The number of members in all groups.
+    /// The number of replicas in all broker groups.
     pub members: i32,
-    /// The number of members known to be in sync, masters included. An unreachable member does not count.
+    /// The number of replicas known to be in sync, masters included. An unreachable replica does not count.
     pub in_sync_members: i32,
-    /// The index of the next new group; indexes are never reused.
+    /// The index of the next new broker group; indexes are never reused.
     pub next_group_index: i32,
     /// The durability of acknowledged messages: `Strict`, `Standard` or `Fast`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub durability: Option<String>,
-    /// The status of each group.
+    /// The status of each broker group.
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["index"]))]
     pub group_statuses: Vec<GroupStatus>,
 }
@@ -212,9 +212,9 @@ pub struct BrokersStatus {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct GroupStatus {
-    /// The group's index.
+    /// The broker group's index.
     pub index: i32,
-    /// The group's broker name.
+    /// The broker group's `brokerName`.
     #[serde(default)]
     pub name: String,
     /// The pod of the master.
@@ -223,7 +223,7 @@ pub struct GroupStatus {
     /// The master's epoch, in mode `Controller`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epoch: Option<i64>,
-    /// Ordinals of the members that are known to be in sync.
+    /// Ordinals of the replicas that are known to be in sync.
     #[serde(default)]
     #[schemars(length(max = 5))]
     pub in_sync: Vec<i32>,
@@ -231,10 +231,10 @@ pub struct GroupStatus {
     #[serde(default)]
     #[schemars(with = "String", extend("default" = ""))]
     pub state: GroupState,
-    /// The progress of the group's drain.
+    /// The progress of the broker group's drain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drain: Option<DrainStatus>,
-    /// The status of each member.
+    /// The status of each replica.
     #[serde(default)]
     #[schemars(
         length(max = 5),
@@ -248,7 +248,7 @@ pub struct GroupStatus {
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize, JsonSchema,
 )]
 pub enum GroupState {
-    /// Not in any route until it has the topics of the other groups.
+    /// Not in any route until it has the topics of the other broker groups.
     Joining,
     /// Accepts no messages. It is removed once its consumers have read everything, unless the drain is cancelled.
     Draining,
@@ -294,19 +294,19 @@ pub struct DrainStatus {
     pub top_lags: Vec<String>,
 }
 
-/// A member of a broker group.
+/// A replica of a broker group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberStatus {
-    /// The member's ordinal in the group.
+    /// The replica's ordinal in the broker group.
     pub ordinal: i32,
-    /// The member's pod.
+    /// The replica's pod.
     #[serde(default)]
     pub pod: String,
-    /// The member's broker id.
+    /// The replica's broker id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub broker_id: Option<i64>,
-    /// The store id that the member must have; the member's own until one is recorded.
+    /// The store id that the replica must have; the replica's own until one is recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub store_id: Option<String>,
     /// `master` or `slave`.
@@ -321,13 +321,13 @@ pub struct MemberStatus {
     /// Disk usage in percent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disk_used_percent: Option<i32>,
-    /// The hash of the settings that the member runs with.
+    /// The hash of the settings that the replica runs with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub config_hash: Option<String>,
-    /// Whether the member is ready.
+    /// Whether the replica is ready.
     #[serde(default)]
     pub ready: bool,
-    /// The reason why the member is not ready, or a warning for an administrator.
+    /// The reason why the replica is not ready, or a warning for an administrator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
 }
@@ -340,11 +340,11 @@ pub struct RolloutStatus {
     pub id: String,
     /// The reason for the rollout.
     pub reason: String,
-    /// The number of members that have restarted.
+    /// The number of pods that have restarted.
     pub done: i32,
-    /// The total number of members.
+    /// The total number of pods.
     pub total: i32,
-    /// The member that is restarting.
+    /// The pod that is restarting.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub current: Option<String>,
     /// The condition that the rollout is waiting for.
@@ -376,7 +376,7 @@ pub struct Certificate {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct LastFailover {
-    /// The group's index.
+    /// The broker group's index.
     pub group: i32,
     /// The pod of the previous master.
     pub from: String,
@@ -395,7 +395,7 @@ pub struct LastFailover {
     pub detected: Option<String>,
     /// The duration from `at` until a new master was elected.
     pub elected: String,
-    /// The duration from `at` until the group accepted messages again; empty until it does.
+    /// The duration from `at` until the broker group accepted messages again; empty until it does.
     pub writable: String,
 }
 

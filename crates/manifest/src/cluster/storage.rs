@@ -17,11 +17,12 @@ pub struct Storage {
     /// pod, is meant for tests and requires `flush.mode: Async`. Default: `PersistentVolumeClaim`. Fixed.
     #[serde(rename = "type")]
     pub kind: StorageType,
-    /// The size of each member's volume, a quantity; required with a `PersistentVolumeClaim`. Staged; volumes only grow.
+    /// The size of each broker's volume, a quantity; required with a `PersistentVolumeClaim`. Staged; volumes only
+    /// grow.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::quantity")]
     pub size: Option<String>,
-    /// The storage class of the volumes. Default: the Kubernetes cluster's. Fixed, as soon as there is a volume.
+    /// The storage class of the volumes. Default: that of the Kubernetes cluster. Fixed, as soon as there is a volume.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub storage_class_name: Option<String>,
@@ -34,10 +35,10 @@ pub struct Storage {
     /// A separate volume for the commit log; it cannot be added or removed later.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub commit_log: Option<CommitLog>,
-    /// Whether the volumes of members removed by a scale-in are retained. Default: `Retain`. Operator.
+    /// Whether the volumes of replicas removed by a scale-in are retained. Default: `Retain`. Operator.
     pub when_scaled: WhenScaled,
-    /// The reaction to a lost volume: `Block` waits for an administrator; `Replace` copies the data from other members.
-    /// Default: `Block`. Operator.
+    /// The reaction to a lost volume: `Block` waits for an administrator; `Replace` copies the data from other
+    /// replicas. Default: `Block`. Operator.
     pub on_lost_volume: LostVolume,
     /// How long messages are retained, a duration of whole hours, at least 1h. Default: `72h`. Live.
     #[schemars(schema_with = "schema::duration")]
@@ -55,7 +56,7 @@ pub struct CommitLog {
     /// The size of the volume, a quantity. Staged; volumes only grow.
     #[schemars(schema_with = "schema::quantity")]
     pub size: String,
-    /// The storage class of the volume. Default: the Kubernetes cluster's. Fixed.
+    /// The storage class of the volume. Default: that of the Kubernetes cluster. Fixed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub storage_class_name: Option<String>,
@@ -77,7 +78,7 @@ pub enum AccessMode {
     ReadWriteOncePod,
 }
 
-/// Whether the volumes of members removed by a scale-in are retained.
+/// Whether the volumes of replicas removed by a scale-in are retained.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum WhenScaled {
     #[default]

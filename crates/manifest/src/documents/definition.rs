@@ -33,9 +33,14 @@ pub fn definitions_yaml() -> String {
     format!("{HEAD}{}", Kind::ALL.map(|kind| to_yaml(definition(kind))).join("---\n"))
 }
 
+/// Returns the schema of a whole custom resource.
+pub(crate) fn schema(kind: Kind) -> &'static Value {
+    &definition(kind)["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
+}
+
 /// Returns the schema of a kind's spec.
 pub(crate) fn spec_schema(kind: Kind) -> &'static Value {
-    &definition(kind)["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]
+    &schema(kind)["properties"]["spec"]
 }
 
 fn build(kind: Kind) -> Value {
@@ -96,7 +101,7 @@ fn rules(kind: Kind) -> Vec<Value> {
             &format!(
                 "has(self.{field}) ? has(oldSelf.{field}) && self.{field} == oldSelf.{field} : !has(oldSelf.{field})"
             ),
-            &format!("{field} cannot change; create another document"),
+            &format!("{field} cannot change; create another custom resource"),
         )
     };
     let mut rules = vec![immutable("clusterRef"), immutable(&format!("{}Name", kind.noun()))];

@@ -38,6 +38,10 @@ const SECRET_METADATA: [&str; 15] = [
 /// # Errors
 /// All problems of all documents.
 pub fn load(text: &str) -> Result<Documents, Problems> {
+    crate::spaces::explain(text, read_all)
+}
+
+fn read_all(text: &str) -> Result<Documents, Problems> {
     let mut values = values(text)?;
     values.retain(|value| value["kind"] != KIND);
     let first = values.iter().find_map(|value| value.pointer("/spec/clusterRef/name")?.as_str());

@@ -60,7 +60,10 @@ struct Account {
 /// # Errors
 /// The text is not a `plain_acl.yml`.
 pub fn import(text: &str, cluster: &str) -> Result<Import, String> {
-    let tree = values(text).map_err(|problems| problems.to_string())?.pop().unwrap_or_default();
+    let tree = crate::spaces::explain(text, values)
+        .map_err(|problems| problems.to_string())?
+        .pop()
+        .unwrap_or_default();
     if FILE_KEYS.iter().all(|key| tree.get(key).is_none()) {
         return Err(
             "it has neither accounts nor globalWhiteRemoteAddresses; expected a plain_acl.yml".to_owned()

@@ -76,7 +76,7 @@ pub(super) fn check(kind: Kind, mut written: Value) -> Result<(Document, Problem
         }
     }
     let document = typed(kind, &written)
-        .map_err(|error| Problems(vec![Problem::plain("", format!("read the document: {error}"))]))?;
+        .map_err(|error| Problems(vec![Problem::plain("", format!("read the custom resource: {error}"))]))?;
     let mut violations = Problems::default();
     if written["apiVersion"] != API_VERSION {
         violations.reject("apiVersion", &written["apiVersion"], format!("must be {API_VERSION}"));

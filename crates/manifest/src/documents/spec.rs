@@ -9,16 +9,16 @@ use crate::cluster::{Quotas, schema};
 /// The pattern of topic and group names.
 const NAME_PATTERN: &str = "^[|a-zA-Z0-9_-][%|a-zA-Z0-9_-]*$";
 
-/// The fields that all three kinds share.
+/// The fields that all three custom resources share.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CommonSpec {
     /// The cluster. Immutable.
     pub cluster_ref: ClusterRef,
-    /// Whether deleting the document also deletes what it declares.
+    /// Whether deleting the custom resource also deletes what it declares.
     #[serde(default)]
     pub reclaim_policy: ReclaimPolicy,
-    /// `Managed` changes the brokers to match the document; `Observe` only reports differences.
+    /// `Managed` changes the brokers to match the custom resource; `Observe` only reports differences.
     #[serde(default)]
     pub management: Management,
 }
@@ -30,14 +30,14 @@ pub struct ClusterRef {
     /// The name of the cluster.
     #[schemars(length(min = 1, max = 36))]
     pub name: String,
-    /// The namespace of the cluster, whose `spec.allowedNamespaces` must select the document's namespace. Default: the
-    /// document's.
+    /// The namespace of the cluster, whose `spec.allowedNamespaces` must select the custom resource's namespace.
+    /// Default: the custom resource's namespace.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub namespace: Option<String>,
 }
 
-/// The effect of deleting a document.
+/// The effect of deleting a custom resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum ReclaimPolicy {
     #[default]
@@ -45,7 +45,7 @@ pub enum ReclaimPolicy {
     Delete,
 }
 
-/// Whether brokers are updated to match the document.
+/// Whether brokers are updated to match the custom resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum Management {
     #[default]
@@ -121,7 +121,7 @@ pub enum Permission {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Placement {
-    /// Every group, or those in `groups`.
+    /// Every broker group, or those in `groups`.
     #[serde(rename = "type")]
     pub kind: PlacementType,
     /// Indexes of broker groups, with type `Groups`.
@@ -157,7 +157,7 @@ pub struct GroupSpec {
     pub consume_mode: ConsumeMode,
     /// Whether consumers may use broadcasting.
     pub broadcast: bool,
-    /// Whether the group may consume.
+    /// Whether the consumer group may consume.
     pub enabled: bool,
     /// Redelivery of messages that failed.
     pub retry: Retry,
@@ -187,7 +187,7 @@ pub enum ConsumeMode {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Retry {
-    /// Retries before a message becomes a dead letter, unless the client sets its own limit.
+    /// Retries before a message moves to the dead-letter queue, unless the client sets its own limit.
     #[schemars(range(min = 0, max = 1_000_000))]
     pub max_times: i32,
     /// The backoff of gRPC consumers: RocketMQ's fixed table of delays, or doubling.
@@ -252,7 +252,7 @@ pub enum UserState {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Password {
-    /// A Secret in the document's namespace; excludes `generate`.
+    /// A Secret in the custom resource's namespace; excludes `generate`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secret_ref: Option<SecretKeyRef>,
     /// How passwords are generated.

@@ -5,18 +5,18 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::status::Condition;
 
-/// How the brokers compare with the document.
+/// How the brokers compare with the custom resource.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Status {
-    /// The generation of the spec that this status describes; -1 until the operator has seen the document.
+    /// The generation of the spec that this status describes; -1 until the operator has seen the custom resource.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
     /// The `Ready` condition.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<Condition>,
-    /// With `Observe`, the differences from the brokers; with `Managed`, the last changes made outside the document,
-    /// which were reverted.
+    /// With `Observe`, the differences from the brokers; with `Managed`, the last changes made outside the custom
+    /// resource, which were reverted.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub drift: Vec<String>,
     /// A topic's queues on each broker group.

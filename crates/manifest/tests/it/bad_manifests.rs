@@ -213,7 +213,7 @@ fn invalid_cluster_settings_are_rejected() {
         (
             spec(r#"nameServers: { config: { listenPort: "1" } }"#),
             &[
-                r#"spec.nameServers.config.listenPort: "1": cannot be set: it follows from who the member is and where it runs; remove it"#,
+                r#"spec.nameServers.config.listenPort: "1": cannot be set: it is derived from the server's identity and placement; remove it"#,
             ],
         ),
         (
@@ -251,7 +251,7 @@ fn invalid_cluster_settings_are_rejected() {
         ),
         (
             spec("gateway: { config: { namesrvAddr: a }, service: { annotations: { a b: c } } }"),
-            &[r#"spec.gateway.config.namesrvAddr: "a": cannot be set: it follows from who the member is and where it runs; remove it"#,
+            &[r#"spec.gateway.config.namesrvAddr: "a": cannot be set: it is derived from the server's identity and placement; remove it"#,
             r#"spec.gateway.service.annotations["a b"]: "c": is not a valid annotation name"#],
         ),
         (
@@ -421,7 +421,7 @@ fn invalid_broker_settings_are_rejected() {
         (
             brokers(r#"config: { brokerId: "1" }"#),
             &[
-                r#"spec.brokers.config.brokerId: "1": cannot be set: it follows from who the member is and where it runs; remove it"#,
+                r#"spec.brokers.config.brokerId: "1": cannot be set: it is derived from the server's identity and placement; remove it"#,
             ],
         ),
         (
@@ -602,7 +602,7 @@ fn reserved_or_invalid_replication_keys_are_rejected() {
         (
             brokers(r#"config: { haMasterAddress: "10.0.0.1:10912" }"#),
             &[
-                r#"spec.brokers.config.haMasterAddress: "10.0.0.1:10912": cannot be set: it follows from who the member is and where it runs; remove it"#,
+                r#"spec.brokers.config.haMasterAddress: "10.0.0.1:10912": cannot be set: it is derived from the server's identity and placement; remove it"#,
             ],
         ),
         (

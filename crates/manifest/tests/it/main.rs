@@ -6,3 +6,4 @@ mod good_manifests;
 mod null_keys;
 mod rejections;
 mod rules;
+mod spaces;

@@ -185,7 +185,7 @@ fn admit_one(
         claims.0.get(&entity).filter(|_| !is_foreign && entity.kind == Kind::User && document.is_managed())
     {
         let why = format!(
-            "{entity} belongs to namespace {holder}; choose another name, or delete the user and its document there"
+            "{entity} belongs to namespace {holder}; choose another name, or delete the user and its custom resource there"
         );
         return Err((Reason::Conflict, why));
     }

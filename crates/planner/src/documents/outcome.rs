@@ -94,7 +94,7 @@ impl Outcome {
             status.drift.clear();
             status.draining_since = None;
         }
-        let message = "the brokers match this document".to_owned();
+        let message = "the brokers match this custom resource".to_owned();
         Outcome {
             reason: Reason::InSync,
             message,

@@ -90,8 +90,9 @@ pub(super) fn delete_secret(comparison: &mut Comparison<'_>) {
 
 fn given(comparison: &Comparison<'_>, SecretKeyRef { name, key }: &SecretKeyRef) -> Result<String, String> {
     let secret = comparison.input.secret(comparison.document, name);
-    let secret =
-        secret.ok_or_else(|| format!("Secret {name} does not exist; create it beside this document"))?;
+    let secret = secret.ok_or_else(|| {
+        format!("Secret {name} does not exist; create it in the namespace of this custom resource")
+    })?;
     // A Secret created from a file includes the file's trailing newline.
     let password = secret
         .get(key)
@@ -110,7 +111,7 @@ fn own_secret<'a>(comparison: &Comparison<'a>) -> Result<Option<&'a SecretData>,
     };
     match comparison.input.secret(comparison.document, &name) {
         Some(secret) if !is_owned(secret) => Err(format!(
-            "Secret {name} exists and was not written for this user; delete it, or rename the document"
+            "Secret {name} exists and was not written for this user; delete it, or rename the custom resource"
         )),
         secret => Ok(secret),
     }

@@ -54,8 +54,8 @@ fn node_finding(node: &str, input: &ExplainInput) -> Finding {
     let message = format!("{node} is NotReady, with {} member{plural}: {}", pods.len(), pods.join(", "));
     let action = format!(
         "bring the node back (kubectl describe node {node}). If it will not return, make sure that it is off, and run \
-         kubectl delete node {node}: pods whose volumes can move then start elsewhere. For members on local volumes, see \
-         \"Nodes\" in docs/operate/day-2.md"
+         kubectl delete node {node}: pods whose volumes can move then start elsewhere. For pods on local volumes, see \
+         docs/operate/maintenance.md#lost-node"
     );
     object_finding("Node", node, "NodeNotReady", message, action)
 }

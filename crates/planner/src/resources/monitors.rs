@@ -92,7 +92,7 @@ fn alerts(desired: &Desired) -> Value {
             severity: "critical",
             after: "1m",
             expression: format!("{} == 1", of_brokers("writes_refused")),
-            summary: "the disk of {{ $labels.pod }} is so full that it refuses messages",
+            summary: "the disk of {{ $labels.pod }} is so full that it rejects sends",
         },
         Alert {
             name: "GantryDiskNearlyFull",
@@ -101,7 +101,7 @@ fn alerts(desired: &Desired) -> Value {
             after: "0s",
             // At this limit each disk check frees a little space, so the usage oscillates.
             expression: format!("max_over_time({}[15m]) >= {full}", of_brokers("disk_used_percent")),
-            summary: "the disk of {{ $labels.pod }} is {{ $value }} percent full: its oldest messages go before their time",
+            summary: "the disk of {{ $labels.pod }} is {{ $value }} percent full: its oldest messages are deleted before they expire",
         },
         Alert {
             name: "GantrySlaveOutOfSync",
@@ -127,7 +127,7 @@ fn alerts(desired: &Desired) -> Value {
                 of_brokers("dead_letters"),
                 of_brokers("followers")
             ),
-            summary: "consumers of {{ $labels.group }} gave up on messages; see gantry dead-letters show {{ $labels.group }}",
+            summary: "consumers of {{ $labels.group }} moved messages to the dead-letter queue; see gantry dead-letters show {{ $labels.group }}",
         },
         Alert {
             name: "GantryConsumerLag",
@@ -148,7 +148,7 @@ fn alerts(desired: &Desired) -> Value {
             after: "10m",
             // A few messages that fail repeatedly are not an outage.
             expression: format!("{failed} > 10 and {failed} > 0.9 * {consumed}"),
-            summary: "consumers of {{ $labels.group }} fail on nearly everything; see gantry group describe {{ $labels.group }}",
+            summary: "consumers of {{ $labels.group }} fail on nearly every message; see gantry group describe {{ $labels.group }}",
         },
         Alert {
             name: "GantryTransactionsUndecided",
@@ -160,7 +160,7 @@ fn alerts(desired: &Desired) -> Value {
                 of_brokers("oldest_transaction_seconds"),
                 of_brokers("transactions_given_up_total")
             ),
-            summary: "nobody decides about transactions at {{ $labels.pod }}; see gantry transaction list",
+            summary: "transactions at {{ $labels.pod }} are neither committed nor rolled back; see gantry transaction list",
         },
         Alert {
             name: "GantryDelayedMessagesLate",
@@ -168,7 +168,7 @@ fn alerts(desired: &Desired) -> Value {
             severity: "warning",
             after: "5m",
             expression: format!("{} > {LATE_SECONDS}", of_brokers("delayed_late_seconds")),
-            summary: "delayed messages and retries of {{ $labels.pod }} come {{ $value | humanizeDuration }} late",
+            summary: "delayed messages and retries of {{ $labels.pod }} are {{ $value | humanizeDuration }} late",
         },
     ];
     let attention = |matcher: String| {
@@ -239,7 +239,7 @@ fn access_alerts(desired: &Desired) -> Vec<Alert<'static>> {
         expression: format!(
             "sum(increase(gantry_refused_requests_total{{{pods},reason=\"signature\"}}[5m])) > 0"
         ),
-        summary: "requests keep coming with a wrong password",
+        summary: "requests keep arriving with a wrong password",
     });
     // A user can have quotas in a cluster that has no defaults.
     let quota_exceeded = desired.spec().acl.enabled.then(|| Alert {
@@ -267,7 +267,7 @@ fn failover_alerts(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>;
             severity: "critical",
             after: "2m",
             expression: format!("sum({}) == 0 or sum({ready}) == 0", metric("leader")),
-            summary: "no controller leads: a master that fails is not replaced",
+            summary: "the controllers have no leader: a master that fails is not replaced",
         },
         Alert {
             name: "GantryGroupNotWritable",
@@ -287,7 +287,7 @@ fn failover_alerts(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>;
                 "max by (group) (max_over_time({0}[15m])) - min by (group) (min_over_time({0}[15m])) > {MAX_NORMAL_ELECTIONS}",
                 metric("group_epoch")
             ),
-            summary: "the master of {{ $labels.group }} changes again and again",
+            summary: "the master of {{ $labels.group }} changes repeatedly",
         },
         Alert {
             name: "GantryLossyFailover",
@@ -327,7 +327,7 @@ fn state_lost(desired: &Desired, controllers: &str, broker_epochs: &str) -> Opti
             by_index(broker_epochs, "pod", ".*-([0-9]+)-[0-9]+"),
             by_index(&known, "group", &names)
         ),
-        summary: "group {{ $labels.index }} is in a later epoch than the controllers know: a master that fails is not replaced",
+        summary: "broker group {{ $labels.index }} is in a later epoch than the controllers know: a master that fails is not replaced",
     })
 }
 
@@ -357,7 +357,7 @@ fn proxy_alerts(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 2]
             severity: "warning",
             after: "10m",
             expression: format!("{} > 0.05 * {}", calls(",code=~\"42900|5....\""), calls("")),
-            summary: "{{ $labels.pod }} fails or refuses more than 5 percent of its calls",
+            summary: "{{ $labels.pod }} fails or rejects more than 5 percent of its calls",
         },
     ]
 }
@@ -389,7 +389,7 @@ fn gateway_alerts(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 
             severity: "warning",
             after: "5m",
             expression: format!("{} > 0", rate("connections_refused_total", "")),
-            summary: "{{ $labels.pod }} has reached its limit and refuses connections",
+            summary: "{{ $labels.pod }} has reached its limit and rejects connections",
         },
     ]
 }

@@ -182,13 +182,13 @@ impl Reason {
 const ELSEWHERE: [(&str, &str); 17] = [
     ("ConsumerLag", "the alert `GantryConsumerLag`"),
     ("ConsumersFail", "the alert `GantryConsumersFail`"),
-    ("DeadLetters", "the alert `GantryDeadLetters`, `gantry status`, the message of a member"),
+    ("DeadLetters", "the alert `GantryDeadLetters`, `gantry status`, a broker's status message"),
     ("DelayedMessagesLate", "the alert `GantryDelayedMessagesLate`"),
     ("Failover", "events"),
     ("FrequentFailovers", "the alert `GantryFrequentFailovers`"),
     ("GatewayFull", "the alert `GantryGatewayFull`"),
     ("GatewaySendsFail", "the alert `GantryGatewaySendsFail`"),
-    ("LogRepaired", "events, `gantry status`, the message of a member"),
+    ("LogRepaired", "events, `gantry status`, a broker's status message"),
     ("NotItsTurn", "events, and the message of `Progressing`"),
     ("OtherOperator", "events"),
     ("ProxyRequestsFail", "the alert `GantryProxyRequestsFail`"),
@@ -197,7 +197,7 @@ const ELSEWHERE: [(&str, &str); 17] = [
     ("StepFailed", "events"),
     (
         "TransactionsUndecided",
-        "the alert `GantryTransactionsUndecided`, `gantry status`, the message of a member",
+        "the alert `GantryTransactionsUndecided`, `gantry status`, a broker's status message",
     ),
     ("WrongSignatures", "the alert `GantryWrongSignatures`"),
 ];
@@ -217,21 +217,26 @@ pub const MANUAL: &[Reason] = &[
     entry("Accepted", "The manifest is valid, and it is applied or being applied.", "Nothing."),
     entry(
         "AllGroupsRedundant",
-        "Each group survives the loss of one member without losing an acknowledged message.",
+        "Each broker group survives the loss of one replica without losing an acknowledged message.",
         "Nothing.",
     ),
     entry(
         "AllGroupsWritable",
-        "Every group has a master that accepts messages, and a name server is ready.",
+        "Every broker group has a master that accepts messages, and a name server is ready.",
         "Nothing.",
     ),
-    entry("AllInSync", "Everything is as the manifest says, and all members are in sync.", "Nothing."),
-    entry("AsExpected", "No redundancy is lost: every member is ready and in sync.", "Nothing."),
+    entry("AllInSync", "The cluster matches the manifest, and all replicas are in sync.", "Nothing."),
+    entry(
+        "AsExpected",
+        "No redundancy is lost: every pod is ready, and every replica is in sync.",
+        "Nothing.",
+    ),
     entry(
         "AsyncReplication",
-        "A master acknowledges a message before its slaves have it: unreplicated messages are lost with its disk.",
-        "Nothing, if that is what you want. Otherwise set `brokers.replication.mode: Sync`; it changes live and needs at \
-         least two members per group.",
+        "A master acknowledges a message before its slaves have it. If the master's disk is lost, messages that were \
+         not yet replicated are lost.",
+        "Nothing, if that is what you want. Otherwise set `brokers.replication.mode: Sync`. The change is live and \
+         needs at least two replicas per broker group.",
     ),
     entry(
         "AwaitingApproval",
@@ -251,12 +256,13 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "CARotation",
-        "The issuer or an authority has changed. Members trust both, then get new certificates, then drop the former one.",
-        "Give clients the new `ca.crt` from the ConfigMap `NAME-client`. Members need nothing.",
+        "The issuer or a CA has changed. The servers first trust both CAs, then get new certificates, then stop \
+         trusting the old CA.",
+        "Give clients the new `ca.crt` from the ConfigMap `NAME-client`. The servers need no action.",
     ),
     entry(
         "ClaimTerminating",
-        "A member's PersistentVolumeClaim was deleted. Kubernetes keeps it only until the pod stops, and the deletion \
+        "A pod's PersistentVolumeClaim was deleted. Kubernetes keeps it only until the pod stops, and the deletion \
          cannot be undone.",
         "To keep the data, set `persistentVolumeReclaimPolicy: Retain` on its PersistentVolume or take a snapshot, before the \
          pod stops. Then delete the pod: a controller copies from the others, and a broker reports `VolumeLost`.",
@@ -269,8 +275,9 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "ConnectionLimit",
-        "A broker has rejected client connections within the last minute, because it has reached `maxConnections` or its limit \
-         on open files. The user or address with the most connections may have lost some. The other members are still served.",
+        "A broker has rejected client connections within the last minute, because it has reached `maxConnections` or \
+         its limit on open files. The user or address with the most connections may have lost some. The cluster's \
+         other servers can still connect.",
         "Look for a client that leaks connections. Otherwise raise `maxConnections` in `brokers.config`; the broker's log says \
          whether the limit on open files is the cause instead.",
     ),
@@ -278,50 +285,53 @@ pub const MANUAL: &[Reason] = &[
         "ConsumerLag",
         "A consumer group has not consumed messages that are more than five minutes old. Retention deletes messages whether or \
          not they were consumed.",
-        "`gantry group describe GROUP` shows the lag and the consumer of each queue. If no consumer is connected, start the \
-         application. If all queues are behind, add consumers. If one is, look for a blocked handler in its consumer. In a \
-         gRPC or POP group, also look for a message that keeps failing: it ages while it waits for its retry. Remove a \
-         group that is no longer used with `gantry group delete GROUP`, and silence the alert for a group or topic that is \
-         behind on purpose.",
+        "`gantry group describe GROUP` shows the lag and the consumer of each queue. If no consumer is connected, \
+         start the application. If all queues are behind, add consumers. If one queue is behind, look for a blocked \
+         handler in its consumer. With gRPC or POP consumers, also look for a message that keeps failing: it ages \
+         while it waits for its retry. Delete an unused consumer group with `gantry group delete GROUP`, and silence \
+         the alert for a consumer group or topic that is behind on purpose.",
     ),
     entry(
         "ConsumersFail",
-        "The consumers of a group fail on nearly every message. Each message is retried with a growing delay, and becomes a dead \
-         letter after 16 attempts, by default within five hours.",
-        "`gantry group describe GROUP` shows who consumes; the logs of these clients say why they fail. When it is mended, \
-         messages that wait come by themselves, and `gantry dead-letters resend GROUP` sends those again that were given up.",
+        "A consumer group fails on nearly every message. Each message is retried with a growing delay, and moves to \
+         the dead-letter queue after 16 attempts, by default within five hours.",
+        "`gantry group describe GROUP` lists the consumers; their logs show why they fail. After the fix, pending \
+         retries are delivered automatically. `gantry dead-letters resend GROUP` resends the messages in the \
+         dead-letter queue.",
     ),
     entry(
         "Creating",
-        "The cluster is being created: first its objects, then its pods, until all members are in sync.",
+        "The cluster is being created: first its objects, then its pods, until all replicas are in sync.",
         "Wait. If it takes more than a few minutes, `gantry explain NAME` names the pod or volume that it waits for: most \
          often an image that cannot be pulled, a volume that no storage class provides, or a node without capacity.",
     ),
     entry(
         "DeadLetters",
-        "The consumers of a group failed on messages in every allowed attempt, 16 by default. Such messages are kept \
-         in the topic `%DLQ%GROUP`, with the normal retention time, and are not delivered.",
-        "`gantry dead-letters show GROUP` lists them, `gantry message show ID` has all of one; the logs of the consumers say why \
-         they failed. When that is mended, `gantry dead-letters resend GROUP` sends them again.",
+        "A consumer group failed on messages in every allowed attempt, 16 by default. These messages are kept in the \
+         dead-letter queue `%DLQ%GROUP`, with the normal retention time, and are not delivered.",
+        "`gantry dead-letters show GROUP` lists the messages, and `gantry message show ID` shows one in full. The \
+         consumers' logs show why they failed. After the fix, `gantry dead-letters resend GROUP` resends the \
+         messages.",
     ),
     entry(
         "Degraded",
         "The cluster works, but redundancy is lost or something needs an administrator.",
-        "Check the condition `Degraded` and its reason. Members that are restarting recover on their own.",
+        "Check the condition `Degraded` and its reason. Pods that are restarting recover on their own.",
     ),
     entry(
         "DelayedMessagesLate",
         "For five minutes, delayed messages and retries have been delivered more than a minute late. None is lost.",
-        "If the broker's disk takes nothing, its log says `delayed messages are late` and why. Without such a line more are due \
-         than it can write: most often retries of a group that fails on everything, which `gantry group describe GROUP` shows.",
+        "If the broker cannot write to its disk, its log has a line `delayed messages are late` with the cause. \
+         Otherwise, more messages are due than the broker can write. Most often these are retries of a consumer group \
+         that fails on every message; check with `gantry group describe GROUP`.",
     ),
     entry(
         "Deleting",
         "The cluster is being deleted: brokers first, then name servers, then, if `deletion.policy: Delete`, volumes.",
-        "Wait. If `deletion.protection` is true, the cluster is reconciled normally until you set that to false; the deletion \
-         itself cannot be undone. Only if the operator is permanently removed: \
-         `kubectl patch rktmq NAME --type merge -p '{\"metadata\":{\"finalizers\":null}}'` skips the ordered shutdown, and Kubernetes \
-         deletes the cluster's objects, except its volumes.",
+        "Wait. If `deletion.protection` is true, the cluster is reconciled normally until you set that to false; the \
+         deletion itself cannot be undone. Only if the operator is permanently removed, remove the finalizer: \
+         `kubectl patch rktmq NAME --type merge -p '{\"metadata\":{\"finalizers\":null}}'`. Kubernetes then deletes \
+         the cluster's objects without an orderly shutdown. Volumes are kept.",
     ),
     entry(
         "DiskFailing",
@@ -330,12 +340,12 @@ pub const MANUAL: &[Reason] = &[
         "Check the volume and the kernel log of its node. To replace the disk while another replica is in sync, run \
          `gantry replace-store NAME POD --yes`, then delete the pod and its volume claim.",
     ),
-    entry("Done", "All surplus groups are removed.", "Nothing."),
+    entry("Done", "All surplus broker groups are removed.", "Nothing."),
     entry(
         "Draining",
-        "A group that is being removed takes no messages any more and waits until its consumers have read everything.",
-        "Wait, and keep its consumers running. `gantry status NAME` shows how many messages are left and for which groups. To cancel \
-         the drain, raise `brokers.groups` again.",
+        "A broker group that is being removed is read-only, and waits until its consumers have read every message.",
+        "Wait, and keep the consumers running. `gantry status NAME` shows how many messages are left for each \
+         consumer group. To cancel the drain, raise `brokers.groups` again.",
     ),
     entry(
         "EphemeralStorage",
@@ -345,9 +355,9 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "ExpansionUnsupported",
-        "The manifest requests larger volumes, and their storage class does not let volumes grow.",
-        "Set `allowVolumeExpansion: true` on the storage class if its driver can do it, or set `brokers.storage.size` back \
-         to what it was.",
+        "The manifest requests larger volumes, but their storage class does not allow expansion.",
+        "Set `allowVolumeExpansion: true` on the storage class if its driver supports it, or revert \
+         `brokers.storage.size`.",
     ),
     entry(
         "Expiring",
@@ -368,26 +378,27 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "FileSystemResizePending",
-        "Volumes have grown, and the file systems on them have not yet. Most grow while they are mounted; after three \
-         minutes the operator restarts the pods of the others, one by one and each once.",
+        "Volumes have been expanded, but their file systems have not. Most file systems expand while they are \
+         mounted. After three minutes, the operator restarts the pods of the others, one by one and each once.",
         "Wait. If this persists, check the events of the volume claim. You can request a restart with the annotation \
          `gantry.rs/restart`.",
     ),
     entry(
         "ForbiddenConfigKey",
-        "A `config` map has a key that another field sets, or that follows from who the member is.",
+        "A `config` map has a key that another field sets, or that the operator manages.",
         "Remove the key; the message names the field that sets it, if there is one. The running cluster is unchanged.",
     ),
     entry(
         "FrequentFailovers",
-        "The master of a group changes repeatedly. Each change pauses writes.",
-        "`status.lastFailover.cause` says why. `MasterEnded`: look for crashes and memory limits. `MasterSilent`: give \
-         brokers and controllers CPU requests, look at the network, or raise `controllers.failover.electionTimeout`.",
+        "The master of a broker group changes repeatedly. Each change pauses writes.",
+        "`status.lastFailover.cause` has the cause. `MasterEnded`: look for crashes and memory limits. \
+         `MasterSilent`: give brokers and controllers CPU requests, check the network, or raise \
+         `controllers.failover.electionTimeout`.",
     ),
     entry(
         "GatewayFull",
         "A gateway has reached `maxConnections` and rejects new clients.",
-        "Add gateways, or raise `maxConnections` in `gateway.config`. Clients that are connected stay where they are.",
+        "Add gateways, or raise `maxConnections` in `gateway.config`. Connected clients do not move to a new gateway.",
     ),
     entry(
         "GatewaySendsFail",
@@ -396,16 +407,16 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "GroupWithoutMaster",
-        "A group takes no messages: its master is not ready. Slaves that are ready serve consumers meanwhile.",
-        "`gantry explain NAME` says why the master's pod does not run: most often its image, its volume, its node, or its \
-         store. With a fixed mode no other member takes over; the master comes back with its own volume. \
-         In mode `Controller` bring back a member that was in sync; if all of those are lost, see the unclean election in \
-         docs/operate/day-2.md.",
+        "A broker group rejects sends, because its master is not ready. Slaves that are ready keep serving consumers.",
+        "`gantry explain NAME` says why the master's pod does not run: most often its image, its volume, its node, or \
+         its store. In modes `Async` and `Sync` no slave takes over; the master restarts with its own volume. In mode \
+         `Controller`, restore a replica that was in sync; if all of those are lost, see \
+         docs/operate/failover.md#unclean-election.",
     ),
-    entry("Idle", "Nothing is to be done.", "Nothing."),
+    entry("Idle", "No change is in progress.", "Nothing."),
     entry(
         "IdleGroup",
-        "A draining group has unread messages for a consumer group that has no consumers.",
+        "A draining broker group has unread messages for a consumer group that has no consumers.",
         "Start its consumers, or delete the consumer group if the messages are not needed, or set `brokers.scaleIn.idleGroups: \
          Drop` with `ignoreIdleGroupsAfter`.",
     ),
@@ -416,13 +427,13 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "LastWritableGroup",
-        "The last group that takes messages would be removed.",
+        "The last writable broker group would be removed.",
         "Set `brokers.groups` to 1 or more. To stop everything and keep the volumes, set `stopped: true`.",
     ),
     entry(
         "ListenerWithoutAddress",
-        "Members are ready, but their addresses on a listener are unknown. Routes omit them, so \
-         the clients of that listener find no broker. Clients of other listeners are not affected.",
+        "Brokers are ready, but their addresses on a listener are unknown. Routes omit them, so the clients of that \
+         listener find no broker. Clients of other listeners are not affected.",
         "Do what the message says. For `NodePort`: nodes need an address of the type in `listeners[].nodePort.addressType`, and \
          the operator must be allowed to read nodes. For `LoadBalancer`: Kubernetes needs a controller that creates load \
          balancers; events of the service (`kubectl describe service`) say what it waits for.",
@@ -431,15 +442,17 @@ pub const MANUAL: &[Reason] = &[
         "LogDamaged",
         "Messages in a broker's log fail their checksum, and no good copy has been found yet. The message names them. \
          Consumers get an error when they reach them.",
-        "If the group has other replicas, bring them back: the damage is repaired automatically from one of them. If no \
-         replica has a good copy, let each consumer group read up to the named messages, then skip them with `gantry group \
-         reset GROUP --topic TOPIC --broker BROKER --queue QUEUE --to OFFSET`. OFFSET is the last named offset plus one.",
+        "If the broker group has other replicas, start them: the broker repairs the damage automatically from one of \
+         them. If no replica has a good copy, let each consumer group read up to the named messages, then skip them \
+         with `gantry group reset GROUP --topic TOPIC --broker BROKER --queue QUEUE --to OFFSET`. OFFSET is the last \
+         named offset plus one.",
     ),
     entry(
         "LogIncomplete",
         "A replica lacks old log segments that its master has, so those messages have one copy less.",
-        "Give its disk room: it then copies the segments back by itself. If the reason stays, have the replica copy the \
-         whole log: `gantry replace-store NAME POD --yes`, then delete the pod and its volume claim.",
+        "Free or add disk space: the replica then copies the segments automatically. If the reason persists, make the \
+         replica copy the whole log: run `gantry replace-store NAME POD --yes`, then delete the pod and its volume \
+         claim.",
     ),
     entry(
         "LogRepaired",
@@ -447,33 +460,33 @@ pub const MANUAL: &[Reason] = &[
          message was lost, and the cluster stays ready.",
         "Nothing the first time. If it recurs on the same pod, replace its disk.",
     ),
-    entry("Matches", "Volumes are as the manifest says.", "Nothing."),
+    entry("Matches", "The volumes match the manifest.", "Nothing."),
     entry(
         "MemberNotReady",
-        "A member of a group, a controller, a proxy, a gateway or the console is not ready, and the others work without it.",
-        "`gantry explain NAME` says why its pod does not run. A pod on a node that is lost comes back when the node does, \
-         or when you delete the node from Kubernetes.",
+        "A broker, controller, proxy, gateway or console pod is not ready. The other pods keep working.",
+        "`gantry explain NAME` says why the pod does not run. A pod on a lost node restarts when the node returns, or \
+         when you delete the node from Kubernetes.",
     ),
     entry(
         "Migrating",
-        "The cluster is migrating from a fixed mode to `Controller`: the controllers start, then one group at a time moves \
-         its producers to other groups and restarts all its members.",
-        "Wait. A group begins when controllers have a leader and all of its own members are ready; `brokers.rollout` \
-         applies as for any restart.",
+        "The cluster is changing from mode `Async` or `Sync` to `Controller`. The controllers start first. Then, for \
+         one broker group at a time, the operator drains its producers and restarts all its replicas.",
+        "Wait. A broker group begins when the controllers have a leader and all its replicas are ready. \
+         `brokers.rollout` applies as for any restart.",
     ),
     entry(
         "NameCollision",
-        "An object that the cluster needs exists and belongs to someone else, or volumes remain from an earlier cluster of \
-         this name with other groups or fewer members.",
+        "An object that the cluster needs already exists with another owner, or volumes remain from an earlier \
+         cluster of this name that had other broker groups or fewer replicas.",
         "For an object: delete or rename it, or rename the cluster. For volumes: to keep their messages, \
          annotate the cluster with `gantry.rs/adopt` and the uid from the message; to start empty, delete the claims.",
     ),
     entry(
         "NoControllerLeader",
-        "The controllers have no leader. Masters keep working while all in-sync members respond, unless only one is in sync \
-         or `onControllerLoss` is `StopWrites`. No master is replaced, and the operator restarts no broker.",
-        "For a few seconds that is an election. Otherwise mend what keeps the controllers' pods from running or from \
-         reaching each other at port 9878.",
+        "The controllers have no leader. Masters keep working while all in-sync replicas respond, unless only one is \
+         in sync or `onControllerLoss` is `StopWrites`. No master is replaced, and the operator restarts no broker.",
+        "An election takes a few seconds. If it takes longer, check that the controllers' pods run and reach each \
+         other at port 9878.",
     ),
     entry(
         "NoGateway",
@@ -487,9 +500,10 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "NoPod",
-        "Kubernetes does not let a StatefulSet create one of its pods: a quota, a policy, a PriorityClass that does not exist, or \
-         something in `podTemplate`.",
-        "The events of the StatefulSet say which: `kubectl describe statefulset`. Fix that, or remove it from the manifest.",
+        "Kubernetes does not let a StatefulSet create one of its pods. The cause is a quota, a policy, a missing \
+         PriorityClass, or `podTemplate`.",
+        "The events of the StatefulSet name the cause: `kubectl describe statefulset`. Fix it, or remove the setting \
+         from the manifest.",
     ),
     entry(
         "NoProxy",
@@ -500,8 +514,8 @@ pub const MANUAL: &[Reason] = &[
         "NotItsTurn",
         "Pods must restart, but other clusters are restarting theirs: the operator restarts only a few clusters at a time \
          (`rollout.maxClusters` of its chart). The message names them.",
-        "Wait. A cluster that makes no progress for five minutes, because a pod does not become ready, loses its turn; `gantry \
-         explain` shows what to fix in that cluster.",
+        "Wait. If a cluster's rollout stalls for five minutes, because a pod does not become ready, the operator \
+         starts the next cluster. `gantry explain` shows what to fix in the stalled cluster.",
     ),
     entry(
         "NoVolume",
@@ -516,39 +530,40 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "OrderedTopic",
-        "A draining group has unread messages of an ordered topic, or the order configuration of a topic \
-         names the group. Messages with one key that are sent meanwhile go to another group, where they may be read before \
-         those that are left.",
-        "Stop the topic's producers until everything is read; then the group is removed automatically, and they can start again. To \
-         keep the order throughout, stop them before you lower `brokers.groups`. If the message mentions the order \
-         configuration, put it again without the group: `mqadmin updateOrderConf -m put`. `brokers.scaleIn.policy: Force` \
-         skips the whole drain: unread messages of all topics stay behind on the group's volumes, or are deleted with them.",
+        "A draining broker group has unread messages of an ordered topic, or a topic's order configuration names the \
+         broker group. New messages with the same key go to another broker group, where consumers may read them \
+         before the older ones.",
+        "Stop the topic's producers until every message is read. The operator then removes the broker group, and the \
+         producers can start again. To keep the order throughout, stop them before you lower `brokers.groups`. If the \
+         message mentions the order configuration, set it again without this broker group: `mqadmin updateOrderConf \
+         -m put`. `brokers.scaleIn.policy: Force` skips the whole drain: unread messages of all topics are not \
+         delivered, and are kept or deleted with the volumes, as `brokers.storage.whenScaled` says.",
     ),
     entry(
         "OtherOperator",
-        "Two operators watch this cluster. It belongs to the one that its annotation `gantry.rs/operator` names; the other one \
-         leaves it alone.",
+        "Two operators watch this cluster. Only the one that its annotation `gantry.rs/operator` names reconciles it.",
         "Remove the extra operator, or let each watch other namespaces (`watch.mode` of the chart). To hand \
          the cluster over, set the annotation as the event says. An operator that is down for five minutes loses its clusters \
          automatically, if the other one may read leases everywhere.",
     ),
     entry(
         "PartlyOpen",
-        "TLS and access control are as the manifest says, and it leaves something open; the message lists what.",
-        "Nothing, if that is what you want. Otherwise change the fields that the message names; no member restarts.",
+        "TLS and access control match the manifest, but it allows unencrypted or unauthenticated access. The message \
+         lists where.",
+        "Nothing, if that is what you want. Otherwise change the fields that the message names; no pod restarts.",
     ),
     entry(
         "Paused",
-        "`paused: true`: the operator writes nothing. Members keep running, and pods that die are started again. A cluster that is \
-         deleted is still removed.",
+        "`paused: true`: the operator has stopped reconciling. Pods keep running, and Kubernetes restarts those that \
+         fail. Deleting the cluster still works.",
         "Set `paused: false` when you are done.",
     ),
     entry(
         "PodDoesNotRun",
-        "A pod has not run for a minute, for a reason that does not go away by itself.",
-        "`Unschedulable`: make room, or change `resources` or `scheduling`. `ImagePullBackOff`: check `version` and `image`. \
-         `CrashLoopBackOff`: `kubectl logs POD --previous` shows why it exits. If an edit caused the failure, revert the \
-         manifest.",
+        "A pod has not run for a minute, for a reason that does not resolve by itself.",
+        "`Unschedulable`: add capacity, or change `resources` or `scheduling`. `ImagePullBackOff`: check `version` \
+         and `image`. `CrashLoopBackOff`: `kubectl logs POD --previous` shows why it exits. If an edit caused the \
+         failure, revert the manifest.",
     ),
     entry(
         "PossibleLoss",
@@ -560,7 +575,7 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "Protected",
-        "All listeners and the links between members require TLS, and clients must authenticate.",
+        "All listeners and the connections between servers require TLS, and clients must authenticate.",
         "Nothing.",
     ),
     entry(
@@ -577,14 +592,14 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "Refused",
-        "The manifest has fewer groups, and `brokers.scaleIn.policy: Refuse` forbids removing any.",
+        "The manifest has fewer broker groups, but `brokers.scaleIn.policy: Refuse` forbids removing any.",
         "Raise `brokers.groups` again, or set the policy to `Drain`.",
     ),
     entry(
         "ReplicaOutOfSync",
         "A slave does not have all of its master's messages.",
-        "Wait: it catches up by itself, `gantry status NAME` shows how far it is. If it never does, its disk or network is \
-         slower than what producers send, or `brokers.replication.catchUpBytesPerSecond` holds it back.",
+        "Wait: the slave catches up automatically, and `gantry status NAME` shows its lag. If the lag does not fall, \
+         its disk or network is slower than the producers, or `brokers.replication.catchUpBytesPerSecond` is too low.",
     ),
     entry(
         "Requested",
@@ -593,13 +608,21 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "RequestRefused",
-        "An annotation requests a switchover or an unclean election that is currently impossible. It is executed as soon \
-         as possible, provided that the group is still in the epoch that it names.",
+        "An annotation requests a switchover or an unclean election that is currently impossible. It is executed as \
+         soon as possible, provided that the broker group is still in the epoch that the annotation names.",
         "The message says why. Correct the annotation, or remove it: `kubectl annotate rktmq NAME gantry.rs/switchover- \
          gantry.rs/elect-unclean-`.",
     ),
-    entry("ResizePending", "Volumes grow.", "Wait; events of the volume claims show the progress."),
-    entry("ResizingStorage", "Volumes grow.", "Wait; events of the volume claims show the progress."),
+    entry(
+        "ResizePending",
+        "Volumes are being expanded.",
+        "Wait; events of the volume claims show the progress.",
+    ),
+    entry(
+        "ResizingStorage",
+        "Volumes are being expanded.",
+        "Wait; events of the volume claims show the progress.",
+    ),
     entry(
         "RollingOut",
         "Pods restart one by one because their template has changed: slaves first, then masters.",
@@ -608,30 +631,32 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "ScalingIn",
-        "Groups, members or name servers are being removed.",
-        "Wait; for a draining group, `gantry status NAME` shows how many messages are left to read.",
+        "Broker groups, replicas or name servers are being removed.",
+        "Wait. For a draining broker group, `gantry status NAME` shows how many messages are left to read.",
     ),
     entry(
         "ScalingOut",
-        "Groups or members are being added: their pods start, copy the data that they need, and then serve clients.",
+        "Broker groups or replicas are being added: their pods start, copy the data that they need, and then serve \
+         clients.",
         "Wait. A new slave copies all of its master's messages first.",
     ),
     entry(
         "SecretMissing",
-        "A Secret that `tls.issuer` or `acl.superUserSecretRef` refers to does not exist. Members keep what they have.",
+        "A Secret that `tls.issuer` or `acl.superUserSecretRef` refers to does not exist. The servers keep their \
+         current certificates and users.",
         "Create it in the cluster's namespace with the keys that the message names. With `gantry up`, pass it with \
          `--secret`.",
     ),
     entry(
         "SecretUnusable",
-        "A Secret lacks a key, or its certificate has expired or does not match its private key. Members keep what they \
-         have.",
+        "A Secret lacks a key, or its certificate has expired or does not match its private key. The servers keep \
+         their current certificates and users.",
         "Correct what the message names; the Secret is read again within ten seconds.",
     ),
     entry(
         "Securing",
-        "TLS or access control is being switched. Each step waits until all members have applied the previous one.",
-        "Wait. A member that is still behind after three minutes is named in the conditions.",
+        "TLS or access control is being changed. Each step waits until all servers have applied the previous one.",
+        "Wait. After three minutes, the conditions name any pod that has not applied the step.",
     ),
     entry(
         "ShrinkRefused",
@@ -642,85 +667,87 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "SingleReplica",
-        "Each group has one member. Its messages are lost with its disk, and the group accepts none while it restarts.",
+        "Each broker group has one replica. If its disk is lost, its messages are lost. While it restarts, the broker \
+         group accepts no messages.",
         "Nothing, if that is what you want. Otherwise set `brokers.replicasPerGroup` to 2 or more.",
     ),
     entry(
         "SpecIgnored",
         "The last edit of the manifest cannot be applied. The cluster keeps running with the previous manifest.",
-        "Fix what the event names; the condition `SpecAccepted` says it too.",
+        "Fix what the event names. The condition `SpecAccepted` has the same message.",
     ),
     entry(
         "StateLost",
-        "The volumes of all or most controllers are empty although they were initialized. It is unknown which members \
-         are in sync, so no master is elected. The same applies if the volumes were restored from a backup and brokers have seen \
-         a later epoch than the controllers know.",
-        "Bring the current volumes back. If that is impossible, empty those that are left and run `gantry controllers rebuild \
-         --cluster NAME`: each group then waits for all of its members and elects the longest log, which loses nothing that was \
-         acknowledged.",
+        "The volumes of all or most controllers are empty although they were initialized. It is unknown which \
+         replicas are in sync, so no master is elected. The same applies if the volumes were restored from a backup \
+         and brokers have seen a later epoch than the controllers know.",
+        "Restore the current volumes. If that is impossible, empty the remaining ones and run `gantry controllers \
+         rebuild --cluster NAME`. Each broker group then waits for all its replicas and elects the one with the \
+         longest log, so no acknowledged message is lost.",
     ),
     entry(
         "StepFailed",
         "A broker that is ready has not applied its settings for more than a minute. The operator keeps retrying.",
-        "Check the broker's log and the operator's: most often the operator does not reach port 5558 of the broker's pod. \
-         Nothing restarts for it; `kubectl delete pod POD` makes the broker read its settings again.",
+        "Check the logs of the broker and the operator. Most often the operator cannot reach port 5558 of the \
+         broker's pod. The operator does not restart the pod; `kubectl delete pod POD` makes the broker read its \
+         settings again.",
     ),
-    entry(
-        "Stopped",
-        "`stopped: true`: no member runs, the volumes stay.",
-        "Set `stopped: false` to start it.",
-    ),
+    entry("Stopped", "`stopped: true`: no pod runs. Volumes are kept.", "Set `stopped: false` to start it."),
     entry(
         "StoragePressure",
-        "A master's disk is so full that it refuses messages. In the message of a member and in `gantry status`: its disk reached \
-         `brokers.storage.diskFullPercent`, and the oldest messages were deleted early to free space.",
-        "Raise `brokers.storage.size`, or keep messages for less time (`brokers.storage.fileReservedTime`); both need no \
-         restart of producers.",
+        "A master's disk is so full that it rejects sends. In a broker's status message and in `gantry status`, the \
+         reason means that its disk reached `brokers.storage.diskFullPercent`, and that the oldest messages were \
+         deleted early to free space.",
+        "Raise `brokers.storage.size`, or shorten the retention (`brokers.storage.fileReservedTime`). Producers need \
+         no restart.",
     ),
     entry(
         "StoreIdentityMismatch",
-        "A member's volume has the store of another member: volumes were swapped or restored to the wrong place. The member \
-         runs but serves no clients, and its volume is not touched.",
+        "A broker's volume has the store of another broker: volumes were swapped or restored to the wrong place. The \
+         broker runs but serves no clients, and does not write to the volume.",
         "Restore its own volume. Only if that is impossible, discard its data: `gantry replace-store NAME POD --yes`, \
-         then delete the pod and its volume claim, which has the other member's messages on it.",
+         then delete the pod and its volume claim. This deletes the other broker's messages on that volume.",
     ),
     entry(
         "Stuck",
         "For at least a minute, the cluster has been unable to reach the state in the manifest, for a reason that waiting does not \
          fix. The word after the colon is the cause, as in `Stuck:Unschedulable`.",
-        "Do what the message says; the condition `Stuck` has it too.",
+        "Do what the message says. The condition `Stuck` has the same message.",
     ),
     entry(
         "TableDamaged",
         "A broker's file of topics, consumer groups, offsets or users fails its checksum. The message names the file.",
-        "Bring the group's other replicas back and restart this broker: it copies the table from one of them. Without \
-         another replica, create the missing entries again, then remove the file that the message names.",
+        "Start the broker group's other replicas and restart this broker: it copies the table from one of them. \
+         Without another replica, create the missing entries again, then remove the file that the message names.",
     ),
     entry(
         "TableNearLimit",
         "A broker has at least 80 % of the topics, queues, consumer groups, consumer offsets or bytes of attributes that it \
          allows. At the limit it rejects new ones; existing ones keep working.",
-        "Delete unused topics and groups, or raise the setting that the message names in `brokers.config`: `maxTopics`, \
-         `maxTotalQueues`, `maxConsumerGroups`, `maxConsumerOffsets` or `maxAttributeBytes`.",
+        "Delete unused topics and consumer groups, or raise the setting that the message names in `brokers.config`: \
+         `maxTopics`, `maxTotalQueues`, `maxConsumerGroups`, `maxConsumerOffsets` or `maxAttributeBytes`.",
     ),
     entry(
         "TimedOut",
-        "A group drains for longer than `brokers.scaleIn.drainTimeout` (with policy `Force`, a minute): consumers have \
-         messages to read, or a member or a name server does not respond. Nothing is removed.",
-        "The message names what is missing: start the consumers that `gantry status NAME` names, or the member; or raise \
-         `brokers.groups` to cancel the drain. To remove a group whose master is permanently lost, set `brokers.scaleIn.policy: \
-         Force`, which discards its data.",
+        "A broker group has been draining for longer than `brokers.scaleIn.drainTimeout` (with policy `Force`, a \
+         minute). Consumers still have messages to read, or a broker or a name server does not respond. Nothing is \
+         removed.",
+        "The message names what is missing. Start the consumers that `gantry status NAME` names, or the server; or \
+         raise `brokers.groups` to cancel the drain. To remove a broker group whose master is permanently lost, set \
+         `brokers.scaleIn.policy: Force`, which discards its data.",
     ),
     entry(
         "TransactionsUndecided",
-        "Producers have not committed or rolled back transactions for ten minutes, or the broker has stopped checking them. \
-         Most often no producer of the group is connected, or the connected ones report the state as unknown.",
-        "`gantry transaction list` shows the messages and their groups. Start a producer of the group: it is asked within half a \
-         minute. What was given up is kept in the topic `TRANS_CHECK_MAX_TIME_TOPIC`, and nobody gets it.",
+        "Producers have not committed or rolled back transactions for ten minutes, or the broker has stopped checking \
+         them. Most often no producer of the producer group is connected, or the connected ones report the state as \
+         unknown.",
+        "`gantry transaction list` shows the messages and their producer groups. Start a producer of that producer \
+         group: it gets a status check within 30 s. Messages that the broker has stopped checking are kept in the \
+         topic `TRANS_CHECK_MAX_TIME_TOPIC`, and are not delivered.",
     ),
     entry(
         "Unavailable",
-        "A group accepts no messages, or no name server is ready.",
+        "A broker group accepts no messages, or no name server is ready.",
         "Check the condition `Available` and its reason.",
     ),
     entry(
@@ -730,13 +757,13 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "UnknownGroupIndex",
-        "`brokers.remove` names a group that never existed.",
-        "Remove the index from the list; `gantry status NAME` shows the existing groups.",
+        "`brokers.remove` names a broker group that never existed.",
+        "Remove the index from the list; `gantry status NAME` shows the existing broker groups.",
     ),
     entry(
         "UnsupportedVersionJump",
         "The manifest requests a version that is too far from the running one.",
-        "Go one minor version at a time; the message names both.",
+        "Change one minor version at a time. The message names both versions.",
     ),
     entry(
         "Upgrading",
@@ -747,15 +774,17 @@ pub const MANUAL: &[Reason] = &[
     entry("Valid", "No certificate is about to expire.", "Nothing."),
     entry(
         "VolumeLost",
-        "A member's volume is gone, or empty although it had a store. The member stays out of service, in case the data can be restored.",
+        "A broker's volume is missing, or empty although it had a store. The broker stays out of service, in case the \
+         data can be restored.",
         "Restore the volume. If that is impossible, `gantry replace-store NAME POD --yes` discards its data: a slave \
-         copies from its master, and a master loses its unreplicated messages. `brokers.storage.onLostVolume: Replace` does so for \
-         slaves automatically.",
+         copies from its master, and a master loses its unreplicated messages. `brokers.storage.onLostVolume: \
+         Replace` does so for slaves automatically. See docs/operate/storage.md#replace-a-lost-volume.",
     ),
     entry(
         "WindowClosed",
-        "Pods have to restart, and no window of `brokers.rollout.window` is open. Groups that have started continue.",
-        "Wait. To restart them now, take the windows out of the manifest, and put them back when all is done.",
+        "Pods have to restart, but no window of `brokers.rollout.window` is open. Broker groups that have begun to \
+         restart continue.",
+        "Wait. To restart the pods now, remove the windows from the manifest, and add them again afterwards.",
     ),
     entry(
         "WriteFailed",
@@ -766,9 +795,9 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "WrongSignatures",
-        "Requests name a user that exists and are signed with another password.",
-        "Find user and address in the `audit` lines of the brokers' logs: an application has an old password, or somebody \
-         is guessing.",
+        "Requests name an existing user but are signed with a wrong password.",
+        "Find the user and the address in the `audit` lines of the brokers' logs. Either an application has an old \
+         password, or an attacker is guessing passwords.",
     ),
 ];
 
@@ -776,16 +805,17 @@ const HEAD: &str =
     "<!-- Generated from crates/planner/src/status/reasons.rs by `make generate`; a test fails when it is stale. -->
 # Troubleshooting
 
-A cluster's status reports what is wrong and what to do:
+This page explains every reason that a cluster's conditions, events and alerts report. If you start from a symptom, such as a
+client error or growing lag, see [troubleshooting by symptom](operate/troubleshooting.md).
 
 ```bash
-kubectl get rktmq                      # READY, and in STATUS the reason why not
+kubectl get rktmq                      # READY, and the reason in STATUS
 kubectl gantry explain NAME            # condition, object, cause, what to do
 kubectl describe rktmq NAME            # all conditions, and the events
 ```
 
-`STATUS` is the reason of the condition `Ready`. `NAME` is the cluster's name, fields are
-those of `spec` in [manifest.md](reference/manifest.md). To check the operator itself:
+`STATUS` is the reason of the condition `Ready`. `NAME` is the cluster's name. Fields are under `spec` in the
+[manifest](reference/manifest.md). To check the operator itself:
 
 ```bash
 kubectl logs -n gantry-system -l app.kubernetes.io/name=gantry-operator --prefix --tail=100
@@ -798,17 +828,20 @@ kubectl get pods -n gantry-system
 
 /// The question that each condition addresses, for the troubleshooting page.
 const QUESTIONS: [(&str, &str); 14] = [
-    ("SpecAccepted", "Is the manifest one that can be applied?"),
-    ("Ready", "Is everything in sync, and as the manifest says apart from a pending change?"),
-    ("Available", "Does every group accept messages, and are routes available?"),
+    ("SpecAccepted", "Can the manifest be applied?"),
+    ("Ready", "Is everything in sync, and does it match the manifest apart from a pending change?"),
+    ("Available", "Does every broker group accept messages, and are routes available?"),
     ("Progressing", "Is the operator changing something?"),
     ("ChangePending", "Does a change wait for a window, an approval or consumers? Absent otherwise"),
     ("Degraded", "Is redundancy lost, a listener unreachable, or data damaged or at risk?"),
-    ("Redundant", "Does each group survive the loss of a member without loss of an acknowledged message?"),
-    ("ScaleIn", "Have the surplus groups been removed? Only after a scale-in was requested"),
+    (
+        "Redundant",
+        "Does each broker group survive the loss of a replica without losing an acknowledged message?",
+    ),
+    ("ScaleIn", "Have the surplus broker groups been removed? Only after a scale-in was requested"),
     ("StorageResized", "Are the volumes as large as the manifest says?"),
     ("Secured", "Is all traffic encrypted, and must clients authenticate? Only with `tls` or `acl.enabled`"),
-    ("CertificatesValid", "Do members have certificates that are not about to expire? Only with `tls`"),
+    ("CertificatesValid", "Do the servers have certificates that are not about to expire? Only with `tls`"),
     (
         "Stuck",
         "Is the cluster blocked by something that waiting does not fix? `False` for its first minute, absent otherwise",
@@ -827,7 +860,7 @@ pub fn page() -> String {
             reasons.iter().map(|reason| format!("[{reason}](#{})", reason.to_lowercase())).collect();
         let _ = writeln!(page, "| `{condition}` | {question} | {} |", links.join(", "));
     }
-    page.push_str("\n## Reasons that need nothing\n\n| Reason | Means | Appears in |\n|---|---|---|\n");
+    page.push_str("\n## Reasons that need nothing\n\n| Reason | Meaning | Reported in |\n|---|---|---|\n");
     for reason in MANUAL.iter().filter(|reason| reason.action == NOTHING) {
         let (name, places) = (reason.name, reason.places());
         let _ =
@@ -836,14 +869,26 @@ pub fn page() -> String {
     for reason in MANUAL.iter().filter(|reason| reason.action != NOTHING) {
         let _ = write!(
             page,
-            "\n## {}\n\n{}\n\n**What to do.** {}\n\nAppears in: {}.\n",
+            "\n## {}\n\n{}\n\n**What to do.** {}\n\nReported in: {}.\n",
             reason.name,
             reason.means,
-            reason.action,
+            with_links(reason.action),
             reason.places()
         );
     }
     page
+}
+
+/// Turns the paths of other pages, which alerts and `gantry explain` print as they are, into Markdown links.
+fn with_links(text: &str) -> String {
+    let link = |word: &str| match word.strip_prefix("docs/") {
+        Some(rest) => {
+            let page = rest.trim_end_matches('.');
+            format!("[{page}]({page}){}", &rest[page.len()..])
+        }
+        None => word.to_owned(),
+    };
+    text.split(' ').map(link).collect::<Vec<_>>().join(" ")
 }
 
 #[cfg(test)]

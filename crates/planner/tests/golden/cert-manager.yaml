@@ -1194,7 +1194,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 4ee9ca09133fed10
+    gantry.rs/intent-hash: 03fb0e684f4ee415
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: edge
@@ -1217,7 +1217,7 @@ spec:
     rules:
     - alert: GantryMemberNotReady
       annotations:
-        description: "`gantry explain edge` says why its pod does not run. A pod on a node that is lost comes back when the node does, or when you delete the node from Kubernetes."
+        description: "`gantry explain edge` says why the pod does not run. A pod on a lost node restarts when the node returns, or when you delete the node from Kubernetes."
         runbook: docs/troubleshooting.md#membernotready
         runbook_url: docs/troubleshooting.md#membernotready
         summary: "{{ $labels.pod }} is not ready; see kubectl gantry explain"
@@ -1231,11 +1231,11 @@ spec:
     - alert: GantryMessagesRefused
       annotations:
         description: >-
-          Raise `brokers.storage.size`, or keep messages for less time
-          (`brokers.storage.fileReservedTime`); both need no restart of producers.
+          Raise `brokers.storage.size`, or shorten the retention
+          (`brokers.storage.fileReservedTime`). Producers need no restart.
         runbook: docs/troubleshooting.md#storagepressure
         runbook_url: docs/troubleshooting.md#storagepressure
-        summary: the disk of {{ $labels.pod }} is so full that it refuses messages
+        summary: the disk of {{ $labels.pod }} is so full that it rejects sends
       expr: >-
         gantry_broker_writes_refused{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+"} == 1
       for: 1m
@@ -1246,11 +1246,11 @@ spec:
     - alert: GantryDiskNearlyFull
       annotations:
         description: >-
-          Raise `brokers.storage.size`, or keep messages for less time
-          (`brokers.storage.fileReservedTime`); both need no restart of producers.
+          Raise `brokers.storage.size`, or shorten the retention
+          (`brokers.storage.fileReservedTime`). Producers need no restart.
         runbook: docs/troubleshooting.md#storagepressure
         runbook_url: docs/troubleshooting.md#storagepressure
-        summary: "the disk of {{ $labels.pod }} is {{ $value }} percent full: its oldest messages go before their time"
+        summary: "the disk of {{ $labels.pod }} is {{ $value }} percent full: its oldest messages are deleted before they expire"
       expr: >-
         max_over_time(gantry_broker_disk_used_percent{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+"}[15m]) >= 85
       for: 0s
@@ -1260,7 +1260,7 @@ spec:
         severity: warning
     - alert: GantrySlaveOutOfSync
       annotations:
-        description: "Wait: it catches up by itself, `gantry status edge` shows how far it is. If it never does, its disk or network is slower than what producers send, or `brokers.replication.catchUpBytesPerSecond` holds it back."
+        description: "Wait: the slave catches up automatically, and `gantry status edge` shows its lag. If the lag does not fall, its disk or network is slower than the producers, or `brokers.replication.catchUpBytesPerSecond` is too low."
         runbook: docs/troubleshooting.md#replicaoutofsync
         runbook_url: docs/troubleshooting.md#replicaoutofsync
         summary: "{{ $labels.pod }} does not have all of its master's messages; see kubectl gantry status"
@@ -1273,12 +1273,12 @@ spec:
         severity: warning
     - alert: GantryDeadLetters
       annotations:
-        description: "`gantry dead-letters show GROUP` lists them, `gantry message show ID` has all of one; the logs of the consumers say why they failed. When that is mended, `gantry dead-letters resend GROUP` sends them again."
+        description: "`gantry dead-letters show GROUP` lists the messages, and `gantry message show ID` shows one in full. The consumers' logs show why they failed. After the fix, `gantry dead-letters resend GROUP` resends the messages."
         runbook: docs/troubleshooting.md#deadletters
         runbook_url: docs/troubleshooting.md#deadletters
         summary: >-
-          consumers of {{ $labels.group }} gave up on messages; see gantry dead-letters
-          show {{ $labels.group }}
+          consumers of {{ $labels.group }} moved messages to the dead-letter queue; see
+          gantry dead-letters show {{ $labels.group }}
       expr: >-
         sum by (group)
         (delta(gantry_broker_dead_letters{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+"}[15m]) and on (pod)
@@ -1290,7 +1290,7 @@ spec:
         severity: warning
     - alert: GantryConsumerLag
       annotations:
-        description: "`gantry group describe GROUP` shows the lag and the consumer of each queue. If no consumer is connected, start the application. If all queues are behind, add consumers. If one is, look for a blocked handler in its consumer. In a gRPC or POP group, also look for a message that keeps failing: it ages while it waits for its retry. Remove a group that is no longer used with `gantry group delete GROUP`, and silence the alert for a group or topic that is behind on purpose."
+        description: "`gantry group describe GROUP` shows the lag and the consumer of each queue. If no consumer is connected, start the application. If all queues are behind, add consumers. If one queue is behind, look for a blocked handler in its consumer. With gRPC or POP consumers, also look for a message that keeps failing: it ages while it waits for its retry. Delete an unused consumer group with `gantry group delete GROUP`, and silence the alert for a consumer group or topic that is behind on purpose."
         runbook: docs/troubleshooting.md#consumerlag
         runbook_url: docs/troubleshooting.md#consumerlag
         summary: "{{ $labels.group }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}; see gantry group describe {{ $labels.group }}"
@@ -1304,11 +1304,11 @@ spec:
         severity: warning
     - alert: GantryConsumersFail
       annotations:
-        description: "`gantry group describe GROUP` shows who consumes; the logs of these clients say why they fail. When it is mended, messages that wait come by themselves, and `gantry dead-letters resend GROUP` sends those again that were given up."
+        description: "`gantry group describe GROUP` lists the consumers; their logs show why they fail. After the fix, pending retries are delivered automatically. `gantry dead-letters resend GROUP` resends the messages in the dead-letter queue."
         runbook: docs/troubleshooting.md#consumersfail
         runbook_url: docs/troubleshooting.md#consumersfail
         summary: >-
-          consumers of {{ $labels.group }} fail on nearly everything; see gantry group
+          consumers of {{ $labels.group }} fail on nearly every message; see gantry group
           describe {{ $labels.group }}
       expr: >-
         sum by (group)
@@ -1321,12 +1321,12 @@ spec:
         severity: critical
     - alert: GantryTransactionsUndecided
       annotations:
-        description: "`gantry transaction list` shows the messages and their groups. Start a producer of the group: it is asked within half a minute. What was given up is kept in the topic `TRANS_CHECK_MAX_TIME_TOPIC`, and nobody gets it."
+        description: "`gantry transaction list` shows the messages and their producer groups. Start a producer of that producer group: it gets a status check within 30 s. Messages that the broker has stopped checking are kept in the topic `TRANS_CHECK_MAX_TIME_TOPIC`, and are not delivered."
         runbook: docs/troubleshooting.md#transactionsundecided
         runbook_url: docs/troubleshooting.md#transactionsundecided
         summary: >-
-          nobody decides about transactions at {{ $labels.pod }}; see gantry transaction
-          list
+          transactions at {{ $labels.pod }} are neither committed nor rolled back; see
+          gantry transaction list
       expr: >-
         gantry_broker_oldest_transaction_seconds{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+"} > 600 or increase(gantry_broker_transactions_given_up_total{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+"}[15m]) > 0
       for: 0s
@@ -1336,11 +1336,15 @@ spec:
         severity: warning
     - alert: GantryDelayedMessagesLate
       annotations:
-        description: "If the broker's disk takes nothing, its log says `delayed messages are late` and why. Without such a line more are due than it can write: most often retries of a group that fails on everything, which `gantry group describe GROUP` shows."
+        description: >-
+          If the broker cannot write to its disk, its log has a line `delayed messages
+          are late` with the cause. Otherwise, more messages are due than the broker can
+          write. Most often these are retries of a consumer group that fails on every message;
+          check with `gantry group describe GROUP`.
         runbook: docs/troubleshooting.md#delayedmessageslate
         runbook_url: docs/troubleshooting.md#delayedmessageslate
         summary: >-
-          delayed messages and retries of {{ $labels.pod }} come {{ $value |
+          delayed messages and retries of {{ $labels.pod }} are {{ $value |
           humanizeDuration }} late
       expr: >-
         gantry_broker_delayed_late_seconds{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+"} > 60
@@ -1364,7 +1368,7 @@ spec:
         severity: critical
     - alert: GantryLogDamaged
       annotations:
-        description: "If the group has other replicas, bring them back: the damage is repaired automatically from one of them. If no replica has a good copy, let each consumer group read up to the named messages, then skip them with `gantry group reset GROUP --topic TOPIC --broker BROKER --queue QUEUE --to OFFSET`. OFFSET is the last named offset plus one."
+        description: "If the broker group has other replicas, start them: the broker repairs the damage automatically from one of them. If no replica has a good copy, let each consumer group read up to the named messages, then skip them with `gantry group reset GROUP --topic TOPIC --broker BROKER --queue QUEUE --to OFFSET`. OFFSET is the last named offset plus one."
         runbook: docs/troubleshooting.md#logdamaged
         runbook_url: docs/troubleshooting.md#logdamaged
         summary: "{{ $labels.pod }} has unreadable messages and has found no good copy yet"
@@ -1393,7 +1397,7 @@ spec:
         severity: critical
     - alert: GantryTableDamaged
       annotations:
-        description: "Bring the group's other replicas back and restart this broker: it copies the table from one of them. Without another replica, create the missing entries again, then remove the file that the message names."
+        description: "Start the broker group's other replicas and restart this broker: it copies the table from one of them. Without another replica, create the missing entries again, then remove the file that the message names."
         runbook: docs/troubleshooting.md#tabledamaged
         runbook_url: docs/troubleshooting.md#tabledamaged
         summary: a metadata table of {{ $labels.pod }} is damaged
@@ -1406,7 +1410,7 @@ spec:
         severity: critical
     - alert: GantryLogIncomplete
       annotations:
-        description: "Give its disk room: it then copies the segments back by itself. If the reason stays, have the replica copy the whole log: `gantry replace-store edge POD --yes`, then delete the pod and its volume claim."
+        description: "Free or add disk space: the replica then copies the segments automatically. If the reason persists, make the replica copy the whole log: run `gantry replace-store edge POD --yes`, then delete the pod and its volume claim."
         runbook: docs/troubleshooting.md#logincomplete
         runbook_url: docs/troubleshooting.md#logincomplete
         summary: "{{ $labels.pod }} lacks old segments that its master has"
@@ -1448,7 +1452,7 @@ spec:
         severity: warning
     - alert: GantryTableNearLimit
       annotations:
-        description: "Delete unused topics and groups, or raise the setting that the message names in `brokers.config`: `maxTopics`, `maxTotalQueues`, `maxConsumerGroups`, `maxConsumerOffsets` or `maxAttributeBytes`."
+        description: "Delete unused topics and consumer groups, or raise the setting that the message names in `brokers.config`: `maxTopics`, `maxTotalQueues`, `maxConsumerGroups`, `maxConsumerOffsets` or `maxAttributeBytes`."
         runbook: docs/troubleshooting.md#tablenearlimit
         runbook_url: docs/troubleshooting.md#tablenearlimit
         summary: a metadata table of {{ $labels.pod }} is nearly full
@@ -1494,10 +1498,12 @@ spec:
         severity: critical
     - alert: GantryWrongSignatures
       annotations:
-        description: "Find user and address in the `audit` lines of the brokers' logs: an application has an old password, or somebody is guessing."
+        description: >-
+          Find the user and the address in the `audit` lines of the brokers' logs. Either
+          an application has an old password, or an attacker is guessing passwords.
         runbook: docs/troubleshooting.md#wrongsignatures
         runbook_url: docs/troubleshooting.md#wrongsignatures
-        summary: requests keep coming with a wrong password
+        summary: requests keep arriving with a wrong password
       expr: >-
         sum(increase(gantry_refused_requests_total{namespace="default",pod=~"edge-(broker|controller|namesrv|proxy)-.+",reason="signature"}[5m])) > 0
       for: 10m

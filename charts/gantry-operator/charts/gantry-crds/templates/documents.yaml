@@ -54,7 +54,7 @@ spec:
                     minLength: 1
                     type: string
                   namespace:
-                    description: "The namespace of the cluster, whose `spec.allowedNamespaces` must select the document's namespace. Default: the document's."
+                    description: "The namespace of the cluster, whose `spec.allowedNamespaces` must select the custom resource's namespace. Default: the custom resource's namespace."
                     maxLength: 63
                     minLength: 1
                     type: string
@@ -67,7 +67,7 @@ spec:
                 type: boolean
               management:
                 default: Managed
-                description: "`Managed` changes the brokers to match the document; `Observe` only reports differences."
+                description: "`Managed` changes the brokers to match the custom resource; `Observe` only reports differences."
                 enum:
                 - Managed
                 - Observe
@@ -110,7 +110,7 @@ spec:
                     type: array
                   type:
                     default: All
-                    description: Every group, or those in `groups`.
+                    description: Every broker group, or those in `groups`.
                     enum:
                     - All
                     - Groups
@@ -127,7 +127,7 @@ spec:
                 type: integer
               reclaimPolicy:
                 default: Retain
-                description: Whether deleting the document also deletes what it declares.
+                description: Whether deleting the custom resource also deletes what it declares.
                 enum:
                 - Retain
                 - Delete
@@ -149,11 +149,11 @@ spec:
             - clusterRef
             type: object
             x-kubernetes-validations:
-            - message: clusterRef cannot change; create another document
+            - message: clusterRef cannot change; create another custom resource
               rule: "has(self.clusterRef) ? has(oldSelf.clusterRef) && self.clusterRef == oldSelf.clusterRef : !has(oldSelf.clusterRef)"
-            - message: topicName cannot change; create another document
+            - message: topicName cannot change; create another custom resource
               rule: "has(self.topicName) ? has(oldSelf.topicName) && self.topicName == oldSelf.topicName : !has(oldSelf.topicName)"
-            - message: messageType cannot change; create another document
+            - message: messageType cannot change; create another custom resource
               rule: "has(self.messageType) ? has(oldSelf.messageType) && self.messageType == oldSelf.messageType : !has(oldSelf.messageType)"
             - message: >-
                 writeQueues must not exceed readQueues, or messages go to queues that no
@@ -166,7 +166,7 @@ spec:
           status:
             default:
               observedGeneration: -1
-            description: How the brokers compare with the document.
+            description: How the brokers compare with the custom resource.
             properties:
               conditions:
                 description: The `Ready` condition.
@@ -216,7 +216,7 @@ spec:
               drift:
                 description: >-
                   With `Observe`, the differences from the brokers; with `Managed`, the last
-                  changes made outside the document, which were reverted.
+                  changes made outside the custom resource, which were reverted.
                 items:
                   maxLength: 1024
                   type: string
@@ -254,7 +254,7 @@ spec:
                 default: -1
                 description: >-
                   The generation of the spec that this status describes; -1 until the operator
-                  has seen the document.
+                  has seen the custom resource.
                 format: int64
                 type: integer
               secretName:
@@ -322,7 +322,7 @@ spec:
                     minLength: 1
                     type: string
                   namespace:
-                    description: "The namespace of the cluster, whose `spec.allowedNamespaces` must select the document's namespace. Default: the document's."
+                    description: "The namespace of the cluster, whose `spec.allowedNamespaces` must select the custom resource's namespace. Default: the custom resource's namespace."
                     maxLength: 63
                     minLength: 1
                     type: string
@@ -338,7 +338,7 @@ spec:
                 type: string
               enabled:
                 default: true
-                description: Whether the group may consume.
+                description: Whether the consumer group may consume.
                 type: boolean
               groupName:
                 description: "The name in RocketMQ. Default: `metadata.name`. Immutable."
@@ -348,14 +348,14 @@ spec:
                 type: string
               management:
                 default: Managed
-                description: "`Managed` changes the brokers to match the document; `Observe` only reports differences."
+                description: "`Managed` changes the brokers to match the custom resource; `Observe` only reports differences."
                 enum:
                 - Managed
                 - Observe
                 type: string
               reclaimPolicy:
                 default: Retain
-                description: Whether deleting the document also deletes what it declares.
+                description: Whether deleting the custom resource also deletes what it declares.
                 enum:
                 - Retain
                 - Delete
@@ -369,8 +369,8 @@ spec:
                   maxTimes:
                     default: 16
                     description: >-
-                      Retries before a message becomes a dead letter, unless the client sets its own
-                      limit.
+                      Retries before a message moves to the dead-letter queue, unless the client sets
+                      its own limit.
                     format: int32
                     maximum: 1000000
                     minimum: 0
@@ -387,14 +387,14 @@ spec:
             - clusterRef
             type: object
             x-kubernetes-validations:
-            - message: clusterRef cannot change; create another document
+            - message: clusterRef cannot change; create another custom resource
               rule: "has(self.clusterRef) ? has(oldSelf.clusterRef) && self.clusterRef == oldSelf.clusterRef : !has(oldSelf.clusterRef)"
-            - message: groupName cannot change; create another document
+            - message: groupName cannot change; create another custom resource
               rule: "has(self.groupName) ? has(oldSelf.groupName) && self.groupName == oldSelf.groupName : !has(oldSelf.groupName)"
           status:
             default:
               observedGeneration: -1
-            description: How the brokers compare with the document.
+            description: How the brokers compare with the custom resource.
             properties:
               conditions:
                 description: The `Ready` condition.
@@ -444,7 +444,7 @@ spec:
               drift:
                 description: >-
                   With `Observe`, the differences from the brokers; with `Managed`, the last
-                  changes made outside the document, which were reverted.
+                  changes made outside the custom resource, which were reverted.
                 items:
                   maxLength: 1024
                   type: string
@@ -482,7 +482,7 @@ spec:
                 default: -1
                 description: >-
                   The generation of the spec that this status describes; -1 until the operator
-                  has seen the document.
+                  has seen the custom resource.
                 format: int64
                 type: integer
               secretName:
@@ -546,7 +546,7 @@ spec:
                     minLength: 1
                     type: string
                   namespace:
-                    description: "The namespace of the cluster, whose `spec.allowedNamespaces` must select the document's namespace. Default: the document's."
+                    description: "The namespace of the cluster, whose `spec.allowedNamespaces` must select the custom resource's namespace. Default: the custom resource's namespace."
                     maxLength: 63
                     minLength: 1
                     type: string
@@ -555,7 +555,7 @@ spec:
                 type: object
               management:
                 default: Managed
-                description: "`Managed` changes the brokers to match the document; `Observe` only reports differences."
+                description: "`Managed` changes the brokers to match the custom resource; `Observe` only reports differences."
                 enum:
                 - Managed
                 - Observe
@@ -588,7 +588,7 @@ spec:
                     pattern: ^([0-9]+(ms|s|m|h))+$
                     type: string
                   secretRef:
-                    description: A Secret in the document's namespace; excludes `generate`.
+                    description: A Secret in the custom resource's namespace; excludes `generate`.
                     properties:
                       key:
                         default: password
@@ -695,7 +695,7 @@ spec:
                 type: object
               reclaimPolicy:
                 default: Retain
-                description: Whether deleting the document also deletes what it declares.
+                description: Whether deleting the custom resource also deletes what it declares.
                 enum:
                 - Retain
                 - Delete
@@ -723,16 +723,16 @@ spec:
             - clusterRef
             type: object
             x-kubernetes-validations:
-            - message: clusterRef cannot change; create another document
+            - message: clusterRef cannot change; create another custom resource
               rule: "has(self.clusterRef) ? has(oldSelf.clusterRef) && self.clusterRef == oldSelf.clusterRef : !has(oldSelf.clusterRef)"
-            - message: userName cannot change; create another document
+            - message: userName cannot change; create another custom resource
               rule: "has(self.userName) ? has(oldSelf.userName) && self.userName == oldSelf.userName : !has(oldSelf.userName)"
             - message: password takes either secretRef or generate
               rule: "!has(self.password.secretRef) || !has(self.password.generate)"
           status:
             default:
               observedGeneration: -1
-            description: How the brokers compare with the document.
+            description: How the brokers compare with the custom resource.
             properties:
               conditions:
                 description: The `Ready` condition.
@@ -782,7 +782,7 @@ spec:
               drift:
                 description: >-
                   With `Observe`, the differences from the brokers; with `Managed`, the last
-                  changes made outside the document, which were reverted.
+                  changes made outside the custom resource, which were reverted.
                 items:
                   maxLength: 1024
                   type: string
@@ -820,7 +820,7 @@ spec:
                 default: -1
                 description: >-
                   The generation of the spec that this status describes; -1 until the operator
-                  has seen the document.
+                  has seen the custom resource.
                 format: int64
                 type: integer
               secretName:
