@@ -55,12 +55,24 @@ pub struct ConsumerOptions {
     pub start: Start,
     /// Maximum number of messages per pull.
     pub batch: i32,
+    /// Start offsets by broker name and queue id. They take precedence over committed offsets.
+    pub offsets: BTreeMap<(String, i32), i64>,
+    /// Pulls only the queues in `offsets`.
+    pub only_given_queues: bool,
 }
 
 impl ConsumerOptions {
     /// Returns the settings to consume all of a topic for a group.
     pub fn new(group: impl Into<String>, topic: impl Into<String>) -> Self {
-        Self { group: group.into(), topic: topic.into(), tags: "*".to_owned(), start: Start::Last, batch: 32 }
+        Self {
+            group: group.into(),
+            topic: topic.into(),
+            tags: "*".to_owned(),
+            start: Start::Last,
+            batch: 32,
+            offsets: BTreeMap::new(),
+            only_given_queues: false,
+        }
     }
 }
 
@@ -157,7 +169,9 @@ async fn pull_queues(options: Arc<ConsumerOptions>, routes: Routes, to: BatchSen
     let mut started = BTreeSet::new();
     loop {
         for queue in &route.read {
-            if started.insert((queue.broker_name.clone(), queue.queue_id)) {
+            let key = (queue.broker_name.clone(), queue.queue_id);
+            let given = options.offsets.get(&key).copied();
+            if (given.is_some() || !options.only_given_queues) && started.insert(key) {
                 let puller = QueuePuller {
                     options: options.clone(),
                     routes: routes.clone(),
@@ -165,7 +179,7 @@ async fn pull_queues(options: Arc<ConsumerOptions>, routes: Routes, to: BatchSen
                     read_endpoints: ReadEndpoints::of(&route, queue),
                     queue: queue.clone(),
                 };
-                tasks.spawn(puller.run());
+                tasks.spawn(puller.run(given));
             }
         }
         tokio::time::sleep(ROUTE_TTL).await;
@@ -185,8 +199,7 @@ struct QueuePuller {
 }
 
 impl QueuePuller {
-    async fn run(mut self) {
-        let mut next = None;
+    async fn run(mut self, mut next: Option<i64>) {
         loop {
             let error = match self.pull_until_error(&mut next).await {
                 Ok(PullExit::ConsumerDropped) => return,

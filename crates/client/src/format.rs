@@ -72,17 +72,34 @@ fn normalize_digits(text: &str) -> String {
     normalized
 }
 
-/// Escapes control characters, including line breaks, for terminal output.
+/// Returns whether a character can control a terminal, break a line, or change the direction of the text around it.
+pub fn needs_escape(character: char) -> bool {
+    // Unicode's Bidi_Control characters, and the line and paragraph separators U+2028 and U+2029.
+    character.is_control()
+        || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// Replaces each character that [`needs_escape`] with its escape, such as `\n` or `\u{1b}`. Escaping twice changes nothing.
 pub fn one_line(text: &str) -> String {
-    let escaped =
-        |letter: char| if letter.is_control() { letter.escape_default().to_string() } else { letter.into() };
-    text.chars().map(escaped).collect()
+    let mut escaped = String::with_capacity(text.len());
+    for character in text.chars() {
+        match needs_escape(character) {
+            true => escaped.extend(character.escape_default()),
+            false => escaped.push(character),
+        }
+    }
+    escaped
 }
 
 /// Formats an error with its chain of causes.
 pub fn error_chain(error: &dyn Error) -> String {
     let chain = std::iter::successors(Some(error), |error| (*error).source());
     chain.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+}
+
+/// Formats a count with a noun that has a regular plural, such as `1 message` or `2 messages`.
+pub fn count(count: i64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 /// Formats a count as `1 time` or `N times`.
@@ -133,6 +150,15 @@ mod tests {
         ];
         for (text, expected) in cases {
             assert_eq!(parse_utc(text), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn control_and_bidirectional_characters_are_escaped_and_scripts_are_not() {
+        let escaped = r"a\n\t\u{1b}[31m\u{7f}\u{9b}\u{202e}\u{2066}\u{200f}\u{2028}";
+        assert_eq!(one_line("a\n\t\x1b[31m\x7f\u{9b}\u{202e}\u{2066}\u{200f}\u{2028}"), escaped);
+        for text in [escaped, "订单 grüß שלום 👩\u{200d}💻"] {
+            assert_eq!(one_line(text), text);
         }
     }
 

@@ -11,18 +11,23 @@
 //! | [`read_endpoints`] | read failover to slaves |
 //! | [`producer`], [`consumer`] | minimal clients for the CLI, the console and tests |
 //! | [`search`], [`tracks`] | message lookup, and consumption status per group |
+//! | [`trace`] | the trace records of a message |
 //! | [`resend`] | resending of a stored message |
 //! | [`resend_source`] | verification of the topic that a retry or a dead letter names |
 //! | [`resend_to_group`] | resending of a dead letter to its consumer group only |
 //! | [`system_topics`] | detection of system topics |
 //! | [`parallel`] | concurrent requests |
 //! | [`admin`] | cluster-wide operations |
+//! | [`topic_settings`] | message type, permission and queues of a topic |
+//! | [`guards`], [`owners`] | checks before destructive changes; what custom resources manage |
 //! | [`groups`] | consumer groups: members, lag, offset reset |
 //! | [`transactions`] | open and discarded transactions |
 //! | [`broker_groups`] | the broker groups of a cluster |
+//! | [`controllers`] | roles and state of the controllers |
 //! | [`health`], [`format`] | broker health checks; human-readable formatting |
 //! | [`admin_status`] | JSON status from a broker's admin port |
 //! | [`message`] | application-level message types |
+//! | [`record`] | the JSON form of a message, for export and import |
 //!
 //! This crate does not depend on any server crate.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
@@ -33,15 +38,19 @@ pub mod broker;
 pub mod broker_groups;
 pub mod connections;
 pub mod consumer;
+pub mod controllers;
 mod error;
 pub mod format;
 pub mod groups;
+pub mod guards;
 pub mod health;
 pub mod message;
 pub mod namesrv;
+pub mod owners;
 pub mod parallel;
 pub mod producer;
 pub mod read_endpoints;
+pub mod record;
 pub mod replica;
 pub mod resend;
 pub mod resend_source;
@@ -50,6 +59,8 @@ pub mod routes;
 pub mod search;
 pub mod survey;
 pub mod system_topics;
+pub mod trace;
+pub mod topic_settings;
 pub mod tracks;
 pub mod transactions;
 pub mod users;

@@ -14,6 +14,8 @@ use protocol::message::{self, Decoded, Record, SYS_COMPRESSED, SYS_COMPRESSION};
 use protocol::properties::{self, names};
 use ruzstd::decoding::StreamingDecoder as ZstdDecoder;
 
+use crate::resend::is_user_property;
+
 /// Maximum size of a decompressed body.
 pub const MAX_DECOMPRESSED_BYTES: u64 = 16 << 20;
 /// The `damage` text of a message whose body fails the CRC check.
@@ -41,6 +43,30 @@ impl Message {
     /// Creates a message without tag, keys or properties.
     pub fn new(topic: impl Into<String>, body: impl Into<Vec<u8>>) -> Self {
         Self { topic: topic.into(), body: body.into(), ..Self::default() }
+    }
+
+    /// Checks that the tag, keys and properties can be encoded, so that a value cannot turn into another property.
+    ///
+    /// # Errors
+    /// Describes what cannot be encoded.
+    pub fn check_encodable(&self) -> Result<(), &'static str> {
+        const SEPARATORS: [char; 2] = [properties::NAME_VALUE as char, properties::ENTRY_END as char];
+        if self.properties.iter().any(|(name, _)| name.is_empty() || name.contains(SEPARATORS)) {
+            return Err("a property name is empty or contains U+0001 or U+0002, which separate properties");
+        }
+        let mut values = self.properties.iter().map(|(_, value)| value).chain(&self.tag).chain(&self.keys);
+        match values.any(|value| value.contains(properties::ENTRY_END as char)) {
+            true => Err("the tag, a key or a property value contains U+0002, which separates properties"),
+            false => Ok(()),
+        }
+    }
+
+    /// Returns whether the message can be part of a batch. Brokers do not decompress, delay or reroute the messages of
+    /// a batch.
+    pub fn is_batchable(&self) -> bool {
+        let is_plain =
+            |name: &str| name != names::PRIORITY && name != names::LITE_TOPIC && is_user_property(name);
+        self.compression == 0 && self.properties.iter().all(|(name, _)| is_plain(name))
     }
 
     /// Encodes the properties in wire format, including `unique_key`.
@@ -104,9 +130,12 @@ impl ReceivedMessage {
         self.properties.iter().rfind(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }
 
-    /// Returns whether the application gave the message this key.
+    /// Returns whether the application gave the message this key. RocketMQ separates keys with spaces, so a key with
+    /// spaces matches if each of its words is a key.
     pub fn has_key(&self, key: &str) -> bool {
-        self.property(names::KEYS).is_some_and(|keys| keys.split(' ').any(|other| other == key))
+        let keys = self.property(names::KEYS).unwrap_or_default();
+        let mut words = key.split(' ').filter(|word| !word.is_empty()).peekable();
+        words.peek().is_some() && words.all(|word| keys.split(' ').any(|other| other == word))
     }
 
     /// Returns the tag.

@@ -20,6 +20,9 @@ use crate::error::RequestError;
 use crate::message::{Message, unique_key};
 use crate::routes::{Route, RouteError, RoutedQueue, Routes};
 
+/// How long to wait before a send is retried on the same queue.
+const SAME_QUEUE_RETRY_INTERVAL: Duration = Duration::from_millis(500);
+
 /// Settings of a producer.
 #[derive(Clone, Debug)]
 pub struct ProducerOptions {
@@ -115,6 +118,61 @@ struct Outgoing<'a> {
     batch: bool,
 }
 
+impl<'a> Outgoing<'a> {
+    fn single(id: String, message: &'a Message) -> Result<Self, SendError> {
+        Ok(Outgoing {
+            topic: &message.topic,
+            properties: encode_properties(message, &id)?,
+            id,
+            body: Cow::Borrowed(&message.body),
+            flag: message.flag,
+            compression: message.compression,
+            batch: false,
+        })
+    }
+
+    fn batch(messages: &[(&str, &'a Message)]) -> Result<Self, SendError> {
+        let Some((id, first)) = messages.first() else { return Err(unsendable("", "the batch is empty")) };
+        let topic = &first.topic;
+        let mut body = Vec::new();
+        for (id, message) in messages {
+            if message.topic != *topic {
+                return Err(unsendable(topic, "the batch holds messages of other topics too"));
+            }
+            if message.compression != 0 {
+                return Err(unsendable(topic, "the batch holds a message that is compressed by itself"));
+            }
+            let properties = &encode_properties(message, id)?;
+            if properties.len() > MAX_PROPERTIES {
+                return Err(unsendable(topic, "the properties of a message exceed 32,767 bytes"));
+            }
+            push_batch_item(&mut body, &BatchItem { flag: message.flag, body: &message.body, properties });
+        }
+        // Each item has its own properties. The batch only sets `WAIT`, to wait for flush and replication.
+        let mut properties = String::new();
+        properties::push(&mut properties, names::WAIT, "true");
+        let (id, body) = ((*id).to_owned(), Cow::Owned(body));
+        Ok(Outgoing { topic, id, properties, body, flag: 0, compression: 0, batch: true })
+    }
+}
+
+fn encode_properties(message: &Message, id: &str) -> Result<String, SendError> {
+    message.check_encodable().map_err(|problem| unsendable(&message.topic, problem))?;
+    if id.contains(properties::ENTRY_END as char) {
+        return Err(unsendable(&message.topic, "the message ID contains U+0002, which separates properties"));
+    }
+    Ok(message.encode_properties(id))
+}
+
+fn unsendable(topic: &str, problem: &'static str) -> SendError {
+    SendError::Unsendable { topic: topic.to_owned(), problem }
+}
+
+fn not_writeable(topic: &str, route: &Route) -> SendError {
+    let without_master = route.without_master().into_iter().map(str::to_owned).collect();
+    SendError::NotWriteable { topic: topic.to_owned(), without_master }
+}
+
 impl Producer {
     /// Creates a producer; it connects when it sends.
     pub fn new(routes: Routes, options: ProducerOptions) -> Self {
@@ -134,16 +192,7 @@ impl Producer {
 
     /// Sends a message under a unique key that the caller has chosen; otherwise as [`Producer::send`].
     pub async fn send_as(&self, id: String, message: &Message) -> Result<Receipt, SendError> {
-        let outgoing = Outgoing {
-            topic: &message.topic,
-            properties: message.encode_properties(&id),
-            id,
-            body: Cow::Borrowed(&message.body),
-            flag: message.flag,
-            compression: message.compression,
-            batch: false,
-        };
-        self.deliver(&outgoing).await
+        self.deliver(&Outgoing::single(id, message)?, None).await
     }
 
     /// Sends messages of one topic to one queue with one request; all are stored or none.
@@ -151,41 +200,43 @@ impl Producer {
     /// # Errors
     /// As [`Producer::send`]; [`SendError::Unsendable`] for none, or for different topics.
     pub async fn send_batch(&self, messages: &[Message]) -> Result<Receipt, SendError> {
-        let unsendable = |topic: &str, problem| SendError::Unsendable { topic: topic.to_owned(), problem };
-        let Some(first) = messages.first() else { return Err(unsendable("", "the batch is empty")) };
-        if messages.iter().any(|message| message.topic != first.topic) {
-            return Err(unsendable(&first.topic, "the batch holds messages of other topics too"));
-        }
-        if messages.iter().any(|message| message.compression != 0) {
-            return Err(unsendable(&first.topic, "the batch holds a message that is compressed by itself"));
-        }
         let ids: Vec<String> = messages.iter().map(|_| unique_key()).collect();
-        let mut body = Vec::new();
-        for (message, id) in messages.iter().zip(&ids) {
-            let properties = message.encode_properties(id);
-            if properties.len() > MAX_PROPERTIES {
-                return Err(unsendable(&first.topic, "the properties of a message exceed 32,767 bytes"));
-            }
-            let item = BatchItem { flag: message.flag, body: &message.body, properties: &properties };
-            push_batch_item(&mut body, &item);
-        }
-        let id = ids[0].clone();
-        // Each item has its own properties. The batch only sets `WAIT`, to wait for flush and replication.
-        let mut properties = String::new();
-        properties::push(&mut properties, names::WAIT, "true");
-        let outgoing = Outgoing {
-            topic: &first.topic,
-            id,
-            properties,
-            body: Cow::Owned(body),
-            flag: 0,
-            compression: 0,
-            batch: true,
-        };
-        self.deliver(&outgoing).await
+        let batch: Vec<_> = ids.iter().map(String::as_str).zip(messages).collect();
+        self.deliver(&Outgoing::batch(&batch)?, None).await
     }
 
-    async fn deliver(&self, outgoing: &Outgoing<'_>) -> Result<Receipt, SendError> {
+    /// Sends messages, each with its unique key, with one request; all are stored or none. With a `queue` from
+    /// [`Producer::write_queues`], retries go to that queue too, so that its order is preserved.
+    ///
+    /// # Errors
+    /// As [`Producer::send_batch`].
+    pub async fn send_to(
+        &self,
+        queue: Option<&RoutedQueue>,
+        messages: &[(&str, &Message)],
+    ) -> Result<Receipt, SendError> {
+        let outgoing = match messages {
+            [(id, message)] => Outgoing::single((*id).to_owned(), message)?,
+            _ => Outgoing::batch(messages)?,
+        };
+        self.deliver(&outgoing, queue).await
+    }
+
+    /// Returns the queues that accept writes, at least one. For an unknown topic, those that auto-creation would give it.
+    ///
+    /// # Errors
+    /// [`SendError::Route`] or [`SendError::NotWriteable`].
+    pub async fn write_queues(&self, topic: &str) -> Result<Vec<RoutedQueue>, SendError> {
+        let route =
+            self.route(topic).await.map_err(|source| SendError::Route { topic: topic.to_owned(), source })?;
+        if route.write.is_empty() { Err(not_writeable(topic, &route)) } else { Ok(route.write.clone()) }
+    }
+
+    async fn deliver(
+        &self,
+        outgoing: &Outgoing<'_>,
+        fixed: Option<&RoutedQueue>,
+    ) -> Result<Receipt, SendError> {
         let topic = outgoing.topic;
         let mut failed_brokers = BTreeSet::new();
         let mut attempts = 0;
@@ -194,11 +245,10 @@ impl Producer {
                 .route(topic)
                 .await
                 .map_err(|source| SendError::Route { topic: topic.to_owned(), source })?;
-            let Some(queue) =
-                choose(&route.write, self.counter.fetch_add(1, Ordering::Relaxed), &failed_brokers)
-            else {
-                let without_master = route.without_master().into_iter().map(str::to_owned).collect();
-                return Err(SendError::NotWriteable { topic: topic.to_owned(), without_master });
+            let queue = match fixed {
+                Some(fixed) => current(&route.write, fixed),
+                None => choose(&route.write, self.counter.fetch_add(1, Ordering::Relaxed), &failed_brokers)
+                    .ok_or_else(|| not_writeable(topic, &route))?,
             };
             attempts += 1;
             match self.attempt(outgoing, queue).await {
@@ -207,8 +257,11 @@ impl Producer {
                     return Ok(Receipt { id, broker_name, sent });
                 }
                 Err(error) if attempts <= self.options.retries && is_retryable(&error) => {
-                    tracing::debug!("send to {} failed, trying another queue: {error}", queue.addr);
+                    tracing::debug!("send to {} failed, retrying: {error}", queue.addr);
                     failed_brokers.insert(queue.broker_name.clone());
+                    if fixed.is_some() {
+                        tokio::time::sleep(SAME_QUEUE_RETRY_INTERVAL).await;
+                    }
                     // The failed broker may have moved. Keep the old route if the refresh fails.
                     let _ = self.routes.refresh(topic).await;
                 }
@@ -262,6 +315,13 @@ impl Producer {
 
 fn up_to(queues: &[RoutedQueue], count: i32) -> Vec<RoutedQueue> {
     queues.iter().filter(|queue| queue.queue_id < count).cloned().collect()
+}
+
+// Returns a queue with its current address. The route lacks a broker that has not auto-created the topic yet.
+fn current<'a>(queues: &'a [RoutedQueue], known: &'a RoutedQueue) -> &'a RoutedQueue {
+    let is_same =
+        |queue: &&RoutedQueue| queue.broker_name == known.broker_name && queue.queue_id == known.queue_id;
+    queues.iter().find(is_same).unwrap_or(known)
 }
 
 // Selects a queue round-robin, preferring brokers that have not failed.
@@ -410,6 +470,32 @@ mod tests {
             error.to_string().ends_with("refused SEND_MESSAGE_V2: 13 MESSAGE_ILLEGAL, too large"),
             "{error}"
         );
+    }
+
+    #[tokio::test]
+    async fn send_to_a_queue_is_retried_on_that_queue_only() {
+        let attempts = Arc::new(AtomicUsize::new(0));
+        let busy_once = mock_server::start(move |request| match attempts.fetch_add(1, Ordering::Relaxed) {
+            0 => MockResponse::error(ResponseCode::SYSTEM_BUSY, "busy"),
+            _ => sent_to(request.field("e").unwrap()),
+        })
+        .await;
+        let other = mock_server::start(|_| sent_to("0")).await;
+        let name_server = mock_server::start(move |_| {
+            MockResponse::body(mock_server::routes(&[("a", busy_once.as_str(), 2), ("b", other.as_str(), 1)]))
+        })
+        .await;
+        let producer = producer(&name_server);
+        let queue = &producer.write_queues("T").await.unwrap()[1];
+        let receipt = producer.send_to(Some(queue), &[("K", &Message::new("T", "body"))]).await.unwrap();
+        assert_eq!((receipt.id.as_str(), receipt.broker_name.as_str(), receipt.sent.queue_id), ("K", "a", 1));
+    }
+
+    #[tokio::test]
+    async fn separator_in_a_value_cannot_add_a_property() {
+        let message = Message { tag: Some("a\u{2}DELAY\u{1}3".to_owned()), ..Message::new("T", "body") };
+        let error = producer("").send(&message).await.unwrap_err().to_string();
+        assert!(error.ends_with("contains U+0002, which separates properties"), "{error}");
     }
 
     #[tokio::test]

@@ -7,7 +7,7 @@ use protocol::names::{
 use protocol::pop;
 use protocol::properties::names;
 
-use crate::format::{one_line, times, utc};
+use crate::format::{times, utc};
 use crate::message::{Message, ReceivedMessage, WRONG_CHECKSUM, unique_key_of};
 
 /// System properties that producers, brokers and consumers set. They are not copied to the new message.
@@ -123,7 +123,7 @@ pub fn to_new_message(stored: &ReceivedMessage, topic: &str) -> Message {
 
 /// Checks that a message may be resent. `records` are all records with its id.
 pub fn check(message: &ReceivedMessage, records: &[ReceivedMessage]) -> Result<(), String> {
-    let id = one_line(&message.id);
+    let id = &message.id;
     if [HALF_TOPIC, CHECK_MAX_TIME_TOPIC].contains(&message.topic.as_str()) {
         return Err(format!(
             "message {id} belongs to a transaction that is not committed: its producer decides about it"
@@ -151,8 +151,8 @@ pub fn describe_origin(message: &ReceivedMessage) -> Option<String> {
     let property = |name| message.property(name).filter(|value| !value.is_empty());
     let first = original_topic(message).unwrap_or("unknown");
     let failed = format!("after it failed {}; first in topic {first}", times(message.reconsume_times));
-    let delay = property(names::DELAY).map(|level| format!("delay level {}", one_line(level)));
-    let producer = one_line(property(names::PRODUCER_GROUP).unwrap_or("unknown"));
+    let delay = property(names::DELAY).map(|level| format!("delay level {level}"));
+    let producer = property(names::PRODUCER_GROUP).unwrap_or("unknown");
     if let Some(group) = message.topic.strip_prefix(RETRY_PREFIX) {
         let popping = property(names::ORIGIN_GROUP).filter(|by| pop::origin(&message.topic, by).is_some());
         let group = popping.unwrap_or(group);
@@ -171,7 +171,7 @@ pub fn describe_origin(message: &ReceivedMessage) -> Option<String> {
             })
         }
         TIMER_TOPIC => {
-            let target = one_line(property(names::REAL_TOPIC).unwrap_or("unknown"));
+            let target = property(names::REAL_TOPIC).unwrap_or("unknown");
             let time = utc(property(names::TIMER_OUT_MS)?.parse().ok()?);
             Some(match property(names::TIMER_DEL_UNIQKEY) {
                 Some(_) => format!("recalls the message that was for topic {target} at {time}"),

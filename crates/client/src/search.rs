@@ -25,6 +25,8 @@ use crate::{Client, Connections};
 
 /// Maximum number of messages that a broker returns for a key. It returns the newest.
 pub const MAX_RESULTS_PER_BROKER: usize = 32;
+/// Maximum number of words of a key that are looked up.
+const MAX_KEY_WORDS: usize = 4;
 
 /// Message lookup across all broker groups of a cluster. Cheap to clone.
 #[derive(Clone)]
@@ -151,20 +153,44 @@ impl Search {
     async fn by_key_in(&self, group: &Group, criteria: &KeyQuery) -> SearchResult {
         let mut found = SearchResult::default();
         for topic in &criteria.topics {
-            let header = &criteria.key.header(topic, &criteria.times);
-            let result = self.call(group, |client| async move { query(&client, header).await }).await;
-            let records = match result {
-                Ok(records) => records,
+            let messages = match self.candidates(group, topic, criteria).await {
+                Ok(messages) => messages,
                 Err(source) => {
                     found.unreachable.push(UnreachableGroup { broker_name: group.name.clone(), source });
                     break;
                 }
             };
-            let messages = read_records(&records, &group.name).messages;
             found.is_truncated |= messages.len() >= MAX_RESULTS_PER_BROKER;
             found.messages.extend(messages.into_iter().filter(|message| criteria.matches(message)));
         }
         found
+    }
+
+    /// Queries a broker's index. A key with spaces is indexed word by word, and any word finds all matches unless its
+    /// result is truncated.
+    async fn candidates(
+        &self,
+        group: &Group,
+        topic: &str,
+        criteria: &KeyQuery,
+    ) -> Result<Vec<ReceivedMessage>, RequestError> {
+        let keys = match &criteria.key {
+            SearchKey::Application(key) => {
+                let words = key.rsplit(' ').filter(|word| !word.is_empty()).take(MAX_KEY_WORDS);
+                words.map(|word| SearchKey::Application(word.to_owned())).collect()
+            }
+            key => vec![key.clone()],
+        };
+        let mut messages = Vec::new();
+        for key in &keys {
+            let header = &key.header(topic, &criteria.times);
+            let records = self.call(group, |client| async move { query(&client, header).await }).await?;
+            messages = read_records(&records, &group.name).messages;
+            if messages.len() < MAX_RESULTS_PER_BROKER {
+                break;
+            }
+        }
+        Ok(messages)
     }
 
     /// Finds messages by unique key or offset message id. A unique key also matches the message's delay, retry and
