@@ -1,11 +1,15 @@
 //! Exit statuses, and the reporting of errors with their remedies.
 
 use std::fmt;
+use std::io::ErrorKind;
 use std::process::ExitCode;
 
 use client::admin::AdminError;
+use client::consumer::ConsumeError;
 use client::producer::SendError;
 use client::routes::RouteError;
+use client::search::UnreachableGroup;
+use client::{CallError, RequestError};
 use protocol::codes::ResponseCode;
 
 use crate::output;
@@ -13,17 +17,17 @@ use crate::output;
 /// Shown below the help of every command.
 pub const HELP: &str = "\
 Exit status:
-  0  done, or stopped on request
-  1  failed; standard error says why
+  0  success, or stopped on request
+  1  failure; standard error has the reason
   2  invalid usage
-  3  the manifest has problems; standard error lists them
-  4  the cluster cannot start here: a port, the data directory, the version
-  5  a member died too often
-  6  the cluster responds, but a broker is missing, unreachable or out of sync; in Kubernetes: it is not Ready
+  3  the manifest is invalid; standard error lists the problems
+  4  the cluster cannot start: a port, the data directory or the version is unusable
+  5  a server process crashed too often
+  6  the cluster is degraded: a broker is missing, unreachable or out of sync, or it is not Ready
 
-plan: 0 nothing to do, 2 changes, 1 rejected or failed";
+gantry plan differs: 0 no changes, 2 changes, 1 rejected or failed";
 
-/// An error with a specific exit status. Any other error exits with status 1.
+/// An error with a specific exit status, or with several lines. Any other error is one line and exits with status 1.
 #[derive(Debug)]
 pub struct Failure {
     pub status: u8,
@@ -82,19 +86,22 @@ pub fn report(result: anyhow::Result<u8>) -> ExitCode {
         Ok(status) => return ExitCode::from(status),
         Err(error) => error,
     };
-    // A closed pipe, as in `gantry topic list | head`, is not a failure.
-    let broken_pipe = error
-        .downcast_ref::<std::io::Error>()
-        .is_some_and(|error| error.kind() == std::io::ErrorKind::BrokenPipe);
-    if broken_pipe {
+    // A closed pipe, as in `gantry consume orders | head`, is not a failure.
+    if output::is_closed(&error) {
         return ExitCode::SUCCESS;
     }
-    output::note(&format!("gantry: {}", format_error(&error)));
-    if let Some(remedy) = error.chain().find_map(remedy) {
-        output::note(&remedy);
-    }
+    print_error(&error);
     let status = error.downcast_ref::<Failure>().map_or(1, |failure| failure.status);
     ExitCode::from(status)
+}
+
+/// Prints an error and its remedy, if any. Only a [`Failure`] may have several lines: other errors quote servers.
+pub fn print_error(error: &anyhow::Error) {
+    let print = if error.is::<Failure>() { output::notes } else { output::note };
+    print(&format!("gantry: {}", format_error(error)));
+    if let Some(remedy) = error.chain().find_map(remedy).or_else(|| unreachable_broker(error)) {
+        output::note(&remedy);
+    }
 }
 
 /// Formats an error and its causes, skipping causes that the text already contains.
@@ -149,6 +156,29 @@ fn remedy(cause: &(dyn std::error::Error + 'static)) -> Option<String> {
     }
 }
 
+/// Explains where an address came from that the user never typed.
+fn unreachable_broker(error: &anyhow::Error) -> Option<String> {
+    let from_route = error.chain().find_map(|cause| {
+        match (cause.downcast_ref(), cause.downcast_ref(), cause.downcast_ref(), cause.downcast_ref()) {
+            (Some(SendError::Failed { source, .. }), ..)
+            | (_, Some(AdminError::Server { source, .. }), ..)
+            | (_, _, Some(ConsumeError::Queue { source, .. }), _)
+            | (.., Some(UnreachableGroup { source, .. })) => Some(source),
+            _ => None,
+        }
+    });
+    let RequestError::Call(CallError::Connect { addr, source }) = from_route? else { return None };
+    // These kinds come from the TLS handshake, so the address is reachable.
+    if matches!(source.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset)
+    {
+        return None;
+    }
+    Some(format!(
+        "the name server returned {addr} as the address of a broker; if that broker is running, it advertises an \
+         address that is not reachable from here: set its brokerIP1 or listeners (for gantry up: --advertise)"
+    ))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -158,6 +188,27 @@ mod tests {
         let cause = || anyhow::anyhow!("no space");
         assert_eq!(format_error(&cause().context("write f")), "write f: no space");
         assert_eq!(format_error(&cause().context("write f: no space")), "write f: no space");
+    }
+
+    #[test]
+    fn unreachable_broker_address_is_traced_to_its_setting() {
+        let connect = |kind: ErrorKind| {
+            RequestError::Call(CallError::Connect { addr: "10.0.0.9:1".to_owned(), source: kind.into() })
+        };
+        let send =
+            |source| anyhow::Error::new(SendError::Failed { topic: "T".to_owned(), attempts: 3, source });
+        let admin = AdminError::Server { operation: "read".to_owned(), source: connect(ErrorKind::TimedOut) };
+        for error in [send(connect(ErrorKind::ConnectionRefused)).context("line 1"), admin.into()] {
+            let remedy = unreachable_broker(&error).unwrap();
+            assert!(
+                remedy.starts_with("the name server returned 10.0.0.9:1")
+                    && remedy.contains("brokerIP1 or listeners")
+            );
+        }
+        let name_server = RouteError::NoNameServer(connect(ErrorKind::ConnectionRefused));
+        for error in [name_server.into(), send(connect(ErrorKind::InvalidData))] {
+            assert_eq!(unreachable_broker(&error), None, "{error}");
+        }
     }
 
     #[test]

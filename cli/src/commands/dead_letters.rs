@@ -12,7 +12,6 @@ use protocol::names::{DLQ_PREFIX, dlq_topic};
 use protocol::properties::names;
 use serde_json::json;
 
-use crate::commands::message::one_line;
 use crate::exit::format_error;
 use crate::expected::warn_if_partial;
 use crate::name_server::warn_without_master;
@@ -31,16 +30,16 @@ const LIST_SAMPLE_SIZE: u32 = 1_000;
 /// Number of dead letters processed concurrently.
 const CONCURRENCY: usize = 32;
 
-/// Shows and resends the dead letters of consumer groups.
+/// Lists and resends dead-letter messages.
 ///
-/// A message that a group fails to consume too often moves to the group's dead letter queue and is not delivered again.
-/// For the cause, see the consumer's log at the time the dead letter was stored.
+/// When a consumer group has used up its retries for a message, the broker moves the message to the group's dead-letter
+/// queue and stops delivering it. For the cause, see the consumer's log at that time.
 #[derive(Args)]
 pub struct Arguments {
     #[command(subcommand)]
     command: Command,
-    /// Output format: text or JSON
-    #[arg(long, value_enum, default_value_t = Format::Text, global = true)]
+    /// Output format
+    #[arg(short, long, value_enum, default_value_t = Format::Text, global = true)]
     output: Format,
     #[command(flatten, next_help_heading = "Which cluster")]
     target: target::Arguments,
@@ -48,26 +47,32 @@ pub struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Lists the consumer groups that have dead letters
+    /// Lists the consumer groups that have dead-letter messages
     ///
-    /// TOPICS and SENT AGAIN cover the newest 1000 dead letters on each broker.
+    /// TOPICS and RESENT cover the newest 1000 dead-letter messages on each broker.
+    #[command(after_help = "Examples:\n  gantry dead-letters list")]
     List,
-    /// Shows the dead letters of a group; gantry message show ID prints the details of one
+    /// Lists the dead-letter messages of a consumer group
+    ///
+    /// gantry message show ID prints the details of one.
+    #[command(after_help = "Examples:\n  gantry dead-letters show billing --max 20")]
     Show {
         /// The consumer group
         #[arg(value_parser = group_name)]
         group: String,
-        /// Shows only the newest N
+        /// Shows at most the newest N messages
         #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..))]
         max: u32,
     },
-    /// Sends dead letters of a group again, each as a new message to the topic it was first sent to
+    /// Resends the dead-letter messages of a consumer group to their original topics
     ///
-    /// Every consumer group of the topic receives them, including groups that consumed them before, unless you give
-    /// --group-only. Their retry count is reset.
+    /// Without --group-only, every consumer group of the topic receives them, including those that have already
+    /// consumed them. Their retry count is reset.
     ///
-    /// Dead letters that were already resent are skipped, as long as the resent message is retained, so the command can
-    /// be interrupted and repeated. None is lost; those in flight may be delivered twice, with the same id.
+    /// Messages that were already resent are skipped, as long as the copy is retained, so you can interrupt and repeat
+    /// the command. No message is lost; those in flight may be delivered twice, with the same message ID.
+    #[command(after_help = "Examples:\n  gantry dead-letters resend billing --group-only --dry-run\n  \
+        gantry dead-letters resend billing --group-only --limit 100")]
     Resend(resend::Resend),
 }
 
@@ -154,9 +159,9 @@ async fn list(routes: &Routes, format: Format) -> anyhow::Result<()> {
             }))
         })?,
         Format::Text => {
-            let header = ["GROUP", "TOPICS", "OLDEST", "NEWEST", "LETTERS", "SENT AGAIN"];
+            let header = ["GROUP", "TOPICS", "OLDEST", "NEWEST", "MESSAGES", "RESENT"];
             let rows = rows.iter().map(|(group, summary)| summary.row(group));
-            output::line(&table(header, 4).add_rows(rows).trim_fmt())?;
+            table(header, 4).add_rows(rows).print()?;
         }
     }
     Ok(())
@@ -218,9 +223,9 @@ async fn show(routes: &Routes, group: &str, max: u32, format: Format) -> anyhow:
             letters.iter().try_for_each(|(letter, sent)| output::json(&to_json(group, letter, sent)))?
         }
         Format::Text => {
-            let header = ["ID", "TOPIC", "GIVEN UP", "TAG", "KEYS", "SENT AGAIN", "FAILED"];
+            let header = ["ID", "TOPIC", "DEAD-LETTERED", "TAG", "KEYS", "RESENT", "FAILED"];
             let rows = letters.iter().map(|(letter, sent)| row(letter, sent));
-            output::line(&table(header, 6).add_rows(rows).trim_fmt())?;
+            table(header, 6).add_rows(rows).print()?;
             output::line(&format!("{} of {all} dead letters of group {group}", letters.len()))?;
         }
     }
@@ -240,14 +245,14 @@ fn to_json(group: &str, letter: &ReceivedMessage, sent: &Sent) -> serde_json::Va
 }
 
 fn row(letter: &ReceivedMessage, sent: &Sent) -> [String; 7] {
-    let property = |name| one_line(letter.property(name).unwrap_or_default());
+    let property = |name| letter.property(name).unwrap_or_default().to_owned();
     let sent = match sent {
         Ok(true) => "yes",
         Ok(false) => "no",
         Err(_) => "unknown",
     };
     [
-        one_line(&letter.id),
+        letter.id.clone(),
         original_topic(letter).unwrap_or("unknown").to_owned(),
         time::format(letter.store_timestamp),
         property(names::TAGS),

@@ -22,15 +22,14 @@ mod text;
 
 use selector::Selector;
 pub use target::Targets;
-pub use text::one_line;
 
-/// Finds messages by id, key or offset, shows which groups have consumed them, and resends them.
+/// Finds, inspects and resends individual messages.
 #[derive(Args)]
 pub struct Arguments {
     #[command(subcommand)]
     command: Command,
-    /// Output format: text or JSON
-    #[arg(long, value_enum, default_value_t = Format::Text, global = true)]
+    /// Output format
+    #[arg(short, long, value_enum, default_value_t = Format::Text, global = true)]
     output: Format,
     #[command(flatten, next_help_heading = "Which cluster")]
     target: crate::target::Arguments,
@@ -38,23 +37,30 @@ pub struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Lists messages, one per line
+    /// Finds messages by message ID, key or queue offset
     ///
-    /// Scheduled, retry and dead letter records of a message have the same id, and are listed too.
+    /// The delay, retry and dead-letter records of a message have the same ID, and are listed too.
+    #[command(after_help = "Examples:\n  gantry message find --key order-17\n  \
+        gantry message find --key order-17 --topic orders --since 2h")]
     Find(Selector),
     /// Shows the details of messages: body, properties, and when and where they were sent and stored
+    #[command(after_help = "Examples:\n  gantry message show 7F0000010B2C18B4AAC25A1F3C4D0000\n  \
+        gantry message show --topic orders --broker quickstart-broker-0 --queue 0 --offset 17")]
     Show(Selector),
     /// Shows whether each consumer group of the topic has consumed a message
     ///
     /// Consumers commit their offsets every 5 seconds, so a consumed message can show as "not yet" for that long.
+    #[command(after_help = "Examples:\n  gantry message consumers --key order-17")]
     Consumers(Selector),
-    /// Sends a message again, as a new one with the same content, tag, keys and properties
+    /// Resends a message as a new message with the same body, tag, keys and user properties
     ///
-    /// Every consumer group of the topic receives it, including groups that consumed it before.
+    /// Every consumer group of the topic receives it, including those that have already consumed it.
+    #[command(after_help = "Examples:\n  gantry message resend --key order-17 --dry-run\n  \
+        gantry message resend 7F0000010B2C18B4AAC25A1F3C4D0000 --to orders-replay")]
     Resend {
         #[command(flatten)]
         selector: Selector,
-        /// Sends it to this topic instead of the one it was first sent to
+        /// Sends it to this topic instead of its original topic
         #[arg(long, value_name = "TOPIC")]
         to: Option<String>,
         /// Shows what would be sent, and sends nothing
@@ -80,9 +86,9 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
         }
         Command::Find(_) => {
             let header = ["ID", "STORED", "TOPIC", "TAG", "KEYS", "BROKER", "QUEUE", "OFFSET"];
-            output::line(&table(header, 6).add_rows(found.iter().map(text::row)).trim_fmt())?;
+            table(header, 6).add_rows(found.iter().map(text::row)).print()?;
         }
-        Command::Show(_) => output::line(&Vec::from_iter(found.iter().map(text::details)).join("\n\n"))?,
+        Command::Show(_) => output::lines(&Vec::from_iter(found.iter().map(text::details)).join("\n\n"))?,
         Command::Consumers(_) => consumers(&search, &found, format).await?,
         Command::Resend { to, dry_run, .. } => {
             resend(routes, &search, &found, to.as_deref(), *dry_run, format).await?
@@ -101,7 +107,7 @@ async fn consumers(search: &Search, found: &[ReceivedMessage], format: Format) -
             Format::Json => {
                 tracks.groups.iter().try_for_each(|track| output::json(&track_to_json(message, track)))?
             }
-            Format::Text => output::line(&tracks_text(message, &tracks.groups))?,
+            Format::Text => output::lines(&tracks_text(message, &tracks.groups))?,
         }
     }
     Ok(())
@@ -132,18 +138,17 @@ fn track_to_json(message: &ReceivedMessage, track: &Track) -> serde_json::Value 
 
 fn tracks_text(message: &ReceivedMessage, tracks: &[Track]) -> String {
     let ReceivedMessage { id, topic, broker_name, queue_id, queue_offset, .. } = message;
-    let place =
-        format!("{} in topic {topic}, {broker_name} queue {queue_id} at {queue_offset}", one_line(id));
+    let place = format!("{id} in topic {topic}, {broker_name} queue {queue_id} at {queue_offset}");
     if tracks.is_empty() {
         let origin = text::describe_origin(message).map(|origin| format!(" ({origin})")).unwrap_or_default();
-        return format!("{place}{origin}: no group consumes this topic");
+        return output::joined([format!("{place}{origin}: no consumer group consumes this topic")]);
     }
     let mut table = table(["GROUP", "STATE", "FAILED", "CLIENTS", "NEXT OFFSET"], 2);
     for track in tracks {
         let state = match track.state {
             State::Consumed => "consumed",
             State::Retrying => "failed, will be retried",
-            State::DeadLetter => "given up, a dead letter",
+            State::DeadLetter => "moved to the dead-letter queue",
             State::Filtered => "filtered out by tag",
             State::NotYet => "not yet",
             State::NotOnline => "not yet, no client is online",
@@ -152,7 +157,7 @@ fn tracks_text(message: &ReceivedMessage, tracks: &[Track]) -> String {
         let next = track.next_offset.map(|next| next.to_string()).unwrap_or_default();
         table.add_row([&track.group, state, &track.failed.to_string(), &track.clients.to_string(), &next]);
     }
-    format!("{place}\n{}", table.trim_fmt())
+    format!("{}\n{table}", output::joined([place]))
 }
 
 async fn resend(
@@ -164,7 +169,7 @@ async fn resend(
     format: Format,
 ) -> anyhow::Result<()> {
     let message = single_message(found)?;
-    let id = one_line(&message.id);
+    let id = &message.id;
     let Some(topic) = to.or(original_topic(message)) else {
         anyhow::bail!(
             "message {id} in topic {} does not say which topic it was sent to; name one with --to TOPIC",
@@ -204,14 +209,14 @@ async fn resend(
 pub const PRODUCER_GROUP: &str = "gantry-resend";
 
 fn describe_resend(message: &ReceivedMessage, new: &Message, verb: &str) -> String {
-    let tag = new.tag.as_deref().map(|tag| format!(", tag {}", one_line(tag))).unwrap_or_default();
+    let tag = new.tag.as_deref().map(|tag| format!(", tag {tag}")).unwrap_or_default();
     let keys = match new.keys.as_slice() {
         [] => String::new(),
-        keys => format!(", keys {}", one_line(&keys.join(" "))),
+        keys => format!(", keys {}", keys.join(" ")),
     };
     format!(
-        "{verb} message {} ({} bytes{tag}{keys}) as a new one to topic {}: every group that consumes it gets the message",
-        one_line(&message.id),
+        "{verb} message {} ({} bytes{tag}{keys}) as a new one to topic {}: every consumer group of the topic receives it",
+        message.id,
         message.body.len(),
         new.topic
     )
@@ -224,11 +229,7 @@ fn single_message(found: &[ReceivedMessage]) -> anyhow::Result<&ReceivedMessage>
     ids.sort_unstable();
     ids.dedup();
     if ids.len() > 1 {
-        anyhow::bail!(
-            "{} messages are found; choose one by its id: {}",
-            ids.len(),
-            one_line(&ids.join(", "))
-        );
+        anyhow::bail!("{} messages are found; choose one by its id: {}", ids.len(), ids.join(", "));
     }
     check(message, found).map_err(anyhow::Error::msg)?;
     Ok(message)
@@ -270,6 +271,6 @@ mod tests {
         assert_eq!(lines[0].join(" "), "K in topic T, b queue 0 at 5");
         assert_eq!(lines[2].join(" "), "billing failed, will be retried 2 1 7");
         let no_groups = tracks_text(&stored("%DLQ%g", "UNIQ_KEY\u{1}K\u{2}RETRY_TOPIC\u{1}T"), &[]);
-        assert!(no_groups.ends_with("): no group consumes this topic"), "{no_groups}");
+        assert!(no_groups.ends_with("): no consumer group consumes this topic"), "{no_groups}");
     }
 }

@@ -26,29 +26,33 @@ pub struct Arguments {
     command: Command,
     #[command(flatten)]
     target: target::Arguments,
-    /// Output format: a table or JSON
-    #[arg(long, value_enum, default_value_t = Format::Text, global = true)]
+    /// Output format
+    #[arg(short, long, value_enum, default_value_t = Format::Text, global = true)]
     output: Format,
 }
 
 #[derive(Subcommand)]
 enum Command {
-    /// Counts transactions by producer group, or lists those of one group, oldest first
+    /// Counts the transactions of each producer group, or lists those of one, oldest first
+    #[command(after_help = "Examples:\n  gantry transaction list\n  \
+        gantry transaction list checkout --count 10")]
     List {
         /// The producer group whose transactions are listed
         group: Option<String>,
-        /// Lists at most N
+        /// Lists at most N transactions
         #[arg(long, value_name = "N", default_value_t = 50, requires = "group")]
         count: usize,
     },
-    /// Shows one transaction
+    /// Shows the details of a transaction
+    #[command(after_help = "Examples:\n  gantry transaction describe 7F0000010B2C18B4AAC25A1F3C4D0000")]
     Describe {
-        /// Its id, or that of its half message
+        /// The message ID, or the offset message ID of the half message
         id: String,
     },
-    /// Checks a transaction with its producer now; reopens it if it was discarded
+    /// Sends a status check to the producer now; reopens the transaction if it was discarded
+    #[command(after_help = "Examples:\n  gantry transaction check 7F0000010B2C18B4AAC25A1F3C4D0000")]
     Check {
-        /// Its id, or that of its half message
+        /// The message ID, or the offset message ID of the half message
         id: String,
     },
 }
@@ -144,17 +148,17 @@ impl Transaction {
     fn state(&self, now_ms: i64) -> String {
         match &self.state {
             State::Open { transaction, check_max, producers: 0 } => {
-                format!("open, asked {} of {check_max} times; no producer is connected", transaction.asked)
+                format!("open, checked {} of {check_max} times; no producer is connected", transaction.asked)
             }
             State::Open { transaction, check_max, .. } => {
                 format!(
-                    "open, asked {} of {check_max} times, again in {}",
+                    "open, checked {} of {check_max} times, again in {}",
                     transaction.asked,
                     until(transaction.next_check, now_ms)
                 )
             }
             State::Discarded(transaction) => {
-                format!("given up {} ago", since(transaction.discarded_at, now_ms))
+                format!("discarded {} ago", since(transaction.discarded_at, now_ms))
             }
         }
     }
@@ -226,10 +230,10 @@ async fn count_all(transactions: &Transactions, format: Format) -> anyhow::Resul
                 "next_check_ms": (open.open > 0).then_some(open.next_check), "producers": open.producers,
             }))
         })?,
-        Format::Text if rows.is_empty() => output::line("no transaction is open, and none was given up")?,
+        Format::Text if rows.is_empty() => output::line("no transaction is open, and none was discarded")?,
         Format::Text => {
             let header =
-                ["PRODUCER GROUP", "BROKER", "OPEN", "OLDEST", "ASKED", "NEXT CHECK", "PRODUCERS", "GIVEN UP"];
+                ["PRODUCER GROUP", "BROKER", "OPEN", "OLDEST", "CHECKS", "NEXT CHECK", "PRODUCERS", "DISCARDED"];
             let mut table = table(header, 2);
             for ((group, broker), (open, check_max, discarded)) in &rows {
                 let of_open = |text: String| if open.open > 0 { text } else { "-".to_owned() };
@@ -244,7 +248,7 @@ async fn count_all(transactions: &Transactions, format: Format) -> anyhow::Resul
                     discarded.to_string(),
                 ]);
             }
-            output::line(&table.trim_fmt())?;
+            table.print()?;
             output::line("gantry transaction list GROUP shows those of a producer group")?;
         }
     }
@@ -258,7 +262,7 @@ async fn list(transactions: &Transactions, group: &str, count: usize, format: Fo
         Format::Json => shown.iter().try_for_each(|transaction| output::json(&transaction.json()))?,
         Format::Text if found.is_empty() => {
             output::line(&format!(
-                "no transaction of producer group {group} is open, and none was given up"
+                "no transaction of producer group {group} is open, and none was discarded"
             ))?;
         }
         Format::Text => {
@@ -275,12 +279,12 @@ async fn list(transactions: &Transactions, group: &str, count: usize, format: Fo
                 ];
                 table.add_row(row);
             }
-            output::line(&table.trim_fmt())?;
+            table.print()?;
             if shown.len() < found.len() {
                 output::line(&format!("{} more; --count shows them", found.len() - shown.len()))?;
             }
             output::line(
-                "gantry transaction check ID has the producer asked now, also about one that was given up",
+                "gantry transaction check ID sends a status check now, and reopens a discarded transaction",
             )?;
         }
     }
@@ -292,7 +296,7 @@ async fn find_one(transactions: &Transactions, id: &str) -> anyhow::Result<Trans
     match find(transactions, None).await?.into_iter().find(|transaction| transaction.has_id(id)) {
         Some(found) => Ok(found),
         None => bail!(
-            "no transaction {id} is open or was given up: it is resolved, or it never existed; gantry transaction \
+            "no transaction {id} is open or was discarded: it is resolved, or it never existed; gantry transaction \
              list shows those that there are"
         ),
     }
@@ -336,7 +340,7 @@ async fn check(transactions: &Transactions, id: &str, format: Format) -> anyhow:
         let delivered = transactions.is_delivered(&found.broker_name, info.topic, info.msg_id).await?;
         if delivered {
             bail!(
-                "transaction {} was committed since it was given up: topic {} has its message",
+                "transaction {} was committed since it was discarded: topic {} has its message",
                 info.msg_id,
                 info.topic
             );
@@ -348,14 +352,14 @@ async fn check(transactions: &Transactions, id: &str, format: Format) -> anyhow:
             "id": info.msg_id, "half_message": info.offset_msg_id, "broker": found.broker_name,
             "result": if was_open { "asked" } else { "open again" },
         }))?,
-        Format::Text if was_open => output::line(&format!("the producer of transaction {id} is asked now"))?,
+        Format::Text if was_open => output::line(&format!("status check requested for transaction {id}"))?,
         Format::Text => {
-            output::line(&format!("transaction {id} is open again, and its producer is asked now"))?;
+            output::line(&format!("transaction {id} is open again; status check requested"))?;
         }
     }
     if matches!(found.state, State::Open { producers: 0, .. }) {
         output::note(&format!(
-            "gantry: no producer of group {} is connected to {}: it is asked when one is",
+            "gantry: no producer of group {} is connected to {}: the check is sent when one connects",
             info.producer_group, found.broker_name
         ));
     }
@@ -388,12 +392,12 @@ mod tests {
             state: State::Open { transaction: transaction.clone(), check_max: 15, producers },
         };
         assert_eq!(["ac10", "7f00", "7F", ""].map(|id| found(1).has_id(id)), [true, true, false, false]);
-        assert_eq!(found(1).state(2_000), "open, asked 2 of 15 times, again in 3.0 s");
-        assert_eq!(found(0).state(2_000), "open, asked 2 of 15 times; no producer is connected");
+        assert_eq!(found(1).state(2_000), "open, checked 2 of 15 times, again in 3.0 s");
+        assert_eq!(found(0).state(2_000), "open, checked 2 of 15 times; no producer is connected");
         let discarded =
             State::Discarded(DiscardedTransaction { discarded_at: 1_000, ..DiscardedTransaction::default() });
         let found = Transaction { broker_name: "b".to_owned(), state: discarded };
-        assert_eq!((found.state(61_000), found.has_id("")), ("given up 1 m 0 s ago".to_owned(), false));
+        assert_eq!((found.state(61_000), found.has_id("")), ("discarded 1 m 0 s ago".to_owned(), false));
     }
 
     #[test]

@@ -22,7 +22,7 @@ use serde_json::json;
 
 use super::copies::were_resent;
 use super::{CONCURRENCY, group_name, open};
-use crate::commands::message::{PRODUCER_GROUP, Targets, one_line};
+use crate::commands::message::{PRODUCER_GROUP, Targets};
 use crate::exit::format_error;
 use crate::name_server::warn_without_master;
 use crate::output::{self, Format};
@@ -36,19 +36,19 @@ pub struct Resend {
     /// The consumer group
     #[arg(value_parser = group_name)]
     group: String,
-    /// Only the dead letters with these ids; by default all, oldest first
+    /// The message IDs to resend; by default all messages, oldest first
     #[arg(value_name = "ID")]
     ids: Vec<String>,
-    /// Sends at most N; repeating the command continues with the next ones
+    /// Resends at most N messages; repeat the command for the next ones
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
-    /// Delivers them only to this group; by default every consumer group of the topic receives them
+    /// Delivers them only to this consumer group; by default every consumer group of the topic receives them
     #[arg(long)]
     group_only: bool,
-    /// Also sends dead letters to this topic if it does not have their original; repeatable
+    /// Resends to this topic even if the original message is not found there; repeatable
     ///
-    /// A consumer can store a dead letter that names any topic. With credentials, the command therefore skips one whose
-    /// original message it cannot find there.
+    /// A consumer can store a dead-letter message that names any topic. With access control, the command therefore
+    /// skips a message whose original it cannot find in that topic.
     #[arg(long, value_name = "TOPIC", conflicts_with = "group_only")]
     trust_topic: Vec<String>,
     /// Shows what would be sent, and sends nothing
@@ -120,12 +120,12 @@ impl Resend {
         }
         progress.finish_and_clear();
         if format == Format::Text {
-            output::line(&self.summary_text(&totals))?;
+            output::lines(&self.summary_text(&totals))?;
         }
         if interrupted.load(Ordering::Relaxed) {
             output::note("gantry: interrupted; the same command continues with the remaining dead letters");
         }
-        ended.context("not all letters are sent, repeat the command to continue")?;
+        ended.context("not all messages were resent; repeat the command to continue")?;
         match totals.skipped.values().sum::<u64>() {
             1.. if !self.dry_run && self.group_only => anyhow::bail!(
                 "some letters cannot be sent; without --group-only they are resent to all groups of their topic"
@@ -149,7 +149,6 @@ impl Resend {
             found.messages.retain(|message| message.topic == dlq_topic(group));
             let found = found.into_messages()?;
             if found.is_empty() {
-                let id = one_line(id);
                 anyhow::bail!(
                     "group {group} has no dead letter with id {id}; gantry dead-letters show {group} lists them"
                 );
@@ -181,15 +180,16 @@ impl Resend {
         if totals.sent_before > 0 {
             text.push_str(&format!("; {} had been before", totals.sent_before));
         }
+        let mut lines = vec![text];
         for (why, count) in &totals.skipped {
-            text.push_str(&format!("\n{count} cannot be: {why}"));
+            lines.push(format!("{count} cannot be: {why}"));
         }
         if self.dry_run && !self.group_only && totals.sent() > 0 {
-            text.push_str(
-                "\nevery group that consumes the topic gets them, also if it has consumed them before",
+            lines.push(
+                "every consumer group of the topic receives them, even if it has consumed them".to_owned(),
             );
         }
-        text
+        output::joined(lines)
     }
 }
 
@@ -283,7 +283,7 @@ impl Run<'_> {
                 totals.add(letter);
                 Ok(self.print_result(letter, if request.dry_run { "would_be_sent" } else { "sent" }, None)?)
             }
-            Err(ResendError::Undeliverable(why)) => Ok(self.skip(letter, one_line(&why), totals)?),
+            Err(ResendError::Undeliverable(why)) => Ok(self.skip(letter, why, totals)?),
             Err(ResendError::Failed(error)) => Err(error.into()),
         }
     }
@@ -331,7 +331,7 @@ impl Run<'_> {
                 "group_only": self.arguments.group_only,
             })),
             Format::Text if self.lines && why.is_none() => {
-                let (id, topic) = (one_line(&letter.id), topic.unwrap_or("unknown"));
+                let (id, topic) = (&letter.id, topic.unwrap_or("unknown"));
                 let words = match result {
                     "sent" => "sent again",
                     "sent_before" => "was sent before",
@@ -349,7 +349,7 @@ fn progress(letters: u64, hidden: bool) -> ProgressBar {
     if hidden {
         return ProgressBar::hidden();
     }
-    let style = ProgressStyle::with_template("{wide_bar} {pos} of {len} letters, {eta} left");
+    let style = ProgressStyle::with_template("{wide_bar} {pos} of {len} messages, {eta} left");
     ProgressBar::new(letters).with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
 }
 
@@ -396,7 +396,7 @@ mod tests {
         assert_eq!(
             resend(true).summary_text(&several),
             "9 dead letters of group g would be sent again (2 to topic T, 7 to topic U)\n\
-             every group that consumes the topic gets them, also if it has consumed them before"
+             every consumer group of the topic receives them, even if it has consumed them"
         );
     }
 }

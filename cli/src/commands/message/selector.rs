@@ -10,45 +10,41 @@ use client::search::{KeyQuery, Search, SearchKey, SearchResult};
 use protocol::message::read_offset_msg_id;
 use protocol::names::{SCHEDULE_TOPIC, TRACE_TOPIC};
 
-use super::text::one_line;
 use crate::name_server::find_topic;
 use crate::output;
 use crate::scan::Scan;
-use crate::time;
+use crate::time::{self, Time};
 
 #[derive(Args)]
 pub struct Selector {
-    /// The message id that clients show, or the offset id (broker address and physical offset)
+    /// The message ID, or the offset message ID (broker address and commit log offset)
     #[arg(required_unless_present_any = ["key", "offset"], conflicts_with_all = ["key", "offset"])]
     id: Option<String>,
-    /// Messages with this key
+    /// Selects the messages with this key; if it contains spaces, those that have each word as a key
     #[arg(long, conflicts_with = "offset")]
     key: Option<String>,
     /// Searches only this topic; by default all topics
     #[arg(long)]
     topic: Option<String>,
-    /// The message at this offset of a queue
+    /// Selects the message at this queue offset
     #[arg(long, value_name = "N", requires_all = ["topic", "broker", "queue"])]
     offset: Option<i64>,
-    /// The broker group of that queue
+    /// The broker group of --offset
     #[arg(long, value_name = "NAME", requires = "offset")]
     broker: Option<String>,
-    /// The id of that queue
+    /// The queue ID of --offset
     #[arg(long, value_name = "N", requires = "offset")]
     queue: Option<i32>,
-    /// Only messages stored at or after this time: a UTC time, or a duration ago such as 90m, 2h or 3d
-    #[arg(long, value_name = "TIME", value_parser = time)]
-    since: Option<i64>,
-    /// Only messages stored at or before this time
-    #[arg(long, value_name = "TIME", value_parser = time)]
-    until: Option<i64>,
-    /// Only the newest N
+    /// Selects messages stored at or after this time: 2026-11-21T13:27:45+08:00 (UTC without a zone), epoch
+    /// milliseconds, or a duration ago such as 1h30m
+    #[arg(long, value_name = "TIME", value_parser = time::past)]
+    since: Option<Time>,
+    /// Selects messages stored at or before this time; same forms as --since
+    #[arg(long, value_name = "TIME", value_parser = time::past)]
+    until: Option<Time>,
+    /// Selects at most the newest N messages
     #[arg(long, value_name = "N", default_value_t = 32, value_parser = clap::value_parser!(u32).range(1..))]
     max: u32,
-}
-
-fn time(text: &str) -> Result<i64, String> {
-    time::parse(text, client::now_ms())
 }
 
 impl Selector {
@@ -57,6 +53,8 @@ impl Selector {
     /// # Errors
     /// No message matches. The error reports where it searched.
     pub async fn find(&self, routes: &Routes, search: &Search) -> anyhow::Result<Vec<ReceivedMessage>> {
+        self.since.iter().for_each(|time| time.announce("--since"));
+        self.until.iter().for_each(|time| time.announce("--until"));
         let found = match (&self.id, &self.key) {
             (Some(id), _) => search.by_id(id, self.topics(routes).await?).await,
             (None, Some(key)) => {
@@ -83,7 +81,7 @@ impl Selector {
     }
 
     fn times(&self) -> RangeInclusive<i64> {
-        self.since.unwrap_or(0)..=self.until.unwrap_or(i64::MAX)
+        self.since.as_ref().map_or(0, |time| time.ms)..=self.until.as_ref().map_or(i64::MAX, |time| time.ms)
     }
 
     /// Returns the topics to search, including those of scheduled messages and dead letters.
@@ -125,7 +123,7 @@ impl Selector {
             Some(topic) => format!("topic {topic}; without --topic all topics are searched"),
             None => "any topic".to_owned(),
         };
-        let times = if self.since.or(self.until).is_some() { " at these times" } else { "" };
+        let times = if self.since.is_some() || self.until.is_some() { " at these times" } else { "" };
         match (&self.id, &self.key) {
             (Some(id), _) => match read_offset_msg_id(id) {
                 Some((address, offset)) => format!(
@@ -133,9 +131,9 @@ impl Selector {
                      only the brokers of this cluster were searched: {}",
                     search.addresses().join(", ")
                 ),
-                None => format!("no message with id {} is found{times} in {place}", one_line(id)),
+                None => format!("no message with id {id} is found{times} in {place}"),
             },
-            (None, Some(key)) => format!("no message with key {} is found{times} in {place}", one_line(key)),
+            (None, Some(key)) => format!("no message with key {key} is found{times} in {place}"),
             (None, None) => format!("the message at this offset is not there{times}, or cannot be read"),
         }
     }
@@ -186,7 +184,8 @@ mod tests {
                 .collect::<Vec<_>>()
         };
         let selected = |line: &str, since, until| -> Vec<i64> {
-            let selector = Selector { since, until, ..read(line).unwrap() };
+            let time = |ms: Option<i64>| ms.map(|ms| Time { text: String::new(), ms });
+            let selector = Selector { since: time(since), until: time(until), ..read(line).unwrap() };
             selector.choose(all()).iter().map(|message| message.store_timestamp).collect()
         };
         assert_eq!(selected("ID", None, None), [1, 2, 3, 4, 5]);

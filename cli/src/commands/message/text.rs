@@ -1,24 +1,23 @@
 //! Formats a message as text or JSON. No I/O.
 
-pub use client::format::one_line;
 use client::format::times;
 use client::message::ReceivedMessage;
+use client::record::Record;
 pub use client::resend::describe_origin;
 use client::resend::original_topic;
 use protocol::properties::names;
 use serde_json::{Value, json};
 
-use crate::commands::consume;
-use crate::time;
+use crate::{output, time};
 
 /// Maximum number of body characters in text output.
 const MAX_BODY_CHARS: usize = 10_000;
 
 /// Returns the cells of a message in a table.
 pub fn row(message: &ReceivedMessage) -> [String; 8] {
-    let property = |name| one_line(message.property(name).unwrap_or_default());
+    let property = |name| message.property(name).unwrap_or_default().to_owned();
     [
-        one_line(&message.id),
+        message.id.clone(),
         time::format(message.store_timestamp),
         message.topic.clone(),
         property(names::TAGS),
@@ -34,7 +33,7 @@ pub fn details(message: &ReceivedMessage) -> String {
     let ReceivedMessage { broker_name, queue_id, queue_offset, .. } = message;
     let (stored, born) = (time::format(message.store_timestamp), time::format(message.born_timestamp));
     let mut lines = vec![
-        ("id", one_line(&message.id)),
+        ("id", message.id.clone()),
         ("topic", message.topic.clone()),
         ("stored", format!("{stored} in {broker_name} queue {queue_id} at {queue_offset}")),
         ("stored by", format!("{}, log position {}", message.store_host, message.log_offset)),
@@ -42,18 +41,17 @@ pub fn details(message: &ReceivedMessage) -> String {
         ("sent", format!("{born} from {}", message.born_host)),
     ];
     lines.extend(describe_origin(message).map(|origin| ("way", origin)));
-    let property = |name| message.property(name).filter(|value| !value.is_empty()).map(one_line);
+    let property = |name| message.property(name).filter(|value| !value.is_empty()).map(str::to_owned);
     lines.extend(property(names::TAGS).map(|tag| ("tag", tag)));
     lines.extend(property(names::KEYS).map(|keys| ("keys", keys)));
     lines.push(("failed", times(message.reconsume_times)));
     let mut label = "properties";
     for (name, value) in &message.properties {
-        lines.push((label, format!("{}={}", one_line(name), one_line(value))));
+        lines.push((label, format!("{name}={value}")));
         label = "";
     }
     lines.push(("content", size(message)));
-    let lines: Vec<String> = lines.iter().map(|(label, text)| format!("{label:<11} {text}")).collect();
-    format!("{}{}", lines.join("\n"), content(message))
+    output::joined(lines.iter().map(|(label, text)| format!("{label:<11} {text}"))) + &content(message)
 }
 
 fn size(message: &ReceivedMessage) -> String {
@@ -73,20 +71,20 @@ fn content(message: &ReceivedMessage) -> String {
         return String::new();
     }
     let start: String = text.chars().take(MAX_BODY_CHARS).collect();
-    let mut shown = Vec::from_iter(start.split('\n').map(one_line)).join("\n");
+    // The body is indented, so that it cannot pass for the details of another message.
+    let mut shown = output::indented(&Vec::from_iter(start.trim_end_matches('\n').split('\n')));
     if text.chars().count() > MAX_BODY_CHARS {
         shown.push_str("... --output json has all of it");
     }
-    format!("\n\n{}", shown.trim_end_matches('\n'))
+    format!("\n{shown}")
 }
 
 /// Converts all details of a message for JSON output.
 pub fn to_json(message: &ReceivedMessage) -> Value {
-    let mut shown = consume::to_json(message);
+    let mut shown = json!(Record::of(message));
     shown["offset_id"] = json!(message.offset_id());
     shown["stored_by"] = json!(message.store_host);
     shown["log_offset"] = json!(message.log_offset);
-    shown["flag"] = json!(message.flag);
     shown["first_topic"] = json!(original_topic(message));
     shown["way"] = json!(describe_origin(message));
     shown
@@ -188,7 +186,7 @@ properties  UNIQ_KEY=K
             colour=\\u{1b}[31m
 content     10 bytes
 
-hello\\tyou";
+  hello\\tyou";
         assert_eq!(shown, expected);
         let binary = details(&with_body("T", "", &[0xff, 0xfe]));
         assert!(binary.ends_with("2 bytes; binary, --output json shows it in hexadecimal"), "{binary}");
