@@ -1,46 +1,82 @@
-//! `gantry consume`: shows the messages of a topic. It commits no offsets and takes no queue away from a
+//! `gantry consume`: prints the messages of a topic. It commits no offsets and takes no queue away from a
 //! real consumer.
+
+use std::io;
 
 use clap::{Args, ValueEnum};
 use client::consumer::{Consumer, ConsumerOptions, Start};
-use client::format::one_line;
 use client::groups::TOOLS_GROUP;
 use client::message::ReceivedMessage;
+use client::record::Record;
 use client::routes::Routes;
+use indicatif::{ProgressBar, ProgressStyle};
 use protocol::properties::names;
-use serde_json::{Map, Value, json};
 
+use crate::exit::{self, Failure};
 use crate::expected::warn_if_partial;
 use crate::name_server::{find_topic, warn_without_master};
-use crate::output::{self, Format};
 use crate::scan::Scan;
-use crate::{target, time};
+use crate::time::{self, Time};
+use crate::{output, target};
 
 /// Maximum number of body characters in text output.
 const MAX_BODY_CHARS: usize = 300;
 
-/// Shows the messages of a topic; offsets of consumer groups stay as they are.
+const EXAMPLES: &str = "\
+Examples:
+  gantry consume orders --last 10 --follow
+  gantry consume orders --since 1h30m --tag created
+  gantry consume orders -o raw | jq .id
+  # Save one binary body
+  gantry consume images --queue 0 --offset 17 --count 1 -o raw --no-newline > logo.png
+  # Export a topic; gantry produce --format json imports it
+  gantry consume orders -o json > orders.jsonl";
+
+/// Prints the messages of a topic, without changing the offsets of any consumer group.
 #[derive(Args)]
+#[command(after_help = EXAMPLES)]
 pub struct Arguments {
     /// The topic
     topic: String,
-    /// Exits after this many messages
+    /// Exits after N messages
     #[arg(long, value_name = "N")]
     count: Option<u64>,
-    /// Where to begin; latest waits for new messages, as --follow does
-    #[arg(long, value_enum, default_value_t = From::Earliest)]
+    /// Where to start; latest implies --follow
+    #[arg(long, value_enum, default_value_t = From::Earliest, conflicts_with_all = ["since", "offset", "last"])]
     from: From,
+    /// Starts at this store time: 2026-11-21T13:27:45+08:00 (UTC without a zone), epoch milliseconds, or a duration
+    /// ago such as 1h30m
+    #[arg(long, value_name = "TIME", value_parser = time::past)]
+    since: Option<Time>,
+    /// Stops after this store time; same forms as --since
+    #[arg(long, value_name = "TIME", value_parser = time::past, conflicts_with = "follow")]
+    until: Option<Time>,
+    /// Starts with the last N matching messages of the topic
+    #[arg(long, value_name = "N")]
+    last: Option<u32>,
+    /// Reads only the queues with this ID
+    #[arg(long, value_name = "N")]
+    queue: Option<i32>,
+    /// Reads only the queues of this broker group
+    #[arg(long, value_name = "NAME")]
+    broker: Option<String>,
+    /// Starts at this offset of --queue
+    #[arg(long, value_name = "N", requires = "queue", conflicts_with_all = ["since", "last"])]
+    offset: Option<i64>,
     /// Waits for new messages at the end, until Ctrl-C
     #[arg(long)]
     follow: bool,
-    /// Only messages with one of these tags, joined by ||
-    #[arg(long, value_name = "TAGS", default_value = "*")]
-    tags: String,
+    /// Prints only messages with one of these tags; repeat the flag, or join them with ||
+    #[arg(long, visible_alias = "tag", value_name = "TAGS", default_value = "*")]
+    tags: Vec<String>,
+    /// Output format
+    #[arg(short, long, value_enum, default_value_t = Format::Text)]
+    output: Format,
+    /// Omits the line feed after each body of --output raw
+    #[arg(long)]
+    no_newline: bool,
     #[command(flatten)]
     target: target::Arguments,
-    /// Output format: text, or one JSON object per message
-    #[arg(long, value_enum, default_value_t = Format::Text)]
-    output: Format,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -49,80 +85,158 @@ enum From {
     Latest,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Format {
+    /// One line per message, with the start of its body
+    Text,
+    /// One JSON object per message, which gantry produce --format json reads back
+    Json,
+    /// Each body and a line feed; control characters are escaped only on a terminal
+    Raw,
+}
+
 pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    arguments.check()?;
     if arguments.count == Some(0) {
         return Ok(());
     }
+    output::stop_when_closed();
     let routes = arguments.target.routes().await?;
     warn_if_partial(&arguments.target, &routes).await;
     find_topic(&routes, &arguments.topic).await?;
     warn_without_master(routes.get(&arguments.topic).await?.without_master());
+    let mut printer = Printer { arguments, printed: 0 };
     if arguments.follow || arguments.from == From::Latest {
-        tokio::select! {
-            followed = follow(arguments, routes) => followed,
+        return tokio::select! {
+            followed = follow(&mut printer, routes) => followed,
             interrupted = tokio::signal::ctrl_c() => Ok(interrupted?),
-        }
-    } else {
-        scan(arguments, routes).await
+        };
     }
-}
-
-/// Prints the existing messages of all queues, ordered by store time.
-async fn scan(arguments: &Arguments, routes: Routes) -> anyhow::Result<()> {
-    let mut scan = Scan::start(routes, &arguments.topic, &arguments.tags).await?;
-    let mut shown = 0;
-    while let Some(message) = scan.next().await? {
-        show(&message, arguments.output)?;
-        shown += 1;
-        if arguments.count == Some(shown) {
-            return Ok(());
-        }
-    }
-    if arguments.output == Format::Text {
-        output::note(&format!(
-            "end of topic {} after {shown} messages; --follow waits for more",
-            arguments.topic
-        ));
+    printer.print_all(&mut arguments.scan(routes).await?).await?;
+    if arguments.output == Format::Text && !printer.is_done() && arguments.until.is_none() {
+        let (topic, printed) = (&arguments.topic, printer.printed);
+        output::note(&format!("end of topic {topic} after {printed} messages; --follow waits for more"));
     }
     Ok(())
 }
 
-async fn follow(arguments: &Arguments, routes: Routes) -> anyhow::Result<()> {
-    let start = match arguments.from {
-        From::Earliest => Start::First,
-        From::Latest => Start::Last,
-    };
-    let options = ConsumerOptions {
-        tags: arguments.tags.clone(),
-        start,
+impl Arguments {
+    /// Rejects flags that would have no effect, and prints how times were understood.
+    fn check(&self) -> anyhow::Result<()> {
+        let usage = |text| Err(Failure::with_status(2, text));
+        self.since.iter().for_each(|time| time.announce("--since"));
+        self.until.iter().for_each(|time| time.announce("--until"));
+        match (&self.since, &self.until) {
+            _ if self.no_newline && self.output != Format::Raw => usage("--no-newline needs --output raw"),
+            (_, Some(_)) if self.from == From::Latest => usage("--until cannot be used with --from latest"),
+            (Some(since), Some(until)) if since.ms > until.ms => usage("--since is later than --until"),
+            _ => Ok(()),
+        }
+    }
+
+    fn subscription(&self) -> String {
+        self.tags.join(" || ")
+    }
+
+    fn selects_queues(&self) -> bool {
+        self.queue.is_some() || self.broker.is_some()
+    }
+
+    /// Starts a scan of the existing messages that the flags select.
+    async fn scan(&self, routes: Routes) -> anyhow::Result<Scan> {
+        let mut scan = Scan::start(routes, &self.topic, &self.subscription()).await?;
+        scan.select(self.broker.as_deref(), self.queue)?;
+        if let Some(offset) = self.offset {
+            scan.seek(offset)?;
+        }
+        let ms = |time: &Option<Time>| time.as_ref().map(|time| time.ms);
+        scan.between(ms(&self.since), ms(&self.until)).await?;
+        if let Some(count) = self.last.or((self.from == From::Latest).then_some(0)) {
+            scan.keep_last(count).await?;
+        }
+        Ok(scan)
+    }
+}
+
+async fn follow(printer: &mut Printer<'_>, routes: Routes) -> anyhow::Result<()> {
+    let arguments = printer.arguments;
+    let mut options = ConsumerOptions {
+        tags: arguments.subscription(),
+        start: if arguments.from == From::Latest { Start::Last } else { Start::First },
+        only_given_queues: arguments.selects_queues(),
         ..ConsumerOptions::new(TOOLS_GROUP, &arguments.topic)
     };
+    // A scan needs every broker group to respond, so it runs only if a flag needs it.
+    if arguments.selects_queues() || arguments.since.is_some() || arguments.last.is_some() {
+        let mut scan = arguments.scan(routes.clone()).await?;
+        printer.print_all(&mut scan).await?;
+        options.offsets = scan.end_offsets();
+    }
     let mut consumer = Consumer::start(routes, options).await?;
-    let mut left = arguments.count;
-    loop {
-        let batch = match consumer.next().await {
-            Ok(batch) => batch,
+    while !printer.is_done() {
+        match consumer.next().await {
+            Ok(batch) => batch.iter().try_for_each(|message| printer.print(message))?,
             // The consumer retries by itself.
-            Err(error) => {
-                output::note(&format!("gantry: {error}"));
-                continue;
-            }
-        };
-        for message in batch {
-            show(&message, arguments.output)?;
-            left = left.map(|left| left - 1);
-            if left == Some(0) {
-                return Ok(());
+            Err(error) => exit::print_error(&error.into()),
+        }
+    }
+    Ok(())
+}
+
+/// Prints messages up to `--count`.
+struct Printer<'a> {
+    arguments: &'a Arguments,
+    printed: u64,
+}
+
+impl Printer<'_> {
+    fn is_done(&self) -> bool {
+        self.arguments.count == Some(self.printed)
+    }
+
+    async fn print_all(&mut self, scan: &mut Scan) -> anyhow::Result<()> {
+        let total = scan.remaining();
+        let progress = progress(total);
+        while !self.is_done()
+            && let Some(message) = scan.next().await?
+        {
+            self.print(&message)?;
+            progress.set_position(total.saturating_sub(scan.remaining()));
+        }
+        progress.finish_and_clear();
+        Ok(())
+    }
+
+    fn print(&mut self, message: &ReceivedMessage) -> io::Result<()> {
+        let is_early = self.arguments.since.as_ref().is_some_and(|since| message.store_timestamp < since.ms);
+        if self.is_done() || is_early {
+            return Ok(());
+        }
+        self.printed += 1;
+        match self.arguments.output {
+            Format::Text => output::line(&text(message)),
+            Format::Json => output::json(&Record::of(message)),
+            Format::Raw => {
+                if let Some(problem) = message.damage {
+                    output::note(&format!(
+                        "gantry: warning: message {} is printed as stored: {problem}",
+                        message.id
+                    ));
+                }
+                let newline: &[u8] = if self.arguments.no_newline { b"" } else { b"\n" };
+                output::raw(&[&message.body, newline].concat())
             }
         }
     }
 }
 
-fn show(message: &ReceivedMessage, format: Format) -> std::io::Result<()> {
-    match format {
-        Format::Text => output::line(&text(message)),
-        Format::Json => output::json(&to_json(message)),
+/// Creates a progress bar for an export to a file. The reader of a pipe may be writing to the terminal itself.
+fn progress(messages: u64) -> ProgressBar {
+    if !std::fs::metadata("/dev/stdout").is_ok_and(|stdout| stdout.is_file()) {
+        return ProgressBar::hidden();
     }
+    let style = ProgressStyle::with_template("{wide_bar} {pos} of {len} messages, {eta} left");
+    ProgressBar::new(messages).with_style(style.expect("the template is a constant"))
 }
 
 fn text(message: &ReceivedMessage) -> String {
@@ -137,33 +251,13 @@ fn text(message: &ReceivedMessage) -> String {
     )
 }
 
-/// Formats a body as one line, with control characters escaped and long text truncated.
+/// Returns the start of a body, or only its size if it is binary.
 fn body_text(body: &[u8]) -> String {
     let Ok(text) = std::str::from_utf8(body) else { return format!("({} bytes)", body.len()) };
-    let mut shown = one_line(&String::from_iter(text.chars().take(MAX_BODY_CHARS)));
-    if text.chars().count() > MAX_BODY_CHARS {
-        shown.push_str(&format!("... ({} bytes)", body.len()));
+    match text.char_indices().nth(MAX_BODY_CHARS) {
+        Some((end, _)) => format!("{}... ({} bytes)", &text[..end], body.len()),
+        None => text.to_owned(),
     }
-    shown
-}
-
-/// Converts a message for JSON output.
-pub fn to_json(message: &ReceivedMessage) -> Value {
-    let properties: Map<String, Value> =
-        message.properties.iter().map(|(name, value)| (name.clone(), Value::from(value.as_str()))).collect();
-    let body = std::str::from_utf8(&message.body).ok();
-    let hex: Option<String> =
-        body.is_none().then(|| message.body.iter().map(|byte| format!("{byte:02x}")).collect());
-    let mut shown = json!({
-        "id": message.id, "topic": message.topic, "broker": message.broker_name, "queue": message.queue_id,
-        "offset": message.queue_offset, "born_ms": message.born_timestamp, "stored_ms": message.store_timestamp,
-        "born_host": message.born_host, "reconsumed": message.reconsume_times, "properties": properties,
-        "body": body, "body_hex": hex,
-    });
-    if let Some(problem) = message.damage {
-        shown["damage"] = json!(problem);
-    }
-    shown
 }
 
 #[cfg(test)]
@@ -171,13 +265,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn body_is_escaped_and_truncated_to_one_line() {
-        let cases: [(&[u8], &str); 4] = [
-            ("grüß dich".as_bytes(), "grüß dich"),
-            (b"a\nb\x1b[31m", "a\\nb\\u{1b}[31m"),
-            (&[0xff, 0xfe], "(2 bytes)"),
-            (b"", ""),
-        ];
+    fn long_body_is_truncated_and_binary_body_is_counted() {
+        let cases: [(&[u8], &str); 3] =
+            [("grüß dich".as_bytes(), "grüß dich"), (&[0xff, 0xfe], "(2 bytes)"), (b"", "")];
         for (body, expected) in cases {
             assert_eq!(body_text(body), expected);
         }

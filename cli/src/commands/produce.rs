@@ -1,124 +1,287 @@
-//! `gantry produce`: sends messages sequentially and prints where each was stored.
+//! `gantry produce`: sends messages from flags, a file or standard input.
 
-use std::time::{Duration, Instant};
+use std::ffi::OsString;
+use std::io::IsTerminal;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use clap::Args;
-use client::broker::Durability;
-use client::message::Message;
-use client::producer::{Producer, ProducerOptions, Receipt};
+use client::message::{Message, unique_key};
+use client::producer::{Producer, ProducerOptions};
 use protocol::properties::names;
-use serde_json::json;
 
+use crate::exit::{self, Failure};
 use crate::name_server::wait_until_known;
 use crate::output::{self, Format};
-use crate::{target, time};
+use crate::target;
+use crate::time::{self, Time};
 
-/// Above this many messages, text output shows only the total.
-const MAX_LINES: u64 = 20;
+mod input;
+mod report;
+mod sender;
+mod stdin;
 
-/// Sends messages to a topic.
+use input::{Input, InputFormat, Item};
+use report::Report;
+use sender::Sender;
+
+const SAMPLE_BODY: &str = "message {n}";
+/// Longer than a broker waits for its disk and its slaves, so that a slow batch is not sent twice.
+const BATCH_TIMEOUT: Duration = Duration::from_secs(10);
+
+const EXAMPLES: &str = "\
+Examples:
+  gantry produce orders --body '{\"id\":17}' --tag created --key order-17
+  gantry produce orders --count 100 --body 'order {n}'
+  # One message per line
+  gantry produce orders --file orders.jsonl
+  cat orders.jsonl | gantry produce orders --file -
+  # One binary message
+  gantry produce images --file logo.png --format whole
+  # Copy a topic, with tags, keys and properties
+  gantry consume orders -o json | gantry produce orders-copy --file - --format json";
+
+/// Sends messages to a topic, from --body, a file or standard input.
+///
+/// Without --file, --body, --size and --count, the command sends the lines that are piped into it. If no input arrives
+/// within 3 seconds, it sends the sample "message 1". In scripts, use --file -, which waits for the input.
 #[derive(Args)]
+#[command(after_help = EXAMPLES)]
 pub struct Arguments {
     /// The topic
     topic: String,
-    /// How many messages
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    count: u64,
-    /// The message body; n in braces is replaced by the message number, from 1
-    #[arg(long, value_name = "TEXT", default_value = "message {n}")]
-    body: String,
-    /// Fills each message to this many bytes, instead of a text
+    /// Reads the messages from this file; - is standard input
+    #[arg(short, long, value_name = "FILE", conflicts_with_all = ["body", "size", "count"])]
+    file: Option<PathBuf>,
+    /// How the input is divided into messages [default: lines]
+    #[arg(long, value_enum, conflicts_with_all = ["body", "size", "count"])]
+    format: Option<InputFormat>,
+    /// Skips the first N lines of the input, to resume after an error
+    #[arg(long, value_name = "N", conflicts_with_all = ["body", "size", "count"])]
+    skip_lines: Option<u64>,
+    /// Gives the messages of --format json new message IDs; by default they keep their IDs
+    #[arg(long, requires = "format")]
+    new_ids: bool,
+    /// The message body
+    #[arg(long, value_name = "TEXT")]
+    body: Option<OsString>,
+    /// Sends N messages, and replaces n in braces in the body with the message number, from 1 [default: 1]
+    #[arg(long, value_name = "N")]
+    count: Option<u64>,
+    /// Sends a generated body of this size
     #[arg(long, value_name = "BYTES", conflicts_with = "body", value_parser = clap::value_parser!(u32).range(0..=64 << 20))]
     size: Option<u32>,
     /// The tag, which consumers can filter by
-    #[arg(long, value_name = "TAG")]
+    #[arg(long, visible_alias = "tags", value_name = "TAG")]
     tag: Option<String>,
-    /// A key to look the messages up by; can be repeated
-    #[arg(long = "key", value_name = "KEY")]
+    /// A key to find the messages by; repeatable. RocketMQ splits keys at spaces
+    #[arg(long = "key", alias = "keys", value_name = "KEY")]
     keys: Vec<String>,
-    /// A user property; can be repeated
+    /// A user property; repeatable
     #[arg(long = "property", value_name = "NAME=VALUE", value_parser = property)]
     properties: Vec<(String, String)>,
-    /// Delivers each message this long after it was sent: 30s, 90m, 2h, 3d
+    /// Sends all messages to this queue, so that they are consumed in order
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
+    queue: Option<i32>,
+    /// The broker group of --queue, if the topic is on several
+    #[arg(long, value_name = "NAME", requires = "queue")]
+    broker: Option<String>,
+    /// Delivers each message this long after it was sent: 30s, 1h30m, 3d
     #[arg(long, value_name = "DURATION", value_parser = time::duration)]
     delay: Option<Duration>,
-    /// Delivers the messages at this time, in UTC: 2027-01-31T09:00:00Z
-    #[arg(long, value_name = "TIME", conflicts_with = "delay", value_parser = time)]
-    deliver_at: Option<i64>,
+    /// Delivers the messages at this time: 2027-01-31T09:00:00+08:00 (UTC without a zone), or epoch milliseconds
+    #[arg(long, value_name = "TIME", conflicts_with = "delay", value_parser = delivery_time)]
+    deliver_at: Option<Time>,
+    /// Output format: text, or one JSON object per message
+    #[arg(short, long, value_enum, default_value_t = Format::Text)]
+    output: Format,
     #[command(flatten)]
     target: target::Arguments,
-    /// Output format: text, or one JSON object per message
-    #[arg(long, value_enum, default_value_t = Format::Text)]
-    output: Format,
 }
 
 pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    let options = ProducerOptions { group: "gantry-produce".to_owned(), ..ProducerOptions::default() };
-    let routes = arguments.target.routes().await?;
-    let producer = Producer::new(routes.clone(), options);
-    let started = Instant::now();
-    for number in 1..=arguments.count {
-        let receipt = producer.send(&message(arguments, number)).await?;
-        report(arguments, &receipt)?;
+    arguments.check()?;
+    let input = match arguments.input_path().await {
+        Some(path) => Some(Input::open(path, arguments)?),
+        None => None,
+    };
+    let mut options = ProducerOptions { group: "gantry-produce".to_owned(), ..ProducerOptions::default() };
+    if input.is_some() {
+        options.timeout = BATCH_TIMEOUT;
     }
-    let seconds = started.elapsed().as_secs_f64();
-    if arguments.count > 0 {
+    let routes = arguments.target.routes().await?;
+    if arguments.count == Some(0) {
+        return Ok(());
+    }
+    let queue = arguments.queue.map(|id| (arguments.broker.as_deref(), id));
+    let sender = Sender::start(Producer::new(routes.clone(), options), &arguments.topic, queue).await?;
+    let mut report = Report::new(arguments, input.as_ref());
+    let sent = match input {
+        Some(input) => send_input(arguments, input, &sender, &mut report).await,
+        None => send_generated(arguments, &sender, &mut report).await,
+    };
+    report.finish(sent.is_ok())?;
+    if let Err(stop) = sent {
+        let Some(progress) = report.describe_progress(&stop) else { return Err(stop.error) };
+        exit::print_error(&stop.error);
+        return Err(Failure::with_status(1, progress));
+    }
+    if report.stored() > 0 {
         // The first message may have auto-created the topic.
         wait_until_known(&routes, &arguments.topic).await?;
-    }
-    if arguments.output == Format::Text && arguments.count > 1 {
-        let rate = arguments.count as f64 / seconds.max(0.001);
-        output::line(&format!("{} messages in {seconds:.2} s, {rate:.0} per second", arguments.count))?;
     }
     Ok(())
 }
 
-fn message(arguments: &Arguments, number: u64) -> Message {
-    let body = match arguments.size {
-        Some(size) => vec![b'x'; size as usize],
-        None => arguments.body.replace("{n}", &number.to_string()).into_bytes(),
-    };
-    let delay_ms = arguments.delay.map(|delay| i64::try_from(delay.as_millis()).unwrap_or(i64::MAX));
-    let times = [(names::TIMER_DELAY_MS, delay_ms), (names::TIMER_DELIVER_MS, arguments.deliver_at)];
-    let time = times.into_iter().find_map(|(name, ms)| Some((name.to_owned(), ms?.to_string())));
-    Message {
-        tag: arguments.tag.clone(),
-        keys: arguments.keys.clone(),
-        properties: arguments.properties.iter().cloned().chain(time).collect(),
-        ..Message::new(&arguments.topic, body)
+/// Why sending ended early.
+struct Stop {
+    /// The first line of the input, or the first message number, that is not known to be stored.
+    line: u64,
+    /// The number of stored messages that come after `line`.
+    stored_later: u64,
+    error: anyhow::Error,
+}
+
+impl Stop {
+    fn at(line: u64, error: impl Into<anyhow::Error>) -> Stop {
+        Stop { line, stored_later: 0, error: error.into() }
     }
 }
 
-fn report(arguments: &Arguments, receipt: &Receipt) -> std::io::Result<()> {
-    let Receipt { id, broker_name, sent } = receipt;
-    let caveat = match sent.durability {
-        Durability::AsConfigured => None,
-        Durability::FlushDiskTimeout => Some("not on disk in time"),
-        Durability::FlushReplicaTimeout => Some("not on the replicas in time"),
-        Durability::NoReplica => Some("there is no replica"),
-    };
-    match arguments.output {
-        Format::Json => output::json(&json!({
-            "id": id, "broker": broker_name, "queue": sent.queue_id, "offset": sent.queue_offset,
-            "stored": true, "but": caveat,
-        })),
-        Format::Text if arguments.count <= MAX_LINES || caveat.is_some() => {
-            let caveat = caveat.map(|caveat| format!(", but {caveat}")).unwrap_or_default();
-            let (queue, offset) = (sent.queue_id, sent.queue_offset);
-            // A timer message gets its queue offset when it is delivered.
-            let place = match arguments.delay.is_some() || arguments.deliver_at.is_some() {
-                true => format!("for queue {queue}"),
-                false => format!("queue {queue} at {offset}"),
-            };
-            output::line(&format!("stored {id} in {broker_name} {place}{caveat}"))
+/// Sends the input chunk by chunk. Ctrl-C takes effect between chunks, so that the position is known.
+async fn send_input(
+    arguments: &Arguments,
+    input: Input,
+    sender: &Sender,
+    report: &mut Report,
+) -> Result<(), Stop> {
+    let name = input.name().to_owned();
+    let mut next_line = arguments.skip_lines.unwrap_or(0) + 1;
+    let mut chunks = input.read_ahead();
+    let mut interrupted = std::pin::pin!(tokio::signal::ctrl_c());
+    loop {
+        let chunk = tokio::select! {
+            biased;
+            Ok(()) = &mut interrupted => return Err(Stop::at(next_line, anyhow::anyhow!("interrupted"))),
+            chunk = chunks.recv() => chunk,
+        };
+        let Some(chunk) = chunk else { return Ok(()) };
+        let in_input = |stop: Stop| match arguments.format {
+            Some(InputFormat::Whole) => Stop { error: stop.error.context(name.clone()), ..stop },
+            _ => Stop { error: stop.error.context(format!("line {} of {name}", stop.line)), ..stop },
+        };
+        let mut chunk = chunk.map_err(in_input)?;
+        chunk.items.iter_mut().for_each(|item| arguments.apply_to(&mut item.message));
+        report.read(&chunk);
+        next_line = chunk.last_line + 1;
+        let (stored, failure) = sender.send(chunk.items).await;
+        let printed = report.add(stored);
+        failure.map_or(Ok(()), |stop| Err(in_input(stop)))?;
+        printed.map_err(|error| Stop::at(next_line, error))?;
+    }
+}
+
+/// Sends the messages of `--body`, `--size` and `--count` one at a time, to the queues in turn.
+async fn send_generated(arguments: &Arguments, sender: &Sender, report: &mut Report) -> Result<(), Stop> {
+    for number in 1..=arguments.count.unwrap_or(1) {
+        let mut message = Message::new(&arguments.topic, arguments.generate_body(number));
+        arguments.apply_to(&mut message);
+        let (stored, failure) =
+            sender.send(vec![Item { line: number, id: unique_key(), message, source: None }]).await;
+        report.add(stored).map_err(|error| Stop::at(number + 1, error))?;
+        failure.map_or(Ok(()), Err)?;
+    }
+    if arguments.generates() && stdin::has_unread_pipe() {
+        output::note(
+            "gantry: warning: standard input was not sent, because --body, --size or --count is given; \
+             use --file - instead to send it",
+        );
+    }
+    Ok(())
+}
+
+impl Arguments {
+    /// Rejects flags that would have no effect, and warns about values that probably mean something else.
+    fn check(&self) -> anyhow::Result<()> {
+        if self.new_ids && self.format != Some(InputFormat::Json) {
+            return Err(Failure::with_status(
+                2,
+                "--new-ids needs --format json; other messages always get new IDs",
+            ));
         }
-        Format::Text => Ok(()),
+        if self.skip_lines.is_some() && self.format == Some(InputFormat::Whole) {
+            return Err(Failure::with_status(2, "--skip-lines cannot be used with --format whole"));
+        }
+        if let Some(time) = &self.deliver_at {
+            time.announce("--deliver-at");
+        }
+        for key in self.keys.iter().filter(|key| key.trim().contains(' ')) {
+            let (words, joined) =
+                (key.split_whitespace().count(), Vec::from_iter(key.split_whitespace()).join("-"));
+            output::note(&format!(
+                "gantry: warning: RocketMQ splits keys at spaces, so --key '{key}' is {words} keys; for one key, write {joined}"
+            ));
+        }
+        let body = self.body.as_ref().and_then(|body| body.to_str()).unwrap_or_default();
+        let file = body.strip_prefix('@').filter(|path| Path::new(path).is_file());
+        if let Some(file) = file.or((body == "-").then_some(body)) {
+            output::note(&format!(
+                "gantry: warning: --body sends the text '{body}' itself; to send the content, use --file {file} --format whole"
+            ));
+        }
+        Ok(())
+    }
+
+    fn generates(&self) -> bool {
+        self.body.is_some() || self.size.is_some() || self.count.is_some()
+    }
+
+    /// Returns the file to read, `-` for standard input, or `None` if the messages are generated.
+    async fn input_path(&self) -> Option<&Path> {
+        let is_requested = self.format.is_some() || self.skip_lines.is_some();
+        match &self.file {
+            Some(path) => Some(path),
+            None if self.generates() => None,
+            None => (is_requested || stdin::has_input().await).then_some(Path::new("-")),
+        }
+    }
+
+    fn generate_body(&self, number: u64) -> Vec<u8> {
+        match (self.size, &self.body) {
+            (Some(size), _) => vec![b'x'; size as usize],
+            (None, None) => SAMPLE_BODY.replace("{n}", &number.to_string()).into_bytes(),
+            (None, Some(body)) => match body.to_str().filter(|_| self.count.is_some()) {
+                Some(template) => template.replace("{n}", &number.to_string()).into_bytes(),
+                None => body.as_bytes().to_vec(),
+            },
+        }
+    }
+
+    /// Adds the tag, keys, properties and delay of the flags. They replace those of an imported message.
+    fn apply_to(&self, message: &mut Message) {
+        if self.tag.is_some() {
+            message.tag.clone_from(&self.tag);
+        }
+        if !self.keys.is_empty() {
+            message.keys.clone_from(&self.keys);
+        }
+        let delay_ms = self.delay.map(|delay| i64::try_from(delay.as_millis()).unwrap_or(i64::MAX));
+        let deliver_ms = self.deliver_at.as_ref().map(|time| time.ms);
+        let times = [(names::TIMER_DELAY_MS, delay_ms), (names::TIMER_DELIVER_MS, deliver_ms)];
+        let time = times.into_iter().find_map(|(name, ms)| Some((name.to_owned(), ms?.to_string())));
+        message.properties.retain(|(name, _)| self.properties.iter().all(|(given, _)| given != name));
+        message.properties.extend(self.properties.iter().cloned().chain(time));
+    }
+
+    /// Returns whether a progress display would overwrite other output on the terminal.
+    fn prints_to_terminal(&self) -> bool {
+        self.output == Format::Json && std::io::stdout().is_terminal()
     }
 }
 
-fn time(text: &str) -> Result<i64, &'static str> {
-    let time = client::format::parse_utc(text);
-    time.ok_or("must be a time in UTC, as 2027-01-31T09:00:00Z; for a duration use --delay")
+fn delivery_time(text: &str) -> Result<Time, String> {
+    time::absolute(text).map_err(|problem| format!("{problem}; for a duration use --delay"))
 }
 
 fn property(text: &str) -> Result<(String, String), String> {

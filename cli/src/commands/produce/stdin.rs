@@ -1,0 +1,91 @@
+//! Decides whether standard input is meant for `gantry produce` when no flag says so.
+//!
+//! `cat orders.jsonl | gantry produce T` must send the lines. But a script may also run `gantry produce T` with a
+//! standard input that is never closed (ssh, CI), or that the script reads itself (`while read`, `curl | sh`). The
+//! command must neither wait for the first nor consume the second.
+
+use std::io::{self, BufRead};
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
+use std::time::Duration;
+
+use rustix::fs::{SeekFrom, seek};
+use rustix::io::ioctl_fionread;
+
+use crate::output;
+
+/// How long to wait for the first byte of a pipe.
+const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(3);
+/// How many wrappers, such as `timeout` and `sudo`, may be between the caller and this process.
+const MAX_WRAPPERS: usize = 8;
+
+#[derive(PartialEq, Eq)]
+enum Origin {
+    /// A terminal or `/dev/null`.
+    Device,
+    /// The calling script's own input.
+    Inherited,
+    /// A pipe or a file for this command.
+    Redirected,
+}
+
+/// Returns whether there is input to send. Warns if standard input is redirected and will not be sent.
+pub async fn has_input() -> bool {
+    let problem = match origin() {
+        Origin::Device => return false,
+        Origin::Inherited if !has_waiting_bytes() => return false,
+        Origin::Inherited => "standard input belongs to the calling script and is not read".to_owned(),
+        Origin::Redirected => match tokio::time::timeout(FIRST_BYTE_TIMEOUT, is_not_empty()).await {
+            Ok(true) => return true,
+            Ok(false) => "standard input is empty".to_owned(),
+            Err(_) => format!("nothing arrived on standard input within {FIRST_BYTE_TIMEOUT:?}"),
+        },
+    };
+    output::note(&format!(
+        "gantry: warning: {problem}, so a sample message is sent; use --file - to send only the input, or --body TEXT"
+    ));
+    false
+}
+
+/// Returns whether input for this command is waiting. Neither blocks nor consumes it.
+pub fn has_unread_pipe() -> bool {
+    has_waiting_bytes() && origin() == Origin::Redirected
+}
+
+fn has_waiting_bytes() -> bool {
+    ioctl_fionread(io::stdin()).is_ok_and(|bytes| bytes > 0)
+}
+
+/// Waits for the first byte or the end. What it reads stays in the buffer of [`io::stdin`].
+async fn is_not_empty() -> bool {
+    let (to, result) = tokio::sync::oneshot::channel();
+    // Not `spawn_blocking`: the runtime would wait for a read that never returns.
+    std::thread::spawn(move || to.send(io::stdin().lock().fill_buf().is_ok_and(|bytes| !bytes.is_empty())));
+    result.await.unwrap_or(false)
+}
+
+fn origin() -> Origin {
+    let Ok(own) = std::fs::metadata("/dev/stdin") else { return Origin::Device };
+    if !(own.is_file() || own.file_type().is_fifo() || own.file_type().is_socket()) {
+        return Origin::Device;
+    }
+    let callers = caller().and_then(|pid| std::fs::metadata(format!("/proc/{pid}/fd/0")).ok());
+    let is_shared = callers.is_some_and(|callers| (callers.dev(), callers.ino()) == (own.dev(), own.ino()));
+    // dash redirects its own input for `gantry produce T < FILE`, so a shared file counts only if it is partly read.
+    let is_unread_file = own.is_file() && seek(io::stdin(), SeekFrom::Current(0)) == Ok(0);
+    if is_shared && !is_unread_file { Origin::Inherited } else { Origin::Redirected }
+}
+
+/// Returns the nearest ancestor that is not a wrapper. A wrapper's command line ends with this process's arguments.
+fn caller() -> Option<u32> {
+    let own = std::fs::read("/proc/self/cmdline").ok()?;
+    let arguments = &own[own.iter().position(|byte| *byte == 0)?..];
+    let is_wrapper =
+        |pid: &u32| std::fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|line| line.ends_with(arguments));
+    let parent = |pid: &u32| {
+        let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+        status.lines().find_map(|line| line.strip_prefix("PPid:")?.trim().parse().ok())
+    };
+    std::iter::successors(Some(std::os::unix::process::parent_id()), parent)
+        .take(MAX_WRAPPERS)
+        .find(|pid| !is_wrapper(pid))
+}
