@@ -40,6 +40,9 @@ pub struct Group {
     pub members: BTreeMap<MemberId, Member>,
     /// The last change of master.
     pub last_failover: Option<Failover>,
+    /// The changes of master before the last one, the oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub earlier_failovers: Vec<Failover>,
 }
 
 /// A member, as of its last registration.

@@ -176,6 +176,7 @@ fn replicas(liveness: &Liveness, view: View<'_>) -> ReplicasInfo {
         replicas.collect()
     };
     ReplicasInfo {
+        failovers: group.earlier_failovers.iter().chain(&group.last_failover).cloned().collect(),
         in_sync_replicas: replicas_where(true),
         master_address: master.master_address.map(String::from),
         master_broker_id: master.master_broker_id,

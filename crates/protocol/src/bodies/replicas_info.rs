@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::controller_status::Failover;
+
 /// The response to CONTROLLER_GET_REPLICA_INFO.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -23,6 +25,9 @@ pub struct BrokerReplicasInfo {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ReplicasInfo {
+    /// Gantry extension: the latest changes of master, the oldest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub failovers: Vec<Failover>,
     pub in_sync_replicas: Vec<Replica>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub master_address: Option<String>,
