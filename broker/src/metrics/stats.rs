@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use protocol::bodies::broker_stats::{BrokerStatsData, BrokerStatsItem};
+use protocol::bodies::broker_stats::{BrokerStatsData, BrokerStatsItem, GROUP_FAILED_NUMS};
 use store::Store;
 
 use crate::tables::catalog::Catalog;
@@ -29,6 +29,8 @@ pub struct Stats {
     consume_counts: Mutex<HashMap<String, ConsumeCounts>>,
     /// Messages sent back since the last sample, by `topic@group`.
     sent_back: Mutex<HashMap<String, u64>>,
+    /// Failed attempts since the last sample, by consumer group.
+    failed: Mutex<HashMap<String, u64>>,
 }
 
 /// Consumption results of a group since startup, counting every attempt.
@@ -48,6 +50,8 @@ struct Inner {
     groups: HashMap<String, Series>,
     /// By `topic@group`.
     sent_back: HashMap<String, Series>,
+    /// By consumer group.
+    failed: HashMap<String, Series>,
     put: Series,
     got: Series,
 }
@@ -113,6 +117,8 @@ impl Stats {
         }
         let sent_back = std::mem::take(&mut *self.sent_back.lock());
         add_counts(&mut inner.sent_back, &sent_back, since, now);
+        let failed = std::mem::take(&mut *self.failed.lock());
+        add_counts(&mut inner.failed, &failed, since, now);
         self.consume_counts.lock().retain(|group, _| catalog.groups.get(group).is_some());
     }
 
@@ -125,6 +131,7 @@ impl Stats {
     /// Counts a failed delivery. The group must exist.
     pub fn on_failed(&self, group: &str) {
         self.consume_counts.lock().entry(group.to_owned()).or_default().failed += 1;
+        *self.failed.lock().entry(group.to_owned()).or_default() += 1;
     }
 
     /// Counts a message that a consumer sent back. `topic` is its original topic.
@@ -176,6 +183,7 @@ impl Stats {
             "GROUP_GET_NUMS" => (inner.groups.get(key), |t| t.messages),
             "GROUP_GET_SIZE" => (inner.groups.get(key), |t| t.bytes),
             "SNDBCK_PUT_NUMS" => (inner.sent_back.get(key), |t| t.messages),
+            GROUP_FAILED_NUMS => (inner.failed.get(key), |t| t.messages),
             "BROKER_PUT_NUMS" if key == cluster => (Some(&inner.put), |t| t.messages),
             "BROKER_GET_NUMS" if key == cluster => (Some(&inner.got), |t| t.messages),
             _ => return None,

@@ -251,4 +251,7 @@ async fn the_rates_of_sends_consumption_and_retries_agree_with_the_traffic() {
     let fields = [("statsName", "SNDBCK_PUT_NUMS"), ("statsKey", "T@G")];
     let back: BrokerStatsData = query(&mut wire, RequestCode::VIEW_BROKER_STATS_DATA, &fields).await;
     assert_eq!([topic.topic_put_tps, group.consume_tps, back.stats_minute.tps], [2.0, 1.0, 0.1]);
+    let fields = [("statsName", "GROUP_FAILED_NUMS"), ("statsKey", "G")];
+    let failed: BrokerStatsData = query(&mut wire, RequestCode::VIEW_BROKER_STATS_DATA, &fields).await;
+    assert_eq!(failed, back);
 }

@@ -2,6 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
+/// Gantry extension: the statistic of all failed attempts of a consumer group, including those of POP consumers. Its
+/// key is the consumer group.
+pub const GROUP_FAILED_NUMS: &str = "GROUP_FAILED_NUMS";
+
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct BrokerStatsData {
