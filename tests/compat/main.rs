@@ -7,6 +7,7 @@ mod filters;
 mod grpc;
 mod jms;
 mod languages;
+mod manual;
 mod sdks;
 mod security;
 mod spring;
