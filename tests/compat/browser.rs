@@ -25,6 +25,16 @@ fn the_console_manages_apaches_broker() {
     check("apache");
 }
 
+#[test]
+fn the_console_shows_failovers_failures_traces_and_pending_messages() {
+    check("operations");
+}
+
+#[test]
+fn the_console_shows_chinese_local_times_and_gbk_and_exports_messages() {
+    check("content");
+}
+
 fn check(suite: &str) {
     let slot = Slot::take();
     let mut run = script("compat/browser/run");

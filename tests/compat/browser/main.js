@@ -5,7 +5,10 @@ const SUITES = {
   scripted: () => require('./scripted')(),
   gantry: () => require('./tasks').onGantry(),
   apache: () => require('./tasks').onApache(),
+  operations: () => require('./operations').onGantry(),
   users: () => require('./users')(),
+  content: () => require('./content')(),
+  pictures: () => require('./pictures')(),
   bars: () => require('./bars')(),
 };
 const SUITE_WITHIN_MS = 15 * 60_000;

@@ -8,7 +8,7 @@ const { logIn, post } = require('./script');
 const { HOSTILE, openBrowser } = require('./viewer');
 const { serve } = require('./wire');
 
-const PAGES = ['/', '/topics', '/groups', '/messages', '/messages/a/b/0/body', '/dead-letters', '/brokers', '/access'];
+const PAGES = ['/', '/topics', '/groups', '/messages', '/messages/a/b/0/body', '/dead-letters', '/pending', '/brokers', '/access', '/export'];
 const CREATE = { do: 'create-topic', topic: 'new' };
 
 async function cluster() {
@@ -53,7 +53,7 @@ module.exports = async () => {
   });
   await step('a password leads to the page that was wanted', async () => {
     await viewer.type('Password', 'first password').then(viewer.enter);
-    await viewer.sees('Page 1 of 200, 10,000 in all');
+    await viewer.sees('Page 1 of 200, 10,000 in total');
   });
   await step('hostile names stay text, and secrets stay hidden', async () => {
     const name = encodeURIComponent(HOSTILE);
@@ -99,7 +99,7 @@ module.exports = async () => {
   await step('what a broker does not say is not known, never 0', async () => {
     Object.assign(brokers[2].answers, { 28: null, 201: null, 202: null });
     await viewer.page.goto('/');
-    await viewer.sees(/needs attention.*of c does not answer.*in\/snot known here.*consumersnot known here/);
+    await viewer.sees(/needs attention.*of c does not answer.*in\/sunknown.*Consumer lagunknown/);
     await viewer.inspect('trouble');
     assert.equal((await api.get('/topics')).topics[0].messages, null);
   });

@@ -1,6 +1,7 @@
 // The six daily tasks and the other changes. What a change did is read off the brokers.
 const assert = require('node:assert/strict');
-const { NAME_SERVER, defer, eventually, gantry, sleep, startConsole, step, up, upApache } = require('./processes');
+const operations = require('./operations');
+const { NAME_SERVER, defer, eventually, gantry, startConsole, step, up, upApache } = require('./processes');
 const { logIn } = require('./script');
 const { ORDERS, openShop } = require('./shop');
 const { HOSTILE, openBrowser } = require('./viewer');
@@ -19,7 +20,7 @@ async function dailyTasks(server) {
     await click('Topics');
     await sees('No topics yet');
     await viewer.type('Name', 'orders');
-    await viewer.type('Queues per broker', '2');
+    await viewer.type('Queues per broker group', '2');
     await click('Create');
     await api.get('/topics/orders', 404);
     await click('Confirm');
@@ -39,11 +40,11 @@ async function dailyTasks(server) {
   await task('find a message and see who has consumed it', async () => {
     await page.keyboard.type('/order-7').then(enter);
     await click(/\d\d:\d\d/);
-    await sees(/billingConsumed.*shippingNot yet, group offline.*"order": 7,/s);
+    await sees(/billingConsumed.*shippingNot consumed, consumers offline.*"order": 7,/s);
   });
   await task('which group is behind, and why', async () => {
-    await click('Groups');
-    await sees(new RegExp(`Lag\\s*shipping.*?Offline${ORDERS}`));
+    await click('Consumer groups');
+    await sees(new RegExp(`Failure rate\\s*shipping.*?Offline${ORDERS}`));
     await click('shipping');
     await sees('No consumer is connected');
   });
@@ -60,13 +61,13 @@ async function dailyTasks(server) {
   await task('look at dead letters and send them again', async () => {
     await click(/^fraud-check$/);
     await sees('"order":42');
-    await click('To all groups');
+    await click('To all consumer groups');
     const second = await api.preview({ do: 'resend-letters', group: 'fraud-check', all: true });
     assert.equal(await shop.stored(), ORDERS);
     await click('Confirm');
     await sees('DoneContinue');
     await becomes(async () => (await api.get('/dead-letters/fraud-check')).letters.map((letter) => letter.sent_again), [true, true, true]);
-    assert.deepEqual((await api.confirm(second)).map(({ detail }) => detail), Array(3).fill('was sent again before'));
+    assert.deepEqual((await api.confirm(second)).map(({ detail }) => detail), Array(3).fill('was resent before'));
     assert.match((await gantry('dead-letters', 'resend', 'fraud-check', '-n', NAME_SERVER)).stdout, /3 had been before/);
     await becomes(shop.stored, ORDERS + 3);
   });
@@ -77,7 +78,7 @@ async function dailyTasks(server) {
     const search = `/messages?q=${encodeURIComponent(HOSTILE)}`;
     const path = await eventually(async () => (await api.get(search)).messages[0].path);
     for (const each of [search, path]) await page.goto(each).then(() => sees(HOSTILE));
-    await click('Send again').then(() => sees(HOSTILE));
+    await click('Resend').then(() => sees(HOSTILE));
     const body = await api.fetch(`${path}/body`);
     assert.deepEqual([body.headers.get('content-type'), await body.text()], ['application/octet-stream', HOSTILE]);
   });
@@ -148,7 +149,7 @@ async function changing(api, shop) {
     }
     await api.refuses({ do: 'create-topic', topic }, /exists already/);
     await api.refuses({ do: 'create-topic', topic: 'new', queues: 0 }, /give 1 to 1024/);
-    await api.refuses({ do: 'delete-topic', topic: '%DLQ%fraud-check' }, /belongs to the brokers/);
+    await api.refuses({ do: 'delete-topic', topic: '%DLQ%fraud-check' }, /is a system topic/);
     await api.change({ do: 'delete-topic', topic });
     await api.get(path, 404);
   });
@@ -170,19 +171,10 @@ async function pages(api, shop) {
   });
 }
 
-// Gives the charts something to show.
-async function trade(api, shop) {
-  for (let second = 0; second < 45; second += 1) {
-    for (let sent = 0; sent < 30 + 20 * Math.sin(second / 5); sent += 1) await shop.send('orders', 'bulk', '{}');
-    await Promise.all([sleep(1000), api.get('/'), api.get('/topics/orders'), api.get('/groups/shipping')]);
-  }
-}
-
 async function onGantry() {
   const events = await up({ groups: 2, replicasPerGroup: 2 });
   const link = events.find(({ event }) => event === 'cluster_ready').console;
   const { api, viewer, shop } = await dailyTasks({ link, origin: new URL(link).origin });
-  if (process.env.MANUAL) await trade(api, shop);
   await step('every page is complete, accessible, fits three widths and answers JSON', async () => {
     for (const [name, path] of await pages(api, shop)) {
       await becomes(async () => (await api.get(path)).not_known, []);
@@ -201,7 +193,8 @@ async function onGantry() {
     const subscriptionDataSet = ['orders', retries.topic].map((topic) => ({ topic, subString: '*' }));
     await keepRegistered([master], { clientID: 'shipping-0@1', consumerDataSet: [{ groupName: 'shipping', subscriptionDataSet }] });
     await viewer.page.goto('/dead-letters/shipping');
-    await viewer.click('Send selected again').then(() => viewer.sees('Only the consumer group that failed'));
+    assert.equal(await viewer.page.innerText('main button >> nth=0'), 'Resend selected to this consumer group…');
+    await viewer.click('Resend selected').then(() => viewer.sees('Only the consumer group that failed'));
     await viewer.click('Confirm').then(() => viewer.sees('DoneContinue'));
     await becomes(async () => (await api.get('/dead-letters/shipping')).letters.map((letter) => letter.sent_again), [true]);
     assert.deepEqual([Number((await master(30, retries)).offset), await shop.stored()], [1, stored]);
@@ -210,7 +203,7 @@ async function onGantry() {
     await viewer.page.goto('/topics/payments');
     await viewer.type('Body', 'half');
     await shop.send('payments', 'live', 'live');
-    await viewer.sees('Messages kept2');
+    await viewer.sees('Messages stored2');
     assert.equal(await viewer.page.evaluate(() => document.activeElement.value), 'half');
   });
   await step('while a master hangs its slave is read, and the cluster is not called healthy', async () => {
@@ -228,7 +221,7 @@ async function onGantry() {
 
 async function onApache() {
   await upApache();
-  const { api, shop } = await dailyTasks(await startConsole(NAME_SERVER));
+  const { api, viewer, shop } = await dailyTasks(await startConsole(NAME_SERVER));
   await step('every page is complete', async () => {
     for (const [, path] of await pages(api, shop)) await becomes(async () => (await api.get(path)).not_known, []);
     await api.get('/access');
@@ -237,6 +230,7 @@ async function onApache() {
     const [{ message }] = (await api.get('/dead-letters/fraud-check')).letters;
     await api.refuses({ do: 'resend', topic: message.topic, message: `${message.log_offset}@${message.broker}`, to: 'group' }, /resend to all groups/);
   });
+  await operations.onApache(api, viewer);
 }
 
 module.exports = { onApache, onGantry };

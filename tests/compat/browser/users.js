@@ -36,15 +36,28 @@ module.exports = async () => {
     await eventually(() => admin.change({ do: 'send', topic: 'salaries', body: 'private', keys: 'k' }));
     const [{ path }] = (await admin.get('/messages?q=k&topic=salaries')).messages;
     for (const hidden of ['/topics/salaries', path]) await admin.get(hidden).then(() => app.get(hidden, 403));
+    await app.get('/export?topic=salaries', 403);
     assert.deepEqual((await app.get('/messages?q=k&topic=salaries')).messages, []);
     assert.deepEqual([(await admin.get('/')).healthy, (await app.get('/')).healthy, (await app.get('/access')).users], [true, null, null]);
     assert.deepEqual((await app.confirm(await app.preview({ do: 'delete-topic', topic: 'orders' }))).map(({ state }) => state), ['failed']);
     await app.get('/topics/orders');
   });
+  await step('a page says which permission its missing parts need', async () => {
+    await admin.change({ do: 'create-group', group: 'billing' });
+    await admin.change([...Object.entries({ do: 'grant', user: APP.user, resource: 'Group:billing' }), ['actions', 'Get'], ['actions', 'Sub']]);
+    await admin.change([...Object.entries({ do: 'grant', user: APP.user, resource: 'Topic:orders' }), ['actions', 'Get'], ['actions', 'Sub']]);
+    await admin.change({ do: 'send', topic: 'orders', body: 'public', keys: 'k' });
+    const { path } = await eventually(async () => (await admin.get('/messages?q=k&topic=orders')).messages[0] ?? assert.fail());
+    const [message, group, pending] = [await app.get(path), await eventually(() => app.get('/groups/billing')), await app.get('/pending')];
+    assert.deepEqual([message.trace, group.rate, pending.transactions, pending.timers, (await app.get('/brokers')).components], Array(5).fill(null));
+    assert.match(message.not_known.join(), /permission to read topic RMQ_SYS_TRACE_TOPIC/);
+    for (const page of [group, pending]) assert.match(page.not_known.join(), /need the Get permission on the cluster/);
+    assert.deepEqual((await app.confirm(await app.preview({ do: 'change-group', group: 'billing', retries: 1 }))).map(({ state }) => state), ['failed']);
+  });
   await step('only a super user may ask the operator', async () => {
     await admin.change({ do: 'grant', user: APP.user, resource: 'Cluster:*', actions: 'Get' });
     await app.refuses({ do: 'restart' }, /only super users/);
-    await admin.refuses({ do: 'restart' }, /knows no operator/);
+    await admin.refuses({ do: 'restart' }, /not connected to an operator/);
   });
   await step('a right that is taken away ends in an open session', async () => {
     await admin.change({ do: 'revoke', user: APP.user, resource: 'Topic:orders' });

@@ -6,17 +6,15 @@ const { DEADLINE_MS, defer, step } = require('./processes');
 
 const HOSTILE = '"\'></pre></title><img/src=/x><b/id=injected>&lt;';
 const LAPTOP = { width: 1280, height: 800 };
-// The pictures of docs/operate/console.md.
-const MANUAL = { overview: 'light', group: 'dark', message: 'light' };
 
-async function openBrowser(origin) {
+async function openBrowser(origin, options) {
   const browser = await chromium.launch({
     executablePath: process.env.CHROMIUM,
     args: ['--disable-gpu', '--disable-lcd-text', '--no-proxy-server', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1'],
     handleSIGINT: false,
   });
   defer(() => browser.close());
-  const context = await browser.newContext({ viewport: LAPTOP, baseURL: origin });
+  const context = await browser.newContext({ viewport: LAPTOP, baseURL: origin, ...options });
   context.setDefaultTimeout(DEADLINE_MS);
   const page = await context.newPage();
   const complaints = [];
@@ -71,15 +69,14 @@ async function openBrowser(origin) {
         for (const width of colorScheme === 'light' || process.env.PICTURES ? [390, 820, LAPTOP.width] : []) {
           await page.setViewportSize({ ...LAPTOP, width });
           assert(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name} is wider than ${width}`);
-          if (process.env.PICTURES) await picture(`${process.env.PICTURES}/${name}-${width}-${colorScheme}.png`, true);
+          if (process.env.PICTURES) await picture(`${process.env.PICTURES}/${name}-${width}-${colorScheme}.png`);
         }
-        if (process.env.MANUAL && MANUAL[name] === colorScheme) await picture(`${__dirname}/../../../docs/pictures/console-${name}.png`, false);
       }
       await viewer.sees('');
     },
   };
   // Hiding the caret takes an inline style, which the console's policy forbids.
-  const picture = (path, fullPage) => page.screenshot({ path, fullPage, caret: 'initial' });
+  const picture = (path) => page.screenshot({ path, fullPage: true, caret: 'initial' });
   return viewer;
 }
 
