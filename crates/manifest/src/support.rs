@@ -13,7 +13,7 @@ use crate::validate::{Validated, validate};
 
 /// The fields of unimplemented features, each with the reason. `[]` means every entry of a list.
 const UNSUPPORTED: &[(&str, &str)] = &[
-    ("spec.brokers.fenced", "members cannot be fenced yet"),
+    ("spec.brokers.fenced", "replicas cannot be fenced yet"),
     ("spec.brokers.rollout.preferredMaster", "the master role never moves back automatically"),
     (
         "spec.brokers.scaleIn.migrateRemaining",
@@ -21,7 +21,7 @@ const UNSUPPORTED: &[(&str, &str)] = &[
     ),
     ("spec.brokers.storage.commitLog", "a broker keeps everything in one directory"),
     ("spec.controllers.config", "all settings of controllers are fields"),
-    ("spec.logging.targets", "one level applies to the whole member"),
+    ("spec.logging.targets", "one level applies to the whole server"),
 ];
 
 /// Field names that are reserved for future features, each with the reason why it is rejected.

@@ -333,7 +333,7 @@ fn invalid_cluster_settings_are_rejected() {
         (
             spec("logging: { targets: { a: b } }"),
             &[
-                r#"spec.logging.targets: {"a":"b"}: not supported yet: one level applies to the whole member; remove it"#,
+                r#"spec.logging.targets: {"a":"b"}: not supported yet: one level applies to the whole server; remove it"#,
             ],
         ),
         (
