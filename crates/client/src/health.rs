@@ -140,7 +140,11 @@ fn reason(entry: &str) -> Option<(&str, &str)> {
 pub struct Row {
     pub cluster: String,
     pub group: String,
+    /// The broker id in routes. It is 0 for whichever replica is the master.
     pub id: i64,
+    /// The replica's number, which a failover does not change: the last number in the name of its pod, and the argument
+    /// of `gantry switchover --to`.
+    pub replica: Option<u32>,
     pub role: &'static str,
     pub address: String,
     pub reachable: bool,
@@ -243,7 +247,8 @@ fn evaluate_group(name: &str, mut members: Vec<Observed>, expected: usize, statu
             .problems
             .push(format!("{name} reaches no leading controller: a master that fails is not replaced"));
     }
-    let mut rows: Vec<Row> = members.iter().map(|member| row(member, members.len())).collect();
+    let numbered = |member| Row { replica: replica(member, &members), ..row(member, members.len()) };
+    let mut rows: Vec<Row> = members.iter().map(numbered).collect();
     let master = members.iter().find(|member| member.id == MASTER_ID);
     let master = master.and_then(|master| master.report.as_ref().ok());
     if let Some(master) = master {
@@ -258,8 +263,7 @@ fn evaluate_group(name: &str, mut members: Vec<Observed>, expected: usize, statu
     let in_sync = 1 + rows.iter().filter(|row| row.in_sync == Some(true)).count();
     for row in &mut rows {
         row.in_sync_members = (row.id == MASTER_ID && row.reachable && !row.denied).then_some(in_sync);
-        let problem =
-            row.problem.as_ref().map(|problem| format!("{} {} of {name} {problem}", row.role, row.id));
+        let problem = row.problem.as_ref().map(|problem| format!("{} {problem}", subject(row)));
         status.problems.extend(problem);
     }
     for (member, row) in members.iter().zip(&mut rows) {
@@ -269,7 +273,7 @@ fn evaluate_group(name: &str, mut members: Vec<Observed>, expected: usize, statu
                     status.attention.push(format!("{name}: {text}"))
                 }
                 Some(_) => {
-                    status.problems.push(format!("{} {} of {name} reports {entry}", row.role, row.id));
+                    status.problems.push(format!("{} reports {entry}", subject(row)));
                     row.problem.get_or_insert_with(|| format!("reports {entry}"));
                 }
                 None => status.attention.push(format!("{name}: {entry}")),
@@ -279,6 +283,30 @@ fn evaluate_group(name: &str, mut members: Vec<Observed>, expected: usize, statu
     // All members of a group report the same storage warning.
     status.attention.dedup();
     status.rows.append(&mut rows);
+}
+
+/// Returns a broker's replica number, also if only other brokers of its group respond. With a fixed master that is its
+/// broker id. With controllers, a slave's broker id is its number plus one.
+fn replica(broker: &Observed, group: &[Observed]) -> Option<u32> {
+    let id = u32::try_from(broker.id).ok()?;
+    if let Ok(report) = &broker.report {
+        return Some(report.election.as_ref().map_or(id, |election| election.member));
+    }
+    match &group.iter().find_map(|other| other.report.as_ref().ok())?.election {
+        None => Some(id),
+        Some(_) if broker.id != MASTER_ID => Some(id - 1),
+        Some(election) => {
+            let numbers = (0..).take(election.replicas?);
+            let mut free =
+                numbers.filter(|number| group.iter().all(|slave| slave.id != i64::from(number + 1)));
+            free.next().filter(|_| free.next().is_none())
+        }
+    }
+}
+
+/// Names a broker in a problem, by its replica number if that is known.
+fn subject(row: &Row) -> String {
+    format!("{} {} of {}", row.role, row.replica.map_or(row.id, i64::from), row.group)
 }
 
 /// Checks the sync state set. With controllers it defines which members are in sync, and the master waits for all of
@@ -469,10 +497,23 @@ mod tests {
         ]);
         let expected = [
             "a waits for member 2, which is in its sync state set and unavailable",
-            "slave 1 of a is not in the sync state set",
+            "slave 0 of a is not in the sync state set",
         ];
         assert_eq!(status.problems, expected);
+        assert_eq!(Vec::from_iter(status.rows.iter().map(|row| row.replica)), [Some(1), Some(0)]);
         assert_eq!(status.rows[0].in_sync_members, Some(1));
+    }
+
+    #[test]
+    fn brokers_that_do_not_respond_keep_their_replica_numbers() {
+        let stats =
+            [("memberId", "0"), ("masterEpoch", "3"), ("syncStateSet", "0"), ("replicasPerGroup", "3")];
+        let report =
+            BrokerReport::read(&stats.map(|(key, value)| (key.to_owned(), value.to_owned())).into(), None);
+        let silent = |id, address| broker("a", id, address, Err("timeout".to_owned()));
+        let status = evaluate(vec![silent(0, "h:2"), broker("a", 1, "h:1", Ok(report)), silent(3, "h:3")]);
+        let expected = ["master 1 of a does not answer: timeout", "slave 2 of a does not answer: timeout"];
+        assert_eq!(status.problems, expected);
     }
 
     #[test]
@@ -485,6 +526,7 @@ mod tests {
             cluster: "C".to_owned(),
             group: "a".to_owned(),
             id: 0,
+            replica: Some(0),
             role: "master",
             address: "h:1".to_owned(),
             reachable: true,
@@ -504,6 +546,7 @@ mod tests {
         };
         let slave = Row {
             id: 1,
+            replica: Some(1),
             role: "slave",
             address: "h:2".to_owned(),
             log_end: Some(990),

@@ -46,23 +46,22 @@ pub async fn producers(client: &Client) -> Result<ProducerTableInfo, RequestErro
 
 /// Returns the number of pending timer messages. 0 on a broker without timers, such as RocketMQ 4.
 pub async fn pending_timers(client: &Client) -> Result<u64, RequestError> {
-    match body::<TimerMetrics>(client, RequestCode::GET_TIMER_METRICS, &NoFields).await {
-        Err(RequestError::Rejected { remark, .. }) if remark == "The timer message store is null" => Ok(0),
-        response => {
-            Ok(none_on(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, response)?
-                .map_or(0, |timers| timers.total()))
-        }
-    }
+    Ok(timer_metrics(client).await?.total())
 }
 
-/// Returns the number of pending timer messages by topic.
+/// Returns the number of pending timer messages by topic. Empty on a broker without timers.
 pub async fn pending_timers_by_topic(client: &Client) -> Result<BTreeMap<String, u64>, RequestError> {
-    let metrics: TimerMetrics = body(client, RequestCode::GET_TIMER_METRICS, &NoFields).await?;
-    Ok(metrics
-        .timing_count
-        .into_iter()
-        .filter_map(|(topic, metric)| Some((topic, metric["count"].as_u64()?)))
-        .collect())
+    let counts = timer_metrics(client).await?.timing_count.into_iter();
+    Ok(counts.filter_map(|(topic, metric)| Some((topic, metric["count"].as_u64()?))).collect())
+}
+
+async fn timer_metrics(client: &Client) -> Result<TimerMetrics, RequestError> {
+    match body(client, RequestCode::GET_TIMER_METRICS, &NoFields).await {
+        Err(RequestError::Rejected { remark, .. }) if remark == "The timer message store is null" => {
+            Ok(TimerMetrics::default())
+        }
+        response => Ok(none_on(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, response)?.unwrap_or_default()),
+    }
 }
 
 /// Returns the next offset of each delay level. Waits longer than a slave does in [`crate::replica::delay_offsets`].

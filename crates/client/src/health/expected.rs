@@ -2,27 +2,16 @@
 //! lost a whole group looks complete to them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
-use protocol::bodies::replicas_info::{BrokerReplicasInfo, ReplicasInfo};
-use protocol::codes::RequestCode;
-use protocol::json::JsonBody;
-use protocol::requests::NoFields;
-use tokio::task::JoinSet;
+use protocol::bodies::replicas_info::ReplicasInfo;
 use tokio::time::timeout;
 
 use super::{Observed, Status, evaluate};
 use crate::admin::Admin;
-use crate::error::{Call, RequestError};
 use crate::format::error_chain;
 use crate::parallel::spawn_all;
 use crate::routes::Routes;
-use crate::{Connections, broker, namesrv};
-
-/// Short, because a firewall may keep clients away from the controllers.
-const CONTROLLERS_TIMEOUT: Duration = Duration::from_secs(1);
-/// The runtime statistic in which a broker lists its controllers.
-const CONTROLLERS: &str = "controllerAddr";
+use crate::{Connections, broker, controllers, namesrv};
 
 /// The expected state of a cluster, from the operator or `gantry up`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -38,7 +27,9 @@ pub struct Expected {
 pub async fn assess(routes: &Routes, observed: Vec<Observed>, expected: Option<Expected>) -> Status {
     let of_controllers = async {
         let reports = observed.iter().filter_map(|broker| broker.report.as_ref().ok());
-        let lists = reports.filter_map(|report| report.stats.get(CONTROLLERS)).filter(|_| expected.is_none());
+        let lists = reports
+            .filter_map(|report| report.stats.get(controllers::ADDRESSES))
+            .filter(|_| expected.is_none());
         query_controllers(routes.connections(), lists.map(String::as_str).collect()).await
     };
     let (name_servers, elections) = tokio::join!(check_name_servers(routes), of_controllers);
@@ -64,9 +55,9 @@ pub async fn missing_groups(routes: &Routes, expected: Option<Expected>) -> Vec<
             let stats = async {
                 let client =
                     routes.connections().to(first_group?.broker_addrs.values().next()?).await.ok()?;
-                broker::runtime_info(&client).await.ok()?.remove(CONTROLLERS)
+                broker::runtime_info(&client).await.ok()?.remove(controllers::ADDRESSES)
             };
-            let list = timeout(CONTROLLERS_TIMEOUT, stats).await.ok().flatten();
+            let list = timeout(controllers::TIMEOUT, stats).await.ok().flatten();
             let elections =
                 query_controllers(routes.connections(), list.as_deref().into_iter().collect()).await;
             elections.into_iter().filter(|(_, group)| is_down(group)).map(|(name, _)| name).collect()
@@ -138,27 +129,9 @@ async fn query_controllers(
 ) -> BTreeMap<String, ReplicasInfo> {
     let mut groups = BTreeMap::new();
     for list in lists {
-        let mut tasks = JoinSet::new();
-        for address in list.split(';').filter(|address| !address.is_empty()) {
-            tasks.spawn(timeout(CONTROLLERS_TIMEOUT, all_groups(connections.clone(), address.to_owned())));
-        }
-        // Followers reject the request.
-        while let Some(response) = tasks.join_next().await {
-            if let Ok(Ok(Ok(known))) = response {
-                groups.extend(known.replicas_info_table);
-                break;
-            }
-        }
+        groups.extend(controllers::state(connections, list).await.unwrap_or_default());
     }
     groups
-}
-
-async fn all_groups(connections: Connections, address: String) -> Result<BrokerReplicasInfo, RequestError> {
-    let client = connections.to(&address).await?;
-    let code = RequestCode::CONTROLLER_GET_SYNC_STATE_DATA;
-    let call = Call { client: &client, code, timeout: CONTROLLERS_TIMEOUT };
-    let response = call.send_checked(&NoFields, b"[]").await?;
-    BrokerReplicasInfo::decode(&response.body).map_err(|error| call.unreadable(error))
 }
 
 #[cfg(test)]
