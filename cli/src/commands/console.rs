@@ -6,7 +6,8 @@ use std::rc::Rc;
 
 use anyhow::Context;
 use clap::{Args, ValueEnum};
-use console::{HeaderName, Login, Networks, Options, Shutdown, TrustedHeader};
+use client::routes::Routes;
+use console::{HeaderName, LocalCluster, Login, Networks, Options, Shutdown, TrustedHeader};
 use tokio::net::TcpListener;
 
 #[cfg(not(feature = "kubernetes"))]
@@ -18,10 +19,15 @@ mod forwarded;
 mod member;
 mod resource;
 
-/// Serves the web console of a cluster, Gantry's or Apache RocketMQ's, and prints its link.
+/// Serves the web console for a Gantry or Apache RocketMQ cluster, and prints its link
 ///
 /// On loopback the link has a key that logs you in. Any other address needs --password-file or --login users.
 #[derive(Args)]
+#[command(after_help = "Examples:
+  gantry console
+  gantry console -n mq.example.com:9876 --read-only
+  # The console that runs in Kubernetes, through port forwarding
+  gantry console mq -n messaging")]
 pub struct Arguments {
     /// Opens the console of this cluster in Kubernetes, through port forwarding
     #[arg(conflicts_with_all = ["viewers", "host", "read_only", "sample", "owners_file", "kubernetes"])]
@@ -57,7 +63,7 @@ pub struct Arguments {
     /// Samples the brokers' rates every 10 s even without viewers, so that their chart shows the last hour
     #[arg(long)]
     sample: bool,
-    /// File that lists the topics and users managed by documents; the console does not change those
+    /// File that lists what custom resources manage; the console does not change those
     #[arg(long, value_name = "FILE")]
     owners_file: Option<PathBuf>,
     /// Also shows this RocketMQCluster's conditions and events, and can restart it
@@ -69,7 +75,7 @@ pub struct Arguments {
     /// Listens on the socket that gantry up passes, and exits with it
     #[arg(long, hide = true)]
     inherit_socket: bool,
-    #[command(flatten, next_help_heading = "Which cluster")]
+    #[command(flatten)]
     target: target::Arguments,
 }
 
@@ -94,9 +100,7 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     };
     let options = Options {
         routes,
-        expected: |routes| {
-            Box::pin(async { expected::local_status(routes).await.as_ref().map(expected::from_status) })
-        },
+        find_local: |routes| Box::pin(find_local(routes)),
         login,
         trusted_header: trusted_header(arguments),
         hosts: arguments.host.clone(),
@@ -120,7 +124,17 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
         _ => String::new(),
     };
     output::line(&format!("Console: http://{}/{key}", listener.local_addr()?))?;
-    Ok(console::run(options, listener, shutdown).await?)
+    console::run(options, listener, shutdown).await;
+    Ok(())
+}
+
+async fn find_local(routes: &Routes) -> Option<LocalCluster> {
+    let cluster = expected::local_cluster(routes).await?;
+    Some(LocalCluster {
+        expected: expected::from_status(&cluster.status),
+        name: cluster.name,
+        status: cluster.status,
+    })
 }
 
 fn trusted_header(arguments: &Arguments) -> Option<TrustedHeader> {

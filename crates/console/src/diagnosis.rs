@@ -1,4 +1,4 @@
-//! Diagnoses why a consumer group lags and suggests a remedy. Does no I/O.
+//! Diagnoses why a consumer group lags or fails, and suggests a remedy. Does no I/O.
 
 use client::groups::members::Members;
 use client::groups::{GroupDescription, Position};
@@ -7,98 +7,185 @@ use protocol::bodies::message_queue::MessageQueue;
 use protocol::names::RETRY_PREFIX;
 use serde::Serialize;
 
+use crate::text::{Text, t};
+
 /// Age from which an unconsumed message counts as late. Consumers commit every 5 s and rebalance within 20 s, so
 /// shorter delays are normal.
 const LATE_MS: i64 = 30_000;
+/// Percentages of failed attempts from which a consumer group needs attention, and from which it counts as failing.
+const SOME_FAILURES_PERCENT: f64 = 5.0;
+const MOST_FAILURES_PERCENT: f64 = 50.0;
 
 #[derive(Debug, Serialize)]
 pub struct Cause {
     /// One word, for scripts.
     pub reason: &'static str,
-    pub message: String,
-    pub action: &'static str,
+    pub message: Text,
+    pub action: Text,
+    #[serde(skip)]
+    pub is_severe: bool,
 }
 
-/// Returns the likely causes of a group's lag, or none if it keeps up.
-pub fn diagnose(group: &GroupDescription, members: &Members, now_ms: i64) -> Vec<Cause> {
-    let mut causes = Vec::new();
-    let mut found = |reason, message: String, action| causes.push(Cause { reason, message, action });
-    for (broker, _) in group.settings.iter().filter(|(_, settings)| !settings.consume_enable) {
-        found(
-            "Disabled",
-            format!("Consuming is switched off on {broker}"),
-            "Set consumeEnable for the group again.",
-        );
+/// How many of a consumer group's attempts fail.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Failures {
+    Few,
+    Some,
+    Most,
+}
+
+impl Failures {
+    pub fn of(percent: Option<f64>) -> Failures {
+        match percent {
+            Some(MOST_FAILURES_PERCENT..) => Failures::Most,
+            Some(SOME_FAILURES_PERCENT..) => Failures::Some,
+            _ => Failures::Few,
+        }
     }
-    for id in &members.shared_ids {
-        found(
-            "SharedClientId",
-            format!("Several consumers have the id {id}"),
-            "They take the same queues and leave others unread. Give each its own instance name.",
-        );
-    }
-    for topic in members.inconsistent_subscriptions().keys() {
-        found(
-            "SubscriptionsDiffer",
-            format!("Consumers subscribe to {topic} in different ways"),
-            "Messages can be skipped. Give all consumers of a group the same subscriptions.",
-        );
-    }
+}
+
+/// Returns the likely causes of a consumer group's lag and failures, or none if it keeps up.
+pub fn diagnose(
+    group: &GroupDescription,
+    members: &Members,
+    failed_percent: Option<f64>,
+    now_ms: i64,
+) -> Vec<Cause> {
+    let mut causes = misconfigurations(group, members);
     if members.message_model == MessageModel::Broadcasting {
         return causes;
     }
     let waiting = || group.queues.iter().filter(|(at, _)| at.lag() > 0);
     if members.members.is_empty() {
         if group.lite_lag > 0 || waiting().next().is_some() {
-            found(
+            causes.push(cause(
                 "NoConsumer",
-                "No consumer is connected".to_owned(),
-                "Start the application, or check that it reaches the brokers and uses this group name.",
-            );
+                t!("No consumer is connected", "没有在线的消费者"),
+                t!(
+                    "Start the application, or check that it reaches the brokers and uses this consumer group.",
+                    "请启动应用，或检查它能否连接 Broker、是否使用了该消费者组。"
+                ),
+            ));
         }
         return causes;
     }
+    causes.extend(failed_percent.and_then(failing));
     let is_retry = |at: &Position| at.topic.starts_with(RETRY_PREFIX);
     if waiting().any(|(at, _)| is_retry(at)) {
-        found(
+        causes.push(cause(
             "Retrying",
-            "Failed messages are waiting for another try".to_owned(),
-            "The consumers' logs say why they failed.",
-        );
+            t!("Failed messages are waiting for a retry", "消费失败的消息正在等待重试"),
+            t!("The consumers' logs say why they failed.", "失败原因请查看消费者的日志。"),
+        ));
     }
     let late =
         waiting().filter(|(at, since)| !is_retry(at) && since.is_some_and(|since| now_ms - since > LATE_MS));
-    let late: Vec<&Position> = late.map(|(at, _)| at).collect();
-    let Some(worst) = late.iter().max_by_key(|at| at.lag()) else { return causes };
-    let queue_label = |at: &Position| format!("queue {} of {} on {}", at.queue_id, at.topic, at.broker_name);
-    let all_reported = members.members.iter().all(|member| member.running_info.is_some());
-    let queues = group.queues.iter().filter(|(at, _)| at.topic == worst.topic).count();
-    if let Some(orphan) = late.iter().find(|at| all_reported && assigned_consumer(members, at).is_none()) {
-        found(
-            "QueueNotHeld",
-            format!("No consumer holds {}", queue_label(orphan)),
-            "Check that the consumers still subscribe to this topic.",
-        );
-    } else if late.len() * 2 <= queues {
-        found(
-            "QueueStuck",
-            format!("Only some queues are behind, most of all {}", queue_label(worst)),
-            "Look at its next message and at the consumer that holds it.",
-        );
-    } else if members.members.len() >= queues {
-        found(
-            "TooFewQueues",
-            format!("Every queue of {} has a consumer, and they do not keep up", worst.topic),
-            "Make the consumers faster, or add queues and then consumers.",
-        );
-    } else {
-        found(
-            "TooSlow",
-            format!("The consumers do not keep up with {}", worst.topic),
-            "Add consumers, or make them faster.",
-        );
-    }
+    causes.extend(lateness(group, members, &Vec::from_iter(late.map(|(at, _)| at))));
     causes
+}
+
+fn cause(reason: &'static str, message: Text, action: Text) -> Cause {
+    Cause { reason, message, action, is_severe: false }
+}
+
+fn misconfigurations(group: &GroupDescription, members: &Members) -> Vec<Cause> {
+    let disabled =
+        group.settings.iter().filter(|(_, settings)| !settings.consume_enable).map(|(broker, _)| {
+            cause(
+                "Disabled",
+                t!("Consumption is disabled on {broker}", "{broker} 上已禁止消费"),
+                t!("Enable it in the consumer group's settings.", "请在消费者组的配置中允许消费。"),
+            )
+        });
+    let shared_ids = members.shared_ids.iter().map(|id| {
+        cause(
+            "SharedClientId",
+            t!("Several consumers have the client ID {id}", "多个消费者使用了相同的客户端 ID {id}"),
+            t!(
+                "They consume the same queues and leave others unread. Give each its own instance name.",
+                "它们会消费相同的队列，导致其他队列无人消费。请为每个消费者设置不同的实例名。"
+            ),
+        )
+    });
+    let subscriptions = members.inconsistent_subscriptions().into_keys().map(|topic| {
+        cause(
+            "SubscriptionsDiffer",
+            t!("Consumers subscribe to {topic} in different ways", "各消费者对 {topic} 的订阅关系不一致"),
+            t!(
+                "Messages can be skipped. Give all consumers of a consumer group the same subscriptions.",
+                "消息可能被跳过。请让同一消费者组内的订阅关系保持一致。"
+            ),
+        )
+    });
+    disabled.chain(shared_ids).chain(subscriptions).collect()
+}
+
+fn failing(percent: f64) -> Option<Cause> {
+    let failures = Failures::of(Some(percent));
+    let found = cause(
+        "Failing",
+        t!("{percent:.0} % of recent attempts failed", "近期有 {percent:.0} % 的消费失败"),
+        t!(
+            "Failed messages are retried, and then move to the dead-letter queue. The consumers' logs say why they fail.",
+            "消费失败的消息会先重试，之后进入死信队列。失败原因请查看消费者的日志。"
+        ),
+    );
+    (failures != Failures::Few).then_some(Cause { is_severe: failures == Failures::Most, ..found })
+}
+
+/// Explains why the next messages of these queues have waited too long.
+fn lateness(group: &GroupDescription, members: &Members, late: &[&Position]) -> Option<Cause> {
+    let worst = late.iter().max_by_key(|at| at.lag())?;
+    let label = |Position { queue_id, topic, broker_name, .. }: &Position| {
+        t!("queue {queue_id} of {topic} on {broker_name}", "{broker_name} 上 {topic} 的队列 {queue_id}")
+    };
+    let all_reported = members.members.iter().all(|member| member.running_info.is_some());
+    let (topic, queues) =
+        (&worst.topic, group.queues.iter().filter(|(at, _)| at.topic == worst.topic).count());
+    Some(
+        if let Some(orphan) = late.iter().find(|at| all_reported && assigned_consumer(members, at).is_none())
+        {
+            cause(
+                "QueueNotHeld",
+                t!("No consumer is assigned {queue}", "{queue} 没有分配给任何消费者", queue = label(orphan)),
+                t!(
+                    "Check that the consumers still subscribe to this topic.",
+                    "请检查消费者是否仍在订阅该主题。"
+                ),
+            )
+        } else if late.len() * 2 <= queues {
+            cause(
+                "QueueStuck",
+                t!(
+                    "Only some queues have lag, most of all {queue}",
+                    "只有部分队列有堆积，最严重的是 {queue}",
+                    queue = label(worst)
+                ),
+                t!(
+                    "Look at its next message and at the consumer that it is assigned to.",
+                    "请查看该队列的下一条消息及其所属的消费者。"
+                ),
+            )
+        } else if members.members.len() >= queues {
+            cause(
+                "TooFewQueues",
+                t!(
+                    "Every queue of {topic} has a consumer, and they do not keep up",
+                    "{topic} 的每个队列都已有消费者，但消费速度仍跟不上"
+                ),
+                t!(
+                    "Make the consumers faster, or add queues and then consumers.",
+                    "请提高消费速度，或先增加队列再增加消费者。"
+                ),
+            )
+        } else {
+            cause(
+                "TooSlow",
+                t!("The consumers do not keep up with {topic}", "消费速度跟不上 {topic} 的生产速度"),
+                t!("Add consumers, or make them faster.", "请增加消费者，或提高消费速度。"),
+            )
+        },
+    )
 }
 
 /// Returns the consumer that a queue is assigned to. A POP consumer has queue -1, which means all queues of a broker.
@@ -144,7 +231,17 @@ mod tests {
             ..GroupDescription::default()
         };
         let members = Members { members: consumers.iter().map(member).collect(), ..Members::default() };
-        diagnose(&group, &members, now_ms).iter().map(|cause| cause.reason).collect()
+        diagnose(&group, &members, None, now_ms).iter().map(|cause| cause.reason).collect()
+    }
+
+    #[test]
+    fn failures_are_a_cause_even_without_lag() {
+        let members = Members { members: vec![Member::default()], ..Members::default() };
+        let found = |percent| {
+            let causes = diagnose(&GroupDescription::default(), &members, Some(percent), 0);
+            Vec::from_iter(causes.iter().map(|cause| (cause.reason, cause.is_severe)))
+        };
+        assert_eq!([4.9, 5.0, 100.0].map(found), [vec![], vec![("Failing", false)], vec![("Failing", true)]]);
     }
 
     #[test]

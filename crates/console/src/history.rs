@@ -88,7 +88,7 @@ impl MembershipHistory {
         let deleted =
             self.writable.keys().filter(|group| brokers.iter().all(|(present, _)| present != group));
         deleted
-            .map(|group| format!("{group} took messages within the last hour and is no longer registered"))
+            .map(|group| format!("{group} was writable within the last hour and is no longer registered"))
             .collect()
     }
 }
@@ -124,7 +124,7 @@ mod tests {
         assert!(membership.vanished(&[("a", Some(false)), ("b", None)], 1).is_empty());
         assert_eq!(
             membership.vanished(&[], 2),
-            ["b took messages within the last hour and is no longer registered"]
+            ["b was writable within the last hour and is no longer registered"]
         );
         assert!(membership.vanished(&[], RETENTION_MS).is_empty());
     }

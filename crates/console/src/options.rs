@@ -6,20 +6,28 @@ use std::rc::Rc;
 use client::health::Expected;
 use client::routes::Routes;
 use futures::future::LocalBoxFuture;
+use manifest::cluster::ClusterStatus;
 
 use crate::kubernetes::Kubernetes;
 use crate::{Login, TrustedHeader};
 
-/// Looks up the expected members of the cluster that the routes point to, if they are known. Completes within a
-/// deadline.
-pub type FindExpected = for<'a> fn(&'a Routes) -> LocalBoxFuture<'a, Option<Expected>>;
+/// Looks up the cluster that the routes point to, if `gantry up` runs it. Completes within a deadline.
+pub type FindLocal = for<'a> fn(&'a Routes) -> LocalBoxFuture<'a, Option<LocalCluster>>;
+
+/// A cluster as `gantry up` reports it.
+pub struct LocalCluster {
+    pub name: String,
+    pub status: ClusterStatus,
+    /// The brokers and problems that `status` implies.
+    pub expected: Expected,
+}
 
 /// The settings of a console.
 pub struct Options {
     /// Routes to the cluster. Viewers who log in as users share these routes but sign with their own credentials.
     pub routes: Routes,
-    /// Queries `gantry up` for the expected members.
-    pub expected: FindExpected,
+    /// Queries `gantry up`.
+    pub find_local: FindLocal,
     /// How viewers log in.
     pub login: Login,
     /// Lets an authenticating proxy name the viewer. Requests without its header use `login`.
@@ -30,7 +38,8 @@ pub struct Options {
     pub read_only: bool,
     /// Samples the brokers' rates even while no page is open.
     pub sample: bool,
-    /// A JSON file that lists the topics and users managed by documents. The file may be missing.
+    /// A JSON file that lists the topics, consumer groups and users managed by custom resources. The file may be
+    /// missing.
     pub owners_file: Option<PathBuf>,
     /// The cluster's resource, if it runs on Kubernetes.
     pub kubernetes: Option<Rc<dyn Kubernetes>>,

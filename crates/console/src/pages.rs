@@ -5,11 +5,15 @@
 pub mod access;
 pub mod brokers;
 pub mod change;
+mod components;
 pub mod dead_letters;
+mod group_settings;
 pub mod groups;
 pub mod login;
 pub mod message;
 pub mod messages;
 pub mod overview;
+pub mod pending;
 mod resource;
 pub mod topics;
+mod trace;

@@ -54,7 +54,11 @@ pub struct Console {
 /// The caller decides whether the login method is secure enough for the listener; see [`crate::Login::check`].
 pub async fn run(options: Options, listener: TcpListener, shutdown: Shutdown) {
     let console = Rc::new(Console {
-        reader: Rc::new(Reader::new(options.routes.clone(), options.find_local, options.kubernetes.is_some())),
+        reader: Rc::new(Reader::new(
+            options.routes.clone(),
+            options.find_local,
+            options.kubernetes.is_some(),
+        )),
         options,
         sessions: RefCell::new(Sessions::new()),
         attempts: RefCell::default(),

@@ -1,87 +1,148 @@
-//! The consumer group list, and the page of one group with its lag and a diagnosis.
+//! The consumer group list, and the page of one consumer group with its lag, its failures and a diagnosis.
 
 use std::collections::BTreeSet;
 
 use client::groups::members::{Member, Members};
-use client::groups::{GroupDescription, Position};
+use client::groups::rates::Rates;
+use client::groups::{GroupDescription, Position, is_system_group};
 use client::now_ms;
 use maud::{Markup, html};
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::names::RETRY_PREFIX;
 use serde_json::{Value, json};
 
+use super::group_settings;
+use crate::changes::owners::{GROUP, owner};
 use crate::context::{Page, RequestContext};
-use crate::diagnosis::{assigned_consumer, diagnose};
+use crate::diagnosis::{Failures, assigned_consumer, diagnose};
 use crate::problem::Result;
 use crate::reading::groups::GroupSummary;
+use crate::text::{Text, t};
 use crate::url::encode;
 use crate::view::chart::chart;
-use crate::view::forms::{change_card, input, required, select};
+use crate::view::forms::{self, change, change_card, choose, required};
 use crate::view::paging::{filter, paged};
-use crate::view::{Tone, age, badge, card, count, link, notice, or_unknown, table, tiles};
+use crate::view::{
+    Tone, ago, amount, badge, card, count, elapsed, link, notice, or_unknown, rate, table, tiles,
+};
 
 pub async fn list(ctx: &RequestContext) -> Result<Page> {
     let all = ctx.reader().groups().await?;
+    ctx.record_warnings(&all.warnings);
     let page = paged(&ctx.fields, &all.groups, |listed| &listed.group)?;
     let if_empty = if all.groups.is_empty() {
-        "No consumer groups yet. Start a consumer, or run gantry group create."
+        t!(
+            "No consumer groups yet. Start a consumer, or create one.",
+            "暂无消费者组。请启动一个消费者，或新建消费者组。"
+        )
     } else {
-        "No group has such a name."
+        t!("No consumer group matches the filter.", "没有名称匹配的消费者组。")
     };
+    let columns = [
+        t!("Consumer group", "消费者组"),
+        t!("Topics", "主题"),
+        t!("Consumers", "消费者"),
+        t!("#Lag", "堆积量"),
+        t!("#Consumed/s", "消费 TPS"),
+        t!("#Failure rate", "失败率"),
+    ];
     let html = html! {
         section.card {
             (filter(&ctx.fields, html! {}))
-            (table(&["Group", "Topics", "Consumers", "#Lag"], if_empty, html! {
+            (table(&columns, if_empty, html! {
                 @for group in &page.rows { tr {
                     td { (link("groups", &group.group)) }
                     td.wrap.list { @for topic in &group.topics { (link("topics", topic)) " " } }
                     td { (consumers(group)) } td.n { (count(group.lag)) }
+                    @if group.consumers == 0 { td.n.muted { "–" } td.n.muted { "–" } } @else {
+                        td.n { (rate(group.rate)) } td.n { (or_unknown(group.rate.map(|_| failure_rate(group.failed_percent)))) }
+                    }
                 } }
             }))
             (page.links)
         }
+        (group_settings::create_card(ctx))
     };
-    Ok(Page::live("Consumer groups", json!({ "total": page.total, "groups": page.rows }), html))
+    let json = json!({ "total": page.total, "groups": page.rows });
+    Ok(Page::live(t!("Consumer groups", "消费者组"), json, html))
 }
 
+/// Renders the state of a consumer group's consumers. It is green only if they are connected and mostly succeed.
 pub fn consumers(group: &GroupSummary) -> Markup {
-    match group.consumers {
-        0 => badge(if group.lag > Some(0) { Tone::Warn } else { Tone::Plain }, "Offline"),
-        online => badge(Tone::Good, &format!("{online} online")),
+    match (group.consumers, Failures::of(group.failed_percent)) {
+        (0, _) => badge(if group.lag > Some(0) { Tone::Warn } else { Tone::Plain }, t!("Offline", "离线")),
+        (online, _) if !group.enabled => {
+            badge(Tone::Warn, t!("{online} online, disabled", "{online} 个在线，已禁止消费"))
+        }
+        (online, Failures::Most) => {
+            badge(Tone::Bad, t!("{online} online, failing", "{online} 个在线，消费失败"))
+        }
+        (online, Failures::Some) => {
+            badge(Tone::Warn, t!("{online} online, some failures", "{online} 个在线，部分失败"))
+        }
+        (online, Failures::Few) => badge(Tone::Good, t!("{online} online", "{online} 个在线")),
     }
 }
 
 pub async fn show(ctx: &RequestContext, name: &str) -> Result<Page> {
     let (group, members) = (ctx.reader().group(name).await?, ctx.reader().members(name).await?);
     let described = &group.described;
-    let causes = diagnose(described, &members, now_ms());
     let lag = (members.message_model != MessageModel::Broadcasting).then_some(group.lag);
+    let rates = match lag {
+        Some(_) => ctx.optional(ctx.reader().rates(name, described).await),
+        None => None,
+    };
+    let (consumed, failed) =
+        (rates.as_deref().map(Rates::consumed_per_second), rates.as_deref().map(Rates::failed_per_second));
+    let failed_percent = rates.as_deref().and_then(Rates::failed_percent);
+    let causes = diagnose(described, &members, failed_percent, now_ms());
     let oldest = lag.and(described.queues.iter().filter_map(|(_, since)| *since).min());
-    let retries = described.settings.values().next().map(|settings| i64::from(settings.retry_max_times));
+    let owner = ctx.optional(owner(ctx, GROUP, name)).flatten();
     let json = json!({
         "group": name, "lag": lag, "oldest_ms": oldest, "causes": causes, "lag_history": group.lag_history, "settings": described.settings,
         "queues": Vec::from_iter(described.queues.iter().map(|(at, since)| queue_json(at, *since, &members))),
         "consumers": Vec::from_iter(members.members.iter().map(member_json)),
+        "rate": consumed, "failed_rate": failed, "failed_percent": failed_percent, "owner": owner,
     });
     let html = html! {
+        .actions {
+            @if !is_system_group(name) { (change(ctx, "delete-group", &[("group", name)], html! { button { (t!("Delete…", "删除…")) } })) }
+            @if let Some(owner) = &owner { (badge(Tone::Plain, t!("Managed by {owner}", "由 {owner} 管理"))) }
+        }
         .stack {
-            @for cause in &causes { (notice(Tone::Warn, &cause.message, cause.action)) }
-            @for broker in &described.without_master { (notice(Tone::Warn, &format!("{broker} has no master"), "Its offsets are a slave's.")) }
+            @for cause in &causes { (notice(if cause.is_severe { Tone::Bad } else { Tone::Warn }, cause.message.clone(), cause.action.clone())) }
+            @for broker in &described.without_master {
+                (notice(Tone::Warn, t!("{broker} has no master", "{broker} 没有主节点"), t!("Its offsets were read from a slave.", "其消费位点读取自从节点。")))
+            }
             @match (lag, oldest) {
-                (None, _) => (notice(Tone::Plain, "This group broadcasts", "Each consumer keeps its own offsets, so brokers do not know its lag.")),
-                (Some(0), _) | (_, Some(_)) if causes.is_empty() => (notice(Tone::Good, "This group keeps up", "")),
+                (None, _) => (notice(Tone::Plain, t!("This consumer group uses broadcast mode", "该消费者组使用广播消费"),
+                    t!("Each consumer keeps its own offsets, so brokers do not know its lag or its failures.", "各消费者自行保存消费位点，因此 Broker 无法获知其堆积量和失败率。"))),
+                (Some(0), _) | (_, Some(_)) if causes.is_empty() => (notice(Tone::Good, t!("This consumer group keeps up", "该消费者组消费及时"), Text::default())),
                 _ => {}
             }
         }
-        (tiles(&[("Lag in messages", count(lag)), ("Oldest has waited", age(oldest, "")), ("Consumers", count(members.members.len() as i64)), ("Retries allowed", count(retries))]))
-        .columns { @if lag.is_some() { (card("Lag", chart(&[("Messages", &group.lag_history)]))) (reset_form(ctx, name, described)) } }
-        (card("Consumers", member_table(&members)))
-        @if lag.is_some() {
-            (card("Queues", queue_table(described, &members)))
-            (change_card(ctx, "Copy offsets", "copy-offsets", &[("group", name)], html! { (required("From group", "from")) button { "Copy…" } }))
+        (tiles(&[
+            (t!("Lag in messages", "消息堆积量"), count(lag)), (t!("Oldest has waited", "最长等待时间"), elapsed(oldest)),
+            (t!("Consumed/s", "消费 TPS"), rate(consumed)), (t!("Failure rate", "失败率"), or_unknown(rates.map(|_| failure_rate(failed_percent)))),
+        ]))
+        .columns { @if lag.is_some() {
+            (card(t!("Lag", "堆积量"), chart(&[(t!("Messages", "消息数"), &group.lag_history)]))) (reset_form(ctx, name, described))
+        } }
+        (card(t!("Consumers", "消费者"), member_table(&members)))
+        .stack { @if lag.is_some() { (card(t!("Queues", "队列"), queue_table(described, &members))) } }
+        .columns {
+            (group_settings::settings_card(ctx, name, described))
+            @if lag.is_some() { (change_card(ctx, t!("Copy offsets", "复制消费位点"), "copy-offsets", &[("group", name)], html! {
+                (required(t!("From consumer group", "来源消费者组"), "from")) button { (t!("Copy…", "复制…")) }
+            })) }
         }
     };
-    Ok(Page::live(name, json, html))
+    Ok(Page::live(Text::verbatim(name), json, html))
+}
+
+/// Renders the percentage of failed attempts, or a dash if there were no attempts.
+fn failure_rate(percent: Option<f64>) -> Markup {
+    html! { @if let Some(percent) = percent { (amount(percent)) " %" } @else { span.muted { "–" } } }
 }
 
 fn reset_form(ctx: &RequestContext, name: &str, group: &GroupDescription) -> Markup {
@@ -91,33 +152,40 @@ fn reset_form(ctx: &RequestContext, name: &str, group: &GroupDescription) -> Mar
         .map(|(at, _)| at.topic.as_str())
         .filter(|topic| !topic.starts_with(RETRY_PREFIX))
         .collect();
+    let topics = topics.into_iter().map(|topic| (topic, Text::verbatim(topic)));
+    let topics = Vec::from_iter([("", t!("All its topics", "订阅的全部主题"))].into_iter().chain(topics));
     change_card(
         ctx,
-        "Reset offsets",
+        t!("Reset offsets", "重置消费位点"),
         "reset-offsets",
         &[("group", name)],
         html! {
-            (select("Topic", "topic", Some("All its topics"), &Vec::from_iter(topics)))
-            (input("Time (UTC)", "time", "datetime-local", ""))
+            (choose(t!("Topic", "主题"), "topic", &topics))
+            (forms::time(t!("Time", "时间"), "time", &ctx.fields))
             .actions.wide {
-                button name="to" value="time" { "To this time…" }
-                button name="to" value="earliest" { "To the oldest…" }
-                button name="to" value="latest" { "Skip to the end…" }
+                button name="to" value="time" { (t!("To this time…", "重置到该时间…")) }
+                button name="to" value="earliest" { (t!("To the oldest…", "重置到最早位点…")) }
+                button name="to" value="latest" { (t!("Skip to the end…", "跳过全部堆积…")) }
             }
-            p.muted.wide { "Consumers can keep running. A preview shows what would be repeated or skipped." }
+            p.muted.wide { (t!("Consumers can keep running. A preview shows what would be redelivered or skipped.", "无需停止消费者。预览会显示将重新投递或跳过的消息数。")) }
         },
     )
 }
 
 fn member_table(members: &Members) -> Markup {
     table(
-        &["Client", "Language", "Subscriptions", "#Queues"],
-        "No consumer is connected.",
+        &[
+            t!("Client", "客户端"),
+            t!("Language", "语言"),
+            t!("Subscriptions", "订阅关系"),
+            t!("#Queues", "队列数"),
+        ],
+        t!("No consumer is connected.", "没有在线的消费者。"),
         html! {
             @for member in &members.members { tr {
-                td.wrap { (member.id) } td { (member.language) }
+                td.wrap translate="no" { (member.id) } td translate="no" { (member.language) }
                 td.wrap { (or_unknown(member.running_info.as_ref().map(|info| html! {
-                    @for (topic, expression) in &info.subscriptions { div { (topic) " " code { (expression) } } }
+                    @for (topic, expression) in &info.subscriptions { div translate="no" { (topic) " " code { (expression) } } }
                 }))) }
                 td.n { (count(member.running_info.as_ref().map(|info| info.queues.len() as i64))) }
             } }
@@ -126,15 +194,25 @@ fn member_table(members: &Members) -> Markup {
 }
 
 fn queue_table(group: &GroupDescription, members: &Members) -> Markup {
+    let columns = [
+        t!("Topic", "主题"),
+        t!("Queue", "队列"),
+        t!("Assigned to", "所属消费者"),
+        t!("#Offset", "消费位点"),
+        t!("#Max offset", "最大位点"),
+        t!("#Lag", "堆积量"),
+        t!("#Next message", "下一条消息"),
+    ];
     table(
-        &["Topic", "Queue", "Held by", "#Offset", "#End", "#Lag", "#Next message"],
-        "It has not read a topic yet.",
+        &columns,
+        t!("It has not consumed a topic yet.", "尚未消费任何主题。"),
         html! {
             @for (at, since) in &group.queues { tr {
-                td { (link("topics", &at.topic)) } td { (at.broker_name) " / " (at.queue_id) } td { (assigned_consumer(members, at).unwrap_or("–")) }
+                td { (link("topics", &at.topic)) } td translate="no" { (at.broker_name) " / " (at.queue_id) }
+                td translate="no" { (assigned_consumer(members, at).unwrap_or("–")) }
                 td.n { (count(at.next())) } td.n { (count(at.max_offset)) } td.n { (count(at.lag())) }
                 td.n { @if since.is_none() { "–" } @else {
-                    a href={ "/messages?topic=" (encode(&at.topic)) "&broker=" (encode(&at.broker_name)) "&queue=" (at.queue_id) "&offset=" (at.next()) } { (age(*since, " old")) }
+                    a href={ "/messages?topic=" (encode(&at.topic)) "&broker=" (encode(&at.broker_name)) "&queue=" (at.queue_id) "&offset=" (at.next()) } { (ago(*since)) }
                 } }
             } }
         },

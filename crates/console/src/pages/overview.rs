@@ -6,14 +6,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use maud::{Markup, html};
 use serde_json::json;
 
-use super::{brokers, dead_letters, groups, resource};
+use super::brokers::{self, Broker};
+use super::{components, dead_letters, groups, resource};
 use crate::context::{Page, RequestContext};
 use crate::history::Point;
 use crate::kubernetes::Resource;
 use crate::problem::Problem;
 use crate::reading::brokers::Health;
+use crate::reading::groups::GroupSummary;
+use crate::reading::topics::TopicSize;
+use crate::text::{Text, t};
+use crate::topology;
 use crate::view::chart::chart;
-use crate::view::{Tone, age, card, count, disk, link, notice, or_unknown, pluralize, rate, table, tiles};
+use crate::view::{Tone, ago, card, count, disk, link, notice, or_unknown, pluralize, rate, table, tiles};
 
 /// Rows of each list.
 const TOP: usize = 5;
@@ -24,47 +29,59 @@ pub async fn show(ctx: &RequestContext) -> Page {
         tokio::join!(reader.health(), reader.groups(), reader.dead_letters(), resource::read(ctx));
     let (healthy, banner) = health_banner(health.as_deref(), resource.as_deref());
     let (health, groups, letters) = (ctx.optional(health), ctx.optional(groups), ctx.optional(letters));
+    let managed = brokers::managed(health.as_deref(), resource.as_deref());
+    // The page of the brokers says why the controllers cannot be read.
+    let elections = match &health {
+        Some(health) => reader.elections(health).await.unwrap_or_default(),
+        None => Default::default(),
+    };
+    let failovers = topology::failovers(&elections, managed);
+    let failover = components::recent(&failovers);
     let (status, groups) = (health.as_ref().map(|health| &health.status), groups.as_deref());
+    groups.inspect(|list| ctx.record_warnings(&list.warnings));
     let (rate_in, rate_out) =
         health.as_ref().map(|health| (&health.rate_in[..], &health.rate_out[..])).unwrap_or_default();
     let (lag, lag_history) = groups.map(|list| (Some(list.lag), &list.lag_history[..])).unwrap_or_default();
-    let behind =
-        groups.map(|list| Vec::from_iter(list.groups.iter().filter(|group| group.lag > Some(0)).take(TOP)));
+    let behind = groups.map(|list| furthest_behind(&list.groups));
+    let failing = groups.map(|list| Vec::from_iter(list.groups.iter().filter(|group| group.is_failing())));
     let letters =
         letters.inspect(|letters| ctx.record_warnings(&letters.warnings)).map(|letters| letters.topics);
     let dead: Option<i64> =
         letters.as_ref().and_then(|letters| letters.iter().map(|size| size.messages).sum());
-    let mut fullest = Vec::from_iter(status.iter().flat_map(|status| &status.rows));
-    fullest.sort_by_key(|row| Reverse(row.disk_used_percent));
+    let rows = status.iter().flat_map(|status| &status.rows);
+    let mut fullest = Vec::from_iter(rows.map(|row| Broker::new(row, managed)));
+    fullest.sort_by_key(|broker| Reverse(broker.row.disk_used_percent));
     fullest.truncate(TOP);
     let now = |points: &[Point]| rate(points.last().map(|point| point.1));
     let json = json!({
         "healthy": healthy, "problems": status.map(|status| &status.problems), "attention": status.map(|status| &status.attention),
         "kubernetes": resource.as_ref().map(|resource| &resource.explanation), "rate_in": rate_in, "rate_out": rate_out,
         "lag": lag, "lag_history": lag_history, "behind": behind, "dead_letters": dead, "fullest": fullest,
+        "failing": failing, "recent_failover": failover,
     });
     let html = html! {
         (banner)
-        (tiles(&[("Messages in/s", now(rate_in)), ("Messages out/s", now(rate_out)), ("Waiting for consumers", count(lag)), ("Dead letters", count(dead))]))
         .columns {
-            (card("Messages per second", chart(&[("In", rate_in), ("Out", rate_out)])))
-            (card("Lag of all groups", chart(&[("Messages", lag_history)])))
+            @if let Some(failing) = failing.filter(|failing| !failing.is_empty()) { (failing_notice(&failing)) }
+            @if let Some(failover) = failover { (components::failover_notice(failover)) }
+        }
+        (tiles(&[
+            (t!("Messages in/s", "生产 TPS"), now(rate_in)), (t!("Messages out/s", "消费 TPS"), now(rate_out)),
+            (t!("Consumer lag", "消息堆积量"), count(lag)), (t!("Dead letters", "死信消息"), count(dead)),
+        ]))
+        .columns {
+            (card(t!("Messages per second", "每秒消息数"), chart(&[(t!("In", "生产"), rate_in), (t!("Out", "消费"), rate_out)])))
+            (card(t!("Lag of all consumer groups", "全部消费者组的堆积量"), chart(&[(t!("Messages", "消息数"), lag_history)])))
         }
         .columns.narrow {
-            (card("Furthest behind", or_unknown(behind.map(|behind| table(&["Group", "Consumers", "#Lag"], "No group is behind.", html! {
-                @for group in behind { tr { td { (link("groups", &group.group)) } td { (groups::consumers(group)) } td.n { (count(group.lag)) } } }
-            })))))
-            (card("Latest dead letters", or_unknown(letters.map(|letters| table(&["Group", "Newest", "#Letters"], "No group has dead letters.", html! {
-                @for size in letters.iter().take(TOP) {
-                    tr { td { (link("dead-letters", dead_letters::group_of(size))) } td { (age(size.newest_ms, " ago")) } td.n { (count(size.messages)) } }
-                }
-            })))))
-            (card("Fullest disks", table(&["Broker", "#Used"], "No broker has responded.", html! {
-                @for row in fullest { tr { td { (brokers::member(row)) } td.n { (disk(row.disk_used_percent)) } } }
+            (card(t!("Highest lag", "堆积最多的消费者组"), or_unknown(behind.as_deref().map(lag_table))))
+            (card(t!("Latest dead letters", "最新死信消息"), or_unknown(letters.as_deref().map(dead_letter_table))))
+            (card(t!("Fullest disks", "使用率最高的磁盘"), table(&[t!("Broker", "Broker 节点"), t!("#Used", "使用率")], t!("No broker has responded.", "没有 Broker 响应。"), html! {
+                @for broker in &fullest { tr { td { (broker.link()) } td.n { (disk(broker.row.disk_used_percent)) } } }
             })))
         }
     };
-    Page::live("Overview", json, html)
+    Page::live(t!("Overview", "概览"), json, html)
 }
 
 /// Returns whether the cluster is healthy, by the same rules as `gantry status` and `gantry explain`, and the banner
@@ -78,16 +95,20 @@ pub fn health_banner(
     let healthy = health.ok().map(|health| health.status.problems.is_empty() && unready.is_none());
     let html = html! { .columns {
         @match health {
-            Err(problem) if problem.is_forbidden() => (notice(Tone::Plain, "You may not see the cluster's health", "That requires the Get permission on the cluster. Topics leads to your own topics and their groups.")),
-            Err(_) => (notice(Tone::Bad, "The cluster does not respond", "Check that it runs and that the console was given its name server.")),
+            Err(problem) if problem.is_forbidden() => (notice(Tone::Plain, t!("You may not see the cluster's health", "你无权查看集群的健康状况"),
+                t!("That needs the {action} permission on the cluster. You find your own topics and their consumer groups under Topics.",
+                    "这需要集群的 {action} 权限。你可以在“主题”页查看自己的主题及其消费者组。", action = "Get"))),
+            Err(_) => (notice(Tone::Bad, t!("The cluster does not respond", "集群没有响应"),
+                t!("Check that it runs and that the console has the address of its name server.", "请检查集群是否在运行，以及控制台的 NameServer 地址是否正确。"))),
             Ok(Health { status, .. }) => {
                 @if healthy == Some(true) {
-                    @let clusters = Vec::from_iter(BTreeSet::from_iter(status.rows.iter().map(|row| row.cluster.as_str())));
-                    (notice(Tone::Good, "The cluster is healthy", &format!("{}: {}, responding and in sync.", clusters.join(", "), pluralize(status.rows.len() as i64, "registered broker"))))
+                    @let clusters = Vec::from_iter(BTreeSet::from_iter(status.rows.iter().map(|row| row.cluster.as_str()))).join(", ");
+                    @let brokers = pluralize(status.rows.len() as i64, t!("registered broker", "个已注册的 Broker"));
+                    (notice(Tone::Good, t!("The cluster is healthy", "集群运行正常"), t!("{clusters}: {brokers}, responding and in sync.", "{clusters}：{brokers}，均正常响应且已同步。")))
                 } @else {
                     .notice.bad {
-                        strong { "The cluster needs attention" }
-                        @for problem in &status.problems { p { (problem) } }
+                        strong { (t!("The cluster needs attention", "集群存在异常")) }
+                        @for problem in &status.problems { p { (Text::from_client(problem)) } }
                         @if let Some(explanation) = unready { p { (explanation.cluster) ": " (explanation.headline) } }
                     }
                 }
@@ -95,7 +116,7 @@ pub fn health_banner(
             }
         }
         @for finding in explanation.iter().flat_map(|explanation| &explanation.findings) {
-            (notice(Tone::Warn, &format!("{}: {}", finding.what, finding.message), &finding.action))
+            (notice(Tone::Warn, Text::verbatim(format_args!("{}: {}", finding.what, finding.message)), Text::verbatim(&finding.action)))
         }
     } };
     (healthy, html)
@@ -110,12 +131,53 @@ fn warnings(found: &[String]) -> Markup {
         brokers.entry(text).or_default().push(broker);
     }
     html! { .notice.warn {
-        strong { "Warnings" }
+        strong { (t!("Warnings", "警告")) }
         @for (text, brokers) in brokers {
             @match text.split_once(", see gantry dead-letters") {
-                Some((text, _)) => p.sentence { a href="/dead-letters" { (text) } },
-                None => p { (brokers.join(", ")) ": " (text) },
+                Some((text, _)) => p.sentence { a href="/dead-letters" { (Text::from_client(text)) } },
+                None => p { (brokers.join(", ")) (t!(": ", "：")) (Text::from_client(text)) },
             }
         }
     } }
+}
+
+fn furthest_behind(groups: &[GroupSummary]) -> Vec<&GroupSummary> {
+    let mut behind = Vec::from_iter(groups.iter().filter(|group| group.lag > Some(0)));
+    behind.sort_by_key(|group| Reverse(group.lag));
+    behind.truncate(TOP);
+    behind
+}
+
+fn failing_notice(failing: &[&GroupSummary]) -> Markup {
+    html! { .notice.bad {
+        strong { (t!("Consumer groups fail on most messages", "有消费者组的大部分消息消费失败")) }
+        p.list {
+            @for group in failing.iter().take(TOP) { (link("groups", &group.group)) " " }
+            @if failing.len() > TOP { a href="/groups" { (t!("and {n} more", "及另外 {n} 个", n = failing.len() - TOP)) } }
+        }
+    } }
+}
+
+fn lag_table(behind: &[&GroupSummary]) -> Markup {
+    let columns = [t!("Consumer group", "消费者组"), t!("Consumers", "消费者"), t!("#Lag", "堆积量")];
+    table(
+        &columns,
+        t!("No consumer group has lag.", "所有消费者组都没有堆积。"),
+        html! {
+            @for group in behind { tr { td { (link("groups", &group.group)) } td { (groups::consumers(group)) } td.n { (count(group.lag)) } } }
+        },
+    )
+}
+
+fn dead_letter_table(topics: &[TopicSize]) -> Markup {
+    let columns = [t!("Consumer group", "消费者组"), t!("Newest", "最新一条"), t!("#Messages", "消息数")];
+    table(
+        &columns,
+        t!("No consumer group has dead letters.", "所有消费者组都没有死信消息。"),
+        html! {
+            @for size in topics.iter().take(TOP) {
+                tr { td { (link("dead-letters", dead_letters::group_of(size))) } td { (ago(size.newest_ms)) } td.n { (count(size.messages)) } }
+            }
+        },
+    )
 }

@@ -13,12 +13,15 @@ use protocol::codes::ResponseCode;
 use super::{LIST_TTL, Reader, VALUE_TTL};
 use crate::history::{Point, Series};
 use crate::kubernetes::{Kubernetes, Resource};
+use crate::options::LocalCluster;
 use crate::problem::{Problem, Result};
+use crate::text::Text;
 
 pub type Properties = BTreeMap<String, String>;
 
 pub struct Health {
     pub status: Status,
+    pub local: Option<LocalCluster>,
     /// Runtime info of the brokers that responded, by address.
     pub runtime_info: BTreeMap<String, Properties>,
     /// Messages per second. Empty if any master does not report its rate.
@@ -29,8 +32,8 @@ pub struct Health {
 impl Reader {
     pub async fn health(&self) -> Result<Rc<Health>> {
         self.cached("health", "", VALUE_TTL, async {
-            let (observed, expected) =
-                tokio::join!(observe(&self.routes, self.routes.cluster()), (self.expected)(&self.routes));
+            let (observed, local) =
+                tokio::join!(observe(&self.routes, self.routes.cluster()), (self.find_local)(&self.routes));
             let observed = observed?;
             let responded = observed.iter().filter_map(|broker| {
                 Some((broker.address.clone(), broker.report.as_ref().ok()?.stats.clone()))
@@ -41,14 +44,15 @@ impl Reader {
             if runtime_info.is_empty()
                 && let Some(denial) = errors.find(|error| error.contains(ResponseCode::NO_PERMISSION.name()))
             {
-                return Err(Problem::forbidden(denial));
+                return Err(Problem::forbidden(Text::from_client(denial)));
             }
             let masters = observed.iter().filter(|broker| broker.id == MASTER_ID);
             let stored: Option<f64> = masters.map(|master| rate_in(runtime_info.get(&master.address)?)).sum();
             let stored = stored.filter(|_| !runtime_info.is_empty());
             let delivered = stored.and(runtime_info.values().map(rate_out).sum());
             let (rate_in, rate_out) = (self.record(Series::In, stored), self.record(Series::Out, delivered));
-            let has_manifest = expected.is_some() || self.has_operator;
+            let has_manifest = local.is_some() || self.has_operator;
+            let expected = local.as_ref().map(|local| local.expected.clone());
             let mut status = assess(&self.routes, observed, expected).await;
             let members = status.rows.iter().map(|row| (row.group.as_str(), row.members)).collect();
             let mut membership = self.membership.borrow_mut();
@@ -57,7 +61,7 @@ impl Reader {
                 let groups = status.rows.iter().map(|row| (row.group.as_str(), row.takes_messages));
                 status.problems.extend(membership.vanished(&Vec::from_iter(groups), now_ms()));
             }
-            Ok(Health { status, runtime_info, rate_in, rate_out })
+            Ok(Health { status, local, runtime_info, rate_in, rate_out })
         })
         .await
     }
@@ -82,8 +86,10 @@ impl Reader {
     }
 
     pub async fn resource(&self, kubernetes: &dyn Kubernetes) -> Result<Rc<Resource>> {
-        self.cached("resource", "", LIST_TTL, async { kubernetes.fetch().await.map_err(Problem::upstream) })
-            .await
+        self.cached("resource", "", LIST_TTL, async {
+            kubernetes.fetch().await.map_err(|error| Problem::upstream(Text::verbatim(error)))
+        })
+        .await
     }
 }
 

@@ -1,28 +1,36 @@
-//! Queries for consumer groups, their members and their lag.
+//! Queries for consumer groups, their consumers, their lag and their rates.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use client::groups::members::Members;
+use client::groups::rates::{Rates, rates};
 use client::groups::requests::consume_stats;
 use client::groups::{GroupDescription, Groups, is_system_group};
 use client::replica;
+use futures::{StreamExt, TryStreamExt, stream};
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::message_queue::MessageQueue;
 use serde::Serialize;
 
-use super::{LIST_TTL, Reader, VALUE_TTL};
+use super::{Cluster, LIST_TTL, Reader, VALUE_TTL};
+use crate::diagnosis::Failures;
 use crate::history::{Point, Series};
 use crate::problem::{Problem, Result};
+use crate::text::{Text, t};
 
 /// Number of groups with the highest lag whose history is recorded even before their page is opened.
 const MAX_CHARTED_GROUPS: usize = 20;
+/// Consumer groups whose rates are read at the same time.
+const MAX_CONCURRENT_RATES: usize = 8;
 
 pub struct GroupList {
-    /// The furthest behind first.
+    /// Those that fail on most messages first, and then by lag.
     pub groups: Vec<GroupSummary>,
     pub lag: i64,
     pub lag_history: Vec<Point>,
+    /// Reasons why the rates are unknown.
+    pub warnings: Vec<Text>,
 }
 
 #[derive(Serialize)]
@@ -32,6 +40,19 @@ pub struct GroupSummary {
     pub consumers: usize,
     /// `None` with broadcasting: each consumer keeps its own offsets.
     pub lag: Option<i64>,
+    /// Whether it may consume.
+    pub enabled: bool,
+    /// Attempts per second. The rates are read only while consumers are connected, and not with broadcasting.
+    pub rate: Option<f64>,
+    pub failed_rate: Option<f64>,
+    /// Also `None` if there were no attempts within an hour.
+    pub failed_percent: Option<f64>,
+}
+
+impl GroupSummary {
+    pub fn is_failing(&self) -> bool {
+        Failures::of(self.failed_percent) == Failures::Most
+    }
 }
 
 pub struct Group {
@@ -42,28 +63,62 @@ pub struct Group {
 
 impl Reader {
     pub async fn groups(&self) -> Result<Rc<GroupList>> {
-        self.cluster().await?;
+        let cluster = self.cluster().await?;
         self.cached("groups", "", LIST_TTL, async {
-            let (all, _) = Groups::new(self.routes.clone()).list().await?;
-            let listed =
-                all.into_iter().filter(|(name, _)| !is_system_group(name)).map(|(group, summary)| {
-                    GroupSummary {
-                        group,
-                        topics: summary.user_topics(),
-                        consumers: summary.members.len(),
-                        lag: (summary.message_model != Some(MessageModel::Broadcasting))
-                            .then_some(summary.lag),
-                    }
-                });
-            let mut groups: Vec<GroupSummary> = listed.collect();
-            groups.sort_by_key(|group| std::cmp::Reverse(group.lag));
+            let (mut all, _) = Groups::new(self.routes.clone()).list().await?;
+            all.retain(|name, _| !is_system_group(name));
+            let online =
+                all.iter().filter(|(_, group)| group.message_model == Some(MessageModel::Clustering));
+            let rates = stream::iter(online).map(async |(name, group)| {
+                self.read_rates(&cluster, name, &group.topics).await.map(|rates| (name.clone(), rates))
+            });
+            let (rates, warnings) = match rates.buffer_unordered(MAX_CONCURRENT_RATES).try_collect().await {
+                Ok(rates) => (rates, Vec::new()),
+                Err(problem) => (BTreeMap::new(), vec![problem.text]),
+            };
+            let mut groups = Vec::from_iter(all.into_iter().map(|(group, summary)| {
+                let rates: Option<&Rates> = rates.get(&group);
+                GroupSummary {
+                    group,
+                    topics: summary.user_topics(),
+                    consumers: summary.members.len(),
+                    lag: (summary.message_model != Some(MessageModel::Broadcasting)).then_some(summary.lag),
+                    enabled: summary.settings.is_none_or(|settings| settings.consume_enable),
+                    rate: rates.map(Rates::consumed_per_second),
+                    failed_rate: rates.map(Rates::failed_per_second),
+                    failed_percent: rates.and_then(Rates::failed_percent),
+                }
+            }));
+            groups.sort_by_key(|group| std::cmp::Reverse((group.is_failing(), group.lag)));
             for group in groups.iter().take(MAX_CHARTED_GROUPS) {
                 self.record(Series::Lag(group.group.clone()), group.lag.map(|lag| lag as f64));
             }
             let lag = groups.iter().filter_map(|group| group.lag).sum();
-            Ok(GroupList { groups, lag, lag_history: self.record(Series::TotalLag, Some(lag as f64)) })
+            let lag_history = self.record(Series::TotalLag, Some(lag as f64));
+            Ok(GroupList { groups, lag, lag_history, warnings })
         })
         .await
+    }
+
+    pub async fn rates(&self, name: &str, group: &GroupDescription) -> Result<Rc<Rates>> {
+        let topics = group.queues.iter().map(|(at, _)| at.topic.clone()).collect();
+        let cluster = self.cluster().await?;
+        self.cached("rates", name, VALUE_TTL, self.read_rates(&cluster, name, &topics)).await
+    }
+
+    async fn read_rates(&self, cluster: &Cluster, name: &str, topics: &BTreeSet<String>) -> Result<Rates> {
+        let mut sum = Rates::default();
+        for broker in &cluster.brokers {
+            let request = |client| async move { rates(&client, name, topics).await };
+            sum += broker.call(self.connections(), "read rates", request).await.map_err(|error| {
+                Problem::from(error).explain_denial(t!(
+                    "the rates of consumer groups need the {action} permission on the cluster",
+                    "查看消费 TPS 和失败率需要集群的 {action} 权限",
+                    action = "Get"
+                ))
+            })?;
+        }
+        Ok(sum)
     }
 
     pub async fn group(&self, name: &str) -> Result<Rc<Group>> {
@@ -138,7 +193,7 @@ impl Reader {
                 if !names.contains(name)
                     && !self.groups().await?.groups.iter().any(|listed| listed.group == name) =>
             {
-                Err(Problem::not_found(format!("consumer group {name} does not exist")))
+                Err(Problem::not_found(t!("consumer group {name} does not exist", "消费者组 {name} 不存在")))
             }
             // A user who may not list groups may still see their own.
             Err(problem) if !problem.is_forbidden() => Err(problem),

@@ -15,6 +15,14 @@ const SENTENCES: &[(&str, &str)] = &[
     // Cluster health.
     ("master {id} of {group} {nested}", "{group} 的主节点 {id} {nested}"),
     ("slave {id} of {group} {nested}", "{group} 的从节点 {id} {nested}"),
+    (
+        "registered brokers fell from {peak} to {now} within the last hour",
+        "最近一小时内，已注册的 Broker 从 {peak} 个减少到 {now} 个",
+    ),
+    (
+        "{group} was writable within the last hour and is no longer registered",
+        "{group} 在最近一小时内还可写，现已不再注册",
+    ),
     ("no broker is registered", "没有已注册的 Broker"),
     ("{cluster} takes no messages: its masters are read-only", "{cluster} 无法写入消息：所有主节点均为只读"),
     ("{group} has no master: only slaves are registered", "{group} 没有主节点：只有从节点已注册"),
@@ -126,7 +134,7 @@ const SENTENCES: &[(&str, &str)] = &[
         "topic {topic} does not have the original message, which has expired or was never sent there",
         "主题 {topic} 中没有原消息：它已过期，或从未发送到该主题",
     ),
-    ("cannot resend only to group {group}: {nested}", "无法只重投给消费者组 {group}：{nested}"),
+    ("cannot resend only to group {group}: {nested}", "无法只重发给消费者组 {group}：{nested}"),
     (
         "{group} has no master; wait until it is back, or resend to all groups",
         "{group} 没有主节点；请等待其恢复，或重发给所有消费者组",
@@ -134,7 +142,7 @@ const SENTENCES: &[(&str, &str)] = &[
     ("{nested}; resend to all groups", "{nested}；请改为重发给所有消费者组"),
     (
         "{group} runs Apache RocketMQ or an older Gantry, and cannot resend to one group",
-        "{group} 运行的是 Apache RocketMQ 或旧版 Gantry，不支持只重投给一个消费者组",
+        "{group} 运行的是 Apache RocketMQ 或旧版 Gantry，不支持只重发给一个消费者组",
     ),
     ("it reads lite topics, which have no retry topic", "它订阅的是轻量主题，没有重试主题"),
     ("its consumers read no retry topic", "其消费者没有订阅重试主题"),
@@ -215,7 +223,8 @@ mod tests {
     use super::*;
 
     /// Files in which every sentence must have a translation.
-    const COMPLETE: [&str; 4] = [
+    const COMPLETE: [&str; 5] = [
+        "crates/console/src/history.rs",
         "crates/client/src/health.rs",
         "crates/client/src/health/expected.rs",
         "crates/client/src/resend.rs",

@@ -1,0 +1,334 @@
+//! Combines what servers report with the status from the operator or `gantry up`: the names of replicas, the components
+//! besides brokers, and past failovers. Does no I/O.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use client::controllers::Role;
+use client::health::Row;
+use manifest::cluster::status::{GroupStatus, LastFailover};
+use manifest::cluster::{ClusterStatus, Stateless};
+use manifest::units::parse_duration;
+use planner::Timestamp;
+use planner::names::Names;
+use protocol::bodies::replicas_info::ReplicasInfo;
+use serde::Serialize;
+
+/// A cluster as the operator or `gantry up` reports it.
+#[derive(Clone, Copy)]
+pub struct Managed<'a> {
+    pub name: &'a str,
+    pub status: &'a ClusterStatus,
+}
+
+/// The results of querying each name server and controller.
+#[derive(Default)]
+pub struct Probes {
+    /// Each address, and whether it responded.
+    pub name_servers: Vec<(String, bool)>,
+    /// In the order of their pods.
+    pub controllers: Vec<(String, Role)>,
+}
+
+/// One server, or the servers behind one address.
+#[derive(Debug, PartialEq, Serialize)]
+pub struct Component {
+    pub kind: Kind,
+    pub name: Option<String>,
+    /// By protocol.
+    pub addresses: BTreeMap<&'static str, String>,
+    pub ready: i32,
+    pub replicas: i32,
+    /// For a controller: `leader`, `follower`, `learner` or `empty`.
+    pub role: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Kind {
+    NameServer,
+    Controller,
+    Proxy,
+    Gateway,
+}
+
+/// One replica of a broker group.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+pub struct Replica {
+    pub group: String,
+    /// The number that `gantry switchover --to` takes.
+    pub replica: u32,
+    /// The name of its pod or process.
+    pub name: Option<String>,
+}
+
+/// A change of master.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+pub struct Failover {
+    pub group: String,
+    pub epoch: u64,
+    /// When the former master was lost.
+    pub time_ms: i64,
+    pub from: Option<Replica>,
+    pub to: Replica,
+    /// One word, as in `gantry controllers`.
+    pub cause: String,
+    pub possible_loss: bool,
+    pub elected_after_ms: i64,
+    /// `None` if the new master has not accepted messages.
+    pub writable_after_ms: Option<i64>,
+}
+
+impl<'a> Managed<'a> {
+    fn groups(self) -> impl Iterator<Item = &'a GroupStatus> {
+        self.status.brokers.group_statuses.iter()
+    }
+
+    fn names(self) -> Names {
+        Names { cluster: self.name.to_owned(), namespace: String::new(), domain: String::new() }
+    }
+}
+
+impl Replica {
+    pub fn find(managed: Option<Managed>, group: &str, replica: u32) -> Replica {
+        let name = managed.and_then(|managed| {
+            let index = managed.groups().find(|known| known.name == group)?.index;
+            Some(managed.names().broker(index.unsigned_abs(), replica))
+        });
+        Replica { group: group.to_owned(), replica, name }
+    }
+}
+
+/// Returns the replicas that should exist and that no name server lists.
+pub fn unregistered(managed: Managed, rows: &[Row]) -> Vec<Replica> {
+    let of_group = |group: &GroupStatus| {
+        // A broker whose number is unknown may be any of them.
+        let is_listed = |number| {
+            rows.iter().any(|row| row.group == group.name && row.replica.is_none_or(|own| own == number))
+        };
+        let numbers = group.members.iter().map(|member| member.ordinal.unsigned_abs());
+        let missing = numbers.filter(|number| !is_listed(*number));
+        Vec::from_iter(missing.map(|number| Replica::find(Some(managed), &group.name, number)))
+    };
+    managed.groups().flat_map(of_group).collect()
+}
+
+/// Returns the name servers, controllers, proxies and gateways. Proxies and gateways register nowhere, so they are
+/// known only from `managed`.
+pub fn components(probes: &Probes, managed: Option<Managed>) -> Vec<Component> {
+    let mut all = name_servers(probes, managed);
+    all.extend(controllers(probes, managed));
+    if let Some(managed) = managed {
+        let ClusterStatus { proxy, gateway, endpoints, .. } = managed.status;
+        for (kind, role, pods, addresses) in [
+            (Kind::Proxy, Stateless::Proxy, proxy, vec![("gRPC", &endpoints.proxy)]),
+            (
+                Kind::Gateway,
+                Stateless::Gateway,
+                gateway,
+                vec![("MQTT", &endpoints.mqtt), ("AMQP", &endpoints.amqp)],
+            ),
+        ] {
+            all.extend(
+                pods.as_ref().map(|pods| Component {
+                    kind,
+                    name: Some(managed.names().stateless(role)),
+                    addresses: addresses
+                        .into_iter()
+                        .filter_map(|(protocol, at)| Some((protocol, at.clone()?)))
+                        .collect(),
+                    ready: pods.ready,
+                    replicas: pods.replicas,
+                    role: None,
+                }),
+            );
+        }
+    }
+    all
+}
+
+fn name_servers(probes: &Probes, managed: Option<Managed>) -> Vec<Component> {
+    let name = |address: &str| {
+        let endpoints = &managed?.status.endpoints;
+        let mut lists = [&endpoints.name_servers, &endpoints.name_server_ips].into_iter().flatten();
+        let (ordinal, _) =
+            lists.find_map(|list| (0..).zip(list.split(';')).find(|(_, known)| *known == address))?;
+        Some(managed?.names().name_server(ordinal))
+    };
+    let probed = probes.name_servers.iter();
+    let mut all = Vec::from_iter(
+        probed.map(|(address, ready)| server(Kind::NameServer, name(address), Some(address), *ready)),
+    );
+    // The console may have been given only some of the addresses, or that of a load balancer.
+    if let Some(managed) = managed
+        && let pods = &managed.status.name_servers
+        && usize::try_from(pods.replicas).is_ok_and(|replicas| replicas > all.len())
+    {
+        let whole = server(Kind::NameServer, Some(managed.names().name_servers()), None, false);
+        all.push(Component { ready: pods.ready, replicas: pods.replicas, ..whole });
+    }
+    all
+}
+
+/// Prefers the status, because a network policy or access control may keep the console away from the controllers.
+fn controllers(probes: &Probes, managed: Option<Managed>) -> Vec<Component> {
+    if let Some(controllers) = managed.and_then(|managed| managed.status.controllers.as_ref()) {
+        let members = controllers.members.iter().enumerate();
+        return Vec::from_iter(members.map(|(ordinal, member)| {
+            let address = probes.controllers.get(ordinal).map(|(address, _)| address);
+            Component {
+                role: Some(member.role.clone()).filter(|role| role != "unknown"),
+                ..server(Kind::Controller, Some(member.pod.clone()), address, member.ready)
+            }
+        }));
+    }
+    Vec::from_iter(probes.controllers.iter().map(|(address, role)| Component {
+        role: match role {
+            Role::Leader => Some("leader".to_owned()),
+            Role::Follower => Some("follower".to_owned()),
+            Role::Denied | Role::Unreachable => None,
+        },
+        ..server(Kind::Controller, None, Some(address), *role != Role::Unreachable)
+    }))
+}
+
+fn server(kind: Kind, name: Option<String>, address: Option<&String>, ready: bool) -> Component {
+    let addresses = address.map(|address| ("remoting", address.clone())).into_iter().collect();
+    Component { kind, name, addresses, ready: ready.into(), replicas: 1, role: None }
+}
+
+/// Returns the failovers that the controllers have kept and those in the status, the newest first. The status is the
+/// only source if the controllers cannot be read or have lost their state.
+pub fn failovers(groups: &BTreeMap<String, ReplicasInfo>, managed: Option<Managed>) -> Vec<Failover> {
+    let mut all = Vec::new();
+    for (group, info) in groups {
+        all.extend(info.failovers.iter().map(|failover| {
+            let after = |ms: u64| ms.saturating_sub(failover.missed_ms).cast_signed();
+            Failover {
+                group: group.clone(),
+                epoch: failover.epoch,
+                time_ms: failover.missed_ms.cast_signed(),
+                from: failover.from.map(|replica| Replica::find(managed, group, replica)),
+                to: Replica::find(managed, group, failover.to),
+                cause: failover.cause.clone(),
+                possible_loss: failover.possible_loss,
+                elected_after_ms: after(failover.elected_ms),
+                writable_after_ms: failover.writable_ms.map(after),
+            }
+        }));
+    }
+    if let Some(managed) = managed {
+        let reported = [&managed.status.last_failover, &managed.status.lossy_failover];
+        for failover in reported.into_iter().flatten().filter_map(|last| from_status(managed, last)) {
+            if !all.iter().any(|known| (&known.group, known.epoch) == (&failover.group, failover.epoch)) {
+                all.push(failover);
+            }
+        }
+    }
+    all.sort_by_key(|failover| Reverse((failover.time_ms, failover.epoch)));
+    all
+}
+
+fn from_status(managed: Managed, last: &LastFailover) -> Option<Failover> {
+    let group = &managed.groups().find(|group| group.index == last.group)?.name;
+    let replica =
+        |pod: &str| Some(Replica::find(Some(managed), group, pod.rsplit('-').next()?.parse().ok()?));
+    let ms = |text: &str| i64::try_from(parse_duration(text).filter(|_| !text.is_empty())?.as_millis()).ok();
+    Some(Failover {
+        group: group.clone(),
+        epoch: last.epoch.unsigned_abs(),
+        time_ms: last.at.parse::<Timestamp>().ok()?.as_millisecond(),
+        from: replica(&last.from),
+        to: replica(&last.to)?,
+        cause: last.cause.clone(),
+        possible_loss: last.possible_loss,
+        elected_after_ms: ms(&last.elected)?,
+        writable_after_ms: ms(&last.writable),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    /// The status that the operator writes for a cluster whose broker group 3 is called `east`.
+    fn status() -> ClusterStatus {
+        let status = json!({
+            "endpoints": { "nameServers": "ns-0:9876;ns-1:9876", "proxy": "proxy:8081" },
+            "nameServers": { "replicas": 2, "ready": 1 },
+            "controllers": { "members": [{ "pod": "mq-controller-0", "role": "leader", "ready": true }] },
+            "proxy": { "replicas": 2, "ready": 0 },
+            "brokers": { "groupStatuses": [{ "index": 3, "name": "east", "members": [{ "ordinal": 0 }, { "ordinal": 1 }] }] },
+            "lastFailover": {
+                "group": 3, "from": "mq-broker-3-0", "to": "mq-broker-3-1", "epoch": 5, "cause": "MasterSilent",
+                "at": "1970-01-01T00:00:09Z", "elected": "3s200ms", "writable": "",
+            },
+        });
+        serde_json::from_value(status).unwrap()
+    }
+
+    fn each(list: impl Serialize, fields: &[&str]) -> Value {
+        let pick = |item: &Value| Value::from_iter(fields.iter().map(|field| item.pointer(field).cloned()));
+        json!(list).as_array().unwrap().iter().map(pick).collect()
+    }
+
+    #[test]
+    fn the_status_adds_what_the_console_cannot_reach() {
+        let probes = Probes {
+            name_servers: vec![("ns-1:9876".into(), true)],
+            controllers: vec![("c-0:9878".into(), Role::Unreachable)],
+        };
+        let fields = ["/kind", "/name", "/addresses/remoting", "/ready", "/replicas", "/role"];
+        assert_eq!(
+            each(components(&probes, Some(Managed { name: "mq", status: &status() })), &fields),
+            json!([
+                ["name_server", "mq-namesrv-1", "ns-1:9876", 1, 1, null],
+                ["name_server", "mq-namesrv", null, 1, 2, null],
+                ["controller", "mq-controller-0", "c-0:9878", 1, 1, "leader"],
+                ["proxy", "mq-proxy", null, 0, 2, null],
+            ])
+        );
+        assert_eq!(
+            each(components(&probes, None), &fields),
+            json!([
+                ["name_server", null, "ns-1:9876", 1, 1, null],
+                ["controller", null, "c-0:9878", 0, 1, null]
+            ])
+        );
+    }
+
+    #[test]
+    fn the_last_failover_of_the_status_is_listed_once() {
+        let status = status();
+        let listed = |kept: Value| {
+            let groups = serde_json::from_value(json!({ "east": { "failovers": kept } })).unwrap();
+            let fields = [
+                "/epoch",
+                "/time_ms",
+                "/from/name",
+                "/to/replica",
+                "/elected_after_ms",
+                "/writable_after_ms",
+            ];
+            each(failovers(&groups, Some(Managed { name: "mq", status: &status })), &fields)
+        };
+        let earlier =
+            json!({ "epoch": 4, "to": 0, "missedMs": 1_000, "electedMs": 1_050, "writableMs": 1_200 });
+        let last = json!({ "epoch": 5, "from": 0, "to": 1, "missedMs": 9_000, "electedMs": 12_200 });
+        let expected = json!([[5, 9_000, "mq-broker-3-0", 1, 3_200, null], [4, 1_000, null, 0, 50, 200]]);
+        assert_eq!(listed(json!([earlier])), expected);
+        assert_eq!(listed(json!([earlier, last])), expected);
+    }
+
+    #[test]
+    fn a_replica_is_unregistered_only_if_no_listed_broker_can_be_it() {
+        let status = status();
+        let missing = |replica| {
+            let rows = [Row { group: "east".into(), replica, ..Row::default() }];
+            each(unregistered(Managed { name: "mq", status: &status }, &rows), &["/name"])
+        };
+        assert_eq!([missing(Some(1)), missing(None)], [json!([["mq-broker-3-0"]]), json!([])]);
+    }
+}
