@@ -5,13 +5,15 @@ use std::collections::BTreeMap;
 use protocol::bodies::cluster_info::ClusterInfo;
 use protocol::bodies::route::MASTER_ID;
 use protocol::bodies::stats::TopicOffset;
-use protocol::bodies::topic_config::{MESSAGE_TYPE, TopicConfig};
+use protocol::bodies::topic_config::TopicConfig;
 use protocol::codes::ResponseCode;
 
 use crate::broker::{self, Queue};
+use crate::broker_groups::broker_groups;
 use crate::error::RequestError;
 use crate::read_endpoints::ReadEndpoints;
 use crate::routes::{RouteError, RoutedQueue, Routes};
+pub use crate::topic_settings::{DEFAULT_QUEUES, TopicUpdate};
 use crate::{Client, namesrv, replica, survey};
 
 /// Error of a cluster-wide operation, which may have been applied in part.
@@ -76,45 +78,7 @@ impl Scope {
     }
 }
 
-/// Requested settings of a topic. Unset fields keep their value, or get the default in a new topic.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct TopicUpdate {
-    pub topic: String,
-    /// Queues on each broker.
-    pub queues: Option<i32>,
-    /// The attribute `message.type`.
-    pub message_type: Option<String>,
-}
-
-/// Default number of queues per broker for a new topic.
-pub const DEFAULT_QUEUES: i32 = 8;
-
-impl TopicUpdate {
-    /// Returns the config to apply on one broker. `template` is the topic's config on another broker. `last_used` is
-    /// the highest queue id with messages, which stays readable when the queue count shrinks.
-    fn config(
-        &self,
-        before: Option<&TopicConfig>,
-        template: Option<&TopicConfig>,
-        last_used: Option<i32>,
-    ) -> TopicConfig {
-        let new = || TopicConfig {
-            topic_name: self.topic.clone(),
-            read_queue_nums: DEFAULT_QUEUES,
-            write_queue_nums: DEFAULT_QUEUES,
-            ..TopicConfig::default()
-        };
-        let mut config = before.or(template).cloned().unwrap_or_else(new);
-        if let Some(queues) = self.queues {
-            config.write_queue_nums = queues;
-            config.read_queue_nums = last_used.map_or(queues, |last_used| queues.max(last_used + 1));
-        }
-        config.attributes.extend(self.message_type.clone().map(|kind| (MESSAGE_TYPE.to_owned(), kind)));
-        config
-    }
-}
-
-/// Result of creating or updating a topic.
+/// Result of creating or updating a topic, or its preview.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicUpdateResult {
     /// The change on each master, sorted by broker name.
@@ -181,6 +145,39 @@ impl Admin {
         Ok(list.topic_list.into_iter().collect())
     }
 
+    /// Returns the config of each topic by broker group.
+    pub async fn topic_configs(&self) -> Result<BTreeMap<String, BTreeMap<String, TopicConfig>>, AdminError> {
+        let mut topics: BTreeMap<String, BTreeMap<String, TopicConfig>> = BTreeMap::new();
+        for broker in broker_groups(&self.routes).await? {
+            let request = |client| async move { replica::topics(&client).await };
+            let all = broker.call(self.routes.connections(), "read the topics' settings", request).await?;
+            for (topic, config) in all.topic_config_table {
+                topics.entry(topic).or_default().insert(broker.name.clone(), config);
+            }
+        }
+        Ok(topics)
+    }
+
+    /// Returns the config of one topic by broker group.
+    pub async fn topic_config(&self, topic: &str) -> Result<BTreeMap<String, TopicConfig>, AdminError> {
+        let (operation, mut configs) = (format!("read the settings of topic {topic}"), BTreeMap::new());
+        for broker in broker_groups(&self.routes).await? {
+            let request = |client| async move { find_topic(&client, topic).await };
+            let config = broker.call(self.routes.connections(), &operation, request).await?;
+            configs.extend(config.map(|config| (broker.name, config)));
+        }
+        Ok(configs)
+    }
+
+    /// Returns what [`Admin::put_topic`] would do, and changes nothing.
+    pub async fn preview_topic(
+        &self,
+        update: &TopicUpdate,
+        scope: &Scope,
+    ) -> Result<TopicUpdateResult, AdminError> {
+        self.plan_topic(update, &groups(&self.cluster_info().await?, scope)?).await
+    }
+
     /// Creates a topic on every master in scope, or changes only the fields set in `update`. A master that lacks the
     /// topic gets the config of the other masters.
     ///
@@ -192,40 +189,49 @@ impl Admin {
         scope: &Scope,
     ) -> Result<TopicUpdateResult, AdminError> {
         let groups = groups(&self.cluster_info().await?, scope)?;
-        let connections = self.routes.connections();
+        let planned = self.plan_topic(update, &groups).await?;
+        for ((name, addr), TopicChange { before, after, .. }) in groups.masters.iter().zip(&planned.on) {
+            if before.as_ref() == Some(after) {
+                continue;
+            }
+            // The broker keeps existing attributes, and rejects some of them if they are sent again.
+            let mut attributes = after.attributes.clone();
+            attributes.retain(|key, value| {
+                before.as_ref().is_none_or(|old| old.attributes.get(key) != Some(value))
+            });
+            let config = &TopicConfig { attributes, ..after.clone() };
+            let create = |client| async move { broker::create_topic(&client, config).await };
+            let created = self.routes.connections().call(addr, create).await;
+            created.map_err(server_error(|| format!("create topic {} on {name}", update.topic)))?;
+        }
+        Ok(planned)
+    }
+
+    async fn plan_topic(
+        &self,
+        update: &TopicUpdate,
+        groups: &Groups,
+    ) -> Result<TopicUpdateResult, AdminError> {
+        let failed = |name| server_error(move || format!("look for topic {} on {name}", update.topic));
         let mut found = Vec::new();
         for (name, addr) in &groups.masters {
-            let config = self.find_topic_at(addr, &update.topic).await;
-            found
-                .push(config.map_err(server_error(|| format!("look for topic {} on {name}", update.topic)))?);
+            found.push(self.find_topic_at(addr, &update.topic).await.map_err(failed(name))?);
         }
         let template = found.iter().flatten().next().cloned();
         let mut on = Vec::new();
         for ((name, addr), before) in groups.masters.iter().zip(found) {
-            let operation = || format!("create topic {} on {name}", update.topic);
             let last_used = match &before {
                 Some(before) if update.queues.is_some_and(|queues| queues < before.read_queue_nums) => {
                     let request = |client| async move { survey::queues(&client, &update.topic).await };
-                    last_non_empty_queue(
-                        &connections.call(addr, request).await.map_err(server_error(operation))?,
-                    )
+                    let queues = self.routes.connections().call(addr, request).await;
+                    last_non_empty_queue(&queues.map_err(failed(name))?)
                 }
                 _ => None,
             };
             let after = update.config(before.as_ref(), template.as_ref(), last_used);
-            if before.as_ref() != Some(&after) {
-                // The broker keeps existing attributes, and rejects some of them if they are sent again.
-                let mut attributes = after.attributes.clone();
-                attributes.retain(|key, value| {
-                    before.as_ref().is_none_or(|old| old.attributes.get(key) != Some(value))
-                });
-                let config = &TopicConfig { attributes, ..after.clone() };
-                let create = |client| async move { broker::create_topic(&client, config).await };
-                connections.call(addr, create).await.map_err(server_error(operation))?;
-            }
             on.push(TopicChange { broker_name: name.clone(), before, after });
         }
-        Ok(TopicUpdateResult { on, without_master: groups.without_master })
+        Ok(TopicUpdateResult { on, without_master: groups.without_master.clone() })
     }
 
     /// Returns whether any reachable broker has the topic, even if the name servers have no route for it.
@@ -462,30 +468,5 @@ mod tests {
         let error = admin.delete_topic("T", &Scope::Everywhere).await.unwrap_err().to_string();
         let expected = "delete topic T: no master is registered for b; nothing is done until it is available";
         assert_eq!((error.as_str(), order.lock().len()), (expected, 0));
-    }
-
-    #[test]
-    fn topic_update_changes_only_requested_fields() {
-        let of = |queues: Option<i32>| TopicUpdate { topic: "T".to_owned(), queues, message_type: None };
-        let config = |read, write, perm| TopicConfig {
-            topic_name: "T".to_owned(),
-            read_queue_nums: read,
-            write_queue_nums: write,
-            perm,
-            ..TopicConfig::default()
-        };
-        let read_only = config(16, 16, 4);
-        let cases = [
-            ("new topic, defaults", of(None), None, None, None, config(8, 8, 6)),
-            ("new topic, queues set", of(Some(3)), None, None, None, config(3, 3, 6)),
-            ("empty update", of(None), Some(&read_only), None, None, read_only.clone()),
-            ("only queues", of(Some(20)), Some(&read_only), None, None, config(20, 20, 4)),
-            ("fewer, and messages", of(Some(4)), Some(&read_only), None, Some(9), config(10, 4, 4)),
-            ("fewer, and none there", of(Some(4)), Some(&read_only), None, Some(1), config(4, 4, 4)),
-            ("a broker that lacks it", of(None), None, Some(&read_only), None, read_only.clone()),
-        ];
-        for (name, update, before, template, last_used, expected) in cases {
-            assert_eq!(update.config(before, template, last_used), expected, "{name}");
-        }
     }
 }

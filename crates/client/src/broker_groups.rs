@@ -93,6 +93,22 @@ pub async fn broker_groups(routes: &Routes) -> Result<Vec<BrokerGroup>, AdminErr
     }
 }
 
+/// Returns the broker groups for a change that must reach every master.
+///
+/// # Errors
+/// Also fails if a broker group has no master, because the brokers would end up with different settings.
+pub async fn broker_groups_with_masters(
+    routes: &Routes,
+    operation: &str,
+) -> Result<Vec<BrokerGroup>, AdminError> {
+    let brokers = broker_groups(routes).await?;
+    let groups = without_master(&brokers).join(", ");
+    if !groups.is_empty() {
+        return Err(AdminError::MasterUnavailable { operation: operation.to_owned(), groups });
+    }
+    Ok(brokers)
+}
+
 /// Returns the broker groups that a name server has listed, all or those of one cluster.
 pub fn groups(info: &ClusterInfo, cluster: Option<&str>) -> Vec<BrokerGroup> {
     let in_cluster =

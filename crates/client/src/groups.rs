@@ -2,8 +2,9 @@
 //!
 //! - [`requests`]: one function per request
 //! - [`members`]: connected consumers with their subscriptions and queues
+//! - [`rates`]: consumed and failed messages per second
 //! - [`reset`]: planning and applying offset resets and copies
-//! - `settings`: creating and deleting a group
+//! - `settings`: creating and deleting a group, and its request modes
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,6 +25,7 @@ use crate::routes::Routes;
 use crate::{Client, replica, survey};
 
 pub mod members;
+pub mod rates;
 pub mod requests;
 pub mod reset;
 mod settings;
@@ -123,6 +125,18 @@ pub struct GroupDescription {
     pub lite_lag: i64,
     /// Broker groups without a master, whose data comes from a slave.
     pub without_master: Vec<String>,
+}
+
+impl GroupDescription {
+    /// Returns whether any broker has settings or offsets of the group.
+    pub fn exists(&self) -> bool {
+        !self.settings.is_empty() || !self.queues.is_empty()
+    }
+
+    /// Returns the number of messages that the group has not consumed.
+    pub fn lag(&self) -> i64 {
+        self.lite_lag + self.queues.iter().map(|(at, _)| at.lag()).sum::<i64>()
+    }
 }
 
 /// Returns whether a group is internal to the brokers.
@@ -303,6 +317,18 @@ async fn progress(client: &Client, group: &str) -> Result<Progress, RequestError
         progress.entry(queue.topic).or_default().insert(queue.queue_id, at);
     }
     Ok(progress)
+}
+
+/// Returns a group's lag in these queues of a topic on one broker.
+pub(crate) async fn topic_lag(
+    client: &Client,
+    group: &str,
+    topic: &str,
+    queues: &BTreeMap<i32, TopicOffset>,
+) -> Result<i64, RequestError> {
+    let offsets = progress(client, group).await?.remove(topic).unwrap_or_default();
+    let committed = |id: &i32| offsets.get(id).map(|at| at.consumer_offset);
+    Ok(queues.iter().map(|(id, bounds)| position(topic, *id, committed(id), bounds).lag()).sum())
 }
 
 /// Returns a group's positions on one broker, for the topics it has consumed, those its members subscribe to, and those

@@ -61,8 +61,11 @@ impl Scratch {
     /// may exist.
     pub async fn create(&mut self) -> Result<()> {
         let (admin, name) = (Admin::new(self.routes.clone()), &self.name);
-        let update =
-            TopicUpdate { topic: name.clone(), queues: Some(self.load.queues.into()), message_type: None };
+        let update = TopicUpdate {
+            topic: name.clone(),
+            queues: Some(self.load.queues.into()),
+            ..TopicUpdate::default()
+        };
         let put = admin.put_topic(&update, &self.scope()).await;
         self.topic_may_exist =
             !put.as_ref().is_err_and(is_error_response) || admin.has_topic(name).await.unwrap_or(true);

@@ -12,7 +12,8 @@ use crate::admin::AdminError;
 use crate::broker::{self, Queue};
 use crate::broker_groups::{BrokerGroup, broker_groups, without_master};
 use crate::error::RequestError;
-use crate::{Client, survey};
+use crate::guards::{FutureTime, check_reset_time};
+use crate::{Client, now_ms, survey};
 
 /// Error of an offset reset or copy.
 #[derive(Debug, thiserror::Error)]
@@ -20,6 +21,9 @@ pub enum ResetError {
     /// A server failed. Earlier servers have applied the change, and a retry is safe.
     #[error(transparent)]
     Admin(#[from] AdminError),
+    /// The time to reset to is in the future.
+    #[error(transparent)]
+    FutureTime(#[from] FutureTime),
     /// No master knows the group.
     #[error("consumer group {0} does not exist")]
     NoGroup(String),
@@ -33,7 +37,7 @@ pub enum ResetError {
     },
     /// The group is in broadcasting mode, so brokers store no offsets for it.
     #[error(
-        "the members of consumer group {0} consume by broadcasting: each keeps its offsets itself, and brokers have none"
+        "consumer group {0} consumes by broadcasting: each consumer keeps its own offsets, and brokers have none"
     )]
     Broadcasting(String),
     /// The offset is outside the queue's range.
@@ -152,6 +156,16 @@ impl Plan {
         part
     }
 
+    /// Returns the number of messages that the group will consume again.
+    pub fn replayed(&self) -> i64 {
+        self.moves.iter().map(OffsetChange::replayed).sum()
+    }
+
+    /// Returns the number of unread messages that the group will skip.
+    pub fn skipped(&self) -> i64 {
+        self.moves.iter().map(OffsetChange::skipped).sum()
+    }
+
     /// Returns whether applying the plan creates the destination group.
     pub fn creates_group(&self) -> bool {
         !self.missing.is_empty()
@@ -161,6 +175,9 @@ impl Plan {
 impl Groups {
     /// Computes the changes of a reset without applying them.
     pub async fn plan_reset(&self, request: &ResetRequest) -> Result<Plan, ResetError> {
+        if let ResetTarget::Time(ms) = request.target {
+            check_reset_time(ms, now_ms())?;
+        }
         let mut plan = Plan::new(broker_groups(&self.routes).await?);
         let operation = format!("query consumer group {}", request.group);
         let (mut is_known, mut moves) = (false, Vec::new());

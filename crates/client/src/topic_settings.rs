@@ -1,0 +1,98 @@
+//! The settings of a topic that users choose, and how a requested change is merged into them. No I/O.
+
+use std::collections::BTreeMap;
+
+use protocol::bodies::topic_config::{TopicConfig, perm};
+
+/// Default number of queues per broker for a new topic.
+pub const DEFAULT_QUEUES: i32 = 8;
+/// The values of the attribute `message.type` that users may choose.
+pub const MESSAGE_TYPES: [&str; 7] = ["NORMAL", "FIFO", "DELAY", "TRANSACTION", "PRIORITY", "LITE", "MIXED"];
+/// Permission names as in a RocketMQTopic, with their bits.
+pub const PERMISSIONS: [(&str, i32); 3] =
+    [("ReadWrite", READ_WRITE), ("Read", perm::READ), ("Write", perm::WRITE)];
+const READ_WRITE: i32 = perm::READ | perm::WRITE;
+
+/// Returns the name of a topic's permission, or `None` as text if it is neither readable nor writable.
+pub fn permission(config: &TopicConfig) -> &'static str {
+    PERMISSIONS.iter().find(|(_, bits)| config.perm & READ_WRITE == *bits).map_or("None", |(name, _)| name)
+}
+
+/// Returns the type of messages that gRPC producers may send to a topic.
+pub fn message_type(config: &TopicConfig) -> &str {
+    config.message_type().filter(|kind| *kind != "UNSPECIFIED").unwrap_or("NORMAL")
+}
+
+/// Requested settings of a topic. Unset fields keep their value, or get the default in a new topic.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TopicUpdate {
+    pub topic: String,
+    /// Queues on each broker.
+    pub queues: Option<i32>,
+    /// The bits of one of [`PERMISSIONS`].
+    pub permission: Option<i32>,
+    /// Attributes to set, such as `message.type`.
+    pub attributes: BTreeMap<String, String>,
+}
+
+impl TopicUpdate {
+    /// Returns the config to apply on one broker. `template` is the topic's config on another broker. `last_used` is
+    /// the highest queue id with messages, which stays readable when the queue count shrinks.
+    pub(crate) fn config(
+        &self,
+        before: Option<&TopicConfig>,
+        template: Option<&TopicConfig>,
+        last_used: Option<i32>,
+    ) -> TopicConfig {
+        let new = || TopicConfig {
+            topic_name: self.topic.clone(),
+            read_queue_nums: DEFAULT_QUEUES,
+            write_queue_nums: DEFAULT_QUEUES,
+            ..TopicConfig::default()
+        };
+        let mut config = before.or(template).cloned().unwrap_or_else(new);
+        if let Some(queues) = self.queues {
+            config.write_queue_nums = queues;
+            config.read_queue_nums = last_used.map_or(queues, |last_used| queues.max(last_used + 1));
+        }
+        if let Some(bits) = self.permission {
+            config.perm = config.perm & !READ_WRITE | bits;
+        }
+        config.attributes.extend(self.attributes.clone());
+        config
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn topic_update_changes_only_requested_fields() {
+        let of =
+            |queues: Option<i32>| TopicUpdate { topic: "T".to_owned(), queues, ..TopicUpdate::default() };
+        let config = |read, write, perm| TopicConfig {
+            topic_name: "T".to_owned(),
+            read_queue_nums: read,
+            write_queue_nums: write,
+            perm,
+            ..TopicConfig::default()
+        };
+        let read_only = config(16, 16, 4);
+        let write_only = TopicUpdate { permission: Some(perm::WRITE), ..of(None) };
+        let inherited = config(8, 8, 7);
+        let cases = [
+            ("new topic, defaults", of(None), None, None, None, config(8, 8, 6)),
+            ("new topic, queues set", of(Some(3)), None, None, None, config(3, 3, 6)),
+            ("empty update", of(None), Some(&read_only), None, None, read_only.clone()),
+            ("only queues", of(Some(20)), Some(&read_only), None, None, config(20, 20, 4)),
+            ("fewer, and messages", of(Some(4)), Some(&read_only), None, Some(9), config(10, 4, 4)),
+            ("fewer, and none there", of(Some(4)), Some(&read_only), None, Some(1), config(4, 4, 4)),
+            ("a broker that lacks it", of(None), None, Some(&read_only), None, read_only.clone()),
+            ("permission keeps other bits", write_only, Some(&inherited), None, None, config(8, 8, 3)),
+        ];
+        for (name, update, before, template, last_used, expected) in cases {
+            assert_eq!(update.config(before, template, last_used), expected, "{name}");
+        }
+    }
+}
