@@ -129,6 +129,8 @@ generate: ## the definitions of the kinds and their references; the page on trou
 	mv target/page.md docs/reference/settings.md
 	cargo run --quiet --package planner --example troubleshooting > target/page.md
 	mv target/page.md docs/troubleshooting.md
+	cargo run --quiet --bin gantry -- reference > target/page.md
+	mv target/page.md docs/reference/cli.md
 	cargo run --quiet --package proxy --example generate > target/v2.rs
 	mv target/v2.rs proxy/src/v2.rs
 	charts/generate

@@ -1,6 +1,7 @@
 //! The subcommands of `gantry`, one module each.
 
 pub(crate) mod access;
+pub(crate) mod advertise;
 pub(crate) mod annotate;
 pub(crate) mod bench;
 pub(crate) mod completions;
@@ -16,6 +17,7 @@ pub(crate) mod message;
 pub(crate) mod migrate;
 pub(crate) mod plan;
 pub(crate) mod produce;
+pub(crate) mod reference;
 pub(crate) mod report;
 pub(crate) mod status;
 pub(crate) mod store;
@@ -23,3 +25,16 @@ pub(crate) mod switchover;
 pub(crate) mod topic;
 pub(crate) mod transaction;
 pub(crate) mod up;
+
+/// Merges the broker groups that have the same result, so that they share one line of output. Returns each result with
+/// their names.
+fn by_result<'a, T: PartialEq>(results: impl IntoIterator<Item = (&'a str, T)>) -> Vec<(T, String)> {
+    let mut distinct: Vec<(T, String)> = Vec::new();
+    for (broker, result) in results {
+        match distinct.iter_mut().find(|(known, _)| *known == result) {
+            Some((_, brokers)) => brokers.extend([", ", broker]),
+            None => distinct.push((result, broker.to_owned())),
+        }
+    }
+    distinct
+}

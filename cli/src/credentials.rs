@@ -3,17 +3,18 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail};
 use clap::Args;
 use client::tls::Connector;
 use client::{ClientOptions, Credentials, Signer};
 
-use crate::manifest_file;
+use crate::{manifest_file, target};
 
 /// How long a request is repeated while a quota rejects it, so that commands slow down instead of stopping halfway.
 const MAX_QUOTA_WAIT: Duration = Duration::from_secs(60);
 
-const HEADING: &str = "Access";
+/// The heading of these options in the help.
+pub const HEADING: &str = "Authentication and TLS";
 /// No flag takes the secret itself, because command lines are visible to all users of a machine.
 const SECRET: &str = "GANTRY_SECRET";
 
@@ -26,7 +27,7 @@ pub struct Arguments {
     /// The file with the user's password [env: GANTRY_SECRET_FILE, or GANTRY_SECRET for the password itself]
     #[arg(long, value_name = "FILE", global = true, help_heading = HEADING)]
     secret_file: Option<PathBuf>,
-    /// Connects with TLS and trusts the authorities in this PEM file [env: GANTRY_CA]
+    /// Connects with TLS and trusts the CA certificates in this PEM file [env: GANTRY_CA]
     #[arg(long, value_name = "FILE", global = true, help_heading = HEADING)]
     ca: Option<PathBuf>,
     /// A client certificate, PEM [env: GANTRY_CERT]
@@ -35,10 +36,11 @@ pub struct Arguments {
     /// The private key of the client certificate, PEM [env: GANTRY_CERT_KEY]
     #[arg(long, value_name = "FILE", global = true, help_heading = HEADING)]
     cert_key: Option<PathBuf>,
-    /// A name that servers' certificates must have; without it only the authority is checked [env: GANTRY_TLS_SERVER_NAME]
+    /// A name that servers' certificates must have; without it only the CA is checked [env: GANTRY_TLS_SERVER_NAME]
     #[arg(long, value_name = "NAME", global = true, help_heading = HEADING)]
     tls_server_name: Option<String>,
-    /// A file with these settings as key=value [env: GANTRY_PROFILE] [default: ~/.config/gantry/profile]
+    /// A file of key=value lines: nameServer, user, secret, secretFile, ca, cert, certKey, tlsServerName. The generated
+    /// client.properties of a RocketMQUser also works [env: GANTRY_PROFILE] [default: ~/.config/gantry/profile]
     #[arg(long, value_name = "FILE", global = true, help_heading = HEADING)]
     profile: Option<PathBuf>,
 }
@@ -46,6 +48,8 @@ pub struct Arguments {
 /// Credentials and TLS settings from one source, or merged from all.
 #[derive(Default, Clone)]
 pub struct Login {
+    /// Only a profile sets it.
+    pub name_server: Option<String>,
     pub user: Option<String>,
     pub secret: Option<String>,
     pub secret_file: Option<PathBuf>,
@@ -75,12 +79,23 @@ impl Arguments {
     /// # Errors
     /// A file cannot be used, or one of two settings that belong together is missing.
     pub fn options(&self) -> anyhow::Result<ClientOptions> {
-        self.login(|name| std::env::var(name).ok().filter(|value| !value.is_empty()))?.options()
+        self.login(variable)?.options()
+    }
+
+    /// Returns whether `--profile` is given.
+    pub fn names_profile(&self) -> bool {
+        self.profile.is_some()
+    }
+
+    /// Returns the name server of the profile, if there is one.
+    pub fn name_server(&self) -> anyhow::Result<Option<String>> {
+        Ok(self.login(variable)?.name_server)
     }
 
     fn login(&self, variable: impl Fn(&str) -> Option<String>) -> anyhow::Result<Login> {
         let path = |name: &str| variable(name).map(PathBuf::from);
         let flags = Login {
+            name_server: None,
             user: self.user.clone(),
             secret: None,
             secret_file: self.secret_file.clone(),
@@ -90,6 +105,7 @@ impl Arguments {
             server_name: self.tls_server_name.clone(),
         };
         let environment = Login {
+            name_server: None,
             user: variable("GANTRY_USER"),
             secret: variable(SECRET),
             secret_file: path("GANTRY_SECRET_FILE"),
@@ -114,7 +130,7 @@ impl Login {
     pub fn from_file(file: &Path) -> anyhow::Result<Login> {
         let mut login = Login::default();
         let text = manifest_file::text(file).with_context(|| format!("read profile {}", file.display()))?;
-        let lines = text.lines().map(str::trim).zip(1..);
+        let lines = text.lines().map(str::trim_start).zip(1..);
         for (line, number) in lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#')) {
             let (key, value) = line.split_once('=').unwrap_or_default();
             let text = Some(value.trim().to_owned()).filter(|value| !value.is_empty());
@@ -123,12 +139,19 @@ impl Login {
                 None => file.with_file_name(path),
             });
             anyhow::ensure!(
-                key.trim() == "secret" || !value.trim().starts_with(['"', '\'']),
+                ["secret", "secretKey"].contains(&key.trim()) || !value.trim().starts_with(['"', '\'']),
                 "profile {}, line {number}: write values without quotes",
                 file.display()
             );
             match key.trim() {
-                "user" => login.user = text,
+                "nameServer" | "namesrvAddr" => {
+                    let addresses = text.as_deref().map(target::addresses).transpose();
+                    login.name_server = addresses
+                        .map_err(|why| anyhow!("profile {}, line {number}: {why}", file.display()))?;
+                }
+                "user" | "accessKey" => login.user = text,
+                // This key comes from a Java properties file, which escapes backslashes and keeps trailing spaces.
+                "secretKey" => login.secret = text.map(|_| value.trim_start().replace("\\\\", "\\")),
                 "secret" => login.secret = text,
                 "secretFile" => login.secret_file = path,
                 "ca" => login.ca = path,
@@ -137,7 +160,7 @@ impl Login {
                 "tlsServerName" => login.server_name = text,
                 // The line may be a password, so the error does not quote it.
                 _ => bail!(
-                    "profile {}, line {number}: expected key=value with user, secret, secretFile, ca, cert, certKey or tlsServerName",
+                    "profile {}, line {number}: expected key=value with nameServer, user, secret, secretFile, ca, cert, certKey or tlsServerName",
                     file.display()
                 ),
             }
@@ -165,6 +188,7 @@ impl Login {
             (self.secret, self.secret_file) = (fallback.secret, fallback.secret_file);
         }
         Login {
+            name_server: self.name_server.or(fallback.name_server),
             user: self.user.or(fallback.user),
             ca: self.ca.or(fallback.ca),
             cert: self.cert.or(fallback.cert),
@@ -195,30 +219,32 @@ impl Login {
         let Some(ca) = &self.ca else {
             anyhow::ensure!(
                 identity.is_none() && self.server_name.is_none(),
-                "TLS needs the servers' authority; add --ca"
+                "TLS needs the servers' CA certificate; add --ca"
             );
             return Ok(Connector::default());
         };
         let identity = identity.as_ref().map(|(cert, key)| (&cert[..], &key[..]));
         Connector::client(&read(ca)?, identity, self.server_name.as_deref())
-            .with_context(|| format!("set up TLS with authority {}", ca.display()))
+            .with_context(|| format!("set up TLS with the CA in {}", ca.display()))
     }
 }
 
-/// Reads a file that holds one password, with or without a newline.
+fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+/// Reads a file that holds one password. Blank lines are ignored; spaces in the password's line are part of it.
 ///
 /// # Errors
 /// It cannot be read, is empty, or has several lines.
 pub fn read_password(file: &Path) -> anyhow::Result<String> {
     let text =
         manifest_file::text(file).with_context(|| format!("read the password in {}", file.display()))?;
-    let password = text.trim_end_matches(['\r', '\n']);
-    anyhow::ensure!(
-        !password.trim().is_empty() && !password.contains('\n'),
-        "{} must hold the password as its only line",
-        file.display()
-    );
-    Ok(password.to_owned())
+    let mut lines = text.lines().filter(|line| !line.trim().is_empty());
+    match (lines.next(), lines.next()) {
+        (Some(password), None) => Ok(password.trim_end_matches('\r').to_owned()),
+        _ => bail!("{} must hold the password as its only line", file.display()),
+    }
 }
 
 #[cfg(test)]
@@ -258,9 +284,43 @@ mod tests {
     }
 
     #[test]
+    fn password_file_may_have_blank_lines_but_no_second_password() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let cases = [
+            ("secret", Some("secret")),
+            ("secret\n   \n", Some("secret")),
+            ("\r\n se cret \r\n\t\u{3000}\r\n", Some(" se cret ")),
+            ("one\ntwo\n", None),
+            (" \n", None),
+        ];
+        for (text, expected) in cases {
+            std::fs::write(&file, text).unwrap();
+            assert_eq!(read_password(file.path()).ok().as_deref(), expected, "{text:?}");
+        }
+    }
+
+    #[test]
+    fn generated_client_properties_are_a_profile() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "accessKey=app\r\nnamesrvAddr=a:1;b:2\r\nsecretKey='p\\\\w= \r\n").unwrap();
+        let login = Login::from_file(file.path()).unwrap();
+        assert_eq!(login.name_server.as_deref(), Some("a:1;b:2"));
+        assert_eq!(login.credentials().unwrap(), Some(Credentials::new("app", "'p\\w= ")));
+        std::fs::write(&file, "nameServer=mq").unwrap();
+        let error = Login::from_file(file.path()).err().unwrap().to_string();
+        assert!(
+            error.ends_with("line 1: no port in mq; a name server is HOST:PORT, such as mq:9876"),
+            "{error}"
+        );
+    }
+
+    #[test]
     fn incomplete_tls_settings_are_rejected() {
         let named = Login { server_name: Some("mq".into()), ..Login::default() };
-        assert_eq!(named.connector().unwrap_err().to_string(), "TLS needs the servers' authority; add --ca");
+        assert_eq!(
+            named.connector().unwrap_err().to_string(),
+            "TLS needs the servers' CA certificate; add --ca"
+        );
         assert!(Login { cert: Some("tls.crt".into()), ..Login::default() }.connector().is_err());
     }
 

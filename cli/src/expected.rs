@@ -7,6 +7,7 @@ use client::health::{Expected, missing_groups};
 use client::routes::Routes;
 use manifest::cluster::ClusterStatus;
 use manifest::cluster::status::GroupState;
+use planner::observed::ObservedCluster;
 use tokio::time::timeout;
 
 use crate::managed_cluster::ManagedCluster;
@@ -20,8 +21,13 @@ const LATEST_STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Returns the present status of the cluster behind these routes, if `gantry up` runs it.
 pub async fn local_status(routes: &Routes) -> Option<ClusterStatus> {
+    Some(local_cluster(routes).await?.status)
+}
+
+/// Returns the cluster behind these routes with its present status, if `gantry up` runs it.
+pub async fn local_cluster(routes: &Routes) -> Option<ObservedCluster> {
     let runner = ManagedCluster::local(&routes.name_servers().join(";")).ok()?;
-    Some(timeout(FRESH_STATUS_TIMEOUT, runner.read()).await.ok()?.ok()?.status)
+    timeout(FRESH_STATUS_TIMEOUT, runner.read()).await.ok()?.ok()
 }
 
 /// Extracts the expected broker groups and the known problems from a status.
@@ -49,7 +55,8 @@ pub async fn warn_if_partial(arguments: &target::Arguments, routes: &Routes) {
 async fn latest(arguments: &target::Arguments) -> Option<ClusterStatus> {
     let cluster = match arguments.topics_target().ok()? {
         Target::NameServer { address, .. } => {
-            timeout(LATEST_STATUS_TIMEOUT, ManagedCluster::local(&address).ok()?.latest()).await.ok()?.ok()?
+            ObservedCluster::read(&ManagedCluster::latest_local(&address, LATEST_STATUS_TIMEOUT).await.ok()??)
+                .ok()?
         }
         kubernetes => ManagedCluster::connect(kubernetes).await.ok()?.1,
     };

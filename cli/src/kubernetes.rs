@@ -1,10 +1,12 @@
 //! Access to Kubernetes through the kubeconfig, as in kubectl. Commands that do not need it never touch it, and builds
 //! without the `kubernetes` feature exclude it.
 
-use anyhow::Context;
+use anyhow::{Context, anyhow, bail};
 use clap::Args;
 use kube::core::params::ListParams;
 use planner::observed::ObservedCluster;
+
+use crate::exit::format_error;
 
 #[cfg(feature = "kubernetes")]
 mod api;
@@ -32,8 +34,8 @@ pub fn is_plugin() -> bool {
 /// The Kubernetes namespace and context.
 #[derive(Debug, Args, Clone, PartialEq, Eq, Default)]
 pub struct KubeOptions {
-    /// The namespace; by default that of the kubeconfig's context
-    #[arg(short, long, value_name = "NAMESPACE")]
+    /// The Kubernetes namespace; by default that of the kubeconfig's context
+    #[arg(short, long, value_name = "NAMESPACE", value_parser = crate::target::place)]
     pub namespace: Option<String>,
     /// The kubeconfig context; by default the current one
     #[arg(long, value_name = "NAME")]
@@ -46,9 +48,37 @@ impl KubeOptions {
         self.namespace.as_deref().filter(|given| given.contains(':'))
     }
 
+    /// Loads the kubeconfig without sending a request. `default_namespace` is used if no namespace was given.
+    ///
+    /// # Errors
+    /// `-n` is an address, or there is no usable kubeconfig. The error says how `-n` was understood.
+    pub async fn kubernetes(&self, default_namespace: Option<&str>) -> anyhow::Result<Kubernetes> {
+        if let Some(address) = self.name_server() {
+            bail!("{address} is the address of a name server, but a Kubernetes namespace is needed here");
+        }
+        self.load(default_namespace).await.map_err(|error| match &self.namespace {
+            Some(namespace) => anyhow!(
+                "{}; {namespace} has no port, so it is read as a Kubernetes namespace and not as a name server",
+                format_error(&error)
+            ),
+            None => error,
+        })
+    }
+
+    /// Loads the kubeconfig for a command that can also work without Kubernetes. `name` is the cluster, if given.
+    pub async fn kubernetes_for(&self, name: Option<&str>) -> anyhow::Result<Kubernetes> {
+        self.kubernetes(None).await.map_err(|error| match name {
+            Some(name) if *self == KubeOptions::default() => anyhow!(
+                "{}; cluster {name} is looked up in Kubernetes, because no name server is given with -n HOST:PORT",
+                format_error(&error)
+            ),
+            _ => error,
+        })
+    }
+
     /// Loads the kubeconfig, and returns the client with `name`, or else with the name of the namespace's only cluster.
     pub async fn select_cluster(&self, name: Option<String>) -> anyhow::Result<(Kubernetes, String)> {
-        let kubernetes = self.kubernetes(None).await?;
+        let kubernetes = self.kubernetes_for(name.as_deref()).await?;
         let name = match name {
             Some(name) => name,
             None => kubernetes.only_cluster().await?,

@@ -6,6 +6,9 @@
 //! | `credentials.rs` | credentials and TLS settings |
 //! | `managed_cluster.rs` | status and annotations of a cluster, in Kubernetes or under `gantry up` |
 //! | `expected.rs` | the brokers that should exist, according to that status |
+//! | `confirm.rs`, `owners.rs` | confirmation of destructive changes; what custom resources manage |
+//! | `attributes.rs` | the `--attribute` option |
+//! | `help.rs` | the top-level help, and tests of every command's help |
 //! | `name_server.rs` | waits for changes to reach the name servers |
 //! | `kubernetes.rs`, `kubernetes/` | the Kubernetes client, and port forwarding to members |
 //! | `scan.rs` | reads all messages of a topic, ordered by store time |
@@ -18,17 +21,21 @@
 use std::process::ExitCode;
 
 use anyhow::Context;
-use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{Args, FromArgMatches, Parser, Subcommand};
 
+mod attributes;
 mod commands;
+mod confirm;
 mod credentials;
 mod exit;
 mod expected;
+mod help;
 mod kubernetes;
 mod managed_cluster;
 mod manifest_file;
 mod name_server;
 mod output;
+mod owners;
 mod scan;
 mod table;
 mod target;
@@ -38,9 +45,9 @@ mod time;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// RocketMQ-compatible clusters, declared by one manifest.
+/// Runs, inspects and administers RocketMQ-compatible clusters.
 #[derive(Parser)]
-#[command(name = "gantry", version, max_term_width = 100, after_help = exit::HELP)]
+#[command(name = "gantry", version, max_term_width = 100)]
 struct Arguments {
     #[command(subcommand)]
     command: Command,
@@ -49,6 +56,7 @@ struct Arguments {
 #[derive(Subcommand)]
 enum Command {
     Up(commands::up::Arguments),
+    Advertise(commands::advertise::Arguments),
     Plan(commands::plan::Arguments),
     Explain(commands::explain::Arguments),
     Report(commands::report::Arguments),
@@ -75,6 +83,8 @@ enum Command {
     Man(commands::man::Arguments),
     #[command(hide = true)]
     Member(commands::member::Arguments),
+    #[command(hide = true)]
+    Reference,
 }
 
 fn main() -> ExitCode {
@@ -84,6 +94,7 @@ fn main() -> ExitCode {
     };
     let result = match command {
         Command::Up(arguments) => commands::up::run(&arguments),
+        Command::Advertise(arguments) => block_on(commands::advertise::run(&arguments)),
         Command::Plan(arguments) => return exit::report(commands::plan::run(&arguments)),
         Command::Console(arguments) => block_on(commands::console::run(&arguments)),
         Command::Produce(arguments) => block_on(commands::produce::run(&arguments)),
@@ -105,9 +116,10 @@ fn main() -> ExitCode {
         Command::ReplaceStore(arguments) => block_on(commands::annotate::replace_store(&arguments)),
         Command::Store(command) => commands::store::run(&command),
         Command::Bench(arguments) => commands::bench::run(&arguments),
-        Command::Completions(arguments) => commands::completions::run(&arguments, &mut Arguments::command()),
-        Command::Man(arguments) => commands::man::run(&arguments, Arguments::command()),
+        Command::Completions(arguments) => commands::completions::run(&arguments, &mut help::definition()),
+        Command::Man(arguments) => commands::man::run(&arguments, help::definition()),
         Command::Member(arguments) => commands::member::run(&arguments),
+        Command::Reference => commands::reference::run(),
     };
     exit::report(result.map(|()| 0))
 }
@@ -120,8 +132,8 @@ fn arguments() -> Result<Arguments, clap::Error> {
         return Arguments::from_arg_matches(&command.try_get_matches()?);
     }
     let command = match kubernetes::is_plugin() {
-        true => Arguments::command().bin_name("kubectl gantry"),
-        false => Arguments::command(),
+        true => help::definition().bin_name("kubectl gantry"),
+        false => help::definition(),
     };
     Arguments::from_arg_matches(&command.try_get_matches()?)
 }

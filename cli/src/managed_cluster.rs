@@ -79,18 +79,30 @@ impl ManagedCluster {
 
     /// Returns the cluster as it is now.
     pub async fn read(&self) -> anyhow::Result<ObservedCluster> {
-        let json = match self {
-            ManagedCluster::Kubernetes { kubernetes, name } => kubernetes.require_cluster(name).await?,
-            ManagedCluster::Local(port) => call_local(*port, None).await?,
-        };
-        ObservedCluster::read(&json)
+        ObservedCluster::read(&self.json().await?)
             .context("read the cluster's status: another version wrote it, or it was edited manually")
     }
 
-    /// Returns the cluster as it was last observed, without waiting for its members.
-    pub async fn latest(&self) -> anyhow::Result<ObservedCluster> {
-        let ManagedCluster::Local(port) = self else { return self.read().await };
-        ObservedCluster::read(&control::latest(*port).await?).context("read the status of gantry up")
+    /// Returns the custom resource as it is now.
+    pub async fn json(&self) -> anyhow::Result<serde_json::Value> {
+        match self {
+            ManagedCluster::Kubernetes { kubernetes, name } => kubernetes.require_cluster(name).await,
+            ManagedCluster::Local(port) => call_local(*port, None).await,
+        }
+    }
+
+    /// Returns the custom resource as `gantry up` last observed it, or `None` if no `gantry up` runs these name servers.
+    ///
+    /// # Errors
+    /// `gantry up` does not respond within `limit`.
+    pub async fn latest_local(addresses: &str, limit: Duration) -> anyhow::Result<Option<serde_json::Value>> {
+        let Ok(port) = local_port(addresses) else { return Ok(None) };
+        match tokio::time::timeout(limit, control::latest(port)).await.context("query gantry up")? {
+            Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::ConnectionRefused) => {
+                Ok(None)
+            }
+            latest => latest.map(Some).context("query gantry up"),
+        }
     }
 
     /// Sets an annotation; `None` removes it.
@@ -128,19 +140,24 @@ pub fn condition<'a>(cluster: &'a ObservedCluster, reason: &str) -> Option<&'a C
 }
 
 async fn call_local(port: u16, change: Option<Annotation>) -> anyhow::Result<serde_json::Value> {
-    control::query(port, change).await.map_err(|error| match error.kind() {
+    control::query(port, change).await.map_err(|error| local_error(port, error))
+}
+
+/// Explains a failed call to the control socket of `gantry up`.
+pub fn local_error(port: u16, error: std::io::Error) -> anyhow::Error {
+    match error.kind() {
         ErrorKind::NotFound | ErrorKind::ConnectionRefused => anyhow::anyhow!(
             "no gantry up of this user runs a cluster with its first name server at port {port}; -n \
              takes the address that gantry up printed, or a namespace in Kubernetes"
         ),
         _ => anyhow::Error::new(error).context("query gantry up"),
-    })
+    }
 }
 
 /// Returns the lowest port among name servers on this machine.
-fn local_port(addresses: &str) -> anyhow::Result<u16> {
+pub fn local_port(addresses: &str) -> anyhow::Result<u16> {
     let port = |address: &str| match address.trim().rsplit_once(':')? {
-        ("127.0.0.1" | "localhost", port) => port.parse::<u16>().ok(),
+        (host, port) if host == "localhost" || is_own_address(host) => port.parse::<u16>().ok(),
         _ => None,
     };
     addresses.split(';').filter_map(port).min().with_context(|| {
@@ -148,13 +165,19 @@ fn local_port(addresses: &str) -> anyhow::Result<u16> {
     })
 }
 
+/// Returns whether the text is an IP address of this machine, because only those can be bound.
+fn is_own_address(host: &str) -> bool {
+    local::exposure::parse_ip(host).is_some_and(|ip| std::net::UdpSocket::bind((ip, 0)).is_ok())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn only_loopback_addresses_are_local() {
+    fn only_addresses_of_this_machine_are_local() {
         assert_eq!(local_port("127.0.0.1:9877; localhost:9876;").unwrap(), 9876);
-        assert!(local_port("mq.example:9876").is_err());
+        assert_eq!(local_port("127.0.0.2:9856").unwrap(), 9856);
+        assert!(local_port("mq.example:9876;192.0.2.1:9876").is_err());
     }
 }

@@ -8,24 +8,27 @@ use client::routes::Routes;
 use crate::credentials;
 use crate::kubernetes::{KubeOptions, forward, is_plugin};
 
+/// The heading of these options in the help.
+pub const HEADING: &str = "Cluster selection";
+
 #[derive(Args, Default)]
 #[group(skip)]
 pub struct Arguments {
-    /// The name server, host:port, several joined by ; or, without a colon, a namespace in Kubernetes
-    /// [default: NAMESRV_ADDR, or 127.0.0.1:9876]
-    #[arg(short = 'n', value_name = "HOST:PORT|NAMESPACE", global = true, value_parser = place)]
+    /// The name servers as HOST:PORT, separated by semicolons; or, without a port, a Kubernetes namespace. Default: the
+    /// name server in --profile, NAMESRV_ADDR, the one in the default profile, or 127.0.0.1:9876
+    #[arg(short = 'n', value_name = "HOST:PORT|NAMESPACE", global = true, value_parser = place, help_heading = HEADING)]
     place: Option<String>,
-    /// The name server (long form of -n)
-    #[arg(long, value_name = "HOST:PORT", global = true, value_parser = addresses)]
+    /// The name servers (long form of -n)
+    #[arg(long, value_name = "HOST:PORT", global = true, value_parser = addresses, help_heading = HEADING)]
     name_server: Option<String>,
-    /// The cluster: in Kubernetes its name; with a name server, limits the command to this cluster
-    #[arg(long, value_name = "NAME", global = true)]
+    /// In Kubernetes, the name of the cluster; with a name server, limits the command to this cluster
+    #[arg(long, value_name = "NAME", global = true, help_heading = HEADING)]
     cluster: Option<String>,
     /// The Kubernetes namespace (long form of -n); by default that of the kubeconfig's context
-    #[arg(long, value_name = "NAMESPACE", global = true)]
+    #[arg(long, value_name = "NAMESPACE", global = true, value_parser = place, help_heading = HEADING)]
     namespace: Option<String>,
     /// The kubeconfig context; by default the current one
-    #[arg(long, value_name = "NAME", global = true)]
+    #[arg(long, value_name = "NAME", global = true, help_heading = HEADING)]
     context: Option<String>,
     #[command(flatten)]
     pub login: credentials::Arguments,
@@ -41,7 +44,7 @@ pub enum Target {
 }
 
 /// RocketMQ's default name server address.
-const DEFAULT_ADDRESS: &str = "127.0.0.1:9876";
+pub const DEFAULT_ADDRESS: &str = "127.0.0.1:9876";
 /// Environment variable that names the name server if no argument does.
 const NAMESRV_ENV: &str = "NAMESRV_ADDR";
 
@@ -51,12 +54,27 @@ struct Environment {
     is_plugin: bool,
     /// The value of [`NAMESRV_ENV`].
     variable: Option<String>,
+    /// The name server of the profile. An unreadable profile matters only to a command that needs it.
+    profile: anyhow::Result<Option<String>>,
 }
 
 impl Environment {
-    fn current() -> Environment {
+    fn current(arguments: &Arguments) -> Environment {
         let variable = std::env::var(NAMESRV_ENV).ok().filter(|address| !address.is_empty());
-        Environment { is_plugin: is_plugin(), variable }
+        Environment { is_plugin: is_plugin(), variable, profile: arguments.login.name_server() }
+    }
+
+    /// Returns the name server for a command without `-n`. A profile that is named on the command line comes before the
+    /// variable, so that its credentials do not go to another cluster.
+    fn name_server(self, names_profile: bool) -> anyhow::Result<String> {
+        let profile = if names_profile || self.variable.is_none() { self.profile? } else { None };
+        match (profile, self.variable) {
+            (Some(address), _) => Ok(address),
+            (None, Some(address)) => {
+                addresses(&address).map_err(|why| anyhow::anyhow!("{NAMESRV_ENV}: {why}"))
+            }
+            (None, None) => Ok(DEFAULT_ADDRESS.to_owned()),
+        }
     }
 }
 
@@ -71,7 +89,7 @@ enum CommandScope {
 
 /// Resolves the target of a command about a whole cluster. `name` is the cluster's name in Kubernetes, if given.
 pub fn resolve(arguments: &Arguments, name: Option<&String>) -> anyhow::Result<Target> {
-    decide(arguments, name, CommandScope::Cluster, Environment::current())
+    decide(arguments, name, CommandScope::Cluster, Environment::current(arguments))
 }
 
 impl Arguments {
@@ -110,7 +128,7 @@ impl Arguments {
 
     /// Returns the target that [`Arguments::routes`] connects to.
     pub fn topics_target(&self) -> anyhow::Result<Target> {
-        decide(self, None, CommandScope::Topics, Environment::current())
+        decide(self, None, CommandScope::Topics, Environment::current(self))
     }
 
     /// Returns the routes for a command about the cluster as a whole; see [`resolve`].
@@ -119,7 +137,7 @@ impl Arguments {
     }
 
     async fn routes_for(&self, scope: CommandScope) -> anyhow::Result<Routes> {
-        match decide(self, None, scope, Environment::current())? {
+        match decide(self, None, scope, Environment::current(self))? {
             Target::NameServer { address, cluster } => {
                 let routes = Routes::new(Connections::new(self.login.options()?), &address);
                 let Some(cluster) = cluster else { return Ok(routes) };
@@ -161,29 +179,53 @@ fn decide(
             name: name.cloned().or(cluster),
             kube_options: KubeOptions { namespace: namespace.cloned(), context: arguments.context.clone() },
         }),
-        None => named(match environment.variable {
-            Some(address) => {
-                addresses(&address).map_err(|error| anyhow::anyhow!("{NAMESRV_ENV}: {error}"))?
-            }
-            None => DEFAULT_ADDRESS.to_owned(),
-        }),
+        None => named(environment.name_server(arguments.login.names_profile())?),
     }
 }
 
-fn place(text: &str) -> Result<String, String> {
+/// Checks the value of `-n`: name servers, or a namespace.
+pub fn place(text: &str) -> Result<String, String> {
     match text {
         "" => Err("it is empty; give a name server's HOST:PORT, or a namespace".to_owned()),
         text if text.contains(':') => addresses(text),
-        text => Ok(text.to_owned()),
+        text if is_dns_label(text) => Ok(text.to_owned()),
+        text => Err(format!(
+            "it has no port, and it is not a valid Kubernetes namespace; a name server is HOST:PORT, such as {}",
+            example_address(text)
+        )),
     }
 }
 
 /// Checks a list of name servers.
 pub fn addresses(text: &str) -> Result<String, String> {
-    match text.split(';').map(str::trim).find(|one| !one.is_empty() && !one.contains(':')) {
-        Some(one) => Err(format!("no port in {one}; a name server is HOST:PORT")),
-        None => Ok(text.to_owned()),
+    for one in text.split(';').map(str::trim).filter(|one| !one.is_empty()) {
+        let problem = match one.rsplit_once(':') {
+            _ if one.contains(',') => {
+                return Err("separate name servers with ; instead of a comma".to_owned());
+            }
+            None => "no port",
+            Some((host, _)) if host.is_empty() || host.contains('/') => "no valid host",
+            Some((_, port)) if port.parse::<u16>().is_err() => "no valid port",
+            Some(_) => continue,
+        };
+        return Err(format!(
+            "{problem} in {one}; a name server is HOST:PORT, such as {}",
+            example_address(one)
+        ));
     }
+    Ok(text.to_owned())
+}
+
+/// Returns whether `text` can be the name of a namespace or of a cluster in Kubernetes.
+pub fn is_dns_label(text: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
+    (1..=63).contains(&text.len()) && text.bytes().all(is_allowed) && text.trim_matches('-') == text
+}
+
+/// Returns `text` with the default port if it looks like a host, and otherwise the default address.
+fn example_address(text: &str) -> String {
+    let is_host = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
+    if is_host { format!("{text}:9876") } else { DEFAULT_ADDRESS.to_owned() }
 }
 
 #[cfg(test)]
@@ -207,7 +249,7 @@ mod tests {
     ) -> Result<Target, String> {
         let words = std::iter::once("gantry").chain(line.split_whitespace());
         let command = Command::try_parse_from(words).map_err(|wrong| wrong.to_string())?;
-        let environment = Environment { is_plugin, variable: variable.map(str::to_owned) };
+        let environment = Environment { is_plugin, variable: variable.map(str::to_owned), profile: Ok(None) };
         decide(&command.arguments, command.name.as_ref(), scope, environment)
             .map_err(|error| error.to_string())
     }
@@ -282,9 +324,37 @@ mod tests {
         for good in ["a:1", "a:1;b:2", "a:1; b:2;", "[::1]:9876"] {
             assert_eq!(place(good).as_deref(), Ok(good));
         }
-        assert_eq!(place("a:1;messaging").unwrap_err(), "no port in messaging; a name server is HOST:PORT");
+        let rejected = [
+            ("a:1;mq", "no port in mq; a name server is HOST:PORT, such as mq:9876"),
+            ("a:1,b:2", "separate name servers with ; instead of a comma"),
+            ("a:98765", "no valid port in a:98765; a name server is HOST:PORT, such as 127.0.0.1:9876"),
+            ("http://a:1", "no valid host in http://a:1; a name server is HOST:PORT, such as 127.0.0.1:9876"),
+        ];
+        for (text, why) in rejected {
+            assert_eq!(place(text).unwrap_err(), why);
+        }
+        for (text, example) in [("10.0.0.7", "10.0.0.7:9876"), ("mq：9876", "127.0.0.1:9876")] {
+            let why =
+                "it has no port, and it is not a valid Kubernetes namespace; a name server is HOST:PORT";
+            assert_eq!(place(text).unwrap_err(), format!("{why}, such as {example}"));
+        }
         assert!(place("").is_err());
         let error = decided("", CommandScope::Topics, false, Some("host")).unwrap_err();
-        assert_eq!(error, "NAMESRV_ADDR: no port in host; a name server is HOST:PORT");
+        assert_eq!(error, "NAMESRV_ADDR: no port in host; a name server is HOST:PORT, such as host:9876");
+    }
+
+    #[test]
+    fn named_profile_comes_before_the_variable_and_the_default_profile_after_it() {
+        let cases = [
+            (true, Some("env:1"), Some("profile:1"), "profile:1"),
+            (true, Some("env:1"), None, "env:1"),
+            (false, Some("env:1"), Some("profile:1"), "env:1"),
+            (false, None, Some("profile:1"), "profile:1"),
+        ];
+        for (names_profile, variable, profile, expected) in cases {
+            let (variable, profile) = (variable.map(str::to_owned), Ok(profile.map(str::to_owned)));
+            let environment = Environment { is_plugin: false, variable, profile };
+            assert_eq!(environment.name_server(names_profile).unwrap(), expected);
+        }
     }
 }

@@ -58,3 +58,6 @@ spec:
     actions: [Pub, Sub]
   - resource: Group:billing
     actions: [Sub]
+  # gantry consume and gantry message read as this consumer group.
+  - resource: Group:TOOLS_CONSUMER
+    actions: [Sub]

@@ -47,7 +47,8 @@ fn commands(program: &Path, path: &[&str], names: &mut BTreeSet<String>) {
     let below = help.split("\nCommands:\n").nth(1).unwrap_or_default().lines();
     for line in below.take_while(|line| line.is_empty() || line.starts_with(' ')) {
         let Some(below) = line.strip_prefix("  ").and_then(|line| line.split(' ').next()) else { continue };
-        if !below.is_empty() && below != "help" {
+        // The headings of sections are in upper case.
+        if below.starts_with(|first: char| first.is_ascii_lowercase()) && below != "help" {
             names.insert(format!("command {name} {below}"));
             commands(program, &[path, &[below]].concat(), names);
         }

@@ -15,9 +15,10 @@ use planner::Timestamp;
 use protocol::bodies::acl::{self, EntryInfo, UserInfo};
 use serde_json::json;
 
+use crate::confirm::Confirm;
 use crate::exit::{BAD_MANIFEST, Failure};
 use crate::output::{self, Format};
-use crate::{credentials, manifest_file, target, time};
+use crate::{credentials, manifest_file, owners, target, time};
 
 mod apply;
 mod list;
@@ -28,9 +29,10 @@ const ACTIONS: [&str; 8] = ["All", "Pub", "Sub", "Create", "Update", "Delete", "
 /// Exit status of an import that could not convert everything.
 const INCOMPLETE: u8 = 2;
 
-/// Shows and changes users, their permissions and their quotas
+/// Manages users, their permissions (ACLs) and their quotas
 ///
-/// Changes are sent to every master. A user managed by a RocketMQUser is reset to match that resource.
+/// Changes are sent to every master. If a RocketMQUser manages the user, the operator reverts them, so the command
+/// warns, and on a terminal asks for confirmation.
 #[derive(Args)]
 pub struct Arguments {
     #[command(subcommand)]
@@ -38,20 +40,31 @@ pub struct Arguments {
     #[command(flatten)]
     target: target::Arguments,
     /// Output format: text, or one JSON object per line
-    #[arg(long, value_enum, default_value_t = Format::Text, global = true)]
+    #[arg(short, long, value_enum, default_value_t = Format::Text, global = true)]
     output: Format,
 }
 
 #[derive(Subcommand)]
 enum Command {
     /// Lists users, and the broker groups that have them
+    #[command(after_help = "Examples:
+  gantry access users --user admin --secret-file admin.txt")]
     Users,
     /// Lists the permissions of one user, or of all users
+    #[command(visible_alias = "permissions")]
+    #[command(after_help = "Examples:
+  gantry access rights
+  gantry access permissions checkout")]
     Rights {
+        /// The user; by default all users
         name: Option<String>,
     },
     /// Creates a user without permissions; prints its password unless one is given
+    #[command(after_help = "Examples:
+  gantry access create checkout > checkout.txt
+  gantry access create ops --super --password-file ops.txt")]
     Create {
+        /// The user
         name: String,
         /// The file with its password
         #[arg(long, value_name = "FILE")]
@@ -61,32 +74,64 @@ enum Command {
         is_super: bool,
     },
     /// Changes a user's password, type or state
+    ///
+    /// A new password without --overlap locks out connected clients, so the command warns, and on a terminal asks for
+    /// confirmation.
+    #[command(after_help = "Examples:
+  gantry access update checkout --rotate --overlap 1h > checkout.txt
+  gantry access update checkout --enabled false")]
     Update(Update),
     /// Deletes a user and its permissions
+    ///
+    /// On a terminal, asks for confirmation.
+    #[command(after_help = "Examples:
+  gantry access delete checkout")]
     Delete {
+        /// The user
         name: String,
+        #[command(flatten)]
+        confirm: Confirm,
     },
     /// Allows actions on a resource, replacing the user's policy for it
+    #[command(after_help = "Examples:
+  gantry access allow checkout Topic:orders Pub,Sub
+  gantry access allow checkout 'Group:billing-*' Sub --from 10.0.0.0/8")]
     Allow(Policy),
     /// Denies actions on a resource, replacing the user's policy for it
+    #[command(after_help = "Examples:
+  gantry access deny checkout Topic:payroll All")]
     Deny(Policy),
     /// Removes a user's policies for a resource
+    #[command(after_help = "Examples:
+  gantry access revoke checkout Topic:orders")]
     Revoke {
+        /// The user
         name: String,
+        /// The resource as gantry access rights shows it, such as Topic:orders
         resource: String,
+        #[command(flatten)]
+        confirm: Confirm,
     },
     Quota(quota::Arguments),
-    /// Applies a file's RocketMQUser, RocketMQTopic and RocketMQConsumerGroup documents once; deletes none
+    /// Applies the RocketMQUser, RocketMQTopic and RocketMQConsumerGroup resources of a file once
+    ///
+    /// For clusters without an operator. It deletes no user, topic or consumer group.
+    #[command(after_help = "Examples:
+  gantry access apply users.yaml --dry-run
+  gantry access apply users.yaml")]
     Apply {
         /// The file, or - for standard input
         file: PathBuf,
-        /// Shows what would change
+        /// Shows what would change, and changes nothing
         #[arg(long)]
         dry_run: bool,
     },
-    /// Converts a plain_acl.yml to documents for the RocketMQCluster named by --cluster [default: quickstart]
+    /// Converts a plain_acl.yml to custom resources
     ///
-    /// The output contains the passwords. Exit status 2: something was not carried over, and standard error says what.
+    /// --cluster names their RocketMQCluster, by default quickstart. The output contains the passwords. Exit status 2
+    /// means that something was not converted, and standard error says what.
+    #[command(after_help = "Examples:
+  gantry access import plain_acl.yml --cluster mq > users.yaml")]
     Import {
         /// The file, or - for standard input
         file: PathBuf,
@@ -96,6 +141,7 @@ enum Command {
 #[derive(Args)]
 #[command(group(ArgGroup::new("change").required(true).multiple(true)), group(ArgGroup::new("password")))]
 struct Update {
+    /// The user
     name: String,
     /// The file with its new password
     #[arg(long, value_name = "FILE", groups = ["change", "password"])]
@@ -112,27 +158,33 @@ struct Update {
     /// Whether it can authenticate
     #[arg(long, value_name = "BOOL", group = "change")]
     enabled: Option<bool>,
+    #[command(flatten)]
+    confirm: Confirm,
 }
 
 #[derive(Args)]
 struct Policy {
+    /// The user
     name: String,
-    /// Such as Topic:orders, Topic:order-*, Group:billing, Cluster:NAME or *
+    /// The resource, such as Topic:orders, Topic:order-*, Group:billing, Cluster:NAME or *
     #[arg(value_parser = |text: &str| check_resource(text).map(|()| text.to_owned()))]
     resource: String,
-    /// Separated by commas
+    /// The actions, separated by commas
     #[arg(required = true, value_delimiter = ',', ignore_case = true, value_parser = ACTIONS)]
     actions: Vec<String>,
     /// Only for requests from these addresses or CIDR ranges
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
     #[arg(value_parser = |text: &str| check_source(text).map(|()| text.to_owned()))]
     from: Vec<String>,
+    #[command(flatten)]
+    confirm: Confirm,
 }
 
 pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let format = arguments.output;
     let routes = || arguments.target.routes();
-    let user = async |name| anyhow::Ok(Subject { routes: routes().await?, name, format });
+    let user =
+        async |name| anyhow::Ok(Subject { routes: routes().await?, target: &arguments.target, name, format });
     match &arguments.command {
         Command::Import { file } => import(file, arguments.target.cluster().unwrap_or("quickstart")),
         Command::Apply { file, dry_run } => {
@@ -144,17 +196,18 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
             user(name).await?.create(password_file.as_deref(), *is_super).await
         }
         Command::Update(update) => user(&update.name).await?.update(update).await,
-        Command::Delete { name } => user(name).await?.delete().await,
+        Command::Delete { name, confirm } => user(name).await?.delete(*confirm).await,
         Command::Allow(policy) => user(&policy.name).await?.put(policy, acl::ALLOW).await,
         Command::Deny(policy) => user(&policy.name).await?.put(policy, acl::DENY).await,
         Command::Quota(quota) => quota::run(&user(&quota.name).await?, quota).await,
-        Command::Revoke { name, resource } => user(name).await?.revoke(resource).await,
+        Command::Revoke { name, resource, confirm } => user(name).await?.revoke(resource, *confirm).await,
     }
 }
 
 /// The user that a command changes.
 struct Subject<'a> {
     routes: Routes,
+    target: &'a target::Arguments,
     name: &'a str,
     format: Format,
 }
@@ -198,6 +251,12 @@ impl Subject<'_> {
                 Timestamp::now().checked_add(overlap).unwrap_or(Timestamp::MAX).as_millisecond()
             }),
         };
+        let locks_out = user.password.is_some() && update.overlap.is_none();
+        let warning = format!(
+            "the current password of {} expires immediately; --overlap keeps it valid for a while",
+            self.name
+        );
+        self.confirm(update.confirm, "Change", locks_out.then_some(warning)).await?;
         let generated = user.password.as_ref().filter(|_| update.rotate);
         let on = self
             .apply_on_masters(async |client| users::update_user(client, &user, TIMEOUT).await.map(|()| true))
@@ -205,7 +264,12 @@ impl Subject<'_> {
         self.print_result("updated", &on, generated)
     }
 
-    async fn delete(&self) -> anyhow::Result<()> {
+    async fn delete(&self, confirm: Confirm) -> anyhow::Result<()> {
+        let warning = format!(
+            "brokers reject every client that signs as {}, and its permissions are deleted",
+            self.name
+        );
+        self.confirm(confirm, "Delete", Some(warning)).await?;
         let on = self.apply_on_masters(async |client| {
             let exists = users::get_user(client, self.name, TIMEOUT).await?.is_some();
             users::delete_user(client, self.name, TIMEOUT).await.map(|()| exists)
@@ -222,6 +286,7 @@ impl Subject<'_> {
             source_ips: policy.from.clone(),
             decision: decision.to_owned(),
         };
+        self.confirm(policy.confirm, "Change", None).await?;
         let acl = users::custom_acl(self.name, entry);
         let on = self
             .apply_on_masters(async |client| users::put_acl(client, &acl, TIMEOUT).await.map(|()| true))
@@ -229,7 +294,8 @@ impl Subject<'_> {
         self.print_result(&format!("policy for {} set", policy.resource), &on, None)
     }
 
-    async fn revoke(&self, resource: &str) -> anyhow::Result<()> {
+    async fn revoke(&self, resource: &str, confirm: Confirm) -> anyhow::Result<()> {
+        self.confirm(confirm, "Change", None).await?;
         let name = self.name;
         let on = self.apply_on_masters(async |client| {
             let Some(found) = users::get_acl(client, name, TIMEOUT).await? else { return Ok(false) };
@@ -249,6 +315,23 @@ impl Subject<'_> {
             "user {name} has no policy for {resource}; gantry access rights {name} lists them"
         );
         self.print_result(&format!("policy for {resource} removed"), &on, None)
+    }
+
+    /// Asks for confirmation if there is a warning, or if a custom resource manages the user.
+    async fn confirm(&self, confirm: Confirm, verb: &str, warning: Option<String>) -> anyhow::Result<()> {
+        let managed = owners::warning(self.target, owners::Kind::User, self.name).await;
+        let warnings = Vec::from_iter(warning.into_iter().chain(managed));
+        // The change itself reports a misspelled name, which is no reason to warn.
+        if warnings.is_empty() || self.is_unknown().await {
+            return Ok(());
+        }
+        confirm.ask(&format!("{verb} user {}", self.name), &warnings).await
+    }
+
+    /// Returns whether every master confirms that it lacks the user.
+    async fn is_unknown(&self) -> bool {
+        let exists = async |client: &Client| Ok(users::get_user(client, self.name, TIMEOUT).await?.is_some());
+        self.apply_on_masters(exists).await.is_ok_and(|on| on.is_empty())
     }
 
     /// Applies `change` on every master, even after one fails, so that a revocation takes effect wherever it can.
@@ -292,7 +375,7 @@ impl Subject<'_> {
             // Alone on standard output, so that it can be sent to a file.
             (Format::Text, Some(password)) => {
                 output::note(&line);
-                output::line(password)?;
+                output::raw(format!("{password}\n").as_bytes())?;
             }
         }
         Ok(())
@@ -302,22 +385,18 @@ impl Subject<'_> {
 fn import(file: &Path, cluster: &str) -> anyhow::Result<()> {
     let import = plain_acl::import(&input(file)?, cluster)
         .map_err(|why| Failure::with_status(BAD_MANIFEST, format!("{}: {why}", file.display())))?;
-    output::line(import.yaml.strip_suffix('\n').unwrap_or_default())?;
+    output::raw(import.yaml.as_bytes())?;
     match import.findings.is_empty() {
         true => Ok(()),
         false => Err(Failure::with_status(
             INCOMPLETE,
-            format!("not carried over:\n  {}", import.findings.join("\n  ")),
+            format!("not carried over:{}", output::indented(&import.findings)),
         )),
     }
 }
 
 fn input(file: &Path) -> anyhow::Result<String> {
-    let text = match file == Path::new("-") {
-        true => std::io::read_to_string(std::io::stdin()).map_err(Into::into),
-        false => manifest_file::text(file),
-    };
-    text.with_context(|| format!("read {}", file.display()))
+    manifest_file::input(file).with_context(|| format!("read {}", file.display()))
 }
 
 fn password(file: Option<&Path>) -> anyhow::Result<Secret> {

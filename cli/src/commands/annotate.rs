@@ -7,12 +7,17 @@ use planner::labels::{APPROVE, REPLACE, RESTART};
 use planner::observed::ObservedCluster;
 use planner::{Timestamp, closed_window};
 
+use crate::confirm::Confirm;
 use crate::kubernetes::KubeOptions;
 use crate::managed_cluster::ManagedCluster;
 use crate::output;
 
-/// Restarts all members of a cluster in Kubernetes, one by one, slaves first.
+/// Restarts all pods of a cluster one by one, slaves before masters
+///
+/// With -n HOST:PORT it restarts the processes of gantry up.
 #[derive(Args)]
+#[command(after_help = "Examples:
+  gantry restart mq -n messaging")]
 pub struct Restart {
     /// The cluster
     name: String,
@@ -20,8 +25,12 @@ pub struct Restart {
     kube_options: KubeOptions,
 }
 
-/// Approves a waiting rollout, so that it restarts the masters.
+/// Approves a waiting rollout, so that it restarts the masters
+///
+/// A rollout waits if spec.brokers.rollout.approval is Supervised. With -n HOST:PORT it targets the cluster of gantry up.
 #[derive(Args)]
+#[command(after_help = "Examples:
+  gantry approve mq -n messaging")]
 pub struct Approve {
     /// The cluster
     name: String,
@@ -29,11 +38,15 @@ pub struct Approve {
     kube_options: KubeOptions,
 }
 
-/// Discards a broker's store. The broker starts empty, and a slave replicates from its master.
+/// Discards a broker's store, so that the broker can start empty
 ///
-/// Use it when a volume is lost or holds the store of another member. Messages that only a master had are lost. The
+/// Use it when a volume is lost or holds the store of another broker. A slave then replicates from its master. Messages
+/// that only this broker had are lost, so the command asks for confirmation, and without a terminal it needs --yes. The
 /// request stays on the cluster until --clear removes it. With -n HOST:PORT it targets the cluster of gantry up.
 #[derive(Args)]
+#[command(after_help = "Examples:
+  gantry replace-store mq mq-broker-0-1 -n messaging
+  gantry replace-store mq --clear -n messaging")]
 pub struct ReplaceStore {
     /// The cluster
     name: String,
@@ -43,43 +56,46 @@ pub struct ReplaceStore {
     /// Removes all replacement requests; replacements in progress continue
     #[arg(long, conflicts_with = "pod")]
     clear: bool,
-    /// Confirms that the data on the volume may be discarded
-    #[arg(long)]
-    yes: bool,
+    #[command(flatten)]
+    confirm: Confirm,
     #[command(flatten)]
     kube_options: KubeOptions,
 }
 
 pub async fn restart(arguments: &Restart) -> anyhow::Result<()> {
-    let kubernetes = arguments.kube_options.kubernetes(None).await?;
-    let name = &arguments.name;
-    let cluster = kubernetes.require_cluster(name).await?;
+    let Restart { name, kube_options } = arguments;
+    let (managed, _) = ManagedCluster::at(kube_options, Some(name)).await?;
+    let cluster = managed.json().await?;
     let now = Timestamp::from_second(Timestamp::now().as_second())?;
-    kubernetes.annotate(name, RESTART, Some(&now.to_string())).await?;
+    managed.annotate(RESTART, Some(&now.to_string())).await?;
     // An unreadable manifest gives no reason to wait.
     let waits = manifest::read(&cluster).ok().and_then(|manifest| restart_blocker(&manifest, now));
-    let text = waits.unwrap_or_else(|| "its members restart one by one".to_owned());
-    Ok(output::line(&format!("{name}: {text}; gantry status {name} shows the progress"))?)
+    let text = waits.unwrap_or_else(|| "its pods restart one by one".to_owned());
+    let watcher = match managed {
+        ManagedCluster::Kubernetes { .. } => format!("gantry status {name}"),
+        ManagedCluster::Local(_) => "gantry up".to_owned(),
+    };
+    Ok(output::line(&format!("{name}: {text}; {watcher} shows the progress"))?)
 }
 
-/// Describes what delays the restart of some or all members, if anything does.
+/// Describes what delays the restart of some or all pods, if anything does.
 pub fn restart_blocker(manifest: &Validated, now: Timestamp) -> Option<String> {
     let spec = &manifest.cluster().spec;
     let rollout = &spec.brokers.rollout;
     if spec.paused {
-        return Some("its members restart when spec.paused is false again".to_owned());
+        return Some("its pods restart when spec.paused is false again".to_owned());
     }
     if spec.stopped {
-        return Some("no member runs, spec.stopped is true: they start when it is false".to_owned());
+        return Some("no pod runs, spec.stopped is true: they start when it is false".to_owned());
     }
     let closed = closed_window(&rollout.window, now).ok().flatten();
     let approval = rollout.approval == Approval::Supervised;
     let masters = format!("masters wait for gantry approve {}", manifest.name());
     match (closed, approval) {
         (None, false) => None,
-        (None, true) => Some(format!("its members restart one by one; {masters}")),
-        (Some(closed), false) => Some(format!("its members wait: {closed}")),
-        (Some(closed), true) => Some(format!("its members wait: {closed}; then {masters}")),
+        (None, true) => Some(format!("its pods restart one by one; {masters}")),
+        (Some(closed), false) => Some(format!("its pods wait: {closed}")),
+        (Some(closed), true) => Some(format!("its pods wait: {closed}; then {masters}")),
     }
 }
 
@@ -96,7 +112,8 @@ pub async fn replace_store(arguments: &ReplaceStore) -> anyhow::Result<()> {
         managed.annotate(REPLACE, None).await?;
         return done(&cluster, "store replacement requests cleared");
     };
-    let named = replace_annotation(&cluster, pod, arguments.yes)?;
+    let named = replace_annotation(&cluster, pod)?;
+    arguments.confirm.require(&format!("Discard the store of {pod}"), replace_warning(&cluster, pod)).await?;
     managed.annotate(REPLACE, Some(&named)).await?;
     let text = format!(
         "{pod} starts with an empty store if its volume is lost; to undo: gantry replace-store {} --clear",
@@ -127,7 +144,7 @@ pub fn rollout_to_approve(cluster: &ObservedCluster) -> anyhow::Result<String> {
 }
 
 /// Returns the value of the `REPLACE` annotation, a list of `POD=STORE` entries, with the store of `pod` added.
-fn replace_annotation(cluster: &ObservedCluster, pod: &str, confirmed: bool) -> anyhow::Result<String> {
+fn replace_annotation(cluster: &ObservedCluster, pod: &str) -> anyhow::Result<String> {
     let groups = &cluster.status.brokers.group_statuses;
     let members: Vec<_> = groups.iter().flat_map(|group| &group.members).collect();
     let Some(member) = members.iter().find(|member| member.pod == pod) else {
@@ -137,15 +154,6 @@ fn replace_annotation(cluster: &ObservedCluster, pod: &str, confirmed: bool) -> 
     let Some(store) = &member.store_id else {
         anyhow::bail!("{pod} has had no store yet: there is nothing to replace");
     };
-    if !confirmed {
-        let is_elected = groups.iter().any(|group| group.epoch.is_some() && group.members.contains(member));
-        let lost = match pod.ends_with("-0") {
-            _ if is_elected => "it copies from the current master, and messages that only it had are lost",
-            true => "it is the master: messages that only it had are lost",
-            false => "it copies from its master again",
-        };
-        anyhow::bail!("the data on the volume of {pod} will be discarded: {lost}; confirm with --yes");
-    }
     let before = cluster.annotations.get(REPLACE).map(String::as_str).unwrap_or_default();
     // Drop any entry for a previous store of this member.
     let of_others = |entry: &&str| !entry.is_empty() && entry.split('=').next() != Some(pod);
@@ -153,6 +161,18 @@ fn replace_annotation(cluster: &ObservedCluster, pod: &str, confirmed: bool) -> 
     let entry = format!("{pod}={store}");
     stores.push(&entry);
     Ok(stores.join(","))
+}
+
+fn replace_warning(cluster: &ObservedCluster, pod: &str) -> String {
+    let mut elected = cluster.status.brokers.group_statuses.iter().filter(|group| group.epoch.is_some());
+    let lost = match pod.ends_with("-0") {
+        _ if elected.any(|group| group.members.iter().any(|member| member.pod == pod)) => {
+            "it copies from the current master, and messages that only it had are lost"
+        }
+        true => "it is the master: messages that only it had are lost",
+        false => "it copies from its master again",
+    };
+    format!("the data on the volume of {pod} will be discarded: {lost}")
 }
 
 #[cfg(test)]
@@ -178,11 +198,11 @@ mod tests {
         };
         let supervised = json!({ "approval": "Supervised" });
         let weekly = json!({ "window": [{ "schedule": "0 2 * * 6", "duration": "4h" }] });
-        let window = "its members wait: no window of spec.brokers.rollout.window is open; the next opens at 2030-01-05T02:00:00Z";
+        let window = "its pods wait: no window of spec.brokers.rollout.window is open; the next opens at 2030-01-05T02:00:00Z";
         let cases = [
-            (&["paused"][..], &weekly, "its members restart when spec.paused is false again"),
-            (&["stopped"], &weekly, "no member runs, spec.stopped is true: they start when it is false"),
-            (&[], &supervised, "its members restart one by one; masters wait for gantry approve mq"),
+            (&["paused"][..], &weekly, "its pods restart when spec.paused is false again"),
+            (&["stopped"], &weekly, "no pod runs, spec.stopped is true: they start when it is false"),
+            (&[], &supervised, "its pods restart one by one; masters wait for gantry approve mq"),
             (&[], &weekly, window),
         ];
         for (set, rollout, expected) in cases {
@@ -205,32 +225,24 @@ mod tests {
     }
 
     #[test]
-    fn store_replacement_needs_a_known_pod_and_confirmation() {
+    fn store_replacement_needs_a_known_pod_and_says_what_is_lost() {
         let status = json!({ "brokers": { "groupStatuses": [{ "index": 0, "members": [
             { "ordinal": 0, "pod": "mq-broker-0-0", "storeId": "a" },
             { "ordinal": 1, "pod": "mq-broker-0-1", "storeId": "b" }, { "ordinal": 2, "pod": "mq-broker-0-2" },
         ] }] } });
-        let replace = |annotation: Option<&str>, pod: &str, sure: bool| {
-            replace_annotation(&cluster(status.clone(), annotation), pod, sure)
-                .map_err(|error| error.to_string())
+        let replace = |annotation: Option<&str>, pod: &str| {
+            replace_annotation(&cluster(status.clone(), annotation), pod).map_err(|error| error.to_string())
         };
         let cases = [
-            (replace(None, "mq-broker-0-1", true), Ok("mq-broker-0-1=b")),
-            (replace(Some("mq-broker-0-0=a"), "mq-broker-0-1", true), Ok("mq-broker-0-0=a,mq-broker-0-1=b")),
-            (replace(Some("mq-broker-0-1=old"), "mq-broker-0-1", true), Ok("mq-broker-0-1=b")),
+            (replace(None, "mq-broker-0-1"), Ok("mq-broker-0-1=b")),
+            (replace(Some("mq-broker-0-0=a"), "mq-broker-0-1"), Ok("mq-broker-0-0=a,mq-broker-0-1=b")),
+            (replace(Some("mq-broker-0-1=old"), "mq-broker-0-1"), Ok("mq-broker-0-1=b")),
             (
-                replace(None, "mq-broker-0-2", true),
+                replace(None, "mq-broker-0-2"),
                 Err("mq-broker-0-2 has had no store yet: there is nothing to replace"),
             ),
             (
-                replace(None, "mq-broker-0-0", false),
-                Err(
-                    "the data on the volume of mq-broker-0-0 will be discarded: it is the master: messages that only it had are \
-                     lost; confirm with --yes",
-                ),
-            ),
-            (
-                replace(None, "mq-broker-7-0", true),
+                replace(None, "mq-broker-7-0"),
                 Err(
                     "mq-broker-7-0 is not a broker of mq; there are: mq-broker-0-0, mq-broker-0-1, mq-broker-0-2",
                 ),
@@ -239,5 +251,9 @@ mod tests {
         for (found, expected) in cases {
             assert_eq!(found.as_deref().map_err(String::as_str), expected);
         }
+        assert_eq!(
+            replace_warning(&cluster(status, None), "mq-broker-0-0"),
+            "the data on the volume of mq-broker-0-0 will be discarded: it is the master: messages that only it had are lost"
+        );
     }
 }

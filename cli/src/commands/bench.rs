@@ -12,7 +12,14 @@ use tokio::signal::unix::{SignalKind, signal};
 use crate::output::{self, Format};
 use crate::{exit, target};
 
+/// Benchmarks a running cluster, or compares a broker with a minimal mock
+///
+/// In a comparison, servers run on CPU 0 and the load on the last CPU. Every scenario is measured in pairs of runs that
+/// alternate between Gantry and the mock, each with new files. Compare the ratios: absolute numbers differ between machines.
 #[derive(Args)]
+#[command(after_help = "Examples:
+  gantry bench cluster --rate 5000
+  gantry bench a b --pairs 3")]
 pub struct Arguments {
     #[command(flatten)]
     options: ::bench::options::Options,
@@ -30,6 +37,10 @@ enum Command {
 /// Creates a topic and a consumer group with a random name, and deletes both at the end, also after Ctrl-C. The messages
 /// take up disk space until the brokers' retention removes that part of the log.
 #[derive(Args)]
+#[command(after_help = "Examples:
+  gantry bench cluster --rate 5000 --secs 60 --html latency.html
+  # Maximum throughput
+  gantry bench cluster --rate 0 --producers 4 -n mq.example.com:9876")]
 struct Cluster {
     #[command(flatten)]
     load: Load,
@@ -37,7 +48,7 @@ struct Cluster {
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
     /// Output format: a plot and totals, or one JSON object with per-second samples
-    #[arg(long, value_enum, default_value_t = Format::Text)]
+    #[arg(short, long, value_enum, default_value_t = Format::Text)]
     output: Format,
     #[command(flatten)]
     target: target::Arguments,
@@ -55,13 +66,14 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let RunResult { summary, cleanup } = runtime.block_on(async {
         let interrupt = interrupt().context("listen for signals")?;
         let Cluster { load, target, .. } = &**arguments;
-        cluster::run(*load, async || target.routes().await, &target.flags(), interrupt, output::note).await
+        cluster::run(*load, async || target.routes().await, &target.flags(), interrupt, output::notes).await
     })?;
     let reported = summary.and_then(|summary| report(arguments, &summary));
     if let (Err(error), Err(_)) = (&reported, &cleanup) {
         output::note(&format!("gantry: {}", exit::format_error(error)));
     }
-    cleanup.and(reported)
+    // A failed cleanup has one line for each thing that is left.
+    cleanup.map_err(|error| exit::Failure::with_status(1, exit::format_error(&error))).and(reported)
 }
 
 /// Checks that `path` is writable without leaving it created or changed, because the run may still be rejected.
@@ -88,7 +100,7 @@ fn interrupt() -> io::Result<impl AsyncFnMut()> {
 
 fn report(arguments: &Cluster, summary: &Summary) -> anyhow::Result<()> {
     let printed = match arguments.output {
-        Format::Text => output::line(&summary.text()),
+        Format::Text => output::lines(&summary.text()),
         Format::Json => output::json(summary),
     };
     if let Some(path) = &arguments.html {

@@ -4,9 +4,10 @@ use clap::Args;
 use clap_complete::Shell;
 
 /// Prints a shell completion script.
-///
-/// For bash: gantry completions bash > ~/.local/share/bash-completion/completions/gantry
 #[derive(Args)]
+#[command(after_help = "Examples:
+  mkdir -p ~/.local/share/bash-completion/completions
+  gantry completions bash > ~/.local/share/bash-completion/completions/gantry")]
 pub struct Arguments {
     /// The shell
     #[arg(value_enum)]
@@ -21,5 +22,5 @@ pub fn run(arguments: &Arguments, command: &mut clap::Command) -> anyhow::Result
     // Buffer first: `generate` panics when it writes to a closed pipe.
     let mut script = Vec::new();
     clap_complete::generate(arguments.shell, command, "gantry", &mut script);
-    Ok(std::io::Write::write_all(&mut std::io::stdout(), &script)?)
+    Ok(crate::output::raw(&script)?)
 }

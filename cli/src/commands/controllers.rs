@@ -10,16 +10,17 @@ use planner::labels::REBUILD_CONTROLLERS;
 use planner::observed::ObservedCluster;
 use serde_json::{Value, json};
 
+use crate::confirm::Confirm;
 use crate::exit::ensure_healthy;
 use crate::managed_cluster::{ManagedCluster, condition};
 use crate::output::{self, Format};
 use crate::table::table;
 use crate::target;
 
-/// Shows a cluster's controllers and the masters they have elected, or rebuilds them.
+/// Shows the controllers and the elected masters, or rebuilds the controllers
 ///
-/// Targets the cluster of gantry up at the given name server. Targets a cluster in Kubernetes when a namespace or
-/// context is given, or when run as `kubectl gantry`.
+/// A namespace, a context, or running as `kubectl gantry` selects Kubernetes; otherwise it targets the cluster of
+/// gantry up.
 #[derive(Args)]
 pub struct Arguments {
     #[command(subcommand)]
@@ -27,18 +28,24 @@ pub struct Arguments {
     #[command(flatten)]
     target: target::Arguments,
     /// Output format: tables, or one JSON object
-    #[arg(long, value_enum, default_value_t = Format::Text, global = true)]
+    #[arg(short, long, value_enum, default_value_t = Format::Text, global = true)]
     output: Format,
 }
 
 #[derive(Subcommand)]
 enum Command {
-    /// Shows the controllers (default); exits with status 6 when one is not ready or a group has no master
+    /// Shows the controllers (default); exits with status 6 if one is not ready or a broker group has no master
+    #[command(after_help = "Examples:
+  gantry controllers show
+  gantry controllers -n messaging -o json")]
     Show,
     /// Rebuilds the controllers' state after they have lost their volumes
     ///
-    /// Each group elects the member with the longest log, once all of its members run.
-    Rebuild,
+    /// Each broker group elects the replica with the longest log, once all of its replicas run. Acknowledged messages
+    /// are kept. On a terminal, asks for confirmation.
+    #[command(after_help = "Examples:
+  gantry controllers rebuild -n messaging")]
+    Rebuild(Confirm),
 }
 
 /// Condition reason that indicates that a rebuild is needed.
@@ -47,12 +54,12 @@ const REBUILD_TIMEOUT: Duration = Duration::from_secs(120);
 
 pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let (managed, mut cluster) = ManagedCluster::find(&arguments.target).await?;
-    if let Some(Command::Rebuild) = arguments.command {
-        cluster = rebuild(&managed, &cluster).await?;
+    if let Some(Command::Rebuild(confirm)) = arguments.command {
+        cluster = rebuild(&managed, &cluster, confirm).await?;
     }
     match arguments.output {
         Format::Json => output::json(&as_json(&cluster))?,
-        Format::Text => output::line(&text(&cluster))?,
+        Format::Text => output::lines(&text(&cluster))?,
     }
     ensure_healthy(&problems(&cluster))
 }
@@ -63,7 +70,7 @@ pub fn members(controllers: &ControllersStatus) -> String {
     for member in &controllers.members {
         table.add_row([&*member.pod, &member.role, if member.ready { "yes" } else { "no" }, &member.node_id]);
     }
-    table.trim_fmt()
+    table.to_string()
 }
 
 /// Formats a failover as one line.
@@ -76,11 +83,15 @@ pub fn last_failover(last: &LastFailover) -> String {
     };
     let loss = if last.possible_loss { "; acknowledged messages may be lost" } else { "" };
     format!(
-        "Last failover: group {group}{from} to {to} at {at} ({cause}); elected after {elected}, {writable}{loss}"
+        "Last failover: broker group {group}{from} to {to} at {at} ({cause}); elected after {elected}, {writable}{loss}"
     )
 }
 
-async fn rebuild(managed: &ManagedCluster, cluster: &ObservedCluster) -> anyhow::Result<ObservedCluster> {
+async fn rebuild(
+    managed: &ManagedCluster,
+    cluster: &ObservedCluster,
+    confirm: Confirm,
+) -> anyhow::Result<ObservedCluster> {
     let lost = condition(cluster, STATE_LOST).and(identity(cluster)).with_context(|| {
         format!("the controllers of {} have not lost their state: there is nothing to rebuild", cluster.name)
     })?;
@@ -90,9 +101,12 @@ async fn rebuild(managed: &ManagedCluster, cluster: &ObservedCluster) -> anyhow:
     anyhow::ensure!(
         left.is_empty(),
         "a rebuild needs all controllers empty, and state is left on {}; on Kubernetes delete the volume claim and the pod, \
-         with gantry up remove the member's store directory and end its process",
+         with gantry up remove the controller's store directory and end its process",
         left.join(", ")
     );
+    let warning =
+        "every broker group elects a new master; messages whose send was never acknowledged can be lost";
+    confirm.ask(&format!("Rebuild the controllers of {}", cluster.name), &[warning.to_owned()]).await?;
     managed.annotate(REBUILD_CONTROLLERS, Some(lost)).await?;
     managed.wait(REBUILD_TIMEOUT, |now| identity(now) != Some(lost) && problems(now).is_empty()).await
 }
@@ -137,7 +151,7 @@ fn as_json(cluster: &ObservedCluster) -> Value {
 
 fn text(cluster: &ObservedCluster) -> String {
     let (status, dash) = (&cluster.status, || "-".to_owned());
-    let mut groups = table(["GROUP", "NAME", "MASTER", "EPOCH", "IN SYNC"], usize::MAX);
+    let mut groups = table(["GROUP", "NAME", "MASTER", "EPOCH", "REPLICAS IN SYNC"], usize::MAX);
     for group in &status.brokers.group_statuses {
         groups.add_row([
             group.index.to_string(),
@@ -149,7 +163,7 @@ fn text(cluster: &ObservedCluster) -> String {
     }
     let parts = [
         status.controllers.as_ref().map(members),
-        Some(groups.trim_fmt()),
+        Some(groups.to_string()),
         status.last_failover.as_ref().map(last_failover),
     ];
     parts.into_iter().flatten().collect::<Vec<_>>().join("\n\n")
@@ -177,10 +191,10 @@ CONTROLLER  ROLE      READY  NODE ID
 c-0         follower  yes    1f
 c-1         unknown   no
 
-GROUP  NAME  MASTER  EPOCH  IN SYNC
+GROUP  NAME  MASTER  EPOCH  REPLICAS IN SYNC
 0      g     g-1     2      1,2
 
-Last failover: group 0 from g-0 to g-1 at 2030-01-01T00:00:00Z (Unclean); elected after 60ms, writable after 90ms; \
+Last failover: broker group 0 from g-0 to g-1 at 2030-01-01T00:00:00Z (Unclean); elected after 60ms, writable after 90ms; \
 acknowledged messages may be lost";
         assert_eq!(text(&cluster), expected);
         let expected = [

@@ -13,26 +13,34 @@ use planner::labels::OPERATOR;
 use planner::object::Kind;
 use planner::observed::ObservedCluster;
 
-use crate::exit::{BAD_MANIFEST, DEGRADED, Failure};
+use crate::exit::{BAD_MANIFEST, DEGRADED, Failure, format_error};
 use crate::kubernetes::{KubeOptions, Kubernetes, cluster_selector, parse_cluster};
 use crate::managed_cluster::ManagedCluster;
 use crate::manifest_file;
 use crate::output::{self, Format};
+use crate::target::{self, Target};
 
-/// Explains why a cluster in Kubernetes is not ready and how to fix it; exits with status 6 when it is not ready.
+/// Explains why a cluster is not ready or a manifest is invalid, and how to fix it
 ///
-/// With -n HOST:PORT it targets the cluster of gantry up.
+/// Exits with status 6 if the cluster is not ready, and with 3 if the manifest is invalid. A cluster name, a namespace
+/// or a context selects Kubernetes; -n HOST:PORT selects the cluster of gantry up. Without any of them, it explains the
+/// cluster of gantry up at the default name server if one is running, and otherwise the one in Kubernetes.
 #[derive(Args)]
+#[command(after_help = "Examples:
+  gantry explain
+  gantry explain mq -n messaging
+  gantry explain cluster.yaml")]
 pub struct Arguments {
-    /// The cluster; by default the only one in the namespace
+    /// The cluster, by default the only one in the namespace; or a manifest, as with --file
+    #[arg(value_name = "NAME|FILE")]
     name: Option<String>,
-    /// Validates a manifest offline instead, and reports why it would be rejected
+    /// Validates this manifest offline instead; - is standard input
     #[arg(short, long, value_name = "FILE", conflicts_with = "name")]
     file: Option<PathBuf>,
     #[command(flatten)]
     kube_options: KubeOptions,
     /// Output format: text, or one JSON object
-    #[arg(long, value_enum, default_value_t = Format::Text)]
+    #[arg(short, long, value_enum, default_value_t = Format::Text)]
     output: Format,
 }
 
@@ -43,17 +51,20 @@ const LEASE: &str = "gantry-operator";
 
 pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let Arguments { name, file, kube_options, .. } = arguments;
-    let explanation = match file {
-        Some(file) => explain::of_manifest(&manifest::load(&manifest_file::read(file)?)),
-        None if kube_options.name_server().is_some() => explain_local(kube_options, name.as_deref()).await?,
-        None => {
-            let (kubernetes, name) = kube_options.select_cluster(name.clone()).await?;
-            examine(&kubernetes, &name).await?.explanation
+    // Cluster names have no dot and no slash.
+    let positional_file = name.as_ref().filter(|name| !target::is_dns_label(name)).map(PathBuf::from);
+    let file = file.clone().or(positional_file);
+    let explanation = match &file {
+        Some(file) => explain::of_manifest(&manifest::load(&manifest_file::read_or_stdin(file)?)),
+        None if kube_options.name_server().is_some() => {
+            explain_local(&ManagedCluster::at(kube_options, name.as_deref()).await?.1)
         }
+        None if name.is_none() && *kube_options == KubeOptions::default() => explain_default().await?,
+        None => explain_in_kubernetes(kube_options, name.clone()).await?,
     };
     match arguments.output {
         Format::Json => output::json(&explanation)?,
-        Format::Text => output::line(explain::text(&explanation).trim_end())?,
+        Format::Text => output::lines(text(explanation.clone()).trim_end())?,
     }
     if explanation.ready {
         return Ok(());
@@ -66,9 +77,47 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     })
 }
 
+/// Formats an explanation. Its messages quote servers and Kubernetes, so each is kept on one line.
+fn text(mut explanation: Explanation) -> String {
+    let messages = explanation.findings.iter_mut().map(|finding| &mut finding.message);
+    messages.chain([&mut explanation.headline]).for_each(|message| *message = output::joined([&message]));
+    explain::text(&explanation)
+}
+
+/// Explains the cluster that `gantry status` would show. Only `gantry up` can explain a cluster outside Kubernetes, so
+/// without it this asks Kubernetes.
+async fn explain_default() -> anyhow::Result<Explanation> {
+    let kube_options = KubeOptions::default();
+    if let Target::NameServer { address, .. } = target::resolve(&target::Arguments::default(), None)? {
+        let is_configured = address != target::DEFAULT_ADDRESS;
+        let not_local = match ManagedCluster::connect(Target::NameServer { address, cluster: None }).await {
+            Ok((_, cluster)) => return Ok(explain_local(&cluster)),
+            Err(error) => error,
+        };
+        if let Err(error) = kube_options.kubernetes(None).await {
+            let attempts = output::indented(&[not_local, error].each_ref().map(format_error));
+            return Err(Failure::with_status(1, format!("found no cluster to explain:{attempts}")));
+        }
+        if is_configured {
+            output::note(&format!(
+                "gantry: using the current Kubernetes context: {}",
+                format_error(&not_local)
+            ));
+        }
+    }
+    explain_in_kubernetes(&kube_options, None).await
+}
+
+async fn explain_in_kubernetes(
+    kube_options: &KubeOptions,
+    name: Option<String>,
+) -> anyhow::Result<Explanation> {
+    let (kubernetes, name) = kube_options.select_cluster(name).await?;
+    Ok(examine(&kubernetes, &name).await?.explanation)
+}
+
 /// Explains a cluster of `gantry up`, for which only the status is available.
-async fn explain_local(kube_options: &KubeOptions, name: Option<&str>) -> anyhow::Result<Explanation> {
-    let (_, cluster) = &ManagedCluster::at(kube_options, name).await?;
+fn explain_local(cluster: &ObservedCluster) -> Explanation {
     let observed = ExplainInput {
         cluster,
         pods: &[],
@@ -79,7 +128,7 @@ async fn explain_local(kube_options: &KubeOptions, name: Option<&str>) -> anyhow
         lease: None,
         others: &[],
     };
-    Ok(explain(&observed, Timestamp::now()))
+    explain(&observed, Timestamp::now())
 }
 
 /// A cluster in Kubernetes, with the explanation of its state.

@@ -1,17 +1,18 @@
 //! `gantry group`: shows and manages consumer groups and their offsets.
 //!
-//! - `reset_target.rs`: parsing of `--to`; `offsets.rs`: reset, skip, copy; `clients.rs`: a group's members
+//! - `reset_target.rs`: parsing of `--to`; `offsets.rs`: reset, skip, copy; `clients.rs`: connected consumers
 //! - `settings.rs`: create, delete
 
-use anyhow::bail;
 use clap::{Args, Subcommand};
 use client::format;
 use client::groups::members::Members;
 use client::groups::reset::{ResetRequest, ResetTarget};
 use client::groups::{GroupDescription, Groups, Position, is_system_group, unordered_warning};
+use protocol::bodies::assignment::{MessageRequestMode, SetMessageRequestMode};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use serde_json::{Value, json};
 
+use crate::confirm::Confirm;
 use crate::expected::warn_if_partial;
 use crate::name_server::warn_without_master;
 use crate::output::{self, Format};
@@ -23,109 +24,145 @@ mod offsets;
 mod reset_target;
 mod settings;
 
-/// Shows, creates and deletes consumer groups, and resets their offsets.
+/// Lists, creates and deletes consumer groups; shows lag and resets offsets.
 #[derive(Args)]
 pub struct Arguments {
     #[command(subcommand)]
     command: Command,
     #[command(flatten)]
     target: target::Arguments,
-    /// Output format: a table or JSON
-    #[arg(long, value_enum, default_value_t = Format::Text, global = true)]
+    /// Output format: a table, or one JSON object per line
+    #[arg(short, long, value_enum, default_value_t = Format::Text, global = true)]
     output: Format,
 }
 
 #[derive(Subcommand)]
 enum Command {
-    /// Lists consumer groups with their topics, connected members and lag
+    /// Lists consumer groups with their topics, connected consumers and lag
+    #[command(after_help = "Examples:
+  gantry group list
+  gantry group list -o json")]
     List {
-        /// Includes system groups
+        /// Includes system consumer groups
         #[arg(long)]
         all: bool,
     },
-    /// Creates a group, or changes the given settings of an existing one
-    Create {
+    Create(settings::Create),
+    /// Deletes a consumer group and its offsets
+    ///
+    /// Fails while consumers are connected. Keeps the retry and dead-letter topics. On a terminal, asks for confirmation.
+    #[command(after_help = "Examples:
+  gantry group delete billing")]
+    Delete {
+        /// The consumer group
         group: String,
         #[command(flatten)]
-        changes: settings::Changes,
+        confirm: Confirm,
     },
-    /// Deletes a group that has no members, with its offsets
-    Delete { group: String },
-    /// Shows a group's offset in each queue, and its settings
-    Describe { group: String },
-    /// Shows the members of a group and what each subscribes to
-    Clients { group: String },
-    /// Resets a group's offsets, even while its consumers run
-    Reset {
+    /// Shows a consumer group's settings, and its offset and lag in each queue
+    #[command(after_help = "Examples:
+  gantry group describe billing")]
+    Describe {
+        /// The consumer group
         group: String,
-        /// Target: earliest, latest, a time (2026-12-21T07:30:00Z), a duration ago (90s, 10m, 2h, 3d), or an offset
+    },
+    /// Shows the connected consumers of a consumer group and their subscriptions
+    #[command(after_help = "Examples:
+  gantry group clients billing")]
+    Clients {
+        /// The consumer group
+        group: String,
+    },
+    /// Resets a consumer group's offsets, even while its consumers run
+    ///
+    /// Prints the old and the new offsets. If unread messages would be skipped, warns, and on a terminal asks for
+    /// confirmation. A time in the future is rejected.
+    #[command(after_help = "Examples:
+  # Preview, then consume the last two hours again
+  gantry group reset billing --to 2h --dry-run
+  gantry group reset billing --to 2h
+  gantry group reset billing --to 2026-12-21T15:30:00+08:00 --topic orders
+  # Move one queue to an offset
+  gantry group reset billing --to 1200 --topic orders --broker mq-broker-0 --queue 3")]
+    Reset {
+        /// The consumer group
+        group: String,
+        /// The new position: earliest, latest, a time (UTC if it has no zone), epoch milliseconds, a duration ago (90s,
+        /// 1h30m, 3d), or an offset
         #[arg(long, value_name = "WHERE", value_parser = reset_target::parse)]
-        to: ResetTarget,
-        /// Only in this topic; by default in all topics that the group reads, except retry topics
+        to: reset_target::Destination,
+        /// Only in this topic; by default in all topics that the consumer group reads, except retry topics
         #[arg(long)]
         topic: Option<String>,
         /// Only on this broker group
         #[arg(long, value_name = "NAME")]
         broker: Option<String>,
-        /// Only in the queue with this id
+        /// Only in the queue with this ID
         #[arg(long, value_name = "N", requires = "topic", value_parser = clap::value_parser!(i32).range(0..))]
         queue: Option<i32>,
         #[command(flatten)]
-        preview: Preview,
+        safety: offsets::Safety,
     },
-    /// Skips all of a group's unread messages, including retries
+    /// Skips all unread messages of a consumer group, including retries
+    ///
+    /// The messages stay in their topics. On a terminal, asks for confirmation.
+    #[command(after_help = "Examples:
+  gantry group skip billing --dry-run
+  gantry group skip billing --topic orders --yes")]
     Skip {
+        /// The consumer group
         group: String,
         /// Only in this topic
         #[arg(long)]
         topic: Option<String>,
         #[command(flatten)]
-        preview: Preview,
+        safety: offsets::Safety,
     },
-    /// Copies one group's offsets to another; creates the target with the source's settings if needed
+    /// Copies the offsets of one consumer group to another
+    ///
+    /// Creates the target with the settings of the source if needed. If an existing target would skip unread messages,
+    /// warns, and on a terminal asks for confirmation.
+    #[command(after_help = "Examples:
+  gantry group copy billing billing-v2")]
     Copy {
+        /// The source consumer group
         from: String,
+        /// The target consumer group
         to: String,
-        /// Only on this topic
+        /// Only in this topic
         #[arg(long)]
         topic: Option<String>,
         #[command(flatten)]
-        preview: Preview,
+        safety: offsets::Safety,
     },
 }
 
-#[derive(Args, Clone, Copy)]
-struct Preview {
-    /// Shows what would change, and changes nothing
-    #[arg(long)]
-    dry_run: bool,
-}
-
-pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    let format = arguments.output;
-    let routes = arguments.target.routes().await?;
-    warn_if_partial(&arguments.target, &routes).await;
+pub async fn run(Arguments { command, target, output: format }: &Arguments) -> anyhow::Result<()> {
+    let (routes, format) = (target.routes().await?, *format);
+    warn_if_partial(target, &routes).await;
     let groups = Groups::new(routes.clone());
-    match &arguments.command {
+    match command {
         Command::List { all } => list(&groups, *all, format).await,
-        Command::Create { group, changes } => settings::create(&groups, group, changes, format).await,
-        Command::Delete { group } => settings::delete(&groups, group, format).await,
+        Command::Create(arguments) => settings::create(&routes, target, arguments, format).await,
+        Command::Delete { group, confirm } => {
+            settings::delete(&routes, target, group, *confirm, format).await
+        }
         Command::Describe { group } => describe(&groups, group, format).await,
         Command::Clients { group } => clients::show(&groups, group, format).await,
-        Command::Reset { group, to, topic, broker, queue, preview } => {
-            let all_queues = ResetRequest::new(group, *to, topic.clone());
+        Command::Reset { group, to, topic, broker, queue, safety } => {
+            let all_queues = ResetRequest::new(group, to.announce(), topic.clone());
             let request = ResetRequest { broker_name: broker.clone(), queue_id: *queue, ..all_queues };
-            offsets::reset(&routes, &request, preview.dry_run, format).await
+            offsets::reset(&routes, &request, *safety, format).await
         }
-        Command::Skip { group, topic, preview } => {
+        Command::Skip { group, topic, safety } => {
             let request = ResetRequest {
                 retries: true,
                 ..ResetRequest::new(group, ResetTarget::Latest, topic.clone())
             };
-            offsets::reset(&routes, &request, preview.dry_run, format).await
+            offsets::reset(&routes, &request, *safety, format).await
         }
-        Command::Copy { from, to, topic, preview } => {
-            offsets::copy(&routes, (from, to), topic.as_deref(), preview.dry_run, format).await
+        Command::Copy { from, to, topic, safety } => {
+            offsets::copy(&routes, (from, to), topic.as_deref(), *safety, format).await
         }
     }
 }
@@ -142,12 +179,12 @@ async fn list(groups: &Groups, all: bool, format: Format) -> anyhow::Result<()> 
             }))
         })?,
         Format::Text => {
-            let mut table = table(["GROUP", "TOPICS", "MEMBERS", "UNREAD"], 2);
+            let mut table = table(["GROUP", "TOPICS", "CONSUMERS", "LAG"], 2);
             for (name, group) in &groups {
                 let (members, unread) = (group.members.len().to_string(), group.lag.to_string());
                 table.add_row([name.as_str(), &group.user_topics().join(","), &members, &unread]);
             }
-            output::line(&table.trim_fmt())?;
+            table.print()?;
         }
     }
     Ok(())
@@ -156,16 +193,19 @@ async fn list(groups: &Groups, all: bool, format: Format) -> anyhow::Result<()> 
 /// Returns the state of a group. Fails if no broker knows it.
 async fn require_group(groups: &Groups, group: &str) -> anyhow::Result<GroupDescription> {
     let described = groups.describe(group).await?;
-    if described.settings.is_empty() && described.queues.is_empty() {
-        bail!("consumer group {group} does not exist; gantry group list shows those that do");
-    }
-    Ok(described)
+    if described.exists() { Ok(described) } else { Err(no_group(group)) }
+}
+
+fn no_group(group: &str) -> anyhow::Error {
+    anyhow::anyhow!("consumer group {group} does not exist; gantry group list shows those that do")
 }
 
 async fn describe(groups: &Groups, group: &str, format: Format) -> anyhow::Result<()> {
     let described = require_group(groups, group).await?;
     let (members, unordered) = tokio::try_join!(groups.members(group), groups.unordered_topics(group))?;
     warn_without_master(described.without_master.iter().map(String::as_str));
+    // Reading the modes needs a permission on the cluster, which the rest of the output does not.
+    let modes = groups.modes(group).await.unwrap_or_default();
     let now = client::now_ms();
     let age_ms = |since: &Option<i64>| since.map(|since| (now - since).max(0));
     let assigned_consumer = |at: &Position| members.assigned_consumer(&at.queue()).map(str::to_owned);
@@ -175,14 +215,15 @@ async fn describe(groups: &Groups, group: &str, format: Format) -> anyhow::Resul
                 "group": group, "topic": at.topic, "broker": at.broker_name, "queue": at.queue_id,
                 "offset": at.committed, "min_offset": at.min_offset, "max_offset": at.max_offset,
                 "unread": at.lag(), "waits_ms": age_ms(since), "client": assigned_consumer(at),
+                "mode": modes.get(&at.topic).map(|set| set.mode),
                 "warning": unordered.get(&at.topic).map(|topic| unordered_warning(group, topic)),
             }))
         })?,
         Format::Text => {
-            for line in header_lines(&described, &members) {
+            for line in header_lines(&described, &members).into_iter().chain(modes.values().map(mode_text)) {
                 output::line(&line)?;
             }
-            let header = ["TOPIC", "BROKER", "HELD BY", "QUEUE", "OFFSET", "MAX OFFSET", "UNREAD", "WAITING"];
+            let header = ["TOPIC", "BROKER", "CONSUMER", "QUEUE", "OFFSET", "MAX OFFSET", "LAG", "WAITING"];
             let mut table = table(header, 3);
             for (at, since) in &described.queues {
                 table.add_row([
@@ -196,8 +237,8 @@ async fn describe(groups: &Groups, group: &str, format: Format) -> anyhow::Resul
                     age_ms(since).map_or_else(|| "-".to_owned(), format::time),
                 ]);
             }
-            output::line(&table.trim_fmt())?;
-            let unread = described.lite_lag + described.queues.iter().map(|(at, _)| at.lag()).sum::<i64>();
+            table.print()?;
+            let unread = described.lag();
             let longest = described.queues.iter().filter_map(|(_, since)| age_ms(since)).max();
             let longest = longest.map(|ms| format!(", the oldest waits for {}", format::time(ms)));
             output::line(&format!("{unread} unread{}", longest.unwrap_or_default()))?;
@@ -209,37 +250,38 @@ async fn describe(groups: &Groups, group: &str, format: Format) -> anyhow::Resul
     Ok(())
 }
 
-/// Describes a group's members and settings. Brokers with identical settings share one line.
+/// Describes a consumer group's consumers and settings. Brokers with identical settings share one line.
 fn header_lines(described: &GroupDescription, members: &Members) -> Vec<String> {
-    let mut lines = vec![clients::summary_line(members)];
-    let mut distinct: Vec<(String, Vec<&str>)> = Vec::new();
-    for (broker, settings) in &described.settings {
-        let text = settings_text(settings);
-        match distinct.iter_mut().find(|(known, _)| *known == text) {
-            Some((_, brokers)) => brokers.push(broker),
-            None => distinct.push((text, vec![broker])),
-        }
-    }
-    lines
-        .extend(distinct.iter().map(|(text, brokers)| format!("settings on {}: {text}", brokers.join(", "))));
-    lines
+    let settings = described.settings.iter().map(|(broker, config)| (broker.as_str(), settings_text(config)));
+    let settings = super::by_result(settings).into_iter();
+    let settings = settings.map(|(text, brokers)| format!("settings on {brokers}: {text}"));
+    std::iter::once(clients::summary_line(members)).chain(settings).collect()
 }
 
 fn settings_text(settings: &SubscriptionGroupConfig) -> String {
     let mut text = match settings.consume_enable {
-        true => format!("{} retries, then dead letters", settings.retry_max_times),
-        false => "may not consume".to_owned(),
+        true => format!("{} retries, then the dead-letter queue", settings.retry_max_times),
+        false => "consumption is disabled".to_owned(),
     };
     if !settings.consume_broadcast_enable {
-        text.push_str("; may not broadcast");
-    }
-    if let Some(parent) = settings.lite_parent() {
-        text.push_str(&format!("; reads the lite topics of {parent}"));
+        text.push_str("; broadcasting is disabled");
     }
     if settings.consume_message_orderly {
-        text.push_str("; in order");
+        text.push_str("; orderly");
     }
+    text.extend(settings.attributes.iter().map(|(key, value)| format!("; {key}={value}")));
     text
+}
+
+fn mode_text(set: &SetMessageRequestMode) -> String {
+    let mode = match (set.mode, set.pop_share_queue_num) {
+        (MessageRequestMode::Pull, _) => "pull".to_owned(),
+        (MessageRequestMode::Pop, ..=0) => "POP".to_owned(),
+        (MessageRequestMode::Pop, shared) => {
+            format!("POP, sharing queues with {}", format::count(shared.into(), "other consumer"))
+        }
+    };
+    format!("mode for topic {}: {mode}", set.topic)
 }
 
 fn settings_json(settings: &SubscriptionGroupConfig) -> Value {
@@ -247,6 +289,7 @@ fn settings_json(settings: &SubscriptionGroupConfig) -> Value {
         "consume": settings.consume_enable, "broadcast": settings.consume_broadcast_enable,
         "orderly": settings.consume_message_orderly, "retry_max_times": settings.retry_max_times,
         "retry_queues": settings.retry_queue_nums, "slow_consumers_read": settings.which_broker_when_consume_slowly,
+        "attributes": settings.attributes,
     })
 }
 
@@ -269,9 +312,9 @@ mod tests {
             ..GroupDescription::default()
         };
         let expected = [
-            "no members are connected",
-            "settings on a, b: 16 retries, then dead letters",
-            "settings on c: may not consume; may not broadcast; in order",
+            "no consumers are connected",
+            "settings on a, b: 16 retries, then the dead-letter queue",
+            "settings on c: consumption is disabled; broadcasting is disabled; orderly",
         ];
         assert_eq!(header_lines(&described, &Members::default()), expected);
     }

@@ -5,13 +5,15 @@ use std::path::PathBuf;
 use anyhow::Context;
 use clap::Args;
 
-/// Writes manual pages to a directory: gantry.1, and one per command, such as gantry-up.1.
+/// Writes manual pages to a directory
 ///
-/// To install them for man: gantry man ~/.local/share/man/man1
+/// They are gantry.1 and one page per command, such as gantry-up.1.
 #[derive(Args)]
+#[command(after_help = "Examples:
+  gantry man ~/.local/share/man/man1")]
 pub struct Arguments {
     /// The directory; created if missing
-    folder: PathBuf,
+    directory: PathBuf,
 }
 
 /// Writes the pages.
@@ -19,7 +21,7 @@ pub struct Arguments {
 /// # Errors
 /// The directory cannot be created or written to.
 pub fn run(arguments: &Arguments, command: clap::Command) -> anyhow::Result<()> {
-    let dir = &arguments.folder;
+    let dir = &arguments.directory;
     let written = std::fs::create_dir_all(dir).and_then(|()| clap_mangen::generate_to(command, dir));
     written.with_context(|| format!("write manual pages to {}", dir.display()))
 }
@@ -34,7 +36,7 @@ mod tests {
     fn every_visible_command_has_a_page() {
         let dir = tempfile::tempdir().unwrap();
         let command = crate::Arguments::command();
-        run(&Arguments { folder: dir.path().join("man1") }, command.clone()).unwrap();
+        run(&Arguments { directory: dir.path().join("man1") }, command.clone()).unwrap();
         for command in command.get_subcommands() {
             let page = dir.path().join(format!("man1/gantry-{}.1", command.get_name()));
             assert_eq!(page.exists(), !command.is_hide_set(), "{}", page.display());

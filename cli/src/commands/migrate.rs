@@ -41,7 +41,7 @@ use observe::{Observer, OldCluster};
 use runner::Runner;
 use snapshot::{Registration, Side, StageOptions};
 
-/// Replaces a running RocketMQ cluster with this one, without touching its clients.
+/// Replaces a running RocketMQ cluster with this one, without changing its clients.
 ///
 /// The stages are check, copy, join, drain and finish. Each can be interrupted and repeated. --from names the old cluster,
 /// -n the new one.
@@ -49,13 +49,13 @@ use snapshot::{Registration, Side, StageOptions};
 pub struct Arguments {
     #[command(subcommand)]
     stage: Stage,
-    /// All name servers of the old cluster, joined by ;
+    /// All name servers of the old cluster, separated by semicolons; by default those of --from-profile
     #[arg(long, value_name = "HOST:PORT", global = true, value_parser = target::addresses)]
     from: Option<String>,
     /// The old cluster's name, if its name servers serve several
     #[arg(long, value_name = "NAME", global = true)]
     from_cluster: Option<String>,
-    /// A profile for the old cluster, with user=, secret= and, for TLS, ca=; the other access options are for the new one
+    /// A profile for the old cluster, in the format of --profile; the other options are for the new cluster
     #[arg(long, value_name = "FILE", global = true)]
     from_profile: Option<PathBuf>,
     /// Topics whose order matters, besides those that are detected. drain moves these and nothing else
@@ -67,7 +67,7 @@ pub struct Arguments {
     /// Problems found by check, or consumer groups that join waits for, to ignore
     #[arg(long, value_name = "NAME", global = true, value_delimiter = ',')]
     accept: Vec<String>,
-    /// Consumer groups or topics whose unread messages are left behind
+    /// Consumer groups or topics whose unread messages are not migrated, and are lost with the old brokers
     #[arg(long, value_name = "NAME", global = true, value_delimiter = ',')]
     abandon: Vec<String>,
     /// How long clients need to act on a new route: 30 s to fetch it and 20 s to rebalance, by default
@@ -83,14 +83,22 @@ pub struct Arguments {
 #[derive(Subcommand)]
 enum Stage {
     /// Reports what blocks the migration; changes nothing
+    #[command(after_help = "Examples:
+  gantry migrate check --from old.example.com:9876 -n messaging")]
     Check,
     /// Creates the old cluster's topics, consumer groups and users on the new one
+    #[command(after_help = "Examples:
+  gantry migrate copy --from old.example.com:9876 -n messaging
+  gantry migrate copy --definitions metadata.json -n messaging")]
     Copy {
-        /// Takes topics and groups from a file of mqadmin exportMetadata instead
+        /// Takes topics and consumer groups from a file of mqadmin exportMetadata instead
         #[arg(long, value_name = "FILE")]
         definitions: Option<PathBuf>,
     },
     /// Registers the new brokers with the old name servers: for consumers first, then for producers
+    #[command(after_help = "Examples:
+  gantry migrate join --from old.example.com:9876 -n messaging
+  gantry migrate join --undo --from old.example.com:9876 -n messaging")]
     Join {
         /// Drains the new brokers and removes them from the old name servers
         #[arg(long)]
@@ -103,14 +111,21 @@ enum Stage {
         print: bool,
     },
     /// Routes producers away from the old brokers, and waits until everything there is consumed
+    #[command(after_help = "Examples:
+  gantry migrate drain --from old.example.com:9876 -n messaging
+  gantry migrate drain --ordered payments --from old.example.com:9876 -n messaging")]
     Drain {
         /// Makes the old brokers writable again; with --ordered, moves those topics back
         #[arg(long)]
         undo: bool,
     },
     /// Confirms that the old brokers can be switched off, and lists what remains to be done
+    #[command(after_help = "Examples:
+  gantry migrate finish --from old.example.com:9876 -n messaging")]
     Finish,
     /// Shows the migration's progress
+    #[command(after_help = "Examples:
+  gantry migrate status --from old.example.com:9876 -n messaging")]
     Status,
 }
 
@@ -153,17 +168,19 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
 
 impl Arguments {
     fn old_cluster(&self) -> anyhow::Result<OldCluster> {
-        let given = self.from.iter().flat_map(|list| list.split(';')).map(str::trim);
+        let login = self.from_profile.as_deref().map(Login::from_file).transpose()?.unwrap_or_default();
+        let has_definitions = matches!(self.stage, Stage::Copy { definitions: Some(_) });
+        let from = self.from.as_ref().or(login.name_server.as_ref().filter(|_| !has_definitions));
+        let given = from.iter().flat_map(|list| list.split(';')).map(str::trim);
         let name_servers: Vec<String> =
             given.filter(|address| !address.is_empty()).map(str::to_owned).collect();
-        match (name_servers.is_empty(), matches!(self.stage, Stage::Copy { definitions: Some(_) })) {
+        match (name_servers.is_empty(), has_definitions) {
             (true, false) => {
                 anyhow::bail!("--from is missing; give all name servers of the old cluster, joined by ;")
             }
             (false, true) => anyhow::bail!("--from and --definitions are both given; leave one out"),
             _ => {}
         }
-        let login = self.from_profile.as_deref().map(Login::from_file).transpose()?.unwrap_or_default();
         let connections = Connections::new(login.options()?);
         Ok(OldCluster { connections, name_servers, name: self.from_cluster.clone() })
     }

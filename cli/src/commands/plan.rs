@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use clap::Args;
+use clap::{ArgGroup, Args};
 use manifest::documents::Documents;
 use manifest::{Bundle, Problems, Validated};
 use planner::Timestamp;
@@ -25,14 +25,23 @@ mod documents;
 mod effective;
 mod text;
 
-/// Shows what a manifest would do: objects, restarts in order, write pauses, and what each changed field does.
+/// Previews a manifest: changed objects, the order of restarts, and write pauses
 ///
 /// Without --from and --live it plans a new cluster. Exit status: 0 without changes, 2 with changes, 1 if the manifest
 /// is rejected.
 #[derive(Args)]
+#[command(after_help = "Examples:
+  gantry plan new.yaml --from old.yaml
+  gantry plan new.yaml --live -n messaging
+  kubectl kustomize overlays/production | gantry plan - --effective")]
+#[command(group(ArgGroup::new("manifest").required(true)))]
 pub struct Arguments {
-    /// The manifest, a YAML file with one RocketMQCluster and any topics, groups, users and Secrets
-    file: PathBuf,
+    /// The manifest: one RocketMQCluster, and any topics, consumer groups, users and Secrets; - is standard input
+    #[arg(value_name = "FILE", group = "manifest")]
+    path: Option<PathBuf>,
+    /// The manifest, as an option
+    #[arg(short, long, value_name = "FILE", group = "manifest")]
+    file: Option<PathBuf>,
     /// Compares with a cluster that runs this manifest, offline
     #[arg(long, value_name = "OLD", conflicts_with_all = ["live", "effective"])]
     from: Option<PathBuf>,
@@ -45,8 +54,14 @@ pub struct Arguments {
     #[command(flatten)]
     kube_options: KubeOptions,
     /// Output format: text, or one JSON object
-    #[arg(long, value_enum, default_value_t = Format::Text)]
+    #[arg(short, long, value_enum, default_value_t = Format::Text)]
     output: Format,
+}
+
+impl Arguments {
+    fn file(&self) -> &Path {
+        self.path.as_deref().or(self.file.as_deref()).expect("clap requires one of the two")
+    }
 }
 
 /// Exit status when there are changes.
@@ -67,7 +82,15 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<u8> {
 }
 
 fn plan(arguments: &Arguments) -> anyhow::Result<u8> {
-    let Bundle { cluster: after, documents } = match load(&arguments.file)? {
+    let is_stdin = |file: &Path| file == Path::new("-");
+    anyhow::ensure!(
+        !(is_stdin(arguments.file()) && arguments.from.as_deref().is_some_and(is_stdin)),
+        "only one of the two manifests can come from standard input"
+    );
+    if !arguments.live && arguments.kube_options != KubeOptions::default() {
+        output::note("gantry: warning: -n and --context have no effect without --live");
+    }
+    let Bundle { cluster: after, documents } = match load(arguments.file())? {
         Ok(after) => after,
         Err(problems) => return show(arguments, &rejection_report(&problems)),
     };
@@ -81,7 +104,11 @@ fn plan(arguments: &Arguments) -> anyhow::Result<u8> {
         block_on(live(arguments, after, now))?
     } else if let Some(old) = &arguments.from {
         let before = load(old)?.map_err(|problems| {
-            anyhow::anyhow!("manifest {} cannot be used:{}", old.display(), output::indented(&problems.0))
+            let problems = output::indented(&problems.0);
+            crate::exit::Failure::with_status(
+                1,
+                format!("manifest {} cannot be used:{problems}", old.display()),
+            )
         })?;
         former = before.documents;
         plan_change(&before.cluster, &after, now)?
@@ -90,7 +117,7 @@ fn plan(arguments: &Arguments) -> anyhow::Result<u8> {
     };
     if arguments.live && documents != former {
         report.notes.push(
-            "--live does not compare topics, groups, users and Secrets; kubectl diff and --from OLD do"
+            "--live does not compare topics, consumer groups, users and Secrets; kubectl diff and --from OLD do"
                 .to_owned(),
         );
     } else if report.refused.is_empty() {
@@ -102,12 +129,12 @@ fn plan(arguments: &Arguments) -> anyhow::Result<u8> {
 fn show(arguments: &Arguments, report: &Report) -> anyhow::Result<u8> {
     match arguments.output {
         Format::Json => output::json(report)?,
-        Format::Text if report.refused.is_empty() => output::line(&text::text(report))?,
+        Format::Text if report.refused.is_empty() => output::lines(&text::text(report))?,
         Format::Text => {}
     }
     if !report.refused.is_empty() {
         let refused = output::indented(&report.refused);
-        output::note(&format!("gantry: {} is refused:{refused}", arguments.file.display()));
+        output::notes(&format!("gantry: {} is refused:{refused}", arguments.file().display()));
         return Ok(REJECTED);
     }
     Ok(if report.is_empty() { 0 } else { CHANGES })
@@ -119,7 +146,7 @@ fn rejection_report(problems: &Problems) -> Report {
 }
 
 fn load(file: &Path) -> anyhow::Result<Result<Bundle, Problems>> {
-    Ok(manifest::load_all(&manifest_file::read(file)?))
+    Ok(manifest::load_all(&manifest_file::read_or_stdin(file)?))
 }
 
 /// Operator settings assumed for offline plans.
@@ -168,11 +195,11 @@ fn add_offline_notes(mut report: Report) -> Report {
     };
     let paths = report.objects.iter().flat_map(|object| &object.paths);
     if paths.filter_map(|path| path.after.as_ref()).any(is_placeholder) {
-        report.notes.push("addresses and node ports are made up: Kubernetes gives them".to_owned());
+        report.notes.push("addresses and node ports are placeholders: Kubernetes assigns them".to_owned());
     }
     if report.objects.iter().any(|object| ["PodMonitor", "PrometheusRule"].contains(&object.kind)) {
         report.notes.push(
-            "PodMonitor and PrometheusRule are made where Kubernetes has these kinds, those of the Prometheus operator"
+            "PodMonitor and PrometheusRule are created only if the Prometheus operator's CRDs are installed"
                 .to_owned(),
         );
     }
@@ -278,7 +305,7 @@ fn finish(after: &Validated, mut report: Report) -> Report {
     }
     if spec.brokers.scale_in.policy == manifest::cluster::ScaleInPolicy::Force {
         report.notes.push(
-            "spec.brokers.scaleIn.policy is Force: groups that go take unread messages with them".to_owned(),
+            "spec.brokers.scaleIn.policy is Force: removed broker groups are deleted with their unread messages".to_owned(),
         );
     }
     report

@@ -24,11 +24,15 @@ use crate::output::{self, Format};
 
 mod redact;
 
-/// Saves a cluster's manifest, status, objects, events and logs in Kubernetes as one archive, without secrets.
+/// Saves a diagnostic archive of a cluster in Kubernetes, without secrets
 ///
+/// The archive has the manifest, status, objects, events and logs.
 /// Secrets are listed by name only. Environment variables, sidecars' arguments, and fields whose names suggest a
 /// credential are replaced. Logs and messages are included as they are: they have names of topics and users, and client addresses.
 #[derive(Args)]
+#[command(after_help = "Examples:
+  gantry report mq -n messaging
+  gantry report --to incident.tar.gz --log-lines 1000")]
 pub struct Arguments {
     /// The cluster; by default the only one in the namespace
     name: Option<String>,
@@ -41,7 +45,7 @@ pub struct Arguments {
     #[command(flatten)]
     kube_options: KubeOptions,
     /// Output format: text, or one JSON object
-    #[arg(long, value_enum, default_value_t = Format::Text)]
+    #[arg(short, long, value_enum, default_value_t = Format::Text)]
     output: Format,
 }
 
@@ -63,7 +67,11 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     if let Some(address) = arguments.kube_options.name_server() {
         anyhow::bail!("-n {address}: a report is of a cluster in Kubernetes; give its namespace instead");
     }
-    let (kubernetes, name) = arguments.kube_options.select_cluster(arguments.name.clone()).await?;
+    let kubernetes = arguments.kube_options.kubernetes(None).await?;
+    let name = match &arguments.name {
+        Some(name) => name.clone(),
+        None => kubernetes.only_cluster().await?,
+    };
     let examined = examine(&kubernetes, &name).await?;
     let now = Timestamp::now();
     let root = format!("gantry-report-{name}-{}", now.strftime("%Y%m%dT%H%M%SZ"));
@@ -85,7 +93,7 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
         Format::Text => {
             output::line(&format!("{}: {files} files; read them before you share it", path.display()))?;
             if !missing.is_empty() {
-                output::line(&format!("not collected:{}", output::indented(&missing)))?;
+                output::lines(&format!("not collected:{}", output::indented(&missing)))?;
             }
         }
     }

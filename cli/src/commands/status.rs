@@ -1,13 +1,14 @@
 //! `gantry status`: reports a cluster's health. This file queries a name server for every broker and its replication
 //! lag; `status/cluster.rs` handles Kubernetes.
 
+use std::time::Duration;
+
 use clap::Args;
 use client::health::{Expected, Row, Status, assess, observe};
 use client::routes::Routes;
 use client::{Connections, format};
-use comfy_table::CellAlignment;
 
-use crate::exit::ensure_healthy;
+use crate::exit::{Failure, ensure_healthy, format_error, print_error};
 use crate::expected;
 use crate::output::{self, Format};
 use crate::table::table;
@@ -15,22 +16,29 @@ use crate::target::{self, Target};
 
 mod cluster;
 
-/// Shows a cluster's status; exits with status 6 when it is degraded.
+/// Poll interval of `--watch`.
+const WATCH_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Shows a cluster's health; exits with status 6 if it is degraded
 ///
-/// Through a name server: every broker, the lag of its slaves, and what is missing. In Kubernetes: conditions, groups
-/// and members of the cluster NAME, or all clusters in the namespace. Kubernetes is used when a NAME, namespace or
-/// context is given, or when run as `kubectl gantry`; otherwise a name server.
+/// Through a name server, it shows every broker, the replication lag, and what is missing. In Kubernetes, it shows the
+/// conditions, broker groups and pods of the cluster NAME, or lists all clusters in the namespace. A NAME, a namespace,
+/// a context, or running as `kubectl gantry` selects Kubernetes.
 #[derive(Args)]
+#[command(after_help = "Examples:
+  gantry status
+  gantry status -n mq.example.com:9876 -o json
+  gantry status mq -n messaging --watch")]
 pub struct Arguments {
     /// A cluster in Kubernetes
     name: Option<String>,
     #[command(flatten)]
     target: target::Arguments,
-    /// In Kubernetes: keeps running and prints again on every change
+    /// Keeps running, and prints the status again whenever it changes
     #[arg(short, long)]
     watch: bool,
     /// Output format: a table, or one JSON object per broker (in Kubernetes, per cluster)
-    #[arg(long, value_enum, default_value_t = Format::Text)]
+    #[arg(short, long, value_enum, default_value_t = Format::Text)]
     output: Format,
 }
 
@@ -38,7 +46,10 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     match target::resolve(&arguments.target, arguments.name.as_ref())? {
         Target::NameServer { address, cluster } => {
             let routes = Routes::new(Connections::new(arguments.target.login.options()?), &address);
-            by_name_server(&routes, cluster.as_deref(), arguments.output).await
+            match arguments.watch {
+                true => watch(&routes, cluster.as_deref(), arguments.output).await,
+                false => by_name_server(&routes, cluster.as_deref(), arguments.output).await?.print(),
+            }
         }
         Target::Kubernetes { name, kube_options } => {
             cluster::show(&kube_options, name.as_deref(), arguments.watch, arguments.output).await
@@ -46,7 +57,46 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     }
 }
 
-async fn by_name_server(routes: &Routes, cluster: Option<&str>, format: Format) -> anyhow::Result<()> {
+/// The formatted status.
+#[derive(PartialEq)]
+struct Report {
+    /// The table, or the lines of JSON.
+    brokers: String,
+    notes: Vec<String>,
+    problems: Vec<String>,
+}
+
+impl Report {
+    /// Prints the report, and fails with its problems if there are any.
+    fn print(&self) -> anyhow::Result<()> {
+        if !self.brokers.is_empty() {
+            output::lines(&self.brokers)?;
+        }
+        self.notes.iter().for_each(|line| output::note(line));
+        ensure_healthy(&self.problems)
+    }
+}
+
+/// Prints every change until it is interrupted. An outage is a change too, so it does not end the command.
+async fn watch(routes: &Routes, cluster: Option<&str>, format: Format) -> anyhow::Result<()> {
+    output::stop_when_closed();
+    let mut before = None;
+    loop {
+        let report = by_name_server(routes, cluster, format).await.map_err(|error| format_error(&error));
+        match &report {
+            _ if before.as_ref() == Some(&report) => {}
+            Ok(report) => match report.print() {
+                Err(degraded) if degraded.is::<Failure>() => print_error(&degraded),
+                printed => printed?,
+            },
+            Err(why) => output::note(&format!("gantry: {why}")),
+        }
+        before = Some(report);
+        tokio::time::sleep(WATCH_INTERVAL).await;
+    }
+}
+
+async fn by_name_server(routes: &Routes, cluster: Option<&str>, format: Format) -> anyhow::Result<Report> {
     let (observed, local_status) = tokio::join!(observe(routes, cluster), expected::local_status(routes));
     let observed = observed?;
     if observed.iter().all(|broker| broker.denied)
@@ -60,34 +110,31 @@ async fn by_name_server(routes: &Routes, cluster: Option<&str>, format: Format) 
     };
     let expected = local_status.as_ref().map(expected::from_status).filter(is_relevant);
     let status = assess(routes, observed, expected).await;
-    match format {
-        Format::Json => status.rows.iter().try_for_each(output::json)?,
-        Format::Text => write_table(&status)?,
-    }
+    let brokers = match format {
+        Format::Json => status.rows.iter().map(output::to_json).collect::<Result<Vec<_>, _>>()?.join("\n"),
+        Format::Text => broker_table(&status),
+    };
     // Name servers do not know proxies and gateways.
     let frontends = local_status.iter().filter(|_| format == Format::Text).flat_map(cluster::frontends);
-    frontends.for_each(|line| output::note(&line));
-    status.attention.iter().for_each(|found| output::note(&format!("gantry: {found}")));
-    ensure_healthy(&status.problems)
+    let notes = frontends.chain(status.attention.iter().map(|found| format!("gantry: {found}"))).collect();
+    Ok(Report { brokers, notes, problems: status.problems })
 }
 
-fn write_table(status: &Status) -> std::io::Result<()> {
+fn broker_table(status: &Status) -> String {
     const HEADER: [&str; 10] =
-        ["CLUSTER", "GROUP", "ID", "ROLE", "ADDRESS", "LOG END", "ACKED", "LAG", "FOR", "IN SYNC"];
-    let mut table = table(HEADER, 5);
-    if let Some(last) = table.column_mut(HEADER.len() - 1) {
-        last.set_cell_alignment(CellAlignment::Left);
-    }
-    if status.rows.iter().any(|row| row.election.is_some()) {
-        table.set_header(HEADER.into_iter().chain(["MEMBER", "EPOCH"]).collect::<Vec<_>>());
-        table.column_iter_mut().for_each(|column| _ = column.set_padding((0, 2)));
-    }
+        ["CLUSTER", "GROUP", "BROKER ID", "ROLE", "ADDRESS", "LOG END", "ACKED", "LAG", "FOR", "IN SYNC"];
+    let has_elections = status.rows.iter().any(|row| row.election.is_some());
+    let election_header = ["REPLICA", "EPOCH"].into_iter().filter(|_| has_elections);
+    let mut table = table(HEADER.into_iter().chain(election_header), 5);
+    table.align_left_from(HEADER.len() - 1);
     for row in &status.rows {
+        let election = [row.replica.map(u64::from), row.election.as_ref().map(|known| known.epoch)];
         let election =
-            row.election.iter().flat_map(|known| [known.member.to_string(), known.epoch.to_string()]);
+            election.map(|number| number.map_or_else(|| "-".to_owned(), |number| number.to_string()));
+        let election = election.into_iter().filter(|_| has_elections);
         table.add_row(cells(row).into_iter().chain(election).collect::<Vec<_>>());
     }
-    output::line(&table.trim_fmt())
+    table.to_string()
 }
 
 fn cells(row: &Row) -> [String; 10] {

@@ -4,21 +4,25 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use clap::{Args, Subcommand};
-use comfy_table::Table;
 use protocol::message::Record;
 use serde::Serialize;
 use store::disk::Disk;
 use store::disk::real::RealDisk;
 
 use crate::output::{self, Format};
+use crate::table::table;
 use crate::time;
 
-/// Check and show the files of a stopped broker.
+/// Checks or dumps the files of a stopped broker.
 #[derive(Subcommand)]
 pub enum Command {
-    /// Read every record and index file; exit status 1 if something is wrong.
+    /// Verifies every record and index file; exits with status 1 if one is damaged
+    #[command(after_help = "Examples:
+  gantry store check /var/lib/gantry/store")]
     Check(Check),
-    /// Show records in the order of the log.
+    /// Prints records in the order of the commit log
+    #[command(after_help = "Examples:
+  gantry store dump /var/lib/gantry/store --topic orders --count 10")]
     Dump(Dump),
 }
 
@@ -26,8 +30,8 @@ pub enum Command {
 pub struct Check {
     /// The broker's storePathRootDir.
     dir: PathBuf,
-    /// How to write the result.
-    #[arg(long, value_enum, default_value = "text")]
+    /// Output format: text or JSON
+    #[arg(short, long, value_enum, default_value = "text")]
     output: Format,
 }
 
@@ -35,17 +39,17 @@ pub struct Check {
 pub struct Dump {
     /// The broker's storePathRootDir.
     dir: PathBuf,
-    /// Physical offset to begin at.
+    /// The physical offset to start at.
     #[arg(long, default_value_t = 0)]
     from: u64,
-    /// Records to show at most.
+    /// The maximum number of records.
     #[arg(long, default_value_t = 100)]
     count: u64,
     /// Only records of this topic.
     #[arg(long)]
     topic: Option<String>,
-    /// How to write the result.
-    #[arg(long, value_enum, default_value = "text")]
+    /// Output format: text or JSON
+    #[arg(short, long, value_enum, default_value = "text")]
     output: Format,
 }
 
@@ -77,8 +81,7 @@ fn check(arguments: &Check) -> anyhow::Result<()> {
     match arguments.output {
         Format::Json => output::json(&report)?,
         Format::Text => {
-            let mut table = Table::new();
-            table.set_header(["segment", "records", "ends at", "with", "index"]);
+            let mut table = table(["SEGMENT", "RECORDS", "ENDS AT", "WITH", "INDEX"], usize::MAX);
             for s in &report.segments {
                 table.add_row([
                     format!("{:020}", s.base),
@@ -88,7 +91,7 @@ fn check(arguments: &Check) -> anyhow::Result<()> {
                     s.index.clone(),
                 ]);
             }
-            output::line(&table.to_string())?;
+            table.print()?;
             for problem in &report.problems {
                 output::line(&format!("problem: {problem}"))?;
             }
@@ -116,6 +119,7 @@ struct Line<'a> {
 
 fn dump(arguments: &Dump) -> anyhow::Result<()> {
     let _lock = lock(&arguments.dir)?;
+    output::stop_when_closed();
     let mut left = arguments.count;
     let mut failed = Ok(());
     let end = store::dump::dump(&RealDisk, &arguments.dir, arguments.from, |record| {

@@ -1,4 +1,4 @@
-//! `gantry switchover`: makes another member of a broker group the master, and waits for the result.
+//! `gantry switchover`: makes another replica of a broker group the master, and waits for the result.
 
 use std::time::Duration;
 
@@ -11,35 +11,40 @@ use planner::observed::switchover::Request;
 use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 
+use crate::confirm::Confirm;
 use crate::managed_cluster::{ManagedCluster, condition};
 use crate::output::{self, Format};
-use crate::target;
+use crate::{target, time};
 
-/// Moves the master role of a broker group to another member, in a cluster with controllers.
+/// Makes another replica the master of a broker group, in a cluster with controllers
 ///
-/// Writes pause briefly, and no messages are lost. Targets the cluster of gantry up at the given name server, or a
-/// cluster in Kubernetes when a namespace or context is given, or when run as `kubectl gantry`.
+/// Writes pause briefly, and no messages are lost unless --unclean is given. A namespace, a context, or running as
+/// `kubectl gantry` selects Kubernetes; otherwise it targets the cluster of gantry up.
 #[derive(Args)]
+#[command(after_help = "Examples:
+  gantry switchover 0
+  gantry switchover mq-broker-0 --to 2 -n messaging
+  # Last resort, after every in-sync replica is lost
+  gantry switchover 0 --to 1 --unclean")]
 pub struct Arguments {
     /// The broker group, by number or name
     group: String,
-    /// The member to become master; by default any that is in sync
-    #[arg(long, value_name = "ORDINAL")]
+    /// The replica to become master: the last number of its pod name. By default any replica that is in sync
+    #[arg(long, value_name = "REPLICA")]
     to: Option<u32>,
-    /// Elects an out-of-sync member when all in-sync members have failed: messages that it lacks are lost. Needs
-    /// spec.controllers.failover.unclean: Manual
+    /// Elects an out-of-sync replica when all in-sync replicas have failed: messages that it lacks are lost. Needs
+    /// spec.controllers.failover.unclean: Manual, and without a terminal --yes
     #[arg(long, requires = "to")]
     unclean: bool,
-    /// Confirms that acknowledged messages may be lost
-    #[arg(long, requires = "unclean")]
-    yes: bool,
-    /// Withdraws the request when it is not carried out within this time, or on Ctrl-C
-    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=3_600))]
-    timeout: u64,
+    #[command(flatten)]
+    confirm: Confirm,
+    /// Withdraws the request if it is not completed within this time, such as 90s; Ctrl-C also withdraws it
+    #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = timeout)]
+    timeout: Duration,
     #[command(flatten)]
     target: target::Arguments,
     /// Output format: text, or one JSON object
-    #[arg(long, value_enum, default_value_t = Format::Text)]
+    #[arg(short, long, value_enum, default_value_t = Format::Text)]
     output: Format,
 }
 
@@ -57,10 +62,22 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let (managed, cluster) = ManagedCluster::find(&arguments.target).await?;
     let before = find_group(&cluster, &arguments.group)?;
     let after = match decide_request(before, arguments)? {
-        Some(request) => execute(&managed, &cluster, request, arguments).await?,
+        Some(request) => {
+            if let Some(to) = request.to.filter(|_| arguments.unclean) {
+                let replica = format!("replica {to} of {}", before.name);
+                let warning = format!("acknowledged messages that {replica} lacks are lost permanently");
+                arguments.confirm.require(&format!("Elect {replica}"), warning).await?;
+            }
+            execute(&managed, request, arguments).await?
+        }
         None => before.clone(),
     };
     Ok(show(before, &after, arguments.output)?)
+}
+
+fn timeout(text: &str) -> Result<Duration, &'static str> {
+    let limit = time::duration_or_seconds(text)?;
+    if (1..=3_600).contains(&limit.as_secs()) { Ok(limit) } else { Err("must be between 1s and 1h") }
 }
 
 fn find_group<'a>(cluster: &'a ObservedCluster, given: &str) -> anyhow::Result<&'a GroupStatus> {
@@ -68,7 +85,7 @@ fn find_group<'a>(cluster: &'a ObservedCluster, given: &str) -> anyhow::Result<&
     groups.iter().find(|group| group.name == given || given.parse() == Ok(group.index)).with_context(|| {
         let known: Vec<String> =
             groups.iter().map(|group| format!("{} ({})", group.index, group.name)).collect();
-        format!("{} has no group {given}; there are: {}", cluster.name, known.join(", "))
+        format!("{} has no broker group {given}; there are: {}", cluster.name, known.join(", "))
     })
 }
 
@@ -81,21 +98,15 @@ fn decide_request(group: &GroupStatus, arguments: &Arguments) -> anyhow::Result<
     if let Some(to) = arguments.to {
         let member = group.members.iter().find(|member| member.ordinal.unsigned_abs() == to);
         let last = group.members.len().saturating_sub(1);
-        let member = member.with_context(|| format!("--to {to}: {name} has the members 0 to {last}"))?;
+        let member = member.with_context(|| format!("--to {to}: {name} has the replicas 0 to {last}"))?;
         let pod = &member.pod;
         if group.master.as_ref() == Some(pod) && member.ready {
             return Ok(None);
         }
-        match arguments.unclean {
-            true => ensure!(
-                arguments.yes,
-                "acknowledged messages that {pod} lacks are lost permanently; confirm with --yes"
-            ),
-            false => ensure!(
-                group.in_sync.contains(&member.ordinal),
-                "--to {to}: {pod} is not in sync; wait until it is, or leave --to out"
-            ),
-        }
+        ensure!(
+            arguments.unclean || group.in_sync.contains(&member.ordinal),
+            "--to {to}: {pod} is not in sync; wait until it is, or leave --to out"
+        );
     }
     Ok(Some(Request { group: group.index.unsigned_abs(), epoch: epoch.unsigned_abs(), to: arguments.to }))
 }
@@ -103,14 +114,15 @@ fn decide_request(group: &GroupStatus, arguments: &Arguments) -> anyhow::Result<
 /// Submits the request, waits for it, and returns the group with its new master.
 async fn execute(
     managed: &ManagedCluster,
-    cluster: &ObservedCluster,
     request: Request,
     arguments: &Arguments,
 ) -> anyhow::Result<GroupStatus> {
     let key = if arguments.unclean { ELECT_UNCLEAN } else { SWITCHOVER };
+    // Requests for other broker groups may have changed while the user decided.
+    let cluster = &managed.read().await?;
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     managed.annotate(key, annotation(cluster, key, request.group, Some(request)).as_deref()).await?;
-    let limit = Duration::from_secs(arguments.timeout);
+    let limit = arguments.timeout;
     let (last, when) = tokio::select! {
         last = managed.wait(limit, |cluster| outcome(cluster, request).is_some()) => (last, format!("after {limit:?}")),
         _ = interrupt.recv() => (managed.read().await, "yet".to_owned()),
@@ -122,7 +134,7 @@ async fn execute(
     withdrawn.with_context(|| format!("withdraw {key}={request}, which may still be carried out"))?;
     outcome(&last?, request).with_context(|| {
         format!(
-            "group {} has no new master {when}, and the request is withdrawn; gantry controllers shows the current state",
+            "broker group {} has no new master {when}, and the request is withdrawn; gantry controllers shows the current state",
             request.group
         )
     })?
@@ -148,7 +160,7 @@ fn outcome(cluster: &ObservedCluster, request: Request) -> Option<anyhow::Result
     let master = cluster.master(request.group).ordinal()?;
     Some(match request.to {
         Some(to) if to != master => Err(anyhow::anyhow!(
-            "member {master} of {} was elected meanwhile, not {to}; repeat the command",
+            "replica {master} of {} was elected meanwhile, not {to}; repeat the command",
             group.name
         )),
         _ => Ok(group.clone()),
@@ -200,13 +212,9 @@ mod tests {
             ("g --to 1", "4@7=1"),
             ("g --to 0", "nothing"),
             ("g --to 2 --unclean --yes", "4@7=2"),
-            ("0", "mq has no group 0; there are: 4 (g)"),
-            ("g --to 3", "--to 3: g has the members 0 to 2"),
+            ("0", "mq has no broker group 0; there are: 4 (g)"),
+            ("g --to 3", "--to 3: g has the replicas 0 to 2"),
             ("g --to 2", "--to 2: g-2 is not in sync; wait until it is, or leave --to out"),
-            (
-                "g --to 2 --unclean",
-                "acknowledged messages that g-2 lacks are lost permanently; confirm with --yes",
-            ),
         ];
         for (line, expected) in cases {
             let arguments = Command::parse_from(["switchover"].into_iter().chain(line.split(' '))).arguments;

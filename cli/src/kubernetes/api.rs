@@ -42,7 +42,7 @@ impl KubeOptions {
     ///
     /// # Errors
     /// There is no configuration, or it cannot be used.
-    pub async fn kubernetes(&self, default_namespace: Option<&str>) -> anyhow::Result<Kubernetes> {
+    pub(super) async fn load(&self, default_namespace: Option<&str>) -> anyhow::Result<Kubernetes> {
         // Fails only if a provider is already installed.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let mut config = match &self.context {
@@ -195,7 +195,7 @@ impl Kubernetes {
                         .items
                 }
             };
-        to_json(&listed).context("read a document")
+        to_json(&listed).context("read a custom resource")
     }
 
     /// Fetches a container's log as bytes, because a size limit may cut a character in two.

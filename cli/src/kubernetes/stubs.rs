@@ -18,7 +18,7 @@ pub struct Kubernetes {
 
 impl KubeOptions {
     /// Always fails, explaining how to build with Kubernetes support.
-    pub async fn kubernetes(&self, _default_namespace: Option<&str>) -> anyhow::Result<Kubernetes> {
+    pub(super) async fn load(&self, _default_namespace: Option<&str>) -> anyhow::Result<Kubernetes> {
         anyhow::bail!(
             "this gantry was built without the feature `kubernetes`; build it with `cargo install --locked --path cli`"
         )

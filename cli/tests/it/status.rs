@@ -125,3 +125,18 @@ fn name_server_without_brokers_is_degraded() {
     assert_eq!(output.status.code(), Some(6));
     assert_eq!(text(&output.stderr), "gantry: the cluster is degraded:\n  no broker is registered\n");
 }
+
+#[test]
+fn watch_prints_a_change_and_continues_while_the_cluster_is_degraded() {
+    let mut name_server = NameServer::start();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_gantry"));
+    command.args(["status", "-w", "-n", &name_server.address]).stdout(Stdio::null()).stderr(Stdio::piped());
+    let mut watch = command.spawn().unwrap();
+    let mut lines = BufReader::new(watch.stderr.take().unwrap()).lines().map(Result::unwrap);
+    let was_empty = lines.any(|line| line == "  no broker is registered");
+    let broker = name_server.register("a", 0);
+    let has_changed = lines.any(|line| line.contains(&broker));
+    watch.kill().unwrap();
+    watch.wait().unwrap();
+    assert!(was_empty && has_changed);
+}

@@ -20,7 +20,7 @@ pub fn read(file: &Path) -> anyhow::Result<Documents> {
     let problems: Vec<String> = match manifest::documents::load(&super::input(file)?) {
         Err(problems) => problems.0.iter().map(ToString::to_string).collect(),
         Ok(documents) if documents.declared.is_empty() => {
-            vec!["it declares no user, topic or group".to_owned()]
+            vec!["it declares no user, topic or consumer group".to_owned()]
         }
         Ok(documents) => match documents.declared.iter().filter_map(needs_an_operator).collect::<Vec<_>>() {
             problems if problems.is_empty() => return Ok(documents),
@@ -29,7 +29,7 @@ pub fn read(file: &Path) -> anyhow::Result<Documents> {
     };
     Err(Failure::with_status(
         BAD_MANIFEST,
-        format!("{} cannot be used:\n  {}", file.display(), problems.join("\n  ")),
+        format!("{} cannot be used:{}", file.display(), output::indented(&problems)),
     ))
 }
 
@@ -93,6 +93,10 @@ pub async fn apply(
         }
     }
     let unready = plan.outcomes.iter().filter(|outcome| !outcome.reason.is_ready()).count();
-    anyhow::ensure!(unready == 0, "the brokers do not match {unready} of {} documents", plan.outcomes.len());
+    anyhow::ensure!(
+        unready == 0,
+        "the brokers do not match {unready} of {} custom resources",
+        plan.outcomes.len()
+    );
     Ok(())
 }

@@ -43,7 +43,7 @@ pub async fn users(routes: &Routes, format: Format) -> anyhow::Result<()> {
         }
     }
     if format == Format::Text {
-        output::line(&table.trim_fmt())?;
+        table.print()?;
     }
     Ok(())
 }
@@ -93,7 +93,7 @@ pub async fn rights(routes: &Routes, of: Option<&str>, format: Format) -> anyhow
         }
     }
     if format == Format::Text {
-        output::line(&table.trim_fmt())?;
+        table.print()?;
     }
     Ok(())
 }

@@ -13,17 +13,22 @@ use serde_json::json;
 
 use super::Subject;
 use super::list::gather;
+use crate::confirm::Confirm;
 use crate::output::{self, Format};
 use crate::table::table;
 
-/// Shows or changes what a user may use of each broker, proxy and gateway
+/// Shows or changes a user's quotas, which apply on each broker, proxy and gateway
 ///
 /// A value is an amount, `unlimited` (or 0), or `default` for the cluster's default. Quotas that are not named keep their
-/// values. If a RocketMQUser document manages the user, change that instead: it reverts this change within 10 minutes.
+/// values. If a RocketMQUser manages the user, change that instead: it reverts this change within 10 minutes.
 #[derive(Args)]
+#[command(after_help = "Examples:
+  gantry access quota checkout
+  gantry access quota checkout --send-bytes-per-second 10Mi --connections 200")]
 #[group(id = "quotas")]
 #[command(allow_negative_numbers = true)]
 pub struct Arguments {
+    /// The user
     pub name: String,
     /// Message bytes that it may send per second, such as 10Mi
     #[arg(long, value_name = "SIZE", value_parser = size)]
@@ -40,6 +45,8 @@ pub struct Arguments {
     /// Resets the quotas that are not named to the cluster's defaults
     #[arg(long)]
     clear: bool,
+    #[command(flatten)]
+    confirm: Confirm,
 }
 
 #[derive(Clone, Copy)]
@@ -88,6 +95,7 @@ async fn set(subject: &Subject<'_>, arguments: &Arguments) -> anyhow::Result<()>
             output::note(&format!("warning: {problem}"));
         }
     }
+    subject.confirm(arguments.confirm, "Change", None).await?;
     let on = subject.apply_on_masters(async |client| {
         let Some(user) = users::get_user(client, name, TIMEOUT).await? else { return Ok(false) };
         let quotas = Some(quotas::to_wire(&arguments.applied_to(&quotas::of_user(&user))));
@@ -101,7 +109,7 @@ async fn set(subject: &Subject<'_>, arguments: &Arguments) -> anyhow::Result<()>
     if subject.format == Format::Text { show(subject).await } else { Ok(()) }
 }
 
-async fn show(Subject { routes, name, format }: &Subject<'_>) -> anyhow::Result<()> {
+async fn show(Subject { routes, name, format, .. }: &Subject<'_>) -> anyhow::Result<()> {
     let rows = gather(routes, "read quotas", async |client| {
         let Some(user) = users::get_user(client, name, TIMEOUT).await? else { return Ok(Vec::new()) };
         let (own, settings) = (quotas::of_user(&user), Settings::read(client).await?);
@@ -132,7 +140,7 @@ async fn show(Subject { routes, name, format }: &Subject<'_>) -> anyhow::Result<
         }
     }
     if *format == Format::Text {
-        output::line(&table.trim_fmt())?;
+        table.print()?;
     }
     Ok(())
 }

@@ -1,5 +1,5 @@
-//! `gantry group clients`: lists a group's members. Warns about inconsistent subscriptions, because brokers apply the
-//! latest one to the whole group and the other members lose messages.
+//! `gantry group clients`: lists connected consumers. Warns about inconsistent subscriptions, because brokers apply the
+//! latest one to the whole consumer group and the other consumers miss messages.
 
 use client::groups::Groups;
 use client::groups::members::{Member, Members, RunningInfo};
@@ -26,7 +26,7 @@ pub async fn show(groups: &Groups, group: &str, format: Format) -> anyhow::Resul
             output::line(&summary_line(&members))?;
             if !members.members.is_empty() {
                 let header = ["CLIENT", "ADDRESS", "LANGUAGE", "VERSION", "SUBSCRIPTIONS", "QUEUES"];
-output::line(&table(header, 5).add_rows(members.members.iter().map(row)).trim_fmt())?;
+                table(header, 5).add_rows(members.members.iter().map(row)).print()?;
             }
         }
     }
@@ -34,21 +34,23 @@ output::line(&table(header, 5).add_rows(members.members.iter().map(row)).trim_fm
     Ok(())
 }
 
-/// Describes the number of members and their consumption mode.
+/// Describes the number of consumers and their consumption mode.
 pub fn summary_line(members: &Members) -> String {
     let count = match members.members.len() {
-        0 => return "no members are connected".to_owned(),
-        1 => "1 member is connected".to_owned(),
-        count => format!("{count} members are connected"),
+        0 => return "no consumers are connected".to_owned(),
+        1 => "1 consumer is connected".to_owned(),
+        count => format!("{count} consumers are connected"),
     };
     let mode = match members.consume_type {
-        ConsumeType::ConsumeActively => "uses pull consumers",
-        ConsumeType::ConsumePassively => "uses push consumers",
-        ConsumeType::ConsumePop => "uses POP consumers",
+        ConsumeType::ConsumeActively => "pull",
+        ConsumeType::ConsumePassively => "push",
+        ConsumeType::ConsumePop => "POP",
     };
     match members.message_model {
-        MessageModel::Clustering => format!("{count}; the group shares its messages and {mode}"),
-        MessageModel::Broadcasting => format!("{count}; each gets every message and keeps its own offsets"),
+        MessageModel::Clustering => format!("{count}; clustering mode, {mode} consumers"),
+        MessageModel::Broadcasting => {
+            format!("{count}; broadcasting mode: each receives every message and keeps its own offsets")
+        }
     }
 }
 
@@ -89,13 +91,13 @@ fn warnings(members: &Members) -> Vec<String> {
         let variants: Vec<String> =
             subscriptions.iter().map(|(expression, ids)| describe_subscription(*expression, ids)).collect();
         warnings.push(format!(
-            "members subscribe differently to topic {topic}, and messages are lost to some: {}; give all the same \
-             subscriptions, or groups of their own",
+            "consumers subscribe differently to topic {topic}, so some miss messages: {}; give all the same \
+             subscriptions, or separate consumer groups",
             variants.join(", ")
         ));
     }
     warnings.extend(members.shared_ids.iter().map(|id| {
-        format!("several members have the client id {id} at once and read the same queues; give each its own instance name")
+        format!("several consumers have the client ID {id} at once and read the same queues; give each its own instance name")
     }));
     warnings
 }
@@ -153,9 +155,9 @@ mod tests {
         members.members.push(member("e", "paid"));
         members.shared_ids.insert("a".to_owned());
         let expected = [
-            "members subscribe differently to topic orders, and messages are lost to some: \"*\" by a, b, c and 1 more, \
-             \"paid\" by e; give all the same subscriptions, or groups of their own",
-            "several members have the client id a at once and read the same queues; give each its own instance name",
+            "consumers subscribe differently to topic orders, so some miss messages: \"*\" by a, b, c and 1 more, \
+             \"paid\" by e; give all the same subscriptions, or separate consumer groups",
+            "several consumers have the client ID a at once and read the same queues; give each its own instance name",
         ];
         assert_eq!(warnings(&members), expected);
     }

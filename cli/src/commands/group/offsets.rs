@@ -1,19 +1,31 @@
 //! `gantry group reset`, `skip` and `copy`: prints the planned offset changes, then applies them.
 
 use anyhow::{anyhow, bail};
+use clap::Args;
+use client::format::count;
 use client::groups::Groups;
-use client::groups::reset::{OffsetChange, Plan, ResetError, ResetRequest};
+use client::groups::reset::{Plan, ResetError, ResetRequest, ResetTarget};
 use client::routes::Routes;
 use serde_json::json;
 
+use crate::confirm::Confirm;
 use crate::name_server::find_topic;
 use crate::output::{self, Format};
 use crate::table::table;
 
+#[derive(Args, Clone, Copy)]
+pub struct Safety {
+    /// Shows what would change, and changes nothing
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    confirm: Confirm,
+}
+
 pub async fn reset(
     routes: &Routes,
     request: &ResetRequest,
-    dry_run: bool,
+    Safety { dry_run, confirm }: Safety,
     format: Format,
 ) -> anyhow::Result<()> {
     if let Some(topic) = &request.topic {
@@ -28,6 +40,10 @@ pub async fn reset(
     }
     print_plan(&plan, format)?;
     if !dry_run {
+        let and_newer =
+            if request.target == ResetTarget::Latest { ", and any that arrive until the reset" } else { "" };
+        let warning = skip_warning(group, &plan).map(|warning| warning + and_newer);
+        confirm.ask_if_any(&format!("Reset consumer group {group}"), warning.as_slice()).await?;
         groups.reset(request, &mut plan).await?;
     }
     print_result(group, &plan, dry_run, format)
@@ -37,11 +53,11 @@ pub async fn copy(
     routes: &Routes,
     (from, to): (&str, &str),
     topic: Option<&str>,
-    dry_run: bool,
+    Safety { dry_run, confirm }: Safety,
     format: Format,
 ) -> anyhow::Result<()> {
     if from == to {
-        bail!("{from} is both source and target; name another target group");
+        bail!("{from} is both source and target; name another target");
     }
     if let Some(topic) = topic {
         find_topic(routes, topic).await?;
@@ -55,6 +71,13 @@ pub async fn copy(
     }
     print_plan(&plan, format)?;
     if !dry_run {
+        // A new consumer group has no position to lose.
+        let warning = skip_warning(to, &plan).filter(|_| {
+            plan.moves.iter().any(|change| change.from.committed.is_some()) || !plan.creates_group()
+        });
+        confirm
+            .ask_if_any(&format!("Replace the offsets of consumer group {to}"), warning.as_slice())
+            .await?;
         groups.copy(from, to, &plan).await?;
     }
     if plan.creates_group() {
@@ -66,12 +89,22 @@ pub async fn copy(
     print_result(to, &plan, dry_run, format)
 }
 
+fn skip_warning(group: &str, plan: &Plan) -> Option<String> {
+    (plan.skipped() > 0)
+        .then(|| format!("consumer group {group} skips {}", count(plan.skipped(), "unread message")))
+}
+
 fn with_remedy(error: ResetError) -> anyhow::Error {
     match error {
         // These errors already include a remedy.
         ResetError::Admin(error) => error.into(),
         ResetError::NoBroker { .. } => error.into(),
-        ResetError::NoGroup(_) => anyhow!("{error}; gantry group list shows those that do"),
+        ResetError::FutureTime(_) => {
+            anyhow!(
+                "--to: {error}; give a local time with its zone, such as +08:00, or --to latest to skip them"
+            )
+        }
+        ResetError::NoGroup(group) => super::no_group(&group),
         ResetError::Broadcasting(_) => anyhow!("{error}; set the start offsets in the consumers themselves"),
         ResetError::OffsetOutOfRange { .. } => {
             anyhow!("{error}; --topic, --broker and --queue choose one queue")
@@ -84,7 +117,7 @@ fn print_plan(plan: &Plan, format: Format) -> anyhow::Result<()> {
     if format == Format::Json {
         return Ok(());
     }
-    let header = ["TOPIC", "BROKER", "QUEUE", "OFFSET", "NEW OFFSET", "AGAIN", "SKIPPED"];
+    let header = ["TOPIC", "BROKER", "QUEUE", "OFFSET", "NEW OFFSET", "REDELIVERED", "SKIPPED"];
     let mut table = table(header, 2);
     for change in &plan.moves {
         table.add_row([
@@ -97,13 +130,13 @@ fn print_plan(plan: &Plan, format: Format) -> anyhow::Result<()> {
             change.skipped().to_string(),
         ]);
     }
-    output::line(&table.trim_fmt())?;
+    table.print()?;
     Ok(())
 }
 
 fn print_result(group: &str, plan: &Plan, dry_run: bool, format: Format) -> anyhow::Result<()> {
     match format {
-        Format::Text => output::line(&outcome(group, &plan.moves, dry_run))?,
+        Format::Text => output::line(&outcome(group, plan, dry_run))?,
         Format::Json => plan.moves.iter().try_for_each(|change| {
             output::json(&json!({
                 "group": group, "topic": change.from.topic, "broker": change.from.broker_name, "queue": change.from.queue_id,
@@ -114,27 +147,25 @@ fn print_result(group: &str, plan: &Plan, dry_run: bool, format: Format) -> anyh
     }
     if !plan.without_master.is_empty() {
         output::note(&format!(
-            "gantry: no master is registered for {}: there the group stays where it is; do it again when it is back",
+            "gantry: no master is registered for {}: the offsets there are unchanged; repeat the command when it is back",
             plan.without_master.join(", ")
         ));
     }
     Ok(())
 }
 
-fn outcome(group: &str, moves: &[OffsetChange], dry_run: bool) -> String {
-    let again: i64 = moves.iter().map(OffsetChange::replayed).sum();
-    let skipped: i64 = moves.iter().map(OffsetChange::skipped).sum();
+fn outcome(group: &str, plan: &Plan, dry_run: bool) -> String {
+    let (again, skipped) = (count(plan.replayed(), "message"), plan.skipped());
     match dry_run {
-        true => format!("{again} messages would come again, {skipped} would be skipped; nothing is changed"),
-        false => {
-            format!("consumer group {group} is reset: {again} messages come again, {skipped} are skipped")
-        }
+        true => format!("{again} would be redelivered, {skipped} skipped; nothing is changed"),
+        false => format!("consumer group {group} is reset: {again} will be redelivered, {skipped} skipped"),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use client::groups::Position;
+    use client::groups::reset::OffsetChange;
 
     use super::*;
 
@@ -153,14 +184,15 @@ mod tests {
             },
             to,
         };
-        let moves = [change(10, 5), change(10, 20), change(3, 1)];
+        let mut plan = Plan::default();
+        plan.moves = vec![change(10, 5), change(10, 20), change(3, 1)];
         assert_eq!(
-            outcome("G", &moves, true),
-            "7 messages would come again, 10 would be skipped; nothing is changed"
+            outcome("G", &plan, true),
+            "7 messages would be redelivered, 10 skipped; nothing is changed"
         );
         assert_eq!(
-            outcome("G", &moves, false),
-            "consumer group G is reset: 7 messages come again, 10 are skipped"
+            outcome("G", &plan, false),
+            "consumer group G is reset: 7 messages will be redelivered, 10 skipped"
         );
     }
 }

@@ -2,23 +2,38 @@
 
 use client::groups::reset::ResetTarget;
 
+use crate::time::{self, Time};
+
+/// The value of `--to`.
+#[derive(Clone)]
+pub struct Destination {
+    text: String,
+    target: ResetTarget,
+}
+
+impl Destination {
+    /// Returns the target. If it is a time, first prints how it was understood.
+    pub fn announce(&self) -> ResetTarget {
+        if let ResetTarget::Time(ms) = self.target {
+            Time { text: self.text.clone(), ms }.announce("--to");
+        }
+        self.target
+    }
+}
+
 /// Parses `earliest`, `latest`, a timestamp, a duration ago, or an offset.
-pub fn parse(text: &str) -> Result<ResetTarget, String> {
-    parse_at(text, client::now_ms())
+pub fn parse(text: &str) -> Result<Destination, String> {
+    parse_at(text, client::now_ms()).map(|target| Destination { text: text.to_owned(), target })
 }
 
 fn parse_at(text: &str, now_ms: i64) -> Result<ResetTarget, String> {
-    match text {
-        "earliest" => return Ok(ResetTarget::Earliest),
-        "latest" => return Ok(ResetTarget::Latest),
-        _ => {}
-    }
-    if let Ok(offset @ 0..) = text.parse() {
-        return Ok(ResetTarget::Offset(offset));
-    }
-    let usage = "write earliest, latest, a time such as 2026-12-21T07:30:00Z, a duration ago such as 90s, 10m, 2h or 3d, or an offset";
-    match crate::time::parse(text, now_ms) {
-        Ok(ms @ 0..) => Ok(ResetTarget::Time(ms)),
+    let usage = "write earliest, latest, a time such as 2026-12-21T07:30:00Z, epoch milliseconds, a duration ago such as \
+                 90s, 1h30m or 3d, or an offset";
+    match (text.trim().to_lowercase().as_str(), text.trim().parse(), time::parse(text, now_ms)) {
+        ("earliest", ..) => Ok(ResetTarget::Earliest),
+        ("latest", ..) => Ok(ResetTarget::Latest),
+        (_, Ok(offset @ 0..), _) if !time::is_epoch_ms(text) => Ok(ResetTarget::Offset(offset)),
+        (.., Ok(ms @ 0..)) => Ok(ResetTarget::Time(ms)),
         _ => Err(usage.to_owned()),
     }
 }
@@ -39,6 +54,10 @@ mod tests {
             ("3d", ResetTarget::Time(NOW - 259_200_000)),
             ("1h30m", ResetTarget::Time(NOW - 5_400_000)),
             ("20261121", ResetTarget::Offset(20_261_121)),
+            ("1795267665", ResetTarget::Offset(1_795_267_665)),
+            ("1795267665123", ResetTarget::Time(NOW)),
+            ("LATEST", ResetTarget::Latest),
+            ("2026-11-21 13:27:45", ResetTarget::Time(NOW - 123)),
             ("2026-11-21", ResetTarget::Time(1_795_219_200_000)),
             ("2026-11-21T13:27:45", ResetTarget::Time(NOW - 123)),
             ("1970-01-01T00:00Z", ResetTarget::Time(0)),

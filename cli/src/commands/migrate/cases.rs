@@ -271,7 +271,7 @@ fn join_admits_producers_only_after_consumers() {
             (copied(), "ReadOnly"),
             (readable().stale(copied()), "wait new is not registered…"),
             (readable(), "60s, ReadWrite"),
-            (cut_off(), "60s, wait consumer c of group g…"),
+            (cut_off(), "60s, wait consumer c of consumer group g…"),
             (cut_off().with(|w| w.options.accepted.insert("g".into())), "60s, ReadWrite"),
             (readable().broadcasting(&[("old", 5)]), "60s, wait consumer c…"),
             (readable().broadcasting(&[("old", 5), ("new", -1)]), "60s, ReadWrite"),

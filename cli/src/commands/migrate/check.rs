@@ -58,11 +58,17 @@ const UNSUPPORTED_OPERATIONS: [(&str, &str); 2] = [
 ];
 
 pub fn decide(snapshot: &Snapshot, options: &StageOptions) -> Step {
-    let report =
-        [status::groups(snapshot)].into_iter().chain(notes(snapshot, options)).collect::<Vec<_>>().join("\n");
+    let report = [status::groups(snapshot)]
+        .into_iter()
+        .chain(notes(snapshot, options).into_iter().map(|note| crate::output::joined([note])))
+        .collect::<Vec<_>>()
+        .join("\n");
     match problems(snapshot, options).as_slice() {
         [] => Step::Done(format!("{report}\nNothing stands in the way.\nNext: gantry migrate copy")),
-        problems => Step::Fail(format!("the new cluster cannot join yet\n{report}\n{}", problems.join("\n"))),
+        problems => Step::Fail(format!(
+            "the new cluster cannot join yet\n{report}\n{}",
+            crate::output::joined(problems)
+        )),
     }
 }
 
@@ -250,7 +256,7 @@ fn notes(snapshot: &Snapshot, options: &StageOptions) -> Vec<String> {
         readers.filter(|group| !snapshot.consumers.iter().any(|one| one.group == *group)).collect();
     if !offline.is_empty() {
         notes.push(format!(
-            "these groups are not connected; if one consumes in order, name its topics with --ordered: {}",
+            "these consumer groups are not connected; if one consumes in order, name its topics with --ordered: {}",
             abbreviate_list(offline)
         ));
     }

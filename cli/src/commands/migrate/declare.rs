@@ -67,7 +67,7 @@ impl Manifest {
             }
             Manifest::Printed => {
                 let lines = entries.join("\n    ");
-                return Ok(output::line(&format!(
+                return Ok(output::lines(&format!(
                     "# Apply this to the manifest now:\nspec:\n  nameServers:\n    {lines}"
                 ))?);
             }

@@ -40,7 +40,7 @@ pub fn prepare(snapshot: &Snapshot, options: &StageOptions, from: Side) -> Optio
     if let Some(first) = stranded.first() {
         let undo = if from == Side::New { " --undo" } else { "" };
         return Some(Step::Fail(format!(
-            "only the {} brokers take messages for {}; gantry migrate check says why. To move an ordered topic, pause its \
+            "only the {} brokers accept messages for {}; gantry migrate check says why. To move an ordered topic, pause its \
              producers and run gantry migrate drain{undo} --ordered {first}",
             from.as_str(),
             abbreviate_list(&stranded),
@@ -91,8 +91,8 @@ pub fn describe_backlog(snapshot: &Snapshot, options: &StageOptions, group: &Gro
         let mut queues = backlog.ends.iter().filter(|((topic, _), _)| consumer.topics.contains(topic));
         let ((topic, _), _) = queues.find(|(queue, end)| offsets.as_ref().and_then(|at| at.get(*queue)) < Some(*end))?;
         Some(match offsets {
-            Some(_) => format!("broadcasting consumer {id} of group {group} has not read topic {topic} to its end on {name}"),
-            None => format!("broadcasting consumer {id} of group {group} does not report its progress (--abandon {group} continues without it)"),
+            Some(_) => format!("broadcasting consumer {id} of consumer group {group} has not read topic {topic} to its end on {name}"),
+            None => format!("broadcasting consumer {id} of consumer group {group} does not report its progress (--abandon {group} continues without it)"),
         })
     })
 }
@@ -102,7 +102,7 @@ fn last_steps(snapshot: &Snapshot) -> String {
     for group in &snapshot.old {
         let dead = match group.backlog.as_ref().map_or(0, |backlog| backlog.dead_letters) {
             0 => String::new(),
-            count => format!("; its {count} dead letters go with it (gantry dead-letters)"),
+            count => format!("; its {count} dead-letter messages are lost with it (gantry dead-letters)"),
         };
         lines.push(format!("  {}: {}{dead}", group.name, abbreviate_list(group.members.keys())));
     }

@@ -11,14 +11,14 @@ pub fn decide(snapshot: &Snapshot, options: &StageOptions) -> Step {
     let (lowest, highest) = snapshot.registration();
     let problems = check::problems(snapshot, options);
     if highest != Registration::ReadWrite && !problems.is_empty() {
-        return Step::Fail(format!("the new cluster cannot join:\n{}", problems.join("\n")));
+        return Step::Fail(format!("the new cluster cannot join:\n{}", crate::output::joined(&problems)));
     }
     if let Some(step) = copy::copy_missing(snapshot, options, Side::Old) {
         return step;
     }
     match (lowest, highest) {
         (Registration::ReadWrite, _) => snapshot.missing_route(Side::New, perm::WRITE).map_or_else(
-            || Step::Done("The new brokers take messages.\nNext: gantry migrate drain".to_owned()),
+            || Step::Done("The new brokers are writable.\nNext: gantry migrate drain".to_owned()),
             Step::Wait,
         ),
         (_, Registration::ReadWrite) => Step::SetRegistration(Registration::ReadWrite),
@@ -77,9 +77,8 @@ pub fn require_writable(snapshot: &Snapshot, side: Side) -> Option<Step> {
         Side::New => (snapshot.registration().0 == Registration::ReadWrite, "join"),
     };
     let side = side.as_str();
-    (!accepts_writes).then(|| {
-        Step::Fail(format!("the {side} brokers take no messages; run gantry migrate {remedy} first"))
-    })
+    (!accepts_writes)
+        .then(|| Step::Fail(format!("the {side} brokers are read-only; run gantry migrate {remedy} first")))
 }
 
 /// Describes a route or consumer that does not reach a side yet. Such a consumer would miss the messages sent there.
@@ -91,7 +90,7 @@ pub fn missing_consumer(snapshot: &Snapshot, options: &StageOptions, side: Side)
             let missed = snapshot.side(side).iter().find(|group| !has_discovered_queues(consumer, group))?;
             let address = missed.external_address().unwrap_or_else(|| missed.master.clone());
             let (Consumer { group, id, .. }, name) = (consumer, &missed.name);
-            Some(format!("consumer {id} of group {group} does not read {name} at {address} yet (--accept {group} continues without it)"))
+            Some(format!("consumer {id} of consumer group {group} does not read {name} at {address} yet (--accept {group} continues without it)"))
         })
     })
 }

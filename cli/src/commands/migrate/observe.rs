@@ -267,7 +267,7 @@ pub fn exported(file: &Path) -> anyhow::Result<Group> {
         let bytes = std::fs::read(file)?;
         let topics = TopicConfigSerializeWrapper::decode(&bytes)?.topic_config_table;
         let groups = SubscriptionGroupWrapper::decode(&bytes)?.into_groups();
-        anyhow::ensure!(!topics.is_empty() || !groups.is_empty(), "it has no topics and no groups");
+        anyhow::ensure!(!topics.is_empty() || !groups.is_empty(), "it has no topics and no consumer groups");
         Ok(Group { topics, groups, ..Group::default() })
     };
     let mut group =

@@ -32,9 +32,9 @@ pub fn topics<'a>(snapshot: &'a Snapshot, options: &'a StageOptions) -> BTreeMap
             snapshot.all().any(|at| at.groups.get(group).is_some_and(|group| group.consume_message_orderly));
         let (is_certain, description) =
             if is_declared || consumer.report.as_ref().is_some_and(|report| report.is_orderly()) {
-                (true, format!("group {group} consumes it in order"))
+                (true, format!("consumer group {group} consumes it in order"))
             } else if !responded.contains(group) {
-                (false, format!("group {group} does not say whether it consumes in order"))
+                (false, format!("consumer group {group} does not say whether it consumes in order"))
             } else {
                 continue;
             };
@@ -104,7 +104,7 @@ pub fn decide(snapshot: &Snapshot, options: &StageOptions, from: Side) -> Step {
         return drain::when_drained(snapshot, options, from, moves, open);
     }
     let done = format!(
-        "The {} brokers take the messages of {}. Resume the producers.",
+        "The {} brokers now accept the messages of {}. Resume the producers.",
         to.as_str(),
         abbreviate_list(&options.ordered)
     );

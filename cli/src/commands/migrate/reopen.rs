@@ -61,10 +61,15 @@ pub async fn reopen(
     }
     anyhow::ensure!(
         failures.is_empty(),
-        "some old brokers may still be read-only; repeat the command:\n{}",
-        failures.join("\n")
+        crate::exit::Failure {
+            status: 1,
+            text: format!(
+                "some old brokers may still be read-only; repeat the command:\n{}",
+                output::joined(&failures)
+            ),
+        }
     );
-    Ok(output::line(
-        "The old brokers take messages again.\nTo go all the way back: gantry migrate join --undo",
+    Ok(output::lines(
+        "The old brokers are writable again.\nTo undo the whole migration: gantry migrate join --undo",
     )?)
 }

@@ -54,8 +54,8 @@ impl Runner {
             let pause = if matches!(step, Step::Apply(_)) { MIN_POLL_INTERVAL } else { pause };
             let line = match step {
                 Step::Done(text) => return self.finish(&text).await,
-                Step::Fail(why) => anyhow::bail!(why),
-                Step::Wait(why) => format!("waiting: {why}"),
+                Step::Fail(why) => return Err(crate::exit::Failure::with_status(1, why)),
+                Step::Wait(why) => output::joined([format!("waiting: {why}")]),
                 Step::After(condition, _) => {
                     format!("waiting {} while {}", format_duration(condition.time), condition.what)
                 }
@@ -72,7 +72,7 @@ impl Runner {
                 );
             }
             if line != last_line {
-                output::note(&line);
+                output::notes(&line);
                 last_line = line;
             }
             tokio::time::sleep(pause).await;
@@ -95,7 +95,7 @@ impl Runner {
         if let Some(registration) = self.ends_with.filter(|_| !matches!(self.manifest, Manifest::Printed)) {
             self.declare(registration).await?;
         }
-        Ok(output::line(text)?)
+        Ok(output::lines(text)?)
     }
 
     async fn declare(&mut self, registration: Registration) -> anyhow::Result<()> {
@@ -120,7 +120,7 @@ impl Runner {
         let lines = done
             .iter()
             .map(|((side, kind), names)| format!("{side} brokers: set {kind} {}", abbreviate_list(names)));
-        Ok(lines.collect::<Vec<_>>().join("\n"))
+        Ok(output::joined(lines))
     }
 
     async fn send(&self, action: &Action) -> Result<(), RequestError> {

@@ -66,5 +66,5 @@ pub fn groups(snapshot: &Snapshot) -> String {
             ]);
         }
     }
-    table.trim_fmt()
+    table.to_string()
 }

@@ -9,7 +9,7 @@ pub fn show(manifest: &Validated, format: Format) -> std::io::Result<()> {
     let effective = effective(manifest);
     match format {
         Format::Json => output::json(&effective),
-        Format::Text => output::line(manifest::to_yaml(&effective).trim_end()),
+        Format::Text => output::raw(format!("{}\n", manifest::to_yaml(&effective).trim_end()).as_bytes()),
     }
 }
 

@@ -1,7 +1,6 @@
 //! `gantry status` in Kubernetes: prints the status that the operator reports.
 
 use std::fmt::Write;
-use std::time::Duration;
 
 use client::format;
 use manifest::cluster::ClusterStatus;
@@ -16,9 +15,6 @@ use crate::exit::{DEGRADED, Failure, ensure_healthy};
 use crate::kubernetes::{KubeOptions, Kubernetes, parse_cluster};
 use crate::output::{self, Format};
 use crate::table::table;
-
-/// Poll interval of `--watch`.
-const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// JSON output for one cluster.
 #[derive(Serialize)]
@@ -41,20 +37,23 @@ pub async fn show(
     watch: bool,
     format: Format,
 ) -> anyhow::Result<()> {
-    let kubernetes = kube_options.kubernetes(None).await?;
+    let kubernetes = kube_options.kubernetes_for(name).await?;
+    if watch {
+        output::stop_when_closed();
+    }
     let mut before = None;
     loop {
         let clusters = read(&kubernetes, name).await?;
         let mut now = render(&clusters, name.is_some(), format)?;
         now.truncate(now.trim_end().len());
         if before.as_ref() != Some(&now) {
-            output::line(&now)?;
+            output::lines(&now)?;
         }
         if !watch {
             return ensure_ready(&clusters, &kubernetes.namespace);
         }
         before = Some(now);
-        tokio::time::sleep(POLL_INTERVAL).await;
+        tokio::time::sleep(super::WATCH_INTERVAL).await;
     }
 }
 
@@ -68,7 +67,7 @@ async fn read(kubernetes: &Kubernetes, name: Option<&str>) -> anyhow::Result<Vec
 
 fn render(clusters: &[ObservedCluster], one: bool, format: Format) -> anyhow::Result<String> {
     if format == Format::Json {
-        let lines = clusters.iter().map(|cluster| serde_json::to_string(&to_output(cluster)));
+        let lines = clusters.iter().map(|cluster| output::to_json(&to_output(cluster)));
         return Ok(lines.collect::<Result<Vec<_>, _>>()?.join("\n"));
     }
     match clusters {
@@ -119,7 +118,7 @@ fn headline(cluster: &ObservedCluster) -> String {
 
 fn overview(clusters: &[ObservedCluster]) -> String {
     const HEADER: [&str; 8] =
-        ["NAME", "READY", "STATUS", "VERSION", "GROUPS", "WRITABLE", "MEMBERS", "IN SYNC"];
+        ["NAME", "READY", "STATUS", "VERSION", "GROUPS", "WRITABLE", "BROKERS", "IN SYNC"];
     let mut table = table(HEADER, 4);
     for cluster in clusters {
         let brokers = &cluster.status.brokers;
@@ -135,14 +134,15 @@ fn overview(clusters: &[ObservedCluster]) -> String {
             brokers.in_sync_members.to_string(),
         ]);
     }
-    table.trim_fmt()
+    table.to_string()
 }
 
 /// Formats the full status of one cluster.
 fn details(cluster: &ObservedCluster, now: Timestamp) -> String {
     let status = &cluster.status;
     let mut out = String::new();
-    let _ = writeln!(out, "{} in {}: {}", cluster.name, cluster.namespace, headline(cluster));
+    let _ =
+        writeln!(out, "{} in {}: {}", cluster.name, cluster.namespace, output::joined([headline(cluster)]));
     summary(&mut out, status);
     let _ = writeln!(out, "\n{}", conditions(&status.conditions, now));
     let _ = writeln!(out, "\n{}", members(&status.brokers.group_statuses));
@@ -161,7 +161,9 @@ fn details(cluster: &ObservedCluster, now: Timestamp) -> String {
         drain(&mut out, group, now);
     }
     rollout(&mut out, status);
-    for (what, claims) in [("grow", &status.storage.resizing), ("are lost", &status.storage.lost)] {
+    for (what, claims) in
+        [("are being expanded", &status.storage.resizing), ("are lost", &status.storage.lost)]
+    {
         if !claims.is_empty() {
             let _ = writeln!(out, "\nVolumes that {what}: {}", claims.join(", "));
         }
@@ -172,10 +174,10 @@ fn details(cluster: &ObservedCluster, now: Timestamp) -> String {
 fn summary(out: &mut String, status: &ClusterStatus) {
     let brokers = &status.brokers;
     let version = status.version.as_deref().unwrap_or("none yet");
-    let target = status.target_version.as_ref().map(|to| format!(" on the way to {to}")).unwrap_or_default();
+    let target = status.target_version.as_ref().map(|to| format!(", upgrading to {to}")).unwrap_or_default();
     let _ = writeln!(
         out,
-        "version {version}{target}; {} of {} groups take messages; {} of {} members in sync; {} of {} name servers ready",
+        "version {version}{target}; {} of {} broker groups writable; {} of {} brokers in sync; {} of {} name servers ready",
         brokers.writable_groups,
         brokers.groups,
         brokers.in_sync_members,
@@ -225,12 +227,12 @@ fn conditions(conditions: &[Condition], now: Timestamp) -> String {
             condition.message.clone(),
         ]);
     }
-    table.trim_fmt()
+    table.to_string()
 }
 
 fn members(groups: &[GroupStatus]) -> String {
     let mut table =
-        table(["GROUP", "NAME", "STATE", "MEMBER", "ROLE", "READY", "LAG", "DISK", "MESSAGE"], usize::MAX);
+        table(["GROUP", "NAME", "STATE", "POD", "ROLE", "READY", "LAG", "DISK", "MESSAGE"], usize::MAX);
     for group in groups {
         if group.members.is_empty() {
             let dash = || "-".to_owned();
@@ -241,7 +243,7 @@ fn members(groups: &[GroupStatus]) -> String {
             table.add_row(cells(group, member));
         }
     }
-    table.trim_fmt()
+    table.to_string()
 }
 
 fn cells(group: &GroupStatus, member: &MemberStatus) -> [String; 9] {
@@ -268,7 +270,7 @@ fn drain(out: &mut String, group: &GroupStatus, now: Timestamp) {
     let time = drain.started_at.as_ref().map(|at| format!(" for {}", since(at, now))).unwrap_or_default();
     let _ = writeln!(
         out,
-        "\nGroup {} drains{time} ({}): {} messages to read",
+        "\nBroker group {} is draining{time} ({}): {} messages to read",
         group.index, drain.phase, drain.remaining_messages
     );
     for lag in &drain.top_lags {
@@ -345,18 +347,18 @@ mod tests {
         let cluster = ObservedCluster::read(&cluster).unwrap();
         let expected = "\
 mq in messaging: RollingOut: 3 of 5 pods are up to date
-version 0.1.0 on the way to 0.1.1; 1 of 1 groups take messages; 2 of 2 members in sync; 1 of 1 name servers ready
+version 0.1.0, upgrading to 0.1.1; 1 of 1 broker groups writable; 2 of 2 brokers in sync; 1 of 1 name servers ready
 durability Fast
 clients connect to mq-namesrv-0.messaging.svc:9876
 
 CONDITION  STATUS  REASON      FOR      MESSAGE
 Ready      False   RollingOut  2 m 5 s  3 of 5 pods are up to date
 
-GROUP  NAME         STATE     MEMBER         ROLE    READY  LAG         DISK  MESSAGE
+GROUP  NAME         STATE     POD            ROLE    READY  LAG         DISK  MESSAGE
 0      mq-broker-0  Active    mq-broker-0-0  master  yes    0 B         12 %
 1      mq-broker-1  Draining  mq-broker-1-1  slave   no     ~976.6 KiB  -     it copies from its master
 
-Group 1 drains for 3 m 5 s (Draining): 1234 messages to read
+Broker group 1 is draining for 3 m 5 s (Draining): 1234 messages to read
   g on t: 1200
   h on t: 34
 
@@ -364,7 +366,7 @@ Rollout abc: 3 of 5 done; mq-broker-0-0 restarts: image x
   in progress: mq-broker-0-0
   waits: producers leave group 0
 
-Volumes that grow: data-mq-broker-0-0
+Volumes that are being expanded: data-mq-broker-0-0
 ";
         let now = "2030-01-01T00:02:05Z".parse().unwrap();
         assert_eq!(details(&cluster, now), expected);

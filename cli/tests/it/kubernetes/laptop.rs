@@ -69,7 +69,18 @@ fn topics_and_messages_of_a_cluster_in_kubernetes_are_reached_by_its_name() {
     let (status, _, notes) = gantry("topic list --cluster other -n messaging");
     assert_eq!(status, Some(1));
     assert!(notes.contains("there is no cluster other in namespace messaging; there: mq"), "{notes}");
-    assert_eq!(gantry("topic delete orders -n messaging").0, Some(0));
+    let owners = json!({ "topics": { "orders": "shop/order-events" } }).to_string();
+    let record = json!({ "metadata": { "name": "mq-documents" }, "data": { "owners.json": owners } });
+    server
+        .store
+        .lock()
+        .objects
+        .insert("/api/v1/namespaces/messaging/configmaps/mq-documents".to_owned(), record);
+    let (status, _, notes) = gantry("topic delete orders -n messaging");
+    assert!(
+        status == Some(0) && notes.contains("warning: RocketMQTopic shop/order-events manages orders"),
+        "{notes}"
+    );
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
 }
 

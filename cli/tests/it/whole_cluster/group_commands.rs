@@ -114,7 +114,7 @@ fn unread(cluster: &Cluster, group: &str) -> i64 {
 /// Commits the group's offsets for all 16 messages of topic `orders`, then runs every group and transaction command.
 pub fn healthy(cluster: &Cluster) {
     let empty = cluster.run_ok("group list").stdout;
-    assert_eq!(empty, "GROUP  TOPICS  MEMBERS  UNREAD\n");
+    assert_eq!(empty, "GROUP  TOPICS  CONSUMERS  LAG\n");
     for queue in cluster.json("topic describe orders") {
         let (number, end) = (queue["queue"].to_string(), queue["max_offset"].to_string());
         let fields =
@@ -128,7 +128,7 @@ pub fn healthy(cluster: &Cluster) {
     let planned = cluster.json("group reset app --to earliest --dry-run");
     assert_eq!((sum(&planned, "again"), unread(cluster, GROUP)), (16, 0), "only planned");
     let reset = cluster.run_ok("group reset app --to earliest").stdout;
-    assert!(reset.ends_with("group app is reset: 16 messages come again, 0 are skipped\n"), "{reset}");
+    assert!(reset.ends_with("group app is reset: 16 messages will be redelivered, 0 skipped\n"), "{reset}");
     assert_eq!(unread(cluster, GROUP), 16);
     assert_eq!(sum(&cluster.json("group reset app --to latest --topic orders"), "skipped"), 16);
     let one = cluster.json(&format!("group reset app --to 0 --topic orders --queue 0 --broker {A}"));
@@ -156,7 +156,7 @@ pub fn healthy(cluster: &Cluster) {
     let members = [member(&broker, "one", "*", 0), member(&broker, "two", "paid", 1)];
     let clients = cluster.run_ok("group clients app");
     assert!(
-        clients.stderr.contains(r#"topic orders, and messages are lost to some: "*" by one, "paid" by two"#),
+        clients.stderr.contains(r#"topic orders, so some miss messages: "*" by one, "paid" by two"#),
         "{}",
         clients.stderr
     );
@@ -181,7 +181,7 @@ fn created_and_deleted(cluster: &Cluster) {
     cluster.run_ok("group copy app brief");
     cluster.run_ok("group delete brief");
     for (group, why) in
-        [("brief", "does not exist"), (GROUP, "has members"), ("TOOLS_CONSUMER", "belongs to the brokers")]
+        [("brief", "does not exist"), (GROUP, "has 2 connected consumers"), ("TOOLS_CONSUMER", "belongs to the brokers")]
     {
         let rejected = cluster.run(&format!("group delete {group}"));
         assert!(rejected.status == 1 && rejected.stderr.contains(why), "{}", rejected.stderr);
@@ -219,11 +219,11 @@ fn transactions(cluster: &Cluster, broker: &str) {
     assert!(shown.contains("keys            k\n") && shown.contains("content         4 B\n"), "{shown}");
     assert_eq!(
         cluster.run_ok("transaction check T1").stdout,
-        "the producer of transaction T1 is asked now\n"
+        "status check requested for transaction T1\n"
     );
     let unknown = cluster.run("transaction check T2");
     assert!(
-        unknown.stderr.starts_with("gantry: no transaction T2 is open or was given up"),
+        unknown.stderr.starts_with("gantry: no transaction T2 is open or was discarded"),
         "{}",
         unknown.stderr
     );
@@ -242,7 +242,7 @@ pub fn master_down(cluster: &Cluster) {
     assert_eq!(cluster.json("group list")[0]["group"], GROUP);
     let reset = cluster.run_ok("group reset app --to earliest --output json");
     assert!(
-        reset.stderr.contains(&format!("no master is registered for {A}: there the group stays")),
+        reset.stderr.contains(&format!("no master is registered for {A}: the offsets there are unchanged")),
         "{}",
         reset.stderr
     );

@@ -1,0 +1,244 @@
+//! `gantry topic create`: creates a topic, or changes an existing one after showing the risks.
+
+use std::collections::BTreeSet;
+
+use anyhow::Context;
+use clap::Args;
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use client::admin::{Admin, TopicChange, TopicUpdate, TopicUpdateResult};
+use client::format::count;
+use client::guards::{TopicRisk, topic_change};
+use client::routes::{Route, Routes};
+use client::topic_settings::{MESSAGE_TYPES, PERMISSIONS, message_type, permission};
+use protocol::bodies::topic_config::{MESSAGE_TYPE, TopicConfig, perm};
+use protocol::names::{MAX_TOPIC, illegal_character};
+use serde_json::json;
+
+use super::{other_attributes, scope};
+use crate::commands::by_result;
+use crate::confirm::Confirm;
+use crate::name_server::{wait_for_route, wait_until_known};
+use crate::output::{self, Format};
+use crate::{attributes, owners, target};
+
+/// Creates a topic, or changes the given settings of an existing topic
+///
+/// gRPC clients need a topic of the type that they send. If a change can affect the clients of an existing topic, the
+/// command warns, and on a terminal asks for confirmation. With fewer queues, those that hold messages stay readable.
+#[derive(Args)]
+#[command(after_help = "Examples:
+  gantry topic create orders --queues 4
+  gantry topic create payments --type FIFO
+  gantry topic create sessions --type LITE --attribute lite.topic.expiration=60
+  # Reject new messages, and let consumers finish
+  gantry topic create orders --permission Read")]
+pub struct Arguments {
+    /// The topic
+    #[arg(value_parser = topic_name)]
+    topic: String,
+    /// Queues on each broker group, 1 to 1024; a new topic has 8
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..=1024))]
+    queues: Option<i32>,
+    /// The type of messages that gRPC producers may send; a new topic accepts NORMAL
+    #[arg(long = "type", value_name = "TYPE", ignore_case = true, value_parser = MESSAGE_TYPES)]
+    message_type: Option<String>,
+    /// Whether clients may consume and send; a new topic has ReadWrite. Also takes 6, 4 and 2, as mqadmin does
+    #[arg(long, ignore_case = true, value_parser = permission_bits())]
+    permission: Option<i32>,
+    /// Sets a topic attribute, such as lite.topic.expiration; can be repeated
+    #[arg(long = "attribute", value_name = "KEY=VALUE", value_delimiter = ',', value_parser = attributes::parse)]
+    attributes: Vec<(String, String)>,
+    #[command(flatten)]
+    confirm: Confirm,
+}
+
+pub async fn run(
+    routes: &Routes,
+    target: &target::Arguments,
+    arguments: &Arguments,
+    format: Format,
+) -> anyhow::Result<()> {
+    let (admin, topic, update) = (Admin::new(routes.clone()), &arguments.topic, arguments.update()?);
+    let preview = admin.preview_topic(&update, &scope(routes)).await?;
+    let mut warnings = risks(topic, &preview);
+    if preview.on.iter().any(|on| on.before.as_ref().is_some_and(|before| *before != on.after)) {
+        warnings.extend(owners::warning(target, owners::Kind::Topic, topic).await);
+    }
+    arguments.confirm.ask_if_any(&format!("Change topic {topic}"), &warnings).await?;
+    // This plans again, because queues may have received messages while the user decided.
+    let put = admin.put_topic(&update, &scope(routes)).await?;
+    wait_until_known(routes, topic).await.with_context(|| format!("topic {topic} is on its brokers"))?;
+    // Best effort: a joining or read-only broker group appears differently in the route, or not at all, and gets its
+    // clients later.
+    wait_for_route(routes, topic, |route| put.on.iter().all(|on| is_in_route(route, on))).await;
+    match format {
+        Format::Text => lines(topic, &put).iter().try_for_each(|line| output::line(line))?,
+        Format::Json => {
+            let brokers: Vec<&str> = put.on.iter().map(|on| on.broker_name.as_str()).collect();
+            let config = put.on.first().map(|on| &on.after);
+            output::json(&json!({
+                "topic": topic, "result": result(&put), "brokers": brokers, "without_master": put.without_master,
+                "type": config.and_then(TopicConfig::message_type), "permission": config.map(permission),
+                "attributes": config.map(|config| &config.attributes),
+            }))?;
+        }
+    }
+    if !put.without_master.is_empty() {
+        output::note(&format!(
+            "gantry: no master is registered for {}: create the topic again when it is back",
+            put.without_master.join(", ")
+        ));
+    }
+    Ok(())
+}
+
+impl Arguments {
+    fn update(&self) -> anyhow::Result<TopicUpdate> {
+        let kind = self.message_type.as_ref().map(|kind| (MESSAGE_TYPE.to_owned(), kind.to_uppercase()));
+        let attributes = attributes::collect(kind.into_iter().chain(self.attributes.clone()))?;
+        Ok(TopicUpdate {
+            topic: self.topic.clone(),
+            queues: self.queues,
+            permission: self.permission,
+            attributes,
+        })
+    }
+}
+
+fn risks(topic: &str, preview: &TopicUpdateResult) -> Vec<String> {
+    let mut warnings = BTreeSet::new();
+    for (before, after) in preview.on.iter().filter_map(|on| Some((on.before.as_ref()?, &on.after))) {
+        warnings.extend(topic_change(before, after).iter().map(|risk| match risk {
+            TopicRisk::LiteTopicsLost | TopicRisk::MessageType { .. } => {
+                format!("topic {topic} exists: {risk}; --type {} restores its type", message_type(before))
+            }
+            _ => format!("topic {topic} exists: {risk}"),
+        }));
+    }
+    warnings.into_iter().collect()
+}
+
+fn is_in_route(route: &Route, on: &TopicChange) -> bool {
+    let queues = route.write.iter().filter(|queue| queue.broker_name == on.broker_name).count();
+    i32::try_from(queues) == Ok(if perm::is_writeable(on.after.perm) { on.after.write_queue_nums } else { 0 })
+}
+
+/// Summarizes the result on all brokers in one word.
+fn result(put: &TopicUpdateResult) -> &'static str {
+    if put.on.iter().any(|on| on.before.is_none()) {
+        "created"
+    } else if put.on.iter().any(|on| on.before.as_ref() != Some(&on.after)) {
+        "changed"
+    } else {
+        "exists"
+    }
+}
+
+/// Describes the result. Brokers with the same result share one line.
+fn lines(topic: &str, put: &TopicUpdateResult) -> Vec<String> {
+    let results = put.on.iter().map(|on| {
+        let after = settings(&on.after);
+        let result = match &on.before {
+            None => (format!("created with {after}"), ""),
+            Some(before) if *before == on.after => (format!("exists with {after}"), "; nothing is changed"),
+            Some(before) => (format!("changed from {} to {after}", settings(before)), ""),
+        };
+        (on.broker_name.as_str(), result)
+    });
+    let line = |((what, and), brokers)| format!("topic {topic} {what} on {brokers}{and}");
+    by_result(results).into_iter().map(line).collect()
+}
+
+fn settings(config: &TopicConfig) -> String {
+    let TopicConfig { write_queue_nums: write, read_queue_nums: read, .. } = config;
+    let mut queues = count((*write).into(), "queue");
+    // Queues that are no longer written may still hold messages.
+    queues.extend((write != read).then(|| format!(" to write and {read} to read")));
+    queues.extend(config.message_type().map(|kind| format!(" for {kind} messages")));
+    let permission = match (perm::is_readable(config.perm), perm::is_writeable(config.perm)) {
+        (true, true) => "",
+        (true, false) => ", read only",
+        (false, true) => ", write only",
+        (false, false) => ", neither read nor written",
+    };
+    match other_attributes(config) + permission {
+        more if more.is_empty() => queues,
+        more => format!("{queues}{more},"),
+    }
+}
+
+fn permission_bits() -> impl TypedValueParser<Value = i32> {
+    let names = PERMISSIONS.map(|(name, _)| PossibleValue::new(name));
+    let numbers = ["6", "4", "2"].map(|number| PossibleValue::new(number).hide(true));
+    PossibleValuesParser::new(names.into_iter().chain(numbers)).try_map(|text| {
+        let named = PERMISSIONS.iter().find(|(name, _)| name.eq_ignore_ascii_case(&text));
+        named.map_or_else(|| text.parse::<i32>(), |(_, bits)| Ok(*bits))
+    })
+}
+
+fn topic_name(text: &str) -> Result<String, String> {
+    if text.is_empty() || text.len() > MAX_TOPIC {
+        return Err(format!("must have 1 to {MAX_TOPIC} characters"));
+    }
+    match illegal_character(text) {
+        Some(character) => Err(format!("must be letters, digits, _, -, % and |, without {character:?}")),
+        None => Ok(text.to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use client::admin::DEFAULT_QUEUES;
+
+    use super::*;
+
+    #[test]
+    fn brokers_with_the_same_result_share_one_line() {
+        let config = |write, read, perm| TopicConfig {
+            write_queue_nums: write,
+            read_queue_nums: read,
+            perm,
+            ..TopicConfig::default()
+        };
+        let on = |name: &str, before: Option<TopicConfig>, after| TopicChange {
+            broker_name: name.to_owned(),
+            before,
+            after,
+        };
+        let distinct = |on: Vec<TopicChange>| {
+            let put = TopicUpdateResult { on, without_master: Vec::new() };
+            (result(&put), lines("T", &put).join("\n"))
+        };
+        let usual = || config(DEFAULT_QUEUES, DEFAULT_QUEUES, 6);
+        let read_only = || config(16, 16, 4);
+        let cases = [
+            (
+                vec![on("a", None, usual()), on("b", None, usual()), on("c", None, usual())],
+                ("created", "topic T created with 8 queues on a, b, c"),
+            ),
+            (
+                vec![on("a", Some(read_only()), read_only())],
+                ("exists", "topic T exists with 16 queues, read only, on a; nothing is changed"),
+            ),
+            (
+                vec![on("a", Some(usual()), config(2, 6, 6)), on("b", None, usual())],
+                (
+                    "created",
+                    "topic T changed from 8 queues to 2 queues to write and 6 to read on a\n\
+                     topic T created with 8 queues on b",
+                ),
+            ),
+        ];
+        for (on, (result, text)) in cases {
+            assert_eq!(distinct(on), (result, text.to_owned()));
+        }
+    }
+
+    #[test]
+    fn topic_name_is_validated_locally() {
+        assert_eq!(topic_name("orders-1_%|A"), Ok("orders-1_%|A".to_owned()));
+        assert_eq!(topic_name("a b"), Err("must be letters, digits, _, -, % and |, without ' '".to_owned()));
+        assert_eq!(topic_name(""), Err("must have 1 to 127 characters".to_owned()));
+        assert!(topic_name(&"x".repeat(128)).is_err());
+    }
+}
