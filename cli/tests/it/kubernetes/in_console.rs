@@ -64,6 +64,8 @@ fn the_console_shows_the_resource_and_annotates_it_only_when_confirmed() {
         "Conditions of messaging/mq",
         "Rollout r7: 2 of 4 done",
         "Approve rollout",
+        // Only the status knows this name, and it is shown while no server responds.
+        "<td translate=\"no\">mq-namesrv</td>",
     ] {
         assert!(page.contains(expected), "{expected}: {page}");
     }
