@@ -157,7 +157,7 @@ fn remedy(cause: &(dyn std::error::Error + 'static)) -> Option<String> {
 }
 
 /// Explains where an address came from that the user never typed.
-fn unreachable_broker(error: &anyhow::Error) -> Option<String> {
+pub fn unreachable_broker(error: &anyhow::Error) -> Option<String> {
     let from_route = error.chain().find_map(|cause| {
         match (cause.downcast_ref(), cause.downcast_ref(), cause.downcast_ref(), cause.downcast_ref()) {
             (Some(SendError::Failed { source, .. }), ..)

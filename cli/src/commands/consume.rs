@@ -5,6 +5,7 @@ use std::io;
 
 use clap::{Args, ValueEnum};
 use client::consumer::{Consumer, ConsumerOptions, Start};
+use client::format::count;
 use client::groups::TOOLS_GROUP;
 use client::message::ReceivedMessage;
 use client::record::Record;
@@ -114,8 +115,8 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     }
     printer.print_all(&mut arguments.scan(routes).await?).await?;
     if arguments.output == Format::Text && !printer.is_done() && arguments.until.is_none() {
-        let (topic, printed) = (&arguments.topic, printer.printed);
-        output::note(&format!("end of topic {topic} after {printed} messages; --follow waits for more"));
+        let (topic, printed) = (&arguments.topic, count(printer.printed as i64, "message"));
+        output::note(&format!("end of topic {topic} after {printed}; --follow waits for more"));
     }
     Ok(())
 }

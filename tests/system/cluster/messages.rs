@@ -162,7 +162,7 @@ fn message_can_be_found_traced_and_resent_with_any_member_down() {
         [&shown["properties"]["TAGS"], &shown["properties"]["KEYS"], &shown["properties"]["colour"]],
         ["new", "order-17 eu", "red"]
     );
-    assert!(cli.run_ok(&format!("message show {id}")).ends_with("\n\nhello\n"));
+    assert!(cli.run_ok(&format!("message show {id}")).ends_with("\n\n  hello\n"));
     check_errors(&cli, id);
     check_consumer_states(&cli, id, &shown);
     let master = cli.0.broker_member(cli.group_of(sent));

@@ -11,9 +11,9 @@ use protocol::message::read_offset_msg_id;
 use protocol::names::{SCHEDULE_TOPIC, TRACE_TOPIC};
 
 use crate::name_server::find_topic;
-use crate::output;
 use crate::scan::Scan;
 use crate::time::{self, Time};
+use crate::{exit, output};
 
 #[derive(Args)]
 pub struct Selector {
@@ -65,8 +65,9 @@ impl Selector {
             }
             (None, None) => self.at_offset(routes).await?,
         };
-        for unreachable in &found.unreachable {
+        for unreachable in found.unreachable {
             output::note(&format!("gantry: {unreachable}; its messages are not shown"));
+            exit::unreachable_broker(&unreachable.into()).iter().for_each(|remedy| output::note(remedy));
         }
         let messages = self.choose(found.messages);
         if messages.is_empty() {

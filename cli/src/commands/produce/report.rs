@@ -162,7 +162,9 @@ impl Report {
 
 /// Styles a progress display, which is drawn only if standard error is a terminal.
 fn styled(progress: ProgressBar, template: &str) -> ProgressBar {
-    progress.with_style(ProgressStyle::with_template(template).expect("the templates are constants"))
+    progress
+        .with_style(ProgressStyle::with_template(template).expect("the templates are constants"))
+        .with_message("0")
 }
 
 /// Returns whether a send may have been executed although it failed. An earlier attempt may have reached a broker that
