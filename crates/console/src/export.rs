@@ -66,7 +66,7 @@ async fn write_all(reader: &Reader, fields: &Fields, lines: &mut Lines) -> Resul
     match reader.find_by_term(fields).await? {
         Some(found) => {
             if let Some(why) = found.warnings.first() {
-                return Err(Problem::conflict(t!(
+                return Err(Problem::invalid(t!(
                     "the export would be incomplete: {why}",
                     "导出结果将不完整：{why}"
                 )));

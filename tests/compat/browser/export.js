@@ -54,7 +54,7 @@ module.exports = async ({ api, viewer, shop }) => {
   });
   await step('an export that would be incomplete is rejected', async () => {
     for (let sent = 0; sent < 70; sent += 1) await shop.send('imported', 'note-many', '1');
-    await eventually(async () => assert.match((await api.get('/export?q=note-many', 409)).error, /would be incomplete: older messages/));
+    await eventually(async () => assert.match((await api.get('/export?q=note-many', 400)).error, /would be incomplete: older messages/));
     await api.get('/export?topic=missing', 404);
     const silent = await serve({ 351: null });
     const [{ group, address }] = (await api.get('/brokers')).brokers;

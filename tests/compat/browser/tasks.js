@@ -107,6 +107,9 @@ async function finding(api, shop) {
     const time = new Date(message.stored_ms).toISOString();
     const then = await find({ topic, since: time, until: time });
     assert(then.some(({ id }) => id === message.id) && then.every((other) => other.stored_ms === message.stored_ms));
+    const exported = async (query) => (await (await api.fetch(`/export?${new URLSearchParams(query)}`)).text()).trim().split('\n').map((line) => JSON.parse(line).id);
+    assert.equal(new Set(await exported({ topic })).size, ORDERS + 3);
+    assert.deepEqual((await exported({ topic, since: time, until: time })).sort(), then.map(({ id }) => id).sort());
   });
   await step('a group shows who holds its queues, and looking for one creates none', async () => {
     await becomes(async () => (await api.get('/groups/billing')).queues.at(-1).held_by, 'billing-0@1');

@@ -39,7 +39,7 @@ pub async fn list(ctx: &RequestContext) -> Result<Page> {
             (table(&[t!("Consumer group", "消费者组"), t!("#Messages", "消息数"), t!("#Newest", "最新一条"), t!("#Action", "操作")], t!("No consumer group has dead-letter messages.", "所有消费者组都没有死信消息。"), html! {
                 @for size in &page.rows { tr {
                     td { (link("dead-letters", group_of(size))) } td.n { (count(size.messages)) } td.n { (ago(size.newest_ms)) }
-                    td.n { (change(ctx, "resend-letters", &[("group", group_of(size)), ("all", "true")], resend_buttons(t!("Resend all to this consumer group…", "全部重投给该消费者组…"), false))) }
+                    td.n { (change(ctx, "resend-letters", &[("group", group_of(size)), ("all", "true")], resend_buttons(t!("Resend all to this consumer group…", "全部重发给该消费者组…"), false))) }
                 } }
             }))
             (page.links)
@@ -104,7 +104,7 @@ pub async fn show(ctx: &RequestContext, group: &str) -> Result<Page> {
             &[("group", group)],
             html! {
                 @if letters.iter().any(|(_, sent)| *sent != Some(true)) {
-                    (resend_buttons(t!("Resend selected to this consumer group…", "将所选消息重投给该消费者组…"), true))
+                    (resend_buttons(t!("Resend selected to this consumer group…", "将所选消息重发给该消费者组…"), true))
                     button #toggle type="button" hidden { (t!("Select all or none", "全选 / 全不选")) }
                 }
                 (export)

@@ -40,7 +40,7 @@ pub async fn show(ctx: &RequestContext, topic: &str, broker: &str, log_offset: &
     });
     let resend = match topic.starts_with(protocol::names::DLQ_PREFIX) {
         true => super::dead_letters::resend_buttons(
-            t!("Resend to this consumer group…", "重投给该消费者组…"),
+            t!("Resend to this consumer group…", "重发给该消费者组…"),
             false,
         ),
         false => html! { button { (t!("Resend…", "重新发送…")) } },
