@@ -1,10 +1,12 @@
 // Rewrites the screenshots in docs/pictures, from a cluster with three broker groups and traffic. It checks nothing.
+// Reduce them to 256 colours before you commit them, which saves two thirds of their size.
 const { sleep, up } = require('./processes');
 const { logIn } = require('./script');
 const { openShop } = require('./shop');
 const { openBrowser } = require('./viewer');
 
-const TRAFFIC_SECONDS = 115;
+// A little less than two minutes, which is one of the widths of a chart.
+const HISTORY_MS = 108_000;
 const PULL_MESSAGE = 11;
 // The flag of a pull that also commits its offset, and that has its own subscription.
 const COMMIT_AND_SUBSCRIPTION = 5;
@@ -13,9 +15,10 @@ const COMMIT_AND_SUBSCRIPTION = 5;
  * Sends orders at a varying rate. billing consumes them, and the lag of the other consumer groups grows.
  * @param {Awaited<ReturnType<typeof logIn>>} api
  * @param {Awaited<ReturnType<typeof openShop>>} shop
+ * @param {number} untilMs
  */
-async function trade(api, shop) {
-  for (let second = 0; second < TRAFFIC_SECONDS; second += 1) {
+async function trade(api, shop, untilMs) {
+  for (let second = 0; Date.now() < untilMs; second += 1) {
     const pause = sleep(1000);
     for (let sent = 0; sent < 120 + 50 * Math.sin(second / 9) + 20 * Math.sin(second / 3); sent += 1) {
       const { master, queueId, queueOffset } = await shop.send('orders', 'bulk', '{}');
@@ -29,7 +32,7 @@ async function trade(api, shop) {
 
 module.exports = async () => {
   const link = (await up({ groups: 3, replicasPerGroup: 2 })).find(({ event }) => event === 'cluster_ready').console;
-  const { origin } = new URL(link);
+  const [{ origin }, untilMs] = [new URL(link), Date.now() + HISTORY_MS];
   const api = await logIn({ link, origin });
   await api.change({ do: 'create-topic', topic: 'orders', queues: 2 });
   const shop = await openShop(api);
@@ -39,8 +42,8 @@ module.exports = async () => {
     ['group', '/groups/shipping', { colorScheme: 'dark' }],
     ['message', (await api.get(`/messages?q=${shop.orders[42].msgId}`)).messages[0].path, {}],
   ];
-  const viewers = await Promise.all(pictures.map(([, , options]) => openBrowser(origin, options)));
-  await trade(api, shop);
+  const viewers = await Promise.all(pictures.map(([, , options]) => openBrowser(origin, { viewport: { width: 1340, height: 800 }, ...options })));
+  await trade(api, shop, untilMs);
   for (const [index, [name, path]] of pictures.entries()) {
     const { page } = viewers[index];
     await page.goto(link).then(() => page.goto(path));
