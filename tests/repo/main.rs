@@ -4,5 +4,6 @@
 mod charts;
 mod docs;
 mod layers;
+mod manual;
 mod setup;
 mod vocabulary;
