@@ -80,6 +80,9 @@ fn main() -> anyhow::Result<()> {
         Some(_) => BaseConfig::without_live(given.pairs.clone()).map(|base| base.config),
         None => Config::from_properties(&given.pairs),
     };
+    if let Ok(config) = &parsed {
+        check_new_store(&given, config)?;
+    }
     if server.settings.print_config || print_important {
         return given.print(parsed, Config::FIELDS.read, |config| {
             let mut properties = config.to_properties();
@@ -88,7 +91,6 @@ fn main() -> anyhow::Result<()> {
         });
     }
     let base = BaseConfig { config: parsed?, given: given.pairs.clone() };
-    check_new_store(&given, &base.config)?;
     let startup = Startup {
         log_format: base.config.log_format,
         log_level: base.config.live.log_level.clone(),

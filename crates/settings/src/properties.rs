@@ -41,10 +41,12 @@ pub fn parse(text: &(impl AsRef<[u8]> + ?Sized)) -> Result<Vec<(String, String)>
 /// The first invalid line.
 pub fn parse_startup(bytes: &[u8]) -> Result<Vec<(String, String)>, SyntaxError> {
     parse_lines(bytes, |line| match parse_line(line)? {
-        (key, None) if has_full_width_separator(&key) => {
+        _ if has_full_width_separator(line) => {
             Err("the separator after the key is a full-width character (U+FF1A or U+FF1D); type `=` instead")
         }
-        (key, None) if critical_key_like(&key).is_some() => Err(NO_SEPARATOR),
+        (key, None) if [&key, first_word(&key)].into_iter().any(|key| critical_key_like(key).is_some()) => {
+            Err(NO_SEPARATOR)
+        }
         (key, value) => Ok((key, value.unwrap_or_default())),
     })
 }
@@ -125,8 +127,16 @@ fn parse_line(line: &str) -> Result<(String, Option<String>), &'static str> {
     Ok((unescape(&line[..end_of_key])?, Some(unescape(trim_end(value))?)))
 }
 
-fn has_full_width_separator(word: &str) -> bool {
-    word.split_once(['\u{ff1a}', '\u{ff1d}']).is_some_and(|(key, _)| !key.is_empty() && key.is_ascii())
+/// Returns the start of a line that can be a key.
+fn first_word(line: &str) -> &str {
+    line.split(|c: char| !c.is_ascii_alphanumeric() && !['.', '_'].contains(&c)).next().unwrap_or_default()
+}
+
+fn has_full_width_separator(line: &str) -> bool {
+    // The last two are the same characters in GBK, decoded as Latin-1.
+    let (key, separators) = (first_word(line), ["\u{ff1a}", "\u{ff1d}", "\u{a3}\u{ba}", "\u{a3}\u{bd}"]);
+    !key.is_empty()
+        && separators.iter().any(|separator| line[key.len()..].trim_start().starts_with(separator))
 }
 
 // Returns the position of the first unescaped separator.
@@ -204,6 +214,22 @@ fn escape(out: &mut String, plain: &str, special: impl Fn(char) -> bool) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_mistyped_separator_never_leaves_a_setting_at_its_default() {
+        let lines: [&[u8]; 6] = [
+            b"aclMode\xa3\xbaenforce",
+            b"flushDiskType\xa3\xbdSYNC_FLUSH",
+            b"flushDiskType-SYNC_FLUSH",
+            "aclMode\u{ff1a}enforce #x".as_bytes(),
+            "brokerName \u{ff1d} broker-a".as_bytes(),
+            "storePathRootDir \u{ff1a} /data/store".as_bytes(),
+        ];
+        for line in lines {
+            assert_eq!(parse_startup(line).map_err(|error| error.line), Err(1), "{}", line.escape_ascii());
+        }
+        assert!(parse_startup("brokerName=\u{ff1a}".as_bytes()).is_ok());
+    }
 
     fn pair(key: &str, value: &str) -> (String, String) {
         (key.to_owned(), value.to_owned())

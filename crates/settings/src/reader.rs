@@ -203,7 +203,9 @@ impl<'a> Reader<'a> {
             .filter(|(key, _)| !is_known(key))
             .map(|(key, value)| (&**key, &**value))
             .collect();
-        let misspelled = unknown.keys().filter_map(|given| {
+        // Ignoring a flag that is switched off loses no durability or security.
+        let requested = unknown.iter().filter(|(_, value)| !value.eq_ignore_ascii_case("false"));
+        let misspelled = requested.filter_map(|(given, _)| {
             critical_key_like(given).filter(|key| self.known.contains(key)).map(|key| misspelling(given, key))
         });
         self.problems.extend(misspelled);
@@ -224,11 +226,16 @@ impl<'a> Reader<'a> {
 /// The value is left out, because it may be a secret.
 fn misspelling(given: &str, key: &str) -> Problem {
     let spelling = if is_variable(given) { env_name(key) } else { key.to_owned() };
+    let hint = match key {
+        "tls.enable" => "; TLS for clients is tls.server.mode",
+        "aclEnable" => "; access control is aclMode",
+        _ => "",
+    };
     Problem {
         key: given.to_owned(),
         value: Some("...".to_owned()),
         allowed: format!("only the spelling {spelling}"),
-        remedy: "correct the key; it affects durability or security, so it is not ignored".to_owned(),
+        remedy: format!("correct the key; it affects durability or security, so it is not ignored{hint}"),
     }
 }
 
@@ -263,6 +270,18 @@ mod tests {
 
     fn pairs(given: &[(&str, &str)]) -> Vec<(String, String)> {
         given.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect()
+    }
+
+    #[test]
+    fn a_misspelled_security_flag_is_an_error_only_if_it_is_switched_on() {
+        let finish = |value| {
+            let given = pairs(&[("tlsEnable", value)]);
+            let mut read = Reader::new(&given);
+            read.optional("tls.enable");
+            read.finish().map(|unknown| unknown.len()).map_err(|errors| errors.to_string())
+        };
+        assert_eq!(finish("false"), Ok(1));
+        assert!(finish("true").unwrap_err().contains("TLS for clients is tls.server.mode"));
     }
 
     #[test]
