@@ -80,3 +80,6 @@ VOLUME /data
 EXPOSE 9876 10911 8081 1883 5672 9875
 HEALTHCHECK --interval=2s --timeout=10s --start-period=30s CMD ["/gantry", "explain"]
 CMD ["up"]
+
+# Without --target, Docker builds the last stage.
+FROM gantry

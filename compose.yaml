@@ -1,5 +1,5 @@
 # A cluster for development: `docker compose up --wait`. See docs/start/docker.md.
-# Clients on this machine use namesrvAddr=localhost:9876, and other services of this file use gantry:9866.
+# Clients on this machine use namesrvAddr=127.0.0.1:9876, and other services of this file use gantry:9866.
 services:
   gantry:
     image: gantry-dev:0.2.0

@@ -135,7 +135,17 @@ fn arguments() -> Result<Arguments, clap::Error> {
         true => help::definition().bin_name("kubectl gantry"),
         false => help::definition(),
     };
-    Arguments::from_arg_matches(&command.try_get_matches()?)
+    Arguments::from_arg_matches(&without_empty_variables(command).try_get_matches()?)
+}
+
+/// Treats an empty environment variable as unset. Compose and CI systems pass one for a value that is missing.
+fn without_empty_variables(command: clap::Command) -> clap::Command {
+    let is_empty = |name: &std::ffi::OsStr| std::env::var_os(name).is_some_and(|value| value.is_empty());
+    command
+        .mut_args(
+            |argument| if argument.get_env().is_some_and(is_empty) { argument.env(None) } else { argument },
+        )
+        .mut_subcommands(without_empty_variables)
 }
 
 /// Runs an async command. One thread is enough, because commands mostly wait for I/O.

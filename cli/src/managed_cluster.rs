@@ -161,7 +161,7 @@ pub fn local_port(addresses: &str) -> anyhow::Result<u16> {
         _ => None,
     };
     addresses.split(';').filter_map(port).min().with_context(|| {
-        format!("{addresses} is not a name server of gantry up on this machine; -n NAMESPACE names a cluster in Kubernetes")
+        format!("{addresses} is not a name server of gantry up on this machine; give the HOST:PORT that it printed, or a namespace for a cluster in Kubernetes")
     })
 }
 

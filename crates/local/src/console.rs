@@ -106,7 +106,8 @@ fn args(model: &ClusterModel, layout: &HostLayout) -> Vec<OsString> {
     ];
     // Sample only without ACLs, because the console has no user of its own to sign requests with.
     let sample = (!acl.enabled).then(|| "--sample".into());
-    let host = layout.exposure.as_ref().map(|exposure| ("--host", exposure.host.to_string().into()));
+    let host =
+        layout.exposure.as_ref().map(|exposure| ("--host", String::from(exposure.host.clone()).into()));
     options.into_iter().chain(host).flat_map(|(option, value)| [option.into(), value]).chain(sample).collect()
 }
 

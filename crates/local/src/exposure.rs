@@ -10,16 +10,14 @@
 //! | `internal` | 9856 | loopback, or the bound address | the cluster's own servers, and commands on this machine |
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
+use daemon::addresses;
 use serde::{Deserialize, Serialize};
 
 pub(crate) const ADVERTISED: &str = "advertised";
 pub(crate) const NETWORK: &str = "network";
-/// The longest DNS name.
-const MAX_HOST_BYTES: usize = 253;
 
 /// The addresses of a cluster that serves more than this machine's loopback interface.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,7 +33,7 @@ pub struct Exposure {
 impl Exposure {
     /// Returns the address at which clients outside reach a port.
     pub(crate) fn advertised(&self, port: u16) -> String {
-        format!("{}:{}", self.host, self.mapped_ports.0.get(&port).unwrap_or(&port))
+        self.host.0.with_port(*self.mapped_ports.0.get(&port).unwrap_or(&port))
     }
 
     /// Returns the address at which neighbours reach a port.
@@ -59,13 +57,24 @@ impl Exposure {
     }
 }
 
-/// A host name or an IP address that clients connect to. An IPv6 address has brackets.
+/// A host name or an IP address that clients can connect to.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Host(String);
+#[serde(into = "String", try_from = "String")]
+pub struct Host(addresses::Host);
+
+impl Host {
+    /// Returns whether it names the client's own machine.
+    pub fn is_loopback(&self) -> bool {
+        match &self.0 {
+            addresses::Host::Ip(ip) => ip.is_loopback(),
+            addresses::Host::Name(name) => name.eq_ignore_ascii_case("localhost"),
+        }
+    }
+}
 
 impl From<IpAddr> for Host {
     fn from(ip: IpAddr) -> Host {
-        Host(if ip.is_ipv6() { format!("[{ip}]") } else { ip.to_string() })
+        Host(addresses::Host::Ip(ip))
     }
 }
 
@@ -74,24 +83,29 @@ impl FromStr for Host {
 
     fn from_str(text: &str) -> Result<Host, Self::Err> {
         let text = text.trim();
-        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_".contains(&byte);
-        let is_name = |name: &str| (1..=MAX_HOST_BYTES).contains(&name.len()) && name.bytes().all(is_allowed);
         let has_port = text.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
-        match parse_ip(text) {
-            Some(ip) if ip.is_unspecified() => {
+        match parse_ip(text).map(addresses::Host::Ip).or_else(|| addresses::Host::parse(text)) {
+            Some(addresses::Host::Ip(ip)) if ip.is_unspecified() => {
                 Err("clients cannot connect to this address; give the host that they use, such as localhost")
             }
-            Some(ip) => Ok(ip.into()),
-            None if is_name(text) => Ok(Host(text.to_owned())),
+            Some(host) => Ok(Host(host)),
             None if has_port => Err("give the host alone, and the ports as --mapped-ports OUTSIDE:INSIDE"),
             None => Err("must be a host name or an IP address, such as localhost"),
         }
     }
 }
 
-impl fmt::Display for Host {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(&self.0)
+impl TryFrom<String> for Host {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Host, Self::Error> {
+        text.parse()
+    }
+}
+
+impl From<Host> for String {
+    fn from(host: Host) -> String {
+        host.0.to_string()
     }
 }
 
@@ -160,6 +174,7 @@ mod tests {
             ("0.0.0.0", "give the host that they use"),
             ("localhost:9876", "--mapped-ports"),
             ("a,b=c", "must be a host name"),
+            ("192.168.1", "must be a host name"),
             ("", "must be a host name"),
         ] {
             assert!(host.parse::<Host>().unwrap_err().contains(remedy), "{host}");

@@ -65,5 +65,5 @@ pub mod variables {
     pub const BIND: &str = "GANTRY_BIND";
     pub const DATA: &str = "GANTRY_DATA";
     pub const MAPPED_PORTS: &str = "GANTRY_MAPPED_PORTS";
-    pub(crate) const ALL: [&str; 4] = [ADVERTISE, BIND, DATA, MAPPED_PORTS];
+    pub const ALL: [&str; 4] = [ADVERTISE, BIND, DATA, MAPPED_PORTS];
 }

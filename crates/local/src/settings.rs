@@ -106,7 +106,9 @@ pub(crate) fn live_settings(text: &str, local: &LocalConfig) -> Settings {
         let others = local.exposure.map(|exposure| {
             format!(",{ADVERTISED}={},{NETWORK}={}", exposure.advertised(port), exposure.on_network(port))
         });
-        set("brokerIP1", own.ip().to_string());
+        // Offset message IDs contain this address, and a client that looks one up connects to it.
+        let remote = local.exposure.filter(|exposure| !exposure.host.is_loopback());
+        set("brokerIP1", remote.map_or(own.ip(), |exposure| exposure.own).to_string());
         set("listeners", format!("internal={own}{}", others.unwrap_or_default()));
     }
     for key in ["namesrvAddr", "controllerAddr", "controllerPeers"] {

@@ -41,14 +41,11 @@ impl Arguments {
 
     /// Returns a warning if clients are sent to an address on which nothing listens, unless a tunnel forwards it.
     pub fn warning(&self) -> Option<String> {
-        let host = self.advertise.as_ref().filter(|_| self.bind.is_loopback())?.to_string();
-        let is_loopback = host == "localhost" || parse_ip(&host).is_some_and(|ip| ip.is_loopback());
-        (!is_loopback).then(|| {
-            format!(
-                "clients are sent to {host}, but the cluster listens only on {}; add --bind 0.0.0.0",
-                self.bind
-            )
-        })
+        let host = self.advertise.clone().filter(|host| self.bind.is_loopback() && !host.is_loopback())?;
+        let (host, bind) = (String::from(host), self.bind);
+        Some(format!(
+            "clients are sent to {host}, but the cluster listens only on {bind}; add --bind 0.0.0.0"
+        ))
     }
 }
 

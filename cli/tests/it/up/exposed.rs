@@ -116,7 +116,10 @@ fn addresses_that_cannot_work_are_reported_with_a_remedy() {
     assert!(up.event("note")["text"].as_str().unwrap().ends_with("add --bind 0.0.0.0"));
     up.stop(Signal::TERM);
 
-    let mut up = Up::start(place.command());
+    // Compose passes an empty value for a variable that is not set.
+    let mut command = place.command();
+    command.envs(local::variables::ALL.map(|name| (name, "")));
+    let mut up = Up::start(command);
     up.event("cluster_ready");
     let error = run(&format!("advertise localhost -n {}", place.name_server())).unwrap_err();
     assert!(error.contains("start gantry up with --bind or --advertise"), "{error}");
