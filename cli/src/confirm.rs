@@ -1,4 +1,4 @@
-//! Asks for confirmation before a destructive change. Only a person at a terminal is asked, so scripts never wait.
+//! Asks for confirmation before a destructive change. Without a terminal, it only prints the warnings.
 
 use std::io::{self, IsTerminal, Write};
 

@@ -367,18 +367,27 @@ impl Subject<'_> {
     fn print_result(&self, done: &str, on: &[String], password: Option<&Secret>) -> anyhow::Result<()> {
         let (line, password) =
             (format!("user {}: {done} on {}", self.name, on.join(", ")), password.map(Secret::expose));
-        match (self.format, password) {
-            (Format::Json, _) => output::json(
-                &json!({ "user": self.name, "done": done, "brokers": on, "password": password }),
-            )?,
-            (Format::Text, None) => output::line(&line)?,
+        if password.is_some() {
+            output::stop_when_closed();
+        }
+        let printed = match (self.format, password) {
+            (Format::Json, _) => {
+                output::json(&json!({ "user": self.name, "done": done, "brokers": on, "password": password }))
+            }
+            (Format::Text, None) => output::line(&line),
             // Alone on standard output, so that it can be sent to a file.
             (Format::Text, Some(password)) => {
                 output::note(&line);
-                output::raw(format!("{password}\n").as_bytes())?;
+                output::raw(format!("{password}\n").as_bytes())
             }
-        }
-        Ok(())
+        };
+        printed.map_err(|error| match password {
+            Some(_) => anyhow::anyhow!(
+                "the new password of {0} is set, but was not printed: {error}; run gantry access update {0} --rotate",
+                self.name
+            ),
+            None => error.into(),
+        })
     }
 }
 

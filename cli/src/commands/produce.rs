@@ -33,7 +33,7 @@ const BATCH_TIMEOUT: Duration = Duration::from_secs(10);
 const EXAMPLES: &str = "\
 Examples:
   gantry produce orders --body '{\"id\":17}' --tag created --key order-17
-  gantry produce orders --count 100 --body 'order {n}'
+  gantry produce orders --count 100
   # One message per line
   gantry produce orders --file orders.jsonl
   cat orders.jsonl | gantry produce orders --file -
@@ -44,8 +44,8 @@ Examples:
 
 /// Sends messages to a topic, from --body, a file or standard input.
 ///
-/// Without --file, --body, --size and --count, the command sends the lines that are piped into it. If no input arrives
-/// within 3 seconds, it sends the sample "message 1". In scripts, use --file -, which waits for the input.
+/// Without --file, --body, --size and --count, the command sends the lines that a shell pipes into it, or else the
+/// sample "message 1". It does not read the input of a calling script or function, so use --file - in those.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Arguments {
@@ -224,6 +224,11 @@ impl Arguments {
             ));
         }
         let body = self.body.as_ref().and_then(|body| body.to_str()).unwrap_or_default();
+        if body.contains("{n}") && self.count.is_none() {
+            output::note(
+                "gantry: {n} in the body is sent as it is; with --count it becomes the message number",
+            );
+        }
         let file = body.strip_prefix('@').filter(|path| Path::new(path).is_file());
         if let Some(file) = file.or((body == "-").then_some(body)) {
             output::note(&format!(

@@ -17,7 +17,7 @@ type Outcome = (i32, String, String);
 struct Shop(ClusterDir);
 
 impl Shop {
-    /// Runs a command as the super user, without a kubeconfig and without the profile of whoever runs the test.
+    /// Runs a command as the super user, without a kubeconfig and without the profile of the test's user.
     fn execute(&self, command: &mut Command, input: &str) -> Outcome {
         let dir = self.0.file().with_file_name("");
         command.envs([("GANTRY_USER", "admin"), ("GANTRY_SECRET", "change-me"), ("SHELL", "/bin/sh")]);
@@ -132,10 +132,15 @@ fn declined_changes_are_not_made(shop: &Shop) {
 
 fn confirmed_and_scripted_changes_are_made(shop: &Shop) {
     assert_eq!((shop.on_terminal("group skip mail", "Y\n").0, shop.lag("mail")), (0, 0));
-    for line in ["group reset mail --to earliest", "group skip mail --dry-run", "group delete done --yes"] {
+    let harmless = ["topic create empty", "topic delete empty", "group reset mail --to earliest"];
+    for line in harmless.into_iter().chain(["group skip mail --dry-run", "group delete done --yes"]) {
         let (status, shown) = shop.on_terminal(line, "n\n");
         assert!(status == 0 && !shown.contains("[y/N]"), "{line}: {shown}");
     }
+    let unread = ["-c", r#"mkfifo f; exec 3<>f 4>f 3<&-; exec "$0" access update app --rotate >&4"#];
+    let (status, _, error) =
+        shop.execute(Command::new("sh").args(unread).arg(env!("CARGO_BIN_EXE_gantry")), "");
+    assert!(status == 1 && error.contains("the new password of app is set, but was not printed"), "{error}");
     // Without a terminal, standard input is not an answer.
     let deleted = shop.execute(gantry().args(["topic", "delete", "bills"]), "n\n");
     let warnings = "gantry: warning: deleting topic bills permanently deletes 6 messages\n\

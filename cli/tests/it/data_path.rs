@@ -102,6 +102,11 @@ fn pipes_and_files_are_sent_as_lines_or_whole() {
 
     cluster.shell(r#"echo a | "$0" produce sh; echo b > b; "$0" produce sh < b; echo c | timeout 600 "$0" produce sh; true"#);
     assert_eq!(cluster.bodies("sh"), "a,b,c");
+    assert_says(
+        &cluster.shell(r#"seq 2000 | "$0" produce many; true"#),
+        0,
+        &["to keep their order, use --queue"],
+    );
 
     let binary: Vec<u8> = (0..=255).collect();
     std::fs::write(cluster.place.file().with_file_name("logo"), &binary).unwrap();
@@ -119,12 +124,15 @@ fn pipes_and_files_are_sent_as_lines_or_whole() {
 #[test]
 fn standard_input_that_is_not_for_the_command_neither_blocks_nor_is_lost_silently() {
     let cluster = Cluster::start();
-    for (line, warning) in
-        [("produce open", "nothing arrived on standard input"), ("produce open --body x", "")]
-    {
+    for (line, warns) in [("produce open", true), ("produce open --body x", false)] {
         let mut child = cluster.command(line).stdin(Stdio::piped()).spawn().unwrap();
         let _never_closed = child.stdin.take();
-        assert_says(&child.wait_with_output().unwrap(), 0, &[warning]);
+        let said = stderr(&succeeded(child.wait_with_output().unwrap()));
+        assert_eq!(
+            (said.contains("nothing arrived on standard input"), said.is_empty()),
+            (warns, !warns),
+            "{said}"
+        );
     }
     assert_says(&cluster.pipe(b"", "produce open"), 0, &["standard input is empty"]);
     assert_eq!(stderr(&cluster.run("produce open")), "");
@@ -132,6 +140,10 @@ fn standard_input_that_is_not_for_the_command_neither_blocks_nor_is_lost_silentl
     let unread = cluster.shell(r#"echo a > a; "$0" produce open --body y < a"#);
     assert_says(&unread, 0, &["standard input was not sent"]);
     assert_eq!(cluster.bodies("open"), "message 1,x,message 1,message 1,y");
+
+    // Longer than the wait for a pipe that may never be closed.
+    cluster.shell(r#"(sleep 4; echo late) | "$0" produce slow; true | "$0" produce slow; true"#);
+    assert_eq!(cluster.bodies("slow"), "late");
 
     let looped = cluster.shell(r#"printf 'T\nU\n' | while read -r topic; do "$0" produce "$topic"; done"#);
     assert_says(&looped, 0, &["standard input belongs to the calling script"]);

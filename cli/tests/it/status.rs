@@ -112,10 +112,12 @@ fn unreachable_brokers_are_listed_and_exit_with_6() {
     assert_eq!(seen, expected.each_ref().map(|(role, address, reachable)| (role, address, reachable)));
     let stderr = text(&output.stderr);
     assert!(
-        stderr.starts_with("gantry: the cluster is degraded:\n  master 0 of a does not answer: "),
+        stderr.starts_with(&format!(
+            "gantry: the cluster is degraded:\n  master {master} of a does not answer: "
+        )),
         "{stderr}"
     );
-    assert!(stderr.contains("\n  slave 1 of a does not answer: "), "{stderr}");
+    assert!(stderr.contains(&format!("\n  slave {slave} of a does not answer: ")), "{stderr}");
 }
 
 #[test]

@@ -13,7 +13,7 @@ use protocol::message::{BatchItem, push_batch_item};
 use protocol::names::AUTO_CREATE_TOPIC;
 use protocol::properties::{self, MAX_PROPERTIES, names};
 use protocol::requests::SendMessage;
-use remoting::now_ms;
+use remoting::{CallError, now_ms};
 
 use crate::broker::{self, SendResult};
 use crate::error::RequestError;
@@ -56,6 +56,8 @@ pub struct Receipt {
     pub broker_name: String,
     /// The broker's response.
     pub sent: SendResult,
+    /// Whether an earlier attempt got no response, and so may have been stored too.
+    pub may_be_duplicate: bool,
 }
 
 /// Error of a send. The message may have been stored if a response was lost.
@@ -239,7 +241,7 @@ impl Producer {
     ) -> Result<Receipt, SendError> {
         let topic = outgoing.topic;
         let mut failed_brokers = BTreeSet::new();
-        let mut attempts = 0;
+        let (mut attempts, mut may_be_duplicate) = (0, false);
         loop {
             let route = self
                 .route(topic)
@@ -254,10 +256,12 @@ impl Producer {
             match self.attempt(outgoing, queue).await {
                 Ok(sent) => {
                     let (id, broker_name) = (outgoing.id.clone(), queue.broker_name.clone());
-                    return Ok(Receipt { id, broker_name, sent });
+                    return Ok(Receipt { id, broker_name, sent, may_be_duplicate });
                 }
                 Err(error) if attempts <= self.options.retries && is_retryable(&error) => {
                     tracing::debug!("send to {} failed, retrying: {error}", queue.addr);
+                    may_be_duplicate |=
+                        matches!(error, RequestError::Call(CallError::Lost(_) | CallError::Timeout { .. }));
                     failed_brokers.insert(queue.broker_name.clone());
                     if fixed.is_some() {
                         tokio::time::sleep(SAME_QUEUE_RETRY_INTERVAL).await;
@@ -470,6 +474,25 @@ mod tests {
             error.to_string().ends_with("refused SEND_MESSAGE_V2: 13 MESSAGE_ILLEGAL, too large"),
             "{error}"
         );
+    }
+
+    #[tokio::test]
+    async fn only_a_retry_after_a_lost_response_may_be_a_duplicate() {
+        let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let silent_address = silent.local_addr().unwrap().to_string();
+        tokio::spawn(async move {
+            while let Ok((stream, _)) = silent.accept().await {
+                stream.readable().await.unwrap();
+            }
+        });
+        let busy = mock_server::start(|_| MockResponse::error(ResponseCode::SYSTEM_BUSY, "busy")).await;
+        let good = mock_server::start(|_| sent_to("0")).await;
+        for (first, expected) in [(silent_address, true), (busy, false)] {
+            let route = mock_server::routes(&[("a", first.as_str(), 1), ("b", good.as_str(), 1)]);
+            let producer = producer(&mock_server::start(move |_| MockResponse::body(route.clone())).await);
+            producer.counter.store(0, Ordering::Relaxed);
+            assert_eq!(producer.send(&Message::new("T", "body")).await.unwrap().may_be_duplicate, expected);
+        }
     }
 
     #[tokio::test]

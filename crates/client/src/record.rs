@@ -30,7 +30,7 @@ use crate::resend::is_user_property;
 const RECOMPRESS_ABOVE_BYTES: usize = 1 << 20;
 /// The compression bits of zlib, which every client can read.
 const ZLIB: i32 = SYS_COMPRESSED | 3 << 8;
-/// System properties that every send or pull sets anew. Dropping them is not worth reporting.
+/// System properties that every send or pull sets again. Dropping them is not worth reporting.
 const ROUTINE_PROPERTIES: [&str; 6] =
     [names::WAIT, names::CLUSTER, names::MSG_REGION, names::TRACE_ON, "MIN_OFFSET", "MAX_OFFSET"];
 

@@ -118,6 +118,18 @@ fn check_remoting_group(fixture: &Fixture) {
     };
     call(&mut consumer, RequestCode::HEART_BEAT, &[], &heartbeat(&["bills"]));
     is_rejected("its consumers read no retry topic");
+    // A client chooses its own ID, which must not control the terminal.
+    let data = json!({ "groupName": "other", "consumeType": "CONSUME_PASSIVELY" });
+    let mut other = fixture.master();
+    call(
+        &mut other,
+        RequestCode::HEART_BEAT,
+        &[],
+        &json!({ "clientID": "a\x1b[31m\nforged", "consumerDataSet": [data] }),
+    );
+    let shown = cli.run_ok("group clients other");
+    assert!(shown.contains("\\nforged") && !shown.contains('\x1b'), "{shown:?}");
+    drop(other);
     call(&mut consumer, RequestCode::HEART_BEAT, &[], &heartbeat(&["bills", "%RETRY%mail"]));
     // While an orderly consumer holds a lock, an ordinary send to its retry topic becomes a dead letter.
     let queue = json!({ "topic": "bills", "brokerName": "groups-broker-0", "queueId": 0 });

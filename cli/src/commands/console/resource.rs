@@ -50,6 +50,7 @@ impl Cluster {
                 .ok()
                 .and_then(|manifest| restart_blocker(&manifest, Timestamp::now())),
             namespace: cluster.namespace,
+            expected: crate::expected::from_status(&cluster.status),
             status: cluster.status,
             explanation,
             events,

@@ -182,7 +182,7 @@ pub async fn delete(
         ));
     }
     warnings.extend(owners::warning(target, owners::Kind::Group, group).await);
-    confirm.ask(&format!("Delete consumer group {group}"), &warnings).await?;
+    confirm.ask_if_any(&format!("Delete consumer group {group}"), &warnings).await?;
     // A consumer may have connected while the user decided.
     check().await?;
     Groups::new(routes.clone()).delete(group).await?;

@@ -33,6 +33,8 @@ pub struct Report {
     /// The lines of the first messages, held back until it is known that there are few.
     first_lines: Vec<String>,
     blank_lines: u64,
+    /// The queues that got text lines.
+    queues_of_lines: Option<BTreeSet<(String, i32)>>,
     dropped: BTreeSet<String>,
 }
 
@@ -55,6 +57,8 @@ impl Report {
             stored: 0,
             first_lines: Vec::new(),
             blank_lines: 0,
+            queues_of_lines: (input.is_some() && arguments.format != Some(InputFormat::Json))
+                .then(BTreeSet::new),
             dropped: BTreeSet::new(),
         }
     }
@@ -78,6 +82,22 @@ impl Report {
             self.progress.set_position(self.stored);
         }
         self.progress.set_message(self.stored.to_string());
+        if let Some(queues) = &mut self.queues_of_lines {
+            queues.extend(
+                stored.last().map(|(_, receipt)| (receipt.broker_name.clone(), receipt.sent.queue_id)),
+            );
+        }
+        let retried = Vec::from_iter(stored.iter().filter(|(_, receipt)| receipt.may_be_duplicate));
+        if let (Some((first, _)), Some((last, _))) = (retried.first(), retried.last()) {
+            let (messages, unit) =
+                (count(retried.len() as i64, "message"), if self.has_lines { "lines" } else { "numbers" });
+            self.progress.suspend(|| {
+                output::note(&format!(
+                    "gantry: warning: a broker did not respond, so {messages} ({unit} {first} to {last}) may be stored \
+                     twice, with the same message ID"
+                ));
+            });
+        }
         stored.iter().try_for_each(|(line, receipt)| self.print(*line, receipt))
     }
 
@@ -94,6 +114,11 @@ impl Report {
         if !self.dropped.is_empty() {
             let names = Vec::from_iter(self.dropped.iter().map(String::as_str)).join(", ");
             output::note(&format!("gantry: these system properties were not copied: {names}"));
+        }
+        if let Some(queues) = self.queues_of_lines.as_ref().map(BTreeSet::len).filter(|queues| *queues > 1) {
+            output::note(&format!(
+                "gantry: the lines are in {queues} queues; to keep their order, use --queue N"
+            ));
         }
         if is_complete && self.stored == 0 {
             output::note("gantry: warning: the input has no messages; nothing was sent");
@@ -126,7 +151,7 @@ impl Report {
         Some(text)
     }
 
-    fn print(&mut self, line: u64, Receipt { id, broker_name, sent }: &Receipt) -> io::Result<()> {
+    fn print(&mut self, line: u64, Receipt { id, broker_name, sent, .. }: &Receipt) -> io::Result<()> {
         let caveat = match sent.durability {
             Durability::AsConfigured => None,
             Durability::FlushDiskTimeout => Some("not on disk in time"),

@@ -85,12 +85,15 @@ async fn send_in_order(
 }
 
 /// Returns a receipt for each message of a batch. They have consecutive queue offsets.
-fn split_receipt(Receipt { broker_name, sent, .. }: Receipt, batch: &[Item]) -> Vec<Stored> {
+fn split_receipt(
+    Receipt { broker_name, sent, may_be_duplicate, .. }: Receipt,
+    batch: &[Item],
+) -> Vec<Stored> {
     let mut offset_ids = sent.offset_id.split(',');
     let receipt = |(item, queue_offset): (&Item, i64)| {
         let offset_id = offset_ids.next().unwrap_or_default().to_owned();
         let sent = SendResult { offset_id, queue_offset, ..sent };
-        (item.line, Receipt { id: item.id.clone(), broker_name: broker_name.clone(), sent })
+        (item.line, Receipt { id: item.id.clone(), broker_name: broker_name.clone(), sent, may_be_duplicate })
     };
     batch.iter().zip(sent.queue_offset..).map(receipt).collect()
 }

@@ -37,7 +37,7 @@ pub async fn run(
         Err(error) => return Err(error.into()),
     };
     warnings.extend(owners::warning(target, owners::Kind::Topic, topic).await);
-    confirm.ask(&format!("Delete topic {topic}"), &warnings).await?;
+    confirm.ask_if_any(&format!("Delete topic {topic}"), &warnings).await?;
     let unreached = Admin::new(routes.clone()).delete_topic(topic, &scope(routes)).await?;
     match format {
         Format::Text => output::line(&format!("topic {topic} deleted with all its messages"))?,

@@ -1,6 +1,8 @@
 //! Tests of copying a topic through the JSON of `gantry consume`.
 
 use std::fmt::Write;
+use std::io::{self, BufRead, BufReader};
+use std::process::{Child, Stdio};
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -9,6 +11,8 @@ use super::{Cluster, assert_says, succeeded};
 
 const MESSAGES: usize = 100_000;
 const QUEUES: usize = 4;
+/// Less than the text of the last three quarters of the messages, so a command that retains them fails.
+const MAX_GROWTH_KIB: u64 = 12 << 10;
 
 /// The keys of a record that a copy must preserve.
 #[derive(Deserialize)]
@@ -35,6 +39,11 @@ fn properties(number: usize) -> String {
     )
 }
 
+fn peak_kib(process: &Child) -> u64 {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", process.id())).unwrap();
+    status.split_once("VmHWM:").unwrap().1.split_whitespace().next().unwrap().parse().unwrap()
+}
+
 #[test]
 fn hundred_thousand_binary_messages_survive_export_and_import() {
     let cluster = Cluster::start();
@@ -47,12 +56,31 @@ fn hundred_thousand_binary_messages_survive_export_and_import() {
         )
         .unwrap();
     }
-    succeeded(cluster.pipe(records.as_bytes(), "produce original --format json"));
+    // A pipe blocks its writer, so each command has handled nearly all of a part when its memory is read.
+    let mut import = cluster.command("produce original --format json").stdin(Stdio::piped()).spawn().unwrap();
+    let (first, rest) = records.as_bytes().split_at(records.len() / 4);
+    let peaks = [first, rest].map(|part| {
+        io::Write::write_all(import.stdin.as_mut().unwrap(), part).unwrap();
+        peak_kib(&import)
+    });
+    assert!(peaks[1] - peaks[0] < MAX_GROWTH_KIB, "produce: {peaks:?}");
+    succeeded(import.wait_with_output().unwrap());
     cluster.shell(r#""$0" consume original -o json | "$0" produce copy --file - --format json"#);
 
-    let mut next_offsets = [0; QUEUES];
-    for line in cluster.text("consume copy -o json").lines() {
-        let copy: Preserved<'_> = serde_json::from_str(line).unwrap();
+    let (mut next_offsets, mut start_kib) = ([0; QUEUES], 0);
+    let mut export = cluster.command("consume copy -o json").spawn().unwrap();
+    for (index, line) in BufReader::new(export.stdout.take().unwrap()).lines().map(Result::unwrap).enumerate()
+    {
+        if index == MESSAGES / 4 {
+            start_kib = peak_kib(&export);
+        } else if index == MESSAGES - 5_000 {
+            assert!(
+                peak_kib(&export) - start_kib < MAX_GROWTH_KIB,
+                "consume: {start_kib}, {}",
+                peak_kib(&export)
+            );
+        }
+        let copy: Preserved<'_> = serde_json::from_str(&line).unwrap();
         let number = next_offsets[copy.queue] * QUEUES + copy.queue;
         // A broker adds these two to a message that is sent alone instead of in a batch.
         let stored = copy
@@ -72,6 +100,7 @@ fn hundred_thousand_binary_messages_survive_export_and_import() {
         );
         next_offsets[copy.queue] += 1;
     }
+    assert!(export.wait().unwrap().success());
     assert_eq!(next_offsets, [MESSAGES / QUEUES; QUEUES]);
 }
 

@@ -49,7 +49,7 @@ impl ApiServer {
         std::fs::write(&kubeconfig, text.to_string()).unwrap();
         let mut command = Command::new(program);
         command.args(arguments).env("KUBECONFIG", kubeconfig).env_remove("NAMESRV_ADDR");
-        // Otherwise the command could find the profile, or the `gantry up`, of whoever runs the test.
+        // Otherwise the command could find the profile, or the `gantry up`, of the user who runs the test.
         command.env("XDG_CONFIG_HOME", self.dir.path()).env("TMPDIR", self.dir.path());
         command.current_dir(self.dir.path());
         command
