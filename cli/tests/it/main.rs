@@ -1,8 +1,8 @@
 //! Integration tests of `gantry`. They share one binary, because each binary costs a link.
 #![allow(clippy::unwrap_used)]
 
-mod data_path;
 mod administration;
+mod data_path;
 mod edits;
 mod first_minute;
 mod fixture;

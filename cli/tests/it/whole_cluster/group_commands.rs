@@ -180,9 +180,11 @@ fn created_and_deleted(cluster: &Cluster) {
     assert_eq!(cluster.json("group create brief --consume true"), changed);
     cluster.run_ok("group copy app brief");
     cluster.run_ok("group delete brief");
-    for (group, why) in
-        [("brief", "does not exist"), (GROUP, "has 2 connected consumers"), ("TOOLS_CONSUMER", "belongs to the brokers")]
-    {
+    for (group, why) in [
+        ("brief", "does not exist"),
+        (GROUP, "has 2 connected consumers"),
+        ("TOOLS_CONSUMER", "belongs to the brokers"),
+    ] {
         let rejected = cluster.run(&format!("group delete {group}"));
         assert!(rejected.status == 1 && rejected.stderr.contains(why), "{}", rejected.stderr);
     }
@@ -217,10 +219,7 @@ fn transactions(cluster: &Cluster, broker: &str) {
     );
     let shown = cluster.run_ok("transaction describe T1").stdout;
     assert!(shown.contains("keys            k\n") && shown.contains("content         4 B\n"), "{shown}");
-    assert_eq!(
-        cluster.run_ok("transaction check T1").stdout,
-        "status check requested for transaction T1\n"
-    );
+    assert_eq!(cluster.run_ok("transaction check T1").stdout, "status check requested for transaction T1\n");
     let unknown = cluster.run("transaction check T2");
     assert!(
         unknown.stderr.starts_with("gantry: no transaction T2 is open or was discarded"),
