@@ -72,6 +72,19 @@ spec:
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
+metadata: { name: orders-egress-console, namespace: mq }
+spec:
+  podSelector:
+    matchLabels: { gantry.rs/cluster: orders, gantry.rs/component: console }
+  policyTypes: [Egress]
+  egress:
+  - to:
+    - podSelector:
+        matchLabels: { gantry.rs/cluster: orders, gantry.rs/component: controller }
+    ports: [{ port: 9878 }]
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
 metadata: { name: gantry-operator-egress, namespace: gantry-system }
 spec:
   podSelector:

@@ -1,7 +1,7 @@
 //! The NetworkPolicies. They admit clients according to the listeners' peers, brokers to their own group, the operator
 //! to admin ports, and everyone to health ports.
 
-use manifest::cluster::StatelessSpec;
+use manifest::cluster::{Stateless, StatelessSpec};
 use serde_json::{Value, json};
 
 use super::stateless;
@@ -37,13 +37,16 @@ fn name_servers(desired: &Desired) -> Object {
 }
 
 /// Tools may connect to controllers from the peers of the `internal` listener. Requests from brokers and controllers
-/// carry the cluster's token.
+/// carry the cluster's token. The console reads their roles and the failover history.
 fn controllers(desired: &Desired) -> Object {
     let pods = |part| json!({ "podSelector": { "matchLabels": desired.selector(part) } });
     let given =
         desired.internal().map(|listener| listener.network_policy_peers.as_slice()).unwrap_or_default();
+    let mut own_pods = vec![pods(Part::Brokers), pods(Part::Controllers)];
+    let console = desired.spec().stateless_in_effect().find(|spec| spec.role == Stateless::Console);
+    own_pods.extend(console.map(|spec| pods(Part::Stateless(spec.role))));
     let rules = vec![
-        rule(&[CONTROLLER], peers(given, &[pods(Part::Brokers), pods(Part::Controllers)])),
+        rule(&[CONTROLLER], peers(given, &own_pods)),
         rule(&[ADMIN], vec![operator(desired)]),
         rule(&[HEALTH], Vec::new()),
     ];

@@ -90,6 +90,24 @@ fn broker_on_an_empty_dir_is_configured_with_its_eviction_limit() {
     }
 }
 
+#[test]
+fn controllers_admit_the_console_but_not_the_proxy() {
+    let admitted = |console: bool| {
+        let objects = objects(&with_spec(&format!(
+            "brokers: {{ replicasPerGroup: 3, replication: {{ mode: Controller }}, storage: {{ size: 8Gi }} }}, \
+             listeners: [{{ name: internal, type: PodService, port: 10911, networkPolicyPeers: [{{ namespaceSelector: {{}} }}] }}], \
+             proxy: {{ enabled: true }}, console: {{ enabled: {console} }}"
+        )));
+        let policies = objects.iter().filter(|object| object.reference.kind == Kind::NetworkPolicy);
+        let mut rules = policies.flat_map(|policy| policy.json["spec"]["ingress"].as_array().unwrap());
+        let rule = rules.find(|rule| rule["ports"][0]["port"] == 9878).unwrap();
+        let component = |peer: &Value| peer["podSelector"]["matchLabels"]["gantry.rs/component"].clone();
+        Value::from_iter(rule["from"].as_array().unwrap().iter().map(component))
+    };
+    assert_eq!(admitted(true), json!([null, "broker", "controller", "console"]));
+    assert_eq!(admitted(false), json!([null, "broker", "controller"]));
+}
+
 /// Tests the alert rules with Prometheus' `promtool`, which must be on the `PATH`.
 #[test]
 fn alerts_fire_only_when_action_is_needed() {
