@@ -12,9 +12,9 @@ use testkit::ports::Slot;
 use tokio::runtime::Runtime;
 
 /// A name server without brokers; killed at the end.
-struct NameServer {
+pub struct NameServer {
     up: Child,
-    address: String,
+    pub address: String,
     /// A registration lasts as long as its connection.
     registered: Vec<(Runtime, Client)>,
     _dir: TempDir,
@@ -22,7 +22,7 @@ struct NameServer {
 }
 
 impl NameServer {
-    fn start() -> NameServer {
+    pub fn start() -> NameServer {
         let text = format!(
             "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
              spec: {{ version: {}, nameServers: {{ replicas: 1 }}, brokers: {{ groups: 0, storage: {{ size: 1Gi }} }} }}\n",
@@ -49,7 +49,7 @@ impl NameServer {
     }
 
     /// Registers a broker at an address with no listener, and returns the address.
-    fn register(&mut self, group: &str, id: i64) -> String {
+    pub fn register(&mut self, group: &str, id: i64) -> String {
         let addr = testkit::ports::reserve().to_string();
         let header = RegisterBroker {
             broker_name: group.into(),

@@ -189,6 +189,7 @@ pub struct Status {
 
 /// Evaluates the brokers' reports.
 pub fn evaluate(observed: Vec<Observed>) -> Status {
+    let fixed = clusters_with_fixed_masters(&observed);
     let mut groups: BTreeMap<(String, String), Vec<Observed>> = BTreeMap::new();
     for broker in observed {
         groups.entry((broker.cluster.clone(), broker.group.clone())).or_default().push(broker);
@@ -202,12 +203,22 @@ pub fn evaluate(observed: Vec<Observed>) -> Status {
     if groups.is_empty() {
         status.problems.push("no broker is registered".to_owned());
     }
-    for (((_, name), members), expected) in groups.into_iter().zip(expected) {
-        evaluate_group(&name, members, expected, &mut status);
+    for (((cluster, name), members), expected) in groups.into_iter().zip(expected) {
+        evaluate_group(&name, members, expected, fixed.contains(&cluster), &mut status);
     }
     let unwritable = unwritable_clusters(&status.rows);
     status.problems.extend(unwritable);
     status
+}
+
+/// Returns the clusters in which some brokers respond, and none of them reports an election.
+fn clusters_with_fixed_masters(observed: &[Observed]) -> BTreeSet<String> {
+    let clusters = |is_elected: bool| {
+        let matches = |report: &BrokerReport| report.election.is_some() == is_elected;
+        let brokers = observed.iter().filter(|broker| broker.report.as_ref().is_ok_and(matches));
+        BTreeSet::from_iter(brokers.map(|broker| broker.cluster.clone()))
+    };
+    &clusters(false) - &clusters(true)
 }
 
 /// Reports clusters in which no master accepts sends. A single read-only master is normal, for example during a drain.
@@ -227,7 +238,13 @@ fn unwritable_clusters(rows: &[Row]) -> Vec<String> {
 
 /// Evaluates one broker group. `expected` is the size of the cluster's largest group, because a manifest gives all
 /// groups the same size.
-fn evaluate_group(name: &str, mut members: Vec<Observed>, expected: usize, status: &mut Status) {
+fn evaluate_group(
+    name: &str,
+    mut members: Vec<Observed>,
+    expected: usize,
+    has_fixed_masters: bool,
+    status: &mut Status,
+) {
     members.sort_by_key(|member| member.id);
     let registered: BTreeSet<i64> = members.iter().map(|member| member.id).collect();
     let elections = || members.iter().filter_map(|member| member.report.as_ref().ok()?.election.as_ref());
@@ -247,7 +264,8 @@ fn evaluate_group(name: &str, mut members: Vec<Observed>, expected: usize, statu
             .problems
             .push(format!("{name} reaches no leading controller: a master that fails is not replaced"));
     }
-    let numbered = |member| Row { replica: replica(member, &members), ..row(member, members.len()) };
+    let numbered =
+        |member| Row { replica: replica(member, &members, has_fixed_masters), ..row(member, members.len()) };
     let mut rows: Vec<Row> = members.iter().map(numbered).collect();
     let master = members.iter().find(|member| member.id == MASTER_ID);
     let master = master.and_then(|master| master.report.as_ref().ok());
@@ -287,8 +305,11 @@ fn evaluate_group(name: &str, mut members: Vec<Observed>, expected: usize, statu
 
 /// Returns a broker's replica number, also if only other brokers of its group respond. With a fixed master that is its
 /// broker id. With controllers, a slave's broker id is its number plus one.
-fn replica(broker: &Observed, group: &[Observed]) -> Option<u32> {
+fn replica(broker: &Observed, group: &[Observed], has_fixed_masters: bool) -> Option<u32> {
     let id = u32::try_from(broker.id).ok()?;
+    if has_fixed_masters {
+        return Some(id);
+    }
     if let Ok(report) = &broker.report {
         return Some(report.election.as_ref().map_or(id, |election| election.member));
     }
@@ -304,9 +325,11 @@ fn replica(broker: &Observed, group: &[Observed]) -> Option<u32> {
     }
 }
 
-/// Names a broker in a problem, by its replica number if that is known.
+/// Names a broker in a problem, by its replica number or else by its address. With controllers, its broker id may be
+/// the number of another replica.
 fn subject(row: &Row) -> String {
-    format!("{} {} of {}", row.role, row.replica.map_or(row.id, i64::from), row.group)
+    let broker = row.replica.map_or_else(|| row.address.clone(), |replica| replica.to_string());
+    format!("{} {broker} of {}", row.role, row.group)
 }
 
 /// Checks the sync state set. With controllers it defines which members are in sync, and the master waits for all of
@@ -514,6 +537,20 @@ mod tests {
         let status = evaluate(vec![silent(0, "h:2"), broker("a", 1, "h:1", Ok(report)), silent(3, "h:3")]);
         let expected = ["master 1 of a does not answer: timeout", "slave 2 of a does not answer: timeout"];
         assert_eq!(status.problems, expected);
+    }
+
+    #[test]
+    fn broker_is_named_by_its_address_unless_its_replica_number_is_known() {
+        let named = |stats: &[(&str, &str)]| {
+            let stats = stats.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
+            let silent = |id, address| broker("a", id, address, Err("timeout".to_owned()));
+            let other = broker("b", 0, "h:3", Ok(BrokerReport::read(&stats, None)));
+            let problems = evaluate(vec![silent(0, "h:1"), silent(3, "h:2"), other]).problems;
+            problems[..2].join(", ").replace(" does not answer: timeout", "")
+        };
+        let elected = [("memberId", "0"), ("masterEpoch", "3"), ("syncStateSet", "0")];
+        assert_eq!(named(&elected), "master h:1 of a, slave h:2 of a");
+        assert_eq!(named(&[]), "master 0 of a, slave 3 of a");
     }
 
     #[test]
