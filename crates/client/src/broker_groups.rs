@@ -69,6 +69,12 @@ impl BrokerGroup {
         connections.call(master, call).await.map_err(|source| self.failed(operation, source))
     }
 
+    /// Returns this broker group without its slaves, for reads that must not lag. `None` if it has no master.
+    pub fn master_only(&self) -> Option<BrokerGroup> {
+        let read_endpoints = ReadEndpoints::of_members(&[(MASTER_ID, self.master.clone()?)].into());
+        Some(BrokerGroup { read_endpoints, ..self.clone() })
+    }
+
     fn failed(&self, operation: &str, source: RequestError) -> AdminError {
         AdminError::Server { operation: format!("{operation} on {}", self.name), source }
     }

@@ -176,6 +176,21 @@ impl Groups {
         Ok((groups, owned(without_master(&brokers))))
     }
 
+    /// Returns the names that [`Groups::list`] returns, with two requests per broker group.
+    pub async fn names(&self) -> Result<BTreeSet<String>, AdminError> {
+        let request = |client| async move {
+            let configured = replica::groups(&client).await?.subscription_group_table.into_keys();
+            let offsets = replica::offsets(&client).await?;
+            let consuming = topics_and_groups(offsets.keys()).map(|(_, group)| group.to_owned());
+            Ok(Vec::from_iter(configured.chain(consuming)))
+        };
+        let mut names = BTreeSet::new();
+        for broker in broker_groups(&self.routes).await? {
+            names.extend(broker.call(self.routes.connections(), "list the consumer groups", request).await?);
+        }
+        Ok(names)
+    }
+
     /// Returns the state of a group on all brokers. Empty if no broker knows it.
     pub async fn describe(&self, group: &str) -> Result<GroupDescription, AdminError> {
         let brokers = broker_groups(&self.routes).await?;
@@ -241,6 +256,11 @@ fn sort_key(position: &Position) -> (&str, &str, i32) {
     (&position.topic, &position.broker_name, position.queue_id)
 }
 
+/// Splits the keys of a broker's offset table, except those of lite topics.
+fn topics_and_groups<'a>(keys: impl Iterator<Item = &'a String>) -> impl Iterator<Item = (&'a str, &'a str)> {
+    keys.filter(|key| !key.starts_with(LITE_TOPIC)).filter_map(|key| key.rsplit_once('@'))
+}
+
 /// Lists the groups that one broker knows.
 async fn list_at(client: Client) -> Result<BTreeMap<String, Summary>, RequestError> {
     let mut groups: BTreeMap<String, Summary> = BTreeMap::new();
@@ -248,9 +268,7 @@ async fn list_at(client: Client) -> Result<BTreeMap<String, Summary>, RequestErr
         groups.insert(name, Summary { settings: Some(settings), ..Summary::default() });
     }
     let offsets = replica::offsets(&client).await?;
-    for (topic, group) in
-        offsets.keys().filter(|key| !key.starts_with(LITE_TOPIC)).filter_map(|key| key.rsplit_once('@'))
-    {
+    for (topic, group) in topics_and_groups(offsets.keys()) {
         groups.entry(group.to_owned()).or_default().topics.insert(topic.to_owned());
     }
     let mut bounds: BTreeMap<String, BTreeMap<i32, TopicOffset>> = BTreeMap::new();

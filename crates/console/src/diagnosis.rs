@@ -1,6 +1,7 @@
 //! Diagnoses why a consumer group lags or fails, and suggests a remedy. Does no I/O.
 
 use client::groups::members::Members;
+use client::groups::rates::Rates;
 use client::groups::{GroupDescription, Position};
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::message_queue::MessageQueue;
@@ -12,9 +13,12 @@ use crate::text::{Text, t};
 /// Age from which an unconsumed message counts as late. Consumers commit every 5 s and rebalance within 20 s, so
 /// shorter delays are normal.
 const LATE_MS: i64 = 30_000;
-/// Percentages of failed attempts from which a consumer group needs attention, and from which it counts as failing.
+/// Percentages of failed attempts from which a consumer group needs attention, and above which it counts as failing.
 const SOME_FAILURES_PERCENT: f64 = 5.0;
 const MOST_FAILURES_PERCENT: f64 = 50.0;
+/// Failed attempts within an hour that a consumer group needs to count as failing. With fewer, a single message that is
+/// retried decides the percentage.
+const MIN_FAILURES: i64 = 10;
 
 #[derive(Debug, Serialize)]
 pub struct Cause {
@@ -26,6 +30,13 @@ pub struct Cause {
     pub is_severe: bool,
 }
 
+/// The recent failures of a consumer group.
+#[derive(Clone, Copy, Default)]
+pub struct FailureRate {
+    pub percent: f64,
+    pub count: i64,
+}
+
 /// How many of a consumer group's attempts fail.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Failures {
@@ -34,12 +45,18 @@ pub enum Failures {
     Most,
 }
 
-impl Failures {
-    pub fn of(percent: Option<f64>) -> Failures {
-        match percent {
-            Some(MOST_FAILURES_PERCENT..) => Failures::Most,
-            Some(SOME_FAILURES_PERCENT..) => Failures::Some,
-            _ => Failures::Few,
+impl FailureRate {
+    pub fn of(rates: &Rates) -> FailureRate {
+        FailureRate { percent: rates.failed_percent().unwrap_or_default(), count: rates.recent_failures() }
+    }
+
+    pub fn level(self) -> Failures {
+        if self.percent > MOST_FAILURES_PERCENT && self.count >= MIN_FAILURES {
+            Failures::Most
+        } else if self.percent >= SOME_FAILURES_PERCENT {
+            Failures::Some
+        } else {
+            Failures::Few
         }
     }
 }
@@ -48,7 +65,7 @@ impl Failures {
 pub fn diagnose(
     group: &GroupDescription,
     members: &Members,
-    failed_percent: Option<f64>,
+    failure_rate: Option<FailureRate>,
     now_ms: i64,
 ) -> Vec<Cause> {
     let mut causes = misconfigurations(group, members);
@@ -69,7 +86,7 @@ pub fn diagnose(
         }
         return causes;
     }
-    causes.extend(failed_percent.and_then(failing));
+    causes.extend(failure_rate.and_then(failing));
     let is_retry = |at: &Position| at.topic.starts_with(RETRY_PREFIX);
     if waiting().any(|(at, _)| is_retry(at)) {
         causes.push(cause(
@@ -120,8 +137,8 @@ fn misconfigurations(group: &GroupDescription, members: &Members) -> Vec<Cause> 
     disabled.chain(shared_ids).chain(subscriptions).collect()
 }
 
-fn failing(percent: f64) -> Option<Cause> {
-    let failures = Failures::of(Some(percent));
+fn failing(rate: FailureRate) -> Option<Cause> {
+    let (percent, failures) = (rate.percent, rate.level());
     let found = cause(
         "Failing",
         t!("{percent:.0} % of recent attempts failed", "近期有 {percent:.0} % 的消费失败"),
@@ -237,11 +254,16 @@ mod tests {
     #[test]
     fn failures_are_a_cause_even_without_lag() {
         let members = Members { members: vec![Member::default()], ..Members::default() };
-        let found = |percent| {
-            let causes = diagnose(&GroupDescription::default(), &members, Some(percent), 0);
+        let found = |(percent, count)| {
+            let causes =
+                diagnose(&GroupDescription::default(), &members, Some(FailureRate { percent, count }), 0);
             Vec::from_iter(causes.iter().map(|cause| (cause.reason, cause.is_severe)))
         };
-        assert_eq!([4.9, 5.0, 100.0].map(found), [vec![], vec![("Failing", false)], vec![("Failing", true)]]);
+        assert_eq!(found((4.9, 1_000)), []);
+        for mild in [(5.0, 1_000), (50.0, 1), (50.0, 1_000), (100.0, MIN_FAILURES - 1)] {
+            assert_eq!(found(mild), [("Failing", false)], "{mild:?}");
+        }
+        assert_eq!(found((50.1, MIN_FAILURES)), [("Failing", true)]);
     }
 
     #[test]

@@ -19,6 +19,7 @@ use tokio::task::{spawn_local, yield_now};
 use tokio::time::timeout;
 
 use crate::context::RequestContext;
+use crate::kubernetes::Kubernetes;
 use crate::problem::{Problem, Result};
 use crate::reading::Reader;
 use crate::reading::browse::Filter;
@@ -45,7 +46,8 @@ pub async fn start(ctx: &RequestContext) -> Result<Chunks> {
         (Rc::clone(ctx.reader()), ctx.fields.clone(), mpsc::channel(0));
     spawn_local(async move {
         let mut lines = Lines { buffer: Vec::new(), sender };
-        let result = timeout(EXPORT_TIMEOUT, write_all(&reader, &fields, &mut lines)).await;
+        let kubernetes = console.options.kubernetes.as_deref();
+        let result = timeout(EXPORT_TIMEOUT, write_all(&reader, kubernetes, &fields, &mut lines)).await;
         console.exports.borrow_mut().remove(&owner, 1);
         if let Err(problem) = result.unwrap_or_else(|_| Err(timed_out())) {
             let _ = lines.sender.send(Err(problem)).await;
@@ -62,23 +64,29 @@ pub fn file_name(fields: &Fields) -> String {
     format!("{}.jsonl", Vec::from_iter(words.filter(|word| !word.is_empty())).join("-"))
 }
 
-async fn write_all(reader: &Reader, fields: &Fields, lines: &mut Lines) -> Result<()> {
-    match reader.find_by_term(fields).await? {
-        Some(found) => {
-            if let Some(why) = found.warnings.first() {
-                return Err(Problem::invalid(t!(
-                    "the export would be incomplete: {why}",
-                    "导出结果将不完整：{why}"
-                )));
-            }
-            for found in found.messages.iter().rev() {
-                lines.write(&reader.message(&found.topic, &found.broker, found.log_offset).await?).await?;
-            }
+async fn write_all(
+    reader: &Reader,
+    kubernetes: Option<&dyn Kubernetes>,
+    fields: &Fields,
+    lines: &mut Lines,
+) -> Result<()> {
+    // A cached result may lack a broker group that has just registered again.
+    reader.invalidate();
+    if fields.get("q").is_some() {
+        let found = reader.find_by_term(&reader.all_masters(kubernetes).await?, fields).await?;
+        if let Some(why) = found.warnings.first() {
+            return Err(Problem::invalid(t!(
+                "the export would be incomplete: {why}",
+                "导出结果将不完整：{why}"
+            )));
         }
-        None => {
-            let (topic, filter) = (fields.required("topic")?, Filter::read(fields)?);
-            reader.scan(topic, &filter, async |message| lines.write(&message).await).await?;
+        for found in found.messages.iter().rev() {
+            lines.write(&reader.message(&found.topic, &found.broker, found.log_offset).await?).await?;
         }
+    } else {
+        let (topic, filter) = (fields.required("topic")?, Filter::read(fields)?);
+        let masters = reader.topic_masters(topic, fields.get("broker"), kubernetes).await?;
+        reader.scan(&masters, topic, &filter, async |message| lines.write(&message).await).await?;
     }
     lines.flush().await
 }

@@ -74,9 +74,17 @@ impl MembershipHistory {
         peak.into_iter().filter_map(fewer).collect()
     }
 
-    /// Records each broker's group and whether it accepts messages. Reports the groups that were writable within the
-    /// last hour and are not registered any more.
+    /// Describes the result of [`Self::vanished_groups`] as health problems.
     pub fn vanished(&mut self, brokers: &[(&str, Option<bool>)], now_ms: i64) -> Vec<String> {
+        let groups = self.vanished_groups(brokers, now_ms).into_iter();
+        groups
+            .map(|group| format!("{group} was writable within the last hour and is no longer registered"))
+            .collect()
+    }
+
+    /// Records each broker's group and whether it accepts messages. Returns the broker groups that were writable within
+    /// the last hour and are not registered any more.
+    pub fn vanished_groups(&mut self, brokers: &[(&str, Option<bool>)], now_ms: i64) -> Vec<String> {
         self.writable.retain(|_, seen_ms| now_ms - *seen_ms < RETENTION_MS);
         for (group, takes_messages) in brokers {
             match takes_messages {
@@ -87,9 +95,7 @@ impl MembershipHistory {
         }
         let deleted =
             self.writable.keys().filter(|group| brokers.iter().all(|(present, _)| present != group));
-        deleted
-            .map(|group| format!("{group} was writable within the last hour and is no longer registered"))
-            .collect()
+        deleted.cloned().collect()
     }
 }
 

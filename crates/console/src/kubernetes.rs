@@ -1,5 +1,6 @@
 //! The console's interface to Kubernetes. The CLI provides the implementation, so this crate needs no API client.
 
+use client::health::Expected;
 use futures::future::LocalBoxFuture;
 use manifest::cluster::ClusterStatus;
 use planner::explain::Explanation;
@@ -25,6 +26,9 @@ pub struct Resource {
     /// Whether the cluster is ready and why not, as `gantry explain` reports it.
     pub explanation: Explanation,
     pub status: ClusterStatus,
+    /// The brokers that `status` implies.
+    #[serde(skip)]
+    pub expected: Expected,
     /// The newest first.
     pub events: Vec<Event>,
     /// Id of the rollout that waits for approval.

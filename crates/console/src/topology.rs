@@ -39,6 +39,8 @@ pub struct Component {
     pub addresses: BTreeMap<&'static str, String>,
     pub ready: i32,
     pub replicas: i32,
+    /// Whether all that is known is that the console's request failed. The server may still be healthy.
+    pub unreachable: bool,
     /// For a controller: `leader`, `follower`, `learner` or `empty`.
     pub role: Option<String>,
 }
@@ -139,6 +141,7 @@ pub fn components(probes: &Probes, managed: Option<Managed>) -> Vec<Component> {
                         .collect(),
                     ready: pods.ready,
                     replicas: pods.replicas,
+                    unreachable: false,
                     role: None,
                 }),
             );
@@ -157,7 +160,8 @@ fn name_servers(probes: &Probes, managed: Option<Managed>) -> Vec<Component> {
     };
     let probed = probes.name_servers.iter();
     let mut all = Vec::from_iter(
-        probed.map(|(address, ready)| server(Kind::NameServer, name(address), Some(address), *ready)),
+        probed
+            .map(|(address, responded)| probed_server(Kind::NameServer, name(address), address, *responded)),
     );
     // The console may have been given only some of the addresses, or that of a load balancer.
     if let Some(managed) = managed
@@ -188,13 +192,17 @@ fn controllers(probes: &Probes, managed: Option<Managed>) -> Vec<Component> {
             Role::Follower => Some("follower".to_owned()),
             Role::Denied | Role::Unreachable => None,
         },
-        ..server(Kind::Controller, None, Some(address), *role != Role::Unreachable)
+        ..probed_server(Kind::Controller, None, address, *role != Role::Unreachable)
     }))
 }
 
 fn server(kind: Kind, name: Option<String>, address: Option<&String>, ready: bool) -> Component {
     let addresses = address.map(|address| ("remoting", address.clone())).into_iter().collect();
-    Component { kind, name, addresses, ready: ready.into(), replicas: 1, role: None }
+    Component { kind, name, addresses, ready: ready.into(), replicas: 1, unreachable: false, role: None }
+}
+
+fn probed_server(kind: Kind, name: Option<String>, address: &String, responded: bool) -> Component {
+    Component { unreachable: !responded, ..server(kind, name, Some(address), responded) }
 }
 
 /// Returns the failovers that the controllers have kept and those in the status, the newest first. The status is the
@@ -280,21 +288,22 @@ mod tests {
             name_servers: vec![("ns-1:9876".into(), true)],
             controllers: vec![("c-0:9878".into(), Role::Unreachable)],
         };
-        let fields = ["/kind", "/name", "/addresses/remoting", "/ready", "/replicas", "/role"];
+        let fields =
+            ["/kind", "/name", "/addresses/remoting", "/ready", "/replicas", "/role", "/unreachable"];
         assert_eq!(
             each(components(&probes, Some(Managed { name: "mq", status: &status() })), &fields),
             json!([
-                ["name_server", "mq-namesrv-1", "ns-1:9876", 1, 1, null],
-                ["name_server", "mq-namesrv", null, 1, 2, null],
-                ["controller", "mq-controller-0", "c-0:9878", 1, 1, "leader"],
-                ["proxy", "mq-proxy", null, 0, 2, null],
+                ["name_server", "mq-namesrv-1", "ns-1:9876", 1, 1, null, false],
+                ["name_server", "mq-namesrv", null, 1, 2, null, false],
+                ["controller", "mq-controller-0", "c-0:9878", 1, 1, "leader", false],
+                ["proxy", "mq-proxy", null, 0, 2, null, false],
             ])
         );
         assert_eq!(
             each(components(&probes, None), &fields),
             json!([
-                ["name_server", null, "ns-1:9876", 1, 1, null],
-                ["controller", null, "c-0:9878", 0, 1, null]
+                ["name_server", null, "ns-1:9876", 1, 1, null, false],
+                ["controller", null, "c-0:9878", 0, 1, null, true]
             ])
         );
     }

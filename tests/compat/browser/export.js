@@ -59,10 +59,34 @@ module.exports = async ({ api, viewer, shop }) => {
     const silent = await serve({ 351: null });
     const [{ group, address }] = (await api.get('/brokers')).brokers;
     const table = [[group, address], ['silent', silent.address]].map(([brokerName, master]) => [brokerName, { brokerName, cluster: 'shop', brokerAddrs: { 0: master } }]);
-    const nameServer = await serve({ 106: { brokerAddrTable: Object.fromEntries(table) } });
+    const nameServer = await serve({ 106: { brokerAddrTable: Object.fromEntries(table) }, 206: { topicList: ['orders'] } });
     const partial = await logIn(await startConsole(nameServer.address, '--read-only'));
     assert.match((await partial.get('/export?topic=orders', 502)).error, /would be incomplete.*export one available broker group/);
     assert.deepEqual(parse(await (await partial.fetch(`/export?topic=orders&broker=${group}`)).text()), await exported({ topic: 'orders', broker: group }));
+
+    const other = (await api.get('/brokers')).brokers.at(-1);
+    const register = (brokerAddrs) => {
+      nameServer.answers[106].brokerAddrTable = Object.fromEntries([table[0], [other.group, { brokerName: other.group, cluster: 'shop', brokerAddrs }]]);
+    };
+    const [byTopic, byKey, byBroker] = ['topic=orders', 'topic=orders&q=order-9', `topic=orders&broker=${other.group}`];
+    async function rejects(queries, why) {
+      for (const query of queries) {
+        const response = await partial.fetch(`/export?${query}&format=json`);
+        assert.match((await response.json()).error, why, query);
+        assert(!response.ok, query);
+      }
+    }
+    register({ 1: other.address });
+    await rejects([byTopic, byKey, byBroker], /has no master/);
+    // A master that has died but is still registered.
+    const dead = await serve(new Proxy({}, { has: () => true, get: () => null }));
+    register({ 0: dead.address, 1: other.address });
+    await rejects([byTopic, byKey, byBroker], new RegExp(`on ${other.group}`));
+    register({ 0: other.address });
+    assert.equal(parse(await (await partial.fetch(`/export?${byKey}`)).text()).length, 1);
+    await partial.get('/brokers');
+    register({});
+    await rejects([byTopic, byKey], new RegExp(`${other.group} is not registered`));
   });
   await step('a body is downloaded as it is', async () => {
     await page.goto((await api.get('/messages?q=note-binary&topic=notes')).messages[0].path);

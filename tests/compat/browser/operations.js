@@ -249,6 +249,7 @@ async function components(api) {
     const readOnly = await logIn(await startConsole(NAME_SERVER, '--read-only'));
     await readOnly.refuses({ do: 'create-group', group: 'audit' }, /read-only/);
     for (const path of ['/groups', '/groups/ledger']) assert.doesNotMatch(await (await readOnly.fetch(path)).text(), /action="\/changes"/);
+    await becomes(async () => (await (await readOnly.fetch('/dead-letters/mailer')).text()).match(/href="\/export/g)?.length, 1);
   });
 }
 

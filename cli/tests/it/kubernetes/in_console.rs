@@ -8,12 +8,45 @@ use manifest::cluster::status::RolloutStatus;
 use planner::labels::{APPROVE, RESTART};
 
 use crate::kubernetes::api_server::ApiServer;
+use crate::status::NameServer;
 
-struct Console(Child);
+/// A running console with a session.
+struct Console {
+    process: Child,
+    address: String,
+    cookie: String,
+}
+
+impl Console {
+    fn start(server: &ApiServer, name_server: &str) -> Console {
+        let arguments =
+            ["console", "-n", name_server, "--listen", "127.0.0.1:0", "--kubernetes", "messaging/mq"];
+        let process = server
+            .prepared(env!("CARGO_BIN_EXE_gantry").into(), &arguments)
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let mut console = Console { process, address: String::new(), cookie: String::new() };
+        let link = BufReader::new(console.process.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+        let (address, key) = header(&link, "Console: http://").split_once('/').unwrap();
+        console.address = address.to_owned();
+        console.cookie = header(&console.send(&format!("GET /{key}"), ""), "set-cookie: ").to_owned();
+        console
+    }
+
+    fn send(&self, request: &str, form: &str) -> String {
+        let Console { address, cookie, .. } = self;
+        let (mut stream, mut response) = (TcpStream::connect(address).unwrap(), String::new());
+        write!(stream, "{request} HTTP/1.0\r\nhost: {address}\r\ncookie: {cookie}\r\n").unwrap();
+        write!(stream, "content-length: {}\r\n\r\n{form}", form.len()).unwrap();
+        stream.read_to_string(&mut response).unwrap();
+        response
+    }
+}
 
 impl Drop for Console {
     fn drop(&mut self) {
-        let _ = self.0.kill().and_then(|()| self.0.wait());
+        let _ = self.process.kill().and_then(|()| self.process.wait());
     }
 }
 
@@ -38,27 +71,8 @@ fn the_console_shows_the_resource_and_annotates_it_only_when_confirmed() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let name_server = listener.local_addr().unwrap().to_string();
     std::thread::spawn(move || listener.incoming().for_each(drop));
-    let arguments =
-        ["console", "-n", &name_server, "--listen", "127.0.0.1:0", "--kubernetes", "messaging/mq"];
-    let mut console = Console(
-        server
-            .prepared(env!("CARGO_BIN_EXE_gantry").into(), &arguments)
-            .stdout(Stdio::piped())
-            .spawn()
-            .unwrap(),
-    );
-    let link = BufReader::new(console.0.stdout.take().unwrap()).lines().next().unwrap().unwrap();
-    let (address, key) = header(&link, "Console: http://").split_once('/').unwrap();
-    let send = |request: &str, cookie: &str, form: &str| {
-        let (mut stream, mut response) = (TcpStream::connect(address).unwrap(), String::new());
-        write!(stream, "{request} HTTP/1.0\r\nhost: {address}\r\ncookie: {cookie}\r\n").unwrap();
-        write!(stream, "content-length: {}\r\n\r\n{form}", form.len()).unwrap();
-        stream.read_to_string(&mut response).unwrap();
-        response
-    };
-    let login = send(&format!("GET /{key}"), "", "");
-    let cookie = header(&login, "set-cookie: ");
-    let page = send("GET /brokers", cookie, "");
+    let console = Console::start(&server, &name_server);
+    let page = console.send("GET /brokers", "");
     for expected in [
         "The cluster does not respond",
         "Conditions of messaging/mq",
@@ -81,9 +95,23 @@ fn the_console_shows_the_resource_and_annotates_it_only_when_confirmed() {
                 .filter(|request| request.body.to_string().contains(&annotation))
                 .count()
         };
-        let confirm = format!("POST {}", header(&send("POST /changes", cookie, form), "location: "));
+        let confirm = format!("POST {}", header(&console.send("POST /changes", form), "location: "));
         assert_eq!(writes(), 0);
-        send(&confirm, cookie, "");
+        console.send(&confirm, "");
         assert_eq!(writes(), 1, "{form}");
+    }
+}
+
+#[test]
+fn export_is_rejected_while_a_broker_group_of_the_status_is_not_registered() {
+    let observed = crate::kubernetes::complete();
+    let server = ApiServer::start(&crate::kubernetes::document(&[]), &observed);
+    let mut name_server = NameServer::start();
+    name_server.register("other", 0);
+    let console = Console::start(&server, &name_server.address);
+    let missing = &observed.cluster.status.brokers.group_statuses[0].name;
+    for query in ["topic=T", "q=key"] {
+        let response = console.send(&format!("GET /export?{query}"), "");
+        assert!(response.contains(&format!("broker group {missing} is not registered")), "{response}");
     }
 }

@@ -38,6 +38,12 @@ impl Rates {
         self.failed.per_second
     }
 
+    /// Returns the number of failed attempts within the last hour.
+    pub fn recent_failures(&self) -> i64 {
+        // Brokers sample the hour less often than the minute.
+        self.failed.hour.max(self.failed.minute)
+    }
+
     /// Returns the percentage of attempts that failed within the last minute. If there were none, as between two
     /// retries, returns that of the last hour; `None` if there were none either.
     pub fn failed_percent(&self) -> Option<f64> {
@@ -96,8 +102,12 @@ mod tests {
     use crate::Connections;
     use crate::mock_server::{self, MockResponse};
 
-    /// Returns the failed percentage of `g` on a broker that has these statistics: name, key, minute and hour.
     async fn percent(known: &'static [(&str, &str, i64, i64)]) -> Option<f64> {
+        read(known).await.failed_percent()
+    }
+
+    /// Returns the rates of `g` on a broker that has these statistics: name, key, minute and hour.
+    async fn read(known: &'static [(&str, &str, i64, i64)]) -> Rates {
         let address = mock_server::start(move |request| {
             let asked = (request.field("statsName").unwrap(), request.field("statsKey").unwrap());
             match known.iter().find(|(name, key, ..)| (*name, *key) == asked) {
@@ -110,7 +120,7 @@ mod tests {
         })
         .await;
         let client = Connections::default().to(&address).await.unwrap();
-        rates(&client, "g", &["T", "%RETRY%g"].map(str::to_owned).into()).await.unwrap().failed_percent()
+        rates(&client, "g", &["T", "%RETRY%g"].map(str::to_owned).into()).await.unwrap()
     }
 
     #[tokio::test]
@@ -129,5 +139,11 @@ mod tests {
     async fn an_idle_minute_does_not_hide_the_failures_before_it() {
         let idle = &[("GROUP_GET_NUMS", "T@g", 0, 4), (GROUP_FAILED_NUMS, "g", 0, 4)];
         assert_eq!(percent(idle).await, Some(100.0));
+    }
+
+    #[tokio::test]
+    async fn recent_failures_include_a_minute_that_the_hour_does_not_have_yet() {
+        assert_eq!(read(&[(GROUP_FAILED_NUMS, "g", 1, 12)]).await.recent_failures(), 12);
+        assert_eq!(read(&[(GROUP_FAILED_NUMS, "g", 3, 0)]).await.recent_failures(), 3);
     }
 }

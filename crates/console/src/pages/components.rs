@@ -39,7 +39,7 @@ pub fn failover_card(failovers: Option<&[Failover]>, if_empty: Text) -> Markup {
         t!("Former master", "原主节点"),
         t!("New master", "新主节点"),
         t!("Cause", "原因"),
-        t!("#Epoch", "任期"),
+        term("#Epoch", "Epoch"),
         t!("#Writable after", "恢复写入耗时"),
     ];
     let rows = |failovers: &[Failover]| {
@@ -81,16 +81,24 @@ pub fn name(Replica { group, replica, name }: &Replica) -> Text {
     name.as_ref().map_or_else(|| t!("{group} replica {replica}", "{group} 副本 {replica}"), Text::verbatim)
 }
 
+/// Returns a term that Chinese texts write in Latin letters, which `t!` rejects.
+fn term(english: &str, chinese: &str) -> Text {
+    Text::format(format_args!("{english}"), format_args!("{chinese}"))
+}
+
 fn kind(kind: Kind) -> Text {
     match kind {
-        Kind::NameServer => Text::format(format_args!("Name server"), format_args!("NameServer")),
+        Kind::NameServer => term("Name server", "NameServer"),
         Kind::Controller => Text::verbatim("Controller"),
         Kind::Proxy => Text::verbatim("Proxy"),
         Kind::Gateway => t!("Gateway", "网关"),
     }
 }
 
-fn state(Component { ready, replicas, .. }: &Component) -> Markup {
+fn state(Component { ready, replicas, unreachable, .. }: &Component) -> Markup {
+    if *unreachable {
+        return badge(Tone::Warn, t!("Unreachable", "无法连接"));
+    }
     let tone = match ready {
         _ if ready >= replicas => Tone::Good,
         0 => Tone::Bad,
@@ -108,9 +116,9 @@ fn state(Component { ready, replicas, .. }: &Component) -> Markup {
 
 fn role_label(role: &str) -> Text {
     match role {
-        "leader" => t!("leader", "领导者"),
-        "follower" => t!("follower", "跟随者"),
-        "learner" => t!("learner", "学习者"),
+        "leader" => term("leader", "Leader"),
+        "follower" => term("follower", "Follower"),
+        "learner" => term("learner", "Learner"),
         "empty" => t!("without state", "无状态数据"),
         other => Text::verbatim(other),
     }
@@ -129,5 +137,24 @@ fn cause(cause: &str) -> Text {
         "Unclean" => t!("Unclean election by an administrator", "管理员强制选举了未同步的副本"),
         "Rebuilt" => t!("The controllers were rebuilt", "Controller 已重建"),
         other => Text::verbatim(other),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use client::controllers::Role;
+
+    use super::*;
+    use crate::language::Language;
+    use crate::topology::{Probes, components};
+
+    #[tokio::test]
+    async fn failed_probe_is_unreachable_and_roles_are_not_translated() {
+        let controllers = vec![("c-0:9878".into(), Role::Leader), ("c-1:9878".into(), Role::Unreachable)];
+        let listed = components(&Probes { controllers, ..Probes::default() }, None);
+        let render = || async { component_card(&listed, true).into_string() };
+        let english = Language::English.scope(render()).await;
+        assert!(english.contains("Unreachable") && !english.contains("Not ready"), "{english}");
+        assert!(Language::Chinese.scope(render()).await.contains(">Leader<"));
     }
 }

@@ -94,10 +94,7 @@ pub async fn show(ctx: &RequestContext, group: &str) -> Result<Page> {
     let export =
         html! { @if !letters.is_empty() { (export_link(&format!("?topic={}", encode(&dlq_topic(group))))) } };
     let html = match ctx.may_change() {
-        false => html! { .actions { (export) }
-            (export)
-            (list)
-        },
+        false => html! { .actions { (export) } (list) },
         true => change(
             ctx,
             "resend-letters",

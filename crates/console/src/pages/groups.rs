@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use super::group_settings;
 use crate::changes::owners::{GROUP, owner};
 use crate::context::{Page, RequestContext};
-use crate::diagnosis::{Failures, assigned_consumer, diagnose};
+use crate::diagnosis::{FailureRate, Failures, assigned_consumer, diagnose};
 use crate::problem::Result;
 use crate::reading::groups::GroupSummary;
 use crate::text::{Text, t};
@@ -67,20 +67,24 @@ pub async fn list(ctx: &RequestContext) -> Result<Page> {
     Ok(Page::live(t!("Consumer groups", "消费者组"), json, html))
 }
 
-/// Renders the state of a consumer group's consumers. It is green only if they are connected and mostly succeed.
+/// Renders the state of a consumer group's consumers. It is green only if they are connected and known to mostly
+/// succeed.
 pub fn consumers(group: &GroupSummary) -> Markup {
-    match (group.consumers, Failures::of(group.failed_percent)) {
+    match (group.consumers, group.failures) {
         (0, _) => badge(if group.lag > Some(0) { Tone::Warn } else { Tone::Plain }, t!("Offline", "离线")),
         (online, _) if !group.enabled => {
             badge(Tone::Warn, t!("{online} online, disabled", "{online} 个在线，已禁止消费"))
         }
-        (online, Failures::Most) => {
+        (online, Some(Failures::Most)) => {
             badge(Tone::Bad, t!("{online} online, failing", "{online} 个在线，消费失败"))
         }
-        (online, Failures::Some) => {
+        (online, Some(Failures::Some)) => {
             badge(Tone::Warn, t!("{online} online, some failures", "{online} 个在线，部分失败"))
         }
-        (online, Failures::Few) => badge(Tone::Good, t!("{online} online", "{online} 个在线")),
+        (online, Some(Failures::Few)) => badge(Tone::Good, t!("{online} online", "{online} 个在线")),
+        (online, None) => {
+            badge(Tone::Plain, t!("{online} online, failures unknown", "{online} 个在线，失败率未知"))
+        }
     }
 }
 
@@ -95,7 +99,7 @@ pub async fn show(ctx: &RequestContext, name: &str) -> Result<Page> {
     let (consumed, failed) =
         (rates.as_deref().map(Rates::consumed_per_second), rates.as_deref().map(Rates::failed_per_second));
     let failed_percent = rates.as_deref().and_then(Rates::failed_percent);
-    let causes = diagnose(described, &members, failed_percent, now_ms());
+    let causes = diagnose(described, &members, rates.as_deref().map(FailureRate::of), now_ms());
     let oldest = lag.and(described.queues.iter().filter_map(|(_, since)| *since).min());
     let owner = ctx.optional(owner(ctx, GROUP, name)).flatten();
     let json = json!({
@@ -117,7 +121,7 @@ pub async fn show(ctx: &RequestContext, name: &str) -> Result<Page> {
             @match (lag, oldest) {
                 (None, _) => (notice(Tone::Plain, t!("This consumer group uses broadcast mode", "该消费者组使用广播消费"),
                     t!("Each consumer keeps its own offsets, so brokers do not know its lag or its failures.", "各消费者自行保存消费位点，因此 Broker 无法获知其堆积量和失败率。"))),
-                (Some(0), _) | (_, Some(_)) if causes.is_empty() => (notice(Tone::Good, t!("This consumer group keeps up", "该消费者组消费及时"), Text::default())),
+                (Some(0), _) | (_, Some(_)) if causes.is_empty() => (notice(if rates.is_some() { Tone::Good } else { Tone::Plain }, t!("This consumer group keeps up", "该消费者组消费及时"), Text::default())),
                 _ => {}
             }
         }
@@ -229,4 +233,29 @@ fn queue_json(at: &Position, since: Option<i64>, members: &Members) -> Value {
 fn member_json(member: &Member) -> Value {
     let subscriptions = member.running_info.as_ref().map(|info| &info.subscriptions);
     json!({ "id": member.id, "addresses": member.addresses, "language": member.language, "subscriptions": subscriptions })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::language::Language;
+
+    #[tokio::test]
+    async fn unknown_failures_are_not_green() {
+        let is_green = async |failures| {
+            let group = GroupSummary {
+                group: "g".into(),
+                topics: Vec::new(),
+                consumers: 1,
+                lag: Some(0),
+                enabled: true,
+                rate: None,
+                failed_rate: None,
+                failed_percent: None,
+                failures,
+            };
+            Language::English.scope(async { consumers(&group).into_string().contains("good") }).await
+        };
+        assert_eq!([is_green(Some(Failures::Few)).await, is_green(None).await], [true, false]);
+    }
 }

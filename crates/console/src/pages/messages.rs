@@ -21,9 +21,9 @@ pub async fn list(ctx: &RequestContext) -> Result<Page> {
     let (reader, fields) = (ctx.reader(), &ctx.fields);
     let (term, topic, names) = (fields.get("q"), fields.get("topic"), reader.topic_names().await?);
     let has_filter = Filter::has_text_or_position(fields);
-    let (found, if_empty) = match (reader.find_by_term(fields).await?, topic) {
-        (Some(found), _) => (
-            found,
+    let (found, if_empty) = match (term, topic) {
+        (Some(_), _) => (
+            reader.find_by_term(&reader.cluster().await?.brokers, fields).await?,
             t!(
                 "No message with exactly this ID or key was found. It may have expired.",
                 "没有找到与该 ID 或 Key 完全匹配的消息，消息可能已过期。"
@@ -43,17 +43,10 @@ pub async fn list(ctx: &RequestContext) -> Result<Page> {
     };
     ctx.record_warnings(&found.warnings);
     let name = term.filter(|_| topic.is_none()).map(str::to_lowercase);
-    let groups = if name.is_some() { reader.groups().await.ok() } else { None };
+    let groups = if name.is_some() { reader.group_names().await.ok() } else { None };
     let is_named = |known: &&String| name.as_ref().is_some_and(|name| known.to_lowercase().contains(name));
     let topics = Vec::from_iter(names.user_topics.iter().filter(is_named).take(MAX_NAMED));
-    let groups = Vec::from_iter(
-        groups
-            .iter()
-            .flat_map(|list| &list.groups)
-            .map(|listed| &listed.group)
-            .filter(is_named)
-            .take(MAX_NAMED),
-    );
+    let groups = Vec::from_iter(groups.as_deref().into_iter().flatten().filter(is_named).take(MAX_NAMED));
     let field = |label, name, kind| input(label, name, kind, fields.verbatim(name));
     let html = html! {
         section.card { form.fields {

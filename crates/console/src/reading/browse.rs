@@ -9,9 +9,9 @@ use client::message::{ReceivedMessage, each_record};
 use client::now_ms;
 use protocol::requests::PullMessage;
 
+use super::Reader;
 use super::messages::{MAX_MESSAGES, SearchResults, Summary};
 use super::topics::Topic;
-use super::{Cluster, Reader};
 use crate::problem::{Problem, Result};
 use crate::text::{Text, t};
 use crate::url::{Fields, number};
@@ -33,7 +33,7 @@ pub struct Filter<'a> {
     before: Option<SortKey<'a>>,
     /// Text to find in the body or a property.
     contains: Option<&'a str>,
-    pub(super) broker: Option<&'a str>,
+    broker: Option<&'a str>,
     queue: Option<i32>,
     /// The highest queue offset to include.
     offset: Option<i64>,
@@ -71,12 +71,11 @@ impl<'a> Filter<'a> {
     /// Returns the readable queues of a topic that the filter selects.
     pub(super) fn queues<'c>(
         &self,
-        cluster: &'c Cluster,
+        brokers: &'c [BrokerGroup],
         name: &'c str,
         topic: &Topic,
     ) -> Vec<(&'c BrokerGroup, Queue<'c>)> {
-        let brokers =
-            cluster.brokers.iter().filter(|broker| self.broker.is_none_or(|name| name == broker.name));
+        let brokers = brokers.iter().filter(|broker| self.broker.is_none_or(|name| name == broker.name));
         let queues = brokers.flat_map(|broker| {
             let readable = topic.settings.get(&broker.name).map_or(0, |settings| settings.read_queue_nums);
             (0..readable).map(move |id| (broker, Queue { topic: name, id }))
@@ -117,7 +116,7 @@ impl Reader {
         let _permit = self.permits.acquire().await;
         let mut found = SearchResults { warnings: topic.warnings.clone(), ..SearchResults::default() };
         let mut cursors = Vec::new();
-        for (broker, queue) in filter.queues(&cluster, name, &topic) {
+        for (broker, queue) in filter.queues(&cluster.brokers, name, &topic) {
             let unread = self.range(broker, queue, filter).await?;
             cursors.push(Cursor { broker, queue, unread, batch: 1, read: Vec::new() });
         }

@@ -1,35 +1,32 @@
-//! Queries for consumer groups, their consumers, their lag and their rates.
+//! Queries for consumer groups, their consumers and their lag.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use client::groups::members::Members;
-use client::groups::rates::{Rates, rates};
+use client::groups::rates::Rates;
 use client::groups::requests::consume_stats;
 use client::groups::{GroupDescription, Groups, is_system_group};
 use client::replica;
-use futures::{StreamExt, TryStreamExt, stream};
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::message_queue::MessageQueue;
 use serde::Serialize;
 
-use super::{Cluster, LIST_TTL, Reader, VALUE_TTL};
-use crate::diagnosis::Failures;
+use super::{LIST_TTL, Reader, VALUE_TTL};
+use crate::diagnosis::{FailureRate, Failures};
 use crate::history::{Point, Series};
 use crate::problem::{Problem, Result};
 use crate::text::{Text, t};
 
 /// Number of groups with the highest lag whose history is recorded even before their page is opened.
 const MAX_CHARTED_GROUPS: usize = 20;
-/// Consumer groups whose rates are read at the same time.
-const MAX_CONCURRENT_RATES: usize = 8;
 
 pub struct GroupList {
     /// Those that fail on most messages first, and then by lag.
     pub groups: Vec<GroupSummary>,
     pub lag: i64,
     pub lag_history: Vec<Point>,
-    /// Reasons why the rates are unknown.
+    /// Reasons why some rates are unknown.
     pub warnings: Vec<Text>,
 }
 
@@ -47,11 +44,14 @@ pub struct GroupSummary {
     pub failed_rate: Option<f64>,
     /// Also `None` if there were no attempts within an hour.
     pub failed_percent: Option<f64>,
+    /// `None` if the rates are unknown.
+    #[serde(skip)]
+    pub failures: Option<Failures>,
 }
 
 impl GroupSummary {
     pub fn is_failing(&self) -> bool {
-        Failures::of(self.failed_percent) == Failures::Most
+        self.failures == Some(Failures::Most)
     }
 }
 
@@ -67,15 +67,7 @@ impl Reader {
         self.cached("groups", "", LIST_TTL, async {
             let (mut all, _) = Groups::new(self.routes.clone()).list().await?;
             all.retain(|name, _| !is_system_group(name));
-            let online =
-                all.iter().filter(|(_, group)| group.message_model == Some(MessageModel::Clustering));
-            let rates = stream::iter(online).map(async |(name, group)| {
-                self.read_rates(&cluster, name, &group.topics).await.map(|rates| (name.clone(), rates))
-            });
-            let (rates, warnings) = match rates.buffer_unordered(MAX_CONCURRENT_RATES).try_collect().await {
-                Ok(rates) => (rates, Vec::new()),
-                Err(problem) => (BTreeMap::new(), vec![problem.text]),
-            };
+            let (rates, warnings) = self.list_rates(&cluster, &all).await;
             let mut groups = Vec::from_iter(all.into_iter().map(|(group, summary)| {
                 let rates: Option<&Rates> = rates.get(&group);
                 GroupSummary {
@@ -87,6 +79,7 @@ impl Reader {
                     rate: rates.map(Rates::consumed_per_second),
                     failed_rate: rates.map(Rates::failed_per_second),
                     failed_percent: rates.and_then(Rates::failed_percent),
+                    failures: rates.map(|rates| FailureRate::of(rates).level()),
                 }
             }));
             groups.sort_by_key(|group| std::cmp::Reverse((group.is_failing(), group.lag)));
@@ -100,25 +93,14 @@ impl Reader {
         .await
     }
 
-    pub async fn rates(&self, name: &str, group: &GroupDescription) -> Result<Rc<Rates>> {
-        let topics = group.queues.iter().map(|(at, _)| at.topic.clone()).collect();
-        let cluster = self.cluster().await?;
-        self.cached("rates", name, VALUE_TTL, self.read_rates(&cluster, name, &topics)).await
-    }
-
-    async fn read_rates(&self, cluster: &Cluster, name: &str, topics: &BTreeSet<String>) -> Result<Rates> {
-        let mut sum = Rates::default();
-        for broker in &cluster.brokers {
-            let request = |client| async move { rates(&client, name, topics).await };
-            sum += broker.call(self.connections(), "read rates", request).await.map_err(|error| {
-                Problem::from(error).explain_denial(t!(
-                    "the rates of consumer groups need the {action} permission on the cluster",
-                    "查看消费 TPS 和失败率需要集群的 {action} 权限",
-                    action = "Get"
-                ))
-            })?;
-        }
-        Ok(sum)
+    /// Returns the names that [`Reader::groups`] lists, without a request per consumer group.
+    pub async fn group_names(&self) -> Result<Rc<BTreeSet<String>>> {
+        self.cached("group names", "", LIST_TTL, async {
+            let mut names = Groups::new(self.routes.clone()).names().await?;
+            names.retain(|name| !is_system_group(name));
+            Ok(names)
+        })
+        .await
     }
 
     pub async fn group(&self, name: &str) -> Result<Rc<Group>> {
@@ -179,7 +161,7 @@ impl Reader {
     /// must not trigger.
     pub async fn check_group(&self, name: &str) -> Result<()> {
         let cluster = self.cluster().await?;
-        let names = self.cached("group names", "", LIST_TTL, async {
+        let names = self.cached("configured groups", "", LIST_TTL, async {
             let mut names = BTreeSet::new();
             for broker in &cluster.brokers {
                 let request = |client| async move { replica::groups(&client).await };
@@ -189,10 +171,7 @@ impl Reader {
             Ok(names)
         });
         match names.await {
-            Ok(names)
-                if !names.contains(name)
-                    && !self.groups().await?.groups.iter().any(|listed| listed.group == name) =>
-            {
+            Ok(names) if !names.contains(name) && !self.group_names().await?.contains(name) => {
                 Err(Problem::not_found(t!("consumer group {name} does not exist", "消费者组 {name} 不存在")))
             }
             // A user who may not list groups may still see their own.

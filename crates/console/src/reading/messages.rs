@@ -4,6 +4,7 @@
 use std::cmp::Reverse;
 use std::ops::RangeInclusive;
 
+use client::broker_groups::BrokerGroup;
 use client::message::{ReceivedMessage, each_record};
 use client::resend::{copy_id, original_topic};
 use client::search::{self, MAX_RESULTS_PER_BROKER, Search, SearchKey};
@@ -127,9 +128,8 @@ impl Reader {
         found.map_err(|unreachable| Problem { may_be_done: false, ..unreachable.into() })
     }
 
-    /// Finds the messages with the ID or key in the field `q`. Returns `None` if that field is empty.
-    pub async fn find_by_term(&self, fields: &Fields) -> Result<Option<SearchResults>> {
-        let Some(term) = fields.get("q") else { return Ok(None) };
+    /// Finds the messages with the ID or key in the field `q`.
+    pub async fn find_by_term(&self, brokers: &[BrokerGroup], fields: &Fields) -> Result<SearchResults> {
         if Filter::has_text_or_position(fields) {
             return Err(Problem::invalid(t!(
                 "search either by ID or key, or by text and position; clear one of them",
@@ -137,17 +137,18 @@ impl Reader {
             )));
         }
         let times = fields.time("since")?.unwrap_or(0)..=fields.time("until")?.unwrap_or(i64::MAX);
-        self.find(term, fields.get("topic"), times).await.map(Some)
+        self.find(brokers, fields.required("q")?, fields.get("topic"), times).await
     }
 
     /// Finds the messages whose id, offset id or key is `term`.
     async fn find(
         &self,
+        brokers: &[BrokerGroup],
         term: &str,
         topic: Option<&str>,
         times: RangeInclusive<i64>,
     ) -> Result<SearchResults> {
-        let (cluster, known) = (self.cluster().await?, self.topic_names().await?);
+        let known = self.topic_names().await?;
         let _permit = self.permits.acquire().await;
         let mut found = SearchResults::default();
         if let Some((address, offset)) = read_offset_msg_id(term) {
@@ -171,7 +172,7 @@ impl Reader {
         // Brokers store ids and keys in one index, so this query finds both.
         let key = SearchKey::Application(term.to_owned());
         let mut is_truncated = false;
-        for broker in &cluster.brokers {
+        for broker in brokers {
             let mut failed = None;
             for topic in topics.iter().take(MAX_TOPICS) {
                 let query = &key.header(topic, &times);

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use client::broker::{self, PullResult, Queue};
 use client::broker_groups::BrokerGroup;
-use client::health::missing_groups;
 use client::message::{ReceivedMessage, each_record};
 use tokio::time::sleep;
 
@@ -23,16 +22,16 @@ const MAX_PULL_ATTEMPTS: usize = 10;
 const PULL_BACKOFF: Duration = Duration::from_millis(200);
 
 impl Reader {
-    /// Calls `visit` for each matching message that is stored when the scan starts.
+    /// Calls `visit` for each matching message that `brokers` store when the scan starts.
     pub async fn scan(
         &self,
+        brokers: &[BrokerGroup],
         topic: &str,
         filter: &Filter<'_>,
         mut visit: impl AsyncFnMut(ReceivedMessage) -> Result<()>,
     ) -> Result<()> {
-        let (cluster, mut queues) = (self.cluster().await?, Vec::new());
-        self.ensure_complete(topic, filter).await?;
-        for (group, queue) in filter.queues(&cluster, topic, &*self.topic(topic).await?) {
+        let mut queues = Vec::new();
+        for (group, queue) in filter.queues(brokers, topic, &*self.topic(topic).await?) {
             queues.push((group, queue, self.range_since(group, queue, filter).await?));
         }
         check_size(topic, queues.iter().map(|(.., offsets)| (offsets.end - offsets.start).max(0)).sum())?;
@@ -50,29 +49,6 @@ impl Reader {
             }
         }
         Ok(())
-    }
-
-    /// Fails if a broker group that may hold matching messages is unavailable.
-    async fn ensure_complete(&self, topic: &str, filter: &Filter<'_>) -> Result<()> {
-        let topic = self.topic(topic).await?;
-        let why = match filter.broker {
-            Some(name) if topic.settings.contains_key(name) => None,
-            Some(name) => self.broker(name).await.map(|_| topic.warnings.first().cloned())?,
-            None => {
-                let expected = (self.find_local)(&self.routes).await.map(|local| local.expected);
-                let missing = missing_groups(&self.routes, expected).await;
-                let missing = missing
-                    .first()
-                    .map(|name| t!("broker group {name} is not registered", "Broker 组 {name} 未注册"));
-                missing.or(topic.warnings.first().cloned())
-            }
-        };
-        why.map_or(Ok(()), |why| {
-            Err(Problem::upstream(t!(
-                "the export would be incomplete: {why}; try again later, or export one available broker group",
-                "导出结果将不完整：{why}；请稍后重试，或只导出一个可用的 Broker 组"
-            )))
-        })
     }
 
     async fn range_since(
