@@ -116,7 +116,7 @@ pub async fn replace_store(arguments: &ReplaceStore) -> anyhow::Result<()> {
     arguments.confirm.require(&format!("Discard the store of {pod}"), replace_warning(&cluster, pod)).await?;
     managed.annotate(REPLACE, Some(&named)).await?;
     let text = format!(
-        "{pod} starts with an empty store if its volume is lost; to undo: gantry replace-store {} --clear",
+        "{pod} starts with an empty store if its volume is lost; to cancel before that: gantry replace-store {} --clear",
         cluster.name
     );
     done(&cluster, &text)

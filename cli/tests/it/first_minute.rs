@@ -125,21 +125,20 @@ fn a_topic_is_created_described_listed_and_deleted() {
     assert_eq!(queues.iter().map(|queue| queue["messages"].as_i64().unwrap()).sum::<i64>(), 7);
     assert_eq!(
         cluster.json(&["topic", "list"]),
-        [
-            json!({ "topic": "orders", "brokers": ["quickstart-broker-0"], "write_queues": 3, "read_queues": 3 })
-        ]
+        [json!({ "topic": "orders", "brokers": ["quickstart-broker-0"], "write_queues": 3, "read_queues": 3,
+                "type": "NORMAL", "permission": "ReadWrite" })]
     );
     let table = cluster.gantry(&["topic", "list"]);
-    let words: Vec<&str> = table.split_whitespace().collect();
+    let words = Vec::from_iter(table.split_whitespace()).join(" ");
     assert_eq!(
         words,
-        ["TOPIC", "BROKERS", "WRITE", "QUEUES", "READ", "QUEUES", "orders", "quickstart-broker-0", "3", "3"]
+        "TOPIC BROKERS WRITE QUEUES READ QUEUES TYPE PERMISSION orders quickstart-broker-0 3 3 NORMAL ReadWrite"
     );
     assert!(cluster.gantry(&["topic", "list", "--all"]).contains("TBW102"));
     cluster.gantry(&["topic", "delete", "orders"]);
     assert_eq!(cluster.json(&["topic", "list"]), [Value::Null; 0]);
     let refused = cluster.gantry_error(&["topic", "delete", "orders"]);
-    assert_eq!(refused, "gantry: topic orders does not exist\ncreate it with: gantry topic create orders\n");
+    assert_eq!(refused, "gantry: topic orders does not exist; gantry topic list shows those that do\n");
     cluster.stop();
 }
 

@@ -777,8 +777,8 @@ pub const MANUAL: &[Reason] = &[
         "A broker's volume is missing, or empty although it had a store. The broker stays out of service, in case the \
          data can be restored.",
         "Restore the volume. If that is impossible, `gantry replace-store NAME POD --yes` discards its data: a slave \
-         copies from its master, and a master loses its unreplicated messages. `brokers.storage.onLostVolume: \
-         Replace` does so for slaves automatically. See docs/operate/storage.md#replace-a-lost-volume.",
+         copies from its master. Without controllers, a master starts empty and its messages are lost. \
+         `brokers.storage.onLostVolume: Replace` does so for slaves automatically. See docs/operate/storage.md#replace-a-lost-volume.",
     ),
     entry(
         "WindowClosed",
