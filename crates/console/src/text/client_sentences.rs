@@ -12,9 +12,9 @@ const MAX_DEPTH: usize = 4;
 
 /// English patterns with their translations. The first match is used.
 const SENTENCES: &[(&str, &str)] = &[
-    // Cluster health.
-    ("master {id} of {group} {nested}", "{group} 的主节点 {id} {nested}"),
-    ("slave {id} of {group} {nested}", "{group} 的从节点 {id} {nested}"),
+    // Cluster health. A broker is named by its replica number or its address.
+    ("master {broker} of {group} {nested}", "{group} 的主节点 {broker} {nested}"),
+    ("slave {broker} of {group} {nested}", "{group} 的从节点 {broker} {nested}"),
     (
         "registered brokers fell from {peak} to {now} within the last hour",
         "最近一小时内，已注册的 Broker 从 {peak} 个减少到 {now} 个",
@@ -42,7 +42,7 @@ const SENTENCES: &[(&str, &str)] = &[
     ("{group} is missing: none of its brokers is registered", "{group} 缺失：其 Broker 均未注册"),
     (
         "StateLost: {group} is in epoch {seen} and the controllers know only {known}, so a master that fails is not replaced; rebuild the controllers",
-        "StateLost：{group} 的 epoch 为 {seen}，而 Controller 只记录到 {known}，主节点故障时不会自动切换；请重建 Controller",
+        "StateLost：{group} 的 Epoch 为 {seen}，而 Controller 只记录到 {known}，主节点故障时不会自动切换；请重建 Controller",
     ),
     ("name server {address} does not answer: {error}", "NameServer {address} 无响应：{error}"),
     ("broker group {group} does not answer: {error}", "Broker 组 {group} 无响应：{error}"),
@@ -109,11 +109,11 @@ const SENTENCES: &[(&str, &str)] = &[
     ),
     (
         "half of a transaction: delivered in topic {topic} when producer group {group} commits it",
-        "事务半消息：生产者组 {group} 提交后投递到主题 {topic}",
+        "半事务消息：生产者组 {group} 提交后投递到主题 {topic}",
     ),
     (
         "half of a transaction that producer group {group} never decided about; for topic {topic}",
-        "生产者组 {group} 始终未提交或回滚的事务半消息，目标主题为 {topic}",
+        "生产者组 {group} 始终未提交或回滚的半事务消息，目标主题为 {topic}",
     ),
     ("committed by producer group {group} in a transaction", "由生产者组 {group} 提交的事务消息"),
     ("delivered after delay level {level}", "按延时级别 {level} 等待后投递"),
@@ -297,6 +297,7 @@ mod tests {
                 "master 0 of b does not answer: no broker is registered",
                 "b 的主节点 0 无响应：no broker is registered",
             ),
+            ("slave h:10911 of b does not answer: timeout", "b 的从节点 h:10911 无响应：timeout"),
             ("topic {group} does not exist", "主题 {group} 不存在"),
             (
                 "b: transactions have been unresolved for 10 minutes, see gantry transaction list",
