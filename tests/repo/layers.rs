@@ -30,7 +30,18 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("operator", &["manifest", "planner", "client", "members", "daemon"]),
     (
         "local",
-        &["manifest", "planner", "client", "members", "namesrv", "controller", "broker", "proxy", "gateway", "daemon"],
+        &[
+            "manifest",
+            "planner",
+            "client",
+            "members",
+            "namesrv",
+            "controller",
+            "broker",
+            "proxy",
+            "gateway",
+            "daemon",
+        ],
     ),
     ("bench", &["protocol", "tls", "client", "local"]),
     (

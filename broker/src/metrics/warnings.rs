@@ -52,7 +52,7 @@ fn message_warnings(dead_letter_groups: &[String], oldest_open_age: Duration) ->
         let named = dead_letter_groups[..dead_letter_groups.len().min(MAX_NAMED_GROUPS)].join(", ");
         let more = if dead_letter_groups.len() > MAX_NAMED_GROUPS { " and others" } else { "" };
         warnings.push(format!(
-            "DeadLetters: consumers of {named}{more} gave up on messages within the last hour, see gantry dead-letters show \
+            "DeadLetters: consumers of {named}{more} moved messages to the dead-letter queue within the last hour, see gantry dead-letters show \
              {first}"
         ));
     }
@@ -102,7 +102,7 @@ mod tests {
         assert_eq!(
             warning(&["A", "B", "C", "D"], 601),
             [
-                "DeadLetters: consumers of A, B, C and others gave up on messages within the last hour, see gantry \
+                "DeadLetters: consumers of A, B, C and others moved messages to the dead-letter queue within the last hour, see gantry \
                  dead-letters show A",
                 "TransactionsUndecided: transactions have been unresolved for 10 minutes, see gantry transaction list",
             ]

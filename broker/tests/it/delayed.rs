@@ -172,7 +172,7 @@ async fn metrics_report_delayed_retried_and_dead_lettered_messages() {
     broker::metrics::warnings::refresh(broker, 0);
     let info = wire.call(RequestCode::GET_BROKER_RUNTIME_INFO, &[], b"").await;
     let info = String::from_utf8(info.body).unwrap();
-    assert!(info.contains("\"attention\":\"DeadLetters: consumers of G gave up "), "{info}");
+    assert!(info.contains("\"attention\":\"DeadLetters: consumers of G moved "), "{info}");
     let chooses = r#"{"clientID":"c","consumerDataSet":[{"groupName":"F","subscriptionDataSet":[
         {"topic":"T","subString":"a > 1","expressionType":"SQL92"}]}],"producerDataSet":[]}"#;
     wire.call(RequestCode::HEART_BEAT, &[], chooses.as_bytes()).await;

@@ -56,11 +56,11 @@ const SENTENCES: &[(&str, &str)] = &[
     ("reports {reason}: {nested}", "报告 {reason}：{nested}"),
     // Warnings of brokers.
     (
-        "consumers of {groups} and others gave up on messages within the last hour",
+        "consumers of {groups} and others moved messages to the dead-letter queue within the last hour",
         "最近一小时内，{groups} 等消费者组有消息进入死信队列",
     ),
     (
-        "consumers of {groups} gave up on messages within the last hour",
+        "consumers of {groups} moved messages to the dead-letter queue within the last hour",
         "最近一小时内，消费者组 {groups} 有消息进入死信队列",
     ),
     ("transactions have been unresolved for {minutes} minutes", "有事务超过 {minutes} 分钟仍未提交或回滚"),
