@@ -14,7 +14,6 @@ use std::time::Duration;
 
 use anyhow::Context;
 use planner::access::CONSOLE_TLS;
-use planner::documents::{OWNERS, record_name};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -100,7 +99,7 @@ fn args(model: &ClusterModel, layout: &HostLayout) -> Vec<OsString> {
     };
     let options = [
         ("-n", layout.name_servers(model).into()),
-        ("--owners-file", layout.data.join(record_name(cluster)).join(OWNERS).into()),
+        ("--owners-file", layout.owners_file(cluster).into()),
         ("--member-tls", layout.access_dir(cluster).join(CONSOLE_TLS).into()),
         login,
     ];

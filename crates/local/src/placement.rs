@@ -8,6 +8,7 @@ use manifest::cluster::{Stateless, StorageType};
 use manifest::{BrokerRole, Role, Validated};
 use members::ProbeResults;
 use planner::Timestamp;
+use planner::documents::{OWNERS, record_name};
 use planner::names::ordinal_of;
 use planner::observed::ObservedPod;
 
@@ -120,6 +121,11 @@ impl HostLayout {
     /// Returns the directory with the Secret that all members read.
     pub(crate) fn access_dir(&self, cluster: &str) -> PathBuf {
         self.data.join(format!("{cluster}-access"))
+    }
+
+    /// Returns the file that lists the topics, consumer groups and users that custom resources manage.
+    pub(crate) fn owners_file(&self, cluster: &str) -> PathBuf {
+        self.data.join(record_name(cluster)).join(OWNERS)
     }
 
     /// Computes the placement of a pod.

@@ -185,7 +185,8 @@ impl Runner {
         self.observe(&probes.join_all().await.into_iter().flatten().collect());
         self.model.secrets = self.user_secrets();
         let converged = self.model.converge(&self.responses, now());
-        self.sockets.iter().for_each(|socket| socket.publish(self.cluster()));
+        let cluster = self.cluster();
+        self.sockets.iter().for_each(|socket| socket.publish(cluster.clone()));
         for event in self.progress.new_events(&converged) {
             (self.listener)(event);
         }
@@ -235,8 +236,7 @@ impl Runner {
     pub(crate) fn cluster(&self) -> serde_json::Value {
         let mut cluster = self.model.cluster();
         cluster["status"]["endpoints"] = serde_json::json!(self.addresses().endpoints);
-        let record = self.data().join(planner::documents::record_name(self.model.manifest().name()));
-        let owners = record.join(planner::documents::OWNERS);
+        let owners = self.layout.owners_file(self.model.manifest().name());
         cluster["status"][crate::control::OWNERS_FILE] = owners.to_string_lossy().into();
         cluster
     }
