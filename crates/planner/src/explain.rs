@@ -348,7 +348,7 @@ const ACTION_OVERRIDES: [(&str, &str); 9] = [
     ("Creating", "Wait. If it takes more than a few minutes, fix the problems listed above."),
     (
         "GroupWithoutMaster",
-        "Fix what keeps the master's pod from running. In modes `Async` and `Sync` no slave takes over; the master \
+        "Fix what keeps the master's pod from running. In modes `Async` and `Sync` there is no failover; the master \
          restarts with its own volume. In mode `Controller`, restore a replica that was in sync; if all of those are \
          lost, see docs/operate/failover.md#unclean-election.",
     ),
@@ -546,7 +546,7 @@ StatefulSet mq-broker-0 NoPriorityClass
 
 Available=False GroupWithoutMaster
   means: A broker group rejects sends, because its master is not ready. Slaves that are ready keep serving consumers.
-  do:    Fix what keeps the master's pod from running. In modes `Async` and `Sync` no slave takes over; the \
+  do:    Fix what keeps the master's pod from running. In modes `Async` and `Sync` there is no failover; the \
              master restarts with its own volume. In mode `Controller`, restore a replica that was in sync; if all of \
              those are lost, see docs/operate/failover.md#unclean-election.
   more:  docs/troubleshooting.md#groupwithoutmaster

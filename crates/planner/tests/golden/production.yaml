@@ -3084,7 +3084,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: af04293bc49cf2b2
+    gantry.rs/intent-hash: ee0d709c0abda8fa
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
@@ -3447,7 +3447,7 @@ spec:
         severity: critical
     - alert: GantryGroupNotWritable
       annotations:
-        description: "`gantry explain orders` says why the master's pod does not run: most often its image, its volume, its node, or its store. In modes `Async` and `Sync` no slave takes over; the master restarts with its own volume. In mode `Controller`, restore a replica that was in sync; if all of those are lost, see docs/operate/failover.md#unclean-election."
+        description: "`gantry explain orders` says why the master's pod does not run: most often its image, its volume, its node, or its store. In modes `Async` and `Sync` there is no failover; the master restarts with its own volume. In mode `Controller`, restore a replica that was in sync; if all of those are lost, see docs/operate/failover.md#unclean-election."
         runbook: docs/troubleshooting.md#groupwithoutmaster
         runbook_url: docs/troubleshooting.md#groupwithoutmaster
         summary: "{{ $labels.group }} has no master that can acknowledge; see kubectl gantry explain"
