@@ -27,8 +27,8 @@ pub struct Rates {
 /// Totals of stored and delivered messages at the start of today and yesterday (UTC).
 #[derive(Default)]
 struct Days {
-    /// Days since the Unix epoch.
-    day: i64,
+    /// Days since the Unix epoch; `None` before the first sample.
+    day: Option<i64>,
     today: [u64; 2],
     yesterday: [u64; 2],
 }
@@ -45,8 +45,9 @@ impl Rates {
     pub fn sample(&self, now: Instant, now_ms: i64) {
         let [put, got, ..] = self.totals();
         let (mut days, day) = (self.days.lock(), now_ms.div_euclid(86_400_000));
-        if day != days.day {
-            *days = Days { day, today: [put, got], yesterday: days.today };
+        // The broker already serves requests before the first sample, and those messages belong to today.
+        if days.day.replace(day).is_some_and(|previous| previous != day) {
+            days.yesterday = std::mem::replace(&mut days.today, [put, got]);
         }
         drop(days);
         let mut samples = self.samples.lock();
@@ -110,6 +111,14 @@ mod tests {
         let [put, got, ..] = rates.per_second(now);
         assert_eq!(put, [70.0, (400.0 + 1400.0) / 60.0, 1900.0 / 70.0]);
         assert_eq!(got, [0.0; 3]);
+    }
+
+    #[test]
+    fn messages_before_the_first_sample_count_for_today() {
+        let rates = Rates::default();
+        rates.put.store(1, Ordering::Relaxed);
+        rates.sample(Instant::now(), 5 * 86_400_000);
+        assert_eq!(rates.day_start_totals(), [[0, 0], [0, 0]]);
     }
 
     #[test]
