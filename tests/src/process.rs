@@ -40,7 +40,8 @@ impl Process {
         writable.map(|(size, _)| kib(size) * 1024).sum()
     }
 
-    /// Returns the most resident memory it ever had, in bytes.
+    /// Returns the most resident memory it ever had, in bytes. Linux records it lazily from approximate counters, so a
+    /// later reading can be lower than an earlier one.
     pub fn peak(self) -> u64 {
         self.status("VmHWM:") * 1024
     }

@@ -151,7 +151,7 @@ fn large_and_repeated_fields_of_a_user_without_permissions_stay_within_the_memor
                 let _ = guest.shutdown(Shutdown::Write);
                 let _ = closed.join().unwrap();
             }
-            let grown = process.peak() - before;
+            let grown = process.peak().saturating_sub(before);
             assert!(grown < MEMORY_CAP, "{} MiB after field {at} of {descriptor:#x}", grown >> 20);
         }
     }

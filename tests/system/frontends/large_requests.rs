@@ -56,11 +56,11 @@ async fn every_field_of_every_rpc_stays_within_the_memory_of_a_proxy() {
             for ended in calls.join_all().await {
                 assert!(ended.is_ok() || rpc == "Telemetry", "{rpc}: {ended:?}");
             }
-            let grown = peak(&fixture.proxy) - before;
+            let grown = peak(&fixture.proxy).saturating_sub(before);
             assert!(grown < MEMORY_CAP, "{} MiB after {rpc} {some:?}", grown >> 20);
         }
     }
-    println!("the proxy grew by {} MiB", (peak(&fixture.proxy) - before) >> 20);
+    println!("the proxy grew by {} MiB", peak(&fixture.proxy).saturating_sub(before) >> 20);
     fixture.await_proxy_metric("buffered_bytes", |bytes| bytes == 0.0);
 }
 
@@ -98,10 +98,10 @@ fn every_mqtt_packet_stays_within_the_memory_of_a_gateway() {
         shop.publish(message("t", "served"));
         assert_eq!(bank.line(), "t served");
         guests.into_iter().for_each(|mut guest| _ = guest.rest());
-        let grown = peak(gateway) - before;
+        let grown = peak(gateway).saturating_sub(before);
         assert!(grown < MEMORY_CAP, "{} MiB after packet {first:#x}", grown >> 20);
     }
-    println!("the gateway grew by {} MiB", (peak(gateway) - before) >> 20);
+    println!("the gateway grew by {} MiB", peak(gateway).saturating_sub(before) >> 20);
     drop((shop, bank));
     fixture.mqtt.await_empty();
 }

@@ -39,6 +39,7 @@ fn properties(number: usize) -> String {
     )
 }
 
+/// Linux records the peak lazily from approximate counters, so a later reading can be lower than an earlier one.
 fn peak_kib(process: &Child) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{}/status", process.id())).unwrap();
     status.split_once("VmHWM:").unwrap().1.split_whitespace().next().unwrap().parse().unwrap()
@@ -63,7 +64,7 @@ fn hundred_thousand_binary_messages_survive_export_and_import() {
         io::Write::write_all(import.stdin.as_mut().unwrap(), part).unwrap();
         peak_kib(&import)
     });
-    assert!(peaks[1] - peaks[0] < MAX_GROWTH_KIB, "produce: {peaks:?}");
+    assert!(peaks[1] < peaks[0] + MAX_GROWTH_KIB, "produce: {peaks:?}");
     succeeded(import.wait_with_output().unwrap());
     cluster.shell(r#""$0" consume original -o json | "$0" produce copy --file - --format json"#);
 
@@ -74,11 +75,8 @@ fn hundred_thousand_binary_messages_survive_export_and_import() {
         if index == MESSAGES / 4 {
             start_kib = peak_kib(&export);
         } else if index == MESSAGES - 5_000 {
-            assert!(
-                peak_kib(&export) - start_kib < MAX_GROWTH_KIB,
-                "consume: {start_kib}, {}",
-                peak_kib(&export)
-            );
+            let end_kib = peak_kib(&export);
+            assert!(end_kib < start_kib + MAX_GROWTH_KIB, "consume: {start_kib}, {end_kib}");
         }
         let copy: Preserved<'_> = serde_json::from_str(&line).unwrap();
         let number = next_offsets[copy.queue] * QUEUES + copy.queue;
