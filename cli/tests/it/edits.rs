@@ -108,7 +108,10 @@ fn added_group_inherits_topics_and_is_removed_once_drained() {
         waiting = up.event("waiting");
     }
     let expected = waiting["text"].as_str().unwrap();
-    assert!(expected.starts_with("group 1: consumer group readers has 20 messages to read"), "{expected}");
+    assert!(
+        expected.starts_with("broker group 1: consumer group readers has 20 messages to read"),
+        "{expected}"
+    );
     assert!(is_running(joined), "stopped with 20 unread messages");
     assert_eq!(place.read(40), bodies("c", 40).collect());
     assert_eq!(of_member(&up.events_until("as_wanted"), "stopped"), ["dev-broker-1-0"]);
@@ -162,7 +165,7 @@ fn invalid_edit_is_reported_and_the_cluster_keeps_running() {
         (&manifest(1, 1, "").replace("1Gi", "512Mi"), "spec.brokers.storage.size: \"512Mi\": cannot shrink"),
         (&manifest(1, 1, "").replace("name: dev", "name: other"), "metadata.name: \"other\": "),
         (&manifest(1, 1, "").replace("version: 0", "version: 7"), "spec.version: \"7."),
-        (&manifest(1, 1, ", remove: [9]"), "spec.brokers.remove: there is no group 9"),
+        (&manifest(1, 1, ", remove: [9]"), "spec.brokers.remove: there is no broker group 9"),
     ];
     for (text, expected) in cases {
         place.edit(text);

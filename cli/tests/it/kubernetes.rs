@@ -198,7 +198,7 @@ fn explain_finds_a_down_operator_by_its_lease() {
 #[test]
 fn unready_cluster_is_explained_and_exits_with_6() {
     let mut observed = complete();
-    let why = "the master of group 0 is not ready: ImagePullBackOff";
+    let why = "the master of broker group 0 is not ready: ImagePullBackOff";
     for condition in &mut observed.cluster.status.conditions {
         if ["Ready", "Available"].contains(&condition.kind.as_str()) {
             condition.status = "False".to_owned();

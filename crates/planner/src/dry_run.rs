@@ -164,7 +164,8 @@ fn limits(validated: &Validated) -> Vec<String> {
     });
     let of_min_in_sync = match controllers.min_in_sync_replicas {
         min_in_sync if min_in_sync == effective.brokers.replicas_per_group => Some(
-            "minInSyncReplicas equals replicasPerGroup: a group takes no messages while any member is unavailable",
+            "minInSyncReplicas equals replicasPerGroup: a broker group accepts no messages while any \
+             replica is unavailable",
         ),
         1 => Some(
             "minInSyncReplicas is 1: a master that has lost its slaves acknowledges unreplicated messages",

@@ -201,8 +201,7 @@ fn pending_deletion(cluster: &ObservedCluster, check_pods: &str) -> Finding {
             "no operator has processed the deletion yet; it waits for {}",
             finalizers.join(", ")
         ),
-        means: "kubectl delete blocks until then. Members keep running until an operator stops them."
-            .to_owned(),
+        means: "kubectl delete blocks until then. Pods keep running until an operator stops them.".to_owned(),
         action: remedy,
         link: None,
     }
@@ -227,10 +226,12 @@ fn blocking_rollouts(cluster: &ObservedCluster, others: &[ObservedCluster]) -> V
         Finding {
             what: format!("RocketMQCluster {}/{}", other.namespace, other.name),
             reason: "RestartsFirst".to_owned(),
-            message: progress.map_or_else(|| "its pods restart".to_owned(), |reported| reported.message.clone()),
-            means: "The operator restarts only a few clusters at a time; the next one starts when all members are \
+            message: progress
+                .map_or_else(|| "its pods restart".to_owned(), |reported| reported.message.clone()),
+            means:
+                "The operator restarts only a few clusters at a time; the next one starts when all pods are \
                     back, or after five minutes without progress."
-                .to_owned(),
+                    .to_owned(),
             action: format!(
                 "wait; if it makes no progress, fix that cluster or revert its manifest: kubectl describe rktmq {} -n {}",
                 other.name, other.namespace
@@ -468,9 +469,9 @@ mod tests {
     const GOOD: [(&str, &str, &str, &str); 6] = [
         ("SpecAccepted", "True", "Accepted", "all checks passed"),
         ("Ready", "True", "AllInSync", "everything is as the manifest says and in sync"),
-        ("Available", "True", "AllGroupsWritable", "every group takes messages"),
+        ("Available", "True", "AllGroupsWritable", "every broker group accepts messages"),
         ("Progressing", "False", "Idle", "nothing is to be done"),
-        ("Degraded", "False", "AsExpected", "every member is ready and in sync"),
+        ("Degraded", "False", "AsExpected", "every server is ready and in sync"),
         ("Redundant", "False", "AsyncReplication", "a master acknowledges before"),
     ];
 
@@ -483,7 +484,7 @@ mod tests {
 
     #[test]
     fn causes_are_listed_before_effects() {
-        let why = "the master of group 0 is not ready: ImagePullBackOff";
+        let why = "the master of broker group 0 is not ready: ImagePullBackOff";
         let bad = [
             ("SpecAccepted", "True", "Accepted", "all checks passed"),
             ("Ready", "False", "Unavailable", why),
@@ -507,7 +508,7 @@ mod tests {
     /// A missing PriorityClass prevents all pods of a group from being created.
     #[test]
     fn root_cause_is_listed_first_without_duplicates() {
-        let why = "the master of group 0 is not ready: mq-broker-0-0 is not there";
+        let why = "the master of broker group 0 is not ready: mq-broker-0-0 is not there";
         let bad = [
             ("Ready", "False", "Creating", why),
             ("Available", "False", "GroupWithoutMaster", why),
@@ -538,7 +539,7 @@ mod tests {
             now(),
         );
         let expected = "\
-mq: it is not ready (Creating): the master of group 0 is not ready: mq-broker-0-0 is not there
+mq: it is not ready (Creating): the master of broker group 0 is not ready: mq-broker-0-0 is not there
 
 StatefulSet mq-broker-0 NoPriorityClass
   0 of 2 pods exist: no PriorityClass with name mq-high was found

@@ -68,7 +68,9 @@ fn worst_first(mut found: Vec<Waiting>) -> Vec<Waiting> {
 
 /// Describes a failover that may have lost messages.
 pub fn describe_loss(LastFailover { group, to, at, cause, .. }: &LastFailover) -> String {
-    format!("the failover of group {group} to {to} at {at} ({cause}) may have lost acknowledged messages")
+    format!(
+        "the failover of broker group {group} to {to} at {at} ({cause}) may have lost acknowledged messages"
+    )
 }
 
 /// Returns one line for each fault in a status. Changes in progress are not faults.

@@ -12,11 +12,11 @@ pub struct Names {
     pub domain: String,
 }
 
-/// Formats group indexes as `group 0` or `groups 0, 1`.
+/// Formats group indexes as `broker group 0` or `broker groups 0, 1`.
 pub fn format_groups(groups: &[u32]) -> String {
     let numbers = groups.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
     let plural = if groups.len() == 1 { "" } else { "s" };
-    format!("group{plural} {numbers}")
+    format!("broker group{plural} {numbers}")
 }
 
 /// Returns the names of all members of a new cluster: name servers, controllers, brokers by group, then proxies and

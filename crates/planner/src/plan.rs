@@ -131,7 +131,7 @@ fn decide(desired: &Desired, members: &ObservedMembers) -> Outcome {
         let what = if outcome.records == recorded {
             "the identity of the controllers"
         } else {
-            "the list of groups"
+            "the list of broker groups"
         };
         // Persist first. All later steps depend only on what is recorded.
         let status = status::recorded(desired, &outcome);
@@ -154,7 +154,7 @@ fn transition_event(before: &Records, after: &Records) -> Option<(&'static str, 
         after
             .in_state(state)
             .filter(is_new)
-            .map(|index| format!("group {index}"))
+            .map(|index| format!("broker group {index}"))
             .collect::<Vec<_>>()
             .join(", ")
     };

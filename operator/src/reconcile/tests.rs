@@ -466,7 +466,7 @@ async fn each_rejected_edit_publishes_one_event() {
     // An edit that can be validated only against the observed state.
     edit(json!({ "remove": [7] })).await;
     assert_eq!(reported().len(), 2);
-    assert!(reported()[1].contains("there is no group 7"), "{:?}", reported());
+    assert!(reported()[1].contains("there is no broker group 7"), "{:?}", reported());
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,4 +1,4 @@
-# operator UnknownGroupIndex: spec.brokers.remove: there is no group 7; remove it from the list
+# operator UnknownGroupIndex: spec.brokers.remove: there is no broker group 7; remove it from the list
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata: { name: edit-removes-an-unknown-group }

@@ -339,7 +339,7 @@ mod tests {
                 },
                 "rollout": {
                     "id": "abc", "reason": "mq-broker-0-0 restarts: image x", "done": 3, "total": 5,
-                    "current": "mq-broker-0-0", "waitingFor": "producers leave group 0",
+                    "current": "mq-broker-0-0", "waitingFor": "producers leave broker group 0",
                 },
                 "storage": { "resizing": ["data-mq-broker-0-0"], "lost": [] },
             },
@@ -364,7 +364,7 @@ Broker group 1 is draining for 3 m 5 s (Draining): 1234 messages to read
 
 Rollout abc: 3 of 5 done; mq-broker-0-0 restarts: image x
   in progress: mq-broker-0-0
-  waits: producers leave group 0
+  waits: producers leave broker group 0
 
 Volumes that are being expanded: data-mq-broker-0-0
 ";

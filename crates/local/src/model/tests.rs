@@ -235,7 +235,7 @@ fn invalid_change_is_rejected_and_changes_nothing() {
     assert!(problems[0].starts_with("spec.brokers.storage.size: \"512Mi\": cannot shrink"), "{problems:?}");
     let Rejected(problems) =
         fixture.apply_manifest(manifest(&[("groups: 1", "groups: 1\n    remove: [7]")])).unwrap_err();
-    assert_eq!(problems, ["spec.brokers.remove: there is no group 7; remove it from the list"]);
+    assert_eq!(problems, ["spec.brokers.remove: there is no broker group 7; remove it from the list"]);
     assert_eq!(fixture.model.persisted.encode(), before);
     assert!(Fixture::of(manifest(&[("1Gi", "512Mi")]), fixture.persisted()).is_err());
 }

@@ -43,7 +43,8 @@ fn unknown_groups(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting> 
     let unknown = desired.spec().brokers.remove.iter().filter(|index| !known(**index));
     unknown
         .map(|index| {
-            let text = format!("spec.brokers.remove: there is no group {index}; remove it from the list");
+            let text =
+                format!("spec.brokers.remove: there is no broker group {index}; remove it from the list");
             Waiting::blocked("UnknownGroupIndex", text)
         })
         .collect()
@@ -133,8 +134,9 @@ fn surplus_volumes(desired: &Desired, members: &ObservedMembers) -> Option<Waiti
         is_new_cluster(desired, members) && i32::try_from(stored.len()).is_ok_and(|stored| stored > wanted);
     left_out.then(|| {
         let text = format!(
-            "there are volume claims of groups {}, and spec.brokers.groups is {wanted}: set it to {}, and lower it again \
-             once they run, so that they are drained first; or delete the claims of empty groups",
+            "there are volume claims of broker groups {}, and spec.brokers.groups is {wanted}: set it to \
+             {}, and lower it again once they run, so that they are drained first; or delete the claims of \
+             empty broker groups",
             stored.join(", "),
             stored.len(),
         );
@@ -164,8 +166,9 @@ fn broker_storage_conflict(desired: &Desired, members: &ObservedMembers) -> Opti
 fn controller_storage_conflict(desired: &Desired, members: &ObservedMembers) -> Option<Waiting> {
     let all = &members.controllers;
     let Some(spec) = desired.spec().controllers_in_effect() else {
-        let text = "spec.brokers.replication.mode: the volume claims are those of a cluster in mode Controller, where the first \
-                    member of a group may lack messages; set it to Controller, or delete the claims to start empty";
+        let text = "spec.brokers.replication.mode: the volume claims are those of a cluster in mode \
+                    Controller, where the first replica of a broker group may lack messages; set it to \
+                    Controller, or delete the claims to start empty";
         let is_adopting =
             all.may_have_data() && claims(members).next().is_some() && is_new_cluster(desired, members);
         return (is_adopting || all.workload.set.is_some()).then(|| Waiting::blocked("NameCollision", text));

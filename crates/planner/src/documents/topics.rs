@@ -30,7 +30,7 @@ pub(super) fn compare(comparison: &mut Comparison<'_>, spec: &TopicSpec) {
         return delete(comparison, spec);
     }
     if !input.masters.iter().any(|master| master.state == GroupState::Active && is_placed(spec, master)) {
-        let why = "spec.placement selects no broker group that is active; select an active group";
+        let why = "spec.placement selects no broker group that is active; select an active one";
         return comparison.outcome.set_reason(Reason::Blocked, why.to_owned());
     }
     let shrinks = may_shrink(comparison, spec);
@@ -154,11 +154,11 @@ fn backlog_reason(comparison: &Comparison<'_>, first: i32) -> Option<String> {
         }
         for (queue, stored) in backlog.queues.range(first..).filter(|(_, stored)| !stored.is_empty()) {
             if consumer_groups.is_empty() {
-                return Some("it holds messages that no group has read".to_owned());
+                return Some("it holds messages that no consumer group has read".to_owned());
             }
             let offset = |group: &str| backlog.offsets.get(group)?.get(queue).copied();
             if let Some(group) = consumer_groups.iter().find(|group| offset(group) < Some(stored.end)) {
-                return Some(format!("group {group} has unread messages"));
+                return Some(format!("consumer group {group} has unread messages"));
             }
         }
     }

@@ -40,8 +40,9 @@ pub(super) fn compare(
         };
         if !removed.is_empty() {
             let why = format!(
-                "not granted: {}; a user of namespace {} gets only that namespace's topics and groups, by their exact names, \
-                 Pub alone on the reply and trace topics, and Sub alone on Group:TOOLS_CONSUMER",
+                "not granted: {}; a user of namespace {} gets only that namespace's topics and consumer \
+                 groups, by their exact names, Pub alone on the reply and trace topics, and Sub alone on \
+                 Group:TOOLS_CONSUMER",
                 removed.join(", "),
                 document.namespace
             );

@@ -150,17 +150,18 @@ fn write_pause(pause: &Pause) -> WritePause {
     };
     let why = match (restart, ends, others_writable) {
         (Some(restart), true, true) => format!(
-            "group {group} takes no messages while {restart}; producers are led to other groups about a minute before"
+            "broker group {group} accepts no messages while {restart}; producers are led to other broker \
+             groups about a minute before"
         ),
         (Some(restart), true, false) => format!(
-            "group {group} stops writes for a moment while {restart}; no other group takes messages, so sends fail or wait \
-             until it is back"
+            "broker group {group} stops writes for a moment while {restart}; no other broker group accepts \
+             messages, so sends fail or wait until it is back"
         ),
-        (None, true, _) => format!("group {group} stops writes for a moment"),
+        (None, true, _) => format!("broker group {group} stops writes for a moment"),
         (Some(_), false, _) => {
-            format!("group {group} stops writes, and {} does not come back", restarts.join(" or "))
+            format!("broker group {group} stops writes, and {} does not come back", restarts.join(" or "))
         }
-        (None, false, _) => format!("group {group} takes no messages any more"),
+        (None, false, _) => format!("broker group {group} accepts no messages any more"),
     };
     WritePause { group: *group, others_take: *others_writable, why }
 }
@@ -181,7 +182,7 @@ fn steps(initial: &Observed, dry_run: &DryRun) -> Vec<String> {
             }
             Action::CopyMetadata { from, to } => {
                 let others = format_groups(from);
-                lines.push(format!("group {to} gets the topics and subscription groups of {others}"));
+                lines.push(format!("broker group {to} gets the topics and subscription groups of {others}"));
             }
             // The step's reason contains the identity, which the real run generates differently.
             Action::Command { command: ControllerCommand::Initialize { .. }, .. } => {
@@ -287,20 +288,28 @@ fn describe_transitions(
             continue;
         }
         lines.push(match (before.get(group), state) {
-            (_, GroupState::Joining) => format!("group {group} joins; no route leads to it until it has the topics of the others, and consumers come before producers"),
-            (Some(GroupState::Draining), GroupState::Active) => format!("group {group} takes messages again: its drain is canceled"),
-            (_, GroupState::Active) => format!("group {group} takes messages"),
-            (_, GroupState::Draining) => {
-                format!("group {group} takes no messages any more and waits until its consumers have read everything")
+            (_, GroupState::Joining) => format!(
+                "broker group {group} joins; no route leads to it until it has the topics of the others, \
+                 and consumers come before producers"
+            ),
+            (Some(GroupState::Draining), GroupState::Active) => {
+                format!("broker group {group} accepts messages again: its drain is canceled")
             }
-            (_, GroupState::Removing) => format!("group {group} goes"),
+            (_, GroupState::Active) => format!("broker group {group} accepts messages"),
+            (_, GroupState::Draining) => {
+                format!(
+                    "broker group {group} accepts no messages any more and waits until its consumers \
+                     have read everything"
+                )
+            }
+            (_, GroupState::Removing) => format!("broker group {group} is being removed"),
         });
     }
     lines.extend(
         before
             .keys()
             .filter(|group| !after.contains_key(group))
-            .map(|group| format!("group {group} is gone")),
+            .map(|group| format!("broker group {group} is gone")),
     );
     lines
 }

@@ -51,7 +51,7 @@ fn node_finding(node: &str, input: &ExplainInput) -> Finding {
     let pods = input.pods.iter().filter(|pod| node_of(pod) == Some(node));
     let pods: Vec<&str> = pods.filter_map(|pod| pod.metadata.name.as_deref()).collect();
     let plural = if pods.len() == 1 { "" } else { "s" };
-    let message = format!("{node} is NotReady, with {} member{plural}: {}", pods.len(), pods.join(", "));
+    let message = format!("{node} is NotReady, with {} pod{plural}: {}", pods.len(), pods.join(", "));
     let action = format!(
         "bring the node back (kubectl describe node {node}). If it will not return, make sure that it is off, and run \
          kubectl delete node {node}: pods whose volumes can move then start elsewhere. For pods on local volumes, see \
@@ -102,7 +102,8 @@ const POD_ACTIONS: [(&str, &str); 11] = [
     ("OOMKilled", "it needed more memory than `resources.limits.memory` allows; raise it"),
     (
         "Unschedulable",
-        "make room, or change `resources.requests` or `scheduling`; antiAffinity Required needs a node per member",
+        "make room, or change `resources.requests` or `scheduling`; antiAffinity Required needs a node per \
+         replica",
     ),
     ("Evicted", "its node ran out of a resource; the pod is recreated elsewhere"),
 ];
@@ -260,7 +261,7 @@ const POD_REJECTIONS: [(&str, &str, &str); 4] = [
     (
         "violates PodSecurity",
         "PodSecurity",
-        "members meet the restricted Pod Security level by default: remove what `podTemplate` adds",
+        "pods meet the restricted Pod Security level by default: remove what `podTemplate` adds",
     ),
     (
         "admission webhook",
@@ -400,7 +401,7 @@ mod tests {
             on("c", "node1", "True", "True"),
         ];
         let expected =
-            ["Node node2", "NodeNotReady", "node2 is NotReady, with 2 members: a, b"].map(str::to_owned);
+            ["Node node2", "NodeNotReady", "node2 is NotReady, with 2 pods: a, b"].map(str::to_owned);
         assert_eq!(found(&pods, &[], &[], &[]), [expected.into()]);
     }
 

@@ -188,7 +188,7 @@ fn progress(desired: &Desired, record: &Record, decision: &Decision) -> Option<W
         let name = desired.names.access_secret();
         let message = match delivery::without_mount(desired) {
             Some(pod) => format!("{} has to restart before it gets Secret {name}", pod.name),
-            None => format!("members load TLS and access control from Secret {name}, step by step"),
+            None => format!("servers load TLS and access control from Secret {name}, step by step"),
         };
         Waiting::pending("Securing", message)
     })
@@ -203,7 +203,7 @@ fn is_renewed(before: &Record, next: &Record) -> bool {
 
 fn describe_change(name: &str, before: &Record, next: &Record) -> String {
     if next.modes != before.modes {
-        format!("members switch to: {}", next.modes)
+        format!("servers switch to: {}", next.modes)
     } else if is_renewed(before, next) {
         format!("Secret {name} gets a new certificate")
     } else {

@@ -78,7 +78,8 @@ pub(super) fn ensure_children(
                 && running_groups(&outcome.records).any(|runs| runs == *group)
         };
         if let Some(group) = group_of(&object.json).filter(migrates) {
-            step.reason = format!("all members of group {group} stop, and start again in mode Controller");
+            step.reason =
+                format!("all replicas of broker group {group} stop, and start again in mode Controller");
             step.event = Some(MIGRATION_EVENT);
         }
         match fewer {
@@ -161,7 +162,7 @@ pub(super) fn delete_leftovers(
                     obsolete.push(reference);
                 } else if !outcome.waiting.iter().any(|waiting| waiting.reason == "Creating") {
                     let message =
-                        format!("{reference} belongs to no group; scale it to 0 if it is not needed");
+                        format!("{reference} belongs to no broker group; scale it to 0 if it is not needed");
                     outcome.waiting.push(Waiting::blocked("Blocked", message));
                 }
             }

@@ -167,7 +167,7 @@ pub(super) fn remove_claims(desired: &Desired, members: &ObservedMembers, outcom
         });
         if let Some((_, claim)) = claims.next() {
             let reason = format!(
-                "storage.whenScaled is Delete: volume claim {} is deleted with its member",
+                "storage.whenScaled is Delete: volume claim {} is deleted with its replica",
                 claim.name
             );
             return Some(Step::new(Disruption::DataRemoval, delete_claim(claim), reason));

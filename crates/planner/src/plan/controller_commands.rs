@@ -53,7 +53,13 @@ pub(super) fn move_master(
     let master = view.master.filter(|_| view.min_in_sync.is_some())?;
     let candidates = successors(desired, group);
     if master >= desired.replicas_per_group() {
-        return switchover(desired, view.index, master, *candidates.first()?, "its group gets fewer members");
+        return switchover(
+            desired,
+            view.index,
+            master,
+            *candidates.first()?,
+            "its broker group gets fewer replicas",
+        );
     }
     // Avoid an outdated successor. The rolling restart would switch back, and the two would alternate forever.
     let is_outdated = |ordinal: u32| {
@@ -96,39 +102,40 @@ fn decide_request(
     let request = Request::read(entry).ok_or("must be GROUP@EPOCH or GROUP@EPOCH=ORDINAL, such as 0@7=2")?;
     let index = request.group;
     if index >= records.next {
-        return Err(format!("there is no group {index}"));
+        return Err(format!("there is no broker group {index}"));
     }
     if !desired.is_controller_mode(index) {
-        return Err(format!("group {index} does not run in mode Controller"));
+        return Err(format!("broker group {index} does not run in mode Controller"));
     }
     let (Some(group), Some(election)) = (members.groups.get(&index), desired.election(index)) else {
         return Ok(None);
     };
     if request.epoch > election.epoch && election.epoch > 0 {
-        return Err(format!("group {index} is in epoch {}", election.epoch));
+        return Err(format!("broker group {index} is in epoch {}", election.epoch));
     }
     let master = group.master().ordinal();
     if request.epoch != election.epoch || (master.is_some() && request.to == master) {
         return Ok(None);
     }
     if annotation == SWITCHOVER {
-        let master = master.ok_or_else(|| format!("group {index} has no master that could hand over"))?;
+        let master =
+            master.ok_or_else(|| format!("broker group {index} has no master that could hand over"))?;
         let successor = successors(desired, group)
             .into_iter()
             .find(|successor| request.to.is_none_or(|to| to == *successor));
         let successor = successor.ok_or_else(|| match request.to {
-            Some(to) => format!("{} is no member in sync", desired.names.broker(index, to)),
-            None => format!("no other member of group {index} is in sync"),
+            Some(to) => format!("{} is not an in-sync replica", desired.names.broker(index, to)),
+            None => format!("no other replica of broker group {index} is in sync"),
         })?;
         return Ok(switchover(desired, index, master, successor, &format!("requested by {SWITCHOVER}")));
     }
-    let member = request.to.ok_or("must name the member, as GROUP@EPOCH=ORDINAL")?;
+    let member = request.to.ok_or("must name the replica, as GROUP@EPOCH=ORDINAL")?;
     let pod = desired.names.broker(index, member);
     if desired.effective.controllers.as_ref().is_none_or(|wanted| wanted.unclean != UncleanElection::Manual) {
         return Err("needs spec.controllers.failover.unclean Manual, which is Never".to_owned());
     }
     if master.is_some() {
-        return Err(format!("group {index} has a master"));
+        return Err(format!("broker group {index} has a master"));
     }
     if !election.alive.contains(&member) {
         return Err(format!("controllers get no heartbeats from {pod}"));
@@ -149,7 +156,7 @@ pub(super) fn forget(desired: &Desired, members: &ObservedMembers, records: &Rec
             if election.alive.is_empty() {
                 send(
                     ControllerCommand::ForgetGroup { group: name },
-                    format!("controllers forget group {index}, which was removed"),
+                    format!("controllers forget broker group {index}, which was removed"),
                 );
             }
             continue;

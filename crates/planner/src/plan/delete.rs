@@ -21,7 +21,7 @@ pub(crate) fn decide(desired: &Desired, members: &ObservedMembers) -> Result<Vec
         return Err(protected());
     }
     if desired.orphans_children() {
-        let reason = "the cluster is deleted with --cascade=orphan: its members keep running";
+        let reason = "the cluster is deleted with --cascade=orphan: its pods keep running";
         return Ok(vec![Step::non_disruptive(Action::RemoveFinalizer, reason)]);
     }
     let mut steps = stop_deployments(desired);

@@ -134,9 +134,13 @@ fn add(input: &Input, mut missing: u32, records: &mut Records, waiting: &mut Vec
             return;
         }
         if records.next > MAX_GROUP_INDEX {
-            waiting.push(Waiting::blocked("Blocked", format!(
-                    "groups have numbers up to {MAX_GROUP_INDEX}, and all have been used; lower spec.brokers.groups"
-                )));
+            waiting.push(Waiting::blocked(
+                "Blocked",
+                format!(
+                    "broker groups have numbers up to {MAX_GROUP_INDEX}, and all have been used; lower \
+                     spec.brokers.groups"
+                ),
+            ));
             return;
         }
         let state = if has_others { GroupState::Joining } else { GroupState::Active };
@@ -152,7 +156,8 @@ fn remove_surplus(input: &Input, surplus: u32, records: &mut Records, waiting: &
         return;
     }
     if input.policy == ScaleInPolicy::Refuse {
-        let text = "spec.brokers.scaleIn.policy is Refuse: no group goes; raise spec.brokers.groups again, or set Drain";
+        let text = "spec.brokers.scaleIn.policy is Refuse: no broker group is removed; raise \
+                    spec.brokers.groups again, or set Drain";
         waiting.push(Waiting::blocked("Refused", text));
         return;
     }
@@ -169,13 +174,15 @@ fn remove_surplus(input: &Input, surplus: u32, records: &mut Records, waiting: &
     {
         let active = records.in_state(GroupState::Active).count();
         if !joining && active <= 1 {
-            let text = "the last group that takes messages stays; set spec.brokers.groups to 1, or spec.stopped to true";
+            let text = "the last broker group that accepts messages stays; set spec.brokers.groups to 1, \
+                        or spec.stopped to true";
             waiting.push(Waiting::blocked("LastWritableGroup", text));
             return;
         }
         let stays = |other: u32| other != index && input.writable.contains(&other);
         if !joining && !records.in_state(GroupState::Active).any(stays) {
-            let message = format!("group {index} is removed once another group accepts messages");
+            let message =
+                format!("broker group {index} is removed once another broker group accepts messages");
             waiting.push(Waiting::pending("ScalingIn", message));
             return;
         }

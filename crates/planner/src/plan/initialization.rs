@@ -71,9 +71,9 @@ pub(crate) fn cannot_elect(
         let (group, known) =
             members.groups.keys().find_map(|group| Some((group, desired.outdated_epoch(*group)?)))?;
         let message = format!(
-            "the controllers know epoch {known} of group {group} and its brokers a later one, so a master that fails is not \
-             replaced; bring the current volumes of the controllers back, or empty all of them and rebuild the state from \
-             the brokers' logs: gantry controllers rebuild"
+            "the controllers know epoch {known} of broker group {group} and its brokers a later one, so a \
+             master that fails is not replaced; bring the current volumes of the controllers back, or \
+             empty all of them and rebuild the state from the brokers' logs: gantry controllers rebuild"
         );
         return Some(Waiting::blocked("StateLost", message));
     }

@@ -77,8 +77,10 @@ pub(super) fn label_pods(desired: &Desired, members: &ObservedMembers, outcome: 
                     let from = failover
                         .from
                         .map_or("its master".to_owned(), |from| desired.names.broker(*index, from));
-                    step.reason =
-                        format!("group {index} failed over from {from} to {}: {}", pod.name, failover.cause);
+                    step.reason = format!(
+                        "broker group {index} failed over from {from} to {}: {}",
+                        pod.name, failover.cause
+                    );
                     step.event = Some(FAILOVER_EVENT);
                 }
                 outcome.steps.push(step);
@@ -109,7 +111,8 @@ pub(super) fn copy_exclusive_metadata(desired: &Desired, outcome: &mut Outcome) 
         let count = topics.len() + groups.len();
         if count > 0 {
             let reason = format!(
-                "{count} topics and subscription groups that only group {from} has are created on the others"
+                "{count} topics and subscription groups that only broker group {from} has are created on \
+                 the others"
             );
             let action = Action::CopyExclusiveMetadata { from, what: ExclusiveMetadata { topics, groups } };
             outcome.steps.push(Step::non_disruptive(action, reason));
@@ -138,7 +141,8 @@ pub(super) fn copy_metadata(desired: &Desired, members: &ObservedMembers, outcom
             && *missing > 0
         {
             let others = format_groups(&from);
-            let reason = format!("group {to} gets {missing} topics and subscription groups of {others}");
+            let reason =
+                format!("broker group {to} gets {missing} topics and subscription groups of {others}");
             outcome.steps.push(Step::non_disruptive(Action::CopyMetadata { from: from.clone(), to }, reason));
         }
     }

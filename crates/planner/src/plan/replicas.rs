@@ -25,9 +25,9 @@ pub(crate) fn decide(replicas: &Replicas) -> (u32, Option<&'static str>) {
         Some(0) => (wanted, None),
         Some(current) if current == wanted => (current, None),
         Some(current) if current > wanted && replicas.others_ready => (current - 1, None),
-        Some(current) if current > wanted || !replicas.all_ready => (current, Some("a member is not ready")),
+        Some(current) if current > wanted || !replicas.all_ready => (current, Some("a replica is not ready")),
         Some(current) if replicas.another_grows => {
-            (current, Some("another group gets its new members first"))
+            (current, Some("another broker group gets its new replicas first"))
         }
         Some(current) => (current + 1, None),
     }

@@ -254,7 +254,7 @@ pub(super) fn restart_name_servers(
         && let Some(group) = producers_move(desired, views, outcome)
     {
         let message = format!(
-            "the only name server restarts when producers know whether group {group} accepts messages"
+            "the only name server restarts when producers know whether broker group {group} accepts messages"
         );
         outcome.waiting.push(Waiting::pending("RollingOut", message));
         return PriorRestarts::InProgress(None);

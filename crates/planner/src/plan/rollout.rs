@@ -145,9 +145,10 @@ pub(crate) fn decide(groups: &[Group], rules: &Rules) -> RolloutDecision {
         let others = groups.iter().filter(|other| other.index != group.index && busy.contains(&other.index));
         let others = others.filter(|other| !waits_itself(other)).count();
         if others >= rules.max_groups {
-            decision
-                .waiting
-                .push(rolling_out(format!("group {} waits until another one is complete", group.index)));
+            decision.waiting.push(rolling_out(format!(
+                "broker group {} waits until another one is complete",
+                group.index
+            )));
             continue;
         }
         let begun =
@@ -203,7 +204,7 @@ fn broken(group: &Group) -> Option<Restart> {
 /// Decides the next action for one group. `read_only` holds the groups already chosen to be read-only.
 fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32>) -> Next {
     let Some(master) = group.master else {
-        return Next::Wait(rolling_out(format!("the master of group {} is unknown", group.index)));
+        return Next::Wait(rolling_out(format!("the master of broker group {} is unknown", group.index)));
     };
     let is_outdated = |(ordinal, member): &(u32, &Member)| {
         *ordinal != master && member.outdated.is_some() && !group.migrates
@@ -213,12 +214,12 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32
     let slave = slaves.max_by_key(|(ordinal, member)| (member.lag.unwrap_or(u64::MAX), u32::MAX - ordinal));
     let last = || (0..).zip(&group.members).find(|(ordinal, _)| *ordinal == master);
     let Some((ordinal, member)) = slave.or_else(last) else {
-        return Next::Wait(rolling_out(format!("the master of group {} has no pod", group.index)));
+        return Next::Wait(rolling_out(format!("the master of broker group {} has no pod", group.index)));
     };
     let reason = member.outdated.clone().unwrap_or_default();
     let unready = (0..).zip(&group.members).find(|(other, member)| *other != ordinal && !member.ready);
     if let Some((other, _)) = unready {
-        let text = format!("member {other} of group {} is not ready", group.index);
+        let text = format!("replica {other} of broker group {} is not ready", group.index);
         return Next::Wait(rolling_out(text));
     }
     let method = match group.successor.filter(|_| ordinal == master && member.ready) {
@@ -248,7 +249,7 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32
             |other: &&Group| other.read_only || other.resuming || read_only.contains(&other.index);
         return match others.find(is_resuming) {
             Some(other) => Next::Wait(rolling_out(format!(
-                "group {} waits until group {} accepts messages again",
+                "broker group {} waits until broker group {} accepts messages again",
                 group.index, other.index
             ))),
             None => restart(Disruption::WritePause),
@@ -258,7 +259,7 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32
         rules.routes_since.filter(|since| group.read_only || routes_refreshed_since(*since, rules))
     else {
         let text = format!(
-            "group {} accepts messages until clients can get other routes from a name server",
+            "broker group {} accepts messages until clients can get other routes from a name server",
             group.index
         );
         return Next::Stay(rolling_out(text));
@@ -267,19 +268,20 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32
     let behind = slaves.any(|(_, slave)| slave.lag != Some(0));
     let text = match group.read_only_since {
         _ if !group.read_only && ordinal == master => {
-            format!("group {} stops accepting messages before its master restarts", group.index)
+            format!("broker group {} stops accepting messages before its master restarts", group.index)
         }
         _ if !group.read_only => format!(
-            "group {} stops accepting messages before member {ordinal} restarts: without it none is acknowledged in time",
+            "broker group {} stops accepting messages before replica {ordinal} restarts: without it none \
+             is acknowledged in time",
             group.index
         ),
         Some(since) if routes_refreshed_since(since.max(routes_since), rules) => {
             match behind && ordinal == master {
-                true => format!("slaves of group {} still copy from its master", group.index),
+                true => format!("slaves of broker group {} still copy from its master", group.index),
                 false => return restart(Disruption::MemberLoss),
             }
         }
-        _ => format!("producers leave group {}", group.index),
+        _ => format!("producers leave broker group {}", group.index),
     };
     Next::ReadOnly(rolling_out(text))
 }
@@ -306,8 +308,9 @@ fn hold(groups: &[Group], group: &Group, rules: &Rules) -> Option<Waiting> {
     let others = groups.iter().filter(|other| other.index != group.index);
     let done = others.flat_map(|other| &other.members).filter(|member| member.outdated.is_none());
     let last = done.filter_map(|member| member.ready_since).max()?;
-    (elapsed(last, rules.now) < rules.pause)
-        .then(|| rolling_out(format!("spec.brokers.rollout.pauseBetween before group {}", group.index)))
+    (elapsed(last, rules.now) < rules.pause).then(|| {
+        rolling_out(format!("spec.brokers.rollout.pauseBetween before broker group {}", group.index))
+    })
 }
 
 /// Whether all members that writes depend on are ready and not about to restart.

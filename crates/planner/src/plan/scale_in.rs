@@ -72,10 +72,10 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
             true => until_timeout(
                 "ObservationFailed",
                 "Requested",
-                "a member does not respond to the operator",
+                "a broker does not respond to the operator",
                 &remedy,
             ),
-            false => until_timeout("Draining", "Requested", "its members are being made read-only", &remedy),
+            false => until_timeout("Draining", "Requested", "its brokers are being made read-only", &remedy),
         };
     };
     if forced {
@@ -108,8 +108,8 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
     }
     if let Some(idle) = observed.idle.iter().find(|idle| !is_ignored(drain, idle.idle_for)) {
         let text = format!(
-            "consumer group {} has {} messages to read and no members; start one, delete the group, or set \
-             scaleIn.idleGroups to Drop",
+            "consumer group {} has {} messages to read and no consumers; start one, delete the consumer \
+             group, or set scaleIn.idleGroups to Drop",
             idle.name, idle.remaining
         );
         return waiting("IdleGroup", "Draining", text);
@@ -120,7 +120,7 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
         topics.chain(exclusive.groups.iter().map(|group| format!("subscription group {group}"))).collect();
     if !names.is_empty() {
         let text = format!(
-            "{} topics and subscription groups are on no group that stays ({})",
+            "{} topics and subscription groups are on no broker group that stays ({})",
             names.len(),
             names.iter().take(MAX_LISTED_NAMES).map(String::as_str).collect::<Vec<_>>().join(", ")
         );
@@ -145,9 +145,9 @@ fn unread_ordered(topic: &str, observed: &ObservedDrain) -> String {
     let unread =
         observed.idle.iter().map(|idle| idle.remaining).fold(observed.remaining, u64::saturating_add);
     format!(
-        "topic {topic} is ordered and has messages to read: stop its producers until they are read, and the group goes by \
-         itself; scaleIn.policy Force skips the whole drain: {unread} unread messages of all topics stay behind or are \
-         deleted"
+        "topic {topic} is ordered and has messages to read: stop its producers until they are read, and \
+         the broker group is removed automatically; scaleIn.policy Force skips the whole drain: {unread} \
+         unread messages of all topics stay behind or are deleted"
     )
 }
 
@@ -283,8 +283,9 @@ mod tests {
         };
         assert_eq!(
             message_for(&unread),
-            "topic orders is ordered and has messages to read: stop its producers until they are read, and the group goes by \
-             itself; scaleIn.policy Force skips the whole drain: 8 unread messages of all topics stay behind or are deleted"
+            "topic orders is ordered and has messages to read: stop its producers until they are read, and \
+             the broker group is removed automatically; scaleIn.policy Force skips the whole drain: 8 \
+             unread messages of all topics stay behind or are deleted"
         );
         assert_eq!(
             message_for(&configured),

@@ -35,7 +35,8 @@ pub(super) fn permission(
     }
     let time = &desired.spec().brokers.scale_out.read_only_time;
     let message = format!(
-        "group {group} is read-only for {time}, so that consumers find its queues first (spec.brokers.scaleOut.readOnlyTime)"
+        "broker group {group} is read-only for {time}, so that consumers find its queues first \
+         (spec.brokers.scaleOut.readOnlyTime)"
     );
     outcome.waiting.push(Waiting::pending("ScalingOut", message));
     READ_ONLY

@@ -48,7 +48,7 @@ pub(super) fn decide_groups(desired: &Desired, members: &ObservedMembers, outcom
     outcome.waiting.extend(waiting);
     for (index, progress) in &outcome.drains {
         if let Progress::Waiting { reason, message, .. } = progress {
-            let message = format!("group {index}: {message}");
+            let message = format!("broker group {index}: {message}");
             let blocked = !["Draining", "ObservationFailed"].contains(reason);
             outcome.waiting.push(Waiting { reason, message, blocked });
         }

@@ -68,7 +68,7 @@ pub(super) fn decide_topology(
                 grows |= current.is_some_and(|current| current > 0 && current < wanted);
                 if let Some(waits) = waits {
                     let message = format!(
-                        "group {index} scales from {} to {wanted} members: {waits}",
+                        "broker group {index} scales from {} to {wanted} replicas: {waits}",
                         current.unwrap_or(0)
                     );
                     outcome.waiting.push(Waiting::pending("ScalingOut", message));
@@ -78,7 +78,7 @@ pub(super) fn decide_topology(
         };
         let addressed = replicas.max(pods).max(if record.state == GroupState::Removing { 0 } else { wanted });
         if replicas > current.unwrap_or(0) && !has_addresses(desired, index, replicas) {
-            let message = format!("services of group {index} get their addresses");
+            let message = format!("services of broker group {index} get their addresses");
             outcome.waiting.push(Waiting::pending("Creating", message));
             replicas = current.unwrap_or(0);
         }
@@ -152,7 +152,7 @@ pub(super) fn stopped_replicas(
     if current == 0 || is_flushed || !group.master_is_ready() {
         return 0;
     }
-    let message = format!("group {index} stops accepting messages and its slaves catch up");
+    let message = format!("broker group {index} stops accepting messages and its slaves catch up");
     outcome.waiting.push(Waiting::pending("Stopped", message));
     current
 }
@@ -240,7 +240,7 @@ pub(super) fn stores(
         let failure = match state {
             Some(StoreState::VolumeLost) => ("VolumeLost", "its volume is empty although it had a store"),
             Some(StoreState::StoreIdentityMismatch) => {
-                ("StoreIdentityMismatch", "its volume has the store of another member")
+                ("StoreIdentityMismatch", "its volume has the store of another broker")
             }
             _ => continue,
         };

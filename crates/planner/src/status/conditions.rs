@@ -43,11 +43,11 @@ pub(crate) fn conditions(
     all.extend(view.secured().map(|condition| ("Secured", condition)));
     all.extend(view.certificates_valid().map(|condition| ("CertificatesValid", condition)));
     if desired.is_paused() {
-        let text = "spec.paused is true: nothing is written; members keep running";
+        let text = "spec.paused is true: nothing is written; pods keep running";
         all.push(("Paused", state("True", "Requested", text)));
     }
     if desired.spec().stopped {
-        all.push(("Stopped", state("True", "Requested", "spec.stopped is true: members stop, volumes stay")));
+        all.push(("Stopped", state("True", "Requested", "spec.stopped is true: pods stop, volumes stay")));
     }
     let cluster = &desired.observed.cluster;
     let conditions = all.into_iter().map(|(kind, state)| {

@@ -211,7 +211,7 @@ fn pod_that_is_not_ready_at_the_start_stays_so() {
     let master = observed.pods.iter_mut().find(|pod| pod.name == "mq-broker-0-0").unwrap();
     (master.ready, master.ready_since) = (false, Some("2029-12-31T23:00:00Z".parse().unwrap()));
     let run = simulate(&changed, &observed, now());
-    assert!(run.waiting.iter().any(|waiting| waiting.message == "member 0 of group 0 is not ready"));
+    assert!(run.waiting.iter().any(|waiting| waiting.message == "replica 0 of broker group 0 is not ready"));
 }
 
 /// A dry run from outside the Kubernetes cluster cannot query the brokers.

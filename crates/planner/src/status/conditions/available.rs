@@ -23,7 +23,7 @@ impl View<'_, '_> {
             }
             let why = master(group).and_then(|master| master.message.as_deref());
             let text = format!(
-                "the master of group {} is not ready: {}",
+                "the master of broker group {} is not ready: {}",
                 group.index,
                 why.unwrap_or("it has no pod yet")
             );
@@ -34,8 +34,9 @@ impl View<'_, '_> {
         {
             let storage = &self.desired.effective.brokers;
             let text = format!(
-                "the disk of group {}'s master is {percent}% full, and from {}% on it accepts no messages: lower \
-                 spec.brokers.storage.fileReservedTime ({}) or make spec.brokers.storage.size larger",
+                "the disk of broker group {}'s master is {percent}% full, and from {}% on it accepts no \
+                 messages: lower spec.brokers.storage.fileReservedTime ({}) or make \
+                 spec.brokers.storage.size larger",
                 group.index,
                 storage.disk_full_percent + WRITE_STOP_MARGIN_PERCENT,
                 self.desired.spec().brokers.storage.file_reserved_time,
@@ -44,18 +45,18 @@ impl View<'_, '_> {
         }
         let responds = |group| master(group).is_some_and(|master| self.desired.broker(&master.pod).is_some());
         if let Some(group) = active().find(|group| !responds(group)) {
-            let text = format!("the master of group {} does not respond to the operator", group.index);
+            let text = format!("the master of broker group {} does not respond to the operator", group.index);
             return state("Unknown", "ObservationFailed", text);
         }
         if let Some(group) = active().find(|group| !is_writable(self.desired, group)) {
-            let text = format!("group {} temporarily accepts no messages", group.index);
+            let text = format!("broker group {} temporarily accepts no messages", group.index);
             // Other groups accept the messages while this group's master restarts.
             return match active().any(|group| is_writable(self.desired, group)) {
                 true => state("True", "AllGroupsWritable", text),
                 false => state("False", "GroupWithoutMaster", text),
             };
         }
-        state("True", "AllGroupsWritable", "every group accepts messages")
+        state("True", "AllGroupsWritable", "every broker group accepts messages")
     }
 
     /// Returns the `Available` state of a group in mode `Controller` that has no known master.
@@ -72,6 +73,6 @@ impl View<'_, '_> {
                 None => "the controllers have no leader that could elect one",
             },
         };
-        Some(state("False", "GroupWithoutMaster", format!("group {index} has no master: {why}")))
+        Some(state("False", "GroupWithoutMaster", format!("broker group {index} has no master: {why}")))
     }
 }

@@ -39,7 +39,8 @@ impl View<'_, '_> {
                 return state("True", "MemberNotReady", format!("{} is not ready: {why}", member.pod));
             }
             if group.members.len() < wanted {
-                let text = format!("group {} has {} of {wanted} members", group.index, group.members.len());
+                let text =
+                    format!("broker group {} has {} of {wanted} replicas", group.index, group.members.len());
                 return state("True", "MemberNotReady", text);
             }
         }
@@ -72,14 +73,14 @@ impl View<'_, '_> {
                 return unknown;
             }
             if group.in_sync.len() < group.members.len() {
-                let text = format!("a slave of group {} is not in sync with its master", group.index);
+                let text = format!("a slave of broker group {} is not in sync with its master", group.index);
                 return state("True", "ReplicaOutOfSync", text);
             }
         }
         if let Some((reason, text)) = deployments(self.desired).find_map(|deployment| deployment.shortage()) {
             return state("True", reason, text);
         }
-        state("False", "AsExpected", "every member is ready and in sync")
+        state("False", "AsExpected", "every server is ready and in sync")
     }
 
     /// Returns a deleted PVC that exists only as long as its pod keeps running.

@@ -21,8 +21,8 @@ impl View<'_, '_> {
         let outcome = self.outcome;
         if self.desired.spec().stopped && !outcome.waiting.iter().any(|waiting| waiting.blocked) {
             return match self.groups.iter().any(|group| !group.members.is_empty()) {
-                true => state("True", "ScalingIn", "spec.stopped is true: members stop"),
-                false => state("False", "Idle", "spec.stopped is true: no member runs"),
+                true => state("True", "ScalingIn", "spec.stopped is true: pods stop"),
+                false => state("False", "Idle", "spec.stopped is true: no pod runs"),
             };
         }
         if let Some(group) = outcome
@@ -33,11 +33,11 @@ impl View<'_, '_> {
         {
             let waits = self.waiting(&["NoControllerLeader"]).or_else(|| self.waiting(&ROLLOUT_WAITS));
             let waits =
-                waits.map_or("its members restart together, when all are ready", |waiting| &waiting.message);
+                waits.map_or("its replicas restart together, when all are ready", |waiting| &waiting.message);
             return state(
                 "True",
                 "Migrating",
-                format!("group {group} still runs in its fixed mode; {waits}"),
+                format!("broker group {group} still runs in its fixed mode; {waits}"),
             );
         }
         if outcome.rollout.outdated > 0 && !skip_restarts {
@@ -53,7 +53,7 @@ impl View<'_, '_> {
             let waits =
                 self.waiting(&["Draining", "ObservationFailed", "TimedOut", "IdleGroup", "OrderedTopic"]);
             let text = waits.map_or_else(
-                || format!("group {} is being removed", group.index),
+                || format!("broker group {} is being removed", group.index),
                 |waiting| waiting.message.clone(),
             );
             return state("True", "ScalingIn", text);
@@ -67,7 +67,7 @@ impl View<'_, '_> {
             .find(|group| group.state == GroupState::Joining || (known && members(group) < wanted))
         {
             let text = format!(
-                "group {} gets its members, then its topics, then consumers, then messages",
+                "broker group {} gets its replicas, then its topics, then consumers, then messages",
                 group.index
             );
             return state("True", "ScalingOut", text);
@@ -76,7 +76,7 @@ impl View<'_, '_> {
             return state(
                 "True",
                 "ScalingIn",
-                format!("group {} has more members than it should", group.index),
+                format!("broker group {} has more replicas than it should", group.index),
             );
         }
         let needs_only_a_restart = |name: &String| {
@@ -101,7 +101,7 @@ impl View<'_, '_> {
         }
         match outcome.waiting.iter().find(|waiting| waiting.blocked) {
             Some(blocked) => state("False", "Blocked", blocked.message.clone()),
-            None if is_starting => state("True", "Creating", "members start for the first time"),
+            None if is_starting => state("True", "Creating", "servers start for the first time"),
             None => state("False", "Idle", "nothing is to be done"),
         }
     }

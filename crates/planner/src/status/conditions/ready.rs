@@ -59,7 +59,7 @@ impl View<'_, '_> {
             return state(
                 "True",
                 pending.reason,
-                format!("all members are in sync, and a change is pending: {}", pending.message),
+                format!("all servers are in sync, and a change is pending: {}", pending.message),
             );
         }
         state("True", "AllInSync", "everything is as the manifest says and in sync")

@@ -19,7 +19,7 @@ impl View<'_, '_> {
             return state(
                 "False",
                 "SingleReplica",
-                "each group has one member; set brokers.replicasPerGroup to 2 or more",
+                "each broker group has one replica; set brokers.replicasPerGroup to 2 or more",
             );
         }
         let is_still_async = |group: &u32| {
@@ -37,7 +37,7 @@ impl View<'_, '_> {
         let unresponsive: Vec<Option<ConditionState>> =
             lacking.map(|group| self.unresponsive_member(group)).collect();
         if unresponsive.iter().any(Option::is_none) {
-            return state("False", "ReplicaOutOfSync", "a group has no slave in sync");
+            return state("False", "ReplicaOutOfSync", "a broker group has no slave in sync");
         }
         if let Some(unknown) = unresponsive.into_iter().flatten().next() {
             return unknown;
@@ -55,7 +55,7 @@ impl View<'_, '_> {
         state(
             "True",
             "AllGroupsRedundant",
-            format!("each group survives the loss of one member, {flush}{alone}"),
+            format!("each broker group survives the loss of one replica, {flush}{alone}"),
         )
     }
 }

@@ -20,7 +20,7 @@ impl View<'_, '_> {
         let is_applied =
             self.desired.access.as_ref().is_some_and(|record| record.modes == modes && !record.switching);
         Some(match (is_applied, gaps.is_empty()) {
-            (false, _) => state("False", "Securing", "not all members run as spec.tls and spec.acl say"),
+            (false, _) => state("False", "Securing", "not all servers run as spec.tls and spec.acl say"),
             (true, false) => state("False", "PartlyOpen", gaps.join("; ")),
             (true, true) => state("True", "Protected", modes.to_string()),
         })
@@ -45,7 +45,7 @@ impl View<'_, '_> {
             state(
                 "False",
                 "CARotation",
-                "members trust the former authority and the new one, until all use the new one",
+                "servers trust the former authority and the new one, until all use the new one",
             )
         } else {
             state("True", "Valid", end)
@@ -71,7 +71,7 @@ pub(crate) fn gaps(spec: &ClusterSpec) -> Option<Vec<String>> {
         ),
         (
             tls.is_none_or(|tls| tls.internal == InternalTls::Disabled),
-            "spec.tls.internal is Disabled: members accept plain text from each other",
+            "spec.tls.internal is Disabled: servers accept plain text from each other",
         ),
         (
             !acl.enabled && tls.is_none_or(|tls| tls.client_auth != ClientAuth::Required),

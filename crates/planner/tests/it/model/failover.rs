@@ -185,9 +185,9 @@ fn switchover_annotation_is_applied_once_or_rejected_with_a_reason() {
     let mut scenario = Scenario::settled();
     for (entry, message) in [
         ("now", "must be GROUP@EPOCH"),
-        ("4@1", "no group 4"),
+        ("4@1", "no broker group 4"),
         ("0@9", "in epoch 1"),
-        ("0@1=3", "no member in sync"),
+        ("0@1=3", "not an in-sync replica"),
     ] {
         scenario.annotate(SWITCHOVER, entry);
         scenario.assert_rejected(message);
