@@ -10,7 +10,7 @@
 //! |---|---|
 //! | `cluster.rs` | handle to a running cluster: launch, wait, edit, stop |
 //! | `model.rs` | the cluster in the planner's in-memory Kubernetes model (no I/O) |
-//! | `runner.rs` | reconciles processes, directories and files with that model |
+//! | `runner.rs`, `runner/` | reconciles processes, directories and files with that model |
 //! | `documents.rs` | reconciles the manifest's topics, groups and users |
 //! | `member_queries.rs` | addresses for querying the members |
 //! | `control.rs` | the socket through which commands read and annotate a cluster |
