@@ -27,8 +27,8 @@ use report::Report;
 use sender::Sender;
 
 const SAMPLE_BODY: &str = "message {n}";
-/// Longer than a broker waits for its disk and its slaves, so that a slow batch is not sent twice.
-const BATCH_TIMEOUT: Duration = Duration::from_secs(10);
+/// Longer than a broker waits for its disk and its slaves, so that a slow send is not stored twice.
+const SEND_TIMEOUT: Duration = Duration::from_secs(10);
 
 const EXAMPLES: &str = "\
 Examples:
@@ -106,10 +106,8 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
         Some(path) => Some(Input::open(path, arguments)?),
         None => None,
     };
-    let mut options = ProducerOptions { group: "gantry-produce".to_owned(), ..ProducerOptions::default() };
-    if input.is_some() {
-        options.timeout = BATCH_TIMEOUT;
-    }
+    let group = "gantry-produce".to_owned();
+    let options = ProducerOptions { group, timeout: SEND_TIMEOUT, ..ProducerOptions::default() };
     let routes = arguments.target.routes().await?;
     if arguments.count == Some(0) {
         return Ok(());
