@@ -10,6 +10,7 @@ use client::groups::reset::{ResetRequest, ResetTarget};
 use client::groups::{GroupDescription, Groups, Position, is_system_group, unordered_warning};
 use protocol::bodies::assignment::{MessageRequestMode, SetMessageRequestMode};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
+use protocol::names::RETRY_PREFIX;
 use serde_json::{Value, json};
 
 use crate::confirm::Confirm;
@@ -225,7 +226,9 @@ async fn describe(groups: &Groups, group: &str, format: Format) -> anyhow::Resul
             }
             let header = ["TOPIC", "BROKER", "CONSUMER", "QUEUE", "OFFSET", "MAX OFFSET", "LAG", "WAITING"];
             let mut table = table(header, 3);
-            for (at, since) in &described.queues {
+            // Java consumers commit an offset for their retry queue at some time, even if no message has failed.
+            let is_unused = |at: &Position| at.max_offset == 0 && at.topic.starts_with(RETRY_PREFIX);
+            for (at, since) in described.queues.iter().filter(|(at, _)| !is_unused(at)) {
                 table.add_row([
                     at.topic.clone(),
                     at.broker_name.clone(),

@@ -131,6 +131,13 @@ fn check_remoting_group(fixture: &Fixture) {
     assert!(shown.contains("\\nforged") && !shown.contains('\x1b'), "{shown:?}");
     drop(other);
     call(&mut consumer, RequestCode::HEART_BEAT, &[], &heartbeat(&["bills", "%RETRY%mail"]));
+    commit(&mut consumer, "mail", "%RETRY%mail", 0, 0).unwrap();
+    let describes_retries =
+        |options| cli.run_ok(&format!("group describe mail{options}")).contains("%RETRY%mail");
+    assert!(
+        describes_retries(" -o json") && !describes_retries(""),
+        "only the table omits an unused retry queue"
+    );
     // While an orderly consumer holds a lock, an ordinary send to its retry topic becomes a dead letter.
     let queue = json!({ "topic": "bills", "brokerName": "groups-broker-0", "queueId": 0 });
     let lock = json!({ "consumerGroup": "mail", "clientId": "c", "mqSet": [queue] });
@@ -146,6 +153,7 @@ fn check_remoting_group(fixture: &Fixture) {
         let fields = [("clientID", "c"), ("consumerGroup", "mail")];
         call(&mut consumer, RequestCode::UNREGISTER_CLIENT, &fields, &json!({}));
     }
+    assert!(describes_retries(""));
     let lite = json!({ "groupName": "mail", "attributes": { "+lite.bind.topic": "bills" } });
     call(&mut consumer, RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &[], &lite);
     is_rejected("2 had been before\n1 cannot be: cannot resend only to group mail: it reads lite topics");
