@@ -168,8 +168,12 @@ async function pendingAndFailing(api, viewer, stopApplication) {
   await step('a transaction that is never resolved is listed as discarded', () =>
     becomes(async () => pick((await api.get('/pending')).discarded, 'topic', 'producer_group'), [['refunds', 'cashier']]));
   await step('an open transaction is listed, leads to its message, and says when no producer can resolve it', async () => {
-    const { transactions } = await api.get('/pending');
-    assert.deepEqual([transactions.open, pick(transactions.oldest, 'topic', 'producer_group')], [1, [['refunds', 'cashier']]]);
+    // The console caches open and discarded transactions separately.
+    const transactions = await eventually(async () => {
+      const { transactions: now } = await api.get('/pending');
+      assert.deepEqual([now.open, pick(now.oldest, 'topic', 'producer_group')], [1, [['refunds', 'cashier']]]);
+      return now;
+    });
     await viewer.page.goto('/pending');
     await viewer.click(transactions.oldest[0].id).then(() => viewer.click(/\d\d:\d\d/));
     await viewer.sees(/Local transactioncashier[\d.]+Undecided/);

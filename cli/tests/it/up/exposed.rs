@@ -1,5 +1,6 @@
 //! `gantry up --bind --advertise` and `gantry advertise`. `tests/deploy/container` tests them behind real port forwards.
 
+use std::collections::BTreeSet;
 use std::net::TcpStream;
 
 use client::{ClientOptions, Connections, namesrv};
@@ -72,7 +73,8 @@ fn each_listener_returns_its_own_addresses_and_advertise_changes_them() {
 #[test]
 fn a_cluster_with_controllers_keeps_its_messages_when_it_is_bound_to_another_address() {
     let place = with_brokers("replicasPerGroup: 2, replication: { mode: Controller }");
-    for (bind, expected) in [("127.0.0.1", 1), ("127.0.0.2", 2)] {
+    let addresses = ["127.0.0.1", "127.0.0.2"];
+    for (round, bind) in addresses.into_iter().enumerate() {
         let mut command = place.command();
         command.args(["--bind", bind]);
         let mut up = Up::start(command);
@@ -80,8 +82,12 @@ fn a_cluster_with_controllers_keeps_its_messages_when_it_is_bound_to_another_add
         let at = format!("-n {bind}:{}", 9876 + place.offset);
         until("a send", || run(&format!("produce orders --body {bind} {at}")));
         until("a switchover", || run(&format!("switchover 0 {at}")));
-        let bodies = until("a read", || run(&format!("consume orders {at}")));
-        assert_eq!(bodies.lines().count(), expected, "{bodies}");
+        until("the new master serves every message", || {
+            let read = run(&format!("consume orders -o raw {at}"))?;
+            // A repeated send may be stored twice.
+            let bodies = BTreeSet::from_iter(read.lines());
+            if bodies.iter().eq(&addresses[..=round]) { Ok(()) } else { Err(read.clone()) }
+        });
         assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
     }
 }
