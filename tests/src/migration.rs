@@ -75,7 +75,7 @@ impl<'a> Migration<'a> {
         assert!(self.run_ok("copy").contains("ordered-4, ordered-5"));
         self.join();
         self.move_ordered("drain", false);
-        self.run_and_kill("drain", "no members");
+        self.run_and_kill("drain", "no consumers");
         self.assert_rejected("finish", "keep the old brokers running");
         self.send_command("start nightly");
         self.run_and_kill("drain", "has not read topic");

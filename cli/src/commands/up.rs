@@ -103,7 +103,7 @@ fn read_manifest(which: &str, text: &str) -> anyhow::Result<Bundle> {
 fn ignored(manifest: &Validated) -> Option<String> {
     let mut fields = manifest.only_on_kubernetes().to_vec();
     if let Some(version) = manifest.cluster().spec.version.as_ref().filter(|version| *version != CURRENT) {
-        fields.push(format!("spec.version ({version}; members run {CURRENT})"));
+        fields.push(format!("spec.version ({version}; servers run {CURRENT})"));
     }
     (!fields.is_empty())
         .then(|| format!("ignored here, it only matters on Kubernetes: {}", fields.join(", ")))
@@ -150,7 +150,7 @@ async fn run_cluster(
     tokio::select! {
         () = cluster.stop() => {}
         () = stop.requested_again() => {
-            output::note("gantry: second stop signal: exiting, the members stop by themselves");
+            output::note("gantry: second stop signal: exiting, the servers stop by themselves");
             std::process::exit(INTERRUPTED);
         }
     }

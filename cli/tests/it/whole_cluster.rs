@@ -210,7 +210,7 @@ fn master_down(cluster: &Cluster) {
 
 fn slave_down(cluster: &Cluster) {
     let status = cluster.run("status");
-    let missing = format!("{B} has 1 of the 2 members that other groups have");
+    let missing = format!("{B} has 1 of the 2 replicas that other broker groups have");
     assert!(status.stderr.contains(&missing), "{}", status.stderr);
     assert_eq!(cluster.message_counts("orders"), (20, 20));
     cluster.run_ok("topic delete late");

@@ -252,12 +252,12 @@ fn evaluate_group(
         status.problems.push(format!("{name} has no master: only slaves are registered"));
     } else if members.len() < expected {
         let missing =
-            format!("{name} has {} of the {expected} members that other groups have", members.len());
+            format!("{name} has {} of the {expected} replicas that other broker groups have", members.len());
         status.problems.push(missing);
     } else if let Some(wanted) =
         elections().find_map(|known| known.replicas).filter(|wanted| members.len() < *wanted)
     {
-        status.problems.push(format!("{name} has {} of its {wanted} members", members.len()));
+        status.problems.push(format!("{name} has {} of its {wanted} replicas", members.len()));
     }
     if elections().filter_map(|known| known.controllers_answer).max() == Some(false) {
         status
@@ -343,7 +343,7 @@ fn check_sync_state_set(name: &str, set: &BTreeSet<u32>, rows: &mut [Row], statu
         }
     }
     let waited_for =
-        |member| format!("{name} waits for member {member}, which is in its sync state set and unavailable");
+        |member| format!("{name} waits for replica {member}, which is in its sync state set and unavailable");
     status.problems.extend(missing.into_iter().map(waited_for));
 }
 
@@ -519,7 +519,7 @@ mod tests {
             broker("a", 1, "h:1", member("0", slave(1_000, Some("h:50000")))),
         ]);
         let expected = [
-            "a waits for member 2, which is in its sync state set and unavailable",
+            "a waits for replica 2, which is in its sync state set and unavailable",
             "slave 0 of a is not in the sync state set",
         ];
         assert_eq!(status.problems, expected);
@@ -706,7 +706,7 @@ mod tests {
         assert_eq!(
             status.problems,
             [
-                "b has 1 of the 2 members that other groups have",
+                "b has 1 of the 2 replicas that other broker groups have",
                 "c has no master: only slaves are registered",
             ]
         );

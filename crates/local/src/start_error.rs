@@ -13,7 +13,7 @@ use crate::ports::PortTooLarge;
 pub enum StartError {
     /// The manifest's version is later than this executable's.
     #[error(
-        "spec.version: {wanted:?}: this gantry is {own} and runs members of its own version; \
+        "spec.version: {wanted:?}: this gantry is {own} and runs servers of its own version; \
          set it to {own:?} or use gantry {wanted}"
     )]
     Version { wanted: String, own: &'static str },
@@ -112,7 +112,7 @@ mod tests {
         let cases = [
             (
                 StartError::Version { wanted: "9.0.0".to_owned(), own: "0.1.0" },
-                "spec.version: \"9.0.0\": this gantry is 0.1.0 and runs members of its own version; set it to \
+                "spec.version: \"9.0.0\": this gantry is 0.1.0 and runs servers of its own version; set it to \
                  \"0.1.0\" or use gantry 9.0.0",
             ),
             (

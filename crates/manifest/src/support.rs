@@ -26,9 +26,9 @@ const UNSUPPORTED: &[(&str, &str)] = &[
 
 /// Field names that are reserved for future features, each with the reason why it is rejected.
 pub(crate) const RESERVED: &[(&str, &str)] = &[
-    ("metadata.finalizers", "members run without an operator that would honour it"),
-    ("metadata.generateName", "members are named after metadata.name"),
-    ("metadata.ownerReferences", "members run without an operator that would honour it"),
+    ("metadata.finalizers", "servers run without an operator that would honour it"),
+    ("metadata.generateName", "servers are named after metadata.name"),
+    ("metadata.ownerReferences", "servers run without an operator that would honour it"),
     ("spec.backup", "there is no backup yet"),
     ("spec.brokers.pools", "all broker groups are alike"),
     ("spec.brokers.storage.tiered", "messages are kept on local disks only"),

@@ -93,7 +93,7 @@ fn a_lost_store_and_silent_controllers_are_reported_and_an_interrupted_switchove
     let lost = Suspended::new(pid_of(&events, "dev-broker-0-2"));
     std::fs::rename(place.data().join("dev-broker-0-2/store"), place.data().join("lost")).unwrap();
     kill_process(lost.0, Signal::KILL).unwrap();
-    wait_for_failure(&place, "status", "dev-broker-0 has 2 of its 3 members");
+    wait_for_failure(&place, "status", "dev-broker-0 has 2 of its 3 replicas");
     wait_for_failure(&place, "explain", "dev is not ready");
     eventually(&place, "replace-store dev dev-broker-0-2 --yes");
     eventually(&place, "explain");

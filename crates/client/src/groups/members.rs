@@ -132,7 +132,7 @@ impl Groups {
         let mut members = Members::default();
         let mut known_at: BTreeMap<String, BrokerGroup> = BTreeMap::new();
         for broker in broker_groups(&self.routes).await? {
-            let operation = format!("list the members of consumer group {group}");
+            let operation = format!("list the consumers of consumer group {group}");
             let call = |client| async move { survey::consumers(&client, group).await };
             let Some(connected) = broker.call(self.routes.connections(), &operation, call).await? else {
                 continue;

@@ -74,7 +74,7 @@ fn compare(status: &Status, expected: Expected) -> Vec<String> {
         match status.rows.iter().filter(|row| row.group == *name).count() {
             0 => Some(missing(name)),
             count if count < *wanted && !is_reported() => {
-                Some(format!("{name} has {count} of its {wanted} members"))
+                Some(format!("{name} has {count} of its {wanted} replicas"))
             }
             _ => None,
         }
@@ -157,7 +157,7 @@ mod tests {
         let groups = [("a".to_owned(), 2), ("b".to_owned(), 2)].into();
         assert_eq!(
             compare(&status(), Expected { groups, problems: vec!["more".to_owned()] }),
-            ["a has 1 of its 2 members", "b is missing: none of its brokers is registered", "more"]
+            ["a has 1 of its 2 replicas", "b is missing: none of its brokers is registered", "more"]
         );
     }
 

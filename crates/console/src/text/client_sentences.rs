@@ -27,16 +27,16 @@ const SENTENCES: &[(&str, &str)] = &[
     ("{cluster} takes no messages: its masters are read-only", "{cluster} 无法写入消息：所有主节点均为只读"),
     ("{group} has no master: only slaves are registered", "{group} 没有主节点：只有从节点已注册"),
     (
-        "{group} has {count} of the {wanted} members that other groups have",
+        "{group} has {count} of the {wanted} replicas that other broker groups have",
         "{group} 只有 {count} 个副本，其他 Broker 组有 {wanted} 个",
     ),
-    ("{group} has {count} of its {wanted} members", "{group} 应有 {wanted} 个副本，目前只有 {count} 个"),
+    ("{group} has {count} of its {wanted} replicas", "{group} 应有 {wanted} 个副本，目前只有 {count} 个"),
     (
         "{group} reaches no leading controller: a master that fails is not replaced",
         "{group} 无法连接 Controller 的 Leader：主节点故障时不会自动切换",
     ),
     (
-        "{group} waits for member {id}, which is in its sync state set and unavailable",
+        "{group} waits for replica {id}, which is in its sync state set and unavailable",
         "{group} 正在等待副本 {id}：该副本在 SyncStateSet 中，但不可用",
     ),
     ("{group} is missing: none of its brokers is registered", "{group} 缺失：其 Broker 均未注册"),

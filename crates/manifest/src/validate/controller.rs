@@ -49,11 +49,12 @@ fn check_brokers(brokers: &Brokers, problems: &mut Problems) {
         problems.reject(MIN_IN_SYNC, min_in_sync, text);
     }
     if brokers.replication.all_ack_in_sync_state_set == Some(false) {
-        let text = "not supported yet: a member that lacks acknowledged messages could be elected; remove it";
+        let text =
+            "not supported yet: a replica that lacks acknowledged messages could be elected; remove it";
         problems.reject(ALL_ACK, false, text);
     }
     if brokers.storage.kind == StorageType::EmptyDir {
-        let text = "needs spec.brokers.storage.type PersistentVolumeClaim, which is EmptyDir: a member is elected for what it \
+        let text = "needs spec.brokers.storage.type PersistentVolumeClaim, which is EmptyDir: a replica is elected for what it \
                     has stored";
         problems.reject("spec.brokers.replication.mode", "Controller", text);
     }

@@ -310,8 +310,8 @@ fn check_port_template(path: &str, template: &str, brokers: &Brokers, problems: 
                 continue;
             }
             let text = format!(
-                "must produce a port from 1 to 65535 of digits, {{group}} and {{ordinal}}; member {ordinal} of group \
-                     {group} would get {text}"
+                "must produce a port from 1 to 65535 of digits, {{group}} and {{ordinal}}; replica {ordinal} of \
+                     broker group {group} would get {text}"
             );
             return problems.reject(path, template, text);
         }

@@ -203,7 +203,7 @@ fn check_pattern(pattern: &str, text: &str) -> Option<&'static str> {
         && text.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit());
     match pattern {
         "^(Any|[0-4])$" if !["Any", "0", "1", "2", "3", "4"].contains(&text) => {
-            Some("must be Any, or the ordinal of a member from 0 to 4 in quotes")
+            Some("must be Any, or the ordinal of a replica from 0 to 4 in quotes")
         }
         "^[a-z][a-z0-9]{0,11}$" if !is_listener_name => {
             Some("must be a lower-case letter and up to 11 lower-case letters and digits")

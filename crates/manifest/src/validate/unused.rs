@@ -29,7 +29,7 @@ pub(crate) fn check(spec: &ClusterSpec) -> Vec<Problem> {
     warn_if(
         storage.on_lost_volume == LostVolume::Replace && brokers.replicas_per_group == 1,
         "spec.brokers.storage.onLostVolume",
-        "spec.brokers.replicasPerGroup is 1, so there is no other member to copy from",
+        "spec.brokers.replicasPerGroup is 1, so there is no other replica to copy from",
     );
     warn_if(
         spec.image.overrides.controller.is_some() && spec.controllers_in_effect().is_none(),

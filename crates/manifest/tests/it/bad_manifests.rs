@@ -167,7 +167,7 @@ fn invalid_metadata_is_rejected() {
         (
             named("name: dev, generateName: x-"),
             &[
-                r#"metadata.generateName: "x-": not supported yet: members are named after metadata.name; remove it"#,
+                r#"metadata.generateName: "x-": not supported yet: servers are named after metadata.name; remove it"#,
             ],
         ),
         (
@@ -488,7 +488,7 @@ fn invalid_replication_settings_are_rejected() {
         (
             brokers("replication: { mode: Controller, minInSyncReplicas: 3, allAckInSyncStateSet: false }"),
             &[
-                "spec.brokers.replication.allAckInSyncStateSet: false: not supported yet: a member that lacks acknowledged messages could be elected; remove it",
+                "spec.brokers.replication.allAckInSyncStateSet: false: not supported yet: a replica that lacks acknowledged messages could be elected; remove it",
                 "spec.brokers.replication.minInSyncReplicas: 3: must be at most spec.brokers.replicasPerGroup, which is 2: no message could be acknowledged",
             ],
         ),

@@ -214,7 +214,7 @@ fn count_readers(
                 // Reading lite topics moves no offset on their parent.
                 let consumed = lite.map_or(consumed, |unread| -(unread as i64));
                 idle.consumed = idle.consumed.wrapping_add(consumed);
-                lags.push((lag, format!("{group} on {name}: {lag}, no members")));
+                lags.push((lag, format!("{group} on {name}: {lag}, no consumers")));
             }
         }
     }
@@ -438,7 +438,7 @@ mod tests {
             all.groups.extend(one.groups);
         }
         let lags = outstanding(&all).top_lags;
-        assert_eq!((lags.len(), lags[0].as_str()), (10, "g on T06: 11, no members"));
-        assert_eq!(lags[8..], ["g on T00: 3, no members", "g on T02: 3, no members"]);
+        assert_eq!((lags.len(), lags[0].as_str()), (10, "g on T06: 11, no consumers"));
+        assert_eq!(lags[8..], ["g on T00: 3, no consumers", "g on T02: 3, no consumers"]);
     }
 }
