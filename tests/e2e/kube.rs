@@ -97,6 +97,11 @@ impl Kube {
     pub fn namespace(&self, name: &str) {
         self.ctl(&format!("create namespace {name}"));
         self.ctl(&format!("label namespace {name} pod-security.kubernetes.io/enforce=restricted"));
+        // Pods are rejected until it exists, and after an outage of the API server its controller retries with a backoff.
+        let account = format!("/api/v1/namespaces/{name}/serviceaccounts/default");
+        until("the default ServiceAccount exists", crate::cluster::LONG, || {
+            self.get(&account).ok_or_else(|| format!("{account} is not found"))
+        });
     }
 
     /// Returns an object or list by API path, or `None` if it does not exist or the API server is unavailable.
