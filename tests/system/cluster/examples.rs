@@ -76,8 +76,10 @@ fn production_example_serves_only_users_with_tls_and_stops_cleanly() {
     // The client without TLS causes this one.
     warnings
         .retain(|line| !(line.starts_with("orders-namesrv-0") && line.contains("this port requires TLS")));
-    // On a busy machine, a member or a status query can time out in the middle of its handshake. A rejected certificate has
-    // another message.
-    warnings.retain(|line| !line.contains("the handshake failed: closed by the peer"));
+    // On a busy machine, a member or a status query can time out in the middle of its handshake. Its kernel resets the
+    // connection if data is unread. A rejected certificate has another message.
+    for cause in ["closed by the peer", "Connection reset by peer", "Broken pipe"] {
+        warnings.retain(|line| !line.contains(&format!("the handshake failed: {cause}")));
+    }
     assert_eq!(warnings, Vec::<String>::new());
 }
