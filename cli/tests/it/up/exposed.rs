@@ -73,18 +73,22 @@ fn each_listener_returns_its_own_addresses_and_advertise_changes_them() {
 #[test]
 fn a_cluster_with_controllers_keeps_its_messages_when_it_is_bound_to_another_address() {
     let place = with_brokers("replicasPerGroup: 2, replication: { mode: Controller }");
-    let addresses = ["127.0.0.1", "127.0.0.2"];
+    let (addresses, mut sends) = (["127.0.0.1", "127.0.0.2"], 0);
     for (round, bind) in addresses.into_iter().enumerate() {
         let mut command = place.command();
         command.args(["--bind", bind]);
         let mut up = Up::start(command);
         up.event("cluster_ready");
         let at = format!("-n {bind}:{}", 9876 + place.offset);
-        until("a send", || run(&format!("produce orders --body {bind} {at}")));
+        until("a send", || {
+            sends += 1;
+            run(&format!("produce orders --body {bind} {at}"))
+        });
         until("a switchover", || run(&format!("switchover 0 {at}")));
         until("the new master serves every message", || {
             let read = run(&format!("consume orders -o raw {at}"))?;
-            // A repeated send may be stored twice.
+            // A send that failed may have been stored, but no other duplicate is allowed.
+            assert!(read.lines().count() <= sends, "{sends} sends:\n{read}");
             let bodies = BTreeSet::from_iter(read.lines());
             if bodies.iter().eq(&addresses[..=round]) { Ok(()) } else { Err(read.clone()) }
         });
