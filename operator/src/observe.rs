@@ -228,6 +228,8 @@ impl Observer {
             inherits_manifest: view.accepted_config_map.as_ref().is_some_and(|object| object.orphan),
             admitted: state.admitted.clone(),
             write_failure: state.write_failure(),
+            // The API server gives every cluster a random uid.
+            entropy: String::new(),
         }
     }
 }

@@ -109,6 +109,8 @@ fn change(path: String, before: Option<&Value>, after: Option<&Value>) -> FieldC
         _ if path == "spec.brokers.replication.mode" && after.is_some_and(|mode| mode == "Controller") => {
             ChangeClass::Staged
         }
+        // Name servers get a setting that they read at startup.
+        _ if path == "spec.archive.site" && before.is_some() != after.is_some() => ChangeClass::Restart,
         class => class.unwrap_or(ChangeClass::Restart),
     };
     FieldChange { path, before: before.cloned(), after: after.cloned(), mark: class }

@@ -13,6 +13,7 @@
 //! | `name_servers.rs`, `controllers.rs`, `frontend.rs`, `console.rs` | the other roles |
 //! | `stateless.rs` | fields shared by proxy, gateway and console |
 //! | `listeners.rs`, `security.rs` | listeners; TLS and access control |
+//! | `archive.rs` | the archive, and restoring from one |
 //! | `quotas.rs` | quotas of users, and limits of namespaces |
 //! | `kubernetes.rs` | settings of pods and other Kubernetes objects |
 //! | `observe.rs` | logs and metrics |
@@ -28,6 +29,7 @@ use kube::CustomResource;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+mod archive;
 mod brokers;
 mod change;
 mod console;
@@ -44,6 +46,7 @@ mod stateless;
 pub mod status;
 mod storage;
 
+pub use archive::{Archive, Credentials, Encryption, Location, Restore};
 pub use brokers::{Brokers, FencedMember, Flush, FlushMode, Replication, ReplicationMode};
 pub use change::{
     Approval, IdleGroups, PrimaryUpdate, Rollout, RolloutWindow, ScaleIn, ScaleInPolicy, ScaleOut,
@@ -170,6 +173,12 @@ pub struct ClusterSpec {
     pub controllers: Option<Controllers>,
     /// The broker groups.
     pub brokers: Brokers,
+    /// The archive in object storage: continuous backup, retention beyond the disk, and the link to a standby site.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub archive: Option<Archive>,
+    /// What a new cluster starts with. Broker groups that have served clients ignore it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore: Option<Restore>,
     /// The gRPC proxy.
     #[serde(default)]
     pub proxy: Frontend,

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use serde_json::Value;
 
 use crate::change_class::{ChangeClass, change_class_of};
-use crate::cluster::schema::{DURATION_PATTERN, QUANTITY_PATTERN, is_text_or_number};
+use crate::cluster::schema::{DURATION_PATTERN, LONG_DURATION_PATTERN, QUANTITY_PATTERN, is_text_or_number};
 use crate::config_keys::{BROKER_KEYS, KeyClass};
 use crate::crd;
 use crate::documents::Kind;
@@ -204,7 +204,7 @@ fn kind(field: &Value) -> String {
         return allowed.iter().map(code).collect::<Vec<_>>().join(", ");
     }
     match (field["type"].as_str().unwrap_or_default(), field["pattern"].as_str()) {
-        (_, Some(DURATION_PATTERN)) => "duration".to_owned(),
+        (_, Some(DURATION_PATTERN | LONG_DURATION_PATTERN)) => "duration".to_owned(),
         (_, Some(QUANTITY_PATTERN)) => "quantity".to_owned(),
         ("boolean", _) => "boolean".to_owned(),
         ("integer", _) => match (field["minimum"].as_i64(), field["maximum"].as_i64()) {

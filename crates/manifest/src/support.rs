@@ -29,10 +29,12 @@ pub(crate) const RESERVED: &[(&str, &str)] = &[
     ("metadata.finalizers", "servers run without an operator that would honour it"),
     ("metadata.generateName", "servers are named after metadata.name"),
     ("metadata.ownerReferences", "servers run without an operator that would honour it"),
-    ("spec.backup", "there is no backup yet"),
     ("spec.brokers.pools", "all broker groups are alike"),
-    ("spec.brokers.storage.tiered", "messages are kept on local disks only"),
 ];
+
+/// Field names that users may expect, each with the field that provides the feature.
+pub(crate) const REPLACED: &[(&str, &str)] =
+    &[("spec.backup", "spec.archive"), ("spec.brokers.storage.tiered", "spec.archive with its retention")];
 
 /// Fields that only apply on Kubernetes. They include `paused` and `stopped`, because a local cluster is stopped by
 /// stopping `gantry up`. Within `spec.listeners`, the TLS settings of `internal` apply everywhere.
@@ -130,7 +132,9 @@ impl Validated {
             let given = self.cluster().spec.listeners.iter().find(|given| given.name == listener.name);
             listener.tls = given.map(|given| given.tls.clone()).unwrap_or_default();
         }
-        validate(cluster)
+        let mut validated = validate(cluster)?;
+        validated.kubernetes_problems.clear();
+        Ok(validated)
     }
 }
 
@@ -220,7 +224,9 @@ mod tests {
                 format!("/properties/spec/properties/{}", pointer.replace("properties/items", "items"));
             assert!(crd::schema().pointer(&pointer).is_some(), "{field_path}");
         }
-        for (field_path, _) in RESERVED.iter().filter(|(field_path, _)| field_path.starts_with("spec.")) {
+        for (field_path, _) in
+            RESERVED.iter().chain(REPLACED).filter(|(field_path, _)| field_path.starts_with("spec."))
+        {
             let pointer = format!("/properties/{}", field_path.replace('.', "/properties/"));
             assert!(
                 crd::schema().pointer(&pointer).is_none(),

@@ -9,6 +9,10 @@ use serde::{Serialize, Serializer};
 pub const DURATION_FORM: &str =
     "must be a duration of whole numbers with ms, s, m or h, such as 500ms, 90s or 1h30m";
 
+/// The error text for an invalid duration that may have days.
+pub(crate) const LONG_DURATION_FORM: &str =
+    "must be a duration of whole numbers with h or d, such as 36h or 30d";
+
 /// The error text for an invalid quantity.
 pub const QUANTITY_FORM: &str =
     "must be a quantity: a number of bytes with Ki, Mi, Gi, Ti, Pi, Ei, k, M, G, T, P or E, such as 10Gi";
@@ -40,7 +44,7 @@ pub fn parse_duration(text: &str) -> Option<Duration> {
     parse_duration_with_days(text).filter(|_| !text.contains('d'))
 }
 
-/// Like [`parse_duration`], but also accepts `d` for 24 hours. For the command line only: the CRD has no such unit.
+/// Like [`parse_duration`], but also accepts `d` for 24 hours. For retention periods and the command line.
 pub fn parse_duration_with_days(text: &str) -> Option<Duration> {
     let mut rest = text;
     let mut total_ms: u64 = 0;

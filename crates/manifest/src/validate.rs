@@ -2,6 +2,7 @@
 //!
 //! The schema check reports every duration and quantity that cannot be parsed, so the other rules skip such values.
 
+pub(crate) mod archive;
 pub(crate) mod controller;
 pub(crate) mod embedded;
 pub(crate) mod kubernetes;
@@ -44,6 +45,7 @@ pub struct Validated {
     pub(crate) cluster: RocketMQCluster,
     times: Times,
     kubernetes_only_paths: Vec<String>,
+    pub(crate) kubernetes_problems: Vec<Problem>,
 }
 
 /// The parsed durations that govern rollouts, scaling and certificate renewal.
@@ -105,6 +107,11 @@ impl Validated {
         &self.kubernetes_only_paths
     }
 
+    /// Returns what is valid on one machine but not on Kubernetes. It is empty after [`Validated::outside_kubernetes`].
+    pub fn problems_on_kubernetes(&self) -> &[Problem] {
+        &self.kubernetes_problems
+    }
+
     /// Returns warnings for settings that have no effect because of another setting.
     pub fn without_effect(&self) -> Vec<Problem> {
         unused::check(&self.cluster.spec)
@@ -134,13 +141,20 @@ pub fn validate(cluster: RocketMQCluster) -> Result<Validated, Problems> {
     listeners::check(&cluster.spec, &mut problems);
     kubernetes::check(&cluster.spec, &mut problems);
     security::check(&cluster.spec, &mut problems);
+    archive::check(&cluster.spec, &mut problems);
     check_metadata(&cluster.metadata, &mut problems);
     check_spec(&cluster.spec, &mut problems);
     check_external_name_servers(&cluster.spec, &mut problems);
     check_brokers(&cluster, &mut problems);
     match Times::read(&cluster.spec) {
         Some(times) if problems.0.is_empty() => {
-            Ok(Validated { cluster, times, kubernetes_only_paths: only_on_kubernetes(&spec) })
+            let kubernetes_problems = archive::check_on_kubernetes(&cluster.spec);
+            Ok(Validated {
+                cluster,
+                times,
+                kubernetes_only_paths: only_on_kubernetes(&spec),
+                kubernetes_problems,
+            })
         }
         _ => Err(problems.sorted()),
     }

@@ -14,13 +14,13 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Bytes;
 use hyper::{Method, Request, StatusCode};
 use hyper_util::rt::TokioIo;
-use planner::observed::{Observation, ObservedBroker, ObservedController, StoreState};
+use planner::observed::{ArchiveRole, Observation, ObservedBroker, ObservedController, StoreState};
 use planner::step::ControllerCommand;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tracing::debug;
 
-use crate::{AdminPort, UpdateError, controllers};
+use crate::{AdminPort, UpdateError, archive, controllers};
 
 /// How long a pod may take to accept a connection, its handshake included.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -174,10 +174,13 @@ impl AdminPorts {
 }
 
 fn convert_status(status: AdminStatus) -> ObservedBroker {
+    let archive = status.archive.map(archive::convert_status);
+    // The role of a broker that follows an archive has no meaning.
+    let follows = archive.as_ref().is_some_and(|archive| archive.role != ArchiveRole::Primary);
     ObservedBroker {
         version: status.version,
         broker_id: status.broker_id,
-        master: status.role == admin_status::Role::Master,
+        master: status.role == admin_status::Role::Master && !follows,
         epoch: status.epoch.unwrap_or(0),
         store_id: status.store_id,
         store: match status.state {
@@ -189,6 +192,7 @@ fn convert_status(status: AdminStatus) -> ObservedBroker {
         ready: status.ready,
         reason: status.reason,
         lag_bytes: match status.role {
+            _ if follows => None,
             admin_status::Role::Master => Some(0),
             admin_status::Role::Slave => status.lag_bytes,
         },
@@ -198,6 +202,7 @@ fn convert_status(status: AdminStatus) -> ObservedBroker {
         permission: status.permission,
         disk_used_percent: status.disk_used_percent,
         warnings: status.attention,
+        archive,
     }
 }
 

@@ -20,6 +20,7 @@
 
 mod accounts;
 mod admin_port;
+mod archive;
 pub mod backlog;
 mod caller;
 mod controllers;

@@ -13,6 +13,9 @@ pub const LOG_REPAIRED: &str = "LogRepaired";
 pub(crate) const POSSIBLE_LOSS: &str = "PossibleLoss";
 /// Substitute for a reason that this version does not know.
 pub(crate) const UNKNOWN: &str = "BrokerFault";
+/// Reasons of the condition `Archived` that end without an administrator, or that the manifest asks for.
+pub(crate) const ARCHIVE_PROGRESS: [&str; 5] =
+    ["AwaitingRestart", "Backfilling", "HandingOver", "Restoring", "Stopped"];
 /// How long a failover that may have lost messages is reported.
 pub(crate) const LOSS_REPORTED_S: i64 = 3_600;
 
@@ -76,7 +79,10 @@ pub fn describe_loss(LastFailover { group, to, at, cause, .. }: &LastFailover) -
 /// Returns one line for each fault in a status. Changes in progress are not faults.
 pub fn of_status(status: &ClusterStatus) -> Vec<String> {
     let bad = status.conditions.iter().filter(|condition| match condition.kind.as_str() {
-        "Available" => condition.status != "True",
+        "Available" => {
+            condition.status != "True" && !["Standby", "Restoring"].contains(&condition.reason.as_str())
+        }
+        "Archived" => condition.status == "False" && !ARCHIVE_PROGRESS.contains(&condition.reason.as_str()),
         "Degraded" => condition.status != "False",
         _ => false,
     });

@@ -64,6 +64,12 @@ pub const SWITCHOVER: &str = "gantry.rs/switchover";
 pub const ELECT_UNCLEAN: &str = "gantry.rs/elect-unclean";
 /// On the cluster: identity of the controllers whose lost state is to be discarded.
 pub const REBUILD_CONTROLLERS: &str = "gantry.rs/rebuild-controllers";
+/// On the cluster: the claims on the archive that a forced promotion takes over. See [`crate::archive::format_claims`].
+pub const PROMOTE: &str = "gantry.rs/promote";
+/// On the cluster: the claims that displaced it and that it accepts, in the format of [`PROMOTE`].
+pub const REJOIN: &str = "gantry.rs/rejoin";
+/// On broker pods and their templates: a hash of the names of the archive's Secrets that they mount.
+pub const ARCHIVE_SECRETS: &str = "gantry.rs/archive-secrets";
 /// On broker pods and their templates: controllers assign the broker's role.
 pub const CONTROLLER_MODE: &str = "gantry.rs/controlled";
 /// On a member's Service: when it was redirected to the master.

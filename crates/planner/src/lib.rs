@@ -13,6 +13,7 @@
 //! | `resources` | builds the Kubernetes objects of a cluster |
 //! | `status` | builds the status and its conditions |
 //! | `access` | the Secret with security modes, certificates and users |
+//! | `archive` | the brokers' archive settings and the Secrets that they name |
 //! | `faults` | faults that leave every pod ready |
 //! | `documents` | plans topics, consumer groups and users |
 //! | `in_memory` | an in-memory Kubernetes that executes steps |
@@ -23,6 +24,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod access;
+pub mod archive;
 pub mod desired;
 pub mod documents;
 pub mod dry_run;

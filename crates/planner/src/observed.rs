@@ -3,6 +3,7 @@
 //!
 //! A missing response is [`Observation::Unknown`], never a zero, an empty list or a stale value.
 
+mod archive;
 pub(crate) mod deployments;
 pub(crate) mod masters;
 pub(crate) mod members;
@@ -20,8 +21,9 @@ use serde_json::Value;
 use crate::names::ordinal_of;
 use crate::object::ObjectRef;
 
+pub use archive::{ArchiveReason, ObservedArchive};
 /// The recorded state of a broker group.
-pub use manifest::cluster::status::{GroupState, GroupStatus};
+pub use manifest::cluster::status::{ArchiveRole, GroupState, GroupStatus};
 
 /// The result of a query that may have failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -110,6 +112,8 @@ pub struct Observed {
     pub inherits_manifest: bool,
     /// Why the last several reconciles have failed to write, or have written without effect.
     pub write_failure: Option<String>,
+    /// A random value, for callers whose clusters have no unique uid. A new owner ID for the archive depends on it.
+    pub entropy: String,
 }
 
 /// How admission changed a write.
@@ -288,6 +292,7 @@ pub struct ObservedPvc {
 pub struct ObservedBroker {
     pub version: String,
     pub broker_id: i64,
+    /// False while it follows an archive.
     pub master: bool,
     /// The epoch of its current role, or 0 without elections.
     pub epoch: u64,
@@ -307,6 +312,8 @@ pub struct ObservedBroker {
     pub disk_used_percent: Option<u32>,
     /// Warnings for an administrator that do not affect readiness, each as `Reason: text`.
     pub warnings: Vec<String>,
+    /// Absent without an archive, unless the broker is restoring a copy.
+    pub archive: Option<ObservedArchive>,
 }
 
 /// The status that a controller reports for itself and the broker groups.

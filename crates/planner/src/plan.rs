@@ -18,6 +18,7 @@ use crate::plan::outcome::Outcome;
 use crate::status::{self, stalled};
 use crate::step::{Action, Plan, Step, WRITE_FAILED, Waiting};
 use crate::{faults, resources};
+use archive::ArchiveRecord;
 use children::{delete_leftovers, ensure_children};
 use claims::{
     adopt_volumes, annotate_claims, grow, recreate_unbound, remove_claims, replace_lost,
@@ -38,6 +39,7 @@ pub use window::closed_window;
 pub(crate) mod access;
 mod admission;
 mod applied_config;
+pub(crate) mod archive;
 mod children;
 mod claims;
 mod controller_commands;
@@ -94,6 +96,7 @@ fn decide(desired: &Desired, members: &ObservedMembers) -> Outcome {
     let mut outcome = Outcome {
         records: Records::read(&observed.cluster.status.brokers),
         raft: RaftRecord::read(&observed.cluster.status),
+        archive: ArchiveRecord::read(&observed.cluster.status),
         listed: desired.effective.name_servers.replicas,
         ..Outcome::default()
     };
@@ -127,12 +130,14 @@ fn decide(desired: &Desired, members: &ObservedMembers) -> Outcome {
     decide_groups(desired, members, &mut outcome);
     let raft = initialization::decide_record(desired, members, &outcome.raft);
     let raft_before = std::mem::replace(&mut outcome.raft, raft);
-    if outcome.records != recorded || outcome.raft != raft_before {
-        let what = if outcome.records == recorded {
-            "the identity of the controllers"
-        } else {
-            "the list of broker groups"
-        };
+    let archive = archive::decide_record(desired, outcome.records.groups.keys().copied());
+    let archive_before = std::mem::replace(&mut outcome.archive, archive);
+    let changes = [
+        (outcome.records != recorded, "the list of broker groups"),
+        (outcome.raft != raft_before, "the identity of the controllers"),
+        (outcome.archive != archive_before, "the state of the archive"),
+    ];
+    if let Some((_, what)) = changes.into_iter().find(|(has_changed, _)| *has_changed) {
         // Persist first. All later steps depend only on what is recorded.
         let status = status::recorded(desired, &outcome);
         let transition = transition_event(&recorded, &outcome.records);
@@ -181,6 +186,7 @@ fn reconcile(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome
     outcome.listed = topology.name_servers.listed;
     let built = resources::build(desired, &topology);
     let mut disruptions = controller_commands::requested(desired, members, outcome);
+    outcome.waiting.extend(crate::archive::invalid_claims(desired, outcome.records.next));
     let with_volumes =
         || volumes.iter().filter_map(|(index, volumes)| Some((*index, members.groups.get(index)?, volumes)));
     for (_, group, volumes) in with_volumes() {

@@ -1,8 +1,8 @@
 //! Builds the cluster's status from the observed state and the plan. Conditions are in `status/conditions.rs`.
 
 use manifest::cluster::status::{
-    BrokersStatus, ClusterStatus, DrainStatus, GroupState, GroupStatus, MemberStatus, NameServersStatus,
-    OperatorStatus, RolloutStatus, StorageStatus,
+    ArchiveRole, BrokersStatus, ClusterStatus, DrainStatus, GroupState, GroupStatus, MemberStatus,
+    NameServersStatus, OperatorStatus, RolloutStatus, StorageStatus,
 };
 use manifest::cluster::{FlushMode, ReplicationMode, Stateless};
 use manifest::{BrokerRole, WRITE_STOP_MARGIN_PERCENT};
@@ -20,6 +20,7 @@ use crate::resources::endpoints::endpoints;
 use crate::status::conditions::{conditions, security};
 use crate::status::reasons::{MAX_MESSAGE_CHARS, ROLLOUT_WAITS};
 
+mod archive;
 mod condition_state;
 pub mod conditions;
 mod failover;
@@ -27,7 +28,7 @@ pub(crate) mod invalid;
 pub mod reasons;
 pub(crate) mod stalled;
 
-/// Returns the current status with the new group states and Raft identity recorded in it.
+/// Returns the current status with the new group states, Raft identity and archive state recorded in it.
 pub(crate) fn recorded(desired: &Desired, outcome: &Outcome) -> ClusterStatus {
     let records = &outcome.records;
     let mut status = desired.observed.cluster.status.clone();
@@ -36,6 +37,7 @@ pub(crate) fn recorded(desired: &Desired, outcome: &Outcome) -> ClusterStatus {
         (controllers.identity, controllers.initialized) =
             (outcome.raft.identity.clone(), outcome.raft.initialized);
     }
+    status.archive = archive::status(desired, outcome);
     status.brokers.next_group_index = to_i32(records.next);
     status.brokers.group_statuses = records
         .groups
@@ -66,7 +68,9 @@ pub(crate) fn status(
     let set = observed_members.name_servers.replicas();
     let ready = observed_members.name_servers.ready().count();
     let lossy_failover = failover::lossy_failover(desired, outcome);
-    let conditions = conditions(desired, observed_members, outcome, &groups, lossy_failover.as_ref());
+    let archive = archive::status(desired, outcome);
+    let conditions =
+        conditions(desired, observed_members, outcome, &groups, lossy_failover.as_ref(), archive.as_ref());
     let version = &desired.effective.version;
     let before = &observed.cluster.status;
     // A new cluster gets a version only after it has been ready once.
@@ -85,6 +89,7 @@ pub(crate) fn status(
         name_servers: NameServersStatus { replicas: to_i32(set), ready: to_i32(ready) },
         controllers: failover::controllers(desired, observed_members, outcome),
         brokers: brokers(desired, outcome, groups),
+        archive,
         proxy: deployments::status(desired, Stateless::Proxy),
         gateway: deployments::status(desired, Stateless::Gateway),
         console: deployments::status(desired, Stateless::Console),
@@ -236,7 +241,10 @@ fn show_drain(desired: &Desired, index: u32, drain: &mut DrainStatus, progress: 
 
 fn in_sync(observed: &ObservedGroup, ordinal: u32) -> bool {
     observed.workload.is_ready(ordinal)
-        && observed.responses.get(&ordinal).is_some_and(|response| response.master || response.in_sync)
+        && observed
+            .responses
+            .get(&ordinal)
+            .is_some_and(|response| response.master || response.in_sync || response.follows())
 }
 
 fn member(desired: &Desired, observed: &ObservedGroup, group: u32, ordinal: u32) -> MemberStatus {
@@ -273,7 +281,7 @@ fn member(desired: &Desired, observed: &ObservedGroup, group: u32, ordinal: u32)
         broker_id: response.map(|response| response.broker_id),
         store_id: expected_store(desired, observed, group, ordinal)
             .or_else(|| response.and_then(|response| response.store_id.clone())),
-        role: response.map(|response| if response.master { "master" } else { "slave" }.to_owned()),
+        role: response.map(|response| role(response).to_owned()),
         address,
         lag_bytes: response.and_then(|response| response.lag_bytes).map(magnitude),
         disk_used_percent: response.and_then(|response| response.disk_used_percent).map(to_i32),
@@ -281,6 +289,15 @@ fn member(desired: &Desired, observed: &ObservedGroup, group: u32, ordinal: u32)
         ready,
         message: (!message.is_empty()).then(|| message.chars().take(MAX_MESSAGE_CHARS).collect()),
         pod,
+    }
+}
+
+fn role(response: &ObservedBroker) -> &'static str {
+    match response.archive_role() {
+        ArchiveRole::Standby => "standby",
+        ArchiveRole::Restoring => "restoring",
+        ArchiveRole::Primary if response.master => "master",
+        ArchiveRole::Primary => "slave",
     }
 }
 

@@ -1,11 +1,16 @@
 //! The status of a `RocketMQCluster`. The operator derives it from observation on every reconcile, except for
-//! `nextGroupIndex`, `drain.startedAt` and the controllers' identity, which it records before using them.
+//! `nextGroupIndex`, `drain.startedAt`, the controllers' identity and the archive's `owner` and `served`, which it
+//! records before using them.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+mod archive;
+
+pub use archive::{ArchiveGroupStatus, ArchiveRole, ArchiveStatus};
 
 /// The maximum length of `admissionChanges`.
 pub const MAX_ADMISSION_CHANGES: usize = 256;
@@ -38,6 +43,9 @@ pub struct ClusterStatus {
     pub controllers: Option<ControllersStatus>,
     /// The broker groups.
     pub brokers: BrokersStatus,
+    /// The archive, with `spec.archive` or `spec.restore`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub archive: Option<ArchiveStatus>,
     /// The proxies, if enabled.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proxy: Option<StatelessStatus>,
@@ -309,7 +317,7 @@ pub struct MemberStatus {
     /// The store id that the replica must have; the replica's own until one is recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub store_id: Option<String>,
-    /// `master` or `slave`.
+    /// `master` or `slave`; `standby` or `restoring` while the replica reads an archive.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
     /// The address that clients connect to.

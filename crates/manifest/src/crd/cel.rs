@@ -116,6 +116,27 @@ pub(crate) fn rules() -> Vec<Rule> {
         let cel = "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'";
         rule(at, ".zones", cel, "needs zoneSpread Disabled: a group in one zone cannot be spread over zones")
     };
+    let url = |at| {
+        let cel = "has(self.url) && self.url.matches('^((s3|gs|az)://[^@?]+|file:///.*)$')";
+        rule(
+            at,
+            ".url",
+            cel,
+            "required: a URL with s3://, gs://, az:// or file:// and no credentials, such as s3://backups/orders",
+        )
+    };
+    let endpoint = |at| {
+        let cel = "!has(self.endpoint) || self.endpoint.matches('^https?://[^@?]+$')";
+        rule(at, ".endpoint", cel, "must be a URL with https:// or http:// and no credentials")
+    };
+    let credentials = |at| {
+        rule(
+            at,
+            "",
+            "has(self.secretRef) != self.workloadIdentity",
+            "needs either secretRef or workloadIdentity: true",
+        )
+    };
     let forbidden =
         format!("!self.config.exists(key, key in {})", json!(identity_keys().collect::<Vec<_>>()));
     vec![
@@ -278,6 +299,43 @@ pub(crate) fn rules() -> Vec<Rule> {
             "cannot be added or removed: stored messages would be left on the old volume",
         ),
         grows("spec.brokers.storage.commitLog", ".size", "cannot shrink: volumes only grow"),
+        url("spec.archive"),
+        endpoint("spec.archive"),
+        credentials("spec.archive.credentials"),
+        rule(
+            "spec.archive",
+            ".interval",
+            "duration(self.interval) >= duration('1s') && duration(self.interval) <= duration('5m')",
+            "must be between 1s and 5m",
+        ),
+        rule(
+            "spec.archive",
+            ".maxLag",
+            "!has(self.maxLag) || duration(self.maxLag) >= duration(self.interval) + duration(self.interval) + \
+             duration(self.interval)",
+            "must be at least three times interval; remove it for no limit",
+        ),
+        rule(
+            "spec.archive",
+            ".primary",
+            "has(self.site) == has(self.primary)",
+            "site and primary must be set together: site names this site, and primary the one that accepts messages",
+        ),
+        url("spec.restore.from"),
+        endpoint("spec.restore.from"),
+        credentials("spec.restore.from.credentials"),
+        rule(
+            "spec.restore",
+            ".time",
+            "!has(self.time) || self.time.matches('^[0-9]{4}-[0-9]{2}-[0-9]{2}[Tt ][0-9:.]+([Zz]|[+-][0-9:]+)$')",
+            "must be a date and time with its zone, such as 2026-12-24T10:15:00Z",
+        ),
+        rule(
+            "spec",
+            ".restore",
+            "!has(self.restore) || has(self.restore.from) || has(self.archive)",
+            "needs restore.from or spec.archive: there is nothing to restore",
+        ),
         zones("spec.brokers.scheduling"),
         zones("spec.nameServers.scheduling"),
         zones("spec.controllers.scheduling"),

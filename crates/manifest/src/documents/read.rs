@@ -12,6 +12,7 @@ use crate::config_keys::is_network;
 use crate::parse::API_VERSION;
 use crate::problem::{Problem, Problems};
 use crate::units::parse_duration;
+use crate::validate::archive::{MAX_RETENTION_DAYS, check_hours};
 use crate::validate::kubernetes::{NAME_FORM, is_name};
 use crate::validate::schema;
 use crate::{normalize, null_keys};
@@ -180,6 +181,10 @@ fn check_topic(topic: &TopicSpec, problems: &mut Problems) {
     }
     if (topic.placement.kind == PlacementType::Groups) == topic.placement.groups.is_empty() {
         problems.reject("spec.placement", &topic.placement, PLACEMENT);
+    }
+    if let Some(text) = topic.retention.as_deref().and_then(|period| check_hours(period, MAX_RETENTION_DAYS))
+    {
+        problems.reject("spec.retention", &topic.retention, text);
     }
     if topic.cleanup_policy == CleanupPolicy::Compaction {
         problems.reject("spec.cleanupPolicy", "Compaction", COMPACTION);

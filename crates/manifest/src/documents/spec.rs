@@ -75,6 +75,11 @@ pub struct TopicSpec {
     pub placement: Placement,
     /// How old messages are removed. `Compaction` is not supported yet.
     pub cleanup_policy: CleanupPolicy,
+    /// How long consumers can read the topic's messages from the cluster's archive, a duration of whole hours or days.
+    /// Messages are always kept for `fileReservedTime`. Default: the cluster's `archive.retention`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::long_duration")]
+    pub retention: Option<String>,
     /// Removes queues, or the topic, even if messages in them are unread.
     pub force: bool,
 }
@@ -89,6 +94,7 @@ impl Default for TopicSpec {
             permission: Permission::ReadWrite,
             placement: Placement::default(),
             cleanup_policy: CleanupPolicy::Delete,
+            retention: None,
             force: false,
         }
     }

@@ -26,6 +26,7 @@ const RESERVED_ENV_VARS: [&str; 5] = ["NODE_NAME", "POD_IP", "POD_NAME", "POD_NA
 /// Variables with this prefix override the configuration file, which could make two members of a group masters.
 const SETTINGS_PREFIX: &str = "GANTRY_";
 const RESERVED_VOLUMES: [&str; 5] = ["data", "static", "live", "internal", "gantry-access"];
+const RESERVED_VOLUME_PREFIXES: [&str; 2] = ["gantry-archive-", "gantry-restore-"];
 const RESERVED_MOUNT_PATHS: [&str; 2] = ["/data", "/etc/gantry"];
 /// The prefix of the labels that selectors depend on.
 const RESERVED_LABEL_PREFIX: &str = "gantry.rs/";
@@ -86,7 +87,10 @@ pub(crate) fn check(path: &str, main: &str, template: &Object) -> Vec<Problem> {
         }
     }
     for (index, volume) in entries(&template["spec"], "volumes").iter().enumerate() {
-        if RESERVED_VOLUMES.iter().any(|reserved| volume["name"] == *reserved) {
+        let name = volume["name"].as_str().unwrap_or_default();
+        if RESERVED_VOLUMES.contains(&name)
+            || RESERVED_VOLUME_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+        {
             reject(format!("spec.volumes[{index}].name"), &volume["name"], "choose another name");
         }
     }

@@ -7,11 +7,14 @@ use std::sync::LazyLock;
 
 use serde_json::{Map, Value, json};
 
-use crate::cluster::schema::{DURATION_PATTERN, QUANTITY_PATTERN, is_text_or_number};
+use crate::cluster::schema::{DURATION_PATTERN, LONG_DURATION_PATTERN, QUANTITY_PATTERN, is_text_or_number};
 use crate::problem::{Problem, Problems, child};
 use crate::suggest::nearest;
-use crate::support::{self, RESERVED};
-use crate::units::{DURATION_FORM, QUANTITY_FORM, parse_duration, parse_quantity};
+use crate::support::{self, REPLACED, RESERVED};
+use crate::units::{
+    DURATION_FORM, LONG_DURATION_FORM, QUANTITY_FORM, parse_duration, parse_duration_with_days,
+    parse_quantity,
+};
 use crate::validate::embedded;
 use crate::{config_keys, crd, null_keys};
 
@@ -179,6 +182,9 @@ fn check_text(schema: &Value, text: &str) -> Option<String> {
     }
     match schema["pattern"].as_str() {
         Some(DURATION_PATTERN) => return parse_duration(text).is_none().then(|| DURATION_FORM.to_owned()),
+        Some(LONG_DURATION_PATTERN) => {
+            return parse_duration_with_days(text).is_none().then(|| LONG_DURATION_FORM.to_owned());
+        }
         Some(QUANTITY_PATTERN) => return parse_quantity(text).is_none().then(|| QUANTITY_FORM.to_owned()),
         _ => {}
     }
@@ -228,6 +234,9 @@ fn unknown_field(fields: &Value, path: &str, name: &str) -> String {
     if let Some((_, why)) = RESERVED.iter().find(|(known, _)| *known == path) {
         return format!("not supported yet: {why}; remove it");
     }
+    if let Some((_, instead)) = REPLACED.iter().find(|(known, _)| *known == path) {
+        return format!("not a field; set {instead} instead");
+    }
     let known = fields.as_object().map(Map::keys).into_iter().flatten().map(String::as_str);
     if let Some(guess) = nearest(name, known.clone()) {
         return format!("unknown field, did you mean {guess}?");
@@ -250,6 +259,7 @@ fn wrong_type(schema: &Value, value: &Value) -> String {
     }
     let expected = match (kind, schema["pattern"].as_str()) {
         (_, Some(DURATION_PATTERN)) => return DURATION_FORM.to_owned(),
+        (_, Some(LONG_DURATION_PATTERN)) => return LONG_DURATION_FORM.to_owned(),
         (_, Some(QUANTITY_PATTERN)) => return QUANTITY_FORM.to_owned(),
         ("string", _) => "text",
         ("boolean", _) => "true or false",

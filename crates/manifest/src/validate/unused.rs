@@ -64,6 +64,9 @@ pub(crate) fn check(spec: &ClusterSpec) -> Vec<Problem> {
         "spec.namespaceLimits",
         "it limits other namespaces, and spec.allowedNamespaces is not set",
     );
+    for (path, why) in super::archive::unused(spec) {
+        warn_if(true, &path, why);
+    }
     let no_volumes = "spec.brokers.storage.type is EmptyDir, so there are no volumes";
     let volume_fields = [
         ("storageClassName", storage.storage_class_name.is_some()),

@@ -340,7 +340,7 @@ fn invalid_cluster_settings_are_rejected() {
             spec("logging: { level: 1 }"),
             &["spec.logging.level: 1: must be one of error, warn, info, debug, trace"],
         ),
-        (spec("backup: {}"), &["spec.backup: {}: not supported yet: there is no backup yet; remove it"]),
+        (spec("backup: {}"), &["spec.backup: {}: not a field; set spec.archive instead"]),
         (
             spec("replicas: 3"),
             &[

@@ -11,6 +11,9 @@ use protocol::signature::Secret;
 use crate::drain::MESSAGE_TYPE;
 use crate::quotas;
 
+/// The retention of a topic in hours. As in RocketMQ, -1 selects the cluster's.
+const RESERVE_TIME: &str = "reserve.time";
+
 pub(super) fn topic(config: &TopicConfig) -> Topic {
     Topic {
         read_queues: config.read_queue_nums,
@@ -18,12 +21,19 @@ pub(super) fn topic(config: &TopicConfig) -> Topic {
         readable: perm::is_readable(config.perm),
         writable: perm::is_writeable(config.perm),
         message_type: config.attributes.get(MESSAGE_TYPE).filter(|kind| *kind != "UNSPECIFIED").cloned(),
+        retention_hours: retention_hours(config),
     }
+}
+
+fn retention_hours(config: &TopicConfig) -> Option<u64> {
+    config.attributes.get(RESERVE_TIME)?.parse().ok().filter(|hours| *hours > 0)
 }
 
 /// Builds the request for a topic. Its attributes are a patch: those that it does not name are unchanged.
 pub(super) fn topic_config(name: &str, topic: &Topic, existing: Option<&TopicConfig>) -> TopicConfig {
     let existing = existing.cloned().unwrap_or_default();
+    let retention = topic.retention_hours.map(|hours| hours.to_string());
+    let retention = retention.or_else(|| retention_hours(&existing).map(|_| "-1".to_owned()));
     let bit = |is_set: bool, bit: i32| if is_set { bit } else { 0 };
     TopicConfig {
         topic_name: name.to_owned(),
@@ -36,6 +46,7 @@ pub(super) fn topic_config(name: &str, topic: &Topic, existing: Option<&TopicCon
             .message_type
             .iter()
             .map(|kind| (format!("+{MESSAGE_TYPE}"), kind.clone()))
+            .chain(retention.map(|hours| (format!("+{RESERVE_TIME}"), hours)))
             .collect(),
         ..existing
     }

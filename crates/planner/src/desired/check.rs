@@ -16,6 +16,8 @@ use crate::step::Waiting;
 /// left unchanged.
 pub(crate) fn check(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting> {
     let mut problems = Vec::from_iter(version_jump(desired));
+    let invalid = desired.validated.problems_on_kubernetes().iter();
+    problems.extend(invalid.map(|problem| Waiting::blocked(problem.reason.as_str(), problem.to_string())));
     problems.extend(unknown_groups(desired, members));
     problems.extend(foreign_volumes(desired, members));
     problems.extend(surplus_volumes(desired, members));

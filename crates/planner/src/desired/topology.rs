@@ -7,6 +7,7 @@ use manifest::cluster::{ControllerStorage, Storage};
 use serde::{Deserialize, Serialize};
 
 use crate::desired::Desired;
+use crate::plan::archive::{ArchiveRecord, decide_record};
 
 /// Replica counts and other values that change step by step.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -16,6 +17,7 @@ pub(crate) struct Topology {
     pub(crate) name_servers: NameServerTopology,
     /// Only in mode `Controller`.
     pub(crate) controllers: Option<ControllerTopology>,
+    pub(crate) archive: ArchiveRecord,
 }
 
 /// Current topology of a broker group.
@@ -113,6 +115,7 @@ impl Topology {
         let name_servers = desired.effective.name_servers.replicas;
         let controllers = desired.effective.controllers.as_ref().zip(desired.spec().controllers_in_effect());
         Topology {
+            archive: decide_record(desired, groups.clone()),
             controllers: controllers.map(|(wanted, spec)| ControllerTopology {
                 replicas: wanted.replicas,
                 peers: wanted.replicas,

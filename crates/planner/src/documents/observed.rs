@@ -94,6 +94,8 @@ pub struct Topic {
     pub writable: bool,
     /// In upper case, or `None` if unspecified.
     pub message_type: Option<String>,
+    /// `None` for the cluster's retention.
+    pub retention_hours: Option<u64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -161,7 +161,14 @@ impl Fixture {
 }
 
 fn topic(read_queues: i32, write_queues: i32) -> Topic {
-    Topic { read_queues, write_queues, readable: true, writable: true, message_type: None }
+    Topic {
+        read_queues,
+        write_queues,
+        readable: true,
+        writable: true,
+        message_type: None,
+        retention_hours: None,
+    }
 }
 
 fn policies(resources: &[&str]) -> Value {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use manifest::documents::{MessageType, Permission, PlacementType, Queues, TopicSpec};
-use manifest::units::format_duration;
+use manifest::units::{format_duration, parse_duration_with_days};
 
 use super::{Change, Comparison, Master, Reason, Topic, age, difference, missing};
 use crate::observed::GroupState;
@@ -51,6 +51,11 @@ pub(super) fn compare(comparison: &mut Comparison<'_>, spec: &TopicSpec) {
             readable: spec.permission != Permission::Write,
             writable: spec.permission != Permission::Read,
             message_type: (!untyped).then(|| message_type.clone()),
+            retention_hours: spec
+                .retention
+                .as_deref()
+                .and_then(parse_duration_with_days)
+                .map(|period| period.as_secs() / 3_600),
         };
         let reported = if comparison.document.is_managed() { Some(&desired) } else { observed };
         comparison.outcome.status.groups.extend(reported.map(|topic| Queues {
@@ -77,12 +82,15 @@ fn queues(topic: &Topic) -> i32 {
 
 fn differences(observed: &Topic, desired: &Topic) -> Vec<String> {
     let kind = |topic: &Topic| topic.message_type.clone().unwrap_or_else(|| "unspecified".to_owned());
+    let retention =
+        |topic: &Topic| topic.retention_hours.map_or("unspecified".to_owned(), |hours| format!("{hours}h"));
     let all = [
         difference("readQueues", observed.read_queues, desired.read_queues),
         difference("writeQueues", observed.write_queues, desired.write_queues),
         difference("readable", observed.readable, desired.readable),
         difference("writable", observed.writable, desired.writable),
         difference("messageType", kind(observed), kind(desired)),
+        difference("retention", retention(observed), retention(desired)),
     ];
     all.into_iter().flatten().collect()
 }

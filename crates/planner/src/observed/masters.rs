@@ -75,6 +75,9 @@ impl<'a> Desired<'a> {
 
     /// Returns which member of a group is its master.
     pub(crate) fn master(&self, group: u32) -> GroupMaster {
+        if self.follows(group) {
+            return GroupMaster::Vacant;
+        }
         if !self.is_controller_mode(group) {
             return GroupMaster::FIXED;
         }
@@ -115,7 +118,7 @@ impl<'a> Desired<'a> {
     /// Raft leader has not received any heartbeats yet, so a member that reports ready in the current epoch counts as
     /// alive.
     pub(crate) fn is_unreachable(&self, group: u32, ordinal: u32) -> bool {
-        self.election(group).is_some_and(|election| {
+        self.election(group).filter(|_| !self.follows(group)).is_some_and(|election| {
             let is_healthy = |(other, response): (u32, &ObservedBroker)| {
                 other == ordinal && response.ready && response.epoch == election.epoch
             };
@@ -123,12 +126,13 @@ impl<'a> Desired<'a> {
         })
     }
 
-    fn pods_of(&self, group: u32) -> impl Iterator<Item = &'a ObservedPod> {
+    pub(crate) fn pods_of(&self, group: u32) -> impl Iterator<Item = &'a ObservedPod> + use<'a> {
         let label = group.to_string();
         self.observed.pods.iter().filter(move |pod| pod.labels.get(GROUP) == Some(&label))
     }
 
-    fn responses_of(&self, group: u32) -> impl Iterator<Item = (u32, &'a ObservedBroker)> {
+    /// Returns the ordinal and status of each broker of a group that responded.
+    pub(crate) fn responses_of(&self, group: u32) -> impl Iterator<Item = (u32, &'a ObservedBroker)> {
         self.pods_of(group).filter_map(|pod| Some((ordinal_of(&pod.name)?, self.broker(&pod.name)?)))
     }
 }

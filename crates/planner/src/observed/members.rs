@@ -38,6 +38,8 @@ pub(crate) struct ObservedGroup<'a> {
     pub(crate) claims: BTreeMap<u32, &'a ObservedPvc>,
     /// The brokers' responses to the operator's status request, by ordinal. A broker that did not respond is absent.
     pub(crate) responses: BTreeMap<u32, &'a ObservedBroker>,
+    /// Whether it reads an archive instead of serving clients. It then has no master.
+    pub(crate) follows: bool,
     master: GroupMaster,
 }
 
@@ -106,7 +108,9 @@ impl<'a> ObservedMembers<'a> {
         }
         for (index, group) in &mut groups {
             group.master = desired.master(*index);
-            if let Some(election) = desired.election(*index) {
+            group.follows = desired.follows(*index);
+            // Controllers keep the state of a broker group that has become a standby.
+            if let Some(election) = desired.election(*index).filter(|_| !group.follows) {
                 let is_out = |ordinal: &u32| {
                     !election.sync_state_set.contains(ordinal) || desired.is_unreachable(*index, *ordinal)
                 };
@@ -213,7 +217,7 @@ impl ObservedGroup<'_> {
     /// Whether the master and all ready members satisfy `predicate`. False if the master is unknown, because it may be
     /// a member that did not respond.
     fn all_report(&self, predicate: impl Fn(&ObservedBroker) -> bool) -> bool {
-        self.master.ordinal().is_some()
+        (self.follows || self.master.ordinal().is_some())
             && self
                 .master_and_ready_members()
                 .all(|ordinal| self.responses.get(&ordinal).is_some_and(|response| predicate(response)))

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use manifest::cluster::status::{AdmissionChange, GroupState};
 
+use crate::plan::archive::ArchiveRecord;
 use crate::plan::groups::Records;
 use crate::plan::initialization::RaftRecord;
 use crate::plan::scale_in::Progress;
@@ -17,6 +18,7 @@ pub(crate) struct Outcome {
     pub(crate) waiting: Vec<Waiting>,
     pub(crate) records: Records,
     pub(crate) raft: RaftRecord,
+    pub(crate) archive: ArchiveRecord,
     /// Progress of each draining group.
     pub(crate) drains: BTreeMap<u32, Progress>,
     /// Number of name servers in the address list of brokers and clients.
@@ -42,6 +44,6 @@ pub(crate) struct Rollout {
     pub(crate) current: Option<String>,
 }
 
-pub(super) fn running_groups(records: &Records) -> impl Iterator<Item = u32> {
+pub(crate) fn running_groups(records: &Records) -> impl Iterator<Item = u32> {
     records.groups.iter().filter(|(_, record)| record.state != GroupState::Removing).map(|(index, _)| *index)
 }

@@ -130,12 +130,14 @@ fn rollout_view(
     let empty = ObservedGroup::default();
     let group = observed.groups.get(&index).unwrap_or(&empty);
     let template = resources::brokers::template(desired, index);
-    let active = records.groups.get(&index).is_some_and(|record| record.state == GroupState::Active);
+    let active =
+        !group.follows && records.groups.get(&index).is_some_and(|record| record.state == GroupState::Active);
     let configured = configured_permission(desired, index);
     let is_serving = active && group.master_is_ready();
     let controllers = desired.effective.controllers.as_ref();
-    let min_in_sync =
-        controllers.filter(|_| desired.is_controller_mode(index)).map(|wanted| wanted.min_in_sync_replicas);
+    let min_in_sync = controllers
+        .filter(|_| desired.is_controller_mode(index) && !group.follows)
+        .map(|wanted| wanted.min_in_sync_replicas);
     let can_elect = desired.leading_controller().is_some() && desired.outdated_epoch(index).is_none();
     let is_complete = group.workload.all_ready() && group.claims.values().all(|claim| !claim.deleting);
     let migrates = desired.needs_migration(index) && can_elect && is_complete;
@@ -161,7 +163,12 @@ fn rollout_view(
             ready: group.workload.is_ready(ordinal),
             ready_since: pod.and_then(|pod| pod.ready_since),
             outdated: pod.and_then(|pod| reason(pod, grows)),
-            failure_reason: pod.and_then(|pod| pod.failure_reason.clone()),
+            // A broker that cannot read its archive may need the Secrets of the new template.
+            failure_reason: pod.and_then(|pod| {
+                let problem =
+                    || Some(group.responses.get(&ordinal)?.following_problem()?.0.as_str().to_owned());
+                pod.failure_reason.clone().or_else(problem)
+            }),
             lag: match min_in_sync {
                 // Every member of the sync state set has all acknowledged messages. A constant lag also keeps the
                 // choice stable while a Service is redirected.
@@ -172,8 +179,12 @@ fn rollout_view(
     };
     rollout::Group {
         index,
-        // Without controllers the sync state set cannot shrink, so every write would wait for the restarting member.
-        master: group.master().ordinal().filter(|_| min_in_sync.is_none() || can_elect),
+        master: match group.follows {
+            // Replicas of a standby are independent. The first one restarts last, like a fixed master.
+            true => GroupMaster::FIXED.ordinal(),
+            // Without controllers the sync state set cannot shrink, so every write would wait for the restarting member.
+            false => group.master().ordinal().filter(|_| min_in_sync.is_none() || can_elect),
+        },
         min_in_sync: min_in_sync.and_then(|min_in_sync| usize::try_from(min_in_sync).ok()),
         successor: switches_over
             .then(|| controller_commands::successors(desired, group).first().copied())
@@ -301,7 +312,8 @@ pub(super) fn restart(
     }
     let (index, ordinal) = (restart.group, restart.ordinal);
     let pod = group.workload.pods.get(&ordinal)?;
-    let redirects = desired.is_controller_mode(index) && group.master() != GroupMaster::Member(ordinal);
+    let redirects =
+        desired.is_controller_mode(index) && !group.follows && group.master() != GroupMaster::Member(ordinal);
     match restart.method {
         RestartMethod::Switchover(successor) => {
             controller_commands::switchover(desired, index, ordinal, successor, "it must restart")

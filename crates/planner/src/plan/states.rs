@@ -5,9 +5,9 @@ use manifest::cluster::WhenScaled;
 use manifest::cluster::status::GroupState;
 
 use super::applied_config::{configured_permission, permission_since, unconfirmed};
-use super::groups;
 use super::scale_in::{self, Progress};
 use super::scale_out::has_joined;
+use super::{archive, groups};
 use crate::desired::Desired;
 use crate::desired::topology::{READ_ONLY, READ_WRITE};
 use crate::observed::Observation;
@@ -18,11 +18,17 @@ use crate::step::Waiting;
 pub(super) fn decide_groups(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome) {
     let brokers = &desired.spec().brokers;
     let recorded = &outcome.records;
+    let is_standby = archive::is_standby(desired, recorded);
     for index in recorded.in_state(GroupState::Draining) {
-        outcome.drains.insert(index, drain(desired, members, index, recorded.groups[&index].since));
+        let progress = match is_standby && desired.follows(index) {
+            true => archive::drain_standby(desired, recorded, index),
+            false => drain(desired, members, index, recorded.groups[&index].since),
+        };
+        outcome.drains.insert(index, progress);
     }
     let select = |state, predicate: fn(&Desired, &ObservedMembers, u32) -> bool| {
-        recorded.in_state(state).filter(|index| predicate(desired, members, *index)).collect()
+        // A standby has no clients to move, and gets its topics from the archive.
+        recorded.in_state(state).filter(|index| is_standby || predicate(desired, members, *index)).collect()
     };
     let drained = outcome.drains.iter().filter(|(_, progress)| **progress == Progress::Drained);
     let input = groups::Input {
@@ -39,7 +45,10 @@ pub(super) fn decide_groups(desired: &Desired, members: &ObservedMembers, outcom
         writable: select(GroupState::Active, is_writable),
         joined: select(GroupState::Joining, has_joined),
         drained: drained.map(|(index, _)| *index).collect(),
-        deleted: select(GroupState::Removing, is_deleted),
+        deleted: recorded
+            .in_state(GroupState::Removing)
+            .filter(|index| is_deleted(desired, members, *index))
+            .collect(),
         recorded: recorded.clone(),
         now: desired.now,
     };

@@ -32,6 +32,7 @@ pub(super) fn decide_topology(
         groups: BTreeMap::new(),
         name_servers: name_server_topology(desired, members, outcome),
         controllers: controllers::topology(desired, members, outcome),
+        archive: outcome.archive.clone(),
     };
     let mut all_volumes = AllVolumes::new();
     let mut grows = false;
@@ -108,7 +109,7 @@ fn for_elections(
     index: u32,
     next: u32,
 ) -> Option<(u32, Option<&'static str>)> {
-    if !desired.is_controller_mode(index) {
+    if !desired.is_controller_mode(index) || group.follows {
         return None;
     }
     let current = group.workload.replicas();
@@ -259,7 +260,7 @@ pub(super) fn stores(
 /// Whether a member's store may be replaced with an empty one.
 ///
 /// An administrator can discard any store by its id, so a later loss needs a new confirmation. `onLostVolume: Replace`
-/// applies only to slaves whose master is ready.
+/// applies only to slaves whose master is ready, and to a standby, which copies the archive again.
 pub(super) fn is_discarded(desired: &Desired, group: &ObservedGroup, index: u32, ordinal: u32) -> bool {
     let named = desired.observed.cluster.annotations.get(REPLACE);
     let discarded = discard_entry(desired, group, index, ordinal);
@@ -268,7 +269,8 @@ pub(super) fn is_discarded(desired: &Desired, group: &ObservedGroup, index: u32,
         .is_some_and(|(named, discarded)| named.split(',').any(|entry| entry.trim() == discarded));
     let replace = desired.spec().brokers.storage.on_lost_volume == LostVolume::Replace;
     let is_slave = group.master().role_of(ordinal) == Some(BrokerRole::Slave);
-    let others = is_slave && group.master_is_ready() && group.workload.others_ready(ordinal);
+    let others =
+        is_slave && (group.master_is_ready() || group.follows) && group.workload.others_ready(ordinal);
     let lost = group.store_state(ordinal) != Some(StoreState::StoreIdentityMismatch);
     by_name || (replace && others && lost)
 }

@@ -8,9 +8,12 @@ use super::container::{self, Container};
 use super::name_servers::stateful_set;
 use super::pod::{self, Pod};
 use super::static_config::{self, INTERNAL_DIR};
+use crate::archive::{SecretMount, secret_mounts, secrets_hash};
 use crate::desired::Desired;
 use crate::desired::topology::{GroupTopology, VolumeTemplate};
-use crate::labels::{CLUSTER_UID, COMMON_METADATA, CONTROLLER_MODE, Part, REQUESTED, annotation};
+use crate::labels::{
+    ARCHIVE_SECRETS, CLUSTER_UID, COMMON_METADATA, CONTROLLER_MODE, Part, REQUESTED, annotation,
+};
 use crate::names::DATA;
 use crate::object::{Kind, Object};
 use crate::observed::members::child;
@@ -54,11 +57,15 @@ pub(super) fn with_volumes(
 /// `Controller`.
 pub(crate) fn template(desired: &Desired, group: u32) -> Value {
     let spec = &desired.spec().brokers;
+    let secrets = secrets_hash(desired.spec());
+    let mut annotations =
+        Vec::from_iter(desired.is_controller_mode(group).then_some((CONTROLLER_MODE, "true")));
+    annotations.extend(secrets.as_deref().map(|hash| (ARCHIVE_SECRETS, hash)));
     pod::build(
         desired,
         Pod {
             part: Part::Group(group),
-            annotations: if desired.is_controller_mode(group) { &[(CONTROLLER_MODE, "true")] } else { &[] },
+            annotations: &annotations,
             container: broker_container(desired, group),
             volumes: volumes(desired, group),
             grace_s: desired.validated.times().grace_period.as_secs(),
@@ -71,6 +78,8 @@ pub(crate) fn template(desired: &Desired, group: u32) -> Value {
 
 fn broker_container(desired: &Desired, group: u32) -> Value {
     let ports = desired.ports(group);
+    let secrets = secret_mounts(desired.spec());
+    let secrets = secrets.iter().map(|mount| (mount.volume.as_str(), mount.path.as_str()));
     container::build(
         desired,
         &Container {
@@ -88,7 +97,7 @@ fn broker_container(desired: &Desired, group: u32) -> Value {
             .chain(desired.secure_port(group).map(|port| ("secure", port)))
             .map(|(name, port)| (name.to_owned(), port))
             .collect(),
-            mounts: mounts(),
+            mounts: mounts().into_iter().chain(secrets).collect(),
             resources: &desired.spec().brokers.resources,
         },
     )
@@ -106,7 +115,7 @@ pub(super) fn arguments() -> Vec<String> {
 }
 
 /// Returns the volume names and mount paths of a member with a store and live settings.
-pub(super) fn mounts() -> Vec<(&'static str, &'static str)> {
+pub(super) fn mounts<'a>() -> Vec<(&'a str, &'a str)> {
     vec![
         (DATA, "/data"),
         ("static", "/etc/gantry/static"),
@@ -130,6 +139,7 @@ pub(super) fn settings_volumes(desired: &Desired, static_config: &str, live_conf
 fn volumes(desired: &Desired, group: u32) -> Vec<Value> {
     let static_config = static_config::group(desired, group).reference.name;
     let mut volumes = settings_volumes(desired, &static_config, &desired.names.live_config(group));
+    volumes.extend(secret_mounts(desired.spec()).iter().map(SecretMount::pod_volume));
     let storage = &desired.spec().brokers.storage;
     if storage.kind == StorageType::EmptyDir {
         let mut dir = json!({});

@@ -164,6 +164,7 @@ fn settings(desired: &Desired, topology: &Topology, group: u32, ordinal: u32) ->
             put("expectedStoreId", store.clone());
         }
     }
+    settings.extend(crate::archive::settings(desired, &topology.archive, group, ordinal));
     settings
 }
 

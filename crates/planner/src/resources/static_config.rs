@@ -45,6 +45,10 @@ pub(crate) fn name_servers(desired: &Desired) -> Object {
         put(&mut settings, "listenPort", desired.name_server_port());
         put(&mut settings, "logLevel", desired.spec().logging.level.as_str());
         put(&mut settings, "warmUpMillis", warm_up.as_millis());
+        // Clients may list the name servers of both sites, and must not stay with those of the standby.
+        if desired.spec().archive.as_ref().is_some_and(|archive| archive.site.is_some()) {
+            put(&mut settings, "requireBrokers", true);
+        }
         if !others.is_empty() {
             put(&mut settings, "listenerPorts", others.join(","));
         }
@@ -150,6 +154,6 @@ fn default_drain_ms(desired: &Desired) -> u128 {
     (grace.as_millis() / 2).min(600_000)
 }
 
-pub(super) fn put(settings: &mut BTreeMap<String, String>, key: &str, value: impl ToString) {
+pub(crate) fn put(settings: &mut BTreeMap<String, String>, key: &str, value: impl ToString) {
     settings.insert(key.to_owned(), value.to_string());
 }

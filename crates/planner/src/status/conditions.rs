@@ -1,6 +1,6 @@
 //! Builds the status conditions. Each has a reason and a message that says what happens next or what to do.
 
-use manifest::cluster::status::{Condition, GroupState, GroupStatus, LastFailover};
+use manifest::cluster::status::{ArchiveStatus, Condition, GroupState, GroupStatus, LastFailover};
 
 use crate::desired::Desired;
 use crate::observed::members::ObservedMembers;
@@ -10,6 +10,7 @@ use crate::status::is_observed;
 use crate::step::Waiting;
 
 mod accepted;
+mod archived;
 mod available;
 mod capacity;
 mod degraded;
@@ -26,8 +27,9 @@ pub(crate) fn conditions(
     outcome: &Outcome,
     groups: &[GroupStatus],
     lossy: Option<&LastFailover>,
+    archive: Option<&ArchiveStatus>,
 ) -> Vec<Condition> {
-    let view = View { desired, observed_members, outcome, groups, lossy };
+    let view = View { desired, observed_members, outcome, groups, lossy, archive };
     let mut all = vec![
         ("SpecAccepted", view.spec_accepted()),
         ("Ready", view.ready()),
@@ -42,6 +44,7 @@ pub(crate) fn conditions(
     all.extend(view.scale_in().map(|condition| ("ScaleIn", condition)));
     all.extend(view.secured().map(|condition| ("Secured", condition)));
     all.extend(view.certificates_valid().map(|condition| ("CertificatesValid", condition)));
+    all.extend(view.archived().map(|condition| ("Archived", condition)));
     if desired.is_paused() {
         let text = "spec.paused is true: nothing is written; pods keep running";
         all.push(("Paused", state("True", "Requested", text)));
@@ -71,6 +74,7 @@ struct View<'a, 'b> {
     outcome: &'a Outcome,
     groups: &'a [GroupStatus],
     lossy: Option<&'a LastFailover>,
+    archive: Option<&'a ArchiveStatus>,
 }
 
 impl View<'_, '_> {

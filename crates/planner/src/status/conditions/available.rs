@@ -12,6 +12,9 @@ impl View<'_, '_> {
         if self.desired.spec().stopped {
             return state("False", "Stopped", "spec.stopped is true");
         }
+        if let Some(following) = self.unavailable_while_following() {
+            return following;
+        }
         if self.observed_members.name_servers.ready_pods().next().is_none() {
             return state("False", "NoNameServer", "no name server is ready: clients find no routes");
         }

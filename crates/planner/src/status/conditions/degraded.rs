@@ -25,12 +25,18 @@ impl View<'_, '_> {
         if self.desired.spec().stopped {
             return state("False", "AsExpected", "spec.stopped is true");
         }
+        if let Some(problem) = self.following_problem() {
+            return problem;
+        }
         let cannot_elect = cannot_elect(self.desired, self.observed_members, &self.outcome.raft);
         if let Some(waiting) = cannot_elect.as_ref().or_else(|| self.waiting(&["RequestRefused"])) {
             return state("True", waiting.reason, waiting.message.clone());
         }
         let wanted = usize::try_from(self.desired.replicas_per_group()).unwrap_or(usize::MAX);
-        for group in self.groups.iter().filter(|group| group.state == GroupState::Active) {
+        let should_be_ready = |group: &&GroupStatus| {
+            group.state == GroupState::Active && !self.is_restoring(group.index.unsigned_abs())
+        };
+        for group in self.groups.iter().filter(should_be_ready) {
             if let Some(member) = group.members.iter().find(|member| !member.ready) {
                 if let Some(cause) = first_blocking_fault(faults::of_broker(self.desired, &member.pod)) {
                     return cause;
@@ -77,7 +83,9 @@ impl View<'_, '_> {
                 return state("True", "ReplicaOutOfSync", text);
             }
         }
-        if let Some((reason, text)) = deployments(self.desired).find_map(|deployment| deployment.shortage()) {
+        if let Some((reason, text)) =
+            deployments(self.desired).find_map(|deployment| deployment.shortage()).filter(|_| !self.follows())
+        {
             return state("True", reason, text);
         }
         state("False", "AsExpected", "every server is ready and in sync")

@@ -25,6 +25,9 @@ impl View<'_, '_> {
                 false => state("False", "Idle", "spec.stopped is true: no pod runs"),
             };
         }
+        if let Some(text) = self.restoring().filter(|_| self.following_problem().is_none()) {
+            return state("True", "Restoring", text);
+        }
         if let Some(group) = outcome
             .records
             .groups
@@ -90,8 +93,9 @@ impl View<'_, '_> {
         if let Some(waiting) = self.waiting(&["ScalingIn", "ScalingOut"]) {
             return state("True", waiting.reason, waiting.message.clone());
         }
-        if let Some(text) =
-            deployments(self.desired).find_map(|deployment| deployment.rollout()).filter(|_| known)
+        if let Some(text) = deployments(self.desired)
+            .find_map(|deployment| deployment.rollout())
+            .filter(|_| known && !self.follows())
         {
             return state("True", "RollingOut", text);
         }

@@ -28,6 +28,19 @@ impl View<'_, '_> {
         if available.status == "Unknown" {
             return state("Unknown", "ObservationFailed", available.message);
         }
+        // Without this, a new cluster that cannot read its archive would seem to be starting.
+        if let Some(problem) = self.following_problem().filter(|_| self.follows()) {
+            return state("False", problem.reason, problem.message);
+        }
+        if available.reason == "Restoring" {
+            return available;
+        }
+        // A standby is ready when it could take over.
+        let available = if available.reason == "Standby" {
+            state("True", "Standby", available.message)
+        } else {
+            available
+        };
         let created = self.desired.observed.cluster.status.version.is_some();
         if !created && (available.status != "True" || degraded.status == "True") {
             let cause = if available.status == "True" { degraded } else { available };
@@ -61,6 +74,9 @@ impl View<'_, '_> {
                 pending.reason,
                 format!("all servers are in sync, and a change is pending: {}", pending.message),
             );
+        }
+        if available.reason == "Standby" {
+            return available;
         }
         state("True", "AllInSync", "everything is as the manifest says and in sync")
     }

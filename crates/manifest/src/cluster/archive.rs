@@ -1,0 +1,168 @@
+//! Manifest types for the archive in object storage, and for restoring from one.
+//!
+//! A description ends with the effect of changing the field. See [`crate::change_class::ChangeClass`].
+
+use std::time::Duration;
+
+use k8s_openapi::jiff::Timestamp;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::schema;
+use super::security::SecretRef;
+use crate::units::{parse_duration, parse_duration_with_days};
+
+/// The continuous backup of all broker groups.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Archive {
+    #[serde(flatten)]
+    pub location: Location,
+    /// The time between uploads, which is the recovery point objective, a duration from `1s` to `5m`. Default: `5s`.
+    /// Live.
+    #[schemars(schema_with = "schema::duration")]
+    pub interval: String,
+    /// How far back a restore can go, a duration of whole hours or days. Default: `7d`. Live.
+    #[schemars(schema_with = "schema::long_duration")]
+    pub window: String,
+    /// How long consumers can read messages, a duration of whole hours or days. Default and minimum:
+    /// `brokers.storage.fileReservedTime`. Live.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::long_duration")]
+    pub retention: Option<String>,
+    /// With two sites, the name of this one; requires `primary`. Live; name servers restart when it is added or
+    /// removed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 63))]
+    pub site: Option<String>,
+    /// With two sites, the name of the one that should accept messages. Changing it on both sites starts a switchover.
+    /// Live.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 63))]
+    pub primary: Option<String>,
+    /// Masters reject messages while the archive is further behind than this, a duration from three times `interval`
+    /// to `24h`. Default: no limit. Live.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::duration")]
+    pub max_lag: Option<String>,
+}
+
+/// Where an archive is, and how brokers access it.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Location {
+    /// `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX`, `az://CONTAINER/PREFIX` or `file:///PATH`. Required, except that
+    /// `gantry up` archives to its data directory by default. Live.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 512))]
+    pub url: Option<String>,
+    /// The region of an S3 bucket. Live.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 63))]
+    pub region: Option<String>,
+    /// The storage server, such as `https://minio.example.com:9000`. Default: the provider's own. Live.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 512))]
+    pub endpoint: Option<String>,
+    /// The Secret whose `ca.crt` the storage server is verified against. Default: the public CAs. Restart.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ca_secret_ref: Option<SecretRef>,
+    /// The source of credentials. Default: the brokers' environment variables, such as `AWS_ACCESS_KEY_ID`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub credentials: Option<Credentials>,
+    /// Client-side encryption. An archive is encrypted from its start or never. Restart.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub encryption: Option<Encryption>,
+}
+
+/// The source of credentials for object storage.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Credentials {
+    /// The Secret with one key per credential, named like its environment variable, such as `AWS_ACCESS_KEY_ID`.
+    /// Restart.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub secret_ref: Option<SecretRef>,
+    /// Whether brokers use the cloud identity of their service account. Default: false. Live.
+    pub workload_identity: bool,
+}
+
+/// Client-side encryption of an archive.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Encryption {
+    /// The Secret whose entry `keys` has one key of at least 32 characters per line. The first encrypts, and all
+    /// decrypt.
+    pub secret_ref: SecretRef,
+}
+
+/// What a new cluster starts with.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Restore {
+    /// The time to restore to, such as `2026-12-24T10:15:00Z`. Without `from`, the cluster is a standby of `archive`
+    /// that stops there. Default: the latest. Live.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 64))]
+    pub time: Option<String>,
+    /// An archive to copy. It is only read, and the cluster's own `archive` must be empty or absent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub from: Option<Location>,
+}
+
+impl Default for Archive {
+    fn default() -> Self {
+        Archive {
+            location: Location::default(),
+            interval: "5s".to_owned(),
+            window: "7d".to_owned(),
+            retention: None,
+            site: None,
+            primary: None,
+            max_lag: None,
+        }
+    }
+}
+
+// Validation rejects the values that these methods cannot parse.
+impl Archive {
+    pub fn interval(&self) -> Duration {
+        parse_duration(&self.interval).unwrap_or_default()
+    }
+
+    pub fn window(&self) -> Duration {
+        parse_duration_with_days(&self.window).unwrap_or_default()
+    }
+
+    pub fn retention(&self) -> Option<Duration> {
+        parse_duration_with_days(self.retention.as_ref()?)
+    }
+
+    pub fn max_lag(&self) -> Option<Duration> {
+        parse_duration(self.max_lag.as_ref()?)
+    }
+
+    /// Returns whether this site should accept messages, which a single site always should.
+    pub fn is_primary_site(&self) -> bool {
+        self.site == self.primary
+    }
+}
+
+impl Location {
+    /// Returns whether both name the same archive.
+    pub fn is_same(&self, other: &Location) -> bool {
+        let plain = |text: &Option<String>| text.as_ref().map(|text| text.trim_end_matches('/').to_owned());
+        plain(&self.url) == plain(&other.url) && plain(&self.endpoint) == plain(&other.endpoint)
+    }
+
+    pub fn uses_workload_identity(&self) -> bool {
+        self.credentials.as_ref().is_some_and(|credentials| credentials.workload_identity)
+    }
+}
+
+impl Restore {
+    /// Parses `time`.
+    pub fn time(&self) -> Option<Timestamp> {
+        self.time.as_ref()?.parse().ok()
+    }
+}

@@ -1,0 +1,134 @@
+//! What brokers report about the archive, and the role of each broker group that follows from it.
+//!
+//! A broker *follows* while it reads an archive instead of serving clients. It then has no master, and is registered
+//! with neither name servers nor controllers.
+
+use std::time::Duration;
+
+use k8s_openapi::jiff::Timestamp;
+use manifest::cluster::status::{ArchiveGroupStatus, ArchiveRole};
+
+use crate::desired::Desired;
+use crate::observed::{ObservedBroker, StoreState};
+
+/// A broker's view of the archive of its broker group.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct ObservedArchive {
+    pub role: ArchiveRole,
+    /// The owner ID with which its store first served clients.
+    pub owner: Option<String>,
+    pub claim: Option<String>,
+    pub primary_site: Option<String>,
+    pub reason: Option<ArchiveReason>,
+    pub message: String,
+    pub restorable_from: Option<Timestamp>,
+    pub restorable_to: Option<Timestamp>,
+    /// The age of the newest archived state that it knows.
+    pub lag: Option<Duration>,
+    pub max_lag: Option<Duration>,
+    pub stranded_bytes: Option<u64>,
+    pub gaps: u64,
+    /// The names of all broker groups in the archive that it follows.
+    pub groups: Vec<String>,
+}
+
+/// Why a broker is not simply archiving, most severe first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ArchiveReason {
+    Diverged,
+    ArchiveDamaged,
+    ArchiveMismatch,
+    ArchiveKeyMissing,
+    ArchiveUnsupported,
+    NotRestorable,
+    ArchiveBehind,
+    HandingOver,
+    Restoring,
+    Backfilling,
+    Standby,
+}
+
+impl ArchiveReason {
+    /// Returns the reason of the condition `Archived`.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Diverged => "Diverged",
+            Self::ArchiveDamaged => "ArchiveDamaged",
+            Self::ArchiveMismatch => "ArchiveMismatch",
+            Self::ArchiveKeyMissing => "ArchiveKeyMissing",
+            Self::ArchiveUnsupported => "ArchiveUnsupported",
+            Self::NotRestorable => "NotRestorable",
+            Self::ArchiveBehind => "ArchiveBehind",
+            Self::HandingOver => "HandingOver",
+            Self::Restoring => "Restoring",
+            Self::Backfilling => "Backfilling",
+            Self::Standby => "Standby",
+        }
+    }
+
+    /// Whether it is a fault, and not a step of normal operation.
+    pub fn is_problem(self) -> bool {
+        self <= Self::ArchiveBehind
+    }
+}
+
+impl ObservedBroker {
+    /// Returns its role, which is `Primary` without an archive.
+    pub fn archive_role(&self) -> ArchiveRole {
+        self.archive.as_ref().map_or(ArchiveRole::Primary, |archive| archive.role)
+    }
+
+    /// Whether it reads an archive instead of serving clients.
+    pub fn follows(&self) -> bool {
+        self.archive_role() != ArchiveRole::Primary
+    }
+
+    /// Returns the fault that keeps it from following its archive, with the explanation.
+    pub(crate) fn following_problem(&self) -> Option<(ArchiveReason, &str)> {
+        let archive = self.archive.as_ref().filter(|_| self.follows())?;
+        Some((archive.reason.filter(|reason| reason.is_problem())?, &archive.message))
+    }
+}
+
+impl<'a> Desired<'a> {
+    /// Whether the manifest has an archive or restores from one.
+    pub(crate) fn uses_archive(&self) -> bool {
+        self.spec().archive.is_some() || self.spec().restore.is_some()
+    }
+
+    /// Returns the archive status that was last written for a broker group.
+    pub(crate) fn recorded_archive(&self, group: u32) -> Option<&'a ArchiveGroupStatus> {
+        self.observed.cluster.status.archive.as_ref()?.group(group)
+    }
+
+    /// Returns the role of a broker group. While its brokers restart, it keeps the role in the status.
+    pub(crate) fn archive_role(&self, group: u32) -> ArchiveRole {
+        if !self.uses_archive() {
+            return ArchiveRole::Primary;
+        }
+        let responses = || self.responses_of(group).map(|(_, response)| response);
+        let has = |role| responses().any(|response| response.archive_role() == role);
+        let serving =
+            || responses().filter(|response| !response.follows() && response.store == StoreState::Ok);
+        let recorded = self.recorded_archive(group);
+        // An empty replica of a serving broker group restores too. Only the first replica restores a copy, and the
+        // others wait for it.
+        let has_served = recorded.is_some_and(|recorded| recorded.served);
+        if serving().any(|response| response.ready) {
+            ArchiveRole::Primary
+        } else if has(ArchiveRole::Standby) {
+            ArchiveRole::Standby
+        } else if has(ArchiveRole::Restoring) && !(has_served && serving().next().is_some()) {
+            ArchiveRole::Restoring
+        } else if serving().next().is_some() {
+            ArchiveRole::Primary
+        } else {
+            recorded.map_or(ArchiveRole::Primary, |recorded| recorded.role)
+        }
+    }
+
+    /// Whether a broker group reads an archive instead of serving clients.
+    pub(crate) fn follows(&self, group: u32) -> bool {
+        self.archive_role(group) != ArchiveRole::Primary
+    }
+}
