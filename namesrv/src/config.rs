@@ -29,6 +29,7 @@ config_struct! {
         pub access: daemon::access::Settings = unprinted(daemon::access::Settings::read),
         pub health_port: u16 = key::healthPort,
         pub warm_up: Duration = key::warmUpMillis,
+        pub require_brokers: bool = key::requireBrokers,
         pub kv_config_path: PathBuf = key::kvConfigPath.path_or(default_kv_config_path),
         pub name_servers: Vec<String> = key::namesrvAddr.list("host:port, several separated by ;", addresses),
         pub kv_config_wait: Duration = key::kvConfigWaitMillis,
@@ -183,7 +184,7 @@ mod tests {
     fn properties_round_trip() {
         let text = "listenPort=1\nbindAddress=::1\nlogFormat=json\nsupportActingMaster=true\nenableTopicList=false\n\
                     waitSecondsForService=7\nkvConfigPath=/x y/kv\nconfigStorePath=/z\nmaxBufferedBytes=32MiB\n\
-                    listenerPorts=external=9877,other=9878\nwarmUpMillis=10000\n\
+                    listenerPorts=external=9877,other=9878\nwarmUpMillis=10000\nrequireBrokers=true\n\
                     namesrvAddr=a:9876;[fd00::1]:9876\nkvConfigWaitMillis=1\nproxyProtocolFrom=none\n";
         let config = Config::from_properties(&pairs(text)).unwrap();
         assert_eq!(Config::from_properties(&config.to_properties()), Ok(config.clone()));

@@ -49,6 +49,10 @@ pub enum ResponseError {
     /// The server has just started, and brokers have not had time to register.
     #[error("name server not ready")]
     NotReady,
+    /// No broker is registered, and `requireBrokers` is set. Its code is not `TOPIC_NOT_EXIST`, on which clients would
+    /// forget the topic.
+    #[error("no broker is registered at this name server: its site is a standby, or its brokers are down")]
+    NoBrokers,
     /// The request is disabled by a setting.
     #[error("disable")]
     Disabled,
@@ -101,6 +105,7 @@ impl ResponseError {
             | Self::BadListeners(_)
             | Self::Register(_)
             | Self::NotReady
+            | Self::NoBrokers
             | Self::Disabled
             | Self::NoNamespaceOrKey
             | Self::KvChange(_)

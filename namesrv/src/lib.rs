@@ -7,6 +7,7 @@
 //! - [`name_server`]: shared state; [`routes`]: the route table (no I/O); [`kv_config`]: the persisted KV configuration
 //! - [`peers`]: fetches the KV configuration from the other name servers at startup
 //! - [`notify`]: notifies brokers of a new minimum broker id; [`persist`]: file replacement; [`warm_up`]: readiness
+//! - [`standby`]: sends clients to another name server while no broker is registered
 //!
 //! The name server never handles messages and never queries a broker. It relies only on what brokers report.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
@@ -24,6 +25,7 @@ pub mod persist;
 pub mod router;
 pub mod routes;
 mod run;
+pub mod standby;
 pub mod warm_up;
 
 pub use config::Config;

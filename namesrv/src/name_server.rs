@@ -15,6 +15,7 @@ use crate::administrators::Administrators;
 use crate::config::{Config, Live};
 use crate::kv_config::KvConfig;
 use crate::routes::{ConnectionId, MinBrokerIdChange, RemovedBroker, Routes};
+use crate::standby::RouteClients;
 use crate::warm_up::Progress;
 
 /// Maximum number of queued notifications about a changed minimum broker id. Members also poll for it, so a dropped
@@ -32,6 +33,8 @@ pub struct NameServer {
     /// Access control.
     pub access: Arc<Access>,
     pub(crate) administrators: Administrators,
+    /// Used only with `requireBrokers`.
+    pub(crate) route_clients: RouteClients,
     /// When the server started.
     pub started: Instant,
     settings: RwLock<Arc<Config>>,
@@ -57,6 +60,7 @@ impl NameServer {
             tls,
             access,
             administrators: Administrators::default(),
+            route_clients: RouteClients::default(),
             started,
             settings: RwLock::new(Arc::new(config)),
             connections: Mutex::default(),
@@ -89,6 +93,12 @@ impl NameServer {
         Progress { brokers: routes.live_brokers(), last_joined_at: routes.last_joined_at() }
     }
 
+    /// Returns whether any broker is registered.
+    #[must_use]
+    pub fn has_brokers(&self) -> bool {
+        self.routes.read().live_brokers() > 0
+    }
+
     /// Tracks a broker's connection. The broker is unregistered when it closes.
     pub fn track_connection(&self, peer: &Peer) {
         self.connections.lock().entry(ConnectionId(peer.id)).or_insert_with(|| peer.mailbox.clone());
@@ -118,6 +128,7 @@ impl NameServer {
     /// Unregisters the brokers of a closed connection.
     pub fn on_connection_closed(&self, connection: ConnectionId) {
         self.administrators.set(&self.access, connection.0, None);
+        self.route_clients.on_closed(connection);
         if self.connections.lock().remove(&connection).is_none() {
             return;
         }

@@ -10,6 +10,7 @@ use protocol::bodies::data_version::DataVersion;
 use protocol::bodies::route::TopicRouteData;
 use protocol::codes::RequestCode;
 use protocol::frame::FrameView;
+use protocol::header::language_name;
 use protocol::json::{self, JsonBody};
 use protocol::requests::{DecodeExt, EncodeExt, KvNamespace};
 use remoting::{Caller, Handler, Peer, PeerClass, Reply, Request};
@@ -78,11 +79,21 @@ impl Router {
         response
     }
 
+    fn require_brokers(&self, peer: &Peer, now: Instant) -> Result<(), ResponseError> {
+        if !self.server.settings().require_brokers {
+            return Ok(());
+        }
+        let has_brokers = self.server.has_brokers();
+        self.server.route_clients.on_query(peer, has_brokers, now);
+        if has_brokers { Ok(()) } else { Err(ResponseError::NoBrokers) }
+    }
+
     fn dispatch(&self, peer: &Peer, request: &Request<'_>, now: Instant) -> Result<Reply, ResponseError> {
         let (server, listener) = (&*self.server, self.listener.as_deref());
         let (text, version) = (request.body, request.header.version);
         Ok(match request.code() {
             RequestCode::GET_ROUTEINFO_BY_TOPIC => {
+                self.require_brokers(peer, now)?;
                 let (route, dialect) =
                     get_route_info::handle(server, listener, &decode(request)?, version, now)?;
                 Reply::with_body(json::to_vec(&route, dialect))
@@ -193,6 +204,14 @@ impl Handler for Router {
             bytes_out: reply.body.len(),
             latency: started.elapsed(),
         });
+    }
+
+    /// The Go client takes any response as final. See [`crate::standby`].
+    fn closes_on(&self, request: &Request<'_>) -> bool {
+        request.code() == RequestCode::GET_ROUTEINFO_BY_TOPIC
+            && language_name(request.header.language) == "GO"
+            && self.server.settings().require_brokers
+            && !self.server.has_brokers()
     }
 
     fn classify(&self, peer: &Peer, frame: &FrameView<'_>) -> PeerClass {

@@ -27,6 +27,9 @@ use crate::{metrics, notify, peers, warm_up};
 /// How often to check for new brokers during warm-up.
 const WARM_UP_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
+/// How often to check whether brokers are registered, with `requireBrokers`.
+const STANDBY_POLL_INTERVAL: Duration = Duration::from_millis(500);
+
 /// An error that prevents a name server from starting or continuing.
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
@@ -93,6 +96,9 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
     // The tasks are aborted when this function returns and drops the set.
     let mut tasks = JoinSet::new();
     tasks.spawn(scan(server.clone()));
+    if server.settings().require_brokers {
+        tasks.spawn(disconnect_clients_without_brokers(server.clone()));
+    }
     tasks.spawn(notify::run(changes, server.tls.connector(), server.access.signer()));
     tasks.spawn(server.access.clone().watch());
     health.set_started();
@@ -164,6 +170,18 @@ async fn warm_up(server: &NameServer, health: &Health) {
                 health.set_not_ready(reason);
                 tokio::time::sleep(wait.min(WARM_UP_POLL_INTERVAL)).await;
             }
+        }
+    }
+}
+
+/// See [`crate::standby`].
+async fn disconnect_clients_without_brokers(server: Arc<NameServer>) {
+    loop {
+        tokio::time::sleep(STANDBY_POLL_INTERVAL).await;
+        let now = tokio::time::Instant::now().into_std();
+        let clients = server.route_clients.on_tick(server.has_brokers(), now);
+        if clients > 0 {
+            info!(clients, "closing the connections of clients: no broker is registered (requireBrokers)");
         }
     }
 }

@@ -1,5 +1,5 @@
 //! Adapter for servers that respond synchronously, with one function from request to reply. By construction, every
-//! request gets exactly one response, and a one-way request gets none.
+//! request gets exactly one response unless its connection is closed instead, and a one-way request gets none.
 
 use std::sync::Arc;
 
@@ -17,6 +17,11 @@ use crate::slots::PeerClass;
 pub trait Handler: Send + Sync + 'static {
     /// Handles one request. `reply` starts as an empty success response.
     fn handle(&self, peer: &Peer, request: &Request<'_>, reply: &mut Reply);
+
+    /// Returns whether to close the connection instead of handling this request.
+    fn closes_on(&self, _request: &Request<'_>) -> bool {
+        false
+    }
 
     /// See [`Session::classify`].
     fn classify(&self, _peer: &Peer, _frame: &FrameView<'_>) -> PeerClass {
@@ -123,6 +128,9 @@ impl<H: Handler> Session for HandlerSession<H> {
     fn on_frame(&mut self, request: FrameView<'_>, out: &mut Vec<u8>) {
         if request.header.is_response() {
             return;
+        }
+        if self.handler.closes_on(&request) {
+            return self.peer.mailbox.close();
         }
         let mut reply = Reply::default();
         self.handler.handle(&self.peer, &request, &mut reply);

@@ -192,6 +192,60 @@ async fn a_registered_broker_is_found_by_clients_of_every_version() {
 }
 
 #[tokio::test]
+async fn standby_rejects_route_queries_and_closes_their_connections_until_a_broker_registers() {
+    let server = Server::start("requireBrokers=true").await;
+    let (client, broker) = (server.client().await, server.client().await);
+    let response = send(&client, RequestCode::GET_ROUTEINFO_BY_TOPIC, &[("topic", "T1")]).await;
+    let remark =
+        "no broker is registered at this name server: its site is a standby, or its brokers are down";
+    assert_eq!(code_and_remark(&response), (1, remark));
+    until(async || client.is_lost()).await;
+
+    until(async || server.get("/readyz").await.starts_with("HTTP/1.1 200")).await;
+    assert_eq!(send(&broker, RequestCode::GET_BROKER_CLUSTER_INFO, &[]).await.code, ResponseCode::SUCCESS);
+    register(&broker, "a", 0, "a0:1").await;
+    assert!(route(&server.client().await, "T1").await.is_some());
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn idle_clients_are_disconnected_once_the_last_broker_has_been_away_for_the_grace_period() {
+    let server = Server::start("requireBrokers=true").await;
+    let (client, broker, probe) = (server.client().await, server.client().await, server.client().await);
+    register(&broker, "a", 0, "a0:1").await;
+    assert!(route(&client, "T1").await.is_some());
+    drop(broker);
+    // The connection stays open meanwhile, or one of these queries would fail.
+    until(async || route(&client, "T1").await.is_none()).await;
+    assert!(route(&client, "T1").await.is_none());
+
+    tokio::time::pause();
+    tokio::time::advance(namesrv::standby::GRACE).await;
+    tokio::time::resume();
+    until(async || client.is_lost()).await;
+    assert_eq!(send(&probe, RequestCode::GET_BROKER_CLUSTER_INFO, &[]).await.code, ResponseCode::SUCCESS);
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn standby_does_not_respond_to_the_go_client_so_that_it_tries_the_next_address() {
+    let server = Server::start("requireBrokers=true").await;
+    let head = CommandHead::request(Serialization::Json, RequestCode::GET_ROUTEINFO_BY_TOPIC.0, 1);
+    let head = CommandHead { language: protocol::header::language_byte("GO"), ..head };
+    let (fields, mut request) = (Fields(&[("topic", "T1")]), Vec::new());
+    frame::encode(&mut request, &head, &fields, b"");
+    let mut stream = TcpStream::connect(server.addr).await.unwrap();
+    stream.write_all(&request).await.unwrap();
+    assert_eq!(stream.read_to_end(&mut Vec::new()).await.unwrap(), 0);
+
+    let broker = server.client().await;
+    register(&broker, "a", 0, "a0:1").await;
+    let mut stream = TcpStream::connect(server.addr).await.unwrap();
+    assert_eq!(exchange(&mut stream, &head, &fields, b"").await.0, 0);
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn unknown_topic_and_unknown_code_are_rejected_with_java_remarks() {
     let server = Server::start("").await;
     let client = server.client().await;

@@ -24,6 +24,9 @@ table! {
     /// Longest wait for brokers before the server reports ready. The wait ends early once new brokers stop registering.
     /// Requests are served meanwhile.
     warmUpMillis: Millis(0..=600_000) = 0, Field("spec.nameServers.warmUp");
+    /// Whether the server rejects route queries and closes their connections while no broker is registered, as on a
+    /// standby site. Clients then move to the next address in their `namesrvAddr`.
+    requireBrokers: Flag = false, Field("spec.archive.site");
     /// The file of the KV configuration. Default: `$HOME/namesrv/kvConfig.json`.
     kvConfigPath: Text = "", Forbidden;
     /// The name servers of the cluster, as `host:port` separated by `;`; may include this one. Their KV configuration
