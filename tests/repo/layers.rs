@@ -21,7 +21,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("replication", &["protocol", "tls", "remoting", "store"]),
     ("namesrv", &["settings", "protocol", "access", "remoting", "daemon"]),
     ("controller", &["settings", "protocol", "access", "remoting", "daemon"]),
-    ("broker", &["settings", "protocol", "access", "remoting", "store", "replication", "client", "daemon"]),
+    ("archive", &["protocol", "access", "tls"]),
+    ("broker", &["settings", "protocol", "access", "remoting", "store", "replication", "archive", "client", "daemon"]),
     ("frontend", &["settings", "protocol", "access", "remoting", "daemon"]),
     ("proxy", &["settings", "protocol", "access", "tls", "remoting", "client", "frontend", "daemon"]),
     ("gateway", &["settings", "protocol", "access", "tls", "remoting", "client", "frontend", "daemon"]),
@@ -31,6 +32,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "local",
         &[
+            "archive",
             "manifest",
             "planner",
             "client",
@@ -48,7 +50,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         "cli",
         &[
             "manifest", "planner", "protocol", "client", "store", "members", "console", "daemon", "local",
-            "bench",
+            "archive", "bench",
         ],
     ),
     ("testkit", &[]),

@@ -7,6 +7,7 @@
 // Fields use the protocol's names and are documented only where the name is not enough.
 
 pub mod acl;
+pub mod archive;
 pub mod assignment;
 pub mod batch_ack;
 pub mod broker_member_group;
@@ -44,6 +45,7 @@ pub mod time_span;
 pub mod timer;
 pub mod topic_config;
 pub mod topic_list;
+pub mod topic_restore;
 pub mod topic_queue_mapping;
 
 #[cfg(test)]

@@ -15,6 +15,9 @@ pub struct JoinReply {
     /// The master's tables have lost entries, so the slave must not delete entries that the master lacks.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub tables_damaged: bool,
+    /// The claim on the archive under which the master serves. A slave with another one may have a different history.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub claim: Option<String>,
 }
 
 /// GET_LOG_RANGE (19020): requests a commit log range from another replica. The response is the longest prefix that the

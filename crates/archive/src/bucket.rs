@@ -1,0 +1,57 @@
+//! The four operations that an archive needs from object storage. Names are relative to the archive's URL and use `/`.
+
+#[cfg(feature = "cloud")]
+pub mod cloud;
+pub mod directory;
+#[cfg(any(test, feature = "testing"))]
+pub mod memory;
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+
+/// The pending result of a request to a bucket.
+pub type Response<'a, T> = BoxFuture<'a, Result<T, BucketError>>;
+
+/// Why a request to a bucket failed.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum BucketError {
+    /// The name is taken, or another request is creating it.
+    #[error("the object exists")]
+    Exists,
+    /// There is no such object. A missing bucket is [`BucketError::Failed`].
+    #[error("the object does not exist")]
+    NotFound,
+    /// The storage rejects conditional writes.
+    #[error("{0}")]
+    Unsupported(String),
+    /// Any other failure. The request may have taken effect, or may still do so.
+    #[error("{0}")]
+    Failed(String),
+}
+
+/// An object in a listing.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Listed {
+    pub name: String,
+    pub bytes: u64,
+    /// When it was created by the storage's clock, in Unix ms.
+    pub modified_ms: i64,
+}
+
+/// Object storage with strong consistency. Implementations do not retry a create, because only the caller can tell its
+/// own earlier attempt from another writer's object.
+pub trait Bucket: Send + Sync {
+    /// Creates an object atomically, unless its name exists. Durable on success.
+    fn create<'a>(&'a self, name: &'a str, content: Bytes) -> Response<'a, ()>;
+
+    /// Reads an object or a range of it. The result is shorter if the object ends within the range.
+    fn read<'a>(&'a self, name: &'a str, range: Option<Range<u64>>) -> Response<'a, Bytes>;
+
+    /// Lists all objects below a directory such as `a/b`, at any depth and in any order. An empty name lists everything.
+    fn list<'a>(&'a self, directory: &'a str) -> Response<'a, Vec<Listed>>;
+
+    /// Deletes an object. Succeeds if it does not exist.
+    fn delete<'a>(&'a self, name: &'a str) -> Response<'a, ()>;
+}

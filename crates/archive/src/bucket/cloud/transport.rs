@@ -1,0 +1,161 @@
+//! The HTTP client under `object_store`. It turns every unsuccessful exchange into a [`Failure`], because the library's
+//! own errors do not tell a missing bucket from a missing object, and quote responses that contain credentials.
+
+use std::error::Error;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use http_body_util::{BodyExt, Limited};
+use hyper::header::{HeaderValue, USER_AGENT};
+use hyper::{Method, Uri};
+use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
+use hyper_util::client::legacy::connect::proxy::Tunnel;
+use hyper_util::client::legacy::{self, connect};
+use hyper_util::client::proxy::matcher::Matcher;
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use object_store::client::{
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody, HttpResponse,
+    HttpService,
+};
+use object_store::{ClientOptions, RetryConfig};
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
+use rustls::{ClientConfig, RootCertStore};
+use tokio::net::TcpStream;
+use tower_service::Service;
+
+use super::failure::Failure;
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Shorter than the time after which servers close an idle connection, so that a create rarely meets a closed one.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
+const MAX_IDLE_CONNECTIONS: usize = 64;
+/// Far above the size of any object.
+const MAX_RESPONSE_BYTES: usize = 1 << 30;
+const MAX_RETRIES: usize = 2;
+
+type BoxError = Box<dyn Error + Send + Sync>;
+
+/// Returns how often and when a request is repeated. The transport decides which requests are.
+pub(super) fn retries() -> RetryConfig {
+    RetryConfig { max_retries: MAX_RETRIES, ..RetryConfig::default() }
+}
+
+/// A pool of HTTP/1.1 connections. It follows no redirects.
+#[derive(Debug, Clone)]
+pub(super) struct Transport(legacy::Client<HttpsConnector<Dialer>, HttpRequestBody>);
+
+impl Transport {
+    /// Trusts the system's CAs, which the providers' identity services need, and those in the PEM text `authorities`.
+    ///
+    /// # Errors
+    /// What is wrong with `authorities`.
+    pub(super) fn new(authorities: Option<&str>) -> Result<Transport, &'static str> {
+        let mut roots = RootCertStore::empty();
+        if let Some(pem) = authorities {
+            let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
+            let (valid, invalid) = roots.add_parsable_certificates(certificates.unwrap_or_default());
+            if valid == 0 || invalid > 0 {
+                return Err(
+                    "must contain certificates in PEM format, which begin with -----BEGIN CERTIFICATE-----",
+                );
+            }
+        }
+        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+        let tls = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+            .with_safe_default_protocol_versions()
+            .expect("ring supports the default versions")
+            .with_root_certificates(roots)
+            .with_no_client_auth();
+        let connector = HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http().enable_http1();
+        let client = legacy::Client::builder(TokioExecutor::new())
+            .pool_timer(TokioTimer::new())
+            .pool_idle_timeout(IDLE_TIMEOUT)
+            .pool_max_idle_per_host(MAX_IDLE_CONNECTIONS)
+            .build(connector.wrap_connector(Dialer::new()));
+        Ok(Transport(client))
+    }
+
+    async fn exchange(&self, request: HttpRequest) -> Result<hyper::Response<bytes::Bytes>, BoxError> {
+        let (head, body) = self.0.request(request).await?.into_parts();
+        let body = Limited::new(body, MAX_RESPONSE_BYTES).collect().await?;
+        Ok(hyper::Response::from_parts(head, body.to_bytes()))
+    }
+}
+
+impl HttpConnector for Transport {
+    fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
+        Ok(HttpClient::new(self.clone()))
+    }
+}
+
+#[async_trait::async_trait]
+impl HttpService for Transport {
+    async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let agent = HeaderValue::from_static(concat!("gantry/", env!("CARGO_PKG_VERSION")));
+        request.headers_mut().insert(USER_AGENT, agent);
+        // A repeated create could report the object of its own first attempt as another writer's.
+        let may_repeat = request.method() != Method::PUT;
+        let uri = request.uri().clone();
+        let failure = match self.exchange(request).await {
+            Ok(response) if response.status().is_success() => return Ok(response.map(Into::into)),
+            Ok(response) => Failure::of_response(&uri, &response),
+            Err(e) => Failure::of_connection(&uri, e.as_ref()),
+        };
+        // `object_store` repeats a request after the first kind, and never after the second.
+        let is_repeated = may_repeat && failure.is_transient();
+        Err(HttpError::new(
+            if is_repeated { HttpErrorKind::Request } else { HttpErrorKind::Unknown },
+            failure,
+        ))
+    }
+}
+
+/// Opens TCP connections, for TLS through `HTTPS_PROXY` unless `NO_PROXY` excludes the host. Loopback is always
+/// direct. So is plain HTTP, because the metadata services need that.
+#[derive(Clone)]
+struct Dialer {
+    direct: connect::HttpConnector,
+    proxies: Arc<Matcher>,
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("the proxy {0} of HTTPS_PROXY failed: {1}")]
+struct ProxyError(Uri, String);
+
+impl Dialer {
+    fn new() -> Dialer {
+        let mut direct = connect::HttpConnector::new();
+        direct.enforce_http(false);
+        direct.set_nodelay(true);
+        direct.set_connect_timeout(Some(CONNECT_TIMEOUT));
+        Dialer { direct, proxies: Arc::new(Matcher::from_env()) }
+    }
+}
+
+impl Service<Uri> for Dialer {
+    type Response = TokioIo<TcpStream>;
+    type Error = BoxError;
+    type Future = BoxFuture<'static, Result<Self::Response, BoxError>>;
+
+    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), BoxError>> {
+        self.direct.poll_ready(context).map_err(Into::into)
+    }
+
+    fn call(&mut self, server: Uri) -> Self::Future {
+        let is_local = matches!(server.host(), Some("localhost" | "127.0.0.1" | "[::1]"));
+        let is_direct = is_local || server.scheme_str() != Some("https");
+        let proxy = self.proxies.intercept(&server).filter(|_| !is_direct);
+        let mut direct = self.direct.clone();
+        Box::pin(async move {
+            let Some(proxy) = proxy else { return Ok(direct.call(server).await?) };
+            let mut tunnel = Tunnel::new(proxy.uri().clone(), direct);
+            if let Some(credentials) = proxy.basic_auth() {
+                tunnel = tunnel.with_auth(credentials.clone());
+            }
+            Ok(tunnel.call(server).await.map_err(|e| ProxyError(proxy.uri().clone(), e.to_string()))?)
+        })
+    }
+}

@@ -1,0 +1,124 @@
+//! A bucket in a directory. A hard link from a synced temporary file creates an object atomically, and only if it is
+//! absent.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
+
+use bytes::Bytes;
+
+use super::{Bucket, BucketError, Listed, Response};
+
+/// Ends the names of temporary files. They are listed like objects, so the leftovers of a crash are collected.
+pub const TEMPORARY: &str = ".tmp";
+
+/// The root of a bucket. It is created with the first object.
+pub struct Directory(pub PathBuf);
+
+impl Directory {
+    fn run<T: Send + 'static>(
+        &self,
+        name: &str,
+        operation: impl FnOnce(&Path) -> Result<T, BucketError> + Send + 'static,
+    ) -> Response<'_, T> {
+        let path = self.0.join(name);
+        Box::pin(async move {
+            let done = tokio::task::spawn_blocking(move || operation(&path)).await;
+            done.map_err(|e| BucketError::Failed(e.to_string()))?
+        })
+    }
+}
+
+impl Bucket for Directory {
+    fn create<'a>(&'a self, name: &'a str, content: Bytes) -> Response<'a, ()> {
+        self.run(name, move |path| create(path, &content))
+    }
+
+    fn read<'a>(&'a self, name: &'a str, range: Option<Range<u64>>) -> Response<'a, Bytes> {
+        self.run(name, |path| {
+            read(path, range.unwrap_or(0..u64::MAX)).map_err(|e| match e.kind() {
+                ErrorKind::NotFound => BucketError::NotFound,
+                _ => failed(e),
+            })
+        })
+    }
+
+    fn list<'a>(&'a self, directory: &'a str) -> Response<'a, Vec<Listed>> {
+        let prefix = if directory.is_empty() { String::new() } else { format!("{directory}/") };
+        self.run(directory, move |path| {
+            let mut found = Vec::new();
+            list(path, &prefix, &mut found).map_err(failed)?;
+            Ok(found)
+        })
+    }
+
+    fn delete<'a>(&'a self, name: &'a str) -> Response<'a, ()> {
+        let depth = name.matches('/').count();
+        self.run(name, move |path| {
+            unless_missing(fs::remove_file(path)).map_err(failed)?;
+            // Object storage has no empty directories. A create that races with this fails and is retried.
+            let _ = path.ancestors().skip(1).take(depth).try_for_each(fs::remove_dir);
+            Ok(())
+        })
+    }
+}
+
+fn failed(e: io::Error) -> BucketError {
+    BucketError::Failed(e.to_string())
+}
+
+fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(e) if e.kind() == ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+fn create(path: &Path, content: &[u8]) -> Result<(), BucketError> {
+    let parent = path.parent().unwrap_or(Path::new("."));
+    create_directories(parent).map_err(failed)?;
+    let temporary = parent.join(format!("{:016x}{TEMPORARY}", rand::random::<u64>()));
+    let linked = File::create_new(&temporary)
+        .and_then(|mut file| file.write_all(content).and_then(|()| file.sync_all()))
+        .and_then(|()| fs::hard_link(&temporary, path));
+    let _ = fs::remove_file(&temporary);
+    // Also if the object exists: the caller may take it for its own earlier attempt, which may not have synced it.
+    File::open(parent).and_then(|parent| parent.sync_all()).map_err(failed)?;
+    linked.map_err(|e| if e.kind() == ErrorKind::AlreadyExists { BucketError::Exists } else { failed(e) })
+}
+
+fn create_directories(path: &Path) -> io::Result<()> {
+    let Some(parent) = path.parent().filter(|_| !path.is_dir()) else { return Ok(()) };
+    create_directories(parent)?;
+    match fs::create_dir(path) {
+        Err(e) if e.kind() != ErrorKind::AlreadyExists => Err(e),
+        _ => File::open(parent)?.sync_all(),
+    }
+}
+
+fn read(path: &Path, range: Range<u64>) -> io::Result<Bytes> {
+    let mut file = File::open(path)?;
+    let len = range.end.min(file.metadata()?.len()).saturating_sub(range.start);
+    let mut content = Vec::with_capacity(len as usize);
+    file.seek(SeekFrom::Start(range.start))?;
+    file.take(len).read_to_end(&mut content)?;
+    Ok(content.into())
+}
+
+fn list(path: &Path, prefix: &str, found: &mut Vec<Listed>) -> io::Result<()> {
+    for entry in unless_missing(fs::read_dir(path))?.into_iter().flatten() {
+        let entry = entry?;
+        let name = format!("{prefix}{}", entry.file_name().to_string_lossy());
+        match unless_missing(entry.metadata())? {
+            Some(metadata) if metadata.is_dir() => list(&entry.path(), &format!("{name}/"), found)?,
+            Some(metadata) => {
+                let modified = metadata.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
+                found.push(Listed { name, bytes: metadata.len(), modified_ms: modified.as_millis() as i64 });
+            }
+            None => {}
+        }
+    }
+    Ok(())
+}

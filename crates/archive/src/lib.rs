@@ -1,0 +1,55 @@
+//! The archive: a copy of each broker group's commit log in object storage. Backups, long retention and standby sites
+//! all use it. The store, the tables and the settings of a broker are outside this crate, behind the traits in [`host`].
+//!
+//! | Object, below `<URL>/<broker name>/` | Content | Module |
+//! |---|---|---|
+//! | `journal/<seq>` | which objects count, and who may write | [`entry`], [`journal`] |
+//! | `checkpoints/<seq>` | the result of the journal up to that entry | [`state`] |
+//! | `chunks/<id>` | a range of the log, as it is | [`chunk`] |
+//! | `packs/<id>/` | a range of the log, sorted by queue | [`pack`] |
+//! | `snapshots/<id>` | the tables at a position of the log | [`snapshot`] |
+//! | `stranded/<offset>-<nonce>` | records that a displaced site had not archived | [`stranded`] |
+//!
+//! `<URL>/_groups/<broker name>` marks each broker group. Objects are created once and never changed.
+//!
+//! - Storage: [`location`] opens the [`bucket`] of a [`url`]; [`codec`] compresses, encrypts and signs; [`group`] combines them
+//! - Decisions, without I/O: [`claim`] (who is the primary), [`target`] (what a restore needs), [`collect`] (what is
+//!   deleted)
+//! - A master runs the [`writer`] and its [`maintenance`]; other brokers run the [`follower`]. Both use [`compare`] and
+//!   [`reader`]
+//! - For administrators: [`verify`] and [`removal`]
+#![cfg_attr(test, allow(clippy::unwrap_used))]
+
+pub mod bucket;
+pub mod chunk;
+pub mod claim;
+pub mod codec;
+pub mod collect;
+pub mod compare;
+pub mod entry;
+mod error;
+pub mod follower;
+pub mod group;
+pub mod host;
+pub mod journal;
+pub mod location;
+pub mod maintenance;
+pub mod pack;
+pub mod reader;
+pub mod removal;
+pub mod snapshot;
+pub mod state;
+pub mod stranded;
+pub mod target;
+pub mod url;
+pub mod verify;
+pub mod writer;
+
+pub use error::{Error, Result};
+pub use group::{Archive, Group};
+pub use journal::Journal;
+pub use location::Location;
+pub use state::State;
+
+/// The format that this version writes, and the latest that it reads.
+pub const FORMAT: u8 = 1;
