@@ -229,6 +229,7 @@ impl Broker {
         if let Err(e) = self.record_flush_mode(settings.flush) {
             tracing::error!("cannot record flushDiskType in the store, restart this broker: {e}");
         }
+        self.archive.apply(&settings.archive, &self.store);
         self.store.set_flush_interval(settings.flush_interval);
         self.store.set_retention(settings.retention(&self.config.delete_when));
         if let Err(e) = daemon::logs::set_level(&settings.log_level) {

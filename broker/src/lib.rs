@@ -12,6 +12,7 @@
 //! | [`transactions`] | half messages, their commit or rollback, and transaction checks |
 //! | [`pop`], [`lite`] | POP consumption and lite topics |
 //! | [`role`], [`name_servers`] | the master and slave roles, registration with name servers |
+//! | [`mod@archive`] | backup to object storage, restores, long retention and standby sites |
 //! | `takeover` | import of a Java master's state |
 //! | [`repair`], [`disk_health`], [`clock`] | handling of damaged data, failing disks and wrong clocks |
 //! | [`lag`] | consumer lag, for admin requests and metrics |
@@ -21,6 +22,7 @@
 //! Handlers use wire types, tables use domain types, and the store uses bytes.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+pub mod archive;
 pub mod broker;
 pub mod clock;
 pub mod connection;

@@ -18,6 +18,7 @@
 //! | `putUser` | `StoredUser`: a user with its ACLs and sealed passwords |
 //! | `deleteUser` | `{"name"}` |
 //! | `lock`, `unlock` | `LockBatch`: an orderly consumer locked or unlocked these queues; controller mode only |
+//! | `handover` | `{"claim", "to"}`: no master accepts writes under this claim on the archive any more |
 //!
 //! Readers skip unknown kinds and versions. These come from a newer master, and the table sync once a minute makes up
 //! for them.
@@ -96,6 +97,13 @@ pub enum Change {
     Lock(LockBatch),
     /// A client released queue locks.
     Unlock(LockBatch),
+    /// The master has stopped accepting writes, so that another site can take over. It is the last change of its claim.
+    Handover {
+        /// The token of the claim on the archive.
+        claim: String,
+        /// The site that takes over.
+        to: String,
+    },
 }
 
 #[derive(Serialize, Deserialize)]

@@ -25,6 +25,7 @@
 //! | `slave_joins_total`, `slave_joins_refused_total`, `slave_start_overs_total` | a slave: results of its attempts to replicate |
 //! | `epoch`, `sync_set_members`, `log_confirmed_bytes`, `controllers_reached` | controller mode |
 //! | `log_cut_bytes_total`, `forwarded_requests_total` | controller mode: truncation and forwarding |
+//! | `archive_*` | with an archive: see [`crate::archive`] |
 //! | `connections`, `buffered_bytes`, `connections_*_total`, `network_*_bytes_total` | the remoting port |
 
 mod apache;
@@ -74,6 +75,7 @@ pub fn requests() -> RequestMetrics {
 /// Registers all broker metrics.
 pub fn register(metrics: &Metrics, broker: &Arc<Broker>, stats: &Arc<Stats>) {
     broker.access.register(metrics);
+    crate::archive::metrics::register(metrics, broker);
     let export = Exporter::new(metrics, broker);
     let help = "Users whose password cannot be decrypted with any secret of the inner user.";
     export.gauge("gantry_users_locked", help, |b| b.users.locked() as f64);

@@ -13,6 +13,7 @@ use protocol::message::NewRecord;
 use replication::Master;
 use store::{Queue, RoleGeneration, Store};
 
+use crate::archive::ArchiveState;
 use crate::clock::now_ms;
 use crate::metrics::rates::Rates;
 use crate::reads::long_polling::SuspendedPulls;
@@ -38,10 +39,12 @@ pub struct Replica {
     pub role: RoleState,
     /// State of this member in its broker group. Set only in controller mode.
     pub failover: Option<Arc<Failover>>,
+    /// The archive of the broker group.
+    pub archive: ArchiveState,
     /// Held while writing the first checkpoint record of delay levels, timers or transactions.
     pub(crate) first_checkpoint: Mutex<()>,
     /// Suspended pulls (long polling).
-    pub suspended_pulls: SuspendedPulls,
+    pub suspended_pulls: Arc<SuspendedPulls>,
     /// Limits on what clients leave in memory.
     pub budgets: Budgets,
     /// The address determined at startup; see [`Replica::address`].
@@ -65,9 +68,12 @@ impl Replica {
         };
         let (master, link) =
             (Master::new(store.clone(), config.master_config()), SlaveLink::new(LocalOffsets::load(&dir)?));
+        let archive = ArchiveState::open(&config, &store)
+            .map_err(|source| LoadError::Io { path: config.store_dir.clone(), source })?;
         Ok(Replica {
+            archive,
             first_checkpoint: Mutex::default(),
-            suspended_pulls: SuspendedPulls::default(),
+            suspended_pulls: Arc::default(),
             budgets: Budgets::new(&config),
             live: Live::new(config.live.clone(), config.write_grace, now_ms()),
             role: RoleState::new(target_role, master, link),
@@ -85,6 +91,11 @@ impl Replica {
     /// after `drainTimeoutMillis`. The caller must choose the next master and ensure that there is only one.
     pub async fn switch(&self, target_role: TargetRole) {
         self.role.switch(target_role).await;
+    }
+
+    /// Returns whether the master is known to have older segments that neither this replica nor the archive has.
+    pub fn lacks_segments(&self) -> bool {
+        self.role.link().lacks_segments(&self.store) && !self.archive.has_packed(self.store.begin())
     }
 
     /// Returns a queue of a system topic, creating it if needed. Panics if `id` exceeds the store's limit.

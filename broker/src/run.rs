@@ -11,7 +11,6 @@ use daemon::health::Health;
 use daemon::metrics::Metrics;
 use daemon::signals::Shutdown;
 use daemon::tls::{self, Port, Tls};
-use remoting::Stats;
 use store::disk::mirror;
 use store::disk::real::RealDisk;
 use store::{OpenError, Store};
@@ -20,6 +19,7 @@ use tokio::sync::watch;
 use tokio::task::{AbortHandle, JoinSet};
 use tracing::{error, info, warn};
 
+use crate::archive::{handover, standby};
 use crate::broker::Broker;
 use crate::connection::session::BrokerService;
 use crate::lifecycle::identity::{Identity, IdentityError};
@@ -82,6 +82,9 @@ pub enum RunError {
     /// The store failed, and the state on disk is unknown.
     #[error("the store failed: {0}")]
     Store(String),
+    /// This cluster is no longer the primary. The next start follows the archive.
+    #[error("{0}; restart this broker, which then follows the archive as a standby")]
+    Demoted(String),
 }
 
 /// All listening sockets of a broker.
@@ -288,28 +291,15 @@ impl Process {
             repaired = repair::before_start(&broker, &self.health) => repaired.map_err(RunError::Start)?,
             () = self.shutdown.wait() => return Ok(()),
         }
-        tokio::task::block_in_place(|| metadata::apply::recover(&broker)).map_err(RunError::Recover)?;
-        tokio::task::block_in_place(|| crate::takeover::run(&broker)).map_err(RunError::Takeover)?;
-        tokio::task::block_in_place(|| controller_mode::prepare(&broker)).map_err(RunError::Start)?;
-        if broker.role.is_master() {
-            // A master must start even on a full disk. The clamped offsets still apply in memory.
-            if let Err(e) = tokio::task::block_in_place(|| reconcile::reconcile_with_log(&broker)) {
-                warn!(
-                    "consumer offsets that were moved back to the ends of their queues are not written yet: {e}"
-                );
+        let is_following = standby::is_needed(&broker).await;
+        let mut served = Ok(());
+        if !is_following || self.follow_archive(&broker, &sockets, secure.as_ref()).await? {
+            let handing_over_to = tokio::task::block_in_place(|| prepare_role(&broker))?;
+            if !is_following {
+                self.go_live(&broker)?;
             }
+            served = serve(&broker, (sockets, secure), handing_over_to, &self.health, &self.shutdown).await;
         }
-        self.health.set_started();
-        self.tasks.spawn(self.health.clone().run_heartbeat(self.shutdown.clone()));
-        let stats = broker.connections.clone();
-        metrics::register(&self.metrics, &broker, &stats);
-        self.tasks.spawn(broker.access.clone().watch());
-        // Protect scheduled messages before retention can delete any segment.
-        tokio::task::block_in_place(|| schedule::retention::update_hold(&broker));
-        store.start().map_err(RunError::Start)?;
-        store.set_scrub_rate(broker.config.scrub_bytes_per_second);
-        tokio::task::block_in_place(|| self.member.serve(&broker));
-        let served = serve(&broker, sockets, secure, &stats, &self.health, &self.shutdown).await;
         self.health.set_not_ready("stopping");
         tokio::task::block_in_place(|| {
             if let Err(e) = broker.persist_offsets() {
@@ -322,6 +312,75 @@ impl Process {
         info!("broker stopped");
         served
     }
+
+    /// Starts the store's threads, the metrics and the probes, and lets live settings reach the broker.
+    fn go_live(&mut self, broker: &Arc<Broker>) -> Result<(), RunError> {
+        self.health.set_started();
+        self.tasks.spawn(self.health.clone().run_heartbeat(self.shutdown.clone()));
+        metrics::register(&self.metrics, broker, &broker.connections);
+        self.tasks.spawn(broker.access.clone().watch());
+        // Protect scheduled messages before retention can delete any segment.
+        tokio::task::block_in_place(|| schedule::retention::update_hold(broker));
+        broker.store.start().map_err(RunError::Start)?;
+        broker.store.set_scrub_rate(broker.config.scrub_bytes_per_second);
+        tokio::task::block_in_place(|| self.member.serve(broker));
+        Ok(())
+    }
+
+    /// Follows the archive, and returns whether the broker may serve. If not, it must stop.
+    async fn follow_archive(
+        &mut self,
+        broker: &Arc<Broker>,
+        sockets: &Sockets,
+        secure: Option<&TcpListener>,
+    ) -> Result<bool, RunError> {
+        standby::begin(broker, &self.health);
+        self.go_live(broker)?;
+        let mut background = JoinSet::new();
+        maintain_store(broker, &self.health, &mut background);
+        let ports: Vec<_> = sockets.clients.iter().chain(&sockets.slaves).chain(secure).collect();
+        let mut failed = broker.store.stopped();
+        let stop = async {
+            tokio::select! {
+                () = self.shutdown.wait() => {}
+                _ = failed.wait_for(Option::is_some) => {}
+            }
+        };
+        let may_serve = standby::follow(broker, &self.health, &ports, stop).await;
+        background.shutdown().await;
+        let failure = broker.store.stopped().borrow().clone();
+        failure.map_or(Ok(may_serve), |reason| Err(RunError::Store(reason)))
+    }
+}
+
+/// Brings the tables up to date for the configured role. Returns the site to which a master has to finish a handover.
+/// Blocks on disk I/O.
+fn prepare_role(broker: &Broker) -> Result<Option<String>, RunError> {
+    metadata::apply::recover(broker).map_err(RunError::Recover)?;
+    crate::takeover::run(broker).map_err(RunError::Takeover)?;
+    controller_mode::prepare(broker).map_err(RunError::Start)?;
+    if !broker.role.is_master() {
+        return Ok(None);
+    }
+    if let Some(to) = handover::pending(broker).map_err(RunError::Start)? {
+        broker.role.step_down();
+        broker.metadata.end_generation();
+        return Ok(Some(to));
+    }
+    // A master must start even on a full disk. The clamped offsets still apply in memory.
+    if let Err(e) = reconcile::reconcile_with_log(broker) {
+        warn!("consumer offsets that were moved back to the ends of their queues are not written yet: {e}");
+    }
+    Ok(None)
+}
+
+/// Starts the tasks that a store needs whether or not the broker serves clients.
+fn maintain_store(broker: &Arc<Broker>, health: &Health, tasks: &mut JoinSet<()>) {
+    tasks.spawn(persist_offsets(broker.clone()));
+    tasks.spawn(disk_health::watch(broker.clone(), health.clone()));
+    tasks.spawn(update_retention_hold(broker.clone()));
+    let broker = broker.clone();
+    tasks.spawn(async move { crate::timer::maintain_runs(&broker, &broker.timers).await });
 }
 
 fn open(config: &Config, health: &Health) -> Result<Arc<Store>, RunError> {
@@ -341,9 +400,8 @@ fn open(config: &Config, health: &Health) -> Result<Arc<Store>, RunError> {
 
 async fn serve(
     broker: &Arc<Broker>,
-    sockets: Sockets,
-    secure: Option<TcpListener>,
-    stats: &Arc<Stats>,
+    (sockets, secure): (Sockets, Option<TcpListener>),
+    handing_over_to: Option<String>,
     health: &Health,
     shutdown: &Shutdown,
 ) -> Result<(), RunError> {
@@ -359,36 +417,37 @@ async fn serve(
             broker.tls.acceptor(port),
             service.clone(),
             limits.clone(),
-            stats.clone(),
+            broker.connections.clone(),
             connections_stop.clone(),
         ));
     }
     let (stop_role, role_stop) = watch::channel(false);
-    let role = tokio::spawn(role::transition::run(broker.clone(), sockets.slaves, role_stop));
+    let role = tokio::spawn(role::transition::run(broker.clone(), sockets.slaves, handing_over_to, role_stop));
     let (registered, is_registered) = watch::channel(broker.live.load().name_servers.is_empty());
     let leave = Shutdown::new();
     let mut membership = tokio::spawn(name_servers::run(broker.clone(), registered, leave.clone()));
     let mut failover = controller_mode::start(broker);
     let mut background = JoinSet::new();
-    background.spawn(persist_offsets(broker.clone()));
+    maintain_store(broker, health, &mut background);
     background.spawn(repair::run(broker.clone()));
-    background.spawn(disk_health::watch(broker.clone(), health.clone()));
+    background.spawn(crate::archive::topic::run(broker.clone()));
     background.spawn(crate::connection::auth::reseal_on_key_change(broker.clone()));
     background.spawn(crate::connection::revocation::run(broker.clone()));
     background.spawn(watch_clients(broker.clone()));
     let b = broker.clone();
     background.spawn(async move { crate::lite::expiry::run(&b.lite_context()).await });
     background.spawn(replicate_offsets(broker.clone()));
-    background.spawn(update_retention_hold(broker.clone()));
-    let b = broker.clone();
-    background.spawn(async move { crate::timer::maintain_runs(&b, &b.timers).await });
     background.spawn(watch_readiness(broker.clone(), health.clone(), is_registered));
     let mut failed = broker.store.stopped();
     let outcome = tokio::select! {
         () = shutdown.wait() => Ok(()),
         Ok(reason) = failed.wait_for(Option::is_some) => Err(RunError::Store(reason.clone().unwrap_or_default())),
+        reason = broker.archive.demoted() => Err(RunError::Demoted(reason)),
     };
-    controller_mode::retire(broker).await;
+    // After a demotion there is no one to hand over to, because all replicas restart.
+    if !matches!(outcome, Err(RunError::Demoted(_))) {
+        controller_mode::retire(broker).await;
+    }
     broker.stop();
     background.shutdown().await;
     health.set_not_ready("stopping");

@@ -134,7 +134,7 @@ pub fn append_error(failure: Option<&AppendError>) -> ResponseError {
             ),
         ),
         Some(AppendError::RoleChanged) => ResponseError::no_longer_master(),
-        Some(e @ AppendError::Stopped(_)) => {
+        Some(e @ (AppendError::Stopped(_) | AppendError::ArchiveBehind)) => {
             ResponseError::new(ResponseCode::SERVICE_NOT_AVAILABLE, e.to_string())
         }
         Some(e @ AppendError::TooLarge(_)) => ResponseError::illegal_message(e.to_string()),

@@ -43,6 +43,7 @@ pub fn build(phase: &Phase, config: &Config) -> AdminStatus {
         permission: config.live.permission as u8,
         disk_used_percent: None,
         attention: Vec::new(),
+        archive: None,
     };
     if let Phase::Serving(broker) = phase {
         add_broker(&mut status, broker);
@@ -60,6 +61,7 @@ fn add_broker(status: &mut AdminStatus, broker: &Broker) {
     status.log_end = Some(broker.store.written());
     status.disk_used_percent = Some(broker.store.used_percent().into());
     status.attention = crate::metrics::warnings::all(broker);
+    status.archive = crate::archive::status::build(broker);
     status.registered_at = broker.registrations.name_servers();
     status.broker_id = broker.role.id();
     status.role = Role::Slave;

@@ -64,7 +64,8 @@ fn replay_offsets(broker: &Broker) -> io::Result<()> {
                 | Change::PutUser(_)
                 | Change::DeleteUser { .. }
                 | Change::DeleteGroup { .. }
-                | Change::PutRequestMode(_) => {}
+                | Change::PutRequestMode(_)
+                | Change::Handover { .. } => {}
             }
         }
         Ok(())
@@ -128,6 +129,16 @@ fn applied_offset(broker: &Broker) -> Option<i64> {
 /// Disk I/O failed. The next call resumes at the record that failed.
 pub fn apply_pending(broker: &Broker, link: &SlaveLink) -> io::Result<()> {
     apply_records(broker, Some(link))
+}
+
+/// Applies the records from a physical offset on again, after the tables were replaced with those at that offset.
+///
+/// # Errors
+/// Disk I/O failed.
+pub fn replay_from(broker: &Broker, link: &SlaveLink, physical: u64) -> io::Result<()> {
+    link.applied.set_synced_to(physical);
+    set_applied_offset(broker, 0);
+    apply_pending(broker, link)
 }
 
 fn apply_records(broker: &Broker, link: Option<&SlaveLink>) -> io::Result<()> {
@@ -221,6 +232,8 @@ fn apply(broker: &Broker, change: Change) -> io::Result<()> {
             _ = broker.locks.lock(&r.consumer_group, &r.client_id, r.mq_set.into_iter(), Instant::now())
         }
         Change::Unlock(r) => broker.locks.unlock(&r.consumer_group, &r.client_id, r.mq_set.into_iter()),
+        // A broker looks for it when it becomes the master.
+        Change::Handover { .. } => {}
     }
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! Appends table changes to the master's commit log, in the order in which they are made. Logging starts when a Gantry
-//! slave joins or writes need replication. Until then the records would have no reader, and a joining slave fetches
-//! earlier changes with the tables.
+//! slave joins, writes need replication or there is an archive. Until then the records would have no reader, and a
+//! joining slave fetches earlier changes with the tables.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -74,6 +74,12 @@ impl MetadataLog {
     /// Returns whether changes are being logged.
     pub fn is_enabled(&self) -> bool {
         self.enabled.load(Ordering::SeqCst)
+    }
+
+    /// Runs `read` between two changes.
+    pub fn without_changes<T>(&self, read: impl FnOnce() -> T) -> T {
+        let _guard = self.unlogged.lock();
+        read()
     }
 
     /// Runs `mutate`, which modifies the tables and lists its changes, then logs the changes. May block on disk I/O.

@@ -135,7 +135,8 @@ impl Repairs {
         });
         // With a fixed master, each member applies its own retention, so their logs may begin at different offsets.
         let lacks = replica.failover.is_some()
-            && matches!(replica.role.current(), Role::Slave(link) if link.lacks_segments(&replica.store));
+            && matches!(replica.role.current(), Role::Slave(_))
+            && replica.lacks_segments();
         let since = &mut self.state.lock().incomplete_since;
         *since = lacks.then(|| since.unwrap_or_else(Instant::now));
         let incomplete = since.filter(|since| since.elapsed() >= INCOMPLETE_AFTER).map(|_| {

@@ -11,7 +11,7 @@
 mod address;
 pub mod applied;
 mod backfill;
-mod followed_log;
+pub(crate) mod followed_log;
 mod java;
 mod join;
 pub mod link;
@@ -19,7 +19,7 @@ pub mod local_offsets;
 mod logging;
 mod poll_master;
 mod push_offsets;
-mod rejoin;
+pub(crate) mod rejoin;
 pub(crate) mod sync_tables;
 
 use std::convert::Infallible;

@@ -192,8 +192,13 @@ impl RoleState {
     }
 
     /// Stops accepting messages and table changes.
-    pub(super) fn step_down(&self) {
+    pub(crate) fn step_down(&self) {
         self.is_master.store(false, Ordering::Relaxed);
+    }
+
+    /// Undoes a [`RoleState::step_down`] from before the broker served.
+    pub(crate) fn resume(&self) {
+        self.is_master.store(self.target_role() == TargetRole::Master, Ordering::Relaxed);
     }
 
     /// Records the final watermarks of a generation as the master. `members` is the number of replicas that writes
@@ -205,12 +210,13 @@ impl RoleState {
         self.master.reset();
     }
 
-    pub(super) fn begin(&self, request: RoleRequest) {
+    /// Starts a role. A master that has to finish a handover to another site never accepts writes.
+    pub(super) fn begin(&self, request: RoleRequest, is_handing_over: bool) {
         if let TargetRole::Slave { .. } = request.target_role {
             self.link.reset();
         }
         // Set this first, so that tasks woken by the role change find the broker accepting messages.
-        self.is_master.store(request.target_role == TargetRole::Master, Ordering::Relaxed);
+        self.is_master.store(request.target_role == TargetRole::Master && !is_handing_over, Ordering::Relaxed);
         self.current.send_replace(request);
     }
 }

@@ -18,6 +18,7 @@ use tracing::{error, info, warn};
 use super::controller_mode::promotion;
 use super::slave;
 use super::state::{Role, RoleRequest, TargetRole};
+use crate::archive::{self, handover};
 use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::metadata::apply;
@@ -32,8 +33,13 @@ use crate::transactions::checks;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Runs the current role and each one requested later, until `stop` becomes true. A master first replicates the rest of
-/// its log.
-pub async fn run(broker: Arc<Broker>, port: Option<TcpListener>, mut stop: watch::Receiver<bool>) {
+/// its log. `handing_over_to` is the result of [`handover::pending`] for a broker that starts as the master.
+pub async fn run(
+    broker: Arc<Broker>,
+    port: Option<TcpListener>,
+    mut handing_over_to: Option<String>,
+    mut stop: watch::Receiver<bool>,
+) {
     let mut port = port.map(Arc::new);
     let mut requests = broker.role.requests();
     loop {
@@ -50,13 +56,22 @@ pub async fn run(broker: Arc<Broker>, port: Option<TcpListener>, mut stop: watch
             end.send_replace(true);
             next
         };
-        let (next, ()) = tokio::join!(until_next, run_role(&broker, generation, port.as_ref(), ended));
+        let (is_master, pending, end_of_archive) =
+            (broker.role.target_role() == TargetRole::Master, handing_over_to.take(), ended.clone());
+        let archive = async {
+            match is_master {
+                true => archive::master::run(&broker, pending, end_of_archive).await,
+                false => archive::serving::watch(&broker, end_of_archive).await,
+            }
+        };
+        let (next, (), ()) =
+            tokio::join!(until_next, run_role(&broker, generation, port.as_ref(), ended), archive);
         if let Role::Master(_) = broker.role.current() {
             let members = broker.live.load().required_acks();
             broker.role.on_end(generation, broker.store.flushed_offset(), members);
         }
         let Some(mut request) = next else { return };
-        while let Err(e) = blocking(|| assume_role(&broker, request)) {
+        while let Err(e) = blocking(|| assume_role(&broker, request)).map(|to| handing_over_to = to) {
             warn!(role = ?request.target_role, "role transition failed, retrying: {e}");
             broker.role.pause(request.target_role);
             tokio::select! {
@@ -186,7 +201,8 @@ async fn drain(broker: &Broker, replication: &Master) {
     }
 }
 
-fn end_writes(broker: &Broker) {
+/// Writes the final checkpoints, and makes all later writes of this role generation fail.
+pub(crate) fn end_writes(broker: &Broker) {
     blocking(|| {
         broker.delays.end_generation(broker);
         broker.timers.end_generation(broker);
@@ -201,23 +217,30 @@ fn end_writes(broker: &Broker) {
     broker.store.end_role_generation();
 }
 
-/// Prepares the tables for the requested role and starts its generation.
-fn assume_role(broker: &Arc<Broker>, request: RoleRequest) -> io::Result<()> {
+/// Prepares the tables for the requested role and starts its generation. Returns the site to which a new master
+/// has to finish a handover.
+fn assume_role(broker: &Arc<Broker>, request: RoleRequest) -> io::Result<Option<String>> {
+    let mut handing_over_to = None;
     match request.target_role {
         TargetRole::Master => {
             apply::prepare_as_master(broker)?;
             // Count slaves as missing from now, not from the end of the last generation.
             broker.role.master().reset();
             promotion::begin_epoch(broker, request.grant.epoch)?;
-            broker.metadata.begin_generation(&broker.store);
-            if broker.failover.is_some() {
-                broker.metadata.enable(&broker.offsets);
+            handing_over_to = handover::pending(broker)?;
+            if handing_over_to.is_some() {
+                broker.metadata.end_generation();
+            } else {
+                broker.metadata.begin_generation(&broker.store);
+                if broker.failover.is_some() {
+                    broker.metadata.enable(&broker.offsets);
+                }
+                reconcile::reconcile_with_log(broker)?;
             }
-            reconcile::reconcile_with_log(broker)?;
         }
         TargetRole::Slave { .. } => apply::prepare_as_slave(broker)?,
         TargetRole::Idle { .. } => {}
     }
-    broker.role.begin(request);
-    Ok(())
+    broker.role.begin(request, handing_over_to.is_some());
+    Ok(handing_over_to)
 }

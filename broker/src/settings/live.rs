@@ -19,6 +19,7 @@ use tokio::sync::watch;
 pub(crate) use settings::is_address;
 pub use settings::{BrokerRole, FlushMode, LiveSettings};
 
+use crate::archive::settings::ArchiveSettings;
 use crate::settings::config::Config;
 
 /// Reason why a change was rejected. No setting was modified.
@@ -32,6 +33,9 @@ pub enum ChangeError {
         /// The requested value.
         value: String,
     },
+    /// The setting is live, but only the configuration may change it.
+    #[error("{0}: no request can change the settings of the archive; edit the manifest or the configuration file")]
+    Protected(String),
     /// There is no such setting.
     #[error("{message}; while the broker runs these can be changed: {}", live_keys())]
     Unknown {
@@ -44,7 +48,7 @@ pub enum ChangeError {
 }
 
 fn live_keys() -> String {
-    LiveSettings::KEYS.join(", ")
+    LiveSettings::KEYS.into_iter().filter(|key| !ArchiveSettings::is_key(key)).collect::<Vec<_>>().join(", ")
 }
 
 /// One setting that was changed.
@@ -222,6 +226,9 @@ fn check_keys(config: &Config, now: &LiveSettings, updates: &[(String, String)])
             return Err(needs_restart());
         }
         if LiveSettings::KEYS.contains(&key.as_str()) {
+            if ArchiveSettings::is_key(key) {
+                return Err(ChangeError::Protected(key.clone()));
+            }
             continue;
         }
         if config.to_properties().iter().any(|(known, _)| known == key) {

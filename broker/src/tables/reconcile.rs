@@ -14,11 +14,14 @@ use crate::tables::topics::read_write_topic;
 /// # Errors
 /// Clamped offsets could not be persisted.
 pub fn reconcile_with_log(broker: &Broker) -> io::Result<()> {
+    let log_end = broker.store.written();
     // Skip this while a copy is awaited: slaves would overwrite their intact entries with the guessed ones.
     if !broker.repairs.awaits_copy_of("topics") {
         restore_topics(broker);
     }
-    if clamp_offsets(broker) == 0 {
+    let clamped = clamp_offsets(broker);
+    crate::archive::tables::reset_consumers_after_restore(broker, log_end);
+    if clamped == 0 {
         return Ok(());
     }
     // Log the offsets before the first message, or a slave could have the message together with the old offset that

@@ -59,7 +59,10 @@ pub fn append_internal(
 /// Appends a batch in one write. `received_at` is the arrival time of its first record. The caller must capture the
 /// role generation before checking that the broker is the master; see [`Batch::set_role_generation`].
 pub fn append(replica: &Replica, batch: &mut Batch, received_at: Instant) -> Appended {
-    let appended = replica.store.append(batch, replica.store.now_ms());
+    let appended = match replica.archive.lease.has_expired() {
+        false => replica.store.append(batch, replica.store.now_ms()),
+        true => Err(AppendError::ArchiveBehind),
+    };
     let confirmer = replica.role.master().confirmer();
     let numbers = (0..batch.len()).filter(|number| batch.stored(*number).is_some());
     let stored = match confirmer {

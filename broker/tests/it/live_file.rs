@@ -43,6 +43,7 @@ async fn broker_without_live_settings_waits_and_reports_why() {
     let status = broker.ready().await;
     let store_id = status.store_id.clone().unwrap();
     let want = AdminStatus {
+        archive: None,
         version: daemon::build::VERSION.to_owned(),
         role: Role::Master,
         broker_name: "b".to_owned(),

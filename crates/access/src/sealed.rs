@@ -46,6 +46,21 @@ impl Keyring {
         Keyring(secrets.iter().map(|secret| Arc::new(SealingKey::derive(secret))).chain(retired).collect())
     }
 
+    /// Adds a secret of another cluster, which only decrypts. Returns whether it is new. An empty keyring stays empty.
+    pub fn add_retired(&mut self, secret: &Secret) -> bool {
+        let is_new = !self.is_empty() && self.0.iter().all(|key| key.secret != *secret);
+        if is_new {
+            self.0.truncate(2 * MAX_RETIRED);
+            self.0.insert(1, Arc::new(SealingKey::derive(secret)));
+        }
+        is_new
+    }
+
+    /// Returns the secret that encrypts.
+    pub fn first_secret(&self) -> Option<&Secret> {
+        self.0.first().map(|key| &key.secret)
+    }
+
     /// Returns whether there are no keys, which means that no inner user is configured.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()

@@ -2,6 +2,7 @@
 //!
 //! Times are Unix milliseconds, sizes are bytes, offsets are physical offsets. An unknown value is absent, never 0.
 
+use protocol::bodies::archive::ArchiveStatus;
 use serde::{Deserialize, Serialize};
 
 /// The status that a broker reports about itself.
@@ -52,6 +53,9 @@ pub struct AdminStatus {
     /// reason from `docs/troubleshooting.md` and a text that does not contain `; `.
     #[serde(default)]
     pub attention: Vec<String>,
+    /// Absent without an archive, unless the broker is restoring a copy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub archive: Option<ArchiveStatus>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -63,6 +63,8 @@ pub struct GantryMaster {
     pub elected: Option<ElectedLog>,
     /// Whether the master's metadata tables have lost entries.
     pub tables_damaged: bool,
+    /// The claim on the archive under which it serves.
+    pub claim: Option<String>,
 }
 
 /// The offset range of a master's commit log.
@@ -97,8 +99,8 @@ pub async fn exchange_ha_info(client: &Client, member: Member<'_>) -> Result<Mas
     let gantry = match identity {
         None => None,
         Some((cluster, broker_name)) => {
-            let JoinReply { dropped, elected, tables_damaged } = decode(&call, response.body).await?;
-            Some(GantryMaster { cluster, broker_name, dropped, elected, tables_damaged })
+            let JoinReply { dropped, elected, tables_damaged, claim } = decode(&call, response.body).await?;
+            Some(GantryMaster { cluster, broker_name, dropped, elected, tables_damaged, claim })
         }
     };
     Ok(Master { ha_address, address, gantry })

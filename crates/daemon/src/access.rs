@@ -121,6 +121,11 @@ impl Access {
         self.keys.borrow().clone()
     }
 
+    /// Adds a secret with which another cluster has encrypted passwords. It authenticates no one.
+    pub fn add_unsealing_secret(&self, secret: &protocol::signature::Secret) {
+        self.keys.send_if_modified(|keys| keys.add_retired(secret));
+    }
+
     /// Returns a receiver that is notified when the keys change.
     pub fn key_changes(&self) -> watch::Receiver<Keyring> {
         self.keys.subscribe()

@@ -85,6 +85,11 @@ impl Store {
             self.sync_dir(file.parent().unwrap_or(&self.log_dir))?;
         }
         self.dropped.remove_up_to(&*self.disk, old_end)?;
+        // They would hide the records of a log that begins earlier than the old one.
+        self.starts.update(&*self.disk, |starts| {
+            io::Result::Ok(starts.physical > begin && !std::mem::take(starts).queues.is_empty())
+        })?;
+        self.sync_dir(&self.config.dir)?;
         epochs::end_at(&self.epochs, &*self.disk, &self.config.dir, 0)?;
         let first = Segment::create(&*self.disk, &self.log_dir, begin, self.config.segment_bytes)?;
         self.sync_dir(&self.log_dir)?;

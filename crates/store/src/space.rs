@@ -41,7 +41,8 @@ impl Store {
         }
         for _ in 0..retention::MAX_REMOVALS {
             let Some(used) = self.refresh_usage() else { return };
-            let (hold, policy) = (self.hold.load(Ordering::Relaxed), policy());
+            let hold = self.hold.load(Ordering::Relaxed).min(self.archive_hold.load(Ordering::Relaxed));
+            let policy = policy();
             let sealed = self.sealed_segments(now_ms);
             let removable = retention::decide_removal(&sealed, (hold, keep), now_ms, used, &policy);
             if removable.is_empty() {
@@ -52,7 +53,8 @@ impl Store {
                     return warn!("remove segment {base:020}: {e}");
                 }
                 let early = sealed.iter().any(|s| s.base == base && !s.is_expired(now_ms, &policy));
-                if early {
+                // With an archive, consumers can still read it.
+                if early && self.archive_hold.load(Ordering::Relaxed) == u64::MAX {
                     *self.removed_early_ms.lock() = Some(now_ms);
                 }
                 info!(base, used_percent = used, early, "segment removed");
@@ -70,6 +72,11 @@ impl Store {
     /// Protects all data from a physical offset on from deletion, until the next call. `u64::MAX` protects nothing.
     pub fn hold_from(&self, at: u64) {
         self.hold.store(at, Ordering::Relaxed);
+    }
+
+    /// Like [`Store::hold_from`], for data that is not archived yet. Both holds apply.
+    pub fn hold_for_archive(&self, at: u64) {
+        self.archive_hold.store(at, Ordering::Relaxed);
     }
 
     /// Sets the extra data to retain for the broker group.

@@ -11,6 +11,7 @@
 //! | `timers/` | the broker's index of timers; derived from the log |
 //! | `dropped.json` | `dropped.rs` |
 //! | `epochs.json`, `doubt.json`, `starts.json` | `epochs.rs`, `unclean_shutdown.rs`, `starts.rs`; in controller mode |
+//! | `archive.json` | the broker's relation to its archive, if it has one |
 //! | `lock` | held while the store is open |
 //!
 //! Lock order: `maintenance`, `tail`, `spare`, `flushing`, then at most one of the others.
@@ -132,6 +133,8 @@ pub struct Store {
     pub(crate) retention: Mutex<RetentionPolicy>,
     /// Segments with data at or after this offset are not deleted.
     pub(crate) hold: AtomicU64,
+    /// The same for the part of the log that is not archived yet.
+    pub(crate) archive_hold: AtomicU64,
     pub(crate) keep: Mutex<Keep>,
     pub(crate) full: AtomicBool,
     pub(crate) used_percent: AtomicU8,
@@ -232,6 +235,7 @@ impl Store {
             keep: Mutex::default(),
             retention: Mutex::new(config.retention.clone()),
             hold: AtomicU64::new(u64::MAX),
+            archive_hold: AtomicU64::new(u64::MAX),
             full: AtomicBool::new(false),
             used_percent: AtomicU8::new(0),
             removed_early_ms: Mutex::new(None),

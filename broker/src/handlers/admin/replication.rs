@@ -59,7 +59,8 @@ pub fn exchange_ha_info(
         // Read the log's end first: the slave skips the changes before it, so their deletions must be in the list.
         let elected = elected_log(broker);
         let (dropped, tables_damaged) = (broker.store.dropped(), !broker.repairs.damaged_tables().is_empty());
-        return Ok(Some((response, Some(JoinReply { dropped, elected, tables_damaged }))));
+        let claim = broker.archive.record().token();
+        return Ok(Some((response, Some(JoinReply { dropped, elected, tables_damaged, claim }))));
     }
     Ok(Some((response, None)))
 }

@@ -62,7 +62,7 @@ impl Applied {
             Change::DeleteGroup { .. } => self.add(&[Table::Groups, Table::Offsets]),
             Change::Offsets { .. } | Change::ResetOffsets { .. } => self.add(&[Table::Offsets]),
             Change::PutUser(_) | Change::DeleteUser { .. } => self.add(&[Table::Users]),
-            Change::Lock(_) | Change::Unlock(_) => {}
+            Change::Lock(_) | Change::Unlock(_) | Change::Handover { .. } => {}
         }
     }
 

@@ -116,8 +116,14 @@ impl SlaveLog<'_> {
     }
 }
 
+/// Appends records that come from the archive instead of a master.
+pub(crate) fn append_archived(broker: &Broker, at: u64, bytes: &[u8]) -> Result<u64, AppendLogError> {
+    let (link, recorded_epoch) = (broker.role.link(), AtomicU64::new(0));
+    SlaveLog { broker, link, master: Kind::Gantry, history: None, recorded_epoch }.append(at, bytes)
+}
+
 /// Discards a slave's log and restarts it empty at `begin`. Wakes all suspended pulls.
-pub(super) fn reset_log(broker: &Broker, link: &SlaveLink, begin: u64) -> io::Result<()> {
+pub(crate) fn reset_log(broker: &Broker, link: &SlaveLink, begin: u64) -> io::Result<()> {
     let topics = broker.store.topics();
     let queues: Vec<_> = topics.iter().flat_map(|(topic, _)| broker.store.queues_of(topic)).collect();
     link.applied.set_current(false);

@@ -216,6 +216,14 @@ pub(super) async fn exchange_identities(
         );
         return Err(JoinError::Rejected { kind: "identity", reason });
     }
+    let claim = master.gantry.as_ref().and_then(|gantry| gantry.claim.as_deref());
+    if let Some(claim) = claim.filter(|claim| broker.archive.record().conflicts_with(claim)) {
+        let reason = format!(
+            "the master at {} serves under the claim {claim} on the archive, and this slave under another; the one that is out of date restarts as soon as it can read the archive",
+            client.addr()
+        );
+        return Err(JoinError::Rejected { kind: "claim", reason });
+    }
     Ok(master)
 }
 

@@ -58,6 +58,7 @@ pub(super) async fn rejoin(
         }
         blocking(|| store.set_aside(common, kind)).map_err(disk("reset the log"))?;
         reset_log(broker, link, master.begin).map_err(disk("reset the log"))?;
+        broker.archive.on_new_master(store);
         return Ok(master);
     };
     let differs = unverified_difference(broker, link, client, &own, common).await?;
@@ -78,6 +79,7 @@ pub(super) async fn rejoin(
         .filter(|(topic, end)| *end > master.begin && dropped.get(topic).is_none_or(|remote| remote < end));
     let undone_from = unknown.map(|(_, end)| end).min();
     blocking(|| truncate_log(broker, link, to, undone_from, kind)).map_err(disk("truncate the log"))?;
+    broker.archive.on_new_master(store);
     failover.truncated_bytes.fetch_add(own.end - to, Relaxed);
     Ok(master)
 }
@@ -114,7 +116,7 @@ async fn unverified_difference(
 }
 
 /// Sets aside and truncates the log from `to`, or from the last intact offset before it. Blocks on disk I/O.
-pub(super) fn truncate_log(
+pub(crate) fn truncate_log(
     broker: &Broker,
     link: &SlaveLink,
     to: u64,

@@ -108,7 +108,7 @@ pub(crate) async fn sync_damaged(
 }
 
 /// Discards the messages of the topics that a Gantry master has deleted.
-pub(super) fn drop_deleted(broker: &Broker, dropped: &BTreeMap<String, u64>) -> io::Result<()> {
+pub(crate) fn drop_deleted(broker: &Broker, dropped: &BTreeMap<String, u64>) -> io::Result<()> {
     dropped.iter().try_for_each(|(topic, end)| apply::drop_messages(broker, topic, *end))
 }
 
@@ -279,13 +279,13 @@ pub(super) async fn sync_offsets(
 
 /// The changes that make a local table equal to the master's.
 #[derive(Debug, PartialEq, Eq)]
-struct Difference<T> {
-    put: Vec<T>,
-    remove: Vec<String>,
+pub(crate) struct Difference<T> {
+    pub put: Vec<T>,
+    pub remove: Vec<String>,
 }
 
 /// Computes the entries to store and to remove. Names for which `keep` returns true are never removed.
-fn decide_difference<T: PartialEq>(
+pub(crate) fn decide_difference<T: PartialEq>(
     local: &BTreeMap<String, T>,
     remote: BTreeMap<String, T>,
     keep: impl Fn(&str) -> bool,

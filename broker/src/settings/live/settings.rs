@@ -9,6 +9,8 @@ use protocol::listeners::{INTERNAL, ListenerAddresses};
 use settings::{Binding, Custom, Reader, broker as key, config_struct, unprinted};
 use store::retention::RetentionPolicy;
 
+use crate::archive::settings::ArchiveSettings;
+
 /// Sentinel for the required replicas: all current members of the sync state set.
 const WHOLE_SET: usize = usize::MAX;
 
@@ -85,6 +87,7 @@ config_struct! {
             key::listeners.parsed(LISTENERS, |text| ListenerAddresses::parse(text).ok(), ToString::to_string),
         pub expected_store_id: Option<String> = key::expectedStoreId,
         pub controllers: Vec<String> = key::controllerAddr.list(ADDRESSES, read_addresses),
+        pub archive: ArchiveSettings = ArchiveSettings::FIELDS,
         /// Needs a restart. It is here because it changes the meaning of the other fields.
         pub elected: bool = unprinted(|read| key::enableControllerMode.read(read)),
     }
@@ -99,6 +102,7 @@ impl LiveSettings {
         if settings.disk_reject < settings.disk_force {
             read.reject("diskSpaceWarningLevelRatio", "diskSpaceCleanForciblyRatio or more");
         }
+        settings.archive.check(read);
         settings
     }
 

@@ -101,6 +101,11 @@ impl ManagedBroker {
         Wire::connect(self.addr, Serialization::Json).await
     }
 
+    /// Waits until the broker exits without being asked to.
+    pub async fn ended(self) -> Result<(), RunError> {
+        with_deadline("broker ends", self.task).await.unwrap()
+    }
+
     pub async fn stop(self) {
         self.shutdown.trigger();
         with_deadline("broker stops", self.task).await.unwrap().unwrap();

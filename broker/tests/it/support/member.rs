@@ -70,7 +70,7 @@ impl Member {
         let (service, stats) = (Arc::new(BrokerService(broker.clone())), Arc::<Stats>::default());
         let clients = remoting::serve(clients, service, Limits::default(), stats.clone(), stopped);
         let (stop_role, role_stopped) = watch::channel(false);
-        let role = tokio::spawn(role::transition::run(broker.clone(), Some(slaves), role_stopped));
+        let role = tokio::spawn(role::transition::run(broker.clone(), Some(slaves), None, role_stopped));
         Member {
             broker,
             addr,

@@ -149,6 +149,9 @@ pub enum AppendError {
     /// The broker's role changed after the batch was prepared. Nothing was stored.
     #[error("append: the broker's role changed after the batch was prepared")]
     RoleChanged,
+    /// The broker may not write until it has reached its archive. Nothing was stored.
+    #[error("append: the archive is further behind than maxLag allows; check the object storage")]
+    ArchiveBehind,
     /// The store has failed or is closed, and rejects all writes.
     #[error("append: store is stopped: {0}")]
     Stopped(String),

@@ -72,4 +72,59 @@ table! {
     expectedStoreId: Text = "", Forbidden;
     /// With `enableControllerMode`, all controllers, as `host:port` separated by `;`.
     controllerAddr: Text = "", Forbidden;
+    /// The archive of the cluster: `file:///PATH`, `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or
+    /// `az://CONTAINER/PREFIX`. Without it, nothing is archived. No request can change the settings of the archive.
+    archiveUrl: Text = "", Field("spec.archive.url");
+    /// The region of an S3 bucket.
+    archiveRegion: Text = "", Field("spec.archive.region");
+    /// The URL of the storage server, if it is not the provider's own.
+    archiveEndpoint: Text = "", Field("spec.archive.endpoint");
+    /// A PEM file with the CAs that the storage server is verified against. Default: those of the system.
+    archiveCaFile: Text = "", Field("spec.archive.caSecretRef");
+    /// A directory with one file per credential, such as `AWS_ACCESS_KEY_ID`. Default: the environment variables with
+    /// those names.
+    archiveCredentialsDir: Text = "", Field("spec.archive.credentials");
+    /// Whether credentials come from the cloud's workload identity.
+    archiveWorkloadIdentity: Flag = false, Field("spec.archive.credentials");
+    /// A file with one encryption key per line. The first key encrypts, and all decrypt.
+    archiveKeyFile: Text = "", Field("spec.archive.encryption");
+    /// A random ID that all brokers of this cluster share, and no other cluster. Required with `archiveUrl`. A store
+    /// keeps the ID with which it first served clients.
+    archiveOwner: Text = "", Forbidden;
+    /// Time between uploads of new messages, which is the recovery point objective.
+    archiveIntervalMillis: Millis(100..=300_000) = 5_000, Field("spec.archive.interval");
+    /// Hours that a restore can go back.
+    archiveWindowHours: Number(1..=87_600) = 168, Field("spec.archive.window");
+    /// Hours that consumers can read from the archive, for topics without `reserve.time`. At least `fileReservedTime`
+    /// applies.
+    archiveRetentionHours: Number(0..=876_000) = 0, Field("spec.archive.retention");
+    /// With two sites, the name of this one.
+    archiveSite: Text = "", Field("spec.archive.site");
+    /// With two sites, the name of the one that should accept messages.
+    archivePrimary: Text = "", Field("spec.archive.primary");
+    /// A master rejects messages while the archive is further behind than this. 0 for no limit; otherwise at least
+    /// three times `archiveIntervalMillis`.
+    archiveMaxLagMillis: Millis(0..=86_400_000) = 0, Field("spec.archive.maxLag");
+    /// The claim, as the status reports it, that a standby takes over without a switchover. Messages that its owner has
+    /// not archived are lost.
+    archiveDisplace: Text = "", Forbidden;
+    /// The claim that displaced this cluster. The broker then saves the messages that the archive lacks, removes them
+    /// from its log, and becomes a standby.
+    archiveRejoin: Text = "", Forbidden;
+    /// The time to restore to, as in `2026-12-24T10:15:00Z`. Default: the end of the archive.
+    restoreTime: Text = "", Field("spec.restore.time");
+    /// An archive that an empty store of the first replica is copied from. It is only read.
+    restoreUrl: Text = "", Field("spec.restore.from");
+    /// Like `archiveRegion`, for `restoreUrl`.
+    restoreRegion: Text = "", Field("spec.restore.from");
+    /// Like `archiveEndpoint`, for `restoreUrl`.
+    restoreEndpoint: Text = "", Field("spec.restore.from");
+    /// Like `archiveCaFile`, for `restoreUrl`.
+    restoreCaFile: Text = "", Field("spec.restore.from");
+    /// Like `archiveCredentialsDir`, for `restoreUrl`.
+    restoreCredentialsDir: Text = "", Field("spec.restore.from");
+    /// Like `archiveWorkloadIdentity`, for `restoreUrl`.
+    restoreWorkloadIdentity: Flag = false, Field("spec.restore.from");
+    /// Like `archiveKeyFile`, for `restoreUrl`.
+    restoreKeyFile: Text = "", Field("spec.restore.from");
 }

@@ -1,0 +1,183 @@
+//! The broker's side of the archive. Formats and decisions are in the crate [`archive`].
+//!
+//! - [`settings`]: what is configured; `record`: what the store remembers; [`status`], `metrics`: what is reported
+//! - Before the broker serves: [`standby`] follows an archive, through [`replica`]
+//! - While it serves: `serving` watches the journal in every role. On a master, `master` runs the writer, and [`lease`]
+//!   and `handover` stop its writes
+//! - [`cold`]: reads for consumers what the disk no longer has
+//! - `tables`: copies and installs snapshots; [`retention`]: what must be kept
+//! - On request: `topic` restores one topic into the running broker, and [`offline`] a whole store into a directory
+//!
+//! All requests to the storage run on the archive's own threads, so they never delay a client.
+
+pub mod cold;
+pub(crate) mod handover;
+pub mod lease;
+pub(crate) mod master;
+pub(crate) mod metrics;
+pub mod offline;
+mod record;
+pub mod replica;
+pub mod retention;
+pub(crate) mod serving;
+pub mod settings;
+pub mod standby;
+pub mod status;
+pub(crate) mod tables;
+pub(crate) mod topic;
+
+use std::io;
+use std::sync::{Arc, LazyLock};
+
+use archive::claim::Record;
+use archive::{Group, Journal, Location, State};
+use parking_lot::Mutex;
+use store::Store;
+use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::sync::watch;
+
+use self::cold::Fetches;
+use self::lease::Lease;
+use self::record::RecordFile;
+use self::settings::ArchiveSettings;
+use self::status::Activity;
+use crate::settings::config::Config;
+
+/// One thread may be busy with a pack while the other serves reads.
+const THREADS: usize = 2;
+
+/// What a broker knows about the archive of its broker group.
+#[derive(Clone)]
+pub enum View {
+    /// No archive is configured.
+    Off,
+    /// The journal has not been read yet, or is another cluster's. The archive may hold any older message.
+    Unknown,
+    /// The journal as it was last read or written.
+    Known { group: Group, state: Arc<State> },
+}
+
+/// The state of a broker's archive.
+pub struct ArchiveState {
+    /// Whether a master may append.
+    pub lease: Lease,
+    /// The reads of consumers.
+    pub fetches: Arc<Fetches>,
+    restores: topic::Restores,
+    record: RecordFile,
+    view: watch::Sender<View>,
+    /// The journal with the location that it was opened for. Kept across roles, so that a new master need not replay it.
+    journal: Mutex<Option<(Location, Journal)>>,
+    activity: Mutex<Activity>,
+    /// Set, with the reason, when the broker must restart as a standby.
+    demoted: watch::Sender<Option<String>>,
+}
+
+impl ArchiveState {
+    /// Reads what the store remembers, and protects the log from retention if there is an archive.
+    pub fn open(config: &Config, store: &Store) -> io::Result<ArchiveState> {
+        let record = RecordFile::load(&config.store_dir)?;
+        // A lease is renewed only by writing to the journal. An archive that is new to this store has no other owner yet.
+        let lease = Lease::new(config.live.archive.max_lag(), record.get().record.claim.is_none());
+        let state = ArchiveState {
+            lease,
+            fetches: Arc::new(Fetches::new(config)),
+            restores: topic::Restores::default(),
+            record,
+            view: watch::Sender::new(View::Off),
+            journal: Mutex::default(),
+            activity: Mutex::default(),
+            demoted: watch::Sender::new(None),
+        };
+        state.apply(&config.live.archive, store);
+        Ok(state)
+    }
+
+    /// Applies new settings.
+    pub fn apply(&self, settings: &ArchiveSettings, store: &Store) {
+        let is_on = settings.location.is_set();
+        self.lease.set_max_lag(settings.max_lag());
+        store.hold_for_archive(if is_on { self.record().packed_end } else { u64::MAX });
+        if is_on == matches!(self.view(), View::Off) {
+            self.view.send_replace(if is_on { View::Unknown } else { View::Off });
+        }
+    }
+
+    /// Makes retention keep the log from its present end on, until the journal says otherwise. Call it when another master
+    /// begins to extend the log: after an unclean election, the packs hold other records at those offsets.
+    pub fn on_new_master(&self, store: &Store) {
+        let end = store.written();
+        if self.record().packed_end > end {
+            self.record.set_packed_end(end);
+            if !matches!(self.view(), View::Off) {
+                store.hold_for_archive(end);
+            }
+        }
+    }
+
+    /// Returns what is known about the archive.
+    pub fn view(&self) -> View {
+        self.view.borrow().clone()
+    }
+
+    /// Subscribes to changes of [`ArchiveState::view`].
+    pub fn views(&self) -> watch::Receiver<View> {
+        self.view.subscribe()
+    }
+
+    /// Returns the archive's threads. They start with the first call.
+    pub fn runtime(&self) -> &'static Handle {
+        static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| {
+            let runtime = Builder::new_multi_thread().worker_threads(THREADS).thread_name("archive").enable_all().build();
+            runtime.expect("a process that cannot start a thread cannot continue")
+        });
+        RUNTIME.handle()
+    }
+
+    /// Returns what the store remembers.
+    pub fn record(&self) -> Record {
+        self.record.get().record
+    }
+
+    /// Returns whether packs hold the log before a physical offset, so that a replica need not.
+    pub fn has_packed(&self, end: u64) -> bool {
+        !matches!(self.view(), View::Off) && end <= self.record().packed_end
+    }
+
+    /// Resolves with the reason when the broker must restart as a standby.
+    pub async fn demoted(&self) -> String {
+        let mut demoted = self.demoted.subscribe();
+        let reason = demoted.wait_for(Option::is_some).await;
+        reason.ok().and_then(|reason| reason.clone()).unwrap_or_default()
+    }
+
+    /// Reads the journal of a broker group at a location to its end. Also reads the keys again.
+    async fn read_journal(&self, location: &Location, name: &str) -> archive::Result<Journal> {
+        let key_ids = location.codec()?.key_ids();
+        let known = self.journal.lock().clone().filter(|(opened, journal)| {
+            opened == location && journal.group().name() == name && journal.group().codec().key_ids() == key_ids
+        });
+        let mut journal = match known {
+            Some((_, journal)) => journal,
+            None => Journal::new(location.open()?.group(name)),
+        };
+        let refreshed = journal.refresh().await;
+        *self.journal.lock() = Some((location.clone(), journal.clone()));
+        refreshed.map(|()| journal)
+    }
+
+    /// Replaces the view, unless the archive was switched off in the meantime.
+    fn publish(&self, next: View) {
+        self.view.send_if_modified(|view| {
+            let is_new = match (&*view, &next) {
+                (View::Off, _) | (View::Unknown, View::Unknown) => false,
+                (View::Known { state: old, .. }, View::Known { state, .. }) => !Arc::ptr_eq(old, state),
+                _ => true,
+            };
+            if is_new {
+                *view = next;
+            }
+            is_new
+        });
+    }
+}

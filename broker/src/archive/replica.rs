@@ -1,0 +1,70 @@
+//! A broker's log and tables, as the crate [`archive`] reads and writes them.
+
+use std::io;
+use std::ops::Range;
+
+use archive::entry::Snapshot;
+use archive::host::{Log, Replica};
+use archive::snapshot::Tables;
+use store::QueueStarts;
+use store::set_aside::Kind;
+
+use super::tables;
+use crate::broker::Broker;
+use crate::clock::blocking;
+use crate::role::slave::{followed_log, rejoin};
+use crate::schedule::retention::update_hold;
+
+impl Log for Broker {
+    fn bounds(&self) -> Range<u64> {
+        self.store.begin()..self.store.written()
+    }
+
+    fn segment_bytes(&self) -> u64 {
+        self.config.segment_bytes
+    }
+
+    fn read(&self, range: Range<u64>, out: &mut Vec<u8>) -> io::Result<()> {
+        let mut at = range.start;
+        while at < range.end {
+            let read = blocking(|| self.store.read_log(at, (range.end - at) as usize, true, out));
+            match read.map_err(io::Error::other)?.bytes {
+                0 => return Err(io::Error::other(format!("the commit log ends at {at}, before {}", range.end))),
+                bytes => at += bytes as u64,
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Only for a broker that serves no clients and replicates from no master.
+impl Replica for Broker {
+    fn append(&self, at: u64, bytes: &[u8]) -> io::Result<()> {
+        blocking(|| followed_log::append_archived(self, at, bytes)).map(drop).map_err(io::Error::other)
+    }
+
+    fn truncate(&self, to: u64) -> io::Result<()> {
+        blocking(|| {
+            rejoin::truncate_log(self, self.role.link(), to, Some(to), Kind::Tail).map(|()| update_hold(self))
+        })
+    }
+
+    fn reset(&self, begin: u64) -> io::Result<()> {
+        self.store.hold_from(0);
+        followed_log::reset_log(self, self.role.link(), begin)
+    }
+
+    fn install(&self, snapshot: &Snapshot, content: &Tables) -> io::Result<()> {
+        blocking(|| tables::install(self, snapshot, content))
+    }
+
+    fn start_idle_queues(&self, next_offsets: &[(String, u32, u64)]) -> io::Result<()> {
+        let store = &self.store;
+        // A queue that is idle keeps its entry, because the file is replaced as a whole.
+        let is_idle = |(topic, id, _): &&(String, u32, u64)| {
+            store.queue(topic, *id).is_none_or(|queue| queue.bounds().0 == queue.next())
+        };
+        let queues = next_offsets.iter().filter(is_idle).cloned().collect();
+        blocking(|| store.record_starts(QueueStarts { physical: store.begin(), queues }))
+    }
+}

@@ -1,0 +1,105 @@
+//! The settings of the archive and of a restore, as typed values. Descriptions are in [`settings::broker::live`].
+
+use std::time::Duration;
+
+use archive::Location;
+use archive::target::format_time;
+use archive::url::{self, Url};
+use settings::{Custom, Reader, broker as key, config_struct, fields};
+
+const ARCHIVE: Custom<Location> = fields!(Location {
+    url: key::archiveUrl,
+    region: key::archiveRegion,
+    endpoint: key::archiveEndpoint,
+    ca_file: key::archiveCaFile,
+    credentials_dir: key::archiveCredentialsDir,
+    workload_identity: key::archiveWorkloadIdentity,
+    key_file: key::archiveKeyFile,
+});
+
+const SOURCE: Custom<Location> = fields!(Location {
+    url: key::restoreUrl,
+    region: key::restoreRegion,
+    endpoint: key::restoreEndpoint,
+    ca_file: key::restoreCaFile,
+    credentials_dir: key::restoreCredentialsDir,
+    workload_identity: key::restoreWorkloadIdentity,
+    key_file: key::restoreKeyFile,
+});
+
+config_struct! {
+    /// All of them are live.
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    pub struct ArchiveSettings {
+        pub location: Location = ARCHIVE,
+        pub owner: String = key::archiveOwner,
+        pub interval: Duration = key::archiveIntervalMillis,
+        pub window_hours: u32 = key::archiveWindowHours,
+        pub retention_hours: u32 = key::archiveRetentionHours,
+        pub site: String = key::archiveSite,
+        pub primary: String = key::archivePrimary,
+        pub max_lag_ms: u64 = key::archiveMaxLagMillis,
+        pub displace: String = key::archiveDisplace,
+        pub rejoin: String = key::archiveRejoin,
+        pub restore_ms: Option<i64> = key::restoreTime.parsed(
+            "a time with its zone, such as 2026-12-24T10:15:00Z",
+            |text| text.parse::<jiff::Timestamp>().ok().map(|time| Some(time.as_millisecond())),
+            |time_ms| time_ms.map(format_time).unwrap_or_default(),
+        ),
+        pub source: Location = SOURCE,
+    }
+}
+
+impl ArchiveSettings {
+    /// Returns whether a key is one of these settings. Requests may not change them, or any client could make the broker
+    /// upload its messages elsewhere.
+    pub fn is_key(key: &str) -> bool {
+        key.starts_with("archive") || key.starts_with("restore")
+    }
+
+    /// Rejects malformed URLs, and values that contradict each other.
+    pub(crate) fn check(&self, read: &mut Reader<'_>) {
+        for (key, location) in [("archiveUrl", &self.location), ("restoreUrl", &self.source)] {
+            if location.is_set() && Url::parse(&location.url).is_err() {
+                read.reject(key, url::FORMS);
+            }
+        }
+        if self.location.is_set() && self.owner.is_empty() {
+            read.reject("archiveUrl", "a URL only together with archiveOwner");
+        }
+        if self.site.is_empty() != self.primary.is_empty() {
+            let key = if self.site.is_empty() { "archivePrimary" } else { "archiveSite" };
+            read.reject(key, "a name only if both archiveSite and archivePrimary are set");
+        }
+        if self.max_lag().is_some_and(|max_lag| max_lag < 3 * self.interval) {
+            read.reject("archiveMaxLagMillis", "0, or at least three times archiveIntervalMillis");
+        }
+        if self.source.is_set() && Url::parse(&self.source.url) == Url::parse(&self.location.url) && self.source.endpoint == self.location.endpoint {
+            read.reject("restoreUrl", "another URL than archiveUrl");
+        }
+    }
+
+    /// Returns how far the archive may be behind before a master rejects messages.
+    pub fn max_lag(&self) -> Option<Duration> {
+        (self.location.is_set() && self.max_lag_ms > 0).then(|| Duration::from_millis(self.max_lag_ms))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::Config;
+
+    #[test]
+    fn a_malformed_url_and_a_restore_from_the_own_archive_are_rejected() {
+        for (archive, restore, key, allowed) in [
+            ("file://backups", "", "archiveUrl", "file:///PATH"),
+            ("s3://backups", "minio:9000/backups", "restoreUrl", "s3://BUCKET/PREFIX"),
+            ("s3://backups/a", "s3://backups/a/", "restoreUrl", "another URL than archiveUrl"),
+        ] {
+            let pairs = [("archiveOwner", "owner"), ("archiveUrl", archive), ("restoreUrl", restore)];
+            let pairs = pairs.map(|(key, value)| (key.to_owned(), value.to_owned()));
+            let error = Config::from_properties(&pairs).expect_err(key).to_string();
+            assert!(error.contains(key) && error.contains(allowed), "{error}");
+        }
+    }
+}

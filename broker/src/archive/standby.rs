@@ -1,0 +1,412 @@
+//! The phase before a broker serves clients, in which it may follow an archive: as a standby of another cluster, to
+//! restore a copy, or as a new replica of its own broker group. It registers with no name server or controller meanwhile.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use archive::claim::{self, Following, Serving};
+use archive::follower::{Follower, Goal};
+use archive::host::Log;
+use archive::state::Ownership;
+use archive::{Error, Journal, Location, Result, State, compare, stranded};
+use daemon::health::Health;
+use protocol::bodies::archive::{ArchiveReason, ArchiveRole};
+use store::Epoch;
+use tokio::net::TcpListener;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+use tracing::{info, warn};
+
+use super::record::{CopyProgress, Saved};
+use super::status::{self, Activity};
+use super::{View, serving};
+use crate::broker::Broker;
+use crate::clock::blocking;
+
+/// How long a broker with messages of its own waits for the journal before it serves without having read it.
+const START_WAIT: Duration = Duration::from_secs(5);
+/// Maximum time between two reads of the journal by a broker that has caught up.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Returns whether the broker must call [`follow`] before it serves.
+pub async fn is_needed(broker: &Arc<Broker>) -> bool {
+    let (saved, has_archive) = (broker.archive.record.get(), broker.live.load().archive.location.is_set());
+    if saved.record.following || wants_copy(broker, &saved) {
+        return true;
+    }
+    if !has_archive || is_new(broker, &saved) {
+        return has_archive;
+    }
+    let (observer, mut task) = (broker.clone(), JoinSet::new());
+    let observe = async move { timeout(START_WAIT, serving::observe(&observer)).await };
+    task.spawn_on(observe, broker.archive.runtime());
+    matches!(task.join_next().await, Some(Ok(Ok(Ok((_, Serving::Demoted))))))
+}
+
+fn is_new(broker: &Broker, saved: &Saved) -> bool {
+    broker.store.is_empty_log() && saved.record.claim.is_none() && saved.copy != CopyProgress::Done
+}
+
+/// Only the first replica copies, and the others replicate from it. So all have the same log, even if the source grows.
+fn wants_copy(broker: &Broker, saved: &Saved) -> bool {
+    let is_wanted = broker.live.load().archive.source.is_set() && broker.config.id == 0;
+    saved.copy == CopyProgress::Running || (is_wanted && is_new(broker, saved))
+}
+
+/// Makes the broker report that it follows. Call it before its status can be read.
+pub fn begin(broker: &Broker, health: &Health) {
+    const MESSAGE: &str = "reading the archive";
+    broker.role.step_down();
+    broker.archive.activity.lock().on_following(ArchiveRole::Restoring, ArchiveReason::Restoring, MESSAGE);
+    health.set_not_ready(MESSAGE);
+}
+
+/// Follows the archive until the broker may serve, or until `stop` resolves. Returns whether it may. Connections to
+/// `ports` are closed, so that clients and slaves try elsewhere.
+pub async fn follow(broker: &Arc<Broker>, health: &Health, ports: &[&TcpListener], stop: impl Future) -> bool {
+    let mut task = JoinSet::new();
+    task.spawn_on(Standby::new(broker.clone(), health.clone()).run(), broker.archive.runtime());
+    let reject = async {
+        loop {
+            let accept = |context: &mut std::task::Context<'_>| {
+                let mut ready = ports.iter().map(|port| port.poll_accept(context));
+                ready.find(|accepted| accepted.is_ready()).unwrap_or(std::task::Poll::Pending)
+            };
+            if std::future::poll_fn(accept).await.is_err() {
+                sleep(POLL_INTERVAL).await;
+            }
+        }
+    };
+    let may_serve = tokio::select! {
+        done = task.join_next() => matches!(done, Some(Ok(()))),
+        _ = stop => false,
+        () = reject => false,
+    };
+    task.shutdown().await;
+    if may_serve {
+        *broker.archive.activity.lock() = Activity::default();
+        health.set_not_ready("starting");
+        // Both have positions of the log as it was before.
+        broker.metadata.begin_generation(&broker.store);
+        broker.role.master().reset();
+        broker.role.resume();
+    }
+    may_serve
+}
+
+/// What to do after a step.
+enum Next {
+    Serve,
+    Continue,
+    Pause,
+}
+
+struct Standby {
+    broker: Arc<Broker>,
+    health: Health,
+    follower: Follower,
+    /// The location that the follower has read from.
+    location: Location,
+    /// The token of the current claim, and when it was first seen.
+    claim_seen: Option<(String, Instant)>,
+    /// The offset from which the log has records that the archive lacks.
+    stranded_from: Option<u64>,
+    /// The broker groups of the archive.
+    groups: Vec<String>,
+    logged: Instant,
+}
+
+impl Standby {
+    fn new(broker: Arc<Broker>, health: Health) -> Standby {
+        Standby {
+            broker,
+            health,
+            follower: Follower::default(),
+            location: Location::default(),
+            claim_seen: None,
+            stranded_from: None,
+            groups: Vec::new(),
+            logged: Instant::now(),
+        }
+    }
+
+    async fn run(mut self) {
+        loop {
+            let next = self.step().await;
+            let (broker, is_ready) = (self.broker.clone(), self.health.ready().is_ok());
+            match &next {
+                Ok(Next::Serve) => return,
+                Ok(_) => broker.archive.activity.lock().on_success(),
+                Err(e) => broker.archive.activity.lock().on_failure(e.clone()),
+            }
+            let status = status::build(&broker).unwrap_or_default();
+            match status.reason {
+                Some(ArchiveReason::Standby | ArchiveReason::Diverged) => self.health.set_ready(),
+                // A restart would not help a standby that cannot reach the storage, and it serves no one.
+                _ if is_ready && status.role == ArchiveRole::Standby => {}
+                _ => self.health.set_not_ready(&status.message),
+            }
+            if !matches!(next, Ok(Next::Continue)) {
+                let interval = broker.live.load().archive.interval;
+                sleep(if next.is_ok() { interval.min(POLL_INTERVAL) } else { POLL_INTERVAL }).await;
+            }
+        }
+    }
+
+    async fn step(&mut self) -> Result<Next> {
+        let broker = self.broker.clone();
+        let (saved, settings) = (broker.archive.record.get(), broker.live.load().archive.clone());
+        if wants_copy(&broker, &saved) && (saved.copy == CopyProgress::Running || self.is_group_new().await?) {
+            return self.copy().await;
+        }
+        if !settings.location.is_set() {
+            if saved.record.following {
+                warn!("the archive was removed from a standby, which now serves what it has");
+                broker.archive.record.update(|saved| saved.record = claim::Record::default())?;
+            }
+            return Ok(Next::Serve);
+        }
+        let mut journal = self.read(&settings.location, &broker.config.name).await?;
+        let (me, state) = (serving::identity(&broker), journal.state().clone());
+        let decision = claim::decide_following(&state, &saved.record, &me, broker.store.is_empty_log())?;
+        let Some(current) = state.ownership() else {
+            if decision == Following::Begin {
+                return claim::begin(&mut journal, &me, rand::random()).await.map(|()| Next::Continue);
+            }
+            if me.restore_ms.is_some() {
+                archive::target::find(journal.group(), &state, me.restore_ms).await?;
+            }
+            self.report(ArchiveRole::Standby, ArchiveReason::Standby, "waiting for the primary to begin the archive");
+            return Ok(Next::Pause);
+        };
+        if self.claim_seen.as_ref().is_none_or(|(token, _)| *token != current.token()) {
+            (self.claim_seen, self.stranded_from) = (Some((current.token(), Instant::now())), None);
+        }
+        if !saved.record.following && !self.give_up_log(&journal, current, &settings.rejoin).await? {
+            return Ok(Next::Pause);
+        }
+        match decision {
+            Following::Promoted { until_ms, wait_ms } => self.take_over(&journal, current, until_ms, wait_ms).await,
+            Following::Standby { until_ms, claim } => {
+                broker.archive.activity.lock().role = ArchiveRole::Standby;
+                serving::on_state(&broker, journal.group(), &state);
+                if !self.catch_up(&journal, Goal { time_ms: until_ms, is_copy: false }).await? {
+                    return Ok(Next::Continue);
+                }
+                self.report(ArchiveRole::Standby, ArchiveReason::Standby, &status::standby_message(current, &me));
+                let Some(claim) = claim else { return Ok(Next::Pause) };
+                journal.refresh_fully().await?;
+                // The old primary may have written more, which a forced claim must not overtake by waiting for it.
+                if journal.state().ownership() == Some(current) {
+                    info!(forced = claim.forced, "claiming the archive");
+                    claim::write(&mut journal, claim, rand::random()).await?;
+                }
+                Ok(Next::Continue)
+            }
+            Following::Begin | Following::Wait => Ok(Next::Pause),
+        }
+    }
+
+    async fn read(&mut self, location: &Location, name: &str) -> Result<Journal> {
+        if self.location != *location {
+            (self.location, self.follower, self.groups) = (location.clone(), Follower::default(), Vec::new());
+        }
+        let journal = self.broker.archive.read_journal(location, name).await?;
+        if self.groups.is_empty() || self.logged.elapsed() >= 6 * PROGRESS_INTERVAL {
+            (self.groups, self.logged) = (journal.group().archive().groups().await?, Instant::now());
+            self.broker.archive.activity.lock().groups.clone_from(&self.groups);
+        }
+        Ok(journal)
+    }
+
+    fn report(&self, role: ArchiveRole, reason: ArchiveReason, message: &str) {
+        self.broker.archive.activity.lock().on_following(role, reason, message);
+    }
+
+    /// Records that the log may be replaced by the archive's. Returns false while it has messages that exist nowhere else.
+    async fn give_up_log(&mut self, journal: &Journal, current: &Ownership, rejoin: &str) -> Result<bool> {
+        let (broker, group, state) = (&*self.broker, journal.group(), journal.state());
+        let record = broker.archive.record();
+        if !broker.store.is_empty_log() && self.stranded_from.is_none() {
+            let common = compare::common_end(group, &state.timeline, broker).await?;
+            let (log, epochs) = (broker.bounds(), broker.store.epochs().epochs);
+            let epoch = epochs.iter().rfind(|epoch| epoch.begin < log.end).map_or(0, |last| last.epoch);
+            self.stranded_from = claim::stranded_from(state, &record, (log, epoch), common);
+        }
+        if let Some(from) = self.stranded_from {
+            let bytes = broker.store.written() - from;
+            if rejoin != current.token() {
+                broker.archive.publish(View::Known { group: group.clone(), state: state.clone() });
+                let message = format!(
+                    "another cluster was promoted, and the archive lacks the last {bytes} bytes of this log; to save them there and become a standby, run: gantry rejoin"
+                );
+                self.report(ArchiveRole::Standby, ArchiveReason::Diverged, &message);
+                broker.archive.activity.lock().stranded_bytes = Some(bytes);
+                return Ok(false);
+            }
+            stranded::save(group, broker, from, rand::random()).await?;
+            warn!(from, bytes, "saved the end of the log that the archive lacked; to send its messages again, run: gantry restore topic --stranded");
+            broker.archive.activity.lock().stranded_bytes = None;
+        }
+        broker.archive.record.update(|saved| {
+            (saved.record.following, saved.record.archive) = (true, Some(current.claim.archive.clone()));
+        })?;
+        Ok(true)
+    }
+
+    /// Makes one step towards a goal, and returns whether it is reached.
+    async fn catch_up(&mut self, journal: &Journal, goal: Goal) -> Result<bool> {
+        let broker = &*self.broker;
+        let lacking = self.follower.step(journal.group(), journal.state(), broker, goal).await?;
+        let mut activity = broker.archive.activity.lock();
+        activity.lacking_bytes = Some(lacking);
+        if lacking == 0 {
+            activity.followed_until_ms = Some(goal.time_ms.unwrap_or(journal.state().timeline.until_ms));
+            return Ok(true);
+        }
+        let done = broker.store.written() - broker.store.begin();
+        let message = format!("reading the archive: {} of {} MiB", done >> 20, (done + lacking) >> 20);
+        if self.logged.elapsed() >= PROGRESS_INTERVAL {
+            self.logged = Instant::now();
+            info!("{message}");
+        }
+        activity.following = Some((ArchiveReason::Restoring, message));
+        Ok(false)
+    }
+
+    /// Catches up with the archive of this broker's own cluster.
+    async fn take_over(
+        &mut self,
+        journal: &Journal,
+        current: &Ownership,
+        until_ms: Option<i64>,
+        wait_ms: u64,
+    ) -> Result<Next> {
+        let (broker, state) = (self.broker.clone(), journal.state());
+        broker.archive.activity.lock().role = ArchiveRole::Restoring;
+        serving::on_state(&broker, journal.group(), state);
+        // Before the first snapshot there is nothing to restore, and the master has the whole log.
+        let is_unfilled = until_ms.is_none() && state.timeline.snapshots.is_empty() && broker.store.is_empty_log();
+        if !is_unfilled && !self.catch_up(journal, Goal { time_ms: until_ms, is_copy: false }).await? {
+            return Ok(Next::Continue);
+        }
+        if self.claim_seen.as_ref().is_some_and(|(_, since)| since.elapsed() < Duration::from_millis(wait_ms)) {
+            let message = format!("waiting {} s, until the previous primary has stopped accepting messages", wait_ms / 1000);
+            self.report(ArchiveRole::Restoring, ArchiveReason::Restoring, &message);
+            return Ok(Next::Pause);
+        }
+        if !is_unfilled {
+            blocking(|| adopt_epochs(&broker, state))?;
+        }
+        let may_have_lost = !is_unfilled && (current.claim.forced || current.has_term);
+        self.finish(may_have_lost, |saved| saved.record = saved.record.serving(current))
+    }
+
+    /// Returns whether the broker group has no archive of its own to start from.
+    async fn is_group_new(&mut self) -> Result<bool> {
+        let location = self.broker.live.load().archive.location.clone();
+        if !location.is_set() {
+            return Ok(true);
+        }
+        let name = self.broker.config.name.clone();
+        let journal = self.read(&location, &name).await?;
+        match journal.state().ownership() {
+            Some(current) if current.claim.owner != serving::identity(&self.broker).owner => {
+                Err(Error::Mismatch(format!(
+                    "the archive {} belongs to another cluster; a copy needs an empty archive of its own, or none",
+                    location.url
+                )))
+            }
+            current => Ok(current.is_none_or(|current| !current.has_term)),
+        }
+    }
+
+    /// Makes one step of copying from `restoreUrl`, which is only read.
+    async fn copy(&mut self) -> Result<Next> {
+        let broker = self.broker.clone();
+        let settings = broker.live.load().archive.clone();
+        if !settings.source.is_set() {
+            let why = "the copy from an archive is not complete; set restore.from again, or delete this broker's volume";
+            return Err(Error::NotRestorable(why.to_owned()));
+        }
+        if self.location != settings.source || self.groups.is_empty() {
+            self.read(&settings.source, &broker.config.name).await?;
+        }
+        let name = source_group(&broker.config.name, &self.groups, &settings.source.url)?;
+        let journal = self.read(&settings.source, &name).await?;
+        if let Some(current) = journal.state().ownership() {
+            claim::check_segments(&current.claim, broker.config.segment_bytes)?;
+        }
+        broker.archive.record.update(|saved| saved.copy = CopyProgress::Running)?;
+        if !self.catch_up(&journal, Goal { time_ms: settings.restore_ms, is_copy: true }).await? {
+            return Ok(Next::Continue);
+        }
+        self.finish(true, |saved| saved.copy = CopyProgress::Done)
+    }
+
+    /// Makes the log and the tables durable, and only then records that the broker may serve them.
+    fn finish(&self, may_have_lost: bool, edit: impl FnOnce(&mut Saved)) -> Result<Next> {
+        let (broker, store) = (&self.broker, &self.broker.store);
+        blocking(|| {
+            store.flush_now();
+            broker.persist_offsets()
+        })?;
+        if store.flushed_offset() < store.written() {
+            return Err(Error::Local("the commit log cannot be flushed".to_owned()));
+        }
+        broker.archive.record.update(|saved| {
+            edit(saved);
+            saved.restored_end = may_have_lost.then(|| store.written());
+        })?;
+        info!(begin = store.begin(), end = store.written(), "caught up with the archive, starting to serve");
+        Ok(Next::Serve)
+    }
+}
+
+/// Prepares a replica that joins a broker group whose master has already written to the archive.
+fn adopt_epochs(broker: &Broker, state: &State) -> std::io::Result<()> {
+    let store = &broker.store;
+    let Some(term) = state.term().filter(|_| broker.failover.is_some()) else { return Ok(()) };
+    // The master has acknowledged messages that are not archived yet.
+    store.mark_unclean()?;
+    // Without epochs, the join would discard the whole log. Epochs from an earlier claim stay valid.
+    if store.epochs().epochs.is_empty() {
+        for &(epoch, begin) in term.epochs.iter().filter(|(_, begin)| *begin < store.written()) {
+            store.record_epoch(Epoch { epoch, begin }).map_err(std::io::Error::other)?;
+        }
+    }
+    store.promise_epoch(term.epoch.max(store.epochs().promised)).map_err(std::io::Error::other)
+}
+
+/// Returns the broker group of a source archive that a copy is made from: the one with the same name, or else the only one
+/// with the same number at its end. So a copy may have another name than the original.
+fn source_group(name: &str, groups: &[String], url: &str) -> Result<String> {
+    let number = |name: &str| name.rsplit(|c: char| !c.is_ascii_digit()).next().and_then(|n| n.parse::<u32>().ok());
+    let same: Vec<_> = match groups.iter().find(|group| *group == name) {
+        Some(exact) => vec![exact],
+        None => groups.iter().filter(|group| number(group).is_some() && number(group) == number(name)).collect(),
+    };
+    match same[..] {
+        [only] => Ok(only.clone()),
+        _ if groups.is_empty() => Err(Error::NotRestorable(format!("there is no archive at {url}; check the URL"))),
+        _ => Err(Error::NotRestorable(format!(
+            "the archive at {url} has no broker group for {name}, only {}; declare as many broker groups as it has",
+            groups.join(", ")
+        ))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_finds_its_broker_group_by_name_or_number() {
+        let groups = ["orders-0", "orders-1", "orders-10"].map(String::from);
+        let find = |name| source_group(name, &groups, "u").ok();
+        assert_eq!(find("orders-1").as_deref(), Some("orders-1"));
+        assert_eq!(find("copy-0").as_deref(), Some("orders-0"));
+        assert_eq!([find("copy-2"), find("broker-a")], [None, None]);
+    }
+}

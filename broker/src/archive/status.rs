@@ -1,0 +1,168 @@
+//! Tracks how work on the archive goes, and builds the status from that. Never blocks on I/O.
+
+use std::time::{Duration, Instant};
+
+use archive::Error;
+use archive::claim::Identity;
+use archive::state::Ownership;
+use archive::target::{self, format_time};
+use protocol::bodies::archive::{ArchiveReason, ArchiveRole, ArchiveStatus};
+use tracing::{error, info, warn};
+
+use super::View;
+use crate::broker::Broker;
+use crate::clock::now_ms;
+use crate::role::Role;
+
+/// Intervals for which requests must have failed before that is reported. Single failures are normal.
+const FAILING_INTERVALS: u32 = 3;
+/// Added to those intervals before a lag is reported although no request fails.
+const SLOW_MARGIN: Duration = Duration::from_secs(30);
+
+/// What the archive's tasks have reported.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Activity {
+    pub role: ArchiveRole,
+    /// What a broker that does not serve is doing.
+    pub following: Option<(ArchiveReason, String)>,
+    pub followed_until_ms: Option<i64>,
+    pub lacking_bytes: Option<u64>,
+    pub stranded_bytes: Option<u64>,
+    pub groups: Vec<String>,
+    pub is_handing_over: bool,
+    /// The last error, and since when every attempt has failed.
+    failure: Option<(Error, Instant)>,
+    damage: Option<Error>,
+    /// When the archive last had all that this master had.
+    caught_up: Option<Instant>,
+}
+
+impl Activity {
+    pub fn is_failing(&self) -> bool {
+        self.failure.is_some()
+    }
+
+    pub fn on_success(&mut self) {
+        if self.failure.take().is_some() {
+            info!("the archive works again");
+        }
+    }
+
+    /// Logs the first of a series of errors of one kind.
+    pub fn on_failure(&mut self, e: Error) {
+        let before = self.failure.take();
+        if before.as_ref().is_none_or(|(last, _)| last.reason() != e.reason()) {
+            match e.reason() {
+                ArchiveReason::ArchiveBehind => warn!("cannot use the archive, retrying: {e}"),
+                _ => error!("cannot use the archive: {e}"),
+            }
+        }
+        self.failure = Some((e, before.map_or_else(Instant::now, |(_, since)| since)));
+    }
+
+    pub fn on_checked(&mut self, damage: Option<Error>) {
+        if let Some(e) = &damage {
+            error!("the archive is damaged: {e}");
+        }
+        self.damage = damage;
+    }
+
+    pub fn on_caught_up(&mut self, at: Instant) {
+        self.caught_up = self.caught_up.max(Some(at));
+    }
+
+    pub fn on_following(&mut self, role: ArchiveRole, reason: ArchiveReason, message: &str) {
+        let next = Some((reason, message.to_owned()));
+        if self.following != next {
+            info!("{message}");
+        }
+        (self.role, self.following) = (role, next);
+    }
+}
+
+/// Describes a standby that has caught up.
+pub(super) fn standby_message(current: &Ownership, me: &Identity) -> String {
+    match (&current.handed_over_to, me.restore_ms) {
+        (_, Some(time_ms)) => {
+            format!("restored to {}; to continue from there, run: gantry promote --force", format_time(time_ms))
+        }
+        (Some(to), None) => format!("the archive is handed over to the site {to}; set archive.primary to {to} there"),
+        (None, None) if current.claim.site.is_empty() || current.claim.site == me.site => {
+            "following the archive of another cluster; if that one is gone, run: gantry promote --force".to_owned()
+        }
+        (None, None) => format!("following the primary site {}", current.claim.site),
+    }
+}
+
+/// Returns the status of the archive, or `None` if the broker has nothing to do with one.
+pub fn build(broker: &Broker) -> Option<ArchiveStatus> {
+    let (view, activity) = (broker.archive.view(), broker.archive.activity.lock().clone());
+    let is_serving = activity.role == ArchiveRole::Primary;
+    if is_serving && matches!(view, View::Off) {
+        return None;
+    }
+    let (store, record) = (&broker.store, broker.archive.record());
+    let is_master = is_serving && matches!(broker.role.current(), Role::Master(_));
+    let lag = activity.caught_up.filter(|_| is_master).map(|at| at.elapsed());
+    let standby_lag_ms = activity.followed_until_ms.map(|until_ms| (now_ms() - until_ms).max(0) as u64);
+    let mut status = ArchiveStatus {
+        role: activity.role,
+        lag_ms: lag.map(|lag| lag.as_millis() as u64).or(standby_lag_ms),
+        lag_bytes: activity.lacking_bytes,
+        held_bytes: store.written().saturating_sub(record.packed_end.max(store.begin())),
+        owner: record.owner,
+        stranded_bytes: activity.stranded_bytes,
+        groups: activity.groups.clone(),
+        ..ArchiveStatus::default()
+    };
+    if let View::Known { state, .. } = &view {
+        let (timeline, restorable) = (&state.timeline, target::restorable(state));
+        status.claim = state.ownership().map(Ownership::token);
+        status.primary_site = state.ownership().map(|it| it.claim.site.clone()).filter(|site| !site.is_empty());
+        (status.restorable_from_ms, status.restorable_to_ms) = restorable.map(|range| range.into_inner()).unzip();
+        status.bytes = timeline.extents.iter().map(|extent| extent.stored_bytes()).sum::<u64>()
+            + timeline.snapshots.iter().map(|snapshot| snapshot.bytes).sum::<u64>();
+        status.gaps = timeline.gaps().count() as u64;
+        status.max_lag_ms = state.last_term.as_ref().and_then(|term| term.max_lag_ms);
+        if is_master {
+            status.lag_bytes = Some(store.written().saturating_sub(timeline.end));
+        }
+    }
+    let is_unfilled = is_master && status.restorable_to_ms.is_none();
+    if let Some((reason, message)) = explain(broker, activity, lag, is_unfilled) {
+        (status.reason, status.message) = (Some(reason), message);
+    }
+    Some(status)
+}
+
+fn explain(
+    broker: &Broker,
+    activity: Activity,
+    lag: Option<Duration>,
+    is_unfilled: bool,
+) -> Option<(ArchiveReason, String)> {
+    let (patience, is_serving) =
+        (broker.live.load().archive.interval * FAILING_INTERVALS, activity.role == ArchiveRole::Primary);
+    let is_lasting = |(e, since): &(Error, Instant)| match e {
+        Error::Unavailable(_) | Error::Superseded | Error::Local(_) if is_serving => since.elapsed() >= patience,
+        // A pack may just have replaced the object that was being read.
+        Error::Unavailable(_) | Error::Damaged(_) if !is_serving => since.elapsed() >= Duration::from_secs(1),
+        _ => true,
+    };
+    match activity.failure.filter(is_lasting).map(|(e, _)| e).or(activity.damage) {
+        Some(e @ Error::Local(_)) if !is_serving => return Some((ArchiveReason::NotRestorable, e.to_string())),
+        Some(e) => return Some((e.reason(), e.to_string())),
+        None if !is_serving => return activity.following,
+        None => {}
+    }
+    let (reason, message) = if activity.is_handing_over {
+        (ArchiveReason::HandingOver, "messages are rejected until the other site has taken over")
+    } else if is_unfilled {
+        (ArchiveReason::Backfilling, "uploading the existing log; nothing can be restored until that is done")
+    } else if lag? > patience + SLOW_MARGIN {
+        (ArchiveReason::ArchiveBehind, "uploads are slower than the log grows, or the slaves do not confirm it")
+    } else {
+        return None;
+    };
+    Some((reason, message.to_owned()))
+}

@@ -1,0 +1,120 @@
+//! Copies a master's tables for a snapshot, and installs them on a broker that follows the archive.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use archive::entry::Snapshot;
+use archive::snapshot::Tables;
+use protocol::bodies::assignment::MessageRequestModes;
+use protocol::names::{METADATA_GROUP, METADATA_TOPIC, SYSTEM_GROUPS};
+use protocol::signature::Secret;
+use tracing::{info, warn};
+
+use super::retention;
+use crate::broker::Broker;
+use crate::clock::now_ms;
+use crate::metadata::{Change, apply};
+use crate::role::slave::sync_tables::{decide_difference, drop_deleted};
+use crate::tables::offsets;
+
+/// Copies the tables. Secrets are included only if the archive is encrypted. May block on disk I/O.
+pub(super) fn snapshot(broker: &Broker, is_encrypted: bool) -> (Snapshot, Tables) {
+    let (store, needed) = (&broker.store, retention::needed(broker));
+    broker.metadata.without_changes(|| {
+        let mut offsets = broker.offsets.all().0;
+        offsets.remove(&offsets::key(METADATA_TOPIC, METADATA_GROUP));
+        let topics = broker.topics.all().0.into_values();
+        let modes = broker.request_modes.all().message_request_mode_map.into_values();
+        let queues = store.topics().into_iter().flat_map(|(topic, _)| store.queues_of(&topic));
+        let next_offsets = queues.map(|queue| (queue.topic.to_string(), queue.id, queue.next()));
+        let tables = Tables {
+            topics: topics.filter(|topic| !broker.topics.system_names().contains(&topic.topic_name)).collect(),
+            groups: broker.groups.all().0.into_values().collect(),
+            request_modes: modes.flat_map(BTreeMap::into_values).collect(),
+            offsets,
+            users: broker.users.all(),
+            sealing_secrets: sealing_secret(broker).filter(|_| is_encrypted).into_iter().collect(),
+            dropped: store.dropped(),
+            next_offsets: next_offsets.filter(|(_, _, next)| *next > 0).collect(),
+            retention: retention::retention(broker),
+        };
+        // Read last, so that no consumer offset or queue offset refers to a later record.
+        let (position, begin) = (store.written(), store.begin());
+        (Snapshot { time_ms: now_ms(), position, begin, needed, ..Snapshot::default() }, tables)
+    })
+}
+
+/// Returns the secret with which passwords are sealed now.
+pub(super) fn sealing_secret(broker: &Broker) -> Option<String> {
+    broker.access.keys().first_secret().map(|secret| secret.expose().to_owned())
+}
+
+/// Replaces the tables with those of a snapshot, and applies the changes that the log has after it. Blocks on disk I/O.
+pub(super) fn install(broker: &Broker, snapshot: &Snapshot, tables: &Tables) -> io::Result<()> {
+    let link = broker.role.link();
+    link.local_offsets.remove(|_, _| true)?;
+    install_deletions(broker, snapshot, &tables.dropped)?;
+
+    let topics = tables.topics.iter().filter(|topic| !broker.topics.system_names().contains(&topic.topic_name));
+    let topics = topics.map(|topic| (topic.topic_name.clone(), topic.clone())).collect();
+    let topics = decide_difference(&broker.topics.all().0, topics, |name| broker.topics.is_system(name));
+    topics.remove.iter().try_for_each(|name| broker.topics.remove(name, now_ms(), || Ok(())).map(drop))?;
+    broker.topics.put_all(topics.put, now_ms())?;
+
+    let groups = tables.groups.iter().map(|group| (group.group_name.clone(), group.clone())).collect();
+    let groups = decide_difference(&broker.groups.all().0, groups, |name| SYSTEM_GROUPS.contains(&name));
+    groups.remove.iter().try_for_each(|name| broker.groups.remove(name, now_ms()).map(drop))?;
+    broker.groups.put_all(groups.put, now_ms())?;
+
+    let mut modes = MessageRequestModes::default();
+    for mode in &tables.request_modes {
+        let of_topic = modes.message_request_mode_map.entry(mode.topic.clone()).or_default();
+        of_topic.insert(mode.consumer_group.clone(), mode.clone());
+    }
+    broker.request_modes.replace(modes)?;
+
+    tables.sealing_secrets.iter().for_each(|secret| broker.access.add_unsealing_secret(&Secret::new(secret)));
+    broker.users.replace(tables.users.clone())?;
+
+    broker.offsets.all().0.keys().for_each(|key| broker.offsets.remove_key(key));
+    tables.offsets.iter().for_each(|(key, queues)| broker.offsets.put(key, queues.clone()));
+    apply::replay_from(broker, link, snapshot.position)?;
+    broker.persist_offsets()
+}
+
+/// Undoes the topic deletions that the snapshot lacks. The log repeats those that follow it, and any other came from
+/// another time or timeline.
+fn install_deletions(broker: &Broker, snapshot: &Snapshot, dropped: &BTreeMap<String, u64>) -> io::Result<()> {
+    let store = &broker.store;
+    let begin = store.begin().max(snapshot.begin);
+    let local = store.dropped().into_iter();
+    let unknown = local.filter(|(topic, end)| *end > begin && dropped.get(topic).is_none_or(|known| known < end));
+    if let Some(from) = unknown.map(|(_, end)| end).min() {
+        store.truncate_undoing(store.written(), from).map_err(io::Error::other)?;
+    }
+    drop_deleted(broker, dropped)
+}
+
+/// On the first master after a restore, moves running consumers back to the restored offsets. They may be ahead of the
+/// restored log, and would skip the messages that get those offsets next. Blocks on disk I/O.
+pub fn reset_consumers_after_restore(broker: &Broker, log_end: u64) {
+    let Some(restored_end) = broker.archive.record.get().restored_end else { return };
+    if restored_end == log_end {
+        let reset = broker.metadata.change(broker, |changes| {
+            for (key, queues) in broker.offsets.all().0 {
+                if key.rsplit_once('@').is_some_and(|(topic, _)| broker.topics.get(topic).is_some()) {
+                    broker.offsets.reset(&key, &queues);
+                    changes.push(Change::ResetOffsets { key, queues });
+                }
+            }
+            Ok(())
+        });
+        match reset {
+            Ok(()) => info!("running consumers continue from the restored offsets"),
+            Err(e) => warn!("the reset of consumers to the restored offsets is not replicated yet: {e}"),
+        }
+    }
+    if let Err(e) = broker.archive.record.update(|saved| saved.restored_end = None) {
+        warn!("record that consumers were reset: {e}");
+    }
+}
