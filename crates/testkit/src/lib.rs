@@ -6,6 +6,7 @@
 //! - [`ports`]: port ranges for tests that run side by side
 //! - [`http`]: probes, metrics and admin requests
 //! - `kubernetes`: a fake API server, with the feature of that name
+//! - [`s3`]: a real S3 server
 //! - [`setting`]: sizes and seeds from the environment
 //! - [`tools`]: the programs that `tests/setup` installs
 
@@ -14,6 +15,7 @@ pub mod http;
 pub mod kubernetes;
 pub mod ports;
 pub mod random;
+pub mod s3;
 pub mod setting;
 pub mod timed;
 pub mod tools;

@@ -15,7 +15,7 @@ pub fn tool(name: &str) -> Command {
     Command::new(found.unwrap_or_else(|| panic!("{name} is not installed: run tests/setup test")))
 }
 
-fn cache() -> PathBuf {
+pub(crate) fn cache() -> PathBuf {
     let home = || PathBuf::from(var_os("HOME").expect("HOME is set")).join(".cache");
     let default = || var_os("XDG_CACHE_HOME").map_or_else(home, PathBuf::from).join("gantry");
     var_os("GANTRY_CACHE").map_or_else(default, PathBuf::from)
