@@ -1,4 +1,5 @@
-# One image per component: FROM scratch, one static binary and its licences, not root.
+# One image per component: FROM scratch, one static binary and its licences, not root. Those that access an archive
+# also have the public CAs.
 #
 #   docker build --target broker --tag gantry-broker .        the binary is built here, in the stage `build`
 #   make images                                               binaries built on the host stand in for that stage
@@ -11,10 +12,12 @@ FROM docker.io/library/rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
 RUN binaries="gantry-broker gantry-namesrv gantry-controller gantry-proxy gantry-gateway gantry-operator gantry" \
- && deploy/static / $binaries && deploy/licenses / $binaries && deploy/directories /directories
+ && deploy/static / $binaries && deploy/licenses / $binaries && deploy/directories /directories \
+ && deploy/ca-bundle /ca-certificates.crt
 
 FROM scratch AS broker
 COPY --from=build /gantry-broker.copyright /usr/share/doc/gantry/copyright
+COPY --from=build /ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --from=build /gantry-broker /gantry-broker
 LABEL org.opencontainers.image.title="gantry-broker" org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.description="Gantry's broker"
@@ -63,6 +66,7 @@ ENTRYPOINT ["/gantry-operator"]
 
 FROM scratch AS gantry
 COPY --from=build /gantry.copyright /usr/share/doc/gantry/copyright
+COPY --from=build /ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --from=build /gantry /gantry
 LABEL org.opencontainers.image.title="gantry" org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.description="Gantry's command line tool and console"

@@ -12,8 +12,8 @@ export ONLY
 DENY_WARNINGS = $(if $(filter 1.95.%,$(shell cargo --version)),-D warnings)
 
 MANIFEST = deploy/quickstart.yaml
-# Raft and its store take long to compile, so they are built only for a manifest that mentions controllers.
-FEATURES = $(shell grep -qsi '^[^#]*controller' '$(MANIFEST)' && echo controller)
+# Raft with its store, and the client of object storage, take long to compile. They are built only for a manifest that mentions them.
+FEATURES = $(shell grep -qsi '^[^#]*controller' '$(MANIFEST)' && echo controller; grep -qsE '^[^#]*(s3|gs|az)://' '$(MANIFEST)' && echo cloud)
 
 run: ## a local cluster; MANIFEST=FILE for another than the quickstart, ARGS=... for options of gantry up; Ctrl-C stops it
 	@test -r '$(MANIFEST)' || { echo 'MANIFEST=$(MANIFEST): cannot read this file; examples are in deploy/' >&2; exit 2; }
@@ -65,8 +65,9 @@ timed: ## the tests with upper bounds on time, one at a time; needs a quiet mach
 	  GANTRY_BROKER=$(abspath $(or $(CARGO_TARGET_DIR),target))/release/gantry-broker \
 	  $(NEXTEST) --profile timed --run-ignored all --filterset "$${ONLY:-all()}"
 
-sim: ## the simulation of failover with many seeds; SIM_SEEDS=N for another number, SIM_SEED=N replays one
+sim: ## the simulations of failover and of the archive with many seeds; SIM_SEEDS=N for another number, SIM_SEED=N replays one
 	SIM_SEEDS=$${SIM_SEEDS:-20000} cargo test --workspace --test sim nothing_acknowledged -- --nocapture
+	SIM_SEEDS=$${SIM_SEEDS:-10000} cargo test --workspace --test simulation nothing_acknowledged -- --nocapture
 
 fuzz: ## ten minutes of every decoder
 	FUZZ_SECONDS=600 cargo test --workspace --test fuzz -- --nocapture
@@ -90,6 +91,7 @@ chaos: ## the fault tests and the models with many more faults and seeds, then t
 	GRPC_FAILOVERS=50 SECURITY_GROUPS=all JMS_KILLS=50 JMS_FRAMES=10000 $(CHAOS) 'binary(compat) & test(/^(grpc|security|jms)::/)'
 	MQTT_KILLS=50 MQTT_PACKETS=20000 $(CHAOS) 'binary(system) & test(/^mqtt::faults::/)'
 	STORE_SEEDS=3000 LIVES_SEEDS=120 $(CHAOS) '(binary_id(store::it) | binary_id(replication::it)) & test(/^(model|pair|randomized)::/)'
+	SIM_SEEDS=10000 $(CHAOS) 'binary_id(archive::simulation) & test(/^nothing_acknowledged/)'
 	MODEL_SEEDS=2000 FIELDS=all $(CHAOS) 'binary_id(planner::it) & test(/^(model|fields)::/)'
 	@tests/setup images
 	E2E=admission,production,upgrade E2E_IDLE_SECONDS=300 $(MAKE) --no-print-directory e2e
