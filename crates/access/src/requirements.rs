@@ -214,6 +214,12 @@ fn broker_requirements(
         Code::GET_ROUTEINFO_BY_TOPIC => &[],
 
         Code::UPDATE_AND_CREATE_TOPIC => &[topic(Actions::CREATE)],
+        // It reads messages that may have had another owner, and sets the offsets of any consumer group.
+        Code::RESTORE_TOPIC => &[
+            Some(Requirement::Cluster(update)),
+            topic(sub),
+            Some(Requirement::topic(name("target"), Actions::CREATE)),
+        ],
         Code::DELETE_TOPIC_IN_BROKER => &[topic(Actions::DELETE)],
         Code::DELETE_SUBSCRIPTIONGROUP => &[group("groupName", Actions::DELETE)],
         Code::INVOKE_BROKER_TO_RESET_OFFSET | Code::UPDATE_AND_GET_GROUP_FORBIDDEN => {
@@ -268,6 +274,7 @@ fn broker_requirements(
         | Code::GET_BROKER_EPOCH_CACHE
         | Code::GET_BROKER_LITE_INFO
         | Code::GET_OPEN_TRANSACTIONS
+        | Code::GET_ARCHIVE_STATUS
         | Code::GET_USER
         | Code::LIST_USER
         | Code::GET_ACL

@@ -94,7 +94,8 @@ fn listed_permissions_are_necessary_and_sufficient() {
         (&[314], "srcGroup=G destGroup=H", "Group:G Get;Group:H Update"),
         (&[208], "consumerGroup=G topicList=T;U", "Group:G Get;Topic:T Get;Topic:U Get"),
         (&[21], "", "Topic:* List"),
-        (&[26, 3005, 19001], "", "Cluster:C Get"),
+        (&[19051], "topic=T target=U", "Cluster:C Update;Topic:T Sub;Topic:U Create"),
+        (&[26, 3005, 19001, 19050], "", "Cluster:C Get"),
         (&[25, 3001, 3008], "", "Cluster:C Update"),
     ];
     for (codes, request, permissions) in cases {

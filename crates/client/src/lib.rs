@@ -5,6 +5,7 @@
 //! | [`namesrv`], [`broker`] | one function per request |
 //! | [`replica`] | requests from a slave to its master |
 //! | [`users`] | user and ACL requests |
+//! | [`archive`] | the status of a broker's archive, and restores from it |
 //! | [`survey`] | queries for a broker's topics, groups and clients |
 //! | [`connections`] | connection pool with one connection per address |
 //! | [`routes`] | topic routes, cached for 30 seconds |
@@ -34,6 +35,7 @@
 
 pub mod admin;
 pub mod admin_status;
+pub mod archive;
 pub mod broker;
 pub mod broker_groups;
 pub mod connections;

@@ -194,6 +194,22 @@ headers! {
         version: Cow<'a, str> = "version",
     }
 
+    /// RESTORE_TOPIC (19051), a Gantry extension: copies a topic from the archive.
+    RestoreTopic<'a> {
+        /// The topic in the archive.
+        topic: Cow<'a, str> = "topic",
+        /// The topic that gets the messages.
+        target: Cow<'a, str> = "target",
+        /// Unix ms. Without it, the moment before the topic's last deletion.
+        time_ms: Option<i64> = "time",
+        /// Sends the topic's stranded messages instead. The target must exist.
+        stranded: bool = "stranded" or false,
+        /// Also sends the stranded messages that cannot be checked for duplicates.
+        force: bool = "force" or false,
+        /// `start`, `poll`, or `open` once all masters have copied.
+        step: Cow<'a, str> = "step",
+    }
+
     /// VIEW_MESSAGE_BY_ID (33).
     ViewMessage<'a> {
         /// Topic, sent by newer clients.

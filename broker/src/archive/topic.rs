@@ -1,0 +1,255 @@
+//! RESTORE_TOPIC (19051): the jobs of a master that bring a topic's messages back from the archive. A job lasts for one
+//! role generation, and only the topic records its progress, so any master can resume it.
+//!
+//! - `past`: the topic as it was at a time; `copy`: creates it again; `stranded`: sends what a displaced site had
+
+mod copy;
+mod past;
+mod stranded;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use archive::{Group, State};
+use parking_lot::Mutex;
+use protocol::bodies::topic_config::TopicConfig;
+use protocol::bodies::topic_restore::{RESTORING, RestoreState, TopicRestore};
+use protocol::codes::ResponseCode;
+use protocol::message::{NewRecord, Record, SYS_TRANSACTION};
+use protocol::names::HIDDEN_TOPICS;
+use protocol::requests::RestoreTopic;
+use store::{Batch, RoleGeneration};
+use tokio::sync::Notify;
+use tokio::task::JoinSet;
+use tracing::{info, warn};
+
+use super::View;
+use crate::broker::Broker;
+use crate::clock::blocking;
+use crate::connection::error::{ResponseError, append_error};
+use crate::tables::topics::check_name;
+use crate::writes::append::append;
+use crate::writes::copy::copy_to;
+
+/// Maximum jobs that run at once.
+const MAX_RUNNING: usize = 4;
+/// With more jobs than this, the results of those that have ended are dropped.
+const MAX_JOBS: usize = 64;
+/// A job waits while this much of the log is not durable, so that the sends behind it do not time out.
+const MAX_UNCONFIRMED_BYTES: u64 = 4 << 20;
+const DURABLE_TIMEOUT: Duration = Duration::from_secs(60);
+const DURABLE_POLL: Duration = Duration::from_millis(2);
+
+/// The jobs by target topic.
+#[derive(Default)]
+pub struct Restores {
+    jobs: Mutex<BTreeMap<String, Arc<Job>>>,
+    queued: Mutex<Vec<Arc<Job>>>,
+    wake: Notify,
+}
+
+#[derive(PartialEq, Eq)]
+struct Order {
+    topic: String,
+    target: String,
+    time_ms: Option<i64>,
+    is_stranded: bool,
+    is_forced: bool,
+    generation: RoleGeneration,
+}
+
+struct Job {
+    order: Order,
+    progress: Mutex<TopicRestore>,
+    /// The topic as it is until it is opened, and afterwards.
+    copied: Mutex<Option<(TopicConfig, TopicConfig)>>,
+}
+
+/// Why a job failed, with the remedy.
+struct Failure(String);
+
+impl From<archive::Error> for Failure {
+    fn from(e: archive::Error) -> Failure {
+        Failure(e.to_string())
+    }
+}
+
+impl From<ResponseError> for Failure {
+    fn from(e: ResponseError) -> Failure {
+        Failure(e.remark)
+    }
+}
+
+/// Performs a step of a restore, and returns its progress. A job that this master does not have is started.
+pub fn on_request(broker: &Broker, r: &RestoreTopic<'_>) -> Result<TopicRestore, ResponseError> {
+    let order = Order {
+        topic: r.topic.to_string(),
+        target: r.target.to_string(),
+        time_ms: r.time_ms,
+        is_stranded: r.stranded,
+        is_forced: r.force,
+        generation: broker.store.role_generation(),
+    };
+    check(broker, &order, &r.step)?;
+    let restores = &broker.archive.restores;
+    let mut jobs = restores.jobs.lock();
+    jobs.retain(|_, job| job.order.generation == order.generation);
+    if let Some(job) = jobs.get(&order.target).cloned() {
+        if job.order == order && (r.step != "start" || job.is_running()) {
+            drop(jobs);
+            if r.step == "open" {
+                copy::open(broker, &job)?;
+            }
+            return Ok(job.progress.lock().clone());
+        }
+        if job.is_running() {
+            return Err(rejected(format!("another restore into topic {} is running; wait for it", r.target)));
+        }
+    }
+    // Polls are not audited, so they must not start anything.
+    if r.step == "poll" {
+        return Ok(TopicRestore::default());
+    }
+    let is_open = |config: Arc<TopicConfig>| !config.attributes.contains_key(RESTORING);
+    if !r.stranded && broker.topics.get(&r.target).is_some_and(is_open) {
+        return Ok(TopicRestore { state: RestoreState::Exists, ..TopicRestore::default() });
+    }
+    if jobs.values().filter(|job| job.is_running()).count() >= MAX_RUNNING {
+        return Err(rejected(format!("{MAX_RUNNING} restores are running; wait for one of them")));
+    }
+    if jobs.len() >= MAX_JOBS {
+        jobs.retain(|_, job| job.is_running());
+    }
+    let progress = TopicRestore { state: RestoreState::Running, ..TopicRestore::default() };
+    let job = Arc::new(Job { order, progress: Mutex::new(progress.clone()), copied: Mutex::default() });
+    jobs.insert(r.target.to_string(), job.clone());
+    restores.queued.lock().push(job);
+    restores.wake.notify_one();
+    Ok(progress)
+}
+
+fn rejected(why: String) -> ResponseError {
+    ResponseError::new(ResponseCode::ILLEGAL_OPERATION, why)
+}
+
+fn check(broker: &Broker, order: &Order, step: &str) -> Result<(), ResponseError> {
+    if !["start", "poll", "open"].contains(&step) {
+        return Err(ResponseError::invalid(format!("step {step} is not start, poll or open")));
+    }
+    for name in [&order.topic, &order.target] {
+        check_name(name).map_err(ResponseError::invalid)?;
+        if broker.topics.is_system(name) || HIDDEN_TOPICS.contains(&name.as_str()) {
+            return Err(rejected(format!("{name} is a system topic, which cannot be restored")));
+        }
+    }
+    if !broker.is_master_in(order.generation) || broker.is_stopping() {
+        return Err(ResponseError::no_longer_master());
+    }
+    match broker.archive.view() {
+        View::Off => Err(rejected("the cluster has no archive; add spec.archive to its manifest".to_owned())),
+        View::Unknown => {
+            Err(ResponseError::unavailable("the archive is not readable; see gantry archive status"))
+        }
+        View::Known { .. } => Ok(()),
+    }
+}
+
+/// Runs the jobs on the archive's threads. They end when this future is dropped.
+pub async fn run(broker: Arc<Broker>) {
+    let (restores, mut tasks) = (&broker.archive.restores, JoinSet::new());
+    loop {
+        restores.wake.notified().await;
+        while tasks.try_join_next().is_some() {}
+        for job in std::mem::take(&mut *restores.queued.lock()) {
+            tasks.spawn_on(job.run(broker.clone()), broker.archive.runtime());
+        }
+    }
+}
+
+/// Returns the latest state of the archive.
+fn view(broker: &Broker) -> Result<(Group, Arc<State>), Failure> {
+    match broker.archive.view() {
+        View::Known { group, state } => Ok((group, state)),
+        _ => Err(Failure("the archive is no longer readable; see gantry archive status".to_owned())),
+    }
+}
+
+/// Returns a record for another queue, with the same keys and born time.
+fn restored<'a>(broker: &Broker, record: &Record<'a>, topic: &'a str, queue_id: u32) -> NewRecord<'a> {
+    let sys_flag = record.sys_flag & !SYS_TRANSACTION;
+    NewRecord { sys_flag, store_host: broker.address(), ..copy_to(record, topic, queue_id as i32) }
+}
+
+/// Returns whether one record is a copy of the other.
+fn is_same(one: &Record<'_>, other: &Record<'_>) -> bool {
+    (one.born_timestamp, one.body) == (other.born_timestamp, other.body)
+}
+
+impl Job {
+    fn is_running(&self) -> bool {
+        self.progress.lock().state == RestoreState::Running
+    }
+
+    async fn run(self: Arc<Job>, broker: Arc<Broker>) {
+        let Order { topic, target, is_stranded, generation, .. } = &self.order;
+        let result = async {
+            let groups = view(&broker)?.0.archive().groups().await?;
+            self.progress.lock().archived_groups = groups;
+            if *is_stranded { stranded::send(&broker, &self).await } else { copy::copy(&broker, &self).await }
+        };
+        let result = result.await;
+        let mut progress = self.progress.lock();
+        progress.state = match result {
+            Ok(state) => {
+                info!(topic, target, ?state, messages = progress.messages, "restore from the archive");
+                state
+            }
+            // The next master resumes it.
+            Err(_) if !broker.is_master_in(*generation) || broker.is_stopping() => RestoreState::Unknown,
+            Err(Failure(error)) => {
+                warn!(topic, target, "the restore from the archive failed: {error}");
+                progress.error = error;
+                RestoreState::Failed
+            }
+        };
+    }
+
+    /// Appends a batch and clears it.
+    fn store(&self, broker: &Broker, batch: &mut Batch) -> Result<(), Failure> {
+        batch.set_role_generation(self.order.generation);
+        if !batch.is_empty() {
+            crate::handlers::send_message::check_role(broker)?;
+            let appended = blocking(|| append(broker, batch, Instant::now()));
+            if appended.stored < batch.len() {
+                return Err(append_error(appended.failure.as_ref()).into());
+            }
+        }
+        batch.clear();
+        self.await_durable(broker, broker.store.written().saturating_sub(MAX_UNCONFIRMED_BYTES))
+    }
+
+    /// Blocks until the log up to `end` is flushed, and on as many replicas as a send needs.
+    fn await_durable(&self, broker: &Broker, end: u64) -> Result<(), Failure> {
+        let (store, master, began) = (&broker.store, broker.role.master(), Instant::now());
+        store.request_flush(end);
+        loop {
+            let replicated = match broker.live.load().required_acks() {
+                members if members > 1 && master.confirmer().is_none() => master.confirmed_by(members),
+                _ => store.confirmed(),
+            };
+            if !broker.is_master_in(self.order.generation) || broker.is_stopping() {
+                return Err(ResponseError::no_longer_master().into());
+            }
+            if replicated.min(store.flushed_offset()) >= end {
+                return Ok(());
+            }
+            if began.elapsed() >= DURABLE_TIMEOUT {
+                return Err(Failure(
+                    "the messages are not flushed and replicated; see gantry status".to_owned(),
+                ));
+            }
+            blocking(|| std::thread::sleep(DURABLE_POLL));
+        }
+    }
+}
