@@ -3,6 +3,7 @@
 //! A live page keeps its top-level elements in every state, so that a refresh does not disturb partly filled forms.
 
 pub mod access;
+pub mod archive;
 pub mod brokers;
 pub mod change;
 mod components;

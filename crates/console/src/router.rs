@@ -101,6 +101,7 @@ async fn page(ctx: &RequestContext, path: &[&str]) -> Result<Page> {
         ["pending"] => pages::pending::show(ctx).await,
         ["brokers"] => Ok(pages::brokers::list(ctx).await),
         ["brokers", group, id] => pages::brokers::show(ctx, group, id).await,
+        ["archive"] => pages::archive::show(ctx).await,
         ["access"] => pages::access::show(ctx).await,
         ["changes", token] => pages::change::show(ctx, token),
         _ => Err(Problem::not_found(t!("there is no such page", "页面不存在"))),

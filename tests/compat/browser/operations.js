@@ -202,7 +202,7 @@ async function failovers(api, viewer, events) {
   const second = brokers.at(-1);
   await step('the number of a replica is that of its name, of gantry status and of gantry switchover', async () => {
     assert.deepEqual(pick(brokers, 'name', 'replica').sort(), [0, 1, 2].map((replica) => [`shop-broker-0-${replica}`, replica]));
-    const table = (await gantry('status', '-n', NAME_SERVER)).stdout.trim().split('\n');
+    const table = (await gantry('status', '-n', NAME_SERVER)).stdout.split('\n\n')[0].trim().split('\n');
     assert.match(table[0], /REPLICA +EPOCH$/);
     assert.deepEqual(table.slice(1).map((line) => Number(line.split(/ +/).at(-2))), brokers.map(({ replica }) => replica));
     await gantry('switchover', '0', '--to', String(second.replica), '-n', NAME_SERVER);
@@ -257,18 +257,31 @@ async function components(api) {
   });
 }
 
+/** @type {(api: Api, viewer: Viewer) => Promise<void>} */
+async function archive(api, viewer) {
+  await step('the archive shows to which times each broker group can be restored', async () => {
+    await eventually(async () => {
+      const [{ archive: status }] = (await api.get('/archive')).groups;
+      assert.deepEqual([status.role, status.reason, status.gaps], ['Primary', null, 0]);
+      assert(status.bytes > 0 && status.restorableFromMs < status.restorableToMs);
+    });
+    await shows(viewer, '/archive', { english: /Up to date/, chinese: /最早可恢复到/, picture: 'archive', inspect: true });
+  });
+}
+
 /** @returns {Promise<void>} */
 async function onGantry() {
   const config = { transactionCheckMax: '1', transactionCheckInterval: '1000' };
   const brokers = { groups: 1, replicasPerGroup: 3, replication: { mode: 'Controller' }, storage: { size: '10Gi' }, config };
   const one = { enabled: true, replicas: 1 };
-  const events = await up({ brokers, controllers: { replicas: 1 }, proxy: one, gateway: one });
+  const events = await up({ brokers, controllers: { replicas: 1 }, proxy: one, gateway: one, archive: { interval: '1s' } });
   const link = events.find(({ event }) => event === 'cluster_ready').console;
   const server = { link, origin: new URL(link).origin };
   const [api, viewer] = [await logIn(server), await openBrowser(server.origin)];
   await viewer.page.goto(link);
   await pendingAndFailing(api, viewer, await onAnyBroker(api, viewer));
   await failovers(api, viewer, events);
+  await archive(api, viewer);
   await components(api);
 }
 

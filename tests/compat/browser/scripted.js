@@ -8,7 +8,7 @@ const { logIn, post } = require('./script');
 const { HOSTILE, openBrowser } = require('./viewer');
 const { serve } = require('./wire');
 
-const PAGES = ['/', '/topics', '/groups', '/messages', '/messages/a/b/0/body', '/dead-letters', '/pending', '/brokers', '/access', '/export'];
+const PAGES = ['/', '/topics', '/groups', '/messages', '/messages/a/b/0/body', '/dead-letters', '/pending', '/brokers', '/archive', '/access', '/export'];
 const CREATE = { do: 'create-topic', topic: 'new' };
 
 async function cluster() {
@@ -62,6 +62,15 @@ module.exports = async () => {
       await viewer.sees(HOSTILE);
     }
     assert.equal((await api.get('/brokers/b/0')).settings.initAuthenticationUser, '(hidden)');
+  });
+  await step('the archive page has a hint without an archive, and shows a problem with its message', async () => {
+    await viewer.page.goto('/archive');
+    await viewer.sees(/has no archive.*spec\.archive/);
+    brokers[1].answers[19050] = { reason: 'ArchiveDamaged', message: HOSTILE, heldBytes: 2048 };
+    await eventually(async () => assert.equal((await api.get('/archive')).groups.find(({ name }) => name === 'b').archive?.reason, 'ArchiveDamaged'));
+    await viewer.page.goto('/archive');
+    for (const text of [HOSTILE, /b: Damaged.*No archive/, '2.0 KiB']) await viewer.sees(text);
+    await viewer.inspect('archive-damaged');
   });
   await step('a change from the page of another site, or of another login, is refused', async () => {
     await viewer.page.goto('/topics');

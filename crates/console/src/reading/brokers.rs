@@ -3,19 +3,23 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use client::broker_groups::BrokerGroup;
 use client::health::{Status, assess, observe};
 use client::now_ms;
 use client::{replica, survey};
+use futures::future::join_all;
+use protocol::bodies::archive::ArchiveStatus;
 use protocol::bodies::connection::ProducerTableInfo;
 use protocol::bodies::route::MASTER_ID;
 use protocol::codes::ResponseCode;
+use serde::Serialize;
 
 use super::{LIST_TTL, Reader, VALUE_TTL};
 use crate::history::{Point, Series};
 use crate::kubernetes::{Kubernetes, Resource};
 use crate::options::LocalCluster;
 use crate::problem::{Problem, Result};
-use crate::text::Text;
+use crate::text::{Text, t};
 
 pub type Properties = BTreeMap<String, String>;
 
@@ -29,7 +33,32 @@ pub struct Health {
     pub rate_out: Vec<Point>,
 }
 
+/// A broker group's archive. With neither a status nor an error, it has none.
+#[derive(Serialize)]
+pub struct GroupArchive {
+    pub name: String,
+    pub archive: Option<ArchiveStatus>,
+    pub error: Option<Text>,
+}
+
 impl Reader {
+    pub async fn archives(&self) -> Result<Rc<Vec<GroupArchive>>> {
+        let cluster = self.cluster().await?;
+        let ask = async |group: &BrokerGroup| {
+            let request = async |client| client::archive::status(&client).await;
+            let status = group.call(self.connections(), "read the archive's status", request).await;
+            let denial =
+                t!("the archive needs the Get permission on the cluster", "查看归档需要集群的读取权限");
+            let (archive, error) = match status {
+                Ok(archive) => (archive, None),
+                Err(error) => (None, Some(Problem::from(error).explain_denial(denial).text)),
+            };
+            GroupArchive { name: group.name.clone(), archive, error }
+        };
+        let fetch = async { Ok(join_all(cluster.brokers.iter().map(&ask)).await) };
+        self.cached("archives", "", VALUE_TTL, fetch).await
+    }
+
     pub async fn health(&self) -> Result<Rc<Health>> {
         self.cached("health", "", VALUE_TTL, async {
             let (observed, local) =
