@@ -1,4 +1,4 @@
-//! `gantry store`: inspects the files of a stopped broker.
+//! `gantry store`: inspects the files of a stopped broker, or restores them from an archive.
 
 use std::path::{Path, PathBuf};
 
@@ -13,7 +13,9 @@ use crate::output::{self, Format};
 use crate::table::table;
 use crate::time;
 
-/// Checks or dumps the files of a stopped broker.
+mod restore;
+
+/// Checks, dumps or restores the files of a stopped broker.
 #[derive(Subcommand)]
 pub enum Command {
     /// Verifies every record and index file; exits with status 1 if one is damaged
@@ -24,6 +26,10 @@ pub enum Command {
     #[command(after_help = "Examples:
   gantry store dump /var/lib/gantry/store --topic orders --count 10")]
     Dump(Dump),
+    /// Creates a broker's files from an archive, in an empty directory
+    #[command(after_help = "Examples:
+  gantry store restore s3://backups/orders orders-broker-0 /var/lib/gantry/store --time 2h")]
+    Restore(Box<restore::Arguments>),
 }
 
 #[derive(Args)]
@@ -58,6 +64,7 @@ pub fn run(command: &Command) -> anyhow::Result<()> {
     match command {
         Command::Check(arguments) => check(arguments),
         Command::Dump(arguments) => dump(arguments),
+        Command::Restore(arguments) => restore::run(arguments),
     }
 }
 
