@@ -138,6 +138,11 @@ spec:
                 - Retain
                 - Delete
                 type: string
+              retention:
+                description: "How long consumers can read the topic's messages from the cluster's archive, a duration of whole hours or days. Messages are always kept for `fileReservedTime`. Default: the cluster's `archive.retention`."
+                maxLength: 32
+                pattern: ^([0-9]+(ms|s|m|h|d))+$
+                type: string
               topicName:
                 description: "The name in RocketMQ. Default: `metadata.name`. Immutable."
                 maxLength: 127
@@ -1007,6 +1012,135 @@ spec:
                 description: "Label selector of the namespaces whose topics, consumer groups and users may refer to this cluster. Default: none. Operator."
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
+              archive:
+                description: "The archive in object storage: continuous backup, retention beyond the disk, and the link to a standby site."
+                properties:
+                  caSecretRef:
+                    description: "The Secret whose `ca.crt` the storage server is verified against. Default: the public CAs. Restart."
+                    properties:
+                      name:
+                        description: The name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  credentials:
+                    description: "The source of credentials. Default: the brokers' environment variables, such as `AWS_ACCESS_KEY_ID`."
+                    properties:
+                      secretRef:
+                        description: >-
+                          The Secret with one key per credential, named like its environment variable,
+                          such as `AWS_ACCESS_KEY_ID`. Restart.
+                        properties:
+                          name:
+                            description: The name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      workloadIdentity:
+                        default: false
+                        description: "Whether brokers use the cloud identity of their service account. Default: false. Live."
+                        type: boolean
+                    type: object
+                    x-kubernetes-validations:
+                    - message: "needs either secretRef or workloadIdentity: true"
+                      rule: has(self.secretRef) != self.workloadIdentity
+                  encryption:
+                    description: >-
+                      Client-side encryption. An archive is encrypted from its start or never.
+                      Restart.
+                    properties:
+                      secretRef:
+                        description: >-
+                          The Secret whose entry `keys` has one key of at least 32 characters per line.
+                          The first encrypts, and all decrypt. Restart.
+                        properties:
+                          name:
+                            description: The name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                    required:
+                    - secretRef
+                    type: object
+                  endpoint:
+                    description: "The storage server, such as `https://minio.example.com:9000`. Default: the provider's own. Live."
+                    maxLength: 512
+                    minLength: 1
+                    type: string
+                  interval:
+                    default: 5s
+                    description: "The time between uploads, which is the recovery point objective, a duration from `1s` to `5m`. Default: `5s`. Live."
+                    maxLength: 32
+                    pattern: ^([0-9]+(ms|s|m|h))+$
+                    type: string
+                  maxLag:
+                    description: "Masters reject messages while the archive is further behind than this, a duration from three times `interval` to `24h`. Default: no limit. Live."
+                    maxLength: 32
+                    pattern: ^([0-9]+(ms|s|m|h))+$
+                    type: string
+                  primary:
+                    description: >-
+                      With two sites, the name of the one that should accept messages. Changing it on
+                      both sites starts a switchover. Live.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                  region:
+                    description: The region of an S3 bucket. Live.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                  retention:
+                    description: "How long consumers can read messages, a duration of whole hours or days, at least `brokers.storage.fileReservedTime`. Default: that time. Live."
+                    maxLength: 32
+                    pattern: ^([0-9]+(ms|s|m|h|d))+$
+                    type: string
+                  site:
+                    description: >-
+                      With two sites, the name of this one; requires `primary`. Live; name servers
+                      restart when it is added or removed.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                  url:
+                    description: "`s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX`, `az://CONTAINER/PREFIX` or `file:///PATH`. Required, except that with `gantry up` the cluster's own archive defaults to a directory below the data directory. Live."
+                    maxLength: 512
+                    minLength: 1
+                    type: string
+                  window:
+                    default: 7d
+                    description: "How far back a restore can go, a duration of whole hours or days. Default: `7d`. Live."
+                    maxLength: 32
+                    pattern: ^([0-9]+(ms|s|m|h|d))+$
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - fieldPath: .url
+                  message: "required: a URL with s3://, gs://, az:// or file:// and no credentials, such as s3://backups/orders"
+                  rule: has(self.url) && self.url.matches('^((s3|gs|az)://[^@?]+|file:///.*)$')
+                - fieldPath: .endpoint
+                  message: must be a URL with https:// or http:// and no credentials
+                  rule: "!has(self.endpoint) || self.endpoint.matches('^https?://[^@?]+$')"
+                - fieldPath: .interval
+                  message: must be between 1s and 5m
+                  rule: >-
+                    duration(self.interval) >= duration('1s') && duration(self.interval) <=
+                    duration('5m')
+                - fieldPath: .maxLag
+                  message: must be at least three times interval; remove it for no limit
+                  rule: "!has(self.maxLag) || duration(self.maxLag) >= duration(self.interval) + duration(self.interval) + duration(self.interval)"
+                - fieldPath: .primary
+                  message: "site and primary must be set together: site names this site, and primary the one that accepts messages"
+                  rule: has(self.site) == has(self.primary)
               brokers:
                 description: The broker groups.
                 properties:
@@ -1505,7 +1639,7 @@ spec:
                     flushDiskType set brokers.flush.mode, of brokerRole brokers.replication.mode, of
                     brokerClusterName clusterName, of brokerName brokers.groupNameTemplate, of
                     listenPort and brokerIP1 listeners
-                  rule: "!self.config.exists(key, key in [\"adminPort\",\"adminTokenFile\",\"allAckInSyncStateSet\",\"bindAddress\",\"brokerClusterName\",\"brokerIP1\",\"brokerIP2\",\"brokerId\",\"brokerName\",\"brokerPermission\",\"brokerRole\",\"configRevision\",\"controllerAddr\",\"enableControllerMode\",\"expectedStoreId\",\"flushDiskType\",\"haAddress\",\"haListenPort\",\"haMasterAddress\",\"healthPort\",\"inSyncReplicas\",\"listenPort\",\"listeners\",\"memberAddress\",\"minInSyncReplicas\",\"namesrvAddr\",\"podIP\",\"secureListenPort\",\"storePathCommitLog\",\"storePathRootDir\"])"
+                  rule: "!self.config.exists(key, key in [\"adminPort\",\"adminTokenFile\",\"allAckInSyncStateSet\",\"archiveDisplace\",\"archiveOwner\",\"archiveRejoin\",\"bindAddress\",\"brokerClusterName\",\"brokerIP1\",\"brokerIP2\",\"brokerId\",\"brokerName\",\"brokerPermission\",\"brokerRole\",\"configRevision\",\"controllerAddr\",\"enableControllerMode\",\"expectedStoreId\",\"flushDiskType\",\"haAddress\",\"haListenPort\",\"haMasterAddress\",\"healthPort\",\"inSyncReplicas\",\"listenPort\",\"listeners\",\"memberAddress\",\"minInSyncReplicas\",\"namesrvAddr\",\"podIP\",\"secureListenPort\",\"storePathCommitLog\",\"storePathRootDir\"])"
                 - fieldPath: .config.mappedFileSizeCommitLog
                   message: "cannot change: the files of stored messages have that size"
                   rule: >-
@@ -2826,6 +2960,105 @@ spec:
                         type: string
                     type: object
                 type: object
+              restore:
+                description: >-
+                  What a new cluster starts with. Broker groups that have served clients ignore
+                  it.
+                properties:
+                  from:
+                    description: >-
+                      An archive to copy. It is only read, and the cluster's own `archive` must be
+                      empty or absent.
+                    properties:
+                      caSecretRef:
+                        description: "The Secret whose `ca.crt` the storage server is verified against. Default: the public CAs. Restart."
+                        properties:
+                          name:
+                            description: The name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      credentials:
+                        description: "The source of credentials. Default: the brokers' environment variables, such as `AWS_ACCESS_KEY_ID`."
+                        properties:
+                          secretRef:
+                            description: >-
+                              The Secret with one key per credential, named like its environment variable,
+                              such as `AWS_ACCESS_KEY_ID`. Restart.
+                            properties:
+                              name:
+                                description: The name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - name
+                            type: object
+                          workloadIdentity:
+                            default: false
+                            description: "Whether brokers use the cloud identity of their service account. Default: false. Live."
+                            type: boolean
+                        type: object
+                        x-kubernetes-validations:
+                        - message: "needs either secretRef or workloadIdentity: true"
+                          rule: has(self.secretRef) != self.workloadIdentity
+                      encryption:
+                        description: >-
+                          Client-side encryption. An archive is encrypted from its start or never.
+                          Restart.
+                        properties:
+                          secretRef:
+                            description: >-
+                              The Secret whose entry `keys` has one key of at least 32 characters per line.
+                              The first encrypts, and all decrypt. Restart.
+                            properties:
+                              name:
+                                description: The name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - name
+                            type: object
+                        required:
+                        - secretRef
+                        type: object
+                      endpoint:
+                        description: "The storage server, such as `https://minio.example.com:9000`. Default: the provider's own. Live."
+                        maxLength: 512
+                        minLength: 1
+                        type: string
+                      region:
+                        description: The region of an S3 bucket. Live.
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                      url:
+                        description: "`s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX`, `az://CONTAINER/PREFIX` or `file:///PATH`. Required, except that with `gantry up` the cluster's own archive defaults to a directory below the data directory. Live."
+                        maxLength: 512
+                        minLength: 1
+                        type: string
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .url
+                      message: "required: a URL with s3://, gs://, az:// or file:// and no credentials, such as s3://backups/orders"
+                      rule: has(self.url) && self.url.matches('^((s3|gs|az)://[^@?]+|file:///.*)$')
+                    - fieldPath: .endpoint
+                      message: must be a URL with https:// or http:// and no credentials
+                      rule: "!has(self.endpoint) || self.endpoint.matches('^https?://[^@?]+$')"
+                  time:
+                    description: "The time to restore to, such as `2026-12-24T10:15:00Z`. Without `from`, the cluster is a standby of `archive` that stops there. Default: the latest. Live."
+                    maxLength: 64
+                    minLength: 1
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - fieldPath: .time
+                  message: must be a date and time with its zone, such as 2026-12-24T10:15:00Z
+                  rule: "!has(self.time) || self.time.matches('^[0-9]{4}-[0-9]{2}-[0-9]{2}[Tt ][0-9:.]+([Zz]|[+-][0-9:]+)$')"
               serviceAccountName:
                 description: "An existing service account for all pods. Default: one that the operator creates, named `metadata.name`. Restart."
                 maxLength: 253
@@ -3036,6 +3269,9 @@ spec:
             - fieldPath: .listeners
               message: only one listener may have type HostNetwork
               rule: self.listeners.filter(l, l.type == 'HostNetwork').size() <= 1
+            - fieldPath: .restore
+              message: "needs restore.from or spec.archive: there is nothing to restore"
+              rule: "!has(self.restore) || has(self.restore.from) || has(self.archive)"
           status:
             default:
               observedGeneration: -1
@@ -3066,6 +3302,119 @@ spec:
                   type: object
                 maxItems: 256
                 type: array
+              archive:
+                description: The archive, with `spec.archive` or `spec.restore`.
+                properties:
+                  groups:
+                    default: []
+                    description: The archive of each broker group.
+                    items:
+                      description: The archive of a broker group.
+                      properties:
+                        claim:
+                          description: >-
+                            The current claim on the archive, which `gantry promote` and `gantry rejoin`
+                            refer to.
+                          maxLength: 1024
+                          type: string
+                        gaps:
+                          description: The number of ranges of the log that were deleted while the archive was off.
+                          format: int64
+                          type: integer
+                        index:
+                          description: The broker group's index.
+                          format: int32
+                          type: integer
+                        lagSeconds:
+                          description: >-
+                            The age of the newest archived state, rounded down to 1, 2, 4 or more minutes;
+                            absent while it is normal.
+                          format: int64
+                          type: integer
+                        maxLagSeconds:
+                          description: The primary's `maxLag`, which a forced promotion waits for.
+                          format: int64
+                          type: integer
+                        message:
+                          description: The explanation of `reason`.
+                          maxLength: 1024
+                          type: string
+                        name:
+                          default: ""
+                          description: The broker group's `brokerName`.
+                          maxLength: 1024
+                          type: string
+                        primarySite:
+                          description: The site that made the claim.
+                          maxLength: 1024
+                          type: string
+                        reason:
+                          description: >-
+                            Why the broker group is not simply archiving; a reason of the condition
+                            `Archived`.
+                          maxLength: 1024
+                          type: string
+                        restorableFrom:
+                          description: The earliest time that can be restored, RFC 3339.
+                          maxLength: 1024
+                          type: string
+                        restorableTo:
+                          description: >-
+                            The latest time that can be restored, RFC 3339. It is exact while `lagSeconds`
+                            is present, and otherwise refreshed every 5 minutes.
+                          maxLength: 1024
+                          type: string
+                        role:
+                          default: Primary
+                          description: "`Primary`, `Standby` or `Restoring`."
+                          maxLength: 1024
+                          type: string
+                        served:
+                          default: false
+                          description: >-
+                            Whether the broker group has served clients, or was added to a cluster that
+                            had. It then ignores `spec.restore`.
+                          type: boolean
+                        strandedBytes:
+                          description: With reason `Diverged`, the size of the messages that the archive lacks.
+                          format: int64
+                          type: integer
+                      required:
+                      - index
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - index
+                    x-kubernetes-list-type: map
+                  missingGroups:
+                    description: The names of broker groups that the archive has and this cluster never had.
+                    items:
+                      maxLength: 1024
+                      type: string
+                    maxItems: 64
+                    type: array
+                  owner:
+                    default: ""
+                    description: The ID that distinguishes this cluster from others that use the same archive.
+                    maxLength: 1024
+                    type: string
+                  restorableFrom:
+                    description: The earliest time that all broker groups can be restored to, RFC 3339.
+                    maxLength: 1024
+                    type: string
+                  restorableTo:
+                    description: >-
+                      The latest time that all broker groups can be restored to, RFC 3339. It is
+                      refreshed every 5 minutes.
+                    maxLength: 1024
+                    type: string
+                  role:
+                    default: Primary
+                    description: "`Primary`, `Standby` or `Restoring`; `Standby` only if every broker group is."
+                    maxLength: 1024
+                    type: string
+                type: object
               brokers:
                 default:
                   groupStatuses: []
@@ -3177,7 +3526,7 @@ spec:
                                 description: Whether the replica is ready.
                                 type: boolean
                               role:
-                                description: "`master` or `slave`."
+                                description: "`master` or `slave`; `standby` or `restoring` while the replica reads an archive."
                                 maxLength: 1024
                                 type: string
                               storeId:

@@ -37,6 +37,8 @@ pub struct Counters {
 struct StatusGauges {
     conditions: Vec<(String, String)>,
     remaining: Vec<(i32, i64)>,
+    /// `Standby` or `Restoring`, if that is why the cluster serves no clients.
+    following: Option<&'static str>,
 }
 
 impl Default for Counters {
@@ -86,6 +88,16 @@ impl Counters {
             }
         });
         let statuses = self.statuses.clone();
+        let help =
+            "Number of clusters that serve no clients because they are standbys or are being restored.";
+        metrics.gauges("gantry_operator_following_archive", help, move |emit| {
+            for role in ["Restoring", "Standby"] {
+                let count =
+                    statuses.lock().values().filter(|statuses| statuses.following == Some(role)).count();
+                emit(&[("role", role)], count as f64);
+            }
+        });
+        let statuses = self.statuses.clone();
         let help = "Unconsumed messages in draining broker groups.";
         metrics.gauges("gantry_operator_drain_remaining_messages", help, move |emit| {
             for (key, statuses) in statuses.lock().iter() {
@@ -127,7 +139,13 @@ impl Counters {
     pub fn record_status(&self, key: &ClusterKey, status: &ClusterStatus) {
         let conditions = status.conditions.iter();
         let groups = status.brokers.group_statuses.iter();
+        let has = |kind, reason| {
+            status.conditions.iter().any(|condition| condition.kind == kind && condition.reason == reason)
+        };
+        // A restore that fails has another reason in `Ready`.
+        let mut roles = [("Available", "Standby"), ("Ready", "Restoring")].into_iter();
         let statuses = StatusGauges {
+            following: roles.find(|(kind, reason)| has(*kind, *reason)).map(|(_, role)| role),
             conditions: conditions
                 .map(|condition| (condition.kind.clone(), condition.status.clone()))
                 .collect(),
@@ -226,7 +244,10 @@ mod tests {
         counters.planned(&Action::AddFinalizer);
         counters.request("GET", &"http://x/api/v1/pods?watch=true".parse().unwrap());
         let status = serde_json::json!({
-            "conditions": [{ "type": "Ready", "status": "True", "reason": "r", "message": "", "lastTransitionTime": "" }],
+            "conditions": [
+                { "type": "Ready", "status": "True", "reason": "r", "message": "", "lastTransitionTime": "" },
+                { "type": "Available", "status": "False", "reason": "Standby", "message": "", "lastTransitionTime": "" },
+            ],
             "brokers": { "groupStatuses": [{ "index": 2, "drain": { "remainingMessages": 7 } }] },
         });
         let key = ClusterKey::new("ns", "c");
@@ -238,6 +259,7 @@ mod tests {
             "gantry_operator_planned_steps_total{step=\"AddFinalizer\"} 1",
             "gantry_operator_api_requests_total{verb=\"watch\",kind=\"pods\"} 1",
             "gantry_operator_condition{type=\"Ready\",status=\"True\"} 1.0",
+            "gantry_operator_following_archive{role=\"Standby\"} 1.0",
             "gantry_operator_drain_remaining_messages{namespace=\"ns\",cluster=\"c\",group=\"2\"} 7.0",
         ] {
             assert!(text.contains(&format!("{line}\n")), "no line {line} in\n{text}");

@@ -165,6 +165,7 @@ fn architecture_page_lists_every_crate_with_its_dependencies() {
 fn dashboard_and_alerts_use_only_existing_metrics() {
     let read = |file: &&str| fs::read_to_string(root().join(file)).unwrap();
     let servers = [
+        "broker/src/archive/metrics.rs",
         "broker/src/metrics.rs",
         "broker/src/metrics/consumer_lag.rs",
         "controller/src/metrics.rs",
@@ -178,6 +179,7 @@ fn dashboard_and_alerts_use_only_existing_metrics() {
     let queries = [
         "deploy/dashboards/gantry.json",
         "deploy/autoscaling/keda.yaml",
+        "crates/planner/tests/golden/backup.yaml",
         "crates/planner/tests/golden/production.yaml",
         "charts/gantry-operator/templates/prometheusrule.yaml",
     ];

@@ -18,12 +18,13 @@ spec:
       for: 5m
       labels: { severity: critical, namespace: {{ .Release.Namespace | quote }} }
       annotations: { summary: "no operator is active: clusters keep running, but are not reconciled" }
-    {{- /* Condition type, duration and severity. Stopped clusters are neither ready nor available, so they are subtracted. */}}
-    {{- range list (list "Ready" "30m" "warning") (list "Available" "5m" "critical") }}
+    {{- /* Condition type, duration, the archive roles in which it is expected to be false, and severity. Stopped clusters are neither ready nor available, so they are subtracted too. */}}
+    {{- range list (list "Ready" "30m" "Restoring" "warning") (list "Available" "5m" "Restoring|Standby" "critical") }}
     - alert: GantryClusterNot{{ first . }}
       expr: >-
         sum(gantry_operator_condition{ {{- $pods }},type="{{ first . }}",status="False"})
-        - (sum(gantry_operator_condition{ {{- $pods }},type="Stopped",status="True"}) or vector(0)) > 0
+        - (sum(gantry_operator_condition{ {{- $pods }},type="Stopped",status="True"}) or vector(0))
+        - (sum(gantry_operator_following_archive{ {{- $pods }},role=~"{{ index . 2 }}"}) or vector(0)) > 0
       for: {{ index . 1 }}
       labels: { severity: {{ last . }}, namespace: {{ $.Release.Namespace | quote }} }
       annotations: { summary: "{{ "{{ $value }}" }} clusters are not {{ first . }}; see kubectl get rktmq --all-namespaces" }

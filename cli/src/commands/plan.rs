@@ -9,6 +9,7 @@ use manifest::documents::Documents;
 use manifest::{Bundle, Problems, Validated};
 use planner::Timestamp;
 use planner::access::SecretWrite;
+use planner::dry_run::archive::approvals;
 use planner::dry_run::report::{Report, objects};
 use planner::dry_run::{DryRun, TimelineEntry, new_cluster, settled, simulate};
 use planner::observed::{Observed, ObservedObject, OperatorSettings};
@@ -184,7 +185,9 @@ fn plan_change(before: &Validated, after: &Validated, now: Timestamp) -> anyhow:
     let owned = observed.objects.iter().map(|(reference, object)| (reference.clone(), object.json.clone()));
     let objects = objects::changes(&observed.objects, &dry_run.after.objects, &owned.collect());
     let fields = manifest::changes(before, after);
-    Ok(add_offline_notes(finish(after, Report::of(&observed, &dry_run, fields, objects))))
+    let report =
+        Report { approvals: approvals(before, after), ..Report::of(&observed, &dry_run, fields, objects) };
+    Ok(add_offline_notes(finish(after, report)))
 }
 
 /// Adds notes about values that only Kubernetes can determine.
@@ -244,6 +247,7 @@ async fn live(arguments: &Arguments, after: Validated, now: Timestamp) -> anyhow
     // The running objects come from the last accepted manifest.
     let running = accepted.as_ref().map(|spec| json!({ "metadata": json["metadata"], "spec": spec }));
     let running = running.and_then(|json| manifest::read(&json).ok()).or(before.ok());
+    let approvals = running.as_ref().map(|running| approvals(running, &after)).unwrap_or_default();
     let owned = running.map(|running| planner::objects(&running, &observed, now)).unwrap_or_default();
     let owned = owned.into_iter().map(|object| (object.reference, object.json)).collect();
     let mut dry_run = simulate(&after, &observed, now);
@@ -251,7 +255,7 @@ async fn live(arguments: &Arguments, after: Validated, now: Timestamp) -> anyhow
         dry_run = simulate(&after, &observed, now);
     }
     let objects = objects::changes(&observed.objects, &dry_run.after.objects, &owned);
-    let mut report = Report::of(&observed, &dry_run, fields, objects);
+    let mut report = Report { approvals, ..Report::of(&observed, &dry_run, fields, objects) };
     if observed.cluster.deleting {
         report.notes.push("the cluster is being deleted".to_owned());
     }

@@ -53,6 +53,12 @@ fn edits() -> Vec<Edit> {
             json!({ "version": "0.1.1" }),
             2,
         ),
+        edit(
+            "switchover-to-another-site",
+            json!({ "archive": { "url": "s3://backups/mq", "retention": "30d", "site": "a", "primary": "a" } }),
+            json!({ "archive": { "retention": "7d", "primary": "b" } }),
+            2,
+        ),
         edit("live-key", same(), brokers(json!({ "config": { "slaveTimeout": "5000" } })), 2),
         edit("async-to-sync", same(), brokers(json!({ "replication": { "mode": "Sync" } })), 2),
         edit("larger-volumes", same(), storage(json!({ "size": "20Gi" })), 2),

@@ -132,6 +132,11 @@ spec:
                 - Retain
                 - Delete
                 type: string
+              retention:
+                description: "How long consumers can read the topic's messages from the cluster's archive, a duration of whole hours or days. Messages are always kept for `fileReservedTime`. Default: the cluster's `archive.retention`."
+                maxLength: 32
+                pattern: ^([0-9]+(ms|s|m|h|d))+$
+                type: string
               topicName:
                 description: "The name in RocketMQ. Default: `metadata.name`. Immutable."
                 maxLength: 127

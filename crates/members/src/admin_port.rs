@@ -174,7 +174,7 @@ impl AdminPorts {
 }
 
 fn convert_status(status: AdminStatus) -> ObservedBroker {
-    let archive = status.archive.map(archive::convert_status);
+    let archive = status.archive.map(|archive| archive::convert_status(archive, status.ready));
     // The role of a broker that follows an archive has no meaning.
     let follows = archive.as_ref().is_some_and(|archive| archive.role != ArchiveRole::Primary);
     ObservedBroker {

@@ -6,7 +6,15 @@ use planner::Timestamp;
 use planner::observed::{ArchiveReason, ArchiveRole, ObservedArchive};
 use protocol::bodies::archive as wire;
 
-pub(crate) fn convert_status(status: wire::ArchiveStatus) -> ObservedArchive {
+pub(crate) fn convert_status(mut status: wire::ArchiveStatus, is_ready: bool) -> ObservedArchive {
+    // Under load, a standby that has caught up reports a restore whenever it reads new objects. Conditions must not
+    // change that often.
+    if is_ready
+        && status.role == wire::ArchiveRole::Standby
+        && status.reason == Some(wire::ArchiveReason::Restoring)
+    {
+        (status.reason, status.message) = (Some(wire::ArchiveReason::Standby), String::new());
+    }
     let time = |millis: Option<i64>| Timestamp::from_millisecond(millis?).ok();
     ObservedArchive {
         role: match status.role {
@@ -42,5 +50,25 @@ fn convert_reason(reason: wire::ArchiveReason) -> ArchiveReason {
         wire::ArchiveReason::Standby => ArchiveReason::Standby,
         wire::ArchiveReason::HandingOver => ArchiveReason::HandingOver,
         wire::ArchiveReason::Diverged => ArchiveReason::Diverged,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn standby_restores_only_until_it_is_ready() {
+        let status = wire::ArchiveStatus {
+            role: wire::ArchiveRole::Standby,
+            reason: Some(wire::ArchiveReason::Restoring),
+            message: "1 of 2 MiB".to_owned(),
+            ..wire::ArchiveStatus::default()
+        };
+        let converted = [false, true].map(|is_ready| convert_status(status.clone(), is_ready));
+        assert_eq!(
+            converted.each_ref().map(|archive| (archive.reason, archive.message.as_str())),
+            [(Some(ArchiveReason::Restoring), "1 of 2 MiB"), (Some(ArchiveReason::Standby), "")]
+        );
     }
 }

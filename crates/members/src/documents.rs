@@ -96,6 +96,8 @@ impl Session {
         let responses: Vec<_> = stream::iter(reads).buffered(MAX_CONCURRENT_MASTERS).collect().await;
         let mut masters = BTreeMap::new();
         input.masters.clear();
+        input.follows_archive =
+            !target.groups.is_empty() && target.groups.iter().all(|group| group.follows_archive);
         for (group, response) in target.groups.iter().zip(responses) {
             let name = group
                 .master

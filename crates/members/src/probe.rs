@@ -35,6 +35,8 @@ pub struct Group {
     /// `None` while the master has no address.
     pub master: Option<Master>,
     pub master_is_ready: bool,
+    /// Whether all its replicas read an archive instead of serving clients.
+    pub follows_archive: bool,
 }
 
 /// The queries for one reconcile. An entry without an address is not queried, and its result is unknown.
@@ -86,6 +88,7 @@ impl Groups {
                 state: status.state,
                 master: address.flatten().map(named),
                 master_is_ready: pod.is_some_and(|pod| pod.ready && !pod.terminating),
+                follows_archive: follows_archive(status),
             })
         };
         Groups {
@@ -168,6 +171,11 @@ impl Probes {
             copies: copies.into_iter().collect(),
         }
     }
+}
+
+fn follows_archive(status: &GroupStatus) -> bool {
+    let mut roles = status.members.iter().filter_map(|member| member.role.as_deref()).peekable();
+    roles.peek().is_some() && roles.all(|role| ["standby", "restoring"].contains(&role))
 }
 
 fn query_each<'a, K: Clone + Send, Q, T: 'a>(
@@ -265,7 +273,7 @@ mod tests {
         use GroupState::{Active, Draining, Joining};
         let group = |index: u32, state: GroupState, ready: bool| {
             let master = Master { name: format!("g{index}"), address: String::new() };
-            Group { index, state, master: Some(master), master_is_ready: ready }
+            Group { index, state, master: Some(master), master_is_ready: ready, follows_archive: false }
         };
         let of = |groups: Vec<Group>| {
             let groups = Groups { groups, ..Groups::default() };

@@ -61,9 +61,10 @@ pub fn format_claims<'a>(claims: impl IntoIterator<Item = (u32, &'a str)>) -> St
     Vec::from_iter(claims.into_iter().map(|(index, claim)| format!("{index}={claim}"))).join(",")
 }
 
-/// Returns the value of the pod annotation [`ARCHIVE_SECRETS`], if brokers mount any.
+/// Returns the value of the pod annotation [`ARCHIVE_SECRETS`], if `spec.archive` names any Secret.
 pub(crate) fn secrets_hash(spec: &ClusterSpec) -> Option<String> {
-    let volumes: Vec<Value> = secret_mounts(spec).iter().map(SecretMount::pod_volume).collect();
+    let mounts = mounts_of(ARCHIVE, &spec.archive.as_ref()?.location);
+    let volumes: Vec<Value> = mounts.iter().map(SecretMount::pod_volume).collect();
     (!volumes.is_empty()).then(|| hash8(&json!(volumes)))
 }
 
@@ -111,12 +112,10 @@ pub(crate) fn pods_without_secrets<'a>(
     desired: &Desired<'a>,
     group: u32,
 ) -> impl Iterator<Item = &'a ObservedPod> {
-    let needs_secrets =
-        desired.spec().archive.as_ref().is_some_and(|own| !mounts_of(ARCHIVE, &own.location).is_empty());
     let hash = secrets_hash(desired.spec());
     desired
         .pods_of(group)
-        .filter(move |pod| needs_secrets && pod.annotations.get(ARCHIVE_SECRETS) != hash.as_ref())
+        .filter(move |pod| hash.is_some() && pod.annotations.get(ARCHIVE_SECRETS) != hash.as_ref())
 }
 
 /// Returns the settings of the location that a broker can access with the Secrets that its pod has.

@@ -20,6 +20,7 @@ use crate::status::conditions::security::gaps;
 use crate::step::{Action, MIGRATION_EVENT, START_TIMEOUT, Step, Waiting};
 use simulator::Simulator;
 
+pub mod archive;
 mod controllers;
 mod exposure;
 pub mod report;

@@ -284,6 +284,8 @@ fn condition_findings(cluster: &ObservedCluster, causes: &[Finding]) -> Vec<Find
         let Condition { kind, status, reason, .. } = condition;
         match (kind.as_str(), status.as_str(), reason.as_str()) {
             ("SpecAccepted", status, reason) => status != "True" || reason != "Accepted",
+            ("Available", _, "Standby") => false,
+            ("Archived", status, reason) => status == "False" && !["Restoring", "Stopped"].contains(&reason),
             ("Available" | "StorageResized" | "ScaleIn" | "CertificatesValid", status, _) => status != "True",
             ("Secured", _, reason) => reason.starts_with("Secret"),
             ("Degraded", status, _) => status != "False",
@@ -301,6 +303,7 @@ fn condition_findings(cluster: &ObservedCluster, causes: &[Finding]) -> Vec<Find
         "Stuck",
         "Available",
         "Degraded",
+        "Archived",
         "StorageResized",
         "ScaleIn",
         "ChangePending",

@@ -198,6 +198,10 @@ impl ObservedCluster {
     /// Returns a group's master according to the status, for callers that have not queried the controllers. Without
     /// elections it is always member 0.
     pub fn master(&self, group: u32) -> GroupMaster {
+        let archive = self.status.archive.as_ref().and_then(|archive| archive.group(group));
+        if archive.is_some_and(|archive| archive.role != ArchiveRole::Primary) {
+            return GroupMaster::Vacant;
+        }
         match self.group(group).filter(|group| group.epoch.is_some()) {
             Some(group) => {
                 group.master.as_deref().and_then(ordinal_of).map_or(GroupMaster::Unknown, GroupMaster::Member)

@@ -140,7 +140,8 @@ fn decide(desired: &Desired, members: &ObservedMembers) -> Outcome {
     if let Some((_, what)) = changes.into_iter().find(|(has_changed, _)| *has_changed) {
         // Persist first. All later steps depend only on what is recorded.
         let status = status::recorded(desired, &outcome);
-        let transition = transition_event(&recorded, &outcome.records);
+        let transition = transition_event(&recorded, &outcome.records)
+            .filter(|_| !archive::is_standby(desired, &recorded));
         let event = transition.as_ref().map(|(event, _)| *event);
         let reason = transition.map_or_else(|| what.to_owned(), |(_, text)| text);
         outcome

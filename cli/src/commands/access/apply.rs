@@ -53,6 +53,7 @@ pub async fn apply(
     format: Format,
 ) -> anyhow::Result<()> {
     let group = |(group, index): (BrokerGroup, u32)| Group {
+        follows_archive: false,
         index,
         state: GroupState::Active,
         master_is_ready: true,

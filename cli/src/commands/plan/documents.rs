@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use manifest::documents::{Document, Documents, Entity, ROTATE, Spec};
+use manifest::units::parse_duration_with_days;
 use planner::dry_run::report::Report;
 use planner::dry_run::report::objects::{Change, ObjectChange, PathChange, differences};
 use serde_json::{Value, json};
@@ -15,6 +16,11 @@ pub fn compare(before: &Documents, after: &Documents, report: &mut Report) {
             Some(former) => (Change::Changed, paths(former, document)),
             None => (Change::Created, Vec::new()),
         };
+        if old.get(entity).is_some_and(|former| may_shorten_retention(former, document)) {
+            report.approvals.push(format!(
+                "the retention of {entity} changes: consumers may no longer read its older messages"
+            ));
+        }
         if change == Change::Created || !paths.is_empty() {
             report.objects.push(object(document, change, paths));
         }
@@ -34,6 +40,18 @@ pub fn compare(before: &Documents, after: &Documents, report: &mut Report) {
             _ => continue,
         };
         report.objects.push(ObjectChange { kind: "Secret", name: name.clone(), change, paths: Vec::new() });
+    }
+}
+
+/// Returns false only for an unchanged or longer retention. A topic without its own has that of the cluster.
+fn may_shorten_retention(before: &Document, after: &Document) -> bool {
+    let retention = |document: &Document| match &document.spec {
+        Spec::Topic(topic) => topic.retention.as_deref().and_then(parse_duration_with_days),
+        Spec::Group(_) | Spec::User(_) => None,
+    };
+    match (retention(before), retention(after)) {
+        (Some(before), Some(after)) => after < before,
+        (before, after) => before != after,
     }
 }
 

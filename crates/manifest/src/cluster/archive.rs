@@ -25,8 +25,8 @@ pub struct Archive {
     /// How far back a restore can go, a duration of whole hours or days. Default: `7d`. Live.
     #[schemars(schema_with = "schema::long_duration")]
     pub window: String,
-    /// How long consumers can read messages, a duration of whole hours or days. Default and minimum:
-    /// `brokers.storage.fileReservedTime`. Live.
+    /// How long consumers can read messages, a duration of whole hours or days, at least
+    /// `brokers.storage.fileReservedTime`. Default: that time. Live.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::long_duration")]
     pub retention: Option<String>,
@@ -52,7 +52,7 @@ pub struct Archive {
 #[serde(rename_all = "camelCase", default)]
 pub struct Location {
     /// `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX`, `az://CONTAINER/PREFIX` or `file:///PATH`. Required, except that
-    /// `gantry up` archives to its data directory by default. Live.
+    /// with `gantry up` the cluster's own archive defaults to a directory below the data directory. Live.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 512))]
     pub url: Option<String>,
@@ -92,7 +92,7 @@ pub struct Credentials {
 #[serde(rename_all = "camelCase")]
 pub struct Encryption {
     /// The Secret whose entry `keys` has one key of at least 32 characters per line. The first encrypts, and all
-    /// decrypt.
+    /// decrypt. Restart.
     pub secret_ref: SecretRef,
 }
 

@@ -123,12 +123,14 @@ fn check_location(path: &str, location: &Location, problems: &mut Problems) {
 
 fn check_url(url: &str) -> Option<&'static str> {
     if let Some(path) = url.strip_prefix(FILE) {
-        let is_valid = path.starts_with('/')
-            && path.trim() == path
-            && !path.contains(char::is_control)
-            && !Path::new(path).components().any(|part| part == Component::ParentDir);
+        let is_absolute =
+            path.starts_with('/') && !Path::new(path).components().any(|part| part == Component::ParentDir);
+        // Only `gantry up` resolves these. On Kubernetes they are on no shared volume.
+        let is_relative = path.starts_with("./") || path.starts_with("../");
+        let is_valid =
+            (is_absolute || is_relative) && path.trim() == path && !path.contains(char::is_control);
         return (!is_valid)
-            .then_some("must have an absolute path without .., such as file:///backups/orders");
+            .then_some("must have an absolute path without .., such as file:///backups/orders; gantry up also takes one relative to the manifest, such as file://./backup");
     }
     let Some(rest) = BUCKET_SCHEMES.iter().find_map(|scheme| url.strip_prefix(scheme)) else {
         return Some(
@@ -286,6 +288,7 @@ mod tests {
             ("archive: { url: 's3://backups//orders' }", "spec.archive.url"),
             ("archive: { url: 's3://backups/orders ' }", "spec.archive.url"),
             ("archive: { url: 'file://backups' }", "spec.archive.url"),
+            ("archive: { url: 'file://../backups' }", ""),
             ("archive: { url: 'file:///a/../b' }", "spec.archive.url"),
             ("archive: { url: \"file:///a\\narchiveOwner=x\" }", "spec.archive.url"),
             ("archive: { endpoint: 'minio:9000' }", "spec.archive.endpoint"),
@@ -352,6 +355,7 @@ mod tests {
             ("archive: { url: 's3://backups' }", "", 0),
             ("restore: { from: { url: 'file:///backups/a' } }", "", 1),
             ("archive: { url: 'file:///backups/a' }", &claim, 0),
+            ("archive: { url: 'file://./backups/a' }", &claim, 1),
             ("archive: { url: 'file:///backups-2/a' }", &claim, 1),
             ("archive: { url: 'file:///backups/a' }", &mounted("emptyDir: {}"), 1),
         ];

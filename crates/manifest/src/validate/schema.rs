@@ -351,6 +351,7 @@ mod tests {
             // The fields of these objects inherit the object's change class.
             let classified_objects = [
                 "autoscaling",
+                "caSecretRef",
                 "certificate",
                 "commitLog",
                 "commonMetadata",
@@ -361,6 +362,7 @@ mod tests {
                 "quotas",
                 "resources",
                 "scheduling",
+                "secretRef",
                 "superUserSecretRef",
             ];
             let is_inherited = classified_objects.iter().any(|object_name| path.contains(object_name));

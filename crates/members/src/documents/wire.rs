@@ -133,3 +133,25 @@ pub(super) fn acl_info(name: &str, permissions: &Acl) -> AclInfo {
         });
     AclInfo { subject: acl::subject(name), policies: policies.collect() }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retention_is_written_in_hours_and_reset_only_if_it_was_set() {
+        let cases = [
+            (None, None, None),
+            (Some("-1"), None, None),
+            (Some("48"), None, Some("-1")),
+            (None, Some(720), Some("720")),
+        ];
+        for (stored, retention_hours, written) in cases {
+            let attributes = stored.map(|hours| (RESERVE_TIME.to_owned(), hours.to_owned()));
+            let existing =
+                TopicConfig { attributes: attributes.into_iter().collect(), ..TopicConfig::default() };
+            let request = topic_config("t", &Topic { retention_hours, ..topic(&existing) }, Some(&existing));
+            assert_eq!(request.attributes.get("+reserve.time").map(String::as_str), written, "{stored:?}");
+        }
+    }
+}

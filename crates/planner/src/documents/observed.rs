@@ -19,6 +19,8 @@ pub struct PlanInput {
     pub secrets: BTreeMap<(String, String), SecretData>,
     pub claims: Claims,
     pub masters: Vec<Master>,
+    /// Whether the cluster follows an archive, and so has no masters.
+    pub follows_archive: bool,
 }
 
 /// The cluster that the documents refer to.
@@ -201,6 +203,11 @@ impl PlanInput {
     /// rewrite many statuses.
     pub(super) fn unreachable_reason(&self) -> Option<String> {
         let name = &self.cluster.name;
+        if self.follows_archive {
+            return Some(format!(
+                "cluster {name} is a standby or is being restored; this is applied when it serves clients"
+            ));
+        }
         (self.masters.is_empty() || self.masters.iter().any(|master| master.tables.is_err()))
             .then(|| format!("not every master of cluster {name} responds; gantry status shows which"))
     }

@@ -178,6 +178,7 @@ fn policies(resources: &[&str]) -> Value {
 #[test]
 fn a_topic_is_created_adopted_or_left_alone() {
     let fifo = Topic { message_type: Some("FIFO".into()), ..topic(4, 4) };
+    let retained = Topic { retention_hours: Some(720), ..topic(8, 8) };
     let on = |group: u32| json!({ "placement": { "type": "Groups", "groups": [group] } });
     let both = |read, write| [Some((read, write)); 2];
     let cases = [
@@ -185,6 +186,10 @@ fn a_topic_is_created_adopted_or_left_alone() {
         (Some(topic(8, 8)), json!({}), InSync, 0, both(8, 8)),
         (Some(topic(4, 4)), json!({}), InSync, 2, both(8, 8)),
         (Some(topic(8, 8)), json!({ "permission": "Read" }), InSync, 2, both(8, 8)),
+        (Some(retained.clone()), json!({ "retention": "30d" }), InSync, 0, both(8, 8)),
+        (Some(retained.clone()), json!({ "retention": "48h" }), InSync, 2, both(8, 8)),
+        (Some(retained), json!({}), InSync, 2, both(8, 8)),
+        (None, json!({ "retention": "90m" }), Invalid, 0, [None; 2]),
         (Some(topic(16, 16)), json!({}), Draining, 2, both(16, 8)),
         (Some(topic(8, 16)), json!({}), Draining, 2, both(16, 8)),
         (Some(topic(16, 16)), json!({ "force": true }), InSync, 2, both(8, 8)),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use manifest::FieldChange;
 use manifest::cluster::ClusterStatus;
-use manifest::cluster::status::GroupState;
+use manifest::cluster::status::{ArchiveRole, GroupState};
 use manifest::units::parse_quantity;
 use serde::Serialize;
 
@@ -34,6 +34,9 @@ pub struct Report {
     pub steps: Vec<String>,
     /// Waits that need an administrator or that timed out.
     pub waits: Vec<Wait>,
+    /// Consequences that hide messages or stop writes, which an administrator should approve before applying.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub approvals: Vec<String>,
     /// Limitations and caveats of this plan.
     pub notes: Vec<String>,
 }
@@ -99,6 +102,7 @@ impl Report {
             write_pauses: dry_run.pauses.iter().map(write_pause).collect(),
             steps: steps(initial, dry_run),
             waits: waits(dry_run),
+            approvals: Vec::new(),
             notes: dry_run.limits.clone(),
         }
     }
@@ -176,7 +180,9 @@ fn steps(initial: &Observed, dry_run: &DryRun) -> Vec<String> {
             Action::RecordStatus(status) => {
                 let next = self::states(status);
                 lines.extend(
-                    describe_transitions(&states, &next).into_iter().filter(|_| !(new && states.is_empty())),
+                    describe_transitions(&states, &next, is_standby(status))
+                        .into_iter()
+                        .filter(|_| !(new && states.is_empty())),
                 );
                 states = next;
             }
@@ -278,9 +284,15 @@ fn states(status: &ClusterStatus) -> BTreeMap<i32, GroupState> {
     status.brokers.group_statuses.iter().map(|group| (group.index, group.state)).collect()
 }
 
+fn is_standby(status: &ClusterStatus) -> bool {
+    let groups = status.archive.iter().flat_map(|archive| &archive.groups);
+    groups.into_iter().any(|group| group.role == ArchiveRole::Standby)
+}
+
 fn describe_transitions(
     before: &BTreeMap<i32, GroupState>,
     after: &BTreeMap<i32, GroupState>,
+    is_standby: bool,
 ) -> Vec<String> {
     let mut lines = Vec::new();
     for (group, state) in after {
@@ -288,6 +300,11 @@ fn describe_transitions(
             continue;
         }
         lines.push(match (before.get(group), state) {
+            (_, GroupState::Joining) if is_standby => format!("broker group {group} is added"),
+            (_, GroupState::Active) if is_standby => format!("broker group {group} follows the archive"),
+            (_, GroupState::Draining) if is_standby => {
+                format!("broker group {group} waits until the primary has removed it")
+            }
             (_, GroupState::Joining) => format!(
                 "broker group {group} joins; no route leads to it until it has the topics of the others, \
                  and consumers come before producers"

@@ -17,8 +17,8 @@ use crate::labels::{CONTROLLER_MODE, GROUP, STORE_ID};
 use crate::names::{DATA, Names, ordinal_of};
 use crate::object::{Kind, ObjectRef};
 use crate::observed::{
-    GroupMaster, Observation, Observed, ObservedBroker, ObservedDrain, ObservedElection, ObservedPod,
-    StoreState,
+    ArchiveReason, ArchiveRole, GroupMaster, Observation, Observed, ObservedArchive, ObservedBroker,
+    ObservedDrain, ObservedElection, ObservedPod, StoreState,
 };
 use crate::resources::live_config;
 use crate::step::{Action, Step};
@@ -47,6 +47,8 @@ pub(super) struct Simulator {
     stuck: BTreeSet<String>,
     /// Pods that were not ready at the last tick, by uid.
     starting: BTreeSet<String>,
+    /// Whether the cluster is a standby at the start. It stays one, because a promotion depends on the other site.
+    is_standby: bool,
 }
 
 impl Simulator {
@@ -65,6 +67,12 @@ impl Simulator {
         };
         let stuck = observed.pods.iter().filter(is_stuck).map(|pod| pod.uid.clone()).collect();
         let controllers = Controllers::new(&observed);
+        let is_standby = observed
+            .cluster
+            .status
+            .archive
+            .as_ref()
+            .is_some_and(|archive| archive.role == ArchiveRole::Standby);
         let mut kubernetes = Kubernetes::new(take(&mut observed.cluster), STORAGE_CLASS, Addresses::ByName);
         kubernetes.objects = take(&mut observed.objects);
         kubernetes.pods = observed.pods.drain(..).map(|pod| (pod.name.clone(), pod)).collect();
@@ -82,6 +90,7 @@ impl Simulator {
             placements: BTreeMap::new(),
             stuck,
             starting: BTreeSet::new(),
+            is_standby,
             now,
         };
         simulator.assume_responses();
@@ -166,7 +175,7 @@ impl Simulator {
                 continue;
             };
             if let Some(Observation::Known(member)) = self.external.members.get_mut(&pod.name) {
-                (member.master, member.epoch) = role;
+                (member.master, member.epoch) = if member.follows() { (false, 0) } else { role };
             }
         }
     }
@@ -267,7 +276,7 @@ impl Simulator {
         let settings = ObjectRef::new(Kind::ConfigMap, self.names.live_config(group));
         let mounted = self.kubernetes.objects.get(&settings);
         if let Some(settings) = mounted.and_then(|mounted| live_config::read(&mounted.json, pod)) {
-            apply_settings(&mut member, &settings);
+            apply_settings(&mut member, &settings, self.is_standby);
         }
         member
     }
@@ -279,7 +288,7 @@ impl Simulator {
             StepResult::PvcDeleted(claim) => drop(self.stores.remove(&claim)),
             StepResult::Call(MemberCall::Push { pod, properties }) => {
                 if let Some(Observation::Known(member)) = self.external.members.get_mut(&pod) {
-                    apply_settings(member, &properties);
+                    apply_settings(member, &properties, self.is_standby);
                 }
             }
             StepResult::Call(MemberCall::CopyMetadata { to, .. }) => {
@@ -339,14 +348,25 @@ impl Simulator {
             self.members_of(group).filter(|pod| pod.ready && !pod.terminating).collect();
         let master = ready.iter().find(|pod| self.is_master(group, &pod.name));
         let response = master.and_then(|master| self.external.members.get(&master.name)?.known());
-        ready.len() >= self.acks(group) && response.is_some_and(|member| member.permission == READ_WRITE)
+        ready.len() >= self.acks(group)
+            && response.is_some_and(|member| member.permission == READ_WRITE && !member.follows())
     }
 }
 
-fn apply_settings(member: &mut ObservedBroker, settings: &BTreeMap<String, String>) {
+fn apply_settings(member: &mut ObservedBroker, settings: &BTreeMap<String, String>, is_standby: bool) {
     member.config_revision = live_config::revision_of(settings).unwrap_or(0);
     let permission = settings.get("brokerPermission").and_then(|text| text.parse().ok());
     member.permission = permission.unwrap_or(READ_WRITE);
+    let standby = ObservedArchive {
+        role: ArchiveRole::Standby,
+        reason: Some(ArchiveReason::Standby),
+        ..ObservedArchive::default()
+    };
+    let follows = is_standby || settings.get("archiveSite") != settings.get("archivePrimary");
+    member.archive = settings
+        .contains_key("archiveUrl")
+        .then(|| if follows { standby } else { ObservedArchive::default() });
+    member.master &= !member.follows();
 }
 
 fn group_label(labels: &BTreeMap<String, String>) -> Option<u32> {

@@ -123,7 +123,10 @@ impl<'a> Desired<'a> {
         } else if serving().next().is_some() {
             ArchiveRole::Primary
         } else {
-            recorded.map_or(ArchiveRole::Primary, |recorded| recorded.role)
+            // A broker group that is added to a standby is one too.
+            let of_cluster = self.observed.cluster.status.archive.as_ref().map(|archive| archive.role);
+            let of_new = of_cluster.filter(|role| *role == ArchiveRole::Standby).unwrap_or_default();
+            recorded.map_or(of_new, |recorded| recorded.role)
         }
     }
 

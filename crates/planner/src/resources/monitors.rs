@@ -12,6 +12,8 @@ use crate::object::{Kind, Object};
 use crate::resources::child::object;
 use crate::status::reasons;
 
+mod archive;
+
 pub(super) fn build(desired: &Desired) -> Vec<Object> {
     if !desired.observed.operator.monitoring_kinds {
         return Vec::new();
@@ -209,6 +211,9 @@ fn alerts(desired: &Desired) -> Value {
             let pods = pods_of("gateway");
             alerts.extend(gateway_alerts(namespace, &pods, &ready(&pods)));
         }
+    }
+    if desired.uses_archive() {
+        archive::adapt(desired, &brokers, &mut alerts);
     }
     alerts.into_iter().map(|alert| alert.json(desired)).collect()
 }

@@ -83,14 +83,17 @@ fn group(desired: &Desired, outcome: &Outcome, index: u32) -> ArchiveGroupStatus
     let lag = report.lag.filter(|lag| *lag > interval.max(IDLE_INTERVAL) + IDLE_INTERVAL);
     let is_catching_up = matches!(report.reason, Some(ArchiveReason::Backfilling | ArchiveReason::Restoring));
     let to_i64 = |number: u64| i64::try_from(number).unwrap_or(i64::MAX);
-    // A standby's message has its current lag.
-    let has_message =
-        report.reason.is_some_and(|reason| reason != ArchiveReason::Standby) && !report.message.is_empty();
     ArchiveGroupStatus {
         claim: report.claim.clone(),
         primary_site: report.primary_site.clone(),
         reason: report.reason.map(|reason| reason.as_str().to_owned()),
-        message: has_message.then(|| report.message.chars().take(MAX_MESSAGE_CHARS).collect()),
+        message: match report.message.as_str() {
+            "" => before
+                .message
+                .clone()
+                .filter(|_| before.reason.as_deref() == report.reason.map(ArchiveReason::as_str)),
+            message => Some(message.chars().take(MAX_MESSAGE_CHARS).collect()),
+        },
         restorable_from: refreshed(parse(&before.restorable_from), report.restorable_from),
         restorable_to: refreshed(
             parse(&before.restorable_to).filter(|_| lag.is_none() || is_catching_up),

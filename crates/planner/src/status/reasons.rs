@@ -26,6 +26,8 @@ pub const REASONS: &[(&str, &[&str])] = &[
         "Ready",
         &[
             "AllInSync",
+            "Standby",
+            "Restoring",
             "Creating",
             "Stuck",
             "RollingOut",
@@ -54,6 +56,8 @@ pub const REASONS: &[(&str, &[&str])] = &[
             "AllGroupsWritable",
             "GroupWithoutMaster",
             "NoNameServer",
+            "Standby",
+            "Restoring",
             "StoragePressure",
             "Stopped",
             "ObservationFailed",
@@ -67,6 +71,7 @@ pub const REASONS: &[(&str, &[&str])] = &[
             "ScalingOut",
             "ScalingIn",
             "Upgrading",
+            "Restoring",
             "Migrating",
             "ResizingStorage",
             "Securing",
@@ -99,6 +104,13 @@ pub const REASONS: &[(&str, &[&str])] = &[
             "ConnectionLimit",
             "TableNearLimit",
             "BrokerFault",
+            "ArchiveBehind",
+            "ArchiveDamaged",
+            "ArchiveKeyMissing",
+            "ArchiveMismatch",
+            "ArchiveUnsupported",
+            "NotRestorable",
+            "Diverged",
             "AsExpected",
             "ObservationFailed",
         ],
@@ -135,6 +147,27 @@ pub const REASONS: &[(&str, &[&str])] = &[
     (
         "CertificatesValid",
         &["Valid", "Expiring", "CARotation", "Securing", "SecretMissing", "SecretUnusable"],
+    ),
+    (
+        "Archived",
+        &[
+            "UpToDate",
+            "Standby",
+            "AwaitingRestart",
+            "Backfilling",
+            "Restoring",
+            "HandingOver",
+            "ArchiveBehind",
+            "ArchiveDamaged",
+            "ArchiveKeyMissing",
+            "ArchiveMismatch",
+            "ArchiveUnsupported",
+            "NotRestorable",
+            "Diverged",
+            "GroupsMissing",
+            "Stopped",
+            "ObservationFailed",
+        ],
     ),
     ("Stuck", &["NoVolume", "PodDoesNotRun", "NoPod", "WriteFailed"]),
     ("Paused", &["Requested"]),
@@ -227,6 +260,41 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry("AllInSync", "The cluster matches the manifest, and all replicas are in sync.", "Nothing."),
     entry(
+        "ArchiveBehind",
+        "The storage of the archive does not respond, rejects requests or is too slow. Brokers keep every message that is \
+         not archived, so their disks fill up; when a disk is full, or after `archive.maxLag`, they reject sends. On a \
+         standby, a growing lag can also mean that the primary is down.",
+        "The message of `Archived` has the storage's error: check `archive.url`, `archive.endpoint`, the Secret of \
+         `archive.credentials` and egress rules. Brokers catch up by themselves. If the outage lasts, raise \
+         `brokers.storage.size`, or remove `archive`, which leaves a gap in the backup.",
+    ),
+    entry(
+        "ArchiveDamaged",
+        "An object of the archive is missing or does not match its checksum. Brokers do not skip it, so reads and \
+         restores stop there.",
+        "Run `gantry archive verify` to list the affected objects, and recover them from the bucket's versioning. Make \
+         sure that no lifecycle rule expires objects below `archive.url`.",
+    ),
+    entry(
+        "ArchiveKeyMissing",
+        "The encryption key is missing or is not the key of the archive. Brokers write nothing to the archive.",
+        "Put the archive's key into the entry `keys` of the Secret of `archive.encryption`, and keep earlier keys on the \
+         following lines. To add or remove encryption, set a new `archive.url`.",
+    ),
+    entry(
+        "ArchiveMismatch",
+        "The archive belongs to another cluster, or has another log than the broker group. Brokers write nothing to it, \
+         and a running cluster keeps serving clients.",
+        "Give this cluster an `archive.url` of its own. A standby must have the same `metadata.name`, `clusterName` and \
+         segment size as the primary.",
+    ),
+    entry(
+        "ArchiveUnsupported",
+        "The storage cannot create an object only if it is absent, or a later version of Gantry wrote the archive.",
+        "Use storage with conditional writes. If the message names a format, raise `version`; upgrade a standby before \
+         its primary.",
+    ),
+    entry(
         "AsExpected",
         "No redundancy is lost: every pod is ready, and every replica is in sync.",
         "Nothing.",
@@ -242,6 +310,17 @@ pub const MANUAL: &[Reason] = &[
         "AwaitingApproval",
         "Slaves have restarted, and `brokers.rollout.approval: Supervised` makes masters wait for approval.",
         "Check the cluster, then run `gantry approve NAME`. To restart without approval, set the approval to `Automatic`.",
+    ),
+    entry(
+        "AwaitingRestart",
+        "`archive` names Secrets that the brokers' pods do not mount yet. Until they have restarted, brokers keep their \
+         previous archive, or have none.",
+        "Wait for the rolling restart. `ChangePending` shows whether it waits for a window or an approval.",
+    ),
+    entry(
+        "Backfilling",
+        "Brokers upload the messages that they stored before the cluster had an archive.",
+        "Nothing.",
     ),
     entry(
         "Blocked",
@@ -340,6 +419,13 @@ pub const MANUAL: &[Reason] = &[
         "Check the volume and the kernel log of its node. To replace the disk while another replica is in sync, run \
          `gantry replace-store NAME POD --yes`, then delete the pod and its volume claim.",
     ),
+    entry(
+        "Diverged",
+        "Another site was promoted by force, and this one has messages that the archive lacks. Its brokers keep them and \
+         serve no clients.",
+        "Run `gantry rejoin NAME`. It saves those messages in the archive and makes this cluster a standby. `gantry \
+         restore topic --stranded` then sends them again.",
+    ),
     entry("Done", "All surplus broker groups are removed.", "Nothing."),
     entry(
         "Draining",
@@ -406,12 +492,25 @@ pub const MANUAL: &[Reason] = &[
         "Check the brokers with `gantry status NAME`, and that the topics are writable.",
     ),
     entry(
+        "GroupsMissing",
+        "The archive has broker groups that this cluster never had. Their messages are not restored.",
+        "Raise `brokers.groups` until the cluster has them. If the primary has removed a broker group with a lower index, \
+         then lower `brokers.groups` again and name that index in `brokers.remove`.",
+    ),
+    entry(
         "GroupWithoutMaster",
         "A broker group rejects sends, because its master is not ready. Slaves that are ready keep serving consumers.",
         "`gantry explain NAME` says why the master's pod does not run: most often its image, its volume, its node, or \
          its store. In modes `Async` and `Sync` there is no failover; the master restarts with its own volume. In mode \
          `Controller`, restore a replica that was in sync; if all of those are lost, see \
          docs/operate/failover.md#unclean-election.",
+    ),
+    entry(
+        "HandingOver",
+        "`archive.primary` names the other site. Masters have stopped accepting messages and archive the rest of their \
+         logs.",
+        "Set the same `archive.primary` on the other site. If this lasts more than a minute, check that the brokers can \
+         reach the archive.",
     ),
     entry("Idle", "No change is in progress.", "Nothing."),
     entry(
@@ -516,6 +615,12 @@ pub const MANUAL: &[Reason] = &[
          (`rollout.maxClusters` of its chart). The message names them.",
         "Wait. If a cluster's rollout stalls for five minutes, because a pod does not become ready, the operator \
          starts the next cluster. `gantry explain` shows what to fix in the stalled cluster.",
+    ),
+    entry(
+        "NotRestorable",
+        "The archive does not have the requested time or broker group, or the broker's store cannot take it.",
+        "`gantry archive status URL` shows the broker groups and the times that can be restored. Correct `restore.time`, \
+         `restore.from` or `brokers.groups`.",
     ),
     entry(
         "NoVolume",
@@ -624,6 +729,11 @@ pub const MANUAL: &[Reason] = &[
         "Wait; events of the volume claims show the progress.",
     ),
     entry(
+        "Restoring",
+        "Brokers read an archive, and serve no clients yet. That can take hours for a large archive.",
+        "Wait. The message shows the progress.",
+    ),
+    entry(
         "RollingOut",
         "Pods restart one by one because their template has changed: slaves first, then masters.",
         "Wait. If it makes no progress, a restarted pod did not become ready: `gantry explain NAME` names it, and \
@@ -675,6 +785,12 @@ pub const MANUAL: &[Reason] = &[
         "SpecIgnored",
         "The last edit of the manifest cannot be applied. The cluster keeps running with the previous manifest.",
         "Fix what the event names. The condition `SpecAccepted` has the same message.",
+    ),
+    entry(
+        "Standby",
+        "The cluster follows the archive of another one. It is ready to take over, and serves no clients until then.",
+        "Nothing, if it is meant to be a standby. For a switchover without loss, set `archive.primary` to this site on \
+         both sites. If the other cluster is gone, run `gantry promote NAME --force`.",
     ),
     entry(
         "StateLost",
@@ -771,6 +887,7 @@ pub const MANUAL: &[Reason] = &[
         "Wait. If it makes no progress, a restarted pod did not become ready: `gantry explain NAME` names it, and \
          reverting `version` fixes it.",
     ),
+    entry("UpToDate", "Every broker group writes its messages to the archive.", "Nothing."),
     entry("Valid", "No certificate is about to expire.", "Nothing."),
     entry(
         "VolumeLost",
@@ -827,7 +944,7 @@ kubectl get pods -n gantry-system
 ";
 
 /// The question that each condition addresses, for the troubleshooting page.
-const QUESTIONS: [(&str, &str); 14] = [
+const QUESTIONS: [(&str, &str); 15] = [
     ("SpecAccepted", "Can the manifest be applied?"),
     ("Ready", "Is everything in sync, and does it match the manifest apart from a pending change?"),
     ("Available", "Does every broker group accept messages, and are routes available?"),
@@ -845,6 +962,10 @@ const QUESTIONS: [(&str, &str); 14] = [
     (
         "Stuck",
         "Is the cluster blocked by something that waiting does not fix? `False` for its first minute, absent otherwise",
+    ),
+    (
+        "Archived",
+        "Does every broker group write its archive, or follow it as a standby? Only with `archive` or during a restore",
     ),
     ("Paused", "Is reconciliation paused? Absent otherwise"),
     ("Stopped", "Is the cluster stopped? Absent otherwise"),

@@ -25,7 +25,8 @@ const STUCK_AFTER: Duration = Duration::from_secs(60);
 /// Maximum length of a condition reason.
 const MAX_REASON_CHARS: usize = 63;
 /// Reasons that only indicate an operation in progress.
-const IN_PROGRESS_REASONS: [&str; 5] = ["Creating", "Migrating", "RollingOut", "ScalingOut", "Upgrading"];
+const IN_PROGRESS_REASONS: [&str; 6] =
+    ["Creating", "Migrating", "Restoring", "RollingOut", "ScalingOut", "Upgrading"];
 
 /// A failure that waiting does not fix.
 #[derive(Debug, Clone, PartialEq, Eq)]

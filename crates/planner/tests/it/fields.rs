@@ -157,6 +157,47 @@ fn controller_rows() -> Vec<(&'static str, Value, Effect)> {
     rows
 }
 
+/// Rows for a new cluster that has an archive and copies another one.
+fn archive_rows() -> Vec<(&'static str, Value, Effect)> {
+    let secret = || json!({ "name": "x" });
+    vec![
+        ("archive.url", json!("s3://other"), Live),
+        ("archive.region", json!("eu-1"), Live),
+        ("archive.endpoint", json!("https://example.com"), Live),
+        ("archive.caSecretRef", secret(), BROKER),
+        ("archive.credentials.secretRef", secret(), BROKER),
+        ("archive.credentials.workloadIdentity", json!(true), Live),
+        ("archive.encryption.secretRef", secret(), BROKER),
+        ("archive.interval", json!("1s"), Live),
+        ("archive.window", json!("1d"), Live),
+        ("archive.retention", json!("30d"), Live),
+        ("archive.site", json!("b"), Live),
+        ("archive.primary", json!("b"), Live),
+        ("archive.maxLag", json!("1m"), Live),
+        ("restore.time", json!("2030-01-01T00:00:00Z"), Live),
+        ("restore.from.url", json!("s3://other"), Live),
+        ("restore.from.region", json!("eu-1"), Live),
+        ("restore.from.endpoint", json!("https://example.com"), Live),
+        ("restore.from.caSecretRef", secret(), BROKER),
+        ("restore.from.credentials.secretRef", secret(), BROKER),
+        ("restore.from.credentials.workloadIdentity", json!(true), Live),
+        ("restore.from.encryption.secretRef", secret(), BROKER),
+    ]
+}
+
+#[test]
+fn first_site_restarts_the_name_servers() {
+    let mut single = with_archive();
+    single["spec"]["archive"] = json!({ "url": "s3://backups/own" });
+    check_from(&single, "archive.site", &with_archive(), NAMESRV);
+    let changes = manifest::changes(&load(&single).unwrap(), &load(&with_archive()).unwrap());
+    let classes: Vec<_> = changes.iter().map(|change| (change.path.as_str(), change.mark)).collect();
+    assert_eq!(
+        classes,
+        [("spec.archive.primary", ChangeClass::Live), ("spec.archive.site", ChangeClass::Restart)]
+    );
+}
+
 /// Rows that take effect only with access control.
 fn login_rows() -> Vec<(&'static str, Value, Effect)> {
     vec![("console.trustedHeader", json!({ "name": "X-User", "from": ["::1"] }), CONSOLE)]
@@ -248,6 +289,7 @@ fn every_field_has_its_documented_effect() {
         (with_controllers(), controller_rows()),
         (with_all_roles(), stateless_rows()),
         (with_users(), login_rows()),
+        (with_archive(), archive_rows()),
     ] {
         for (path, value, expected) in rows {
             check_change_class(path, &value, expected);
@@ -482,7 +524,7 @@ fn every_field_is_covered() {
     let schema = &manifest::crd::definition()["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
     let mut leaves = BTreeSet::new();
     collect(&schema["properties"]["spec"], "", &mut leaves);
-    let rows = [rows(), controller_rows(), stateless_rows(), login_rows()].concat();
+    let rows = [rows(), controller_rows(), stateless_rows(), login_rows(), archive_rows()].concat();
     let known = |leaf: &str| {
         rows.iter().any(|(path, ..)| *path == leaf || leaf.starts_with(&format!("{path}.")))
 || security_rows().iter().any(|(path, _)| leaf.starts_with(path))
@@ -573,6 +615,13 @@ fn with_all_roles() -> Value {
     manifest["spec"]["proxy"] = json!({ "enabled": true, "resources": { "requests": { "cpu": "100m" } } });
     manifest["spec"]["gateway"] = json!({ "enabled": true, "resources": { "requests": { "cpu": "100m" } } });
     manifest["spec"]["console"] = json!({ "enabled": true });
+    manifest
+}
+
+fn with_archive() -> Value {
+    let mut manifest = base();
+    manifest["spec"]["archive"] = json!({ "url": "s3://backups/own", "site": "a", "primary": "a" });
+    manifest["spec"]["restore"] = json!({ "from": { "url": "s3://backups/source" } });
     manifest
 }
 

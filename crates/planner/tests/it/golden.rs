@@ -113,6 +113,7 @@ fn controllers_admit_the_console_but_not_the_proxy() {
 fn alerts_fire_only_when_action_is_needed() {
     run_alert_tests("../../deploy/production.yaml", "orders", "tests/alerts.yaml");
     run_alert_tests("tests/manifests/stateless.yaml", "mq", "tests/frontend-alerts.yaml");
+    run_alert_tests("../../deploy/archive/standby.yaml", "orders", "tests/archive-alerts.yaml");
 }
 
 #[test]
@@ -164,7 +165,9 @@ fn client_config_has_reachable_name_server_addresses() {
 /// Returns the manifests in `deploy/` and `tests/manifests/`.
 fn examples() -> Vec<PathBuf> {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let mut files = vec![dir.join("../../deploy/security/secured.yaml")];
+    let mut files = Vec::from(
+        ["security/secured.yaml", "archive/backup.yaml"].map(|name| dir.join("../../deploy").join(name)),
+    );
     for subdir in ["../../deploy", "tests/manifests"] {
         let entries = fs::read_dir(dir.join(subdir)).unwrap().map(|entry| entry.unwrap().path());
         files.extend(entries.filter(|path| path.extension().is_some_and(|extension| extension == "yaml")));

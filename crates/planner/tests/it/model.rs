@@ -8,6 +8,7 @@
 //! one with its log.
 
 mod access;
+mod archive;
 mod failover;
 pub mod kubernetes;
 pub mod operator;

@@ -59,6 +59,64 @@ fn listeners(more: &[Value]) -> Value {
 
 /// Returns one case per rule, or two if a rule can fail in two ways.
 pub fn cases() -> Vec<Case> {
+    cluster_cases().into_iter().chain(archive_cases()).collect()
+}
+
+fn archive_cases() -> Vec<Case> {
+    let location = |fields: Value| merged(json!({ "url": "s3://backups/a" }), &fields);
+    let archive = |fields: Value| json!({ "archive": location(fields) });
+    let source = |fields: Value| json!({ "restore": { "from": location(fields) } });
+    let at = |time: &str| merged(archive(json!({})), &json!({ "restore": { "time": time } }));
+    let mut cases = vec![
+        case(
+            "must be between 1s and 5m",
+            archive(json!({ "interval": "5m" })),
+            archive(json!({ "interval": "999ms" })),
+        ),
+        case(
+            "must be at least three times interval; remove it for no limit",
+            archive(json!({ "maxLag": "15s" })),
+            archive(json!({ "maxLag": "14s" })),
+        ),
+        case(
+            "site and primary must be set together: site names this site, and primary the one that accepts messages",
+            archive(json!({ "site": "a", "primary": "b" })),
+            archive(json!({ "site": "a" })),
+        ),
+        case(
+            "must be a date and time with its zone, such as 2026-12-24T10:15:00Z",
+            at("2026-12-24T18:15:00.5+08:00"),
+            at("2026-12-24T10:15:00"),
+        ),
+        case(
+            "needs restore.from or spec.archive: there is nothing to restore",
+            source(json!({})),
+            json!({ "restore": {} }),
+        ),
+    ];
+    for spec in [&archive as &dyn Fn(Value) -> Value, &source] {
+        cases.extend([
+            case(
+                "required: a URL with s3://, gs://, az:// or file:// and no credentials, such as s3://backups/orders",
+                spec(json!({ "url": "az://backups" })),
+                spec(json!({ "url": "s3://key:secret@backups" })),
+            ),
+            case(
+                "must be a URL with https:// or http:// and no credentials",
+                spec(json!({ "endpoint": "http://minio:9000" })),
+                spec(json!({ "endpoint": "minio:9000" })),
+            ),
+            case(
+                "needs either secretRef or workloadIdentity: true",
+                spec(json!({ "credentials": { "secretRef": { "name": "a" } } })),
+                spec(json!({ "credentials": {} })),
+            ),
+        ]);
+    }
+    cases
+}
+
+fn cluster_cases() -> Vec<Case> {
     let cannot_shrink = "cannot shrink: volumes only grow";
     let keep_class = "cannot change: volumes keep their class";
     let zones = "needs zoneSpread Disabled: a group in one zone cannot be spread over zones";

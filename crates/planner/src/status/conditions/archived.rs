@@ -104,13 +104,13 @@ impl View<'_, '_> {
         self.active().any(|group| self.desired.follows(group.index.unsigned_abs()))
     }
 
-    pub(super) fn standby_message(&self) -> String {
-        let spec = self.desired.spec();
-        let next = match spec.archive.as_ref().is_some_and(|archive| archive.is_primary_site()) {
-            true => "it takes over after a switchover of the other cluster, or with gantry promote --force",
-            false => "to switch over, set spec.archive.primary to this site on both sites",
-        };
-        format!("this cluster follows the archive of another one and serves no clients; {next}")
+    fn standby_message(&self) -> String {
+        let mut groups = self.archive.into_iter().flat_map(|archive| &archive.groups);
+        let details = groups.find_map(|group| {
+            group.message.as_deref().filter(|_| group.reason.as_deref() == Some("Standby"))
+        });
+        let details = details.unwrap_or("it follows the archive of another cluster");
+        format!("this cluster is a standby and serves no clients: {details}")
     }
 
     fn active(&self) -> impl Iterator<Item = &GroupStatus> {

@@ -30,7 +30,7 @@ impl View<'_, '_> {
         }
         // Without this, a new cluster that cannot read its archive would seem to be starting.
         if let Some(problem) = self.following_problem().filter(|_| self.follows()) {
-            return state("False", problem.reason, problem.message);
+            return state("False", "Degraded", format!("{}: {}", problem.reason, problem.message));
         }
         if available.reason == "Restoring" {
             return available;

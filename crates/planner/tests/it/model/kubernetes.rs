@@ -19,6 +19,7 @@ use planner::step::{Plan, Waiting};
 use serde_json::{Value, json};
 
 use crate::model::Random;
+use crate::model::archive::Bucket;
 
 /// A version whose image cannot be pulled.
 pub const BAD_VERSION: &str = "0.1.666";
@@ -72,6 +73,7 @@ pub struct World {
     /// Pods that lag behind the newest revision of the access Secret, with the revision that they have.
     pub stale_revisions: BTreeMap<String, i64>,
     pub secrets: BTreeMap<String, Option<ObservedSecret>>,
+    pub bucket: Bucket,
     views: Vec<(Validated, Observed)>,
 }
 
@@ -116,6 +118,7 @@ impl World {
             waiting: Vec::new(),
             stale_revisions: BTreeMap::new(),
             secrets: BTreeMap::new(),
+            bucket: Bucket::default(),
             views: Vec::new(),
         }
     }
@@ -228,8 +231,9 @@ impl World {
                     self.apply_settings(&name, mounted);
                 }
                 self.create_store(&name);
+                self.claim_archive(&name);
             }
-            let healthy = !broker || self.store_state(&name) == StoreState::Ok;
+            let healthy = !broker || (self.store_state(&name) == StoreState::Ok && !self.is_restoring(&name));
             let crash = faults && random.one_in(60);
             let now = self.now;
             let member = self.members.get_mut(&name).unwrap();
@@ -364,9 +368,10 @@ impl World {
         let ready = self.pods[name].ready;
         let setting =
             |key: &str| member.settings.get(key).and_then(|text| text.parse::<u64>().ok()).unwrap_or(0);
-        let master = name.ends_with("-0");
+        let master = name.ends_with("-0") && !self.follows(name);
         ObservedBroker {
             master,
+            archive: self.archive_state(name),
             store_id: self.stores.get(&format!("data-{name}")).cloned(),
             store: self.store_state(name),
             ready,

@@ -173,6 +173,11 @@ fn check_record(world: &mut World, status: &ClusterStatus) -> Result<(), String>
     let old = world.cluster.status.clone();
     for group in &status.brokers.group_statuses {
         let index = u32::try_from(group.index).unwrap();
+        if world.bucket.is_foreign(index) {
+            // A standby has no consumers and no topics of its own.
+            world.unread.remove(&index);
+            world.handed_over.insert(index);
+        }
         if world.removed.contains(&index) {
             return Err(format!("I9: group {index} is recreated"));
         }
@@ -271,6 +276,9 @@ fn check_restart(world: &World, pod: &str, step: &Step) -> Result<(), String> {
         };
     };
     others_are_ready(world, group, pod)?;
+    if world.bucket.is_foreign(group) {
+        return Ok(());
+    }
     // A master may restart only if another group can accept its writes.
     let writable = |other: u32| {
         let master = format!("{}-broker-{other}-0", world.cluster.name);

@@ -1,0 +1,135 @@
+//! The edits of `spec.archive` that hide messages or stop writes. Brokers apply them at once and without a visible step,
+//! so a plan lists them for approval.
+
+use std::time::Duration;
+
+use manifest::Validated;
+use manifest::cluster::Archive;
+use manifest::units::format_duration;
+
+/// Describes each consequence of an edit that an administrator should approve.
+pub fn approvals(before: &Validated, after: &Validated) -> Vec<String> {
+    let (old_spec, new_spec) = (&before.cluster().spec, &after.cluster().spec);
+    let (old, new) = (old_spec.archive.as_ref(), new_spec.archive.as_ref());
+    let mut found = Vec::from_iter(new.and_then(|new| stops_writes(old, new)));
+    found.extend(
+        new.and_then(Archive::max_lag)
+            .filter(|lag| old.and_then(Archive::max_lag).is_none_or(|old| *lag < old))
+            .map(|lag| {
+                format!(
+                    "spec.archive.maxLag: masters reject messages when the archive is unreachable for {}",
+                    format_duration(lag)
+                )
+            }),
+    );
+    let Some(old) = old else { return found };
+    let local = format_duration(manifest::resolve(after).brokers.file_reserved_time);
+    let Some(new) = new else {
+        let standby = "; a standby begins to serve clients without stopping the primary";
+        found.push(format!(
+            "spec.archive is removed: backups stop, and consumers cannot read messages older than {local}{}",
+            if old.site.is_some() { standby } else { "" }
+        ));
+        return found;
+    };
+    if !old.location.is_same(&new.location) {
+        found.push(format!(
+            "spec.archive names another location: unless it has a copy of the archive, consumers cannot read messages \
+             older than {local}, and restores start from what is on the disks"
+        ));
+    } else if old.location.encryption.is_some() != new.location.encryption.is_some() {
+        found.push("spec.archive.encryption cannot be added to or removed from an existing archive: archiving stops until it has a new url".to_owned());
+    }
+    let (old_retention, new_retention) = (retention(before, old), retention(after, new));
+    if new_retention < old_retention {
+        found.push(format!(
+            "retention falls from {} to {}: consumers cannot read older messages, unless their topic has its own",
+            format_duration(old_retention),
+            format_duration(new_retention)
+        ));
+    }
+    if new.window() < old.window() {
+        found.push(format!(
+            "spec.archive.window falls from {} to {}: earlier times can no longer be restored",
+            old.window, new.window
+        ));
+    }
+    if new_spec.brokers.groups < old_spec.brokers.groups {
+        found.push(
+            "spec.brokers.groups is lowered: the archived messages of a removed broker group can be restored, but not \
+             consumed; a standby removes a broker group 10 minutes after the primary"
+                .to_owned(),
+        );
+    }
+    found
+}
+
+fn stops_writes(old: Option<&Archive>, new: &Archive) -> Option<String> {
+    let primary = new
+        .primary
+        .as_ref()
+        .filter(|_| !new.is_primary_site() && old.is_none_or(Archive::is_primary_site))?;
+    Some(format!(
+        "spec.archive.primary is {primary}: this cluster stops serving clients and becomes a standby; no site accepts \
+         messages until {primary} has the same spec.archive.primary"
+    ))
+}
+
+fn retention(manifest: &Validated, archive: &Archive) -> Duration {
+    archive.retention().unwrap_or_else(|| manifest::resolve(manifest).brokers.file_reserved_time)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn manifest(mut archive: Value, groups: u32) -> Validated {
+        if archive.is_object() && archive["url"].is_null() {
+            archive["url"] = json!("s3://backups/a");
+        }
+        let spec =
+            json!({ "archive": archive, "brokers": { "groups": groups, "storage": { "size": "1Gi" } } });
+        manifest::read(&json!({ "metadata": { "name": "mq" }, "spec": spec })).unwrap()
+    }
+
+    #[test]
+    fn only_edits_that_hide_messages_or_stop_writes_need_approval() {
+        let sites = |primary: &str| json!({ "site": "a", "primary": primary });
+        let cases = [
+            (Value::Null, json!({}), ""),
+            (json!({}), json!({ "url": "s3://backups/a/", "retention": "30d", "window": "8d" }), ""),
+            (json!({}), Value::Null, "spec.archive is removed"),
+            (json!({}), json!({ "url": "s3://backups/b" }), "spec.archive names another location"),
+            (
+                json!({}),
+                json!({ "encryption": { "secretRef": { "name": "k" } } }),
+                "spec.archive.encryption cannot be added to or removed from an existing archive",
+            ),
+            (json!({ "retention": "30d" }), json!({}), "retention falls from 720h to 72h"),
+            (json!({}), json!({ "window": "1d" }), "spec.archive.window falls from 7d to 1d"),
+            (json!({}), json!({ "maxLag": "1m" }), "spec.archive.maxLag"),
+            (json!({ "maxLag": "1m" }), json!({ "maxLag": "2m" }), ""),
+            (json!({}), sites("a"), ""),
+            (sites("a"), sites("b"), "spec.archive.primary is b"),
+            (Value::Null, sites("b"), "spec.archive.primary is b"),
+            (sites("b"), sites("a"), ""),
+        ];
+        for (before, after, expected) in cases {
+            let found = approvals(&manifest(before.clone(), 2), &manifest(after.clone(), 2));
+            let subjects: Vec<&str> = found.iter().filter_map(|text| text.split(": ").next()).collect();
+            assert_eq!(subjects.join("; "), expected, "{before} -> {after}");
+        }
+    }
+
+    #[test]
+    fn scale_in_says_that_archived_messages_cannot_be_consumed() {
+        let found = approvals(&manifest(json!({}), 2), &manifest(json!({}), 1));
+        assert!(
+            matches!(&found[..], [text] if text.contains("can be restored, but not consumed")),
+            "{found:?}"
+        );
+        assert_eq!(approvals(&manifest(Value::Null, 2), &manifest(Value::Null, 1)), [""; 0]);
+    }
+}
