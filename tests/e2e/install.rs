@@ -28,8 +28,10 @@ pub fn up(keep: bool) -> (Kube, Teardown) {
     let images = timed("images", images);
     timed("nodes", || println!("{}", run(script().args(["up", "3"]).env("KUBE_OWNER", down.owner())).trim()));
     let kube = Kube::connect();
-    timed("load images", || run(script().arg("load").args(&images)));
-    timed("volumes", || kube.volumes());
+    std::thread::scope(|scope| {
+        scope.spawn(|| timed("volumes", || kube.volumes()));
+        timed("load images", || run(script().arg("load").args(&images)));
+    });
     timed("operator", || operator(&kube, &images[0]));
     (kube, down)
 }
