@@ -1,5 +1,6 @@
 //! Client connections: reading requests, authorizing and routing them, and sending the responses.
 
+mod archive_wait;
 pub mod auth;
 pub mod caller;
 pub mod client_calls;

@@ -9,6 +9,7 @@ use protocol::names;
 use protocol::pop::Source;
 use store::{Entry, Queue, Store};
 
+use crate::archive::cold;
 use crate::pop::Pop;
 use crate::reads::cursor::first_entry;
 use crate::tables::catalog::Catalog;
@@ -17,7 +18,7 @@ use crate::tables::catalog::Catalog;
 pub struct Progress {
     /// `None` if the queue has never had a message.
     pub queue: Option<Arc<Queue>>,
-    /// The first offset that retention has not deleted.
+    /// The first offset that retention has not deleted. Includes the archive only if the group is behind the disk.
     pub min: u64,
     /// The end of the queue. Includes unconfirmed messages: a broker group is removed once it shows no backlog.
     pub max: u64,
@@ -66,7 +67,10 @@ pub fn progress(catalog: &Catalog, pop: &Pop, group: &str, topic: &str, queues: 
             None => (committed, 0, committed),
         };
         let queue = catalog.store.queue(topic, id as u32);
-        let (min, max) = queue.as_ref().map_or((0, 0), |queue| (queue.bounds().0, queue.next()));
+        let (mut min, max) = queue.as_ref().map_or((0, 0), |queue| (queue.bounds().0, queue.next()));
+        if let Some(queue) = queue.as_ref().filter(|_| oldest < min) {
+            min = cold::first_offset_or_lower(catalog, queue);
+        }
         Progress { queue, min, max, consumed, in_flight, oldest }
     };
     (0..queues).map(in_queue).collect()

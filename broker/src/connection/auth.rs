@@ -14,6 +14,7 @@ use protocol::codes::RequestCode;
 use protocol::frame::FrameView;
 use remoting::Peer;
 
+use crate::archive::cold;
 use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::connection::error::ResponseError;
@@ -55,7 +56,8 @@ pub fn serve(
     }
     let audit = broker.access.audit(from, frame);
     let response = Request { broker, peer, frame }.authorize().and_then(|()| handle());
-    if let Some(audit) = audit {
+    // A request that waits for the archive is served again.
+    if let Some(audit) = audit.filter(|_| response.is_ok() || !cold::has_missed()) {
         audit.finish(match &response {
             Err(error) => error.code.name(),
             Ok(_) if access::changes_users(code) && !broker.role.is_master() => "LEFT_TO_MASTER",

@@ -107,7 +107,7 @@ impl Request<'_> {
         }
         // A missing record is rejected here: by the time the handler runs, one may have been appended at this offset.
         let missing = || self.if_enforced(by_offset::missing(offset));
-        let Ok(bytes) = by_offset::message(store, offset) else { return missing() };
+        let Ok(bytes) = by_offset::message(self.broker, offset) else { return missing() };
         let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return missing() };
         if code == RequestCode::CONSUMER_SEND_MSG_BACK {
             return require(Requirement::delivered(record.topic, &ext.get("group").unwrap_or_default()));

@@ -14,6 +14,7 @@ use store::{Batch, Stored};
 
 use crate::broker::Broker;
 use crate::clock::sleep_until;
+use crate::connection::archive_wait;
 use crate::connection::auth;
 use crate::connection::caller::{Caller, is_reply, is_send};
 use crate::connection::error::append_error;
@@ -150,9 +151,10 @@ impl BrokerSession {
         let result = if is_reply(caller.code) {
             send_reply::send(&self.broker, &self.peer, self.is_peer_forwarding(), frame)
         } else if self.broker.access.authorizer.is_on() || access::changes_users(caller.code) {
-            auth::serve(&self.broker, &self.peer, frame, handle)
+            let authorized = || auth::serve(&self.broker, &self.peer, frame, handle);
+            archive_wait::serve(&self.broker, &self.peer, frame, authorized)
         } else {
-            handle()
+            archive_wait::serve(&self.broker, &self.peer, frame, handle)
         };
         let tenant = throttle::returns_messages(caller.code).then(Tenant::current).flatten();
         let meter = tenant.filter(|tenant| !tenant.is_proxied).and_then(|tenant| tenant.meter);

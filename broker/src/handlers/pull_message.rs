@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use access::{Meter, Rate};
+use archive::pack::Records;
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::perm;
@@ -19,6 +20,7 @@ use protocol::requests::{
 };
 use store::{Entry, Queue, ReadError};
 
+use crate::archive::cold::{self, Miss};
 use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::connection::caller::Caller;
@@ -113,12 +115,19 @@ pub fn prepare(broker: &Broker, request: &PullMessage<'_>) -> Result<Pull, Respo
     }
     let may_suspend = request.sys_flag & PULL_SUSPEND != 0 && broker.config.long_polling;
     let suspend_ms = if may_suspend { request.suspend_timeout_millis.clamp(0, MAX_SUSPEND_MS) } else { 0 };
+    let mut suspend = Duration::from_millis(suspend_ms as u64);
+    if suspend < cold::MIN_WAIT
+        && request.queue_offset < queue.bounds().0 as i64
+        && cold::covers(broker, &queue.topic)
+    {
+        suspend = cold::MIN_WAIT;
+    }
     let wanted_bytes = request.max_msg_bytes.filter(|b| *b > 0).map_or(usize::MAX, |b| b as usize);
     Ok(Pull {
         queue,
         offset: request.queue_offset,
         selector,
-        suspend: Duration::from_millis(suspend_ms as u64),
+        suspend,
         group,
         hides_pop_retries: false,
         meter: None,
@@ -191,7 +200,11 @@ pub fn respond(
     entries: &mut Vec<Entry>,
     out: &mut Vec<u8>,
 ) -> Outcome {
-    let (min, max) = pull.queue.bounds();
+    let (mut min, max) = pull.queue.bounds();
+    let mut archived = None;
+    if min > 0 && !(min as i64..=max as i64).contains(&pull.offset) {
+        (min, archived) = look_in_archive(broker, pull, min);
+    }
     let responder = responder_role(broker);
     let reply = |far_behind: bool, next: u64| PullMessageReply {
         suggest_which_broker_id: responder.suggest(&pull.group, far_behind),
@@ -228,6 +241,16 @@ pub fn respond(
             false => return resume_at(next.max(0) as u64, ResponseCode::PULL_OFFSET_MOVED, out),
         }
     }
+    match archived {
+        None => {}
+        Some(Ok(records)) => {
+            return respond_archived(broker, caller, pull, &records, |next| reply(true, next), out);
+        }
+        Some(Err(Miss::Pending)) if allowed.wait => return Outcome::NoMessages,
+        Some(Err(_)) if redirect => return send_to_master(out),
+        Some(Err(Miss::Pending)) => return resume_at(pull.offset as u64, ResponseCode::PULL_NOT_FOUND, out),
+        Some(Err(failed)) => return fail(caller, pull, &failed.into(), out),
+    }
     let was_recreated = || broker.store.was_deleted(&pull.queue.topic);
     let may_exist_elsewhere = match u64::try_from(pull.offset) {
         Ok(offset) if offset > max => may_be_confirmed(broker, pull),
@@ -252,8 +275,9 @@ pub fn respond(
         Ok(selected) => selected,
         Err(e) => return fail(caller, pull, &ResponseError::failed(e), out),
     };
-    if responder.may_lack_messages() && pull.queue.bounds().0 > pull.offset as u64 {
-        // Retention ran during the selection, which may therefore have skipped messages that the master has.
+    let may_be_elsewhere = || responder.may_lack_messages() || cold::covers(broker, &pull.queue.topic);
+    if pull.queue.bounds().0 > pull.offset as u64 && may_be_elsewhere() {
+        // Retention ran during the selection, which may have skipped messages that the master or the archive has.
         return resume_at(pull.offset as u64, ResponseCode::PULL_RETRY_IMMEDIATELY, out);
     }
     let lag_bytes = selected.last.map_or(0, |at| broker.store.written().saturating_sub(at));
@@ -296,8 +320,8 @@ pub fn respond(
             if redirect {
                 return send_to_master(out);
             }
-            // Retention deleted the messages in the meantime. Only a master lets the client skip them.
-            let start = if responder.may_lack_messages() { 0 } else { pull.queue.bounds().0 };
+            // Retention deleted the messages in the meantime. Only a master without an archive lets the client skip them.
+            let start = if may_be_elsewhere() { 0 } else { pull.queue.bounds().0 };
             let next = start.max(pull.offset as u64);
             return resume_at(next, ResponseCode::PULL_RETRY_IMMEDIATELY, out);
         }
@@ -305,6 +329,52 @@ pub fn respond(
             out.truncate(begin);
             return fail(caller, pull, &ResponseError::failed(e), out);
         }
+    }
+    Outcome::Responded(ResponseCode::SUCCESS)
+}
+
+/// For a pull outside the queue's local bounds, returns the queue's minimum offset including the archive. Also returns the
+/// records at the pull's offset, if the archive may have them. After a gap, the minimum is where the queue continues.
+#[cold]
+fn look_in_archive(broker: &Broker, pull: &Pull, min: u64) -> (u64, Option<Result<Records, Miss>>) {
+    let first = || cold::first_offset_or_lower(broker, &pull.queue).min(min);
+    let Some(offset) = u64::try_from(pull.offset).ok().filter(|offset| *offset < min) else {
+        return (first(), None);
+    };
+    match cold::records(broker, &pull.queue, offset, min).transpose() {
+        None => (min, None),
+        Some(Ok(records)) if records.offsets.start > offset => (records.offsets.start, None),
+        found => (first().min(offset), found),
+    }
+}
+
+/// Encodes a response with the first of these archived records that match.
+#[cold]
+fn respond_archived(
+    broker: &Broker,
+    caller: &Caller,
+    pull: &Pull,
+    records: &Records,
+    reply: impl Fn(u64) -> PullMessageReply,
+    out: &mut Vec<u8>,
+) -> Outcome {
+    let accepts = |record: &Record<'_>| {
+        (!pull.hides_pop_retries || retry_owner::is_visible_to(record, &pull.group.group_name))
+            && pull.selector.matches(record)
+    };
+    let mut body = Vec::new();
+    let (count, next) = cold::select(records, accepts, (pull.max_messages, pull.max_bytes), &mut body);
+    cold::read_ahead(broker, &pull.queue, records);
+    if count == 0 {
+        return respond_empty(broker, caller, ResponseCode::PULL_RETRY_IMMEDIATELY, &reply(next), out);
+    }
+    if let Some(meter) = &pull.meter {
+        meter.charge(Rate::ReceiveBytes, body.len() as u64, Instant::now());
+    }
+    if !caller.oneway {
+        frame::encode(out, &caller.head(ResponseCode::SUCCESS, None), &reply(next), &body);
+        broker.rates.found.fetch_add(1, Ordering::Relaxed);
+        broker.rates.got.fetch_add(count as u64, Ordering::Relaxed);
     }
     Outcome::Responded(ResponseCode::SUCCESS)
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use protocol::requests::{OffsetReply, QueueBound, SearchOffset, TimestampReply};
 use store::Queue;
 
+use crate::archive::cold;
 use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::connection::error::ResponseError;
@@ -21,9 +22,9 @@ pub fn max(broker: &Broker, r: &QueueBound<'_>) -> OffsetReply {
 }
 
 /// Returns the offset of the first message of a queue.
-pub fn min(broker: &Broker, r: &QueueBound<'_>) -> OffsetReply {
-    let offset = find(broker, &r.topic, r.queue_id).map_or(0, |q| q.bounds().0) as i64;
-    OffsetReply { offset }
+pub fn min(broker: &Broker, r: &QueueBound<'_>) -> Result<OffsetReply, ResponseError> {
+    let offset = find(broker, &r.topic, r.queue_id).map_or(Ok(0), |q| cold::first_offset(broker, &q))? as i64;
+    Ok(OffsetReply { offset })
 }
 
 /// Returns the first offset stored at a time or later; with `UPPER` the last one stored then or earlier.
@@ -33,11 +34,11 @@ pub fn search(broker: &Broker, r: &SearchOffset<'_>) -> Result<OffsetReply, Resp
         None => 0,
         Some(queue) => blocking(|| {
             if !upper {
-                return broker.store.offset_at_or_after(&queue, r.timestamp);
+                return cold::offset_at_or_after(broker, &queue, r.timestamp);
             }
-            let later = broker.store.offset_at_or_after(&queue, r.timestamp.saturating_add(1))?;
+            let later = cold::offset_at_or_after(broker, &queue, r.timestamp.saturating_add(1))?;
             // As in Java, a time before the first message yields the minimum offset.
-            Ok(later.saturating_sub(1).max(queue.bounds().0))
+            Ok(later.saturating_sub(1).max(cold::first_offset_or_lower(broker, &queue)))
         })?,
     };
     Ok(OffsetReply { offset: offset as i64 })
@@ -46,12 +47,19 @@ pub fn search(broker: &Broker, r: &SearchOffset<'_>) -> Result<OffsetReply, Resp
 /// Returns when the first message of a queue was stored.
 pub fn earliest(broker: &Broker, r: &QueueBound<'_>) -> Result<TimestampReply, ResponseError> {
     let queue = find(broker, &r.topic, r.queue_id);
-    let timestamp = queue.map_or(Ok(None), |queue| store_time(broker, &queue, queue.bounds().0))?;
+    let timestamp = queue.map_or(Ok(None), |queue| store_time(broker, &queue, 0))?;
     Ok(TimestampReply { timestamp: timestamp.unwrap_or(-1) })
 }
 
 /// Returns the store time of the first message at or after an offset, if there is one and it is intact.
-pub(super) fn store_time(broker: &Broker, queue: &Queue, offset: u64) -> Result<Option<i64>, ResponseError> {
+pub(crate) fn store_time(
+    broker: &Broker,
+    queue: &Arc<Queue>,
+    offset: u64,
+) -> Result<Option<i64>, ResponseError> {
+    if let Some(time_ms) = cold::store_time(broker, queue, offset)? {
+        return Ok(Some(time_ms));
+    }
     blocking(|| {
         let entry = first_entry(queue, offset).map_err(ResponseError::failed)?;
         Ok(entry.map_or(Ok(None), |entry| broker.store.intact_store_time(&entry))?)

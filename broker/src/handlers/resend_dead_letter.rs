@@ -47,7 +47,7 @@ pub fn resend(broker: &Broker, r: &ResendDeadLetter<'_>) -> Result<HandlerResult
         _ => error,
     })?;
     let missing = || rejected(group, &format!("it has no such dead letter at {}; list them again", r.offset));
-    let bytes = by_offset::message(&broker.store, r.offset).map_err(|_| missing())?;
+    let bytes = by_offset::message(broker, r.offset).map_err(|_| missing())?;
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Err(missing()) };
     // Access control has only checked the permissions for this group's dead letters.
     if record.topic != dlq_topic(group) {

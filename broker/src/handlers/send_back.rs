@@ -39,7 +39,7 @@ pub fn send_back(broker: &Broker, r: &SendMessageBack<'_>) -> Result<HandlerResu
         return Ok(HandlerResult::success());
     }
     let missing = || ResponseError::failed(format!("look message by offset failed, {}", r.offset));
-    let bytes = by_offset::message(&broker.store, r.offset).map_err(|_| missing())?;
+    let bytes = by_offset::message(broker, r.offset).map_err(|_| missing())?;
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Err(missing()) };
     if !record.matches_ids(&[r.origin_msg_id.as_deref()]) {
         // The message was lost in a failover. On this error, Java clients send it to the retry topic themselves.

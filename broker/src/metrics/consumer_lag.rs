@@ -7,8 +7,8 @@ use client::groups::is_system_group;
 use daemon::metrics::Families;
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
-use store::Store;
 
+use crate::archive::cold;
 use crate::broker::Broker;
 use crate::clock::now_ms;
 use crate::lag::{self, Progress};
@@ -72,7 +72,7 @@ impl ConsumerLag {
             }
         }
         lag.keep_largest(limit);
-        lag.read_store_times(&broker.store, previous);
+        lag.read_store_times(broker, previous);
         lag
     }
 
@@ -107,15 +107,25 @@ impl ConsumerLag {
         }
     }
 
-    fn read_store_times(&mut self, store: &Store, previous: Option<&ConsumerLag>) {
+    fn read_store_times(&mut self, broker: &Broker, previous: Option<&ConsumerLag>) {
         let mut oldest = |queues: &[Progress], offset: fn(&Progress) -> u64| {
             let messages = queues.iter().filter_map(|at| {
-                Some((at.queue.as_deref()?, offset(at).max(at.min))).filter(|(_, offset)| *offset < at.max)
+                Some((at.queue.as_ref()?, offset(at).max(at.min))).filter(|(_, offset)| *offset < at.max)
             });
             let key: Vec<_> = messages.clone().map(|(queue, offset)| (queue.uid, offset)).collect();
             let known = self.store_times.get(&key).or_else(|| previous?.store_times.get(&key)).copied();
-            // The store reports damage and read errors itself.
-            let time_ms = known.or_else(|| lag::oldest_store_time(store, messages).ok()?)?;
+            let time_ms = known.or_else(|| {
+                // What the archive's cache lacks is downloaded for the next scrape.
+                let archived: Vec<_> =
+                    messages.clone().map(|(queue, offset)| cold::store_time(broker, queue, offset)).collect();
+                let archived: Vec<_> = archived.into_iter().collect::<Result<_, _>>().ok()?;
+                // The store reports damage and read errors itself.
+                let on_disk = || {
+                    lag::oldest_store_time(&broker.store, messages.map(|(queue, offset)| (&**queue, offset)))
+                        .ok()?
+                };
+                archived.into_iter().flatten().min().or_else(on_disk)
+            })?;
             self.store_times.insert(key, time_ms);
             Some(time_ms)
         };

@@ -20,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use store::{Entry, RoleGeneration, Store};
 
 use super::queue_state::{Delta, QueueState};
+use crate::reads::cursor::first_entry;
 use crate::replica::Replica;
 use crate::writes::append::append_internal;
 
@@ -129,6 +130,14 @@ impl Journal {
         };
         Ok(())
     }
+}
+
+/// Returns the physical offset of the newest complete snapshot. Blocks on disk I/O.
+pub(crate) fn snapshot_position(store: &Store) -> io::Result<Option<u64>> {
+    let Some(queue) = store.queue(PROGRESS_TOPIC, QUEUE) else { return Ok(None) };
+    let Some(last) = queue.last_entry(true)? else { return Ok(None) };
+    let (base, ..) = read(store, &last)?;
+    Ok(first_entry(&queue, base.min(queue.next()))?.map(|entry| entry.physical))
 }
 
 /// Returns the snapshot offset, flags and JSON chunk of a record.

@@ -13,10 +13,11 @@ use store::Queue;
 use super::pop_message::{Pass, PopRequest};
 use super::waiters::{WaitParams, WaitPosition};
 use super::{PopContext, is_serving};
+use crate::archive::cold;
 use crate::broker::Broker;
 use crate::clock::now_ms;
 use crate::connection::error::ResponseError;
-use crate::connection::response::{HandlerResult, LongPoll};
+use crate::connection::response::{HandlerResult, LongPoll, SuspendedRequest};
 use crate::connection::wake::WakeHandle;
 use crate::tables::budget::{Reservation, SUSPENDED_BYTES};
 use crate::tables::offsets;
@@ -73,6 +74,8 @@ fn long_poll(
         open: Vec::new(),
         watch: None,
         is_rejected: false,
+        is_waiting: false,
+        is_extended: false,
         place: Reservation::default(),
         memory: Reservation::default(),
     }))
@@ -88,6 +91,10 @@ struct Poll {
     /// Set while it is the head: its wake handle and the queues it watches.
     watch: Option<(WakeHandle, Vec<Arc<Queue>>)>,
     is_rejected: bool,
+    /// [`Pass::is_waiting`] at the last poll.
+    is_waiting: bool,
+    /// Whether the client's poll time is over, and the request waits only for the archive.
+    is_extended: bool,
     place: Reservation,
     memory: Reservation,
 }
@@ -146,13 +153,13 @@ impl LongPoll for Poll {
     fn poll(&mut self, broker: &Broker) -> Option<Result<HandlerResult, ResponseError>> {
         // An empty response makes the client retry immediately, and that request reaches the next master.
         let pass = match is_serving(broker).then(|| self.request.pass(&broker.pop_context(), now_ms())) {
-            Some(Ok(pass)) if !self.is_satisfied(&pass) => pass,
+            Some(Ok(pass)) if !self.is_satisfied(&pass) && (pass.is_waiting || !self.is_extended) => pass,
             last => {
                 self.leave(broker);
                 return Some(last.transpose().map(|pass| self.to_response(pass.unwrap_or_default())));
             }
         };
-        self.open = pass.open;
+        (self.open, self.is_waiting) = (pass.open, pass.is_waiting);
         self.open.sort_unstable_by_key(|queue| queue.uid);
         if let Some((wake_handle, watched)) = &self.watch
             && (pass.is_partial || watched.iter().map(|q| q.uid).ne(self.open.iter().map(|q| q.uid)))
@@ -182,6 +189,13 @@ impl LongPoll for Poll {
     }
 
     fn on_timeout(mut self: Box<Self>, broker: &Broker) -> Result<HandlerResult, ResponseError> {
-        self.poll(broker).unwrap_or_else(|| Ok(self.to_response(Pass::default())))
+        match self.poll(broker) {
+            Some(response) => response,
+            None if self.is_waiting && !self.is_rejected && self.timeout < cold::MIN_WAIT => {
+                (self.timeout, self.is_extended) = (cold::MIN_WAIT, true);
+                Ok(HandlerResult::Suspended(SuspendedRequest::Other(self)))
+            }
+            None => Ok(self.to_response(Pass::default())),
+        }
     }
 }

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
+use archive::pack::Records;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::codes::ResponseCode;
@@ -17,7 +18,8 @@ use super::queue_state::{Offer, PopParams};
 use super::response::{PopResponse, RawRecord};
 use super::state::PopState;
 use super::subscription::{Slot, Start, Subscription};
-use super::{PopContext, priority, retry_owner};
+use super::{PopContext, archived, priority, retry_owner};
+use crate::archive::cold::{self, Miss};
 use crate::clock::blocking;
 use crate::connection::error::ResponseError;
 use crate::connection::response::HandlerResult;
@@ -58,6 +60,8 @@ pub struct Pass {
     pub(super) open: Vec<Arc<Queue>>,
     /// Whether the filter had to stop before the end of a queue.
     pub(super) is_partial: bool,
+    /// Whether a queue has messages that are still being read from the archive.
+    pub(super) is_waiting: bool,
     is_full: bool,
 }
 
@@ -71,6 +75,9 @@ pub fn peek(
     now_ms: i64,
 ) -> Result<HandlerResult, ResponseError> {
     let pass = PopRequest::from_peek(context, r)?.pass(context, now_ms)?;
+    if pass.is_waiting && pass.response.messages == 0 {
+        return Err(Miss::Pending.into());
+    }
     Ok(HandlerResult::Ready(pass.response.into_reply(ResponseCode::PULL_NOT_FOUND)))
 }
 
@@ -240,30 +247,53 @@ impl PopRequest {
         pass: &mut Pass,
     ) -> Result<(), ResponseError> {
         let (limits, (min, max)) = (&context.config.pop, slot.queue.bounds());
-        context.pop.counters.dropped.fetch_add(slot.queue_state.skip_to(min) as u64, Relaxed);
-        let Offer { redeliver, max_new } =
+        let mut upcoming = None;
+        if slot.queue_state.committed() >= min || !cold::covers(context, &slot.queue.topic) {
+            context.pop.counters.dropped.fetch_add(slot.queue_state.skip_to(min) as u64, Relaxed);
+        } else {
+            upcoming = cold::records(context, &slot.queue, slot.queue_state.next(), min).transpose();
+            if upcoming.is_none() {
+                slot.queue_state.mark_in_flight(params, &[], min);
+            }
+        }
+        let Offer { mut redeliver, max_new } =
             slot.queue_state.offer(params, self.max_messages - pass.response.messages);
         let max_new = max_new.min(limits.in_flight_per_queue.saturating_sub(slot.queue_state.in_flight()));
         let max_new = pop_state.room(limits.in_flight, &self.group, max_new);
-        let (mut entries, mut next) = (entries_at(&slot.queue, redeliver)?, slot.queue_state.next());
-        if max_new > 0 {
+        let upcoming = upcoming.filter(|_| max_new > 0);
+        let is_archived = upcoming.is_some() || redeliver.first().is_some_and(|first| *first < min);
+        if max_new > 0 || is_archived {
             pass.open.push(slot.queue.clone());
         }
-        if max_new > 0 && next < max {
-            let chosen =
-                pull_message::choose(context, group, &slot.queue, &self.selector, next..max, max_new);
-            let (chosen, scanned_end) = chosen.map_err(ResponseError::failed)?;
-            entries.extend(chosen);
-            next = scanned_end;
-            pass.is_partial |= next < max;
-        }
-        let limit = context.config.max_pull_bytes.min(MAX_BYTES);
-        let fitting = count_fitting(entries.iter().map(|entry| entry.size), pass.response.body.len(), limit);
         let mut bytes = Vec::new();
-        let mut found = read(context, &entries[..fitting], &mut bytes)?;
-        if let Some(left) = entries.get(found.len()) {
-            (next, pass.is_full, pass.is_partial) = (left.queue_offset, true, true);
-        }
+        let (mut found, next) = if is_archived {
+            redeliver.retain(|offset| *offset < min);
+            let next =
+                self.read_archived(context, slot, (&redeliver, min), (upcoming, max_new), pass, &mut bytes)?;
+            (cold::decode_all(&bytes).collect(), next)
+        } else {
+            let (mut entries, mut next) = (entries_at(&slot.queue, redeliver)?, slot.queue_state.next());
+            if max_new > 0 && next < max {
+                let chosen =
+                    pull_message::choose(context, group, &slot.queue, &self.selector, next..max, max_new);
+                let (chosen, scanned_end) = chosen.map_err(ResponseError::failed)?;
+                if slot.queue.bounds().0 > next && cold::covers(context, &slot.queue.topic) {
+                    // Retention ran during the selection, which may have skipped messages that the archive has.
+                    pass.is_partial = true;
+                    return Ok(());
+                }
+                entries.extend(chosen);
+                next = scanned_end;
+                pass.is_partial |= next < max;
+            }
+            let sizes = entries.iter().map(|entry| entry.size);
+            let fitting = count_fitting(sizes, pass.response.body.len(), max_bytes(context));
+            let found = read(context, &entries[..fitting], &mut bytes)?;
+            if let Some(left) = entries.get(found.len()) {
+                (next, pass.is_full, pass.is_partial) = (left.queue_offset, true, true);
+            }
+            (found, next)
+        };
         found.retain(|(record, _)| match record.topic == self.topic {
             true => retry_owner::is_visible_to(record, &self.group),
             false => retry_owner::popped_topic(record, &self.group).is_some(),
@@ -279,6 +309,50 @@ impl PopRequest {
         pass.is_full |= pass.response.messages >= self.max_messages;
         Ok(())
     }
+
+    /// Appends to `bytes` the archived messages to redeliver, and then up to `max_new` of the `upcoming` ones. `min` is the
+    /// queue's local minimum. Returns the first offset that is still new.
+    fn read_archived(
+        &self,
+        context: &PopContext<'_>,
+        slot: &mut Slot,
+        (redeliver, min): (&[u64], u64),
+        (upcoming, max_new): (Option<Result<Records, Miss>>, usize),
+        pass: &mut Pass,
+        bytes: &mut Vec<u8>,
+    ) -> Result<u64, ResponseError> {
+        let (used, mut next) = (pass.response.body.len(), slot.queue_state.next());
+        let room = max_bytes(context).saturating_sub(used);
+        let has_room = archived::read_in_flight(context, slot, (redeliver, min), room, bytes);
+        match has_room.and_then(|has_room| upcoming.filter(|_| has_room).transpose()) {
+            Ok(upcoming) => {
+                if let Some(records) = upcoming {
+                    next = cold::select(
+                        &records,
+                        |record| self.selector.matches(record),
+                        (max_new, room),
+                        bytes,
+                    )
+                    .1;
+                    cold::read_ahead(context, &slot.queue, &records);
+                }
+                pass.is_partial = true;
+            }
+            Err(Miss::Pending) => pass.is_waiting = true,
+            Err(failed) if bytes.is_empty() => return Err(failed.into()),
+            Err(_) => {}
+        }
+        // Only the first message of a response may exceed the limit.
+        if used > 0 && bytes.len() > room {
+            bytes.clear();
+            (next, pass.is_full) = (slot.queue_state.next(), true);
+        }
+        Ok(next)
+    }
+}
+
+fn max_bytes(replica: &Replica) -> usize {
+    replica.config.max_pull_bytes.min(MAX_BYTES)
 }
 
 /// Returns the index entries at these offsets.

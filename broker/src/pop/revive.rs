@@ -13,12 +13,13 @@ use protocol::pop::{Source, possible_origins};
 use protocol::properties::{self, MAX_PROPERTIES, names};
 use store::Batch;
 
-use super::PopContext;
 use super::pop_message::{entries_at, read};
 use super::queue_state::InFlight;
 use super::response::after_attempts;
 use super::state::PopState;
 use super::subscription::{Slot, Subscription};
+use super::{PopContext, archived};
+use crate::archive::cold::{self, Miss};
 use crate::reads::cursor::count_fitting;
 use crate::schedule::retry;
 use crate::tables::catalog::Catalog;
@@ -112,7 +113,10 @@ impl Reviver<'_> {
         if slot.due_ms > now_ms && !is_near_limit {
             return 0;
         }
-        counters.dropped.fetch_add(slot.queue_state.skip_to(slot.queue.bounds().0) as u64, Relaxed);
+        let min = slot.queue.bounds().0;
+        if slot.queue_state.committed() < min && !cold::covers(self.context, &slot.queue.topic) {
+            counters.dropped.fetch_add(slot.queue_state.skip_to(min) as u64, Relaxed);
+        }
         // Failing consumers back off for hours, and their messages would use up the in-flight limit. `changed` means
         // that the consumer has changed the invisible time.
         let is_postponed = |inflight: &InFlight| {
@@ -123,8 +127,24 @@ impl Reviver<'_> {
         };
         let expired = slot.queue_state.invisible().filter(|(_, inflight)| inflight.until_ms <= now_ms);
         let postponed = slot.queue_state.invisible().filter(|(_, inflight)| is_postponed(inflight));
-        let due: Vec<(u64, InFlight)> = expired.chain(postponed).take(MAX_MESSAGES).collect();
-        let copied = self.copy(slot, &due).unwrap_or_else(|| vec![false; due.len()]);
+        let mut due: Vec<(u64, InFlight)> = expired.chain(postponed).take(MAX_MESSAGES).collect();
+        let mut bytes = Vec::new();
+        if due.iter().any(|(offset, inflight)| *offset < min && !inflight.orderly) {
+            due.retain(|(offset, _)| *offset < min);
+            let offsets: Vec<u64> = due.iter().map(|(offset, _)| *offset).collect();
+            let read = archived::read_in_flight(self.context, slot, (&offsets, min), MAX_BYTES, &mut bytes);
+            if bytes.is_empty() && read == Err(Miss::Pending) {
+                slot.due_ms = now_ms + 1;
+                return 0;
+            }
+            // If none can be read, they return to their queue, where a pop reports the damage.
+            if !bytes.is_empty() || read.is_ok() {
+                let found: Vec<_> =
+                    cold::decode_all(&bytes).map(|(record, _)| record.queue_offset as u64).collect();
+                due.retain(|(offset, _)| found.contains(offset));
+            }
+        }
+        let copied = self.copy(slot, &due, &bytes).unwrap_or_else(|| vec![false; due.len()]);
         let mut moved = 0;
         for ((offset, inflight), is_copied) in due.iter().zip(copied) {
             match is_copied {
@@ -142,8 +162,8 @@ impl Reviver<'_> {
     }
 
     /// Appends copies of the messages that fit one batch and returns, for each, whether it was stored. `None` if none
-    /// can be copied.
-    fn copy(&self, slot: &Slot, due: &[(u64, InFlight)]) -> Option<Vec<bool>> {
+    /// can be copied. `archived` has their records if they are not on disk.
+    fn copy(&self, slot: &Slot, due: &[(u64, InFlight)], archived: &[u8]) -> Option<Vec<bool>> {
         let context = self.context;
         if slot.queue.is_removed()
             || context.store.is_full()
@@ -152,11 +172,15 @@ impl Reviver<'_> {
             return None;
         }
         let group = context.groups.get(&self.subscription.group)?;
-        let mut entries = entries_at(&slot.queue, due.iter().map(|(offset, _)| *offset)).ok()?;
-        entries.truncate(count_fitting(entries.iter().map(|entry| entry.size), 0, MAX_BYTES));
         let (mut bytes, mut batch) = (Vec::new(), Batch::default());
         batch.set_role_generation(self.pop_state.generation);
-        let records = read(context, &entries, &mut bytes).ok()?;
+        let records = if archived.is_empty() {
+            let mut entries = entries_at(&slot.queue, due.iter().map(|(offset, _)| *offset)).ok()?;
+            entries.truncate(count_fitting(entries.iter().map(|entry| entry.size), 0, MAX_BYTES));
+            read(context, &entries, &mut bytes).ok()?
+        } else {
+            cold::decode_all(archived).collect()
+        };
         let pushed = records
             .iter()
             .zip(due)

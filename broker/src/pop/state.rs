@@ -97,7 +97,7 @@ impl PopState {
                 continue;
             };
             let published = catalog.offsets.get(&group, &topic, id as i32);
-            queue_state.skip_to(start_at(&queue, published));
+            queue_state.skip_to(start_at(catalog, &queue, published));
             pop_state.on_delivered(&group, queue_state.in_flight());
             pop_state
                 .get_or_create(&topic, &group)

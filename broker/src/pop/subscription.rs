@@ -14,6 +14,7 @@ use store::Queue;
 
 use super::checkpoint::{Change, Row};
 use super::queue_state::QueueState;
+use crate::archive::cold;
 use crate::clock::blocking;
 use crate::connection::error::ResponseError;
 use crate::connection::tenant::Tenant;
@@ -158,7 +159,7 @@ impl Subscription {
         for queue in missing.into_iter().filter_map(|id| catalog.store.queue_or_create(&self.topic, id)) {
             let published = catalog.offsets.get(&self.group, &self.topic, queue.id as i32);
             let offset = match start {
-                Start::First | Start::Deferred => start_at(&queue, published),
+                Start::First | Start::Deferred => start_at(catalog, &queue, published),
                 Start::NearEnd => start_near_end(catalog, &queue)?,
                 Start::Since { start_ms, .. } => start_near_end(catalog, &queue)?
                     .min(blocking(|| catalog.store.offset_at_or_after(&queue, start_ms))?),
@@ -205,9 +206,10 @@ impl Subscription {
     }
 }
 
-/// Returns where a group with this consumer offset starts.
-pub fn start_at(queue: &Queue, offset: Option<i64>) -> u64 {
-    (offset.unwrap_or(0).max(0) as u64).max(queue.bounds().0).min(queue.next())
+/// Returns where a group with this consumer offset starts. Its first pop skips what the archive no longer has.
+pub fn start_at(catalog: &Catalog, queue: &Queue, offset: Option<i64>) -> u64 {
+    let min = if cold::covers(catalog, &queue.topic) { 0 } else { queue.bounds().0 };
+    (offset.unwrap_or(0).max(0) as u64).max(min).min(queue.next())
 }
 
 /// Returns the start offset of a new group. As in Java, that is the first message while it is still in memory, and

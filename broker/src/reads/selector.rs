@@ -6,6 +6,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use protocol::codes::ResponseCode;
+use protocol::message::Record;
+use protocol::properties::{self, names};
 
 use super::tags::TagFilter;
 use crate::connection::error::ResponseError;
@@ -25,6 +27,16 @@ pub struct Selector {
     pub tags: TagFilter,
     /// Filter on properties, applied to messages that pass `tags`.
     pub expression: Option<Arc<Expression>>,
+}
+
+impl Selector {
+    /// Returns whether a record that has no index entry passes the filter.
+    pub fn matches(&self, record: &Record<'_>) -> bool {
+        let passes =
+            |expression: &Arc<Expression>| expression.program.matches(properties::entries(record.properties));
+        self.tags.matches(properties::tags_code(properties::get(record.properties, names::TAGS)))
+            && self.expression.as_ref().is_none_or(passes)
+    }
 }
 
 /// A compiled SQL92 expression, charged to the tenant that used it first.

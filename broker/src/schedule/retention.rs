@@ -29,7 +29,7 @@ pub fn update_hold(replica: &Replica) {
 
 /// Returns the physical offset of the first pending record, or the end of the log if there is none. `None` while a
 /// checkpoint is not durable.
-fn first_pending(replica: &Replica) -> io::Result<Option<u64>> {
+pub(crate) fn first_pending(replica: &Replica) -> io::Result<Option<u64>> {
     let store = &replica.store;
     // Read first, so that records appended from here on come after it.
     let end = store.written();

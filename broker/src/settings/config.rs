@@ -75,6 +75,8 @@ config_struct! {
         pub long_polling: bool = key::longPollingEnable,
         pub max_pull_messages: usize = key::maxTransferCountOnMessageInMemory,
         pub max_pull_bytes: usize = key::maxTransferBytesOnMessageInMemory,
+        pub archive_cache_bytes: usize = key::archiveCacheBytes,
+        pub archive_fetches: usize = key::archiveFetches,
         pub max_suspended_pulls: usize = key::maxParkedPulls,
         pub pop: PopConfig = PopConfig::FIELDS,
         pub in_memory_ratio: u8 = key::accessMessageInMemoryMaxRatio,

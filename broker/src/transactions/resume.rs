@@ -33,7 +33,7 @@ pub fn resume(
     };
     let physical = r.physical_offset().and_then(|at| u64::try_from(at).ok()).ok_or_else(no_id)?;
     let missing = || by_offset::missing(physical as i64);
-    let bytes = by_offset::message(&context.store, physical as i64)?;
+    let bytes = by_offset::message(context, physical as i64)?;
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Err(missing()) };
     throttle::charge_copy(bytes.len())?;
     let (physical, ack_condition) = match record.topic {

@@ -63,6 +63,14 @@ impl TopicUpdate {
     }
 }
 
+/// The attribute with a topic's retention in hours.
+pub const RESERVE_TIME: &str = "reserve.time";
+
+/// Returns a topic's own retention. As in RocketMQ, -1 and 0 mean the default.
+pub fn retention_hours(config: &TopicConfig) -> Option<i64> {
+    config.attributes.get(RESERVE_TIME)?.parse().ok().filter(|hours| *hours > 0)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

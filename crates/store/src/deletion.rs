@@ -76,6 +76,11 @@ impl Store {
         self.dropped.all()
     }
 
+    /// Returns the physical offset at which a topic with this name was deleted, if that is still recorded.
+    pub fn dropped_at(&self, topic: &str) -> Option<u64> {
+        self.dropped.end_of(topic)
+    }
+
     /// Returns whether a deletion of a topic with this name is still recorded.
     pub fn was_deleted(&self, topic: &str) -> bool {
         self.dropped.end_of(topic).is_some()

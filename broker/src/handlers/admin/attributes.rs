@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use client::topic_settings::RESERVE_TIME;
+
 use crate::connection::error::ResponseError;
 
 type Attributes = BTreeMap<String, String>;
@@ -25,7 +27,7 @@ pub const TOPIC: Schema = Schema(&[
     ("lite.topic.expiration", Values::Between(-1, 43_200)),
     ("queue.type", Values::OnlyDefault("SimpleCQ")),
     ("cleanup.policy", Values::OnlyDefault("DELETE")),
-    ("reserve.time", Values::OnlyDefault("-1")),
+    (RESERVE_TIME, Values::Between(-1, i64::MAX)),
 ]);
 
 /// The attributes of consumer groups.

@@ -37,7 +37,7 @@ pub fn consume_directly(broker: &Broker, r: &ConsumeDirectly<'_>) -> Result<Hand
         let remark = format!("msgId {} is not an offset id; use the message's offsetMsgId", r.msg_id);
         return Err(ResponseError::invalid(remark));
     };
-    let record = by_offset::message(&broker.store, offset)?;
+    let record = by_offset::message(broker, offset)?;
     throttle::charge_copy(record.len())?;
     let topic = r.topic.as_deref().and_then(|topic| broker.topics.get(topic));
     let fields = ConsumeDirectly {

@@ -1,5 +1,8 @@
 //! Message lookup: QUERY_MESSAGE (12) and VIEW_MESSAGE_BY_ID (33).
 
+use std::ops::RangeInclusive;
+
+use archive::pack::MAX_KEY_PACKS;
 use protocol::codes::ResponseCode;
 use protocol::frame::MAX_FRAME;
 use protocol::message::{self, Decoded, Record};
@@ -8,6 +11,7 @@ use protocol::pop::Source;
 use protocol::properties::{self, names};
 use protocol::requests::{QueryMessage, QueryMessageReply, ViewMessage};
 
+use crate::archive::cold;
 use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::connection::error::ResponseError;
@@ -31,9 +35,11 @@ pub fn by_key(request: Request<'_>, r: &QueryMessage<'_>) -> Result<HandlerResul
     let unique = r.unique_key_query.as_deref() == Some("true") || r.index_type.as_deref() == Some("U");
     let max = if unique { MAX_FOUND } else { (r.max_num.max(1) as usize).min(MAX_FOUND) };
     let times = if unique { 0..=i64::MAX } else { r.begin_timestamp..=r.end_timestamp };
-    let mut found = match r.index_type.as_deref() {
-        Some("T") if !unique => blocking(|| ByTag { topic: &r.topic, tag: &r.key, times, max }.find(broker))?,
-        _ => blocking(|| broker.store.find_by_key(&r.topic, &r.key, times, max))?,
+    let (mut found, is_partial) = match r.index_type.as_deref() {
+        Some("T") if !unique => {
+            (blocking(|| ByTag { topic: &r.topic, tag: &r.key, times, max }.find(broker))?, false)
+        }
+        _ => blocking(|| find_by_key(broker, r, &r.topic, times, (max, unique)))?,
     };
     if request.hides_pop_retries(&r.topic) {
         retain(&mut found, |record| !retry_owner::is_ambiguous_pop_retry(record));
@@ -41,6 +47,12 @@ pub fn by_key(request: Request<'_>, r: &QueryMessage<'_>) -> Result<HandlerResul
     if let Some(group) = r.retry_group.as_deref().filter(|group| unique && request.may_query_retries(group)) {
         found.splice(..0, blocking(|| find_retries(broker, r, group))?);
         found.truncate(max);
+    }
+    if found.is_empty() && is_partial {
+        let remark = format!(
+            "can not find message: a query searches the newest {MAX_KEY_PACKS} packs of the archive within its time range; narrow the time range"
+        );
+        return Err(ResponseError::new(ResponseCode::QUERY_NOT_FOUND, remark));
     }
     if found.is_empty() {
         return Err(ResponseError::new(
@@ -62,6 +74,30 @@ pub fn by_key(request: Request<'_>, r: &QueryMessage<'_>) -> Result<HandlerResul
     Ok(HandlerResult::fields_and_bytes(fields, body))
 }
 
+/// Finds messages on disk and then in the archive, where a unique key is searched only if the disk does not have it. Also
+/// returns whether a part of the archive was left out.
+fn find_by_key(
+    broker: &Broker,
+    r: &QueryMessage<'_>,
+    topic: &str,
+    times: RangeInclusive<i64>,
+    (max, is_unique): (usize, bool),
+) -> Result<(Vec<Vec<u8>>, bool), ResponseError> {
+    let mut found = broker.store.find_by_key(topic, &r.key, times.clone(), max)?;
+    if found.len() >= max || (is_unique && !found.is_empty()) {
+        return Ok((found, false));
+    }
+    let search = |times| cold::find_by_key(broker, (topic, &r.key), times, (max - found.len(), MAX_BODY));
+    let mut archived = search(times)?;
+    if is_unique && archived.is_partial && archived.records.is_empty() {
+        archived.records = search(r.begin_timestamp..=r.end_timestamp)?.records;
+    }
+    // Retention may have run between the two searches.
+    archived.records.retain(|record| found.iter().all(|local| local != record));
+    found.extend(archived.records.into_iter().map(Vec::from));
+    Ok((found, archived.is_partial))
+}
+
 /// Finds a group's retries by unique key. Returns only those of the requested topic, for which the caller is authorized.
 fn find_retries(broker: &Broker, r: &QueryMessage<'_>, group: &str) -> Result<Vec<Vec<u8>>, ResponseError> {
     if groups::check_name(group).is_err() {
@@ -70,7 +106,7 @@ fn find_retries(broker: &Broker, r: &QueryMessage<'_>, group: &str) -> Result<Ve
     let [v1, v2] = Source::RETRIES.map(|source| (source.topic(&r.topic, group), names::ORIGIN_GROUP, group));
     let mut found = Vec::new();
     for (topic, name, value) in [v1, v2, (retry_topic(group), names::RETRY_TOPIC, &*r.topic)] {
-        let mut records = broker.store.find_by_key(&topic, &r.key, 0..=i64::MAX, MAX_FOUND)?;
+        let (mut records, _) = find_by_key(broker, r, &topic, 0..=i64::MAX, (MAX_FOUND, true))?;
         retain(&mut records, |record| {
             properties::get(record.properties, name) == Some(value)
                 && retry_owner::is_visible_to(record, group)
@@ -90,7 +126,7 @@ fn retain(records: &mut Vec<Vec<u8>>, keep: impl Fn(&Record<'_>) -> bool) {
 pub fn view(request: Request<'_>, r: &ViewMessage) -> Result<Vec<u8>, ResponseError> {
     // A joining slave names no topic. It compares its last record, whose topic may have been deleted since.
     match r.topic.is_none() && request.may_be_slave() {
-        true => by_offset::unchecked(&request.broker.store, r.offset),
-        false => by_offset::message(&request.broker.store, r.offset),
+        true => by_offset::unchecked(request.broker, r.offset),
+        false => by_offset::message(request.broker, r.offset),
     }
 }

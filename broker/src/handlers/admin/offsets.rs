@@ -16,6 +16,7 @@ use protocol::requests::{
 };
 
 use super::messages::MAX_BODY;
+use crate::archive::cold;
 use crate::broker::Broker;
 use crate::connection::error::ResponseError;
 use crate::handlers::queue_offset;
@@ -67,7 +68,12 @@ fn queue_stats(
     progress: &Progress,
 ) -> Result<OffsetWrapper, ResponseError> {
     let last_consumed_ms = match (&progress.queue, progress.consumed.checked_sub(1)) {
-        (Some(queue), Some(last)) if !r.skip_timestamps => queue_offset::store_time(broker, queue, last)?,
+        _ if r.skip_timestamps => None,
+        // The backlog is known without the archive.
+        (Some(queue), Some(last)) if last < queue.bounds().0 => {
+            queue_offset::store_time(broker, queue, last).unwrap_or(None)
+        }
+        (Some(queue), Some(last)) => queue_offset::store_time(broker, queue, last)?,
         _ => None,
     };
     Ok(OffsetWrapper {
@@ -136,7 +142,8 @@ pub fn correction(broker: &Broker, r: &QueryCorrectionOffset<'_>) -> CorrectionO
     groups.retain(|group| !excluded.contains(&group.as_str()));
     let mut slowest = Queues::new();
     for (queue_id, offset) in groups.iter().flat_map(|group| broker.offsets.of(group, &r.topic)) {
-        if offset >= queue_offset::min(broker, &QueueBound { topic: r.topic.clone(), queue_id }).offset {
+        let queue = broker.store.queue(&r.topic, queue_id as u32);
+        if offset >= queue.map_or(0, |queue| cold::first_offset_or_lower(broker, &queue)) as i64 {
             slowest.entry(queue_id).and_modify(|known| *known = offset.min(*known)).or_insert(offset);
         }
     }
@@ -163,7 +170,11 @@ pub fn reset(broker: &Broker, r: &InvokeResetOffset<'_>) -> Result<ResetOffset, 
     }
     let queues = 0..config.read_queue_nums;
     let queues: Queues = match r.queue_id {
-        ..0 => queues.map(|id| Ok((id, offset_at(broker, r, id)?))).collect::<Result<_, ResponseError>>()?,
+        ..0 => {
+            // Ask for all queues before failing, so that the archive is searched for them at once.
+            let offsets: Vec<_> = queues.map(|id| Ok((id, offset_at(broker, r, id)?))).collect();
+            offsets.into_iter().collect::<Result<_, ResponseError>>()?
+        }
         id if queues.contains(&id) => Queues::from([(id, target_offset(broker, r, id)?)]),
         id => {
             let remark =
@@ -180,8 +191,10 @@ pub fn reset(broker: &Broker, r: &InvokeResetOffset<'_>) -> Result<ResetOffset, 
 fn target_offset(broker: &Broker, r: &InvokeResetOffset<'_>, queue_id: i32) -> Result<i64, ResponseError> {
     let Some(offset) = r.offset.filter(|offset| *offset != -1) else { return offset_at(broker, r, queue_id) };
     let bound = QueueBound { topic: r.topic.clone(), queue_id };
-    let (min, max) = (queue_offset::min(broker, &bound).offset, queue_offset::max(broker, &bound).offset);
+    let (min, max) = broker.store.queue(&r.topic, queue_id as u32).map_or((0, 0), |queue| queue.bounds());
+    let (min, max) = (min as i64, max as i64);
     // One past the maximum offset is accepted, as in Java.
+    let min = if (min..=max + 1).contains(&offset) { min } else { queue_offset::min(broker, &bound)?.offset };
     if !(min..=max + 1).contains(&offset) {
         let remark = format!("Target offset {offset} not in consume queue range [{min}-{max}]");
         return Err(ResponseError::failed(remark));

@@ -6,9 +6,11 @@ use protocol::requests::{GroupOnTopic, QueryConsumeQueue};
 use store::{Entry, Queue};
 
 use super::topics;
+use crate::archive::cold;
 use crate::broker::Broker;
 use crate::clock::{blocking, now_ms};
 use crate::connection::error::ResponseError;
+use crate::handlers::queue_offset;
 use crate::reads::selector;
 
 /// Maximum entries per response.
@@ -19,8 +21,9 @@ const NO_TIME: i64 = -1;
 /// Returns for each queue when its first, its last and the group's last consumed message were stored.
 pub fn time_spans(broker: &Broker, r: &GroupOnTopic<'_>) -> Result<ConsumeTimeSpans, ResponseError> {
     let ids = 0..topics::find(broker, &r.topic)?.write_queue_nums;
-    let spans = blocking(|| ids.map(|id| time_span(broker, r, id)).collect::<Result<_, _>>())?;
-    Ok(ConsumeTimeSpans { consume_time_span_set: spans })
+    // Ask for all queues before failing, so that the archive is searched for them at once.
+    let spans: Vec<_> = blocking(|| ids.map(|id| time_span(broker, r, id)).collect());
+    Ok(ConsumeTimeSpans { consume_time_span_set: spans.into_iter().collect::<Result<_, _>>()? })
 }
 
 /// Returns entries of a queue from an offset on; none if the offset is outside the queue.
@@ -52,10 +55,13 @@ pub fn entries(broker: &Broker, r: &QueryConsumeQueue<'_>) -> Result<QueueEntrie
 
 fn time_span(broker: &Broker, r: &GroupOnTopic<'_>, queue_id: i32) -> Result<QueueTimeSpan, ResponseError> {
     let queue = broker.store.queue(&r.topic, queue_id as u32);
-    let (min, max) =
-        queue.as_ref().map(|queue| queue.bounds()).map_or((0, 0), |(min, max)| (min as i64, max as i64));
+    let min = queue.as_ref().map_or(Ok(0), |queue| cold::first_offset(broker, queue))? as i64;
+    let max = queue.as_ref().map_or(0, |queue| queue.bounds().1) as i64;
     let stored = |offset: i64| -> Result<Option<i64>, ResponseError> {
         let Some(queue) = &queue else { return Ok(None) };
+        if (min..queue.bounds().0 as i64).contains(&offset) {
+            return queue_offset::store_time(broker, queue, offset as u64);
+        }
         Ok(read(queue, offset, 1)?.first().map_or(Ok(None), |entry| broker.store.intact_store_time(entry))?)
     };
     let next = broker.offsets.get(&r.group, &r.topic, queue_id).unwrap_or(min).max(min);

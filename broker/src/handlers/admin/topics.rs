@@ -13,6 +13,7 @@ use protocol::json::JsonBody;
 use protocol::requests::{CreateTopic, GetPage, GetPageReply, TopicName};
 
 use super::{attributes, pages};
+use crate::archive::{cold, retention};
 use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::connection::error::ResponseError;
@@ -79,7 +80,7 @@ fn check_config(broker: &Broker, topic: &TopicConfig) -> Result<(), ResponseErro
         let remark = format!("topic[{name}]: {bytes} bytes of settings are more than {MAX_CONFIG}");
         return Err(ResponseError::invalid(remark));
     }
-    Ok(())
+    retention::check_topic(broker, topic)
 }
 
 fn stored_attributes(broker: &Broker, topic: &str) -> BTreeMap<String, String> {
@@ -136,7 +137,7 @@ pub fn stats(broker: &Broker, r: &TopicName<'_>) -> Result<TopicStatsTable, Resp
     for id in 0..queues_in_use(&topic) {
         let mut offset = TopicOffset::default();
         if let Some(queue) = broker.store.queue(&r.topic, id as u32) {
-            let (min, max) = (queue.bounds().0, queue.next());
+            let (min, max) = (cold::first_offset_or_lower(broker, &queue), queue.next());
             (offset.min_offset, offset.max_offset) = (min as i64, max as i64);
             let last = blocking(|| queue.last_entry(true)).map_err(ResponseError::failed)?;
             offset.last_update_timestamp =

@@ -125,6 +125,10 @@ table! {
     maxTransferCountOnMessageInMemory: Number(1..=1024) = 32, Restart;
     /// Maximum bytes per pull or POP request. A single message may exceed it.
     maxTransferBytesOnMessageInMemory: Bytes(4 << 10..=16 << 20) = 256 << 10, Restart;
+    /// Memory for messages and indexes that consumers read from the archive.
+    archiveCacheBytes: Bytes(32 << 20..=64 << 30) = 128 << 20, Restart;
+    /// Maximum concurrent downloads from the archive for consumers.
+    archiveFetches: Number(1..=1024) = 32, Restart;
     /// Backlog, in percent of the machine's memory, above which a consumer counts as far behind; see `slaveReadEnable`.
     /// Slaves use 10 less, so that consumers do not alternate between replicas.
     accessMessageInMemoryMaxRatio: Number(10..=90) = 40, Restart;
