@@ -13,7 +13,7 @@ use crate::broker_groups::broker_groups_with_masters;
 use crate::error::RequestError;
 use crate::groups::{Groups, is_system_group, topic_lag};
 use crate::routes::Routes;
-use crate::topic_settings::message_type;
+use crate::topic_settings::{message_type, retention_hours};
 use crate::{Client, format, survey, tracks};
 
 /// Why a consumer group cannot be changed or deleted.
@@ -171,6 +171,8 @@ pub enum TopicRisk {
     NotWritable,
     /// The topic loses its read permission.
     NotReadable,
+    /// The retention is, or may be, shorter than before. In hours; `None` is the cluster's default.
+    Retention { from: Option<i64>, to: Option<i64> },
 }
 
 impl fmt::Display for TopicRisk {
@@ -188,6 +190,14 @@ impl fmt::Display for TopicRisk {
             }
             TopicRisk::NotWritable => out.write_str("brokers reject every message that is sent to it"),
             TopicRisk::NotReadable => out.write_str("consumers receive no messages from it"),
+            TopicRisk::Retention { from, to } => {
+                let [from, to] = [from, to]
+                    .map(|hours| hours.map_or("the default".to_owned(), |hours| format!("{hours} h")));
+                write!(
+                    out,
+                    "its retention changes from {from} to {to}; consumers can no longer read messages that are older than the new retention"
+                )
+            }
         }
     }
 }
@@ -205,7 +215,10 @@ pub fn topic_change(before: &TopicConfig, after: &TopicConfig) -> Vec<TopicRisk>
     let removed = before.perm & !after.perm;
     let write = perm::is_writeable(removed).then_some(TopicRisk::NotWritable);
     let read = perm::is_readable(removed).then_some(TopicRisk::NotReadable);
-    [queues, kind, write, read].into_iter().flatten().collect()
+    let (from, to) = (retention_hours(before), retention_hours(after));
+    let is_longer = from.zip(to).is_some_and(|(from, to)| from < to);
+    let retention = (from != to && !is_longer).then_some(TopicRisk::Retention { from, to });
+    [queues, kind, write, read, retention].into_iter().flatten().collect()
 }
 
 #[cfg(test)]
@@ -232,7 +245,15 @@ mod tests {
             ..TopicConfig::default()
         };
         let to_fifo = TopicRisk::MessageType { from: "NORMAL".to_owned(), to: "FIFO".to_owned() };
+        let retained = |hours: &str| TopicConfig {
+            attributes: [("reserve.time".to_owned(), hours.to_owned())].into(),
+            ..config(8, None, 6)
+        };
         let cases = [
+            (retained("100"), retained("200"), vec![]),
+            (config(8, None, 6), retained("-1"), vec![]),
+            (retained("200"), retained("100"), vec![TopicRisk::Retention { from: Some(200), to: Some(100) }]),
+            (retained("200"), retained("-1"), vec![TopicRisk::Retention { from: Some(200), to: None }]),
             (config(8, None, 4), config(8, Some("NORMAL"), 6), vec![]),
             (config(8, Some("FIFO"), 6), config(8, Some("MIXED"), 6), vec![]),
             (config(8, Some("LITE"), 6), config(8, Some("MIXED"), 6), vec![TopicRisk::LiteTopicsLost]),

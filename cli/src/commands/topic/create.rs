@@ -9,7 +9,7 @@ use client::admin::{Admin, TopicChange, TopicUpdate, TopicUpdateResult};
 use client::format::count;
 use client::guards::{TopicRisk, topic_change};
 use client::routes::{Route, Routes};
-use client::topic_settings::{MESSAGE_TYPES, PERMISSIONS, message_type, permission};
+use client::topic_settings::{MESSAGE_TYPES, PERMISSIONS, RESERVE_TIME, message_type, permission};
 use protocol::bodies::topic_config::{MESSAGE_TYPE, TopicConfig, perm};
 use protocol::names::{MAX_TOPIC, illegal_character};
 use serde_json::json;
@@ -19,7 +19,7 @@ use crate::commands::by_result;
 use crate::confirm::Confirm;
 use crate::name_server::{wait_for_route, wait_until_known};
 use crate::output::{self, Format};
-use crate::{attributes, owners, target};
+use crate::{attributes, owners, target, time};
 
 /// Creates a topic, or changes the given settings of an existing topic
 ///
@@ -30,6 +30,7 @@ use crate::{attributes, owners, target};
   gantry topic create orders --queues 4
   gantry topic create payments --type FIFO
   gantry topic create sessions --type LITE --attribute lite.topic.expiration=60
+  gantry topic create audit --retention 365d
   # Reject new messages, and let consumers finish
   gantry topic create orders --permission Read")]
 pub struct Arguments {
@@ -45,6 +46,10 @@ pub struct Arguments {
     /// Whether clients may consume and send; a new topic has ReadWrite. Also takes 6, 4 and 2, as mqadmin does
     #[arg(long, ignore_case = true, value_parser = permission_bits())]
     permission: Option<i32>,
+    /// How long consumers can read the messages, such as 36h or 30d, or `default`. Needs an archive; the cluster's
+    /// fileReservedTime is the minimum
+    #[arg(long, value_name = "DURATION", value_parser = retention_hours)]
+    retention: Option<i64>,
     /// Sets a topic attribute, such as lite.topic.expiration; can be repeated
     #[arg(long = "attribute", value_name = "KEY=VALUE", value_delimiter = ',', value_parser = attributes::parse)]
     attributes: Vec<(String, String)>,
@@ -95,7 +100,9 @@ pub async fn run(
 impl Arguments {
     fn update(&self) -> anyhow::Result<TopicUpdate> {
         let kind = self.message_type.as_ref().map(|kind| (MESSAGE_TYPE.to_owned(), kind.to_uppercase()));
-        let attributes = attributes::collect(kind.into_iter().chain(self.attributes.clone()))?;
+        let retention = self.retention.map(|hours| (RESERVE_TIME.to_owned(), hours.to_string()));
+        let attributes =
+            attributes::collect(kind.into_iter().chain(retention).chain(self.attributes.clone()))?;
         Ok(TopicUpdate {
             topic: self.topic.clone(),
             queues: self.queues,
@@ -176,6 +183,18 @@ fn permission_bits() -> impl TypedValueParser<Value = i32> {
     })
 }
 
+/// Returns the value of the attribute: hours, or -1 for the default.
+fn retention_hours(text: &str) -> Result<i64, &'static str> {
+    if text.trim().eq_ignore_ascii_case("default") {
+        return Ok(-1);
+    }
+    let ms = time::duration(text).ok().map(|duration| duration.as_millis());
+    let hours = ms
+        .filter(|ms| *ms > 0 && ms.is_multiple_of(3_600_000))
+        .and_then(|ms| (ms / 3_600_000).try_into().ok());
+    hours.ok_or("must be whole hours or days, such as 36h or 30d, or default")
+}
+
 fn topic_name(text: &str) -> Result<String, String> {
     if text.is_empty() || text.len() > MAX_TOPIC {
         return Err(format!("must have 1 to {MAX_TOPIC} characters"));
@@ -191,6 +210,21 @@ mod tests {
     use client::admin::DEFAULT_QUEUES;
 
     use super::*;
+
+    #[test]
+    fn retention_is_whole_hours_or_the_default() {
+        let cases = [
+            ("36h", Some(36)),
+            (" 30d ", Some(720)),
+            ("Default", Some(-1)),
+            ("90m", None),
+            ("0h", None),
+            ("30", None),
+        ];
+        for (text, hours) in cases {
+            assert_eq!(retention_hours(text).ok(), hours, "{text}");
+        }
+    }
 
     #[test]
     fn brokers_with_the_same_result_share_one_line() {
