@@ -1,6 +1,7 @@
 //! Unmodified clients, tools and browsers against Gantry. `tests/compat/build` fetches and compiles them beforehand.
 #![allow(clippy::unwrap_used)]
 
+mod archive;
 mod browser;
 mod clients;
 mod filters;

@@ -25,12 +25,13 @@ final class Suite {
         Core.register(r);
         Features.register(r);
         Compat.register(r);
+        Archived.register(r);
     }
 
-    /** The groups of mqadmin disturb other users of a cluster, so `all` omits them. */
+    /** The groups of mqadmin disturb other users of a cluster, and those of the archive need a prepared one, so `all` omits them. */
     static List<String> groups(String name) {
         List<String> all = List.of("core", "features", "admin", "new");
-        return name.equals("all") ? all : all.contains(name) || name.matches("mqadmin(-controller)?") ? List.of(name) : List.of();
+        return name.equals("all") ? all : all.contains(name) || name.matches("mqadmin(-controller)?|archive(-fill)?") ? List.of(name) : List.of();
     }
 
     static int width(String group) {

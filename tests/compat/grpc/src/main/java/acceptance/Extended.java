@@ -234,4 +234,12 @@ final class Extended {
         }
         eq(List.of("m1", "m2"), sink.texts(), "messages");
     }
+
+    /** Receives the topic that `archive.rs` has removed from the disk. */
+    static void archived(Env e) throws Exception {
+        String topic = "Archived";
+        String group = e.group();
+        e.target.admin().resetOffsetByTimestamp(topic, group, 0, true);
+        Env.sameSet(Env.numbered("m", 0, 600), texts(take(e.simple(group, topic), 600, 60000)), "messages after a reset to the start");
+    }
 }

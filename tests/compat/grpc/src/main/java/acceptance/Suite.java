@@ -36,6 +36,9 @@ final class Suite {
         if (o.list("--only").contains("signed")) {
             r.add("signed", Extended::signed);
         }
+        if (o.list("--only").contains("archived")) {
+            r.add("archived", Extended::archived);
+        }
     }
 
     static List<String> groups(String name) {
