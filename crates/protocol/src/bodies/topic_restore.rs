@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The attribute of a topic that is being restored: `<source>@<time in Unix ms, or nothing>@<physical offset>`.
+/// The attribute of a topic that is being restored: `<source>@<Unix ms>`, or `<source>@deletion-<physical offset>`.
 pub const RESTORING: &str = "gantry.restoring";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
