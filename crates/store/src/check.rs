@@ -37,7 +37,12 @@ pub struct SegmentReport {
 pub fn check(disk: &dyn Disk, dir: &Path) -> std::io::Result<Report> {
     let (log, index) = (dir.join("commitlog"), dir.join("index"));
     let (mut segments, mut problems) = (Vec::new(), Vec::new());
-    let bases = segment::list_bases(disk, &log)?;
+    let mut bases = segment::list_bases(disk, &log)?;
+    if let [.., active, last] = bases[..]
+        && is_spare(disk, &log, active, last)?
+    {
+        bases.pop();
+    }
     for (i, base) in bases.iter().enumerate() {
         let last = i + 1 == bases.len();
         let segment = Segment::open(disk, &log, *base, Create::No)?;
@@ -90,4 +95,11 @@ pub fn check(disk: &dyn Disk, dir: &Path) -> std::io::Result<Report> {
         });
     }
     Ok(Report { segments, problems })
+}
+
+/// Returns whether the last segment was only preallocated: nothing was written to it, and the one before it has room.
+fn is_spare(disk: &dyn Disk, log: &Path, before: u64, last: u64) -> std::io::Result<bool> {
+    let spare = Segment::open(disk, log, last, Create::No)?;
+    let is_empty = spare.checksums.durable_end()? == 0 && scan(&spare, last, |_| ())?.end == last;
+    Ok(is_empty && !scan(&*Segment::open(disk, log, before, Create::No)?, before, |_| ())?.is_full)
 }

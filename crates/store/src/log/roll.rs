@@ -125,6 +125,18 @@ mod tests {
     }
 
     #[test]
+    fn spare_is_not_a_problem_for_the_offline_check() {
+        let disk = MemoryDisk::new(1 << 20);
+        let store = open(&disk);
+        append(&store);
+        store.create_spare();
+        assert!(store.spare.lock().is_some());
+        store.close();
+        let report = crate::check::check(&disk, &store.config.dir).unwrap();
+        assert_eq!((report.segments.len(), report.problems), (1, Vec::new()));
+    }
+
+    #[test]
     fn failing_preallocation_does_not_trigger_retention() {
         let disk = MemoryDisk::new(1 << 20);
         let store = open(&disk);
