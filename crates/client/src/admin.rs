@@ -125,7 +125,8 @@ impl Admin {
 
     /// Returns all brokers by cluster.
     pub async fn cluster_info(&self) -> Result<ClusterInfo, AdminError> {
-        Ok(self.routes.call_name_server(|client| async move { namesrv::cluster_info(&client).await }).await?)
+        let query = |client| async move { namesrv::cluster_info(&client).await };
+        Ok(self.routes.call_name_server(query, |info| info.broker_addr_table.is_empty()).await?)
     }
 
     /// Returns all brokers by cluster, or an error if `cluster` is unknown.
@@ -140,8 +141,13 @@ impl Admin {
 
     /// Returns the names of all topics, system topics included.
     pub async fn topics(&self) -> Result<Vec<String>, AdminError> {
-        let list =
-            self.routes.call_name_server(|client| async move { namesrv::topic_list(&client).await }).await?;
+        let list = self
+            .routes
+            .call_name_server(
+                |client| async move { namesrv::topic_list(&client).await },
+                |list| list.topic_list.is_empty(),
+            )
+            .await?;
         Ok(list.topic_list.into_iter().collect())
     }
 
@@ -381,6 +387,18 @@ mod tests {
     use protocol::codes::RequestCode;
     use protocol::json::JsonBody;
     use std::sync::Arc;
+
+    #[tokio::test]
+    async fn brokers_are_found_behind_the_name_server_of_a_standby_site() {
+        let brokers = || info(&[("C", "a", &[(0, "a:1")])]);
+        let standby = mock_server::start(|_| MockResponse::body(info(&[]).encode())).await;
+        let primary = mock_server::start(move |_| MockResponse::body(brokers().encode())).await;
+        let unreachable = testkit::ports::reserve().to_string();
+        for (second, expected) in [(primary, brokers()), (unreachable, info(&[]))] {
+            let admin = Admin::new(Routes::new(Connections::default(), &format!("{standby};{second}")));
+            assert_eq!(admin.cluster_info().await.unwrap(), expected);
+        }
+    }
 
     type Group<'a> = (&'a str, &'a str, &'a [(i64, &'a str)]);
 

@@ -97,7 +97,7 @@ pub enum RouteError {
     /// No name server knows the topic.
     #[error("topic {0} does not exist")]
     NoTopic(String),
-    /// All name servers failed. Holds the first error response, or else the last error.
+    /// All name servers failed. Holds the most specific error.
     #[error("all name servers failed: {0}")]
     NoNameServer(#[source] RequestError),
     /// The list of name servers is empty.
@@ -156,8 +156,8 @@ impl Routes {
 
     /// Fetches a route, bypassing the cache, and caches it.
     pub async fn refresh(&self, topic: &str) -> Result<Arc<Route>, RouteError> {
-        let response =
-            self.call_name_server(|client| async move { namesrv::topic_route(&client, topic).await }).await;
+        let query = |client| async move { namesrv::topic_route(&client, topic).await };
+        let response = self.call_name_server(query, |_| false).await;
         let mut data = match response {
             Err(RouteError::NoNameServer(error))
                 if error.response_code() == Some(ResponseCode::TOPIC_NOT_EXIST) =>
@@ -179,22 +179,33 @@ impl Routes {
         Ok(route)
     }
 
-    /// Tries the name servers in order until one succeeds. If all fail, an error response takes precedence over a
-    /// connection error.
-    pub async fn call_name_server<T, F>(&self, call: impl Fn(Client) -> F) -> Result<T, RouteError>
+    /// Tries the name servers in order until one succeeds. A response that `is_empty` is returned only if no other
+    /// server has more, because the list may include a standby site. If all fail, a specific error response takes
+    /// precedence over `SYSTEM_ERROR`, and that over a connection error.
+    pub async fn call_name_server<T, F>(
+        &self,
+        call: impl Fn(Client) -> F,
+        is_empty: impl Fn(&T) -> bool,
+    ) -> Result<T, RouteError>
     where
         F: Future<Output = Result<T, RequestError>>,
     {
-        let mut failed = RouteError::NotConfigured;
+        let specificity =
+            |error: &RequestError| error.response_code().map(|code| code != ResponseCode::SYSTEM_ERROR);
+        let mut best = Err(RouteError::NotConfigured);
         for addr in self.name_servers.iter() {
             match self.connections.call(addr, &call).await {
+                Ok(response) if is_empty(&response) => best = Ok(response),
                 Ok(response) => return Ok(response),
-                Err(_) if matches!(&failed, RouteError::NoNameServer(known) if known.response_code().is_some()) =>
-                    {}
-                Err(error) => failed = RouteError::NoNameServer(error),
+                Err(error) => match &best {
+                    Ok(_) => {}
+                    Err(RouteError::NoNameServer(known))
+                        if specificity(known).is_some() && specificity(known) >= specificity(&error) => {}
+                    Err(_) => best = Err(RouteError::NoNameServer(error)),
+                },
             }
         }
-        Err(failed)
+        best
     }
 }
 
@@ -271,6 +282,11 @@ mod tests {
         assert_eq!(error.to_string(), "topic U does not exist");
         let last_unreachable = Routes::new(Connections::default(), &format!("{server}; {unreachable_addr}"));
         assert_eq!(last_unreachable.get("U").await.unwrap_err().to_string(), "topic U does not exist");
+        let standby =
+            mock_server::start(|_| MockResponse::error(ResponseCode::SYSTEM_ERROR, "no broker")).await;
+        let two_sites = Routes::new(Connections::default(), &format!("{standby};{server}"));
+        assert_eq!(two_sites.get("T").await.unwrap().write.len(), 1);
+        assert_eq!(two_sites.get("U").await.unwrap_err().to_string(), "topic U does not exist");
         let none = Routes::new(Connections::default(), " ; ");
         assert!(matches!(none.get("T").await, Err(RouteError::NotConfigured)));
     }
