@@ -30,7 +30,8 @@ mod watched;
 /// Runs a RocketMQCluster manifest as local processes, until Ctrl-C or SIGTERM.
 ///
 /// Edits of the manifest are applied while it runs, with the same plan as on Kubernetes; with --data, so are edits made
-/// between runs.
+/// between runs. With `archive: {}` in the manifest, the archive is the directory `archive` in the data directory. A URL
+/// such as file://./backup is relative to the manifest.
 #[derive(Args)]
 #[command(after_help = "Examples:
   # The quickstart: one name server, broker, proxy and gateway
@@ -83,6 +84,15 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     options.console = !arguments.no_console;
     options.data = arguments.data.clone();
     options.secrets = arguments.secrets.iter().cloned().collect();
+    if let Some(file) = &arguments.file {
+        // A manifest that is read from a pipe has no directory.
+        let dir = file
+            .canonicalize()
+            .ok()
+            .filter(|file| file.is_file())
+            .and_then(|file| Some(file.parent()?.to_owned()));
+        options.base_dir = dir.or_else(|| std::env::current_dir().ok());
+    }
     options.port_offset = arguments.port_offset;
     block_on(run_cluster(&manifest, file, options, arguments))
 }
@@ -138,7 +148,8 @@ async fn run_cluster(
             if let Some(warning) = cluster.addresses().unused_mappings {
                 emit(&lines, Line::Event(Event::Note(warning)));
             }
-            emit(&lines, Line::ClusterReady(Summary::of(&cluster, manifest, persistent, unwritable)));
+            let summary = Summary::of(&cluster, manifest, persistent, unwritable).await;
+            emit(&lines, Line::ClusterReady(summary));
             failed = tokio::select! {
                 failed = cluster.failed() => Some(failed),
                 () = stop.requested() => None,

@@ -5,20 +5,21 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use manifest::cluster::status::{ArchiveGroupStatus, ArchiveRole};
 use manifest::documents::Documents;
 use manifest::versions::{CURRENT, is_later};
 use manifest::{Bundle, Role, Validated};
 use members::{Caller, Secret};
 use planner::access::SERVER;
 use planner::documents::record_name;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use crate::addresses::Addresses;
 use crate::control::ControlRequest;
 use crate::documents::{Declared, DocumentReconciler};
-use crate::event::Event;
+use crate::event::{ArchiveSummary, Event};
 use crate::member_states::{MemberFailed, MemberStates};
 use crate::options::LocalOptions;
 use crate::runner::Runner;
@@ -30,6 +31,8 @@ const MIN_RECONCILE_INTERVAL: Duration = Duration::from_millis(100);
 const MAX_RECONCILE_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a cluster whose members are ready waits for its documents to be applied.
 const DOCUMENTS_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long such a cluster waits for its broker groups to take their roles in the archive.
+const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A cluster of child processes. Stop it with [`Cluster::stop`]. Dropping it also stops the members, but does not wait
 /// for them.
@@ -41,6 +44,7 @@ pub struct Cluster {
     name: String,
     listener: Listener,
     commands: watch::Sender<Commands>,
+    calls: mpsc::Sender<ControlRequest>,
     reconcile_task: JoinHandle<()>,
     documents_task: JoinHandle<()>,
     /// Whether the documents have been applied once.
@@ -72,7 +76,7 @@ impl Cluster {
         let listener: Listener = Arc::new(listener);
         let states = MemberStates::new();
         let (calls, calls_rx) = mpsc::channel(1);
-        let runner = Runner::start(manifest, options, states.clone(), Arc::clone(&listener), calls)?;
+        let runner = Runner::start(manifest, options, states.clone(), Arc::clone(&listener), calls.clone())?;
         let (data, access) = (runner.data().to_owned(), runner.access_dir());
         let (publish, addresses) = watch::channel(runner.addresses());
         let (commands, commands_rx) = watch::channel(Commands::default());
@@ -89,6 +93,7 @@ impl Cluster {
             name: manifest.name().to_owned(),
             listener,
             commands,
+            calls,
             reconcile_task,
             documents_task,
             applied,
@@ -96,13 +101,16 @@ impl Cluster {
     }
 
     /// Waits until every member is ready, then until the documents are applied. Slaves that are still catching up at
-    /// their timeout are reported in a note and not waited for. Cancel-safe.
+    /// their timeout are reported in a note and not waited for, and neither are a standby's documents. Cancel-safe.
     ///
     /// # Errors
     /// A member failed permanently. The caller should stop the cluster.
     pub async fn ready(&self) -> Result<(), MemberFailed> {
         let ready = async {
             self.states.all_ready(None).await;
+            if timeout(ARCHIVE_TIMEOUT, self.archive_role()).await == Ok(ArchiveRole::Standby) {
+                return;
+            }
             if timeout(DOCUMENTS_TIMEOUT, self.applied.clone().wait_for(|applied| *applied)).await.is_err() {
                 (self.listener)(Event::Note(
                     "topics, groups and users are not on every master yet".to_owned(),
@@ -112,6 +120,25 @@ impl Cluster {
         tokio::select! {
             () = ready => Ok(()),
             failed = self.states.first_failure() => Err(failed),
+        }
+    }
+
+    /// Waits until each broker group serves clients or follows another cluster, and returns the cluster's role. The
+    /// brokers of a new cluster are briefly ready as standbys, until its first broker group has begun the archive.
+    async fn archive_role(&self) -> ArchiveRole {
+        loop {
+            let Some(ArchiveSummary { status, .. }) = self.archive().await else {
+                return ArchiveRole::Primary;
+            };
+            let is_settled = |group: &ArchiveGroupStatus| match group.role {
+                ArchiveRole::Primary => group.served,
+                ArchiveRole::Standby => group.claim.is_some() || status.role == ArchiveRole::Standby,
+                ArchiveRole::Restoring => false,
+            };
+            if status.groups.iter().all(is_settled) {
+                return status.role;
+            }
+            sleep(MIN_RECONCILE_INTERVAL).await;
         }
     }
 
@@ -154,6 +181,13 @@ impl Cluster {
     /// Returns the addresses that clients connect to, as of the last reconcile.
     pub fn addresses(&self) -> Addresses {
         self.addresses.borrow().clone()
+    }
+
+    /// Returns the present state of the archive, if the cluster has one. Cancel-safe.
+    pub async fn archive(&self) -> Option<ArchiveSummary> {
+        let (reply, summary) = oneshot::channel();
+        self.calls.send(ControlRequest::Archive { reply }).await.ok()?;
+        summary.await.ok()?
     }
 
     /// Returns the process id of a member, if it is running.
@@ -210,7 +244,7 @@ async fn reconcile_loop(
 ) {
     let mut interval = MIN_RECONCILE_INTERVAL;
     loop {
-        let (mut edited, mut caller) = (None, None);
+        let (mut edited, mut caller, mut archive_caller) = (None, None, None);
         tokio::select! {
             changed = commands.changed() => {
                 let commands = commands.borrow_and_update();
@@ -224,6 +258,9 @@ async fn reconcile_loop(
                     change.into_iter().for_each(|change| runner.annotate(change));
                     caller = Some(reply);
                 }
+                // Without an archive, the start does not wait for a reconcile.
+                ControlRequest::Archive { .. } if runner.archive().is_none() => continue,
+                ControlRequest::Archive { reply } => archive_caller = Some(reply),
                 ControlRequest::Advertise { change, reply } => {
                     let registered = runner.advertise(change);
                     tokio::spawn(async { reply.send(registered.await).ok() });
@@ -250,6 +287,9 @@ async fn reconcile_loop(
         if let Some(caller) = caller {
             // The caller may have timed out.
             let _ = caller.send(runner.cluster());
+        }
+        if let Some(caller) = archive_caller {
+            let _ = caller.send(runner.archive());
         }
         interval = if was_edited || wrote {
             MIN_RECONCILE_INTERVAL

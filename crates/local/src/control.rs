@@ -19,6 +19,7 @@ use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
 use crate::addresses::Addresses;
+use crate::event::ArchiveSummary;
 use crate::exposure::Advertise;
 
 /// Timeout of one exchange. It includes querying the members, some of which may not respond.
@@ -83,6 +84,7 @@ async fn call<T: DeserializeOwned>(name_server_port: u16, request: &impl Seriali
 pub(crate) enum ControlRequest {
     Query { change: Option<Annotation>, reply: oneshot::Sender<Value> },
     Advertise { change: Advertise, reply: oneshot::Sender<Result<Addresses, String>> },
+    Archive { reply: oneshot::Sender<Option<ArchiveSummary>> },
 }
 
 /// An open control socket, which is closed and removed on drop.

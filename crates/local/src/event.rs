@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use manifest::Role;
+use manifest::cluster::status::{ArchiveRole, ArchiveStatus};
 
 /// A change in a local cluster. The events of one member are delivered in order.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,6 +34,16 @@ pub enum Event {
     Killed { member: String, after: Duration },
     /// The controllers elected a member as the master of its group.
     Elected { member: String, group: String, epoch: i64 },
+    /// A broker exited because another cluster has taken over its archive. It starts again as a standby.
+    Demoted { member: String },
+    /// The state of a broker group's archive has changed, or a long transfer has progressed.
+    Archive {
+        group: String,
+        role: ArchiveRole,
+        /// The reason of the condition `Archived`, unless the broker group is simply archiving.
+        reason: Option<String>,
+        text: String,
+    },
     /// An edited manifest was accepted and is being applied.
     EditAccepted,
     /// An edited manifest was rejected. The cluster keeps running unchanged.
@@ -57,6 +68,16 @@ pub enum Event {
     DocumentsApplied { changed: Vec<String> },
     /// A non-fatal notice for the user.
     Note(String),
+}
+
+/// The location and state of a cluster's archive.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ArchiveSummary {
+    /// As brokers get it, so a directory is absolute.
+    pub url: String,
+    /// Whether the manifest makes this site the primary.
+    pub is_primary_site: bool,
+    pub status: ArchiveStatus,
 }
 
 /// Details of a member that has become ready.

@@ -18,6 +18,7 @@
 //! | `frontends.rs` | port allocation for proxies and gateways |
 //! | `progress.rs` | turns plans into deduplicated events (no I/O) |
 //! | `settings.rs`, `placement.rs` | a member's settings, directory and ports (no I/O) |
+//! | `archive.rs` | the local paths of the archive and its Secrets (no I/O) |
 //! | `ports.rs` | the port layout (no I/O) |
 //! | `exposure.rs` | the listeners for clients outside this machine or container (no I/O) |
 //! | `addresses.rs` | the addresses that clients connect to |
@@ -37,6 +38,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod addresses;
+mod archive;
 mod child;
 mod cluster;
 pub mod console;
@@ -67,8 +69,9 @@ mod state_file;
 mod supervisor;
 
 pub use addresses::Addresses;
+pub use broker::archive::offline::restore as restore_store;
 pub use cluster::Cluster;
-pub use event::{Event, Ready};
+pub use event::{ArchiveSummary, Event, Ready};
 pub use member_states::MemberFailed;
 pub use options::{LocalOptions, variables};
 pub use port_holder::PortHolder;

@@ -14,7 +14,7 @@ use daemon::startup::Startup;
 use manifest::Role;
 
 use crate::kept_ports::InheritedSockets;
-use crate::supervisor::EXIT_INVALID_SETTINGS;
+use crate::supervisor::{EXIT_DEMOTED, EXIT_INVALID_SETTINGS};
 
 /// How long a member may take to stop after its runner has exited. It enforces this itself, because no process is left
 /// to kill it.
@@ -126,7 +126,12 @@ async fn run_broker(
         Some(ports) => ports.listen(config).await,
         None => Sockets::bind(config).await,
     };
-    Ok(broker::run_with_live_config(base_config, live, admin_listeners, sockets, shutdown).await?)
+    let outcome = broker::run_with_live_config(base_config, live, admin_listeners, sockets, shutdown).await;
+    if let Err(demoted @ broker::RunError::Demoted(_)) = &outcome {
+        tracing::info!("{demoted}");
+        std::process::exit(EXIT_DEMOTED);
+    }
+    Ok(outcome?)
 }
 
 /// Logs the errors and exits with a status that tells the runner not to restart this member.

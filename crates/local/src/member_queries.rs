@@ -89,6 +89,7 @@ mod tests {
             stop_timeout: Duration::from_secs(30),
             frontends: Default::default(),
             exposure: None,
+            archive: Default::default(),
         };
         let master =
             |name: &str, port: u16| Master { name: name.to_owned(), address: loopback(port).to_string() };

@@ -32,6 +32,8 @@ pub(crate) struct MemberState {
     pub(crate) ready: bool,
     /// Whether it is exempt from readiness waits, as a slave that is still catching up.
     pub(crate) late: bool,
+    /// Whether it reads an archive instead of serving clients, according to its last status.
+    pub(crate) follows_archive: bool,
     pub(crate) failed: Option<MemberFailed>,
 }
 
@@ -42,7 +44,16 @@ pub(crate) struct MemberStates(watch::Sender<BTreeMap<String, MemberState>>);
 impl MemberState {
     /// Returns the state of a member that is about to start.
     pub(crate) fn new(role: Role, address: SocketAddr) -> MemberState {
-        MemberState { role, address, essential: true, pid: None, ready: false, late: false, failed: None }
+        MemberState {
+            role,
+            address,
+            essential: true,
+            pid: None,
+            ready: false,
+            late: false,
+            follows_archive: false,
+            failed: None,
+        }
     }
 }
 
@@ -73,6 +84,11 @@ impl MemberStates {
     /// Returns whether a member is ready.
     pub(crate) fn is_ready(&self, member: &str) -> bool {
         self.0.borrow().get(member).is_some_and(|state| state.ready)
+    }
+
+    /// Returns whether a member reads an archive instead of serving clients.
+    pub(crate) fn follows_archive(&self, member: &str) -> bool {
+        self.0.borrow().get(member).is_some_and(|state| state.follows_archive)
     }
 
     /// Updates one member's state and notifies the watchers.

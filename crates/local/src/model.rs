@@ -18,6 +18,7 @@ use planner::{Timestamp, plan};
 use serde_json::{Value, json};
 
 use crate::control::Annotation;
+use crate::state_file::generate_token;
 
 pub(crate) use state::PersistedState;
 
@@ -43,6 +44,8 @@ pub(crate) struct ClusterModel {
     pub(crate) secrets: BTreeMap<String, Secret>,
     /// Annotations set by commands, which override the manifest's. They are not persisted.
     requests: BTreeMap<String, String>,
+    /// Makes the archive's owner ID unique, since all local clusters have the same UID. The status then keeps the ID.
+    entropy: String,
 }
 
 /// The result of planning until nothing changes.
@@ -94,6 +97,7 @@ impl ClusterModel {
             persisted,
             secrets: BTreeMap::new(),
             requests: BTreeMap::new(),
+            entropy: generate_token(),
         };
         model.apply_manifest(manifest, &ProbeResults::default(), now)?;
         Ok(model)
@@ -250,6 +254,7 @@ impl ClusterModel {
         observed.operator = OperatorSettings { version: CURRENT.to_owned(), ..OperatorSettings::default() };
         observed.cluster.name = manifest.name().to_owned();
         observed.cluster.annotations = self.annotations(manifest);
+        observed.entropy = self.entropy.clone();
         observed.controllers = responses.controllers.clone();
         observed.members = responses.members.clone();
         observed.storage_classes = Observation::Known(BTreeMap::from([(STORAGE_CLASS.to_owned(), class)]));
@@ -276,13 +281,15 @@ impl ClusterModel {
         annotations
     }
 
-    /// Returns the cluster's metadata and status, as an API server would.
+    /// Returns the cluster's metadata and status, and the part of its spec that commands read, as an API server would.
     pub(crate) fn cluster(&self) -> Value {
         let cluster = &self.persisted.kubernetes.cluster;
         let metadata = json!({
             "name": self.manifest.name(), "generation": cluster.generation, "annotations": self.annotations(&self.manifest),
         });
-        json!({ "metadata": metadata, "status": cluster.status })
+        let spec = &self.manifest.cluster().spec;
+        let spec = json!({ "archive": spec.archive, "restore": spec.restore, "paused": spec.paused, "stopped": spec.stopped });
+        json!({ "metadata": metadata, "spec": spec, "status": cluster.status })
     }
 
     /// Returns all pods by name.

@@ -21,6 +21,8 @@ pub struct LocalOptions {
     pub exposure: Option<Exposure>,
     /// Directories that provide the Secrets that the manifest refers to, by name. Each file is a key.
     pub secrets: BTreeMap<String, PathBuf>,
+    /// The absolute directory that relative `file://` URLs in the manifest start from. Default: the data directory.
+    pub base_dir: Option<PathBuf>,
     /// The initial topics, groups, users and Secrets. A directory in `secrets` overrides a Secret of the same name.
     pub documents: Documents,
     /// The command each member runs as: `<gantry_bin> member <role> ...`.
@@ -47,6 +49,7 @@ impl LocalOptions {
             port_offset: 0,
             exposure: None,
             secrets: BTreeMap::new(),
+            base_dir: None,
             documents: Documents::default(),
             gantry_bin,
             console: false,

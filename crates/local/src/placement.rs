@@ -12,6 +12,7 @@ use planner::documents::{OWNERS, record_name};
 use planner::names::ordinal_of;
 use planner::observed::ObservedPod;
 
+use crate::archive::ArchivePaths;
 use crate::exposure::Exposure;
 use crate::model::{ClusterModel, PersistedState, Rejected, ordinal, role};
 use crate::ports::{PortSlot, PortTooLarge, Ports, exposed, ports};
@@ -92,6 +93,7 @@ pub fn of_new_cluster(manifest: &Validated, data: &Path, offset: u16) -> anyhow:
         stop_timeout: Duration::from_secs(30),
         frontends: BTreeMap::new(),
         exposure: None,
+        archive: ArchivePaths::new(data, data, model.manifest().name()),
     };
     let placed = model.pods_in_order().into_iter().map(|pod| Ok(layout.place(&model, pod)?));
     placed.collect()
@@ -110,6 +112,7 @@ pub(crate) struct HostLayout {
     pub(crate) frontends: BTreeMap<String, Ports>,
     /// How other machines reach the cluster, if they do.
     pub(crate) exposure: Option<Exposure>,
+    pub(crate) archive: ArchivePaths,
 }
 
 impl HostLayout {
@@ -150,7 +153,8 @@ impl HostLayout {
             stop_timeout: self.stop_timeout,
         };
         let properties = static_settings(&model.static_settings(pod).unwrap_or_default(), &local_config);
-        let live = model.live_settings(pod).map(|text| live_settings(&text, &local_config));
+        let mut live = model.live_settings(pod).map(|text| live_settings(&text, &local_config));
+        live.iter_mut().for_each(|live| self.archive.localize(live, model.manifest()));
         let ephemeral = model.manifest().cluster().spec.brokers.storage.kind == StorageType::EmptyDir;
         let store = matches!(role, Role::Broker | Role::Controller).then(|| store(&dir, ephemeral));
         let (ordinal, broker_role) =

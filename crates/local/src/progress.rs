@@ -3,11 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use manifest::cluster::RocketMQCluster;
-use manifest::cluster::status::GroupState;
+use manifest::cluster::status::{ArchiveRole, GroupState};
+use planner::Timestamp;
 use planner::step::{Plan, Waiting};
 
 use crate::event::Event;
 use crate::model::{Converged, PersistedState};
+
+/// Seconds between reports of the progress of one transfer to or from an archive.
+const ARCHIVE_PROGRESS_INTERVAL_S: i64 = 5;
 
 /// Remembers what has been reported, to avoid duplicates.
 #[derive(Debug, Default)]
@@ -18,6 +22,15 @@ pub(crate) struct ProgressReporter {
     edit_in_progress: bool,
     /// The last epoch of each group that elects its master.
     epochs: BTreeMap<i32, i64>,
+    /// The last report about each broker group's archive.
+    archives: BTreeMap<i32, ArchiveReport>,
+}
+
+#[derive(Debug)]
+struct ArchiveReport {
+    state: (ArchiveRole, Option<String>),
+    text: String,
+    at: Timestamp,
 }
 
 impl ProgressReporter {
@@ -40,6 +53,50 @@ impl ProgressReporter {
     /// Records that an edited manifest was accepted.
     pub(crate) fn on_edit(&mut self) {
         self.edit_in_progress = true;
+    }
+
+    /// Returns an event for each broker group whose archive has changed its state, or whose transfer has progressed.
+    pub(crate) fn new_archive_events(&mut self, plan: &Plan, now: Timestamp) -> Vec<Event> {
+        let mut events = Vec::new();
+        for group in plan.status.archive.iter().flat_map(|archive| &archive.groups) {
+            let before = self.archives.get(&group.index);
+            let text = match (&group.message, group.role, group.reason.as_deref()) {
+                (Some(message), ..) => message.as_str(),
+                (None, ArchiveRole::Standby, Some("Standby")) if group.claim.is_some() => {
+                    "follows the archive, and serves no clients"
+                }
+                // This is worth a line only after another state. A copy without an archive of its own has no claim.
+                (None, ArchiveRole::Primary, None) if before.is_some() && group.served => match group.claim {
+                    Some(_) => "serves clients, and archives its messages",
+                    None if before.is_some_and(|before| before.state.0 == ArchiveRole::Restoring) => {
+                        "is restored, and serves clients"
+                    }
+                    None => continue,
+                },
+                _ => continue,
+            };
+            let (role, reason) = (group.role, group.reason.clone());
+            let is_transfer = matches!(reason.as_deref(), Some("Restoring" | "Backfilling"));
+            let is_new = before.is_none_or(|before| {
+                let is_due = now.as_second() - before.at.as_second() >= ARCHIVE_PROGRESS_INTERVAL_S;
+                let has_changed = match is_transfer {
+                    true => before.text != text,
+                    false => reason.is_some() && without_digits(&before.text) != without_digits(text),
+                };
+                before.state != (role, reason.clone()) || (is_due && has_changed)
+            });
+            if is_new {
+                let report = ArchiveReport { state: (role, reason.clone()), text: text.to_owned(), at: now };
+                self.archives.insert(group.index, report);
+                events.push(Event::Archive {
+                    group: group.name.clone(),
+                    role,
+                    reason,
+                    text: text.to_owned(),
+                });
+            }
+        }
+        events
     }
 
     /// Returns the events that have not been reported yet.
@@ -71,7 +128,10 @@ impl ProgressReporter {
         let ready = converged.plan.status.conditions.iter().find(|condition| condition.kind == "Ready");
         // Any remaining steps are for members that have not applied a change yet.
         let done = converged.plan.steps.is_empty();
-        if self.edit_in_progress && done && ready.is_some_and(|condition| condition.reason == "AllInSync") {
+        if self.edit_in_progress
+            && done
+            && ready.is_some_and(|condition| ["AllInSync", "Standby"].contains(&condition.reason.as_str()))
+        {
             self.edit_in_progress = false;
             events.push(Event::Converged);
         }
@@ -88,8 +148,11 @@ fn full_disk(plan: &Plan) -> Option<Waiting> {
 }
 
 fn key(waiting: &Waiting) -> (&'static str, String) {
-    let texts = waiting.message.chars().filter(|ch| !ch.is_ascii_digit());
-    (waiting.reason, texts.collect())
+    (waiting.reason, without_digits(&waiting.message))
+}
+
+fn without_digits(text: &str) -> String {
+    text.chars().filter(|ch| !ch.is_ascii_digit()).collect()
 }
 
 #[cfg(test)]
@@ -119,7 +182,7 @@ mod tests {
 
     fn texts(events: &[Event]) -> Vec<&str> {
         let texts = events.iter().map(|event| match event {
-            Event::Waiting { text, .. } => text.as_str(),
+            Event::Waiting { text, .. } | Event::Archive { text, .. } => text.as_str(),
             Event::Converged => "as wanted",
             _ => "other",
         });
@@ -144,6 +207,30 @@ mod tests {
         );
         assert_eq!(texts(&progress.new_events(&converged(&[], true))), ["as wanted"]);
         assert_eq!(texts(&progress.new_events(&converged(&[], true))), [""; 0]);
+    }
+
+    #[test]
+    fn archive_is_reported_when_its_state_changes_and_its_progress_at_intervals() {
+        let mut progress = ProgressReporter::default();
+        let standby = "follows the archive, and serves no clients";
+        for (second, role, reason, message, expected) in [
+            (0, "Primary", None, None, None),
+            (0, "Standby", Some("ArchiveKeyMissing"), Some("wrong key for 1 s"), Some("wrong key for 1 s")),
+            (9, "Standby", Some("ArchiveKeyMissing"), Some("wrong key for 9 s"), None),
+            (10, "Standby", Some("Restoring"), Some("9 MiB left"), Some("9 MiB left")),
+            (14, "Standby", Some("Restoring"), Some("5 MiB left"), None),
+            (15, "Standby", Some("Restoring"), Some("4 MiB left"), Some("4 MiB left")),
+            (16, "Standby", Some("Standby"), None, Some(standby)),
+            (99, "Standby", Some("Standby"), None, None),
+            (99, "Primary", None, None, Some("serves clients, and archives its messages")),
+            (999, "Primary", None, None, None),
+        ] {
+            let group = json!({ "index": 0, "role": role, "reason": reason, "message": message, "served": true, "claim": "c" });
+            let mut plan = Plan::default();
+            plan.status.archive = serde_json::from_value(json!({ "groups": [group] })).unwrap();
+            let events = progress.new_archive_events(&plan, Timestamp::from_second(second).unwrap());
+            assert_eq!(texts(&events), expected.as_slice(), "at {second} s");
+        }
     }
 
     #[test]

@@ -34,6 +34,7 @@ use crate::start_error::StartError;
 use crate::state_file;
 use crate::supervisor::Listener;
 
+mod archive;
 mod processes;
 mod start;
 
@@ -51,6 +52,8 @@ pub(crate) struct Runner {
     responses: ProbeResults,
     /// Current contents of the directory from which members read their certificates and users.
     mounted: Secret,
+    /// Current contents of the directories from which brokers read the archive's Secrets.
+    archive_secrets: BTreeMap<PathBuf, Secret>,
     running: BTreeMap<String, Running>,
     /// Each task returns the name of its member.
     supervisors: JoinSet<String>,
@@ -88,7 +91,8 @@ impl Runner {
         let converged = self.model.converge(&self.responses, now());
         let cluster = self.cluster();
         self.sockets.iter().for_each(|socket| socket.publish(cluster.clone()));
-        for event in self.progress.new_events(&converged) {
+        let archive_events = self.progress.new_archive_events(&converged.plan, now());
+        for event in archive_events.into_iter().chain(self.progress.new_events(&converged)) {
             (self.listener)(event);
         }
         self.member_calls.extend(converged.member_calls);
@@ -102,6 +106,8 @@ impl Runner {
             return false;
         }
         self.dirty = false;
+        let mounted = self.mount_archive_secrets();
+        self.note_error(mounted);
         self.run_members();
         let wrote = converged.wrote || !self.member_calls.is_empty();
         std::mem::take(&mut self.deleted_stores).iter().for_each(|pod| self.remove_store(pod));
@@ -137,6 +143,9 @@ impl Runner {
     pub(crate) fn cluster(&self) -> serde_json::Value {
         let mut cluster = self.model.cluster();
         cluster["status"]["endpoints"] = serde_json::json!(self.addresses().endpoints);
+        if let Some(archive) = self.archive_status() {
+            cluster["status"]["archive"] = serde_json::json!(archive);
+        }
         let owners = self.layout.owners_file(self.model.manifest().name());
         cluster["status"][crate::control::OWNERS_FILE] = owners.to_string_lossy().into();
         cluster
@@ -231,6 +240,9 @@ impl Runner {
     fn observe(&mut self, unready: &BTreeSet<String>) {
         for pod in self.model.pods_mut().values_mut() {
             let status = self.responses.members.get(&pod.name).and_then(Observation::known);
+            if let Some(status) = status {
+                self.states.update(&pod.name, |state| state.follows_archive = status.follows());
+            }
             let ready = self.states.is_ready(&pod.name)
                 && !unready.contains(&pod.name)
                 && status.is_none_or(|status| status.ready);

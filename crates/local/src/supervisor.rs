@@ -23,6 +23,9 @@ use crate::restart::{Decision, Failures};
 /// The exit status of a member whose settings are invalid. It is not restarted.
 pub(crate) const EXIT_INVALID_SETTINGS: i32 = 2;
 
+/// The exit status of a broker whose archive another cluster has taken over. It is restarted, and then is a standby.
+pub(crate) const EXIT_DEMOTED: i32 = 75;
+
 /// A callback that receives the cluster's events.
 pub(crate) type Listener = Arc<dyn Fn(Event) + Send + Sync>;
 
@@ -49,6 +52,8 @@ struct Crash {
     permanent: bool,
     /// Whether its log may explain the exit. It cannot after an external SIGKILL.
     logged_cause: bool,
+    /// Whether it exited to become a standby.
+    demoted: bool,
 }
 
 impl Supervisor {
@@ -63,6 +68,13 @@ impl Supervisor {
         loop {
             let Err(crash) = self.run_once(ran_before, &mut ports).await else { return };
             ran_before |= crash.ready_for.is_some();
+            // One that was never ready counts as a failure, so that restarts stay bounded.
+            if crash.demoted && crash.ready_for.is_some() {
+                self.emit(Event::Demoted { member: self.name() });
+                // Clients must not wait for a standby.
+                ports.clear();
+                continue;
+            }
             let decision = failures.decide_restart(&self.options.restart, crash.ready_for);
             let (member, how, log) = (self.name(), crash.how, self.placement.log_file());
             let last_line = if crash.logged_cause { last_log_line(&log) } else { None };
@@ -112,7 +124,13 @@ impl Supervisor {
             Ok(child) => child,
             Err(error) => {
                 let how = format!("start {}: {error}", self.options.gantry_bin.display());
-                return Err(Crash { how, ready_for: None, permanent: true, logged_cause: false });
+                return Err(Crash {
+                    how,
+                    ready_for: None,
+                    permanent: true,
+                    logged_cause: false,
+                    demoted: false,
+                });
             }
         };
         self.update(|state| state.pid = Some(child.pid()));
@@ -138,7 +156,7 @@ impl Supervisor {
                 child.kill();
                 let _ = child.wait().await;
                 let how = format!("not ready after {:?}: {}", self.options.ready_timeout, last.reason);
-                return Err(Crash { how, ready_for: None, permanent: false, logged_cause: true });
+                return Err(Crash { how, ready_for: None, permanent: false, logged_cause: true, demoted: false });
             },
         }
         let ready_since = Instant::now();
@@ -162,8 +180,8 @@ impl Supervisor {
         }
     }
 
-    /// Waits until the member is ready, and returns `false` on timeout. There is no timeout for a responsive slave or a
-    /// member that awaits an election: catching up may take hours, and a restart would not help.
+    /// Waits until the member is ready, and returns `false` on timeout. There is no timeout for a responsive slave, a
+    /// member that awaits an election or a broker that reads an archive: catching up may take hours, and a restart would not help.
     async fn ready_in_time(&self, health: SocketAddr, last: &mut NotReady) -> bool {
         let LocalOptions { ready_timeout, report_after, .. } = *self.options;
         let first = report_after.min(ready_timeout);
@@ -171,14 +189,18 @@ impl Supervisor {
             return true;
         }
         let mut left = ready_timeout - first;
-        if !left.is_zero() {
+        // The runner reports the progress of a broker that reads an archive.
+        let follows_archive = || self.states.follows_archive(&self.placement.name);
+        if !left.is_zero() && !follows_archive() {
             self.emit(Event::Note(format!("{} is not ready yet: {}", self.name(), last.reason)));
         }
         while timeout(left, wait_until_ready(health, last)).await.is_err() {
-            if !(self.placement.depends_on_others() && last.responded) {
-                return false;
+            if !(last.responded && follows_archive()) {
+                if !(self.placement.depends_on_others() && last.responded) {
+                    return false;
+                }
+                self.mark_late(&last.reason);
             }
-            self.mark_late(&last.reason);
             left = ready_timeout;
         }
         true
@@ -232,12 +254,14 @@ fn died(end: std::io::Result<ExitStatus>, ready_for: Option<Duration>) -> Result
             ready_for,
             permanent: status.code() == Some(EXIT_INVALID_SETTINGS) && ready_for.is_none(),
             logged_cause: status.signal() != Some(Signal::KILL.as_raw()),
+            demoted: status.code() == Some(EXIT_DEMOTED),
         },
         Err(error) => Crash {
             how: format!("wait for the process: {error}"),
             ready_for,
             permanent: true,
             logged_cause: true,
+            demoted: false,
         },
     })
 }

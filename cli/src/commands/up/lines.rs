@@ -3,13 +3,15 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use local::{Addresses, Cluster, Event, Ready};
+use local::{Addresses, ArchiveSummary, Cluster, Event, Ready};
+use manifest::cluster::status::ArchiveRole;
 use manifest::cluster::{ClientAuth, TlsMode};
 use manifest::{Effective, Validated};
 use planner::names::INTERNAL;
 use serde_json::{Value, json};
 
 use super::addresses;
+use crate::commands::promote::is_diverged;
 use crate::output::{self, Format};
 
 /// One item of output.
@@ -32,12 +34,18 @@ pub struct Summary {
     topics_are_created: bool,
     /// Masters that are not writable, with the reason.
     unwritable: Vec<String>,
+    archive: Option<Box<ArchiveSummary>>,
 }
 
 impl Summary {
     /// Builds the summary. `persistent` is whether the data outlives the cluster; `unwritable` lists the masters that are
     /// not writable.
-    pub fn of(cluster: &Cluster, manifest: &Validated, persistent: bool, unwritable: Vec<String>) -> Summary {
+    pub async fn of(
+        cluster: &Cluster,
+        manifest: &Validated,
+        persistent: bool,
+        unwritable: Vec<String>,
+    ) -> Summary {
         let effective = manifest::resolve(manifest);
         Summary {
             authority: cluster.authority(),
@@ -49,6 +57,7 @@ impl Summary {
             persistent,
             topics_are_created: effective.brokers.auto_create_topics,
             unwritable,
+            archive: cluster.archive().await.map(Box::new),
         }
     }
 
@@ -73,6 +82,17 @@ impl Summary {
         } else {
             String::new()
         };
+        let standby = self.archive.as_deref().filter(|archive| archive.status.role == ArchiveRole::Standby);
+        let state = if standby.is_some() { "is a standby" } else { "is ready" };
+        let archive = self.archive.as_ref().map(|archive| {
+            let is_temporary = !self.persistent && archive.url.contains(&*self.data.to_string_lossy());
+            format!(
+                "\nArchive: {}{}",
+                archive.url,
+                if is_temporary { "  (also deleted on exit)" } else { "" }
+            )
+        });
+        let archive = archive.unwrap_or_default();
         let next = match self.unwritable.as_slice() {
             [] => format!(
                 "Send a first message and read it back:{create}\n  \
@@ -84,14 +104,29 @@ impl Summary {
                 unwritable.join("\n  ")
             ),
         };
+        let next = standby.map_or(next, |archive| standby_advice(archive, &address));
         format!(
-            "\nCluster {} is ready. {}{authority}\nData and logs: {}{persistent}\n\n{next}\n\n\
+            "\nCluster {} {state}. {}{authority}\nData and logs: {}{persistent}{archive}\n\n{next}\n\n\
              Ctrl-C stops the cluster.",
             self.cluster_name,
             addresses::text(&self.addresses),
             self.data.display(),
         )
     }
+}
+
+/// Says what a standby does, and how it becomes the primary. `flags` select the cluster.
+fn standby_advice(archive: &ArchiveSummary, flags: &str) -> String {
+    let next = if archive.status.groups.iter().any(is_diverged) {
+        format!(
+            "It has messages that the archive lacks. To save them and follow the archive:\n  gantry rejoin{flags}"
+        )
+    } else if archive.is_primary_site {
+        format!("If that cluster is lost, make this one the primary:\n  gantry promote --force{flags}")
+    } else {
+        "To switch over, set spec.archive.primary to this site in the manifests of both sites.".to_owned()
+    };
+    format!("The archive belongs to another cluster, so this one serves no clients.\n{next}")
 }
 
 fn login(cluster: &Cluster, manifest: &Validated) -> String {
@@ -145,6 +180,10 @@ impl Line {
             Line::Event(Event::Elected { member, group, epoch }) => {
                 json!({ "event": "elected", "member": member, "group": group, "epoch": epoch })
             }
+            Line::Event(Event::Demoted { member }) => json!({ "event": "demoted", "member": member }),
+            Line::Event(Event::Archive { group, role, reason, text }) => {
+                json!({ "event": "archive", "group": group, "role": role, "reason": reason, "text": text })
+            }
             Line::Event(Event::EditAccepted) => json!({ "event": "edit_accepted" }),
             Line::Event(Event::EditRejected { problems }) => {
                 json!({ "event": "edit_refused", "problems": problems })
@@ -166,6 +205,9 @@ impl Line {
                 line["cluster"] = json!(summary.cluster_name);
                 line["data"] = json!(summary.data);
                 line["closed"] = json!(summary.unwritable);
+                if let Some(archive) = &summary.archive {
+                    line["archive"] = json!({ "url": archive.url, "role": archive.status.role });
+                }
                 if let Some(file) = &summary.authority {
                     line["ca"] = json!(file);
                 }
@@ -207,6 +249,13 @@ impl Line {
             }
             Line::Event(Event::Elected { member, group, epoch }) => {
                 format!("{member:width$}  elected    master of {group} in epoch {epoch}")
+            }
+            Line::Event(Event::Demoted { member }) => {
+                format!("{member:width$}  demoted    no longer the primary; starting it again as a standby")
+            }
+            Line::Event(Event::Archive { group, reason, text, .. }) => {
+                let reason = reason.as_ref().map(|reason| format!("{reason}: ")).unwrap_or_default();
+                format!("{group:width$}  archive    {reason}{}", output::joined([text]))
             }
             Line::Event(Event::EditAccepted) => "edit: applying the new manifest".to_owned(),
             Line::Event(Event::EditRejected { problems }) => {

@@ -149,6 +149,8 @@ impl Runner {
         for running in self.running.values() {
             self.note_error(files::remove_ephemeral(&running.placement));
         }
+        // The keys must not stay next to the archive that they protect.
+        self.note_error(files::remove_dir(&self.layout.archive.secrets));
         self.note_error(self.persist());
         if let Some(left) = self.data.remove_if_temporary() {
             self.note(format!("temporary directory {} could not be removed", left.display()));

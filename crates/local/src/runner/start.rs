@@ -10,6 +10,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 use super::{Runner, now};
+use crate::archive::ArchivePaths;
 use crate::console::Console;
 use crate::control::{ControlRequest, Socket};
 use crate::event::Event;
@@ -54,6 +55,11 @@ impl Runner {
             stop_timeout: options.broker_stop_timeout,
             frontends: BTreeMap::new(),
             exposure: options.exposure.clone(),
+            archive: ArchivePaths::new(
+                &data.path,
+                options.base_dir.as_ref().unwrap_or(&data.path),
+                manifest.name(),
+            ),
         };
         let mut runner = Runner {
             model,
@@ -66,6 +72,7 @@ impl Runner {
             members: RemoteMembers::new(),
             responses: ProbeResults::default(),
             mounted: Secret::default(),
+            archive_secrets: BTreeMap::new(),
             running: BTreeMap::new(),
             supervisors: JoinSet::new(),
             progress,
@@ -100,6 +107,7 @@ impl Runner {
         {
             return Err(StartError::Secret(waiting.message));
         }
+        self.require_archive_secrets()?;
         let placements = self.new_placements()?;
         let in_use = ports_in_use(&placements);
         if !in_use.is_empty() {
@@ -108,6 +116,7 @@ impl Runner {
         files::write_token(&self.layout.token_file(manifest.name()), &self.model.persisted.token)?;
         self.persist()?;
         self.mount()?;
+        self.mount_archive_secrets()?;
         if let Some(note) = self.disk_space_warning() {
             self.note(note);
         }
