@@ -3,6 +3,7 @@
 pub(crate) mod access;
 pub(crate) mod advertise;
 pub(crate) mod annotate;
+pub(crate) mod archive;
 pub(crate) mod bench;
 pub(crate) mod completions;
 pub(crate) mod console;
@@ -17,8 +18,10 @@ pub(crate) mod message;
 pub(crate) mod migrate;
 pub(crate) mod plan;
 pub(crate) mod produce;
+pub(crate) mod promote;
 pub(crate) mod reference;
 pub(crate) mod report;
+pub(crate) mod restore;
 pub(crate) mod status;
 pub(crate) mod store;
 pub(crate) mod switchover;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use client::health::{Expected, missing_groups};
 use client::routes::Routes;
 use manifest::cluster::ClusterStatus;
-use manifest::cluster::status::GroupState;
+use manifest::cluster::status::{ArchiveRole, GroupState};
 use planner::observed::ObservedCluster;
 use tokio::time::timeout;
 
@@ -35,6 +35,12 @@ pub fn from_status(status: &ClusterStatus) -> Expected {
     // Groups that join or leave are not registered all the time.
     let groups = status.brokers.group_statuses.iter();
     let groups = groups.filter(|group| matches!(group.state, GroupState::Active | GroupState::Draining));
+    // Neither are those that read an archive.
+    let follows = |index: i32| {
+        let archive = status.archive.as_ref().and_then(|archive| archive.group(index.unsigned_abs()));
+        archive.is_some_and(|archive| archive.role != ArchiveRole::Primary)
+    };
+    let groups = groups.filter(|group| !follows(group.index));
     Expected {
         groups: groups.map(|group| (group.name.clone(), group.members.len())).collect(),
         problems: planner::faults::of_status(status),

@@ -8,7 +8,7 @@ use clap::{Command, CommandFactory};
 use crate::exit;
 
 /// The visible commands by section.
-pub const SECTIONS: [(&str, &[&str]); 6] = [
+pub const SECTIONS: [(&str, &[&str]); 7] = [
     ("Get started", &["up", "advertise", "console"]),
     ("Messages", &["produce", "consume", "message", "dead-letters", "transaction"]),
     ("Topics, consumer groups and users", &["topic", "group", "access"]),
@@ -17,6 +17,7 @@ pub const SECTIONS: [(&str, &[&str]); 6] = [
         "Change a cluster",
         &["plan", "restart", "approve", "switchover", "controllers", "replace-store", "migrate"],
     ),
+    ("Backups and standby sites", &["archive", "restore", "promote", "rejoin"]),
     ("Shell", &["completions", "man"]),
 ];
 

@@ -12,6 +12,7 @@
 //! | `name_server.rs` | waits for changes to reach the name servers |
 //! | `kubernetes.rs`, `kubernetes/` | the Kubernetes client, and port forwarding to members |
 //! | `scan.rs` | reads all messages of a topic, ordered by store time |
+//! | `storage.rs` | the options of commands that read an archive from its storage |
 //! | `exit.rs` | exit statuses, and errors with their remedies |
 //! | `manifest_file.rs` | reads a manifest in any supported encoding |
 //! | `output.rs`, `table.rs` | text, table and JSON output |
@@ -37,6 +38,7 @@ mod name_server;
 mod output;
 mod owners;
 mod scan;
+mod storage;
 mod table;
 mod target;
 mod time;
@@ -72,10 +74,14 @@ enum Command {
     Status(commands::status::Arguments),
     Switchover(commands::switchover::Arguments),
     Controllers(commands::controllers::Arguments),
+    Archive(commands::archive::Arguments),
+    Restore(commands::restore::Arguments),
     Migrate(commands::migrate::Arguments),
     Restart(commands::annotate::Restart),
     Approve(commands::annotate::Approve),
     ReplaceStore(commands::annotate::ReplaceStore),
+    Promote(commands::promote::Promote),
+    Rejoin(commands::promote::Rejoin),
     #[command(subcommand)]
     Store(commands::store::Command),
     Bench(commands::bench::Arguments),
@@ -110,10 +116,14 @@ fn main() -> ExitCode {
         Command::Report(arguments) => block_on(commands::report::run(&arguments)),
         Command::Switchover(arguments) => block_on(commands::switchover::run(&arguments)),
         Command::Controllers(arguments) => block_on(commands::controllers::run(&arguments)),
+        Command::Archive(arguments) => block_on(commands::archive::run(&arguments)),
+        Command::Restore(arguments) => block_on(commands::restore::run(&arguments)),
         Command::Migrate(arguments) => block_on(commands::migrate::run(&arguments)),
         Command::Restart(arguments) => block_on(commands::annotate::restart(&arguments)),
         Command::Approve(arguments) => block_on(commands::annotate::approve(&arguments)),
         Command::ReplaceStore(arguments) => block_on(commands::annotate::replace_store(&arguments)),
+        Command::Promote(arguments) => block_on(commands::promote::promote(&arguments)),
+        Command::Rejoin(arguments) => block_on(commands::promote::rejoin(&arguments)),
         Command::Store(command) => commands::store::run(&command),
         Command::Bench(arguments) => commands::bench::run(&arguments),
         Command::Completions(arguments) => commands::completions::run(&arguments, &mut help::definition()),

@@ -4,9 +4,10 @@
 use std::time::Duration;
 
 use clap::Args;
-use client::health::{Expected, Row, Status, assess, observe};
+use client::health::{Expected, NO_BROKERS, Row, Status, assess, observe};
 use client::routes::Routes;
 use client::{Connections, format};
+use manifest::cluster::status::ArchiveRole;
 
 use crate::exit::{Failure, ensure_healthy, format_error, print_error};
 use crate::expected;
@@ -14,6 +15,7 @@ use crate::output::{self, Format};
 use crate::table::table;
 use crate::target::{self, Target};
 
+pub mod archive;
 mod cluster;
 
 /// Poll interval of `--watch`.
@@ -23,7 +25,7 @@ const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 ///
 /// Through a name server, it shows every broker, the replication lag, and what is missing. In Kubernetes, it shows the
 /// conditions, broker groups and pods of the cluster NAME, or lists all clusters in the namespace. A NAME, a namespace,
-/// a context, or running as `kubectl gantry` selects Kubernetes.
+/// a context, or running as `kubectl gantry` selects Kubernetes. The archive is shown in Kubernetes and under gantry up.
 #[derive(Args)]
 #[command(after_help = "Examples:
   gantry status
@@ -109,10 +111,17 @@ async fn by_name_server(routes: &Routes, cluster: Option<&str>, format: Format) 
         cluster.is_none() || observed.iter().any(|broker| expected.groups.contains_key(&broker.group))
     };
     let expected = local_status.as_ref().map(expected::from_status).filter(is_relevant);
-    let status = assess(routes, observed, expected).await;
-    let brokers = match format {
-        Format::Json => status.rows.iter().map(output::to_json).collect::<Result<Vec<_>, _>>()?.join("\n"),
-        Format::Text => broker_table(&status),
+    let archive =
+        local_status.as_ref().filter(|_| expected.is_some()).and_then(|status| status.archive.as_ref());
+    let mut status = assess(routes, observed, expected).await;
+    if archive.is_some_and(|archive| archive.role == ArchiveRole::Standby) {
+        status.problems.retain(|problem| problem != NO_BROKERS);
+    }
+    let brokers = match (format, archive) {
+        (Format::Json, _) => archive::json_lines(&status.rows, archive)?.join("\n"),
+        (Format::Text, None) => broker_table(&status),
+        (Format::Text, Some(archive)) if status.rows.is_empty() => archive::text(archive),
+        (Format::Text, Some(archive)) => format!("{}\n\n{}", broker_table(&status), archive::text(archive)),
     };
     // Name servers do not know proxies and gateways.
     let frontends = local_status.iter().filter(|_| format == Format::Text).flat_map(cluster::frontends);

@@ -1,6 +1,7 @@
 //! Tests of manifest edits on a running or stopped cluster: adding and removing groups, changing settings with and
 //! without a restart, and rejecting invalid edits.
 
+mod archive;
 mod benchmarks;
 mod documents;
 mod secured;

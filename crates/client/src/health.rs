@@ -20,6 +20,9 @@ pub use observe::observe;
 /// Reasons in a broker's `attention` that are shown but do not make a cluster unhealthy. Every other reason does.
 pub const ADVISORY: [&str; 4] = ["DeadLetters", "LogRepaired", "StoragePressure", "TransactionsUndecided"];
 
+/// The problem of a cluster without registered brokers, which is the normal state of a standby.
+pub const NO_BROKERS: &str = "no broker is registered";
+
 /// Java's default: a slave with a smaller gap is in sync. Used if the master reports no HA status.
 const IN_SYNC_BELOW: i64 = 256 << 20;
 
@@ -201,7 +204,7 @@ pub fn evaluate(observed: Vec<Observed>) -> Status {
     let expected: Vec<usize> = groups.keys().map(|(cluster, _)| largest(cluster)).collect();
     let mut status = Status { rows: Vec::new(), problems: Vec::new(), attention: Vec::new() };
     if groups.is_empty() {
-        status.problems.push("no broker is registered".to_owned());
+        status.problems.push(NO_BROKERS.to_owned());
     }
     for (((cluster, name), members), expected) in groups.into_iter().zip(expected) {
         evaluate_group(&name, members, expected, fixed.contains(&cluster), &mut status);

@@ -149,6 +149,9 @@ fn details(cluster: &ObservedCluster, now: Timestamp) -> String {
     if let Some(all) = &status.controllers {
         let _ = writeln!(out, "\n{}", controllers::members(all));
     }
+    if let Some(archive) = &status.archive {
+        let _ = writeln!(out, "\n{}", super::archive::text(archive));
+    }
     if let Some(lossy) =
         status.lossy_failover.as_ref().filter(|lossy| Some(*lossy) != status.last_failover.as_ref())
     {

@@ -1,0 +1,341 @@
+//! Decides from a cluster's spec and status whether it can be promoted or can rejoin, and what that costs. Does no I/O.
+
+use anyhow::{Context, bail, ensure};
+use client::format;
+use manifest::cluster::Archive;
+use manifest::cluster::status::{ArchiveGroupStatus, ArchiveRole, MemberStatus};
+use planner::observed::{ArchiveReason, ObservedCluster};
+use serde_json::Value;
+
+use crate::kubernetes::parse_cluster;
+
+/// Reasons that persist until an administrator acts.
+const UNREADABLE: [ArchiveReason; 5] = [
+    ArchiveReason::ArchiveDamaged,
+    ArchiveReason::ArchiveKeyMissing,
+    ArchiveReason::ArchiveMismatch,
+    ArchiveReason::ArchiveUnsupported,
+    ArchiveReason::NotRestorable,
+];
+
+/// A cluster with an archive.
+pub struct Site {
+    cluster: ObservedCluster,
+    archive: Archive,
+    restore_time: Option<String>,
+    /// The field of the spec, if any, that keeps the brokers from getting a request.
+    halted_by: Option<&'static str>,
+}
+
+impl Site {
+    /// Reads the custom resource.
+    ///
+    /// # Errors
+    /// Also fails if the cluster has no archive.
+    pub fn read(json: &Value) -> anyhow::Result<Site> {
+        let (cluster, spec) = (parse_cluster(json)?, &json["spec"]);
+        let archive: Option<Archive> =
+            serde_json::from_value(spec["archive"].clone()).context("read spec.archive")?;
+        let archive = archive.with_context(|| {
+            format!("{} has no spec.archive, so it is neither a primary nor a standby", cluster.name)
+        })?;
+        let restore_time = spec["restore"]["time"].as_str().filter(|_| spec["restore"]["from"].is_null());
+        let halted_by = ["paused", "stopped"].into_iter().find(|field| spec[field] == true);
+        Ok(Site { cluster, archive, restore_time: restore_time.map(str::to_owned), halted_by })
+    }
+
+    pub fn name(&self) -> &str {
+        &self.cluster.name
+    }
+
+    /// Returns the name with the site, because the clusters of both sites have the same name.
+    pub fn describe(&self) -> String {
+        let site = self.archive.site.as_ref().map(|site| format!(" at site {site}"));
+        format!("{}{}", self.name(), site.unwrap_or_default())
+    }
+
+    pub fn groups(&self) -> &[ArchiveGroupStatus] {
+        self.cluster.status.archive.as_ref().map_or(&[], |archive| &archive.groups)
+    }
+
+    /// Returns whether the status reflects the spec, and every broker group has read its archive or failed to.
+    ///
+    /// # Errors
+    /// That will not happen until the spec changes.
+    pub fn has_reported(&self) -> anyhow::Result<bool> {
+        if let Some(field) = self.halted_by {
+            bail!("spec.{field} of {} is true; set it to false first", self.describe());
+        }
+        let has_reported = |group: &ArchiveGroupStatus| match group.role {
+            ArchiveRole::Primary => group.served,
+            _ => group.claim.is_some() || (group.reason.is_some() && !has(group, ArchiveReason::Restoring)),
+        };
+        let is_current = self.cluster.status.observed_generation == Some(self.cluster.generation);
+        Ok(is_current && !self.groups().is_empty() && self.groups().iter().all(has_reported))
+    }
+
+    pub fn is_primary(&self) -> bool {
+        self.groups().iter().all(|group| group.role == ArchiveRole::Primary && group.served)
+    }
+
+    /// Returns whether a demotion is either complete or has not begun. A broker that restarts may yet report messages
+    /// that the archive lacks.
+    pub fn is_settled(&self) -> bool {
+        let mut brokers = self.cluster.status.brokers.group_statuses.iter().flat_map(|group| &group.members);
+        let has_restarted = |broker: &MemberStatus| broker.ready || self.ensure_readable().is_err();
+        self.is_primary() || (self.ensure_standby().is_ok() && brokers.all(has_restarted))
+    }
+
+    /// Fails if a broker group is a primary.
+    pub fn ensure_standby(&self) -> anyhow::Result<()> {
+        let Some(group) = self.groups().iter().find(|group| group.role == ArchiveRole::Primary) else {
+            return Ok(());
+        };
+        bail!(
+            "{} of {} is a primary; gantry rejoin is for the cluster that gantry promote --force has displaced",
+            group.name,
+            self.describe()
+        )
+    }
+
+    /// Returns whether every broker group accepts messages.
+    pub fn is_available(&self) -> bool {
+        let mut conditions = self.cluster.status.conditions.iter();
+        conditions.any(|condition| condition.kind == "Available" && condition.status == "True")
+    }
+
+    /// Returns whether these broker groups follow the archive again.
+    pub fn has_rejoined(&self, groups: &[ArchiveGroupStatus]) -> bool {
+        let mut now = self.groups().iter().filter(|now| groups.iter().any(|group| group.index == now.index));
+        now.all(|group| has(group, ArchiveReason::Standby))
+    }
+
+    /// Fails if a broker group cannot read its archive until an administrator acts.
+    pub fn ensure_readable(&self) -> anyhow::Result<()> {
+        let is_unreadable = |group: &&ArchiveGroupStatus| UNREADABLE.iter().any(|reason| has(group, *reason));
+        self.groups().iter().find(is_unreadable).map_or(Ok(()), |group| bail!("{}", progress(group)))
+    }
+
+    /// Explains how a standby becomes the primary.
+    pub fn switchover_advice(&self) -> String {
+        let site = self.archive.site.as_deref();
+        let planned = match site {
+            Some(site) => format!("set spec.archive.primary to {site} in the manifests of both sites"),
+            None => "give each cluster a spec.archive.site, and set spec.archive.primary to this one in both"
+                .to_owned(),
+        };
+        format!(
+            "{} is a standby; nothing is changed\nif the primary runs, switch over without loss: {planned}\nif the \
+             primary is lost, add --force: messages that it had not archived are lost",
+            self.describe()
+        )
+    }
+
+    /// Returns the broker groups whose archive a forced promotion takes over.
+    ///
+    /// # Errors
+    /// The promotion would not complete.
+    pub fn to_promote(&self) -> anyhow::Result<Vec<ArchiveGroupStatus>> {
+        if let (Some(site), Some(primary)) = (&self.archive.site, &self.archive.primary) {
+            ensure!(
+                site == primary,
+                "spec.archive.primary is {primary}, but this is site {site}; set it to {site} in this site's manifest, \
+                 then repeat the command"
+            );
+        }
+        self.ensure_readable()?;
+        let following = || self.groups().iter().filter(|group| group.role != ArchiveRole::Primary);
+        if let Some(group) = following().find(|group| is_diverged(group)) {
+            bail!("{}; save them with gantry rejoin first", stranded(group));
+        }
+        if let Some(group) = following().find(|group| has(group, ArchiveReason::ArchiveBehind)) {
+            bail!("{}; repeat the command when the storage responds", progress(group));
+        }
+        let claimed = following().filter(|group| group.role == ArchiveRole::Standby && group.claim.is_some());
+        let claimed: Vec<_> = claimed.cloned().collect();
+        ensure!(
+            !claimed.is_empty(),
+            "no other cluster owns the archive of {}, so it needs no promotion; gantry status shows its progress",
+            self.describe()
+        );
+        Ok(claimed)
+    }
+
+    /// Says for each broker group what a forced promotion loses.
+    pub fn losses(&self, groups: &[ArchiveGroupStatus]) -> Vec<String> {
+        let loss = |group: &ArchiveGroupStatus| {
+            let kept = match (self.restore_time.as_ref().filter(|_| !group.served), &group.restorable_to) {
+                (Some(time), _) => {
+                    format!("continues from spec.restore.time, {time}; consumers do not get later messages")
+                }
+                (None, None) => {
+                    "the archive has no messages; all that the old primary accepted are lost".to_owned()
+                }
+                (None, Some(time)) if group.lag_seconds.is_some() => {
+                    format!("the archive is complete up to {time}; later messages are lost")
+                }
+                (None, Some(time)) => format!(
+                    "the archive is complete at least up to {time}; the old primary wrote to it in the last minutes, \
+                     and may still run"
+                ),
+            };
+            let wait = group.max_lag_seconds.map(|seconds| {
+                format!(
+                    "; the promotion waits for the old primary's maxLag, {}",
+                    format::time(seconds * 1_000)
+                )
+            });
+            format!("{}: {kept}{}", group.name, wait.unwrap_or_default())
+        };
+        let missing = self.cluster.status.archive.iter().flat_map(|archive| &archive.missing_groups);
+        let missing = missing.map(|name| {
+            format!("{name}: it is in the archive but not in this cluster, so consumers get none of its messages; raise spec.brokers.groups first")
+        });
+        groups.iter().map(loss).chain(missing).collect()
+    }
+
+    /// Returns the broker groups that have messages which the archive lacks.
+    ///
+    /// # Errors
+    /// There are none, and the cluster is not a working standby.
+    pub fn to_rejoin(&self) -> anyhow::Result<Vec<ArchiveGroupStatus>> {
+        let diverged: Vec<_> = self.groups().iter().filter(|group| is_diverged(group)).cloned().collect();
+        if diverged.is_empty() {
+            self.ensure_readable()?;
+            self.ensure_standby()?;
+        }
+        Ok(diverged)
+    }
+}
+
+/// Returns whether a broker group has messages that the archive lacks.
+pub fn is_diverged(group: &ArchiveGroupStatus) -> bool {
+    has(group, ArchiveReason::Diverged)
+}
+
+/// Describes the messages that only a displaced broker group has.
+pub fn stranded(group: &ArchiveGroupStatus) -> String {
+    let size = group.stranded_bytes.map(|bytes| format!("{} of ", format::bytes(bytes)));
+    format!("{} has {}messages that the archive lacks", group.name, size.unwrap_or_default())
+}
+
+/// Describes what a broker group does.
+pub fn progress(group: &ArchiveGroupStatus) -> String {
+    let name = &group.name;
+    match (&group.reason, &group.message, group.role) {
+        // Its message advises a promotion.
+        _ if has(group, ArchiveReason::Standby) => format!("{name}: Standby"),
+        (Some(reason), Some(message), _) => format!("{name}: {reason}: {message}"),
+        (Some(reason), None, _) => format!("{name}: {reason}"),
+        (None, _, ArchiveRole::Primary) if group.served => format!("{name}: Primary"),
+        (None, ..) => format!("{name}: its brokers are starting"),
+    }
+}
+
+fn has(group: &ArchiveGroupStatus, reason: ArchiveReason) -> bool {
+    group.reason.as_deref() == Some(reason.as_str())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// Returns a standby of one broker group, with these fields added to its spec and to the broker group's status.
+    fn site(spec: &Value, fields: &Value) -> Site {
+        let mut group =
+            json!({ "index": 0, "name": "g", "role": "Standby", "reason": "Standby", "claim": "c" });
+        group.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
+        let status = json!({ "observedGeneration": 1, "archive": { "groups": [group] } });
+        Site::read(&json!({ "metadata": { "name": "mq", "generation": 1 }, "spec": spec, "status": status }))
+            .unwrap()
+    }
+
+    #[test]
+    fn promotion_says_what_is_lost_or_why_it_is_rejected() {
+        let plain = json!({ "archive": {} });
+        let cases = [
+            (
+                &plain,
+                json!({ "restorableTo": "T", "lagSeconds": 120, "maxLagSeconds": 30 }),
+                "g: the archive is complete up to T; later messages are lost; the promotion waits for the old primary's \
+                 maxLag, 30.0 s",
+            ),
+            (
+                &plain,
+                json!({ "restorableTo": "T" }),
+                "g: the archive is complete at least up to T; the old primary wrote to it in the last minutes, and may \
+                 still run",
+            ),
+            (
+                &json!({ "archive": {}, "restore": { "time": "R" } }),
+                json!({ "restorableTo": "T" }),
+                "g: continues from spec.restore.time, R; consumers do not get later messages",
+            ),
+            (
+                &json!({ "archive": { "site": "b", "primary": "a" } }),
+                json!({}),
+                "spec.archive.primary is a, but this is site b; set it to b in this site's manifest, then repeat the command",
+            ),
+            (
+                &plain,
+                json!({ "reason": "ArchiveKeyMissing", "message": "wrong key" }),
+                "g: ArchiveKeyMissing: wrong key",
+            ),
+            (
+                &plain,
+                json!({ "reason": "ArchiveBehind", "message": "refused" }),
+                "g: ArchiveBehind: refused; repeat the command when the storage responds",
+            ),
+            (
+                &plain,
+                json!({ "reason": "Diverged", "strandedBytes": 100 }),
+                "g has 100 B of messages that the archive lacks; save them with gantry rejoin first",
+            ),
+            (
+                &plain,
+                json!({ "role": "Restoring", "reason": "Restoring" }),
+                "no other cluster owns the archive of mq, so it needs no promotion; gantry status shows its progress",
+            ),
+        ];
+        for (spec, fields, expected) in cases {
+            let site = site(spec, &fields);
+            let found = site
+                .to_promote()
+                .map_or_else(|error| error.to_string(), |groups| site.losses(&groups).join("\n"));
+            assert_eq!(found, expected);
+        }
+    }
+
+    #[test]
+    fn new_cluster_is_not_taken_for_a_primary_before_its_brokers_report() {
+        let reported = |fields| site(&json!({ "archive": {} }), &fields).has_reported().unwrap();
+        assert!(!reported(json!({ "role": "Primary", "reason": null, "claim": null })));
+        assert!(!reported(json!({ "reason": "Restoring", "claim": null })));
+        assert!(reported(json!({ "reason": "Restoring" })));
+        assert!(reported(json!({ "reason": "ArchiveKeyMissing", "claim": null })));
+        let paused = site(&json!({ "archive": {}, "paused": true }), &json!({})).has_reported();
+        assert_eq!(paused.unwrap_err().to_string(), "spec.paused of mq is true; set it to false first");
+    }
+
+    #[test]
+    fn cluster_is_no_standby_while_an_idle_broker_group_has_not_noticed_the_promotion() {
+        let mut site = site(&json!({ "archive": {} }), &json!({}));
+        assert!(site.is_settled());
+        let idle =
+            ArchiveGroupStatus { index: 1, name: "idle".to_owned(), served: true, ..Default::default() };
+        site.cluster.status.archive.as_mut().unwrap().groups.push(idle);
+        assert!(!site.is_settled());
+        assert!(site.to_rejoin().unwrap_err().to_string().starts_with("idle of mq is a primary; "));
+    }
+
+    #[test]
+    fn only_a_displaced_cluster_rejoins() {
+        let rejoin =
+            |fields| site(&json!({ "archive": {} }), &fields).to_rejoin().map(|groups| groups.len()).ok();
+        assert_eq!(rejoin(json!({ "reason": "Diverged" })), Some(1));
+        assert_eq!(rejoin(json!({})), Some(0));
+        assert_eq!(rejoin(json!({ "role": "Primary", "served": true, "reason": null })), None);
+    }
+}
