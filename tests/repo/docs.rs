@@ -214,6 +214,7 @@ fn documented_metrics() -> BTreeSet<String> {
 /// Returns the metrics that the servers register, without `_total`.
 fn registered_metrics() -> BTreeSet<String> {
     let files = [
+        "broker/src/archive/metrics.rs",
         "broker/src/lite/metrics.rs",
         "broker/src/metrics.rs",
         "broker/src/metrics/consumer_lag.rs",

@@ -33,7 +33,7 @@ pub fn register(metrics: &Metrics, broker: &Arc<Broker>) {
         out.gauges("gantry_broker_archive_problem", "1 for the current reason of the condition Archived.", |emit| {
             status.reason.inspect(|reason| emit(&[("reason", &format!("{reason:?}"))], 1.0));
         });
-        out.counters("gantry_broker_archive_requests_total", "Requests to the storage.", |emit| {
+        out.counters("gantry_broker_archive_requests", "Requests to the storage.", |emit| {
             for (operation, result, count) in archive::group::requests() {
                 emit(&[("operation", operation), ("result", result)], count as f64);
             }
