@@ -4,9 +4,10 @@
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::FrameView;
 use protocol::json::JsonBody;
-use protocol::requests::{DecodeExt, ResetMasterFlushOffset, UnregisterClient};
+use protocol::requests::{DecodeExt, ResetMasterFlushOffset, RestoreTopic, UnregisterClient};
 use remoting::Peer;
 
+use crate::archive;
 use crate::broker::Broker;
 use crate::clock::{blocking, now_ms};
 use crate::connection::caller::Caller;
@@ -179,7 +180,7 @@ pub fn dispatch(
             HandlerResult::success().defer_until(consumer_offset::update(broker, caller, &decode(frame)?)?)
         }
         RequestCode::GET_MAX_OFFSET => HandlerResult::fields(queue_offset::max(broker, &decode(frame)?)),
-        RequestCode::GET_MIN_OFFSET => HandlerResult::fields(queue_offset::min(broker, &decode(frame)?)),
+        RequestCode::GET_MIN_OFFSET => HandlerResult::fields(queue_offset::min(broker, &decode(frame)?)?),
         RequestCode::SEARCH_OFFSET_BY_TIMESTAMP => {
             HandlerResult::fields(queue_offset::search(broker, &decode(frame)?)?)
         }
@@ -295,6 +296,20 @@ pub fn dispatch(
         RequestCode::GET_BROKER_CONFIG => settings::show(broker)?,
         RequestCode::GET_BROKER_HA_STATUS => HandlerResult::body(&ha::status(broker)),
         RequestCode::GET_BROKER_EPOCH_CACHE => HandlerResult::body(&ha::epochs(broker)?),
+        RequestCode::GET_ARCHIVE_STATUS => {
+            let no_archive =
+                || ResponseError::new(ResponseCode::QUERY_NOT_FOUND, "this broker has no archive");
+            HandlerResult::body(&archive::status::build(broker).ok_or_else(no_archive)?)
+        }
+        RequestCode::RESTORE_TOPIC => {
+            let request: RestoreTopic<'_> = decode(frame)?;
+            let progress = HandlerResult::body(&archive::topic::on_request(broker, &request)?);
+            if request.step == "open" {
+                after_registration(broker, after_replication(progress))
+            } else {
+                progress
+            }
+        }
         RequestCode::DELETE_EXPIRED_COMMITLOG => {
             cleaning::delete_expired(broker);
             HandlerResult::success()

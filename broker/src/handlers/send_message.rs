@@ -240,7 +240,7 @@ pub(super) fn check_limits(broker: &Broker) -> Result<(), ResponseError> {
 }
 
 #[inline(always)]
-fn check_role(broker: &Broker) -> Result<(), ResponseError> {
+pub(crate) fn check_role(broker: &Broker) -> Result<(), ResponseError> {
     if !broker.role.is_master() {
         // The role generation ends shortly after a master stops accepting writes, so check the role too.
         let was_master = broker.store.role_generation() > RoleGeneration::default()

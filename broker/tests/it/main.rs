@@ -2,6 +2,8 @@
 #![allow(clippy::unwrap_used)]
 
 mod admin;
+mod archived_reads;
+mod archive;
 mod command_line;
 mod consumer_lag;
 mod delayed;
@@ -19,6 +21,7 @@ mod pop;
 mod pulls;
 mod replicas;
 mod resets;
+mod restores;
 mod sends;
 mod settings;
 mod slave_reads;
