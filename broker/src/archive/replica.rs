@@ -3,15 +3,18 @@
 use std::io;
 use std::ops::Range;
 
+use archive::chunk;
 use archive::entry::Snapshot;
 use archive::host::{Log, Replica};
 use archive::snapshot::Tables;
-use store::QueueStarts;
+use protocol::names::METADATA_TOPIC;
 use store::set_aside::Kind;
+use store::{QueueStarts, Store};
 
 use super::tables;
 use crate::broker::Broker;
 use crate::clock::blocking;
+use crate::metadata::{self, Change};
 use crate::role::slave::{followed_log, rejoin};
 use crate::schedule::retention::update_hold;
 
@@ -29,7 +32,12 @@ impl Log for Broker {
         while at < range.end {
             let read = blocking(|| self.store.read_log(at, (range.end - at) as usize, true, out));
             match read.map_err(io::Error::other)?.bytes {
-                0 => return Err(io::Error::other(format!("the commit log ends at {at}, before {}", range.end))),
+                0 => {
+                    return Err(io::Error::other(format!(
+                        "the commit log ends at {at}, before {}",
+                        range.end
+                    )));
+                }
                 bytes => at += bytes as u64,
             }
         }
@@ -40,6 +48,8 @@ impl Log for Broker {
 /// Only for a broker that serves no clients and replicates from no master.
 impl Replica for Broker {
     fn append(&self, at: u64, bytes: &[u8]) -> io::Result<()> {
+        // First, so that a crash in between loses none.
+        blocking(|| apply_deletions(&self.store, bytes))?;
         blocking(|| followed_log::append_archived(self, at, bytes)).map(drop).map_err(io::Error::other)
     }
 
@@ -67,4 +77,17 @@ impl Replica for Broker {
         let queues = next_offsets.iter().filter(is_idle).cloned().collect();
         blocking(|| store.record_starts(QueueStarts { physical: store.begin(), queues }))
     }
+}
+
+/// Hides the messages of the topics that these records delete.
+fn apply_deletions(store: &Store, bytes: &[u8]) -> io::Result<()> {
+    if memchr::memmem::find(bytes, b"deleteTopic").is_none() {
+        return Ok(());
+    }
+    let records = chunk::items(bytes).filter_map(|(_, record)| record);
+    let bodies = records.filter(|record| record.topic == METADATA_TOPIC).map(|record| record.body);
+    bodies.flat_map(|body| metadata::decode(body).changes).try_for_each(|change| match change {
+        Change::DeleteTopic { topic, end } => store.drop_topic_at(&topic, end).map(drop),
+        _ => Ok(()),
+    })
 }

@@ -339,6 +339,7 @@ impl Standby {
             claim::check_segments(&current.claim, broker.config.segment_bytes)?;
         }
         broker.archive.record.update(|saved| saved.copy = CopyProgress::Running)?;
+        self.follower.history_ms = i64::from(broker.live.load().file_reserved_hours) * 3_600_000;
         if !self.catch_up(&journal, Goal { time_ms: settings.restore_ms, is_copy: true }).await? {
             return Ok(Next::Continue);
         }

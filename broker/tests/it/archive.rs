@@ -309,3 +309,43 @@ async fn with_max_lag_sends_are_rejected_while_the_storage_is_unavailable() {
         .await;
     broker.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_has_the_messages_that_the_master_served_only_from_packs() {
+    let root = tempfile::tempdir().unwrap();
+    let old_site = Site::new(root.path(), "old", "");
+    let old = old_site.start("").await;
+    let mut wire = primary(&old).await;
+    send(&mut wire, &["deleted"]).await;
+    wire.call(RequestCode::DELETE_TOPIC_IN_BROKER, &[("topic", "T")], b"").await;
+    send(&mut wire, &["a", "b"]).await;
+    for _ in 0..9 {
+        assert_eq!(wire.put("Filler", &"x".repeat(250_000), "").await.code, ResponseCode::SUCCESS);
+    }
+    until_archive(&old, "packed", |status| status.held_bytes < 1 << 20).await;
+    old.stop().await;
+    // A new term begins with a snapshot, which lets a new replica begin after the packs.
+    let old = old_site.start("").await;
+    archived(&old, &mut primary(&old).await).await;
+    old.stop().await;
+
+    let site = Site::new(root.path(), "new", "");
+    let new = site.start("").await;
+    let claim = until_reason(&new, ArchiveReason::Standby).await.claim.unwrap();
+    site.set(&new, &format!("archiveDisplace={claim}")).await;
+    let mut wire = primary(&new).await;
+    assert_eq!(new.status().await.log_begin, Some(2 << 20));
+    // This makes the store forget the first deletion.
+    wire.call(RequestCode::DELETE_TOPIC_IN_BROKER, &[("topic", "Filler")], b"").await;
+    send(&mut wire, &["c"]).await;
+    new.stop().await;
+    let new = site.start("").await;
+    archived(&new, &mut primary(&new).await).await;
+    new.stop().await;
+
+    let copy = Site::without_archive(root.path(), "copy", &format!("restoreUrl={}", url(root.path())))
+        .start("")
+        .await;
+    assert_eq!(bodies(&mut primary(&copy).await).await, ["a", "b", "c"]);
+    copy.stop().await;
+}

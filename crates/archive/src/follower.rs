@@ -17,22 +17,29 @@ const STEP_BYTES: u64 = 64 << 20;
 pub struct Goal {
     /// `None` for the end of the archive.
     pub time_ms: Option<i64>,
-    /// Whether the replica will not read from this archive later, and so needs all that the master had on disk.
+    /// Whether the replica will not read from this archive later, and so needs all that the master had on disk, and its
+    /// [`Follower::history_ms`].
     pub is_copy: bool,
 }
 
 /// What is already known about the replica. A new follower assumes nothing, so it resumes after a crash.
 #[derive(Default)]
 pub struct Follower {
+    /// How much of the log before its end a copy gets at least. The master may have had less on disk, and served the
+    /// rest from packs.
+    pub history_ms: i64,
     /// The timeline that the log is a prefix of.
     timeline: Option<u64>,
     /// The snapshot whose tables are installed.
     installed: Option<String>,
     /// Its queue offsets, until the log has reached it.
     next_offsets: Vec<(String, u32, u64)>,
-    /// A time, with the timeline, the extent and the offset found for it.
-    cut: Option<((i64, u64, Option<String>), u64)>,
+    /// The offset that was last found for a time.
+    cut: Option<(CutKey, u64)>,
 }
+
+/// A time, with the ID of its timeline and the name of its extent.
+type CutKey = (i64, u64, Option<String>);
 
 impl Follower {
     /// Moves the replica towards the goal, and returns how many bytes it still lacks. The replica's log must hold
@@ -46,8 +53,11 @@ impl Follower {
     ) -> Result<u64> {
         let target = self.target(group, state, goal.time_ms).await?;
         let Target { timeline, end, snapshot } = target;
-        self.align(group, target, replica, if goal.is_copy { snapshot.begin } else { snapshot.needed })
-            .await?;
+        let start = match goal.is_copy {
+            true => target.start_with_history(self.history_ms, replica.segment_bytes()),
+            false => snapshot.needed,
+        };
+        self.align(group, target, replica, start).await?;
         if self.installed.as_ref() != Some(&snapshot.name) {
             let tables = Tables::read(group, snapshot).await?;
             self.installed = None;
@@ -112,8 +122,8 @@ impl Follower {
             // The changes since the snapshot are replayed from the local log.
             let has_changes = log.start <= snapshot.position
                 || (*keep == log.end && self.installed.as_ref() == Some(&snapshot.name));
-            // The snapshot no longer lists the topic deletions before its own beginning.
-            has_start && has_changes && *keep > log.start && *keep >= snapshot.begin
+            // A replica that is further behind skips what it does not need.
+            has_start && has_changes && *keep > log.start && *keep >= snapshot.begin.min(start)
         });
         if keep != Some(log.end) && log != (start..start) {
             (self.timeline, self.installed) = (None, None);

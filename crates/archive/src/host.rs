@@ -91,7 +91,8 @@ pub enum Closing {
 
 /// A broker that follows an archive and serves no clients.
 pub trait Replica: Log {
-    /// Appends whole records at the end of the log, and applies the table changes among them.
+    /// Appends whole records at the end of the log, and applies the table changes among them. Topic deletions always
+    /// apply to the log, because a snapshot lists only those after its `begin`.
     fn append(&self, at: u64, bytes: &[u8]) -> io::Result<()>;
 
     /// Truncates the log at a record boundary.

@@ -14,6 +14,22 @@ pub struct Target<'s> {
     pub snapshot: &'s Snapshot,
 }
 
+impl Target<'_> {
+    /// Returns the start of the segment from which the log has the last `history_ms` before its end, as far as it can be
+    /// read, and all that the master had on disk.
+    pub fn start_with_history(&self, history_ms: i64, segment_bytes: u64) -> u64 {
+        let Target { timeline, end, snapshot } = *self;
+        let extents = &timeline.extents[..timeline.extents.partition_point(|extent| extent.from < end)];
+        // The last extent may go on after the end, so its first record gives the time.
+        let since_ms = extents.last().map_or(0, |last| last.first_ms) - history_ms;
+        let first = extents.iter().find(|extent| history_ms > 0 && extent.last_ms >= since_ms);
+        let wanted =
+            snapshot.begin.saturating_sub(first.map_or(end, |first| first.from)).div_ceil(segment_bytes);
+        let readable = snapshot.begin.saturating_sub(timeline.whole_from(end)) / segment_bytes;
+        snapshot.begin - wanted.min(readable) * segment_bytes
+    }
+}
+
 /// Formats a time as users write it in a manifest.
 pub fn format_time(time_ms: i64) -> String {
     jiff::Timestamp::from_millisecond(time_ms).map_or_else(|_| time_ms.to_string(), |time| time.to_string())
