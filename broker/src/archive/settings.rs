@@ -74,7 +74,10 @@ impl ArchiveSettings {
         if self.max_lag().is_some_and(|max_lag| max_lag < 3 * self.interval) {
             read.reject("archiveMaxLagMillis", "0, or at least three times archiveIntervalMillis");
         }
-        if self.source.is_set() && Url::parse(&self.source.url) == Url::parse(&self.location.url) && self.source.endpoint == self.location.endpoint {
+        if self.source.is_set()
+            && Url::parse(&self.source.url) == Url::parse(&self.location.url)
+            && self.source.endpoint == self.location.endpoint
+        {
             read.reject("restoreUrl", "another URL than archiveUrl");
         }
     }
