@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod administration;
+mod archive_commands;
 mod data_path;
 mod edits;
 mod first_minute;
