@@ -12,6 +12,7 @@ use replication::Master;
 use store::RoleGeneration;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
+use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 use tracing::{error, info, warn};
 
@@ -58,14 +59,14 @@ pub async fn run(
         };
         let (is_master, pending, end_of_archive) =
             (broker.role.target_role() == TargetRole::Master, handing_over_to.take(), ended.clone());
+        let role = run_role(&broker, generation, pending.is_some(), port.as_ref(), ended);
         let archive = async {
             match is_master {
                 true => archive::master::run(&broker, pending, end_of_archive).await,
                 false => archive::serving::watch(&broker, end_of_archive).await,
             }
         };
-        let (next, (), ()) =
-            tokio::join!(until_next, run_role(&broker, generation, port.as_ref(), ended), archive);
+        let (next, (), ()) = tokio::join!(until_next, role, archive);
         if let Role::Master(_) = broker.role.current() {
             let members = broker.live.load().required_acks();
             broker.role.on_end(generation, broker.store.flushed_offset(), members);
@@ -125,21 +126,14 @@ async fn next_request(
 async fn run_role(
     broker: &Arc<Broker>,
     generation: RoleGeneration,
+    is_handing_over: bool,
     port: Option<&Arc<TcpListener>>,
     ended: watch::Receiver<bool>,
 ) {
     match (broker.role.current(), port) {
         (Role::Master(replication), port) => {
-            // Separate tasks, because they block on disk I/O.
-            let (b, end) = (broker.clone(), ended.clone());
-            let delays = tokio::spawn(async move { delays::run(&b, &b.delays, generation, end).await });
-            let (b, end) = (broker.clone(), ended.clone());
-            let timers = tokio::spawn(async move { timer::deliver(&b, &b.timers, generation, end).await });
-            let (b, end) = (broker.clone(), ended.clone());
-            let checks =
-                tokio::spawn(async move { checks::run(&b.transaction_context(), generation, end).await });
-            let (b, end) = (broker.clone(), ended.clone());
-            let pops = tokio::spawn(async move { pop::maintenance::run(&b.pop_context(), end).await });
+            // Whatever followed a handover would be missing at the other site, which then does the same work.
+            let schedulers = (!is_handing_over).then(|| spawn_schedulers(broker, generation, &ended));
             match port {
                 Some(port) => {
                     let master = broker.clone();
@@ -151,13 +145,33 @@ async fn run_role(
                 }
                 None => reject_slaves(None, ended).await,
             }
-            let _ = tokio::join!(delays, timers, checks, pops);
+            for scheduler in schedulers.into_iter().flatten() {
+                let _ = scheduler.await;
+            }
         }
         (Role::Slave(link), port) => {
             tokio::join!(slave::run(broker, link, ended.clone()), reject_slaves(port, ended));
         }
         (_, port) => reject_slaves(port, ended).await,
     }
+}
+
+/// Starts a master's tasks that write on their own: delays, timers, transaction checks and POP. They are separate tasks,
+/// because they block on disk I/O.
+fn spawn_schedulers(
+    broker: &Arc<Broker>,
+    generation: RoleGeneration,
+    ended: &watch::Receiver<bool>,
+) -> [JoinHandle<()>; 4] {
+    let (b, end) = (broker.clone(), ended.clone());
+    let delays = tokio::spawn(async move { delays::run(&b, &b.delays, generation, end).await });
+    let (b, end) = (broker.clone(), ended.clone());
+    let timers = tokio::spawn(async move { timer::deliver(&b, &b.timers, generation, end).await });
+    let (b, end) = (broker.clone(), ended.clone());
+    let checks = tokio::spawn(async move { checks::run(&b.transaction_context(), generation, end).await });
+    let (b, end) = (broker.clone(), ended.clone());
+    let pops = tokio::spawn(async move { pop::maintenance::run(&b.pop_context(), end).await });
+    [delays, timers, checks, pops]
 }
 
 /// Accepts and immediately closes replication connections, so that slaves look for their master elsewhere without
