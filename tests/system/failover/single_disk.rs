@@ -13,6 +13,7 @@ use testkit::timed::is_timed;
 use testkit::wait::until;
 use tests::connection::Connection;
 use tests::ledger::{Ledger, pull};
+use tests::pending_messages;
 use tests::replica::{assert_identical, runtime_info};
 use tests::server::Server;
 
@@ -396,6 +397,37 @@ fn a_group_whose_disks_are_all_full_elects_a_master() {
     until("consumers to be served", || {
         idle.ledger.judge(&idle.master().addr(), TOPIC, 1).violations.is_empty().then_some(())
     });
+}
+
+/// The delayed message protects every segment from deletion, and only a master can deliver it.
+#[test]
+fn after_a_restart_with_full_disks_an_overdue_delayed_message_is_delivered_and_sends_resume() {
+    let limits = ["diskMaxUsedSpaceRatio", "diskSpaceCleanForciblyRatio", "diskSpaceWarningLevelRatio"]
+        .map(|key| (key, "92"));
+    let config = &[CONFIG, &limits, &[("messageDelayLevel", "1h")]].concat();
+    let idle = IdleGroup::start(&Setup { config, own_clocks: true, ..Setup::default() }, 0);
+    let group = &idle.group;
+    succeed(&idle.master().addr(), |talk| pending_messages::put(talk, "Delayed", 0, "DELAY\u{1}1\u{2}"));
+    idle.send(1_000);
+    idle.crash();
+    for broker in group.brokers() {
+        let files = ["commitlog", "index", "checksums"].map(|name| fs::read_dir(broker.store().join(name)));
+        let used: u64 =
+            files.into_iter().flatten().flatten().map(|file| file.unwrap().metadata().unwrap().len()).sum();
+        broker.set("storeSpaceBytes", &(used * 100 / 93).to_string());
+        broker.set_clock(2 * 3600);
+        broker.start();
+    }
+    let delivered = until("the delayed message", || {
+        let delivered =
+            pending_messages::read(&mut Connection::connect(&idle.master().addr()).ok()?, "Delayed");
+        delivered.ok()?.remove(&0)
+    });
+    assert_eq!(delivered.len(), 1);
+    idle.send(1);
+    for broker in group.brokers() {
+        assert!(broker.log().contains("disk usage crossed the limit for writes"), "{}", broker.name);
+    }
 }
 
 /// Makes a system call of a running broker hang or fail, until it is dropped.
