@@ -79,6 +79,7 @@ chaos: ## the fault tests and the models with many more faults and seeds, then t
 	  $(CHAOS) 'binary(system) & test(/^(wire|crash|replication|scheduled)::/)'
 	FAILOVER_KILLS=50 FAILOVER_ROUNDS=5 FAILOVER_SWITCHOVERS=100 FAILOVER_TABLES=200 FAILOVER_FAULTS=150 FAILOVER_RATE=5000 \
 	  FAILOVER_MESSAGES=3500 FAILOVER_USERS=200 $(CHAOS) 'binary(system) & test(/^failover::/) - test(/::upgrade::/)'
+	ARCHIVE_KILLS=50 ARCHIVE_RESTORES=20 ARCHIVE_ROUND_TRIPS=20 ARCHIVE_OUTAGE_SECONDS=600 $(CHAOS) 'binary(system) & test(/^archive::/)'
 	FLOOD_ROUNDS=50 $(CHAOS) 'binary(system) & test(/^tenants::flood::/)'
 	STORAGE_FAULTS=150 $(CHAOS) 'binary(system) & test(/^failover::storage::/)'
 	UPGRADE_FROM=$$(tests/released/build 1941b8b) $(CHAOS) 'binary(system) & test(/^failover::upgrade::/)'

@@ -1,7 +1,7 @@
 //! Generates delayed, timer, retry and transactional messages concurrently. Verifies that each acknowledged one is
 //! delivered exactly once and not early, and that none is delivered after a rollback or recall.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io::Result;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -53,8 +53,8 @@ enum Kind {
 struct Sent {
     /// Time just before the send, in ms since the Unix epoch.
     at: i64,
-    /// Whether the broker acknowledged the send.
-    acknowledged: bool,
+    /// Time just after the broker acknowledged the send.
+    acknowledged: Option<i64>,
 }
 
 /// All messages of one test by id. Ids are unique across kinds.
@@ -62,15 +62,15 @@ struct Sent {
 pub struct PendingMessages {
     next: AtomicU64,
     sent: [Mutex<BTreeMap<u64, Sent>>; KINDS.len()],
-    /// Timers whose recall succeeded.
-    recalled: Mutex<BTreeSet<u64>>,
+    /// Timers whose recall succeeded, with the time just after it.
+    recalled: Mutex<BTreeMap<u64, i64>>,
 }
 
 impl PendingMessages {
     /// Returns the lowest number of acknowledged messages among the kinds.
     pub fn acknowledged(&self) -> usize {
         let count =
-            |sent: &Mutex<BTreeMap<u64, Sent>>| lock(sent).values().filter(|s| s.acknowledged).count();
+            |sent: &Mutex<BTreeMap<u64, Sent>>| lock(sent).values().filter_map(|s| s.acknowledged).count();
         self.sent.iter().map(count).min().unwrap_or(0)
     }
 
@@ -90,22 +90,43 @@ impl PendingMessages {
     /// # Errors
     /// The broker is unavailable, or an acknowledged message has not been delivered yet.
     pub fn verify(&self, addr: &str) -> Result<Vec<String>> {
+        self.verify_until(addr, i64::MAX)
+    }
+
+    /// Responds to transaction checks until all that was pending at a time is delivered.
+    ///
+    /// # Panics
+    /// When a guarantee is violated, or the broker has a message that was sent later.
+    pub fn assert_delivered(&self, addr: &str, time_ms: i64) {
+        let stop = AtomicBool::new(false);
+        std::thread::scope(|scope| {
+            let _stop = StopOnDrop(&stop);
+            scope.spawn(|| serve_transaction_checks(addr, &stop));
+            let verify = || self.verify_until(addr, time_ms).map_err(|e| e.to_string());
+            assert_eq!(until("pending messages to be delivered", verify), [""; 0]);
+        });
+    }
+
+    fn verify_until(&self, addr: &str, time_ms: i64) -> Result<Vec<String>> {
+        let is_known = |at: Option<i64>| at.is_some_and(|at| at <= time_ms);
         let mut connection = Connection::connect(addr)?;
         let mut violations = Vec::new();
         for (kind, topic) in KINDS {
             let delivered = read(&mut connection, topic)?;
             let sent = lock(&self.sent[kind as usize]);
             let is_wanted = |id: &u64| {
-                (kind != Kind::Transaction || is_committed(*id)) && !lock(&self.recalled).contains(id)
+                (kind != Kind::Transaction || is_committed(*id))
+                    && !is_known(lock(&self.recalled).get(id).copied())
             };
-            let missing =
-                sent.iter().filter(|(id, s)| s.acknowledged && is_wanted(id) && !delivered.contains_key(*id));
+            let missing = sent
+                .iter()
+                .filter(|(id, s)| is_known(s.acknowledged) && is_wanted(id) && !delivered.contains_key(*id));
             if let Some((id, _)) = missing.clone().next() {
                 let why = format!("{} of {kind:?} have not come yet, the first is {id}", missing.count());
                 return Err(std::io::Error::other(why));
             }
             for (id, times) in &delivered {
-                let Some(sent) = sent.get(id).filter(|_| is_wanted(id)) else {
+                let Some(sent) = sent.get(id).filter(|sent| sent.at <= time_ms && is_wanted(id)) else {
                     violations.push(format!("{id} of {kind:?} must not be there"));
                     continue;
                 };
@@ -122,16 +143,16 @@ impl PendingMessages {
 
     fn send(&self, connection: &mut Connection, kind: usize) -> Result<()> {
         let id = self.next.fetch_add(1, Ordering::Relaxed);
-        let record = |acknowledged| lock(&self.sent[kind]).insert(id, Sent { at: now_ms(), acknowledged });
+        let record = || lock(&self.sent[kind]).insert(id, Sent { at: now_ms(), acknowledged: None });
         let key = format!("UNIQ_KEY\u{1}{id:032X}\u{2}");
         let is_done = match KINDS[kind].0 {
             Kind::Delay => {
-                record(false);
+                record();
                 put(connection, "Delayed", id, &format!("DELAY\u{1}{}\u{2}{key}", 1 + id % 2))?.code
                     == ResponseCode::SUCCESS
             }
             Kind::Timer => {
-                record(false);
+                record();
                 let delay_ms = DELAY_MS as u64 + id * 7_919 % 1_000;
                 let response =
                     put(connection, "Timers", id, &format!("TIMER_DELAY_MS\u{1}{delay_ms}\u{2}{key}"))?;
@@ -140,7 +161,7 @@ impl PendingMessages {
                     if connection.call(RequestCode::RECALL_MESSAGE, &Fields(&fields), b"")?.code
                         == ResponseCode::SUCCESS
                     {
-                        lock(&self.recalled).insert(id);
+                        lock(&self.recalled).insert(id, now_ms());
                     }
                     // After a failed recall the message may or may not be delivered.
                     return Ok(());
@@ -153,14 +174,14 @@ impl PendingMessages {
                 if response.code != ResponseCode::SUCCESS {
                     return Ok(());
                 }
-                record(false);
+                record();
                 let offset = physical(&response);
                 let fields = [("offset", &*offset), ("group", "Failing"), ("delayLevel", "0")];
                 let response = connection.call(RequestCode::CONSUMER_SEND_MSG_BACK, &Fields(&fields), b"")?;
                 response.code == ResponseCode::SUCCESS
             }
             Kind::Transaction => {
-                record(false);
+                record();
                 let half = format!("TRAN_MSG\u{1}true\u{2}PGROUP\u{1}Paying\u{2}{key}");
                 let response = put(connection, "Transactions", id, &half)?;
                 // Half of the transactions are left to the broker's transaction check.
@@ -171,7 +192,7 @@ impl PendingMessages {
             }
         };
         if is_done {
-            lock(&self.sent[kind]).entry(id).and_modify(|sent| sent.acknowledged = true);
+            lock(&self.sent[kind]).entry(id).and_modify(|sent| sent.acknowledged = Some(now_ms()));
         }
         // A few hundred messages per second are enough to coincide with faults.
         std::thread::sleep(Duration::from_millis(1));
@@ -186,12 +207,11 @@ pub fn is_committed(id: u64) -> bool {
 
 fn repeat_with_reconnect(addr: &str, stop: &AtomicBool, mut next: impl FnMut(&mut Connection) -> Result<()>) {
     while !stop.load(Ordering::Relaxed) {
-        let Ok(mut connection) = Connection::connect(addr) else {
-            std::thread::sleep(Duration::from_millis(5));
-            continue;
-        };
-        // Connection errors are expected: the test kills the broker.
-        while !stop.load(Ordering::Relaxed) && next(&mut connection).is_ok() {}
+        if let Ok(mut connection) = Connection::connect(addr) {
+            // Connection errors are expected: the test kills the broker.
+            while !stop.load(Ordering::Relaxed) && next(&mut connection).is_ok() {}
+        }
+        std::thread::sleep(Duration::from_millis(5));
     }
 }
 

@@ -1,6 +1,7 @@
 //! Black-box tests that run Gantry as real processes, under faults and load.
 #![allow(clippy::unwrap_used)]
 
+mod archive;
 mod cluster;
 mod consumer_lag;
 mod crash;

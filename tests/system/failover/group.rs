@@ -87,6 +87,14 @@ pub struct Group {
 impl Group {
     /// Starts all processes and waits until the group is healthy.
     pub fn start(setup: &Setup<'_>) -> Group {
+        let group = Group::without_brokers(setup);
+        group.brokers().for_each(Server::start);
+        group.wait_healthy();
+        group
+    }
+
+    /// Starts the name server and the controllers. The brokers are configured but not started.
+    pub fn without_brokers(setup: &Setup<'_>) -> Group {
         let slot = Slot::take();
         let dir = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary directory");
         let token_file = dir.path().join("token").display().to_string();
@@ -124,8 +132,6 @@ impl Group {
         group.brokers().chain(&group.quorum.servers).for_each(|server| server.set_release(setup.release));
         group.names.start_and_wait();
         group.quorum.initialize("first");
-        group.brokers().for_each(Server::start);
-        group.wait_healthy();
         group
     }
 

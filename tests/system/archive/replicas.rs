@@ -1,0 +1,87 @@
+//! Tests that replicas without a store start from the archive of their broker group.
+
+use std::fs;
+use std::time::{Duration, Instant};
+
+use protocol::bodies::controller_status::ControllerCommand;
+use testkit::timed::is_timed;
+use testkit::wait::until;
+use tests::ledger::Ledger;
+use tests::replica::{assert_identical, bounds};
+use tests::server::Server;
+
+use crate::archive::site::{SEGMENT_BYTES, Site};
+use crate::archive::storage::Storage;
+use crate::failover::fault::{replace_disk, switch_over};
+use crate::failover::group::{NAME, Setup, master_of};
+use crate::failover::traffic::Traffic;
+
+#[test]
+fn a_new_replica_starts_from_the_archive_and_keeps_that_log() {
+    let storage = Storage::directory();
+    let site = Site::start("only", &storage, &Setup::default());
+    let group = &site.group;
+    // More than one epoch, so that the new replica needs the history of the log.
+    site.wait_primary();
+    switch_over(group, group.next(group.wait_healthy()));
+    let mut traffic = Traffic::start(&site.addresses());
+    site.fill(traffic.ledger(), 4);
+    let needed = || {
+        let state = storage.state();
+        state.timeline.snapshots.last().map_or(0, |snapshot| snapshot.needed)
+    };
+    until("a snapshot that needs no old segment", || needed() >= SEGMENT_BYTES);
+
+    let (new, began) = (group.next(group.wait_healthy()), Instant::now());
+    replace_disk(group, new);
+    site.wait_primary();
+    let took = began.elapsed();
+    println!("a new replica was in sync after {took:.1?}");
+    assert!(!is_timed() || took <= Duration::from_secs(30));
+    let replica = group.broker(new);
+    assert!(bounds(&replica.addr()).unwrap().0 >= SEGMENT_BYTES, "it has copied the whole log");
+    assert_eq!(replica.metric("gantry_broker_slave_start_overs_total", "").unwrap_or(0.0), 0.0);
+    assert!(!replica.log().contains("discarding the local log"));
+
+    // As the master, it serves the older messages from the archive.
+    switch_over(group, new);
+    traffic.wait_for_more(30);
+    traffic.stop();
+    site.verify(traffic.ledger());
+    assert_identical(&group.replicas());
+}
+
+#[test]
+fn a_broker_group_that_lost_all_stores_comes_back_from_the_archive() {
+    let storage = Storage::directory();
+    let (site, ledger) = (Site::start("only", &storage, &Setup::default()), Ledger::with_failover());
+    let group = &site.group;
+    site.wait_primary();
+    switch_over(group, group.next(group.wait_healthy()));
+    site.fill(&ledger, 3);
+    let claim = site.wait_archived().claim;
+
+    let mut status = group.status();
+    group.brokers().for_each(Server::kill);
+    group.brokers().for_each(|broker| fs::remove_dir_all(broker.store()).unwrap());
+    // The controllers forget the master only when it is the last replica.
+    let master = master_of(&status);
+    status.members.sort_by_key(|known| known.member as usize == master);
+    for known in status.members {
+        let order = ControllerCommand::Forget {
+            group: NAME.to_owned(),
+            member: known.member,
+            store_id: known.store_id,
+        };
+        until("a lost store to be forgotten", || group.quorum.order(&order));
+    }
+    group.brokers().for_each(Server::start);
+
+    site.verify(&ledger);
+    site.fill(&ledger, 1);
+    let status = site.wait_archived();
+    assert_eq!((status.claim, status.gaps), (claim, 0));
+    site.verify(&ledger);
+    assert_eq!(storage.state().abandoned, []);
+    storage.verify();
+}
