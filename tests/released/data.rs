@@ -13,8 +13,8 @@ use tests::cluster::Cluster;
 use tests::connection::Connection;
 use tests::ledger::{bound, pull};
 
-/// Returns the data of every master, and the requests and metrics of a broker and a name server.
-pub fn snapshot(cluster: &Cluster) -> BTreeSet<String> {
+/// Returns the data of every master.
+pub fn of_masters(cluster: &Cluster) -> BTreeSet<String> {
     let mut lines = BTreeSet::new();
     for group in 0..cluster.topology().0 {
         let mut master = Connection::connect(&cluster.broker(group)).unwrap();
@@ -22,6 +22,12 @@ pub fn snapshot(cluster: &Cluster) -> BTreeSet<String> {
         offsets(&mut master, group, &mut lines).unwrap();
         users(&mut master.signing(Some(cluster.inner_user())), group, &mut lines).unwrap();
     }
+    lines
+}
+
+/// Returns the data of every master, and the requests and metrics of a broker and a name server.
+pub fn snapshot(cluster: &Cluster) -> BTreeSet<String> {
+    let mut lines = of_masters(cluster);
     let members = [
         ("broker", cluster.broker(0), cluster.broker_member(0)),
         ("name server", cluster.name_server(0), cluster.name_server_member(0)),

@@ -15,6 +15,7 @@
 //! and those that the run itself added.
 #![allow(clippy::unwrap_used)]
 
+mod archives;
 mod data;
 mod elections;
 mod interface;
