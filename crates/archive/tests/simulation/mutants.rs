@@ -67,7 +67,7 @@ pub const MUTANTS: [(Mutant, u64); 30] = [
     (FenceWithoutCompare, 29),
     (EmptyLogRewinds, 29),
     (CollectsFences, 185),
-    (FenceInThePast, 0),
+    (FenceInThePast, 2),
     (MetadataOff, 0),
     (SnapshotAhead, 0),
     (OnlyMasterHolds, 0),
