@@ -38,18 +38,26 @@ pub(super) fn begin(broker: &Broker, to: &str) -> io::Result<()> {
 /// Returns the site that an earlier master began to hand over to under the current claim. A broker that becomes the
 /// master must then accept no writes. Blocks on disk I/O.
 pub fn pending(broker: &Broker) -> io::Result<Option<String>> {
-    let token = broker.archive.record().token().filter(|_| broker.live.load().archive.location.is_set());
-    let Some((token, queue)) = token.zip(broker.store.queue(METADATA_TOPIC, 0)) else { return Ok(None) };
+    let (token, settings) = (broker.archive.record().token(), broker.live.load().archive.clone());
+    let may_be_pending = settings.location.is_set() && (token.is_some() || settings.primary != settings.site);
+    let Some(queue) = broker.store.queue(METADATA_TOPIC, 0).filter(|_| may_be_pending) else {
+        return Ok(None);
+    };
     let Some(last) = first_entry(&queue, queue.next().saturating_sub(1))? else { return Ok(None) };
     let bytes = match broker.store.read_record(last.physical) {
         Ok(bytes) => bytes,
         // Only a master with two sites can have logged a handover. No other must fail to start over one damaged record.
-        Err(_) if broker.live.load().archive.site.is_empty() => return Ok(None),
+        Err(_) if settings.site.is_empty() => return Ok(None),
         Err(e) => return Err(io::Error::other(e)),
     };
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Ok(None) };
     Ok(match metadata::decode(record.body).changes.pop() {
-        Some(Change::Handover { claim, to }) if claim == token => Some(to),
+        // A slave that has never been able to read the journal does not know the claim, so its settings decide.
+        Some(Change::Handover { claim, to })
+            if token.map_or(to == settings.primary, |token| claim == token) =>
+        {
+            Some(to)
+        }
         _ => None,
     })
 }
