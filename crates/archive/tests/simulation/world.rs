@@ -248,7 +248,10 @@ impl World {
             // Tokio would only end the task.
             let polled =
                 std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| task.as_mut().poll(context)));
-            polled.unwrap_or_else(|_| Poll::Ready(handle.world().fail(format!("broker {id} panics"))))
+            polled.unwrap_or_else(|_| {
+                handle.world().fail(format!("broker {id} panics"));
+                Poll::Ready(())
+            })
         });
         self.brokers[id].tasks.push(tokio::spawn(pausable).abort_handle());
     }
