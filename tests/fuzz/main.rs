@@ -4,6 +4,7 @@
 //! `FUZZ_SECONDS` adds that much time, shared by all targets; `FUZZ_SEED` starts another series; `FUZZ_TARGET` names one
 //! target; `FUZZ_CASE` runs one case of it, as a failure prints it.
 
+mod archived;
 mod store;
 mod targets;
 

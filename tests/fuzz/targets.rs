@@ -9,7 +9,7 @@ use protocol::{bodies, frame, header, json, message, properties};
 use replication::wire;
 use tests::requests as samples;
 
-use crate::store;
+use crate::{archived, store};
 
 /// A decoder under test.
 pub struct Target {
@@ -48,6 +48,8 @@ pub fn targets() -> Vec<Target> {
         Target { name: "replication", seeds: vec![replicated()], run: run_replication },
         Target { name: "store-damaged", seeds: store::seeds(), run: store::run_damaged },
         Target { name: "store-index", seeds: store::seeds(), run: store::run_index },
+        Target { name: "archive-block", seeds: archived::blocks(), run: archived::run_block },
+        Target { name: "archive-journal", seeds: archived::journals(), run: archived::run_journal },
     ]
 }
 
