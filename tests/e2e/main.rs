@@ -8,6 +8,7 @@
 mod access;
 mod addresses;
 mod admission;
+mod archive;
 mod children;
 mod cluster;
 mod container;
@@ -84,6 +85,7 @@ const SCENARIOS: &[Scenario] = &[
     Scenario { name: "ready", round: 1, run: examples::ready },
     Scenario { name: "tools", round: 1, run: tools::tools },
     Scenario { name: "kills", round: 2, run: kills::kills },
+    Scenario { name: "archive", round: 3, run: archive::archive },
     Scenario { name: "operators", round: 3, run: operators::two },
     Scenario { name: "drains", round: 3, run: drains::drains },
     Scenario { name: "failover", round: 4, run: failover::failover },
