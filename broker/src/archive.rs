@@ -27,6 +27,7 @@ pub(crate) mod tables;
 pub(crate) mod topic;
 
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, LazyLock};
 
 use archive::claim::Record;
@@ -69,6 +70,8 @@ pub struct ArchiveState {
     /// The journal with the location that it was opened for. Kept across roles, so that a new master need not replay it.
     journal: Mutex<Option<(Location, Journal)>>,
     activity: Mutex<Activity>,
+    /// As of the last read or write of the journal. Lite topics are read only from disk.
+    has_lite_topics: AtomicBool,
     /// Set, with the reason, when the broker must restart as a standby.
     demoted: watch::Sender<Option<String>>,
 }
@@ -87,6 +90,7 @@ impl ArchiveState {
             view: watch::Sender::new(View::Off),
             journal: Mutex::default(),
             activity: Mutex::default(),
+            has_lite_topics: AtomicBool::new(false),
             demoted: watch::Sender::new(None),
         };
         state.apply(&config.live.archive, store);
@@ -128,7 +132,11 @@ impl ArchiveState {
     /// Returns the archive's threads. They start with the first call.
     pub fn runtime(&self) -> &'static Handle {
         static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| {
-            let runtime = Builder::new_multi_thread().worker_threads(THREADS).thread_name("archive").enable_all().build();
+            let runtime = Builder::new_multi_thread()
+                .worker_threads(THREADS)
+                .thread_name("archive")
+                .enable_all()
+                .build();
             runtime.expect("a process that cannot start a thread cannot continue")
         });
         RUNTIME.handle()
@@ -139,9 +147,11 @@ impl ArchiveState {
         self.record.get().record
     }
 
-    /// Returns whether packs hold the log before a physical offset, so that a replica need not.
+    /// Returns whether consumers can read the log before a physical offset from packs, so that a replica need not have it.
     pub fn has_packed(&self, end: u64) -> bool {
-        !matches!(self.view(), View::Off) && end <= self.record().packed_end
+        !matches!(self.view(), View::Off)
+            && !self.has_lite_topics.load(Relaxed)
+            && end <= self.record().packed_end
     }
 
     /// Resolves with the reason when the broker must restart as a standby.
@@ -155,7 +165,9 @@ impl ArchiveState {
     async fn read_journal(&self, location: &Location, name: &str) -> archive::Result<Journal> {
         let key_ids = location.codec()?.key_ids();
         let known = self.journal.lock().clone().filter(|(opened, journal)| {
-            opened == location && journal.group().name() == name && journal.group().codec().key_ids() == key_ids
+            opened == location
+                && journal.group().name() == name
+                && journal.group().codec().key_ids() == key_ids
         });
         let mut journal = match known {
             Some((_, journal)) => journal,

@@ -61,7 +61,8 @@ impl Lease {
     fn change(&self, edit: impl FnOnce(&mut Terms)) {
         let mut terms = self.terms.lock();
         edit(&mut terms);
-        let until = |max_lag: Duration| terms.renewed.map_or(0, |at| (at + max_lag - self.origin).as_millis() as u64);
+        let until =
+            |max_lag: Duration| terms.renewed.map_or(0, |at| (at + max_lag - self.origin).as_millis() as u64);
         self.until_ms.store(terms.max_lag.map_or(UNLIMITED, until), Relaxed);
     }
 }

@@ -80,7 +80,8 @@ pub async fn run(broker: &Arc<Broker>, pending: Option<String>, mut ended: watch
         _ = ended.wait_for(|ended| *ended) => {}
         () = work => {}
     }
-    let is_writing = broker.live.load().archive.location.is_set() && !broker.archive.activity.lock().is_failing();
+    let is_writing =
+        broker.live.load().archive.location.is_set() && !broker.archive.activity.lock().is_failing();
     if broker.is_stopping() && is_writing {
         generation.close(Closing::Stop);
         if timeout(STOP_WAIT, task.join_next()).await.is_err() {
@@ -193,10 +194,14 @@ async fn until_changed(broker: &Broker, used: &ArchiveSettings) {
     loop {
         sleep(CHECK_INTERVAL).await;
         let (now, settings) = (Instant::now(), broker.live.load().archive.clone());
-        if settings.location != used.location || settings.max_lag() != used.max_lag() || key_ids() != used_keys {
+        if settings.location != used.location
+            || settings.max_lag() != used.max_lag()
+            || key_ids() != used_keys
+        {
             return;
         }
-        if matches!(broker.archive.view(), View::Known { state, .. } if state.timeline.end == broker.store.written()) {
+        if matches!(broker.archive.view(), View::Known { state, .. } if state.timeline.end == broker.store.written())
+        {
             broker.archive.activity.lock().on_caught_up(now);
         }
     }
@@ -260,7 +265,10 @@ impl Master for Writing<'_> {
 
     fn policy(&self) -> Policy {
         let settings = &self.broker.live.load().archive;
-        Policy { interval: settings.interval, window: Duration::from_secs(u64::from(settings.window_hours) * 3600) }
+        Policy {
+            interval: settings.interval,
+            window: Duration::from_secs(u64::from(settings.window_hours) * 3600),
+        }
     }
 
     fn retention(&self) -> Retention {
@@ -305,7 +313,8 @@ impl Master for Writing<'_> {
             }
             // A new archive has no standby yet, and its backlog may take hours.
             Progress::Behind(at) => {
-                if matches!(archive.view(), View::Known { state, .. } if state.timeline.snapshots.is_empty()) {
+                if matches!(archive.view(), View::Known { state, .. } if state.timeline.snapshots.is_empty())
+                {
                     archive.lease.renew(at.into_std());
                 }
             }

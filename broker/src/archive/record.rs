@@ -1,7 +1,8 @@
 //! What a store remembers about its archive, in `archive.json`. A store that never had an archive has no such file.
 //!
 //! ```json
-//! {"owner": "5f1c…", "archive": "9a0e…", "claim": 0, "following": false, "packedEnd": 1073741824, "copy": "None", "restoredEnd": null}
+//! {"owner": "5f1c…", "archive": "9a0e…", "claim": 0, "following": false, "packedEnd": 1073741824, "copy": "None",
+//!  "restoredEnd": null, "resetUntilMs": 0}
 //! ```
 
 use std::io;
@@ -23,6 +24,8 @@ pub(super) struct Saved {
     /// Where the log ended after a restore that may have lost messages. If this broker becomes the master with that end,
     /// running consumers may be ahead of it.
     pub restored_end: Option<u64>,
+    /// Until this time, in Unix ms, a restarted master resets running consumers again.
+    pub reset_until_ms: i64,
 }
 
 /// How far the store has been copied from `restoreUrl`.

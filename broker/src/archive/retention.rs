@@ -5,6 +5,7 @@ use std::io;
 use archive::snapshot::Retention;
 use client::topic_settings::{RESERVE_TIME, retention_hours};
 use protocol::bodies::topic_config::TopicConfig;
+use protocol::names::CHECK_MAX_TIME_TOPIC;
 use tracing::warn;
 
 use super::View;
@@ -65,7 +66,7 @@ pub fn needed(broker: &Broker) -> u64 {
 fn first_needed(broker: &Broker) -> io::Result<u64> {
     let View::Known { state, .. } = broker.archive.view() else { return Ok(0) };
     let (store, packed_end) = (&broker.store, state.timeline.packed_end());
-    if packed_end <= store.begin() || broker.topics.snapshot().topics.iter().any(|topic| topic.is_lite()) {
+    if packed_end <= store.begin() || broker.topics.has_lite() {
         return Ok(0);
     }
     let mut pending = first_pending(broker)?;
@@ -75,6 +76,10 @@ fn first_needed(broker: &Broker) -> io::Result<u64> {
     }
     let mut first =
         packed_end.min(pending.unwrap_or(0)).min(pop::snapshot_position(store)?.unwrap_or(u64::MAX));
+    // An administrator may resume a discarded half message, which is read only from disk.
+    if let Some(queue) = store.queue(CHECK_MAX_TIME_TOPIC, 0) {
+        first = first_entry(&queue, 0)?.map_or(first, |entry| entry.physical.min(first));
+    }
     // After a failover, running consumers should not depend on the storage unless they already do.
     for (key, queues) in broker.offsets.all().0 {
         let is_connected = |(topic, group): &(&str, &str)| {

@@ -2,6 +2,7 @@
 //! over.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use archive::claim::{self, Identity, Serving};
@@ -63,11 +64,13 @@ pub(super) async fn observe(broker: &Broker) -> Result<(Journal, Serving)> {
 /// Publishes a state of the broker's own archive, and releases to retention what its packs hold.
 pub(super) fn on_state(broker: &Broker, group: &Group, state: &Arc<State>) {
     let archive = &broker.archive;
-    // Until a new master has compared its log with the archive, the packs may hold another history.
+    // The packs may hold another history until a new master has compared its log with the archive, and until this broker
+    // has joined that master.
     let is_compared = broker.failover.is_none()
         || archive.activity.lock().role != ArchiveRole::Primary
-        || state.term().is_some_and(|term| term.epoch >= broker.store.epochs().promised);
+        || state.term().is_some_and(|term| term.epoch == broker.store.epochs().promised);
     let limit = if is_compared { u64::MAX } else { archive.record().packed_end };
+    archive.has_lite_topics.store(broker.topics.has_lite(), Relaxed);
     // Readers must know a pack before its segment is deleted.
     archive.publish(View::Known { group: group.clone(), state: state.clone() });
     archive.record.set_packed_end(state.timeline.packed_end().min(limit));

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use archive::claim::{self, Following, Serving};
 use archive::follower::{Follower, Goal};
-use archive::host::Log;
+use archive::host::{Log, Replica};
 use archive::state::Ownership;
 use archive::{Error, Journal, Location, Result, State, compare, stranded};
 use daemon::health::Health;
@@ -64,7 +64,12 @@ pub fn begin(broker: &Broker, health: &Health) {
 
 /// Follows the archive until the broker may serve, or until `stop` resolves. Returns whether it may. Connections to
 /// `ports` are closed, so that clients and slaves try elsewhere.
-pub async fn follow(broker: &Arc<Broker>, health: &Health, ports: &[&TcpListener], stop: impl Future) -> bool {
+pub async fn follow(
+    broker: &Arc<Broker>,
+    health: &Health,
+    ports: &[&TcpListener],
+    stop: impl Future,
+) -> bool {
     let mut task = JoinSet::new();
     task.spawn_on(Standby::new(broker.clone(), health.clone()).run(), broker.archive.runtime());
     let reject = async {
@@ -157,7 +162,8 @@ impl Standby {
     async fn step(&mut self) -> Result<Next> {
         let broker = self.broker.clone();
         let (saved, settings) = (broker.archive.record.get(), broker.live.load().archive.clone());
-        if wants_copy(&broker, &saved) && (saved.copy == CopyProgress::Running || self.is_group_new().await?) {
+        if wants_copy(&broker, &saved) && (saved.copy == CopyProgress::Running || self.is_group_new().await?)
+        {
             return self.copy().await;
         }
         if !settings.location.is_set() {
@@ -177,7 +183,11 @@ impl Standby {
             if me.restore_ms.is_some() {
                 archive::target::find(journal.group(), &state, me.restore_ms).await?;
             }
-            self.report(ArchiveRole::Standby, ArchiveReason::Standby, "waiting for the primary to begin the archive");
+            self.report(
+                ArchiveRole::Standby,
+                ArchiveReason::Standby,
+                "waiting for the primary to begin the archive",
+            );
             return Ok(Next::Pause);
         };
         if self.claim_seen.as_ref().is_none_or(|(token, _)| *token != current.token()) {
@@ -187,14 +197,26 @@ impl Standby {
             return Ok(Next::Pause);
         }
         match decision {
-            Following::Promoted { until_ms, wait_ms } => self.take_over(&journal, current, until_ms, wait_ms).await,
+            Following::Promoted { until_ms, wait_ms } => {
+                self.take_over(&journal, current, until_ms, wait_ms).await
+            }
+            // Normal when both sites start together, and while the primary uploads an existing log.
+            Following::Standby { until_ms: None, .. } if archive::target::restorable(&state).is_none() => {
+                let message = "waiting until the primary has uploaded its log";
+                self.report(ArchiveRole::Standby, ArchiveReason::Restoring, message);
+                Ok(Next::Pause)
+            }
             Following::Standby { until_ms, claim } => {
                 broker.archive.activity.lock().role = ArchiveRole::Standby;
                 serving::on_state(&broker, journal.group(), &state);
                 if !self.catch_up(&journal, Goal { time_ms: until_ms, is_copy: false }).await? {
                     return Ok(Next::Continue);
                 }
-                self.report(ArchiveRole::Standby, ArchiveReason::Standby, &status::standby_message(current, &me));
+                self.report(
+                    ArchiveRole::Standby,
+                    ArchiveReason::Standby,
+                    &status::standby_message(current, &me),
+                );
                 let Some(claim) = claim else { return Ok(Next::Pause) };
                 journal.refresh_fully().await?;
                 // The old primary may have written more, which a forced claim must not overtake by waiting for it.
@@ -246,7 +268,11 @@ impl Standby {
                 return Ok(false);
             }
             stranded::save(group, broker, from, rand::random()).await?;
-            warn!(from, bytes, "saved the end of the log that the archive lacked; to send its messages again, run: gantry restore topic --stranded");
+            warn!(
+                from,
+                bytes,
+                "saved the end of the log that the archive lacked; to send its messages again, run: gantry restore topic --stranded"
+            );
             broker.archive.activity.lock().stranded_bytes = None;
         }
         broker.archive.record.update(|saved| {
@@ -258,6 +284,14 @@ impl Standby {
     /// Makes one step towards a goal, and returns whether it is reached.
     async fn catch_up(&mut self, journal: &Journal, goal: Goal) -> Result<bool> {
         let broker = &*self.broker;
+        // No replica can repair it, because none serves. The archive has the same bytes.
+        let damaged = broker.store.damaged().first().map(|range| range.start);
+        if let Some(at) = damaged.into_iter().chain(broker.store.first_hole()).min() {
+            warn!(at, "the commit log is damaged; reading it from the archive again");
+            let history_ms = std::mem::take(&mut self.follower).history_ms;
+            self.follower.history_ms = history_ms;
+            broker.truncate(at)?;
+        }
         let lacking = self.follower.step(journal.group(), journal.state(), broker, goal).await?;
         let mut activity = broker.archive.activity.lock();
         activity.lacking_bytes = Some(lacking);
@@ -287,12 +321,17 @@ impl Standby {
         broker.archive.activity.lock().role = ArchiveRole::Restoring;
         serving::on_state(&broker, journal.group(), state);
         // Before the first snapshot there is nothing to restore, and the master has the whole log.
-        let is_unfilled = until_ms.is_none() && state.timeline.snapshots.is_empty() && broker.store.is_empty_log();
+        let is_unfilled =
+            until_ms.is_none() && state.timeline.snapshots.is_empty() && broker.store.is_empty_log();
         if !is_unfilled && !self.catch_up(journal, Goal { time_ms: until_ms, is_copy: false }).await? {
             return Ok(Next::Continue);
         }
-        if self.claim_seen.as_ref().is_some_and(|(_, since)| since.elapsed() < Duration::from_millis(wait_ms)) {
-            let message = format!("waiting {} s, until the previous primary has stopped accepting messages", wait_ms / 1000);
+        if self.claim_seen.as_ref().is_some_and(|(_, since)| since.elapsed() < Duration::from_millis(wait_ms))
+        {
+            let message = format!(
+                "waiting {} s, until the previous primary has stopped accepting messages",
+                wait_ms / 1000
+            );
             self.report(ArchiveRole::Restoring, ArchiveReason::Restoring, &message);
             return Ok(Next::Pause);
         }
@@ -383,14 +422,19 @@ fn adopt_epochs(broker: &Broker, state: &State) -> std::io::Result<()> {
 /// Returns the broker group of a source archive that a copy is made from: the one with the same name, or else the only one
 /// with the same number at its end. So a copy may have another name than the original.
 fn source_group(name: &str, groups: &[String], url: &str) -> Result<String> {
-    let number = |name: &str| name.rsplit(|c: char| !c.is_ascii_digit()).next().and_then(|n| n.parse::<u32>().ok());
+    let number =
+        |name: &str| name.rsplit(|c: char| !c.is_ascii_digit()).next().and_then(|n| n.parse::<u32>().ok());
     let same: Vec<_> = match groups.iter().find(|group| *group == name) {
         Some(exact) => vec![exact],
-        None => groups.iter().filter(|group| number(group).is_some() && number(group) == number(name)).collect(),
+        None => {
+            groups.iter().filter(|group| number(group).is_some() && number(group) == number(name)).collect()
+        }
     };
     match same[..] {
         [only] => Ok(only.clone()),
-        _ if groups.is_empty() => Err(Error::NotRestorable(format!("there is no archive at {url}; check the URL"))),
+        _ if groups.is_empty() => {
+            Err(Error::NotRestorable(format!("there is no archive at {url}; check the URL")))
+        }
         _ => Err(Error::NotRestorable(format!(
             "the archive at {url} has no broker group for {name}, only {}; declare as many broker groups as it has",
             groups.join(", ")

@@ -84,11 +84,17 @@ impl Activity {
 pub(super) fn standby_message(current: &Ownership, me: &Identity) -> String {
     match (&current.handed_over_to, me.restore_ms) {
         (_, Some(time_ms)) => {
-            format!("restored to {}; to continue from there, run: gantry promote --force", format_time(time_ms))
+            format!(
+                "restored to {}; to continue from there, run: gantry promote --force",
+                format_time(time_ms)
+            )
         }
-        (Some(to), None) => format!("the archive is handed over to the site {to}; set archive.primary to {to} there"),
+        (Some(to), None) => {
+            format!("the archive is handed over to the site {to}; set archive.primary to {to} there")
+        }
         (None, None) if current.claim.site.is_empty() || current.claim.site == me.site => {
-            "following the archive of another cluster; if that one is gone, run: gantry promote --force".to_owned()
+            "following the archive of another cluster; if that one is gone, run: gantry promote --force"
+                .to_owned()
         }
         (None, None) => format!("following the primary site {}", current.claim.site),
     }
@@ -118,8 +124,10 @@ pub fn build(broker: &Broker) -> Option<ArchiveStatus> {
     if let View::Known { state, .. } = &view {
         let (timeline, restorable) = (&state.timeline, target::restorable(state));
         status.claim = state.ownership().map(Ownership::token);
-        status.primary_site = state.ownership().map(|it| it.claim.site.clone()).filter(|site| !site.is_empty());
-        (status.restorable_from_ms, status.restorable_to_ms) = restorable.map(|range| range.into_inner()).unzip();
+        status.primary_site =
+            state.ownership().map(|it| it.claim.site.clone()).filter(|site| !site.is_empty());
+        (status.restorable_from_ms, status.restorable_to_ms) =
+            restorable.map(|range| range.into_inner()).unzip();
         status.bytes = timeline.extents.iter().map(|extent| extent.stored_bytes()).sum::<u64>()
             + timeline.snapshots.iter().map(|snapshot| snapshot.bytes).sum::<u64>();
         status.gaps = timeline.gaps().count() as u64;
@@ -141,16 +149,23 @@ fn explain(
     lag: Option<Duration>,
     is_unfilled: bool,
 ) -> Option<(ArchiveReason, String)> {
-    let (patience, is_serving) =
+    let (grace, is_serving) =
         (broker.live.load().archive.interval * FAILING_INTERVALS, activity.role == ArchiveRole::Primary);
     let is_lasting = |(e, since): &(Error, Instant)| match e {
-        Error::Unavailable(_) | Error::Superseded | Error::Local(_) if is_serving => since.elapsed() >= patience,
+        Error::Unavailable(_) | Error::Superseded | Error::Local(_) if is_serving => {
+            since.elapsed() >= grace
+        }
         // A pack may just have replaced the object that was being read.
         Error::Unavailable(_) | Error::Damaged(_) if !is_serving => since.elapsed() >= Duration::from_secs(1),
         _ => true,
     };
     match activity.failure.filter(is_lasting).map(|(e, _)| e).or(activity.damage) {
-        Some(e @ Error::Local(_)) if !is_serving => return Some((ArchiveReason::NotRestorable, e.to_string())),
+        Some(e @ Error::Local(_)) if !is_serving => {
+            return Some((
+                ArchiveReason::NotRestorable,
+                format!("{e}; check the volume, and expand it if it is full"),
+            ));
+        }
         Some(e) => return Some((e.reason(), e.to_string())),
         None if !is_serving => return activity.following,
         None => {}
@@ -159,8 +174,11 @@ fn explain(
         (ArchiveReason::HandingOver, "messages are rejected until the other site has taken over")
     } else if is_unfilled {
         (ArchiveReason::Backfilling, "uploading the existing log; nothing can be restored until that is done")
-    } else if lag? > patience + SLOW_MARGIN {
-        (ArchiveReason::ArchiveBehind, "uploads are slower than the log grows, or the slaves do not confirm it")
+    } else if lag? > grace + SLOW_MARGIN {
+        (
+            ArchiveReason::ArchiveBehind,
+            "uploads are slower than the log grows, or the slaves do not confirm it",
+        )
     } else {
         return None;
     };

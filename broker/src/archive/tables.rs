@@ -17,6 +17,10 @@ use crate::metadata::{Change, apply};
 use crate::role::slave::sync_tables::{decide_difference, drop_deleted};
 use crate::tables::offsets;
 
+/// How long running consumers may take to find a restored cluster. A restart would forget their pending resets, so it
+/// repeats them during this time.
+const RESET_MS: i64 = 15 * 60_000;
+
 /// Copies the tables. Secrets are included only if the archive is encrypted. May block on disk I/O.
 pub(super) fn snapshot(broker: &Broker, is_encrypted: bool) -> (Snapshot, Tables) {
     let (store, needed) = (&broker.store, retention::needed(broker));
@@ -28,7 +32,9 @@ pub(super) fn snapshot(broker: &Broker, is_encrypted: bool) -> (Snapshot, Tables
         let queues = store.topics().into_iter().flat_map(|(topic, _)| store.queues_of(&topic));
         let next_offsets = queues.map(|queue| (queue.topic.to_string(), queue.id, queue.next()));
         let tables = Tables {
-            topics: topics.filter(|topic| !broker.topics.system_names().contains(&topic.topic_name)).collect(),
+            topics: topics
+                .filter(|topic| !broker.topics.system_names().contains(&topic.topic_name))
+                .collect(),
             groups: broker.groups.all().0.into_values().collect(),
             request_modes: modes.flat_map(BTreeMap::into_values).collect(),
             offsets,
@@ -55,7 +61,8 @@ pub(super) fn install(broker: &Broker, snapshot: &Snapshot, tables: &Tables) -> 
     link.local_offsets.remove(|_, _| true)?;
     install_deletions(broker, snapshot, &tables.dropped)?;
 
-    let topics = tables.topics.iter().filter(|topic| !broker.topics.system_names().contains(&topic.topic_name));
+    let topics =
+        tables.topics.iter().filter(|topic| !broker.topics.system_names().contains(&topic.topic_name));
     let topics = topics.map(|topic| (topic.topic_name.clone(), topic.clone())).collect();
     let topics = decide_difference(&broker.topics.all().0, topics, |name| broker.topics.is_system(name));
     topics.remove.iter().try_for_each(|name| broker.topics.remove(name, now_ms(), || Ok(())).map(drop))?;
@@ -84,11 +91,16 @@ pub(super) fn install(broker: &Broker, snapshot: &Snapshot, tables: &Tables) -> 
 
 /// Undoes the topic deletions that the snapshot lacks. The log repeats those that follow it, and any other came from
 /// another time or timeline.
-fn install_deletions(broker: &Broker, snapshot: &Snapshot, dropped: &BTreeMap<String, u64>) -> io::Result<()> {
+fn install_deletions(
+    broker: &Broker,
+    snapshot: &Snapshot,
+    dropped: &BTreeMap<String, u64>,
+) -> io::Result<()> {
     let store = &broker.store;
     let begin = store.begin().max(snapshot.begin);
     let local = store.dropped().into_iter();
-    let unknown = local.filter(|(topic, end)| *end > begin && dropped.get(topic).is_none_or(|known| known < end));
+    let unknown =
+        local.filter(|(topic, end)| *end > begin && dropped.get(topic).is_none_or(|known| known < end));
     if let Some(from) = unknown.map(|(_, end)| end).min() {
         store.truncate_undoing(store.written(), from).map_err(io::Error::other)?;
     }
@@ -98,8 +110,10 @@ fn install_deletions(broker: &Broker, snapshot: &Snapshot, dropped: &BTreeMap<St
 /// On the first master after a restore, moves running consumers back to the restored offsets. They may be ahead of the
 /// restored log, and would skip the messages that get those offsets next. Blocks on disk I/O.
 pub fn reset_consumers_after_restore(broker: &Broker, log_end: u64) {
-    let Some(restored_end) = broker.archive.record.get().restored_end else { return };
-    if restored_end == log_end {
+    let saved = broker.archive.record.get();
+    let until_ms =
+        if saved.restored_end == Some(log_end) { now_ms() + RESET_MS } else { saved.reset_until_ms };
+    if now_ms() < until_ms {
         let reset = broker.metadata.change(broker, |changes| {
             for (key, queues) in broker.offsets.all().0 {
                 if key.rsplit_once('@').is_some_and(|(topic, _)| broker.topics.get(topic).is_some()) {
@@ -114,7 +128,9 @@ pub fn reset_consumers_after_restore(broker: &Broker, log_end: u64) {
             Err(e) => warn!("the reset of consumers to the restored offsets is not replicated yet: {e}"),
         }
     }
-    if let Err(e) = broker.archive.record.update(|saved| saved.restored_end = None) {
+    if let Err(e) =
+        broker.archive.record.update(|saved| (saved.restored_end, saved.reset_until_ms) = (None, until_ms))
+    {
         warn!("record that consumers were reset: {e}");
     }
 }

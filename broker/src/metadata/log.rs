@@ -14,7 +14,7 @@ use super::{Change, encode};
 use crate::tables::catalog::Catalog;
 use crate::tables::offsets::Offsets;
 use crate::writes::acks::AckCondition;
-use crate::writes::append::{Appended, append};
+use crate::writes::append::{Appended, append_without_lease};
 use crate::writes::progress;
 
 /// Serializes table changes and logs them for slaves.
@@ -163,7 +163,7 @@ impl MetadataLog {
         if batch.is_empty() {
             return Ok(());
         }
-        let Appended { failure, .. } = append(catalog, &mut batch, Instant::now());
+        let Appended { failure, .. } = append_without_lease(catalog, &mut batch, Instant::now());
         *self.last.lock() = (batch.role_generation(), catalog.store.written());
         match failure {
             None => Ok(()),

@@ -261,6 +261,11 @@ impl Topics {
         Snapshot { generation, version, topics, deleted: None }
     }
 
+    /// Returns whether any topic is the parent of lite topics.
+    pub fn has_lite(&self) -> bool {
+        self.table.read().values().any(|topic| topic.is_lite())
+    }
+
     /// Returns the changes after a generation, or `None` if the history does not reach back that far.
     pub fn changes_since(&self, since: u64) -> Option<Snapshot> {
         let (version, recent) = (self.version.lock(), self.recent.lock());

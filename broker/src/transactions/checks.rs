@@ -75,7 +75,11 @@ async fn check(context: &TransactionContext<'_>, generation: RoleGeneration) {
             Err(_) => {}
         }
         sleep(POLL_INTERVAL.min(interval)).await;
-        if last_round.elapsed() >= interval {
+        // A check counts towards the limit. While no commit can be stored, checks would only discard committed messages.
+        if last_round.elapsed() >= interval
+            && !context.archive.lease.has_expired()
+            && !context.store.is_full()
+        {
             let mut round = Round::begin(context, now_ms(), turn);
             while blocking(|| round.send_batch(context)) {
                 sleep(BATCH_INTERVAL).await;

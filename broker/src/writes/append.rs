@@ -58,11 +58,17 @@ pub fn append_internal(
 
 /// Appends a batch in one write. `received_at` is the arrival time of its first record. The caller must capture the
 /// role generation before checking that the broker is the master; see [`Batch::set_role_generation`].
+#[inline]
 pub fn append(replica: &Replica, batch: &mut Batch, received_at: Instant) -> Appended {
-    let appended = match replica.archive.lease.has_expired() {
-        false => replica.store.append(batch, replica.store.now_ms()),
-        true => Err(AppendError::ArchiveBehind),
-    };
+    if replica.archive.lease.has_expired() {
+        return Appended { ack_condition: None, failure: Some(AppendError::ArchiveBehind), stored: 0 };
+    }
+    append_without_lease(replica, batch, received_at)
+}
+
+/// Like [`append`], but also while `maxLag` stops messages. A new master has to log table changes before its first message.
+pub fn append_without_lease(replica: &Replica, batch: &mut Batch, received_at: Instant) -> Appended {
+    let appended = replica.store.append(batch, replica.store.now_ms());
     let confirmer = replica.role.master().confirmer();
     let numbers = (0..batch.len()).filter(|number| batch.stored(*number).is_some());
     let stored = match confirmer {

@@ -10,6 +10,7 @@ use protocol::codes::{RequestCode, ResponseCode};
 
 use crate::support::managed::{ManagedBroker, write_live};
 use crate::support::*;
+use crate::transactions::{HALF, PRODUCER, open};
 
 /// The volume of a cluster with one broker, and its settings.
 struct Site {
@@ -32,8 +33,16 @@ impl Site {
 
     async fn start(&self, more: &str) -> ManagedBroker {
         write_live(&self.dir, &self.live(more));
-        ManagedBroker::start(&self.dir, &[("mappedFileSizeCommitLog", "1MiB"), ("maxMessageSize", "256KiB")])
-            .await
+        ManagedBroker::start(
+            &self.dir,
+            &[
+                ("mappedFileSizeCommitLog", "1MiB"),
+                ("maxMessageSize", "256KiB"),
+                ("transactionTimeOut", "1"),
+                ("transactionCheckInterval", "50"),
+            ],
+        )
+        .await
     }
 
     async fn set(&self, broker: &ManagedBroker, more: &str) {
@@ -178,6 +187,9 @@ async fn a_forced_promotion_strands_what_the_old_primary_had_not_archived() {
     let mut wire = primary(&new).await;
     assert_eq!(committed(&mut wire).await, "1");
     send(&mut wire, &["c", "d"]).await;
+    new.stop().await;
+    let new = new_site.start("").await;
+    let mut wire = primary(&new).await;
     assert_eq!(
         wire.pull("T", "3", "*", "0").await.field("nextBeginOffset"),
         "1",
@@ -300,10 +312,16 @@ async fn with_max_lag_sends_are_rejected_while_the_storage_is_unavailable() {
     point_to("objects");
     let broker = Site::new(root.path(), "one", "archiveMaxLagMillis=1000").start("").await;
     let mut wire = primary(&broker).await;
+    assert_eq!(wire.put("T", "paid", HALF).await.code, ResponseCode::SUCCESS);
     point_to("/dev/null");
     with_deadline("a rejection", async { while !wire.put("T", "a", "").await.remark.contains("maxLag") {} })
         .await;
-    until_reason(&broker, ArchiveReason::ArchiveBehind).await;
+    let mut producer = broker.connect().await;
+    producer.call(RequestCode::HEART_BEAT, &[], PRODUCER).await;
+    let lag_ms = until_reason(&broker, ArchiveReason::ArchiveBehind).await.lag_ms.unwrap();
+    until_archive(&broker, "many rounds of checks", |status| status.lag_ms > Some(lag_ms + 1_000)).await;
+    let asked = open(&mut wire, &[("maxNum", "10")]).await.groups["P"].asked;
+    assert_eq!(asked, 0, "checks count towards the limit, although no commit can be stored");
     point_to("objects");
     with_deadline("a send", async { while wire.put("T", "a", "").await.code != ResponseCode::SUCCESS {} })
         .await;
@@ -348,4 +366,33 @@ async fn a_copy_has_the_messages_that_the_master_served_only_from_packs() {
         .await;
     assert_eq!(bodies(&mut primary(&copy).await).await, ["a", "b", "c"]);
     copy.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_standby_reads_a_damaged_log_from_the_archive_again() {
+    use std::os::unix::fs::FileExt;
+
+    let root = tempfile::tempdir().unwrap();
+    let old = Site::new(root.path(), "old", "").start("").await;
+    let mut wire = primary(&old).await;
+    send(&mut wire, &["intact"]).await;
+    archived(&old, &mut wire).await;
+    send(&mut wire, &["later"]).await;
+    old.stop().await;
+    let site = Site::new(root.path(), "new", "");
+    let standby = site.start("").await;
+    let claim = until_reason(&standby, ArchiveReason::Standby).await.claim.unwrap();
+    standby.stop().await;
+
+    let segment = site.dir.join("store/commitlog/00000000000000000000");
+    let at = std::fs::read(&segment).unwrap().windows(6).position(|bytes| bytes == b"intact").unwrap();
+    std::fs::OpenOptions::new()
+        .write(true)
+        .open(segment)
+        .unwrap()
+        .write_all_at(b"broken", at as u64)
+        .unwrap();
+    let new = site.start(&format!("archiveDisplace={claim}")).await;
+    assert_eq!(bodies(&mut primary(&new).await).await, ["intact", "later"]);
+    new.stop().await;
 }

@@ -12,10 +12,10 @@ use protocol::properties;
 use crate::support::member::Member;
 use crate::support::*;
 
-const HALF: &str = "TRAN_MSG\u{1}true\u{2}PGROUP\u{1}P\u{2}UNIQ_KEY\u{1}u\u{2}";
+pub const HALF: &str = "TRAN_MSG\u{1}true\u{2}PGROUP\u{1}P\u{2}UNIQ_KEY\u{1}u\u{2}";
 
 /// The heartbeat of a producer.
-const PRODUCER: &[u8] = br#"{"clientID":"c","producerDataSet":[{"groupName":"P"}],"consumerDataSet":[]}"#;
+pub const PRODUCER: &[u8] = br#"{"clientID":"c","producerDataSet":[{"groupName":"P"}],"consumerDataSet":[]}"#;
 
 /// Commits or rolls back a half message.
 async fn end(wire: &mut Wire, half: [&str; 2], resolution: &str) -> Response {
@@ -101,7 +101,7 @@ async fn metrics_count_transaction_outcomes() {
     member.stop().await;
 }
 
-async fn open(wire: &mut Wire, fields: &[(&str, &str)]) -> OpenTransactions {
+pub async fn open(wire: &mut Wire, fields: &[(&str, &str)]) -> OpenTransactions {
     let response = wire.call(RequestCode::GET_OPEN_TRANSACTIONS, fields, b"").await;
     assert_eq!(response.code, ResponseCode::SUCCESS, "{response:?}");
     OpenTransactions::decode(&response.body).unwrap()

@@ -1,5 +1,5 @@
 //! Reads and extends the journal of a broker group. Entries are numbered densely and are created only if absent, so the
-//! journal is a single sequence, whoever writes and whatever the clocks say.
+//! journal is a single sequence, whichever broker writes and whatever the clocks say.
 //!
 //! Entries before a checkpoint are deleted. A stalled broker could create such a number again, so a claim or fence counts
 //! only if no checkpoint covers its number.

@@ -28,7 +28,6 @@ pub(super) async fn run(master: &MasterContext<'_>) -> Infallible {
         // Require space for one more segment, or retention would delete this one when the next is created.
         while let Some(base) = store.begin().checked_sub(size)
             && link.master_begin().is_some_and(|begin| base >= begin)
-            && !broker.archive.has_packed(store.begin())
             && blocking(|| store.has_room(2 * size))
         {
             if let Err(e) = copy(master, base).await {
