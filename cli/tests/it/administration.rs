@@ -108,7 +108,7 @@ fn declined_changes_are_not_made(shop: &Shop) {
     let (before, replace) =
         (state(), format!("replace-store shop shop-broker-0-0 -n {}", shop.0.name_server()));
     let cases = [
-        ("topic delete bills", "permanently deletes 6 messages", "n\n"),
+        ("topic delete bills", "deletes 6 messages", "n\n"),
         ("topic delete bills", "consumer group mail reads it; 6 unread messages", "\n"),
         ("topic create bills --queues 1", "with 1 instead of 2 queues", "no\n"),
         ("topic create bills --type FIFO", "no longer NORMAL messages", "n\n"),
@@ -143,7 +143,7 @@ fn confirmed_and_scripted_changes_are_made(shop: &Shop) {
     assert!(status == 1 && error.contains("the new password of app is set, but was not printed"), "{error}");
     // Without a terminal, standard input is not an answer.
     let deleted = shop.execute(gantry().args(["topic", "delete", "bills"]), "n\n");
-    let warnings = "gantry: warning: deleting topic bills permanently deletes 6 messages\n\
+    let warnings = "gantry: warning: deleting topic bills deletes 6 messages, which only an archive can restore\n\
                     gantry: warning: consumer group mail reads it; 6 unread messages\n";
     assert_eq!(deleted, (0, "topic bills deleted with all its messages\n".to_owned(), warnings.to_owned()));
     let missing = "gantry: topic bills does not exist; gantry topic list shows those that do\n";

@@ -41,7 +41,7 @@ const UNCOUNTED: [(&str, &str); 4] = [
 const ATTRIBUTES: [(&str, &str, &str); 3] = [
     ("queue.type", "SimpleCQ", "another kind of consume queue"),
     ("cleanup.policy", "DELETE", "compaction, used by RocketMQ Streams and Connect"),
-    ("reserve.time", "-1", "retention per topic"),
+    ("reserve.time", "-1", "retention per topic, which is not migrated"),
 ];
 const STATIC_TOPIC: &str = "logical queues (a static topic, used by RocketMQ Streams)";
 /// Broker settings that enable a feature that Gantry lacks and that applications may depend on.
