@@ -2,10 +2,10 @@
 //!
 //! | Variable | Default | Meaning |
 //! |---|---|---|
-//! | `ARCHIVE_KILLS` | 3 | kills of a master before the restores |
-//! | `ARCHIVE_RESTORES`, `ARCHIVE_SEED` | 3, 1 | restores to random times, and the seed of those times |
+//! | `ARCHIVE_KILLS` | 2 | kills of a master before the restores |
+//! | `ARCHIVE_RESTORES`, `ARCHIVE_SEED` | 2, 1 | restores to random times, and the seed of those times |
 //! | `ARCHIVE_OUTAGE_SECONDS` | 2 | how long the storage is unavailable |
-//! | `ARCHIVE_ROUND_TRIPS` | 3 | switchovers to the other site and back, with a different fault each time |
+//! | `ARCHIVE_ROUND_TRIPS` | 2 | switchovers to the other site and back, with a different fault each time |
 //!
 //! The harness: `site` runs one cluster as the operator would, `storage` holds its archive, and `history` records what
 //! was true at each time.

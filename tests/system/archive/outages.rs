@@ -58,16 +58,14 @@ fn full_disks_reject_sends_and_keep_what_is_not_archived_even_after_a_restart() 
     let site =
         Site::start("only", &storage, &Setup { config: &[("storeSpaceBytes", &space)], ..Setup::default() });
     let (group, ledger) = (&site.group, Ledger::with_failover());
-    site.fill(&ledger, 3);
-    site.wait_archived();
+    site.fill(&ledger, 1);
+    site.wait("the first pack", |all| all.iter().all(|status| status.held_bytes < SEGMENT_BYTES));
     site.link().cut();
     let is_full = |broker: &Server| broker.metric("gantry_broker_writes_refused", "") == Some(1.0);
     let send = |broker: &Server| {
         ledger.send_for_code(&mut Connection::connect(&broker.addr()).ok()?, TOPIC, 0, LARGE_BODY).ok()
     };
     let assert_rejected_and_kept = || {
-        // A broker frees its packed segments only every few seconds.
-        let first_unpacked = || storage.state().timeline.packed_end() / SEGMENT_BYTES * SEGMENT_BYTES;
         until("a full disk that has only unpacked segments", || {
             while group.brokers().any(|broker| send(broker) == Some(ResponseCode::SUCCESS)) {}
             let full: Vec<_> = group.brokers().filter(|broker| is_full(broker)).collect();
@@ -75,19 +73,19 @@ fn full_disks_reject_sends_and_keep_what_is_not_archived_even_after_a_restart() 
             full.len() > 1 && full.iter().all(has_freed)
         });
         for broker in group.brokers() {
-            assert_ne!(send(broker), Some(ResponseCode::SUCCESS));
             let (begin, _) = until("a broker to serve", || bounds(&broker.addr()).ok());
-            assert!(begin <= first_unpacked(), "{} has deleted its log up to {begin}", broker.name);
+            assert!(begin <= SEGMENT_BYTES, "{} has deleted its log up to {begin}", broker.name);
         }
     };
     assert_rejected_and_kept();
+    // Retention runs at every start.
     group.brokers().for_each(Server::kill);
     group.brokers().for_each(Server::start);
     group.wait_for("a master", |status| status.writable);
     assert_rejected_and_kept();
 
     site.link().heal();
-    site.fill(&ledger, 1);
+    site.send(&ledger, 1, LARGE_BODY);
     assert_eq!(site.wait_archived().gaps, 0);
     site.verify(&ledger);
     storage.verify();

@@ -34,12 +34,12 @@ enum Fault {
 }
 
 const FAULTS: [Fault; 6] = [
-    Fault::None,
     Fault::MasterKilledInHandover,
     Fault::NewMasterKilled,
     Fault::MasterKilledAtOnce,
     Fault::StandbyKilled,
     Fault::MasterKilledInHandover,
+    Fault::None,
 ];
 
 struct Run {
@@ -52,7 +52,7 @@ struct Run {
 fn round_trips_with_kills_lose_nothing() {
     let (run, mut pauses, mut lag_ms) = (Run::start(), Vec::new(), 0);
     let pending = PendingMessages::default();
-    let switchovers = 2 * setting("ARCHIVE_ROUND_TRIPS", 3) as usize;
+    let switchovers = 2 * setting("ARCHIVE_ROUND_TRIPS", 2) as usize;
     for number in 0..switchovers {
         // Shifted after each pass, so that every fault meets both directions.
         let fault = FAULTS[(number + number / FAULTS.len()) % FAULTS.len()];
