@@ -422,7 +422,8 @@ async fn serve(
         ));
     }
     let (stop_role, role_stop) = watch::channel(false);
-    let role = tokio::spawn(role::transition::run(broker.clone(), sockets.slaves, handing_over_to, role_stop));
+    let role =
+        tokio::spawn(role::transition::run(broker.clone(), sockets.slaves, handing_over_to, role_stop));
     let (registered, is_registered) = watch::channel(broker.live.load().name_servers.is_empty());
     let leave = Shutdown::new();
     let mut membership = tokio::spawn(name_servers::run(broker.clone(), registered, leave.clone()));

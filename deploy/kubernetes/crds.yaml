@@ -1016,7 +1016,9 @@ spec:
                 description: "The archive in object storage: continuous backup, retention beyond the disk, and the link to a standby site."
                 properties:
                   caSecretRef:
-                    description: "The Secret whose `ca.crt` the storage server is verified against. Default: the public CAs. Restart."
+                    description: >-
+                      The Secret whose `ca.crt` is trusted for the storage server, in addition to the
+                      public CAs. Restart.
                     properties:
                       name:
                         description: The name of the Secret.
@@ -2971,7 +2973,9 @@ spec:
                       empty or absent.
                     properties:
                       caSecretRef:
-                        description: "The Secret whose `ca.crt` the storage server is verified against. Default: the public CAs. Restart."
+                        description: >-
+                          The Secret whose `ca.crt` is trusted for the storage server, in addition to the
+                          public CAs. Restart.
                         properties:
                           name:
                             description: The name of the Secret.

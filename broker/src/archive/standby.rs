@@ -201,7 +201,14 @@ impl Standby {
                 self.take_over(&journal, current, until_ms, wait_ms).await
             }
             // Normal when both sites start together, and while the primary uploads an existing log.
-            Following::Standby { until_ms: None, .. } if archive::target::restorable(&state).is_none() => {
+            Following::Standby { until_ms: None, claim } if archive::target::restorable(&state).is_none() => {
+                serving::on_state(&broker, journal.group(), &state);
+                if claim.is_some() {
+                    return Err(Error::NotRestorable(format!(
+                        "the primary has not uploaded the whole log of {0}; if it is gone, start {0} without messages: gantry archive delete URL --group {0}",
+                        broker.config.name
+                    )));
+                }
                 let message = "waiting until the primary has uploaded its log";
                 self.report(ArchiveRole::Standby, ArchiveReason::Restoring, message);
                 Ok(Next::Pause)
@@ -351,6 +358,10 @@ impl Standby {
         let name = self.broker.config.name.clone();
         let journal = self.read(&location, &name).await?;
         match journal.state().ownership() {
+            // The manifest of a cluster that began as a copy is applied again. Its own archive is the newer one.
+            Some(current) if current.has_term && current.claim.cluster == self.broker.config.cluster => {
+                Ok(false)
+            }
             Some(current) if current.claim.owner != serving::identity(&self.broker).owner => {
                 Err(Error::Mismatch(format!(
                     "the archive {} belongs to another cluster; a copy needs an empty archive of its own, or none",

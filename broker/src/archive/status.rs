@@ -152,9 +152,7 @@ fn explain(
     let (grace, is_serving) =
         (broker.live.load().archive.interval * FAILING_INTERVALS, activity.role == ArchiveRole::Primary);
     let is_lasting = |(e, since): &(Error, Instant)| match e {
-        Error::Unavailable(_) | Error::Superseded | Error::Local(_) if is_serving => {
-            since.elapsed() >= grace
-        }
+        Error::Unavailable(_) | Error::Superseded | Error::Local(_) if is_serving => since.elapsed() >= grace,
         // A pack may just have replaced the object that was being read.
         Error::Unavailable(_) | Error::Damaged(_) if !is_serving => since.elapsed() >= Duration::from_secs(1),
         _ => true,

@@ -216,7 +216,8 @@ impl RoleState {
             self.link.reset();
         }
         // Set this first, so that tasks woken by the role change find the broker accepting messages.
-        self.is_master.store(request.target_role == TargetRole::Master && !is_handing_over, Ordering::Relaxed);
+        self.is_master
+            .store(request.target_role == TargetRole::Master && !is_handing_over, Ordering::Relaxed);
         self.current.send_replace(request);
     }
 }

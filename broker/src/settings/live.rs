@@ -34,7 +34,9 @@ pub enum ChangeError {
         value: String,
     },
     /// The setting is live, but only the configuration may change it.
-    #[error("{0}: no request can change the settings of the archive; edit the manifest or the configuration file")]
+    #[error(
+        "{0}: no request can change the settings of the archive; edit the manifest or the configuration file"
+    )]
     Protected(String),
     /// There is no such setting.
     #[error("{message}; while the broker runs these can be changed: {}", live_keys())]

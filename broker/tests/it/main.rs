@@ -2,8 +2,8 @@
 #![allow(clippy::unwrap_used)]
 
 mod admin;
-mod archived_reads;
 mod archive;
+mod archived_reads;
 mod command_line;
 mod consumer_lag;
 mod delayed;

@@ -41,7 +41,8 @@ pub fn cut(log: &impl Log, from: u64, limit: u64, previous_ms: i64) -> Result<(E
     if first_len > MAX_CHUNK {
         log.read(from + bytes.len() as u64..limit.min(from + first_len), &mut bytes)?;
     }
-    let mut extent = Extent { from, to: from, first_ms: previous_ms, last_ms: previous_ms, ..Extent::default() };
+    let mut extent =
+        Extent { from, to: from, first_ms: previous_ms, last_ms: previous_ms, ..Extent::default() };
     for (item, record) in items(&bytes) {
         extent.to += item.len() as u64;
         if let Some(record) = record {

@@ -124,8 +124,10 @@ impl Codec {
     pub fn open_block(&self, name: &str, offset: u64, block: &[u8]) -> Result<Vec<u8>> {
         let damaged = |problem: &str| Error::damaged(name, format!("{problem} at byte {offset}"));
         let (covered, crc) = block.split_last_chunk::<CRC>().ok_or_else(|| damaged("is truncated"))?;
-        let (header, payload) = covered.split_first_chunk::<HEADER>().ok_or_else(|| damaged("is truncated"))?;
-        let number = |at: usize| u32::from_be_bytes([header[at], header[at + 1], header[at + 2], header[at + 3]]);
+        let (header, payload) =
+            covered.split_first_chunk::<HEADER>().ok_or_else(|| damaged("is truncated"))?;
+        let number =
+            |at: usize| u32::from_be_bytes([header[at], header[at + 1], header[at + 2], header[at + 3]]);
         if !header.starts_with(MAGIC) || crc32fast::hash(covered) != u32::from_be_bytes(*crc) {
             return Err(damaged("does not match its checksum"));
         }
@@ -187,9 +189,15 @@ impl Codec {
         let problem = match (id, self.keys.iter().find(|key| Some(key.id) == id)) {
             (_, Some(key)) => return Ok(Some(key)),
             (None, _) if !self.encrypts() => return Ok(None),
-            (None, _) => "is not encrypted, and encryption cannot be added to an archive; remove the key or use a new URL",
-            (Some(_), _) if !self.encrypts() => "is encrypted, and no key is configured; add the key of this archive",
-            (Some(_), _) => "is encrypted with another key than those configured; add the key of this archive",
+            (None, _) => {
+                "is not encrypted, and encryption cannot be added to an archive; remove the key or use a new URL"
+            }
+            (Some(_), _) if !self.encrypts() => {
+                "is encrypted, and no key is configured; add the key of this archive"
+            }
+            (Some(_), _) => {
+                "is encrypted with another key than those configured; add the key of this archive"
+            }
         };
         Err(Error::Key(format!("the object {name} {problem}")))
     }
@@ -296,9 +304,14 @@ mod tests {
         assert!(matches!(codec.open_block("g/chunks/2", 0, &block(&codec)), Err(Error::Damaged(_))));
         assert!(matches!(codec.open_block("g/chunks/1", 1, &block(&codec)), Err(Error::Damaged(_))));
         let ((seven, old_crc), (_, new_crc)) = (codec.sign("e", &7), codec.sign("e", &8));
-        let forged =
-            String::from_utf8(seven).unwrap().replace(&old_crc.to_string(), &new_crc.to_string()).replace(":7}", ":8}");
-        assert_eq!(codec.verify::<u8>("e", forged.as_bytes()), Err(Error::damaged("e", "does not match its signature")));
+        let forged = String::from_utf8(seven)
+            .unwrap()
+            .replace(&old_crc.to_string(), &new_crc.to_string())
+            .replace(":7}", ":8}");
+        assert_eq!(
+            codec.verify::<u8>("e", forged.as_bytes()),
+            Err(Error::damaged("e", "does not match its signature"))
+        );
     }
 
     #[test]

@@ -47,7 +47,9 @@ pub fn decide_forget<'s>(
     window: Duration,
 ) -> (Forget, Option<&'s Snapshot>) {
     let limit_ms = window.as_millis() as i64 + GRACE_MS;
-    let is_old = |name: &str, time_ms: i64| listing.age_ms(name).is_some_and(|age| age.min(now_ms - time_ms) > limit_ms);
+    let is_old = |name: &str, time_ms: i64| {
+        listing.age_ms(name).is_some_and(|age| age.min(now_ms - time_ms) > limit_ms)
+    };
     let snapshots = &state.timeline.snapshots;
     let oldest = snapshots.iter().rposition(|snapshot| is_old(&snapshot.name, snapshot.time_ms));
     let timelines = state.abandoned.iter().filter(|timeline| {

@@ -139,7 +139,8 @@ impl Group {
     /// [`Error::Unavailable`] if that is unknown. Retry with the same content.
     pub async fn create(&self, name: &str, content: Bytes) -> Result<bool> {
         let (archive, path) = (&self.archive, self.path(name));
-        let created = archive.request(Operation::Create, archive.0.bucket.create(&path, content.clone())).await;
+        let created =
+            archive.request(Operation::Create, archive.0.bucket.create(&path, content.clone())).await;
         let Err(e) = created else { return Ok(true) };
         // No error says whose object is there: a response may be lost, and S3 also reports a conflict with a concurrent
         // request that then fails.

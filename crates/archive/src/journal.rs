@@ -124,7 +124,9 @@ impl Journal {
                 if entry.previous != state.checksum {
                     return Err(Error::damaged(&path, "does not follow the entry before it"));
                 }
-                Arc::make_mut(state).apply(&entry.event, checksum).map_err(|why| Error::damaged(&path, why))?;
+                Arc::make_mut(state)
+                    .apply(&entry.event, checksum)
+                    .map_err(|why| Error::damaged(&path, why))?;
             }
             read += count;
             count = read.min(READ_AHEAD);
@@ -137,7 +139,8 @@ impl Journal {
         for number in numbers.iter().rev().filter(|number| **number >= seq) {
             let name = name(CHECKPOINTS, *number);
             let path = self.group.path(&name);
-            let deleted = || Error::Unavailable(format!("the checkpoint {path} was replaced during the read"));
+            let deleted =
+                || Error::Unavailable(format!("the checkpoint {path} was replaced during the read"));
             let text = self.group.read(&name, None).await?.ok_or_else(deleted)?;
             match self.group.codec().verify(&path, &text) {
                 Ok((state, _)) => return Ok(Some(Arc::new(state))),

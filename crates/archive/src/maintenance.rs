@@ -60,7 +60,9 @@ pub async fn pass<M: Master>(writer: &Writer<'_, M>) -> Result<()> {
                     damage = Some(Error::damaged(&writer.group.path(name), "is missing or has a wrong size"));
                 }
             }
-            Some(chunk) if upload_again(writer, chunk).await? => warn!(name, "uploaded a missing chunk again"),
+            Some(chunk) if upload_again(writer, chunk).await? => {
+                warn!(name, "uploaded a missing chunk again")
+            }
             _ => damage = Some(Error::damaged(&writer.group.path(name), "is missing or has a wrong size")),
         }
     }
@@ -70,7 +72,8 @@ pub async fn pass<M: Master>(writer: &Writer<'_, M>) -> Result<()> {
 /// The entry comes before the deletion, so that no reader relies on an object that is gone.
 async fn forget<M: Master>(writer: &Writer<'_, M>, listing: &Listing) -> Result<()> {
     let (state, master) = (writer.state(), writer.master);
-    let (mut forget, oldest) = collect::decide_forget(&state, listing, master.now_ms(), master.policy().window);
+    let (mut forget, oldest) =
+        collect::decide_forget(&state, listing, master.now_ms(), master.policy().window);
     if let Some(oldest) = oldest {
         forget.classes = pack::expired_classes(writer, oldest, listing).await?;
     }

@@ -18,14 +18,21 @@ pub type Sink<'a> = dyn FnMut(u64, &[u8]) -> Result<ControlFlow<()>> + Send + 'a
 /// # Errors
 /// [`Error::NotRestorable`] if a part of the range has expired or was never archived. After [`Error::Damaged`], refresh
 /// the journal and retry once: a pack may have replaced the chunk.
-pub async fn read_log(group: &Group, timeline: &Timeline, range: Range<u64>, sink: &mut Sink<'_>) -> Result<()> {
+pub async fn read_log(
+    group: &Group,
+    timeline: &Timeline,
+    range: Range<u64>,
+    sink: &mut Sink<'_>,
+) -> Result<()> {
     if range.is_empty() {
         return Ok(());
     }
     let whole_from = timeline.whole_from(range.end);
     if whole_from > range.start {
         let (name, from) = (group.name(), range.start);
-        return Err(Error::NotRestorable(format!("the archive of {name} lacks the log from {from} to {whole_from}")));
+        return Err(Error::NotRestorable(format!(
+            "the archive of {name} lacks the log from {from} to {whole_from}"
+        )));
     }
     let extents = &timeline.extents[..timeline.extents.partition_point(|extent| extent.from < range.end)];
     let extents = &extents[extents.partition_point(|extent| extent.to <= range.start)..];

@@ -92,8 +92,12 @@ impl<'m, M: Master> Writer<'m, M> {
         })?;
         journal.append(&journal.prepare(Event::Fence { term: term.clone(), from })?).await?;
         match state.timeline.end {
-            end if from < end => warn!(from, end, "the archived log is ahead of this master's; its end is abandoned"),
-            end if from > end && !state.timeline.extents.is_empty() => warn!(from, end, "the archive has a gap"),
+            end if from < end => {
+                warn!(from, end, "the archived log is ahead of this master's; its end is abandoned")
+            }
+            end if from > end && !state.timeline.extents.is_empty() => {
+                warn!(from, end, "the archive has a gap")
+            }
             _ => info!(from, epoch = term.epoch, "archiving"),
         }
         master.report(Progress::Journal(journal.state().clone()));
@@ -168,7 +172,8 @@ impl<'m, M: Master> Writer<'m, M> {
         let idle_interval = max_lag.map_or(IDLE_INTERVAL, |max_lag| IDLE_INTERVAL.min(max_lag / 3));
         let (mut last_entry, mut last_snapshot, mut tables) = (None::<Instant>, None::<Instant>, None);
         loop {
-            let (began, closing, interval) = (Instant::now(), self.master.closing(), self.master.policy().interval);
+            let (began, closing, interval) =
+                (Instant::now(), self.master.closing(), self.master.policy().interval);
             if tables.is_none() && self.is_snapshot_due(last_snapshot) {
                 tables = Some(self.master.snapshot()?);
             }
@@ -204,7 +209,8 @@ impl<'m, M: Master> Writer<'m, M> {
     fn is_snapshot_due(&self, last_at: Option<Instant>) -> bool {
         let state = self.state();
         let Some((at, last)) = last_at.zip(state.timeline.snapshots.last()) else { return true };
-        (at.elapsed() >= SNAPSHOT_INTERVAL && last.position < state.timeline.end) || self.master.is_outdated(last)
+        (at.elapsed() >= SNAPSHOT_INTERVAL && last.position < state.timeline.end)
+            || self.master.is_outdated(last)
     }
 
     /// Uploads the durable part of the log and writes at least one entry. The log ended at `written` at that instant and
@@ -227,13 +233,18 @@ impl<'m, M: Master> Writer<'m, M> {
                 objects.push((reserved, object));
             }
             self.check_current()?;
-            let uploads: Vec<_> = objects.iter().map(|(to, object)| self.upload(&to.name, object.clone())).collect();
+            let uploads: Vec<_> =
+                objects.iter().map(|(to, object)| self.upload(&to.name, object.clone())).collect();
             try_join_all(uploads).await?;
             let is_complete = end >= written;
             let until_ms = if is_complete { time_ms - 1 } else { state.timeline.until_ms.max(last_ms - 1) };
             self.append(Event::Log { chunks, until_ms }).await?;
             // Both instants precede the request, because the response may be delayed beyond a forced promotion.
-            self.master.report(if is_complete { Progress::CaughtUp(instant) } else { Progress::Behind(began) });
+            self.master.report(if is_complete {
+                Progress::CaughtUp(instant)
+            } else {
+                Progress::Behind(began)
+            });
             if end >= limit {
                 return Ok(());
             }

@@ -195,7 +195,7 @@ impl fmt::Display for TopicRisk {
                     .map(|hours| hours.map_or("the default".to_owned(), |hours| format!("{hours} h")));
                 write!(
                     out,
-                    "its retention changes from {from} to {to}; consumers can no longer read messages that are older than the new retention"
+                    "its retention changes from {from} to {to}; if that is shorter, consumers can no longer read the older messages"
                 )
             }
         }

@@ -98,6 +98,10 @@ pub(crate) fn invalid_claims(desired: &Desired, next: u32) -> Vec<Waiting> {
             let why = match parse_claim(entry) {
                 None => "must be INDEX=CLAIM, with a claim from status.archive.groups".to_owned(),
                 Some((index, _)) if index >= next => format!("there is no broker group {index}"),
+                Some((index, claim)) if annotation == PROMOTE && is_dormant(desired, index, claim) => {
+                    "another site is the primary, and the next switchover would become a forced promotion"
+                        .to_owned()
+                }
                 Some(_) => continue,
             };
             let message = format!("{annotation}={entry}: {why}; change the annotation, or remove it");
@@ -105,6 +109,12 @@ pub(crate) fn invalid_claims(desired: &Desired, next: u32) -> Vec<Waiting> {
         }
     }
     found
+}
+
+/// Whether a request to displace a claim would take effect as soon as this site is made the primary.
+fn is_dormant(desired: &Desired, group: u32, claim: &str) -> bool {
+    desired.spec().archive.as_ref().is_some_and(|archive| archive.site != archive.primary)
+        && desired.recorded_archive(group).is_some_and(|recorded| recorded.claim.as_deref() == Some(claim))
 }
 
 /// Returns the pods that must restart before the location in the manifest applies to them.

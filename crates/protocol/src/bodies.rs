@@ -45,8 +45,8 @@ pub mod time_span;
 pub mod timer;
 pub mod topic_config;
 pub mod topic_list;
-pub mod topic_restore;
 pub mod topic_queue_mapping;
+pub mod topic_restore;
 
 #[cfg(test)]
 mod tests;

@@ -66,11 +66,15 @@ fn full_disks_reject_sends_and_keep_what_is_not_archived_even_after_a_restart() 
         ledger.send_for_code(&mut Connection::connect(&broker.addr()).ok()?, TOPIC, 0, LARGE_BODY).ok()
     };
     let assert_rejected_and_kept = || {
-        until("a full disk that has only unpacked segments", || {
-            while group.brokers().any(|broker| send(broker) == Some(ResponseCode::SUCCESS)) {}
-            let full: Vec<_> = group.brokers().filter(|broker| is_full(broker)).collect();
-            let has_freed = |broker: &&Server| bounds(&broker.addr()).is_ok_and(|(begin, _)| begin > 0);
-            full.len() > 1 && full.iter().all(has_freed)
+        until("full disks that have only unpacked segments", || {
+            // Brokers measure their usage only every few seconds, so unlimited sends would far exceed the space.
+            let is_below_limit =
+                |broker: &Server| bounds(&broker.addr()).is_ok_and(|(_, end)| end < 14 * SEGMENT_BYTES);
+            let is_accepted = |broker: &Server| send(broker) == Some(ResponseCode::SUCCESS);
+            while group.brokers().any(|broker| is_below_limit(broker) && is_accepted(broker)) {}
+            let has_freed = |broker: &Server| bounds(&broker.addr()).is_ok_and(|(begin, _)| begin > 0);
+            group.brokers().all(|broker| has_freed(broker) && is_full(broker))
+                && !group.brokers().any(is_accepted)
         });
         for broker in group.brokers() {
             let (begin, _) = until("a broker to serve", || bounds(&broker.addr()).ok());

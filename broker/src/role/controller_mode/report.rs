@@ -199,8 +199,7 @@ impl Reporter {
         }
         // After a restart the log that ends last wins, wherever it begins. Mark a replica that lacks old segments as
         // unclean, so that it is not a candidate.
-        let lacks_segments =
-            target_role != TargetRole::Master && self.broker.lacks_segments();
+        let lacks_segments = target_role != TargetRole::Master && self.broker.lacks_segments();
         let recorded = match store.is_unclean() {
             false if lacks_segments => blocking(|| store.mark_unclean()),
             true if !lacks_segments && !assignment.group.unclean.contains(&member) => {

@@ -54,8 +54,12 @@ pub async fn run(
 
 fn warnings(topic: &str, deletion: &TopicDeletion) -> Vec<String> {
     let stored: i64 = deletion.messages.values().sum();
-    let messages = (stored > 0)
-        .then(|| format!("deleting topic {topic} deletes {}, which only an archive can restore", count(stored, "message")));
+    let messages = (stored > 0).then(|| {
+        format!(
+            "deleting topic {topic} deletes {}, which only an archive can restore",
+            count(stored, "message")
+        )
+    });
     let readers = deletion.groups.iter().map(|(group, reader)| {
         let lag = reader.lag.map(|lag| format!("; {}", count(lag, "unread message"))).unwrap_or_default();
         let connected = match reader.consumers.len() {

@@ -123,8 +123,8 @@ fn killed_cluster_is_replaced_by_a_promoted_standby_and_then_rejoins() {
     old.wait_until_archived(now_ms() + OFFSETS_MARGIN_MS);
 
     // Sends continue while the storage is unreachable.
-    fs::remove_file(old.beside_manifest("backup")).unwrap();
-    fs::write(old.beside_manifest("backup"), "").unwrap();
+    fs::write(old.beside_manifest("file"), "").unwrap();
+    fs::rename(old.beside_manifest("file"), old.beside_manifest("backup")).unwrap();
     old.produce("lost", 4);
     up.archive_event("ArchiveBehind");
     up.kill_all(&events);

@@ -64,7 +64,7 @@ pub struct Location {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 512))]
     pub endpoint: Option<String>,
-    /// The Secret whose `ca.crt` the storage server is verified against. Default: the public CAs. Restart.
+    /// The Secret whose `ca.crt` is trusted for the storage server, in addition to the public CAs. Restart.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ca_secret_ref: Option<SecretRef>,
     /// The source of credentials. Default: the brokers' environment variables, such as `AWS_ACCESS_KEY_ID`.

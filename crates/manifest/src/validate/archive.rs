@@ -231,6 +231,12 @@ fn check_restore(restore: &Restore, archive: Option<&Archive>, problems: &mut Pr
             let text = "required without spec.archive: there is nothing to restore; set one of them";
             problems.add("spec.restore.from", text);
         }
+        // A manifest that was once restored is easily copied to a second site, which would then never catch up.
+        None if restore.time.is_some() && archive.is_some_and(|archive| archive.site != archive.primary) => {
+            let text = "must not be set while another site is the primary, because a standby that stops at a time \
+                        cannot take over; remove spec.restore";
+            problems.add("spec.restore.time", text);
+        }
         Some(from) if from.url.is_none() => {
             problems.add("spec.restore.from.url", "required, for example s3://backups/orders");
         }
@@ -314,6 +320,10 @@ mod tests {
             ("archive: {}, restore: { time: 2026-12-24T18:15:00+08:00 }", ""),
             ("archive: {}, restore: { time: 2026-12-24T10:15:00 }", "spec.restore.time"),
             ("restore: { time: 2026-12-24T10:15:00Z }", "spec.restore.from"),
+            (
+                "archive: { site: b, primary: a }, restore: { time: 2026-12-24T10:15:00Z }",
+                "spec.restore.time",
+            ),
             ("restore: { from: {} }", "spec.restore.from.url"),
             (
                 "archive: { url: 's3://b/a/' }, restore: { from: { url: 's3://b/a' } }",

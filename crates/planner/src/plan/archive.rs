@@ -46,11 +46,20 @@ pub(crate) fn decide_record(desired: &Desired, groups: impl Iterator<Item = u32>
         Some(_) => !recorded.served.is_empty(),
         None => status.version.is_some(),
     };
+    // A broker group that is added because the archive has it must still be restored.
+    let missing = status.archive.iter().flat_map(|archive| &archive.missing_groups);
+    let missing: BTreeSet<u32> = missing.filter_map(|name| index_of(name)).collect();
     let served = groups.clone().filter(|group| {
-        desired.recorded_archive(*group).map_or(cluster_has_served, |recorded| recorded.served)
+        let is_new_and_empty = cluster_has_served && !missing.contains(group);
+        desired.recorded_archive(*group).map_or(is_new_and_empty, |recorded| recorded.served)
             || desired.responses_of(*group).any(|(_, response)| has_served(response))
     });
     ArchiveRecord { served: served.collect(), owner: owner(desired, groups, recorded.owner) }
+}
+
+/// Returns the index in the name of a broker group, whatever cluster it belongs to.
+pub(crate) fn index_of(name: &str) -> Option<u32> {
+    name.rsplit(|letter: char| !letter.is_ascii_digit()).next()?.parse().ok()
 }
 
 /// Whether every active broker group is a standby.
@@ -79,7 +88,12 @@ pub(super) fn drain_standby(desired: &Desired, records: &Records, group: u32) ->
     let is_abandoned =
         lag(group).zip(newest).is_some_and(|(own, newest)| own.saturating_sub(newest) >= ABANDONED_AFTER);
     let mut all = reports(group).peekable();
-    let is_current = all.peek().is_some() && all.all(|report| report.reason == Some(ArchiveReason::Standby));
+    let is_current = all.peek().is_some()
+        && all.all(|report| match report.reason {
+            // The archive lacks this broker group, and its brokers have never served.
+            Some(ArchiveReason::ArchiveMismatch) => report.claim.is_none() && report.owner.is_none(),
+            reason => reason == Some(ArchiveReason::Standby),
+        });
     let never_existed = reports(group).all(|report| report.claim.is_none());
     match is_current && (is_abandoned || never_existed) {
         true => Progress::Drained,

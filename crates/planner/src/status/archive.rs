@@ -129,20 +129,12 @@ fn missing_groups(desired: &Desired, outcome: &Outcome) -> Vec<String> {
         .filter(|index| desired.follows(**index))
         .filter_map(|index| report(desired, *index));
     let mut missing: BTreeSet<String> = reports.flat_map(|report| report.groups.iter().cloned()).collect();
-    // Brokers stop reporting them when they begin to serve clients, and the messages are still missing then.
-    missing.extend(
-        desired
-            .observed
-            .cluster
-            .status
-            .archive
-            .iter()
-            .flat_map(|before| before.missing_groups.iter().cloned()),
-    );
-    if !missing.is_empty() {
-        for index in 0..records.next {
-            missing.remove(&manifest::group_name(desired.validated, index));
-        }
+    if missing.is_empty() {
+        // Brokers stop reporting them when they begin to serve clients, and the messages are still missing then.
+        let before = desired.observed.cluster.status.archive.iter();
+        missing.extend(before.flat_map(|before| before.missing_groups.iter().cloned()));
     }
+    // A copy may have another name than its source.
+    missing.retain(|name| crate::plan::archive::index_of(name).is_none_or(|index| index >= records.next));
     missing.into_iter().collect()
 }

@@ -79,7 +79,7 @@ table! {
     archiveRegion: Text = "", Field("spec.archive.region");
     /// The URL of the storage server, if it is not the provider's own.
     archiveEndpoint: Text = "", Field("spec.archive.endpoint");
-    /// A PEM file with the CAs that the storage server is verified against. Default: those of the system.
+    /// A PEM file with CAs that are trusted for the storage server, in addition to those of the system.
     archiveCaFile: Text = "", Field("spec.archive.caSecretRef");
     /// A directory with one file per credential, such as `AWS_ACCESS_KEY_ID`. Default: the environment variables with
     /// those names.
