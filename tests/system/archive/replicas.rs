@@ -7,13 +7,13 @@ use protocol::bodies::controller_status::ControllerCommand;
 use testkit::timed::is_timed;
 use testkit::wait::until;
 use tests::ledger::Ledger;
-use tests::replica::{assert_identical, bounds};
+use tests::replica::assert_identical;
 use tests::server::Server;
 
 use crate::archive::site::{SEGMENT_BYTES, Site};
 use crate::archive::storage::Storage;
 use crate::failover::fault::{replace_disk, switch_over};
-use crate::failover::group::{NAME, Setup, master_of};
+use crate::failover::group::{NAME, Setup};
 use crate::failover::traffic::Traffic;
 
 #[test]
@@ -39,11 +39,16 @@ fn a_new_replica_starts_from_the_archive_and_keeps_that_log() {
     println!("a new replica was in sync after {took:.1?}");
     assert!(!is_timed() || took <= Duration::from_secs(30));
     let replica = group.broker(new);
-    assert!(bounds(&replica.addr()).unwrap().0 >= SEGMENT_BYTES, "it has copied the whole log");
+    // It copies the older segments from the master later, so only its log output says where it began.
+    let output = replica.log();
+    let started = output.lines().rfind(|line| line.contains("caught up with the archive")).unwrap();
+    assert!(
+        started.contains("begin=") && !started.contains("begin=0 "),
+        "it has copied the whole log: {started}"
+    );
     assert_eq!(replica.metric("gantry_broker_slave_start_overs_total", "").unwrap_or(0.0), 0.0);
     assert!(!replica.log().contains("discarding the local log"));
 
-    // As the master, it serves the older messages from the archive.
     switch_over(group, new);
     traffic.wait_for_more(30);
     traffic.stop();
@@ -61,21 +66,30 @@ fn a_broker_group_that_lost_all_stores_comes_back_from_the_archive() {
     site.fill(&ledger, 3);
     let claim = site.wait_archived().claim;
 
-    let mut status = group.status();
+    let mut lost = group.status().members;
     group.brokers().for_each(Server::kill);
     group.brokers().for_each(|broker| fs::remove_dir_all(broker.store()).unwrap());
-    // The controllers forget the master only when it is the last replica.
-    let master = master_of(&status);
-    status.members.sort_by_key(|known| known.member as usize == master);
-    for known in status.members {
-        let order = ControllerCommand::Forget {
-            group: NAME.to_owned(),
-            member: known.member,
-            store_id: known.store_id,
-        };
-        until("a lost store to be forgotten", || group.quorum.order(&order));
-    }
-    group.brokers().for_each(Server::start);
+    // The controllers keep the last replica with all acknowledged messages until an administrator accepts their loss.
+    let mut replaced = Vec::new();
+    until("all stores to be replaced", || {
+        lost.retain(|known| {
+            let (member, store_id) = (known.member, known.store_id.clone());
+            let is_forgotten = group
+                .quorum
+                .order(&ControllerCommand::Forget { group: NAME.to_owned(), member, store_id })
+                .is_ok();
+            if is_forgotten {
+                group.broker(member as usize).start();
+                replaced.push(member);
+            }
+            !is_forgotten
+        });
+        if let ([_], Some(&member)) = (&lost[..], replaced.first()) {
+            // Rejected until that replica has read the archive.
+            let _ = group.quorum.order(&ControllerCommand::ElectUnclean { group: NAME.to_owned(), member });
+        }
+        lost.is_empty()
+    });
 
     site.verify(&ledger);
     site.fill(&ledger, 1);
