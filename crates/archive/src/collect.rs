@@ -12,7 +12,7 @@ use crate::journal::{self, CHECKPOINTS, ENTRIES};
 /// Added to the window, so that a restore to its edge can finish and a mistaken edit can be undone.
 const GRACE_MS: i64 = 24 * HOUR_MS;
 const HOUR_MS: i64 = 3_600_000;
-/// A second checkpoint stands in if the newest is damaged.
+/// The second checkpoint is the fallback if the newest is damaged.
 const KEPT_CHECKPOINTS: usize = 2;
 
 /// The sorted objects of a broker group.

@@ -148,7 +148,7 @@ impl Journal {
                 Err(e) => return Err(e),
             }
         }
-        // The entries after the oldest checkpoint all exist, so they can stand in for later checkpoints.
+        // The entries after the oldest checkpoint all exist, so replaying them replaces later checkpoints.
         damage.filter(|_| numbers.first() >= Some(&seq)).map_or(Ok(None), Err)
     }
 

@@ -18,7 +18,7 @@ pub async fn list(group: &Group) -> Result<Vec<Listed>> {
 /// Uploads a log from the record at an offset to its end. `nonce` must be new for every call.
 pub async fn save(group: &Group, log: &impl Log, from: u64, nonce: u64) -> Result<()> {
     let std::ops::Range { start, end } = log.bounds();
-    // Retention goes on while a broker waits for its administrator. It deletes only what is in packs.
+    // Retention continues while a broker waits for its administrator. It deletes only what is in packs.
     let mut from = record_start(log, from.max(start))?;
     while from < end {
         let (extent, bytes) = chunk::cut(log, from, end, 0)?;

@@ -20,7 +20,7 @@ impl Target<'_> {
     pub fn start_with_history(&self, history_ms: i64, segment_bytes: u64) -> u64 {
         let Target { timeline, end, snapshot } = *self;
         let extents = &timeline.extents[..timeline.extents.partition_point(|extent| extent.from < end)];
-        // The last extent may go on after the end, so its first record gives the time.
+        // The last extent may continue after the end, so its first record gives the time.
         let since_ms = extents.last().map_or(0, |last| last.first_ms) - history_ms;
         let first = extents.iter().find(|extent| history_ms > 0 && extent.last_ms >= since_ms);
         let wanted =

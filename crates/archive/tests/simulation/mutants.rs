@@ -6,7 +6,7 @@ use Mutant::*;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mutant {
     ArchivesUnconfirmed,
-    /// A writer goes on after its term, while the log is truncated.
+    /// A writer continues after its term, while the log is truncated.
     ReadsAcrossCut,
     OverwritesEntry,
     /// The upload of a chunk returns before the chunk exists.

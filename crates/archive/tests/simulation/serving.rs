@@ -70,7 +70,7 @@ impl World {
         }
     }
 
-    /// Gives a serving broker a new role. The task of the previous one may go on until it notices.
+    /// Gives a serving broker a new role. The task of the previous one may continue until it notices.
     pub fn begin_generation(&mut self, id: usize, lead: Option<Lead>) {
         let (handle, is_master, is_aborted) = (self.handle(id), lead.is_some(), self.random.percent(50));
         let broker = &mut self.brokers[id];
