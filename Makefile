@@ -30,6 +30,7 @@ else
 	@$(MAKE) --no-print-directory lint
 	cargo test --workspace --no-run
 	out=$$(cargo test --workspace --doc 2>&1) || { echo "$$out"; exit 1; }
+	@tests/disk-space
 	$(NEXTEST) $(ARGS)
 endif
 

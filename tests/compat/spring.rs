@@ -8,7 +8,11 @@ use tests::command::{gantry, output, script};
 const EXAMPLE: &str = include_str!("../../deploy/2m-2s-sync.yaml");
 /// Continues `spec.brokers` of the example.
 const ADDITIONS: &str = r#"
-    config: { transactionCheckInterval: "500", transactionTimeOut: "500", transactionCheckMax: "1000" }
+    config:
+      mappedFileSizeCommitLog: 64MiB
+      transactionCheckInterval: "500"
+      transactionTimeOut: "500"
+      transactionCheckMax: "1000"
   proxy: { enabled: true, replicas: 1 }
 "#;
 

@@ -71,6 +71,20 @@ fn a_pinned_tool_that_cannot_be_installed_is_named() {
 }
 
 #[test]
+fn a_disk_on_which_brokers_would_reject_sends_is_named() {
+    let machine = Machine::without(&["df"]);
+    let report = |used_gib: u64| {
+        let (used, free) = (used_gib << 20, (100 - used_gib) << 20);
+        machine.stub("df", &format!("echo header; echo /dev/vda 999999999 {used} {free} 0% /"));
+    };
+    report(85);
+    let errors = machine.fails("disk-space", &[]);
+    assert!(errors.contains("has 15 GiB free") && errors.contains("Free 3 GiB more"), "{errors}");
+    report(80);
+    assert!(script("disk-space").env("PATH", machine.0.path().join("bin")).status().unwrap().success());
+}
+
+#[test]
 fn a_missing_linter_fails_the_lint_and_is_named() {
     let errors = Machine::without(&["shellcheck", "yamllint"]).fails("lint", &[]);
     for linter in ["shellcheck", "yamllint", "eslint"] {

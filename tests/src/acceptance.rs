@@ -8,6 +8,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use rustix::process::Signal;
+use testkit::segments::SMALL_SEGMENTS;
 use testkit::setting::setting;
 use testkit::wait::until;
 
@@ -66,8 +67,11 @@ fn manifest(name: &str, settings: &[(&str, &str)]) -> String {
     }
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../deploy/{name}.yaml"));
     let example = std::fs::read_to_string(&file).unwrap_or_else(|e| panic!("read {}: {e}", file.display()));
-    let settings: String =
-        settings.iter().map(|(name, value)| format!("      {name}: \"{value}\"\n")).collect();
+    let settings: String = settings
+        .iter()
+        .chain([&SMALL_SEGMENTS])
+        .map(|(name, value)| format!("      {name}: \"{value}\"\n"))
+        .collect();
     example
         .replace("  brokers:\n", &format!("  brokers:\n    autoCreateTopics: true\n    config:\n{settings}"))
 }

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use tempfile::TempDir;
 use testkit::ports::Slot;
+use testkit::segments::SMALL_SEGMENTS;
 use testkit::wait::until;
 
 use crate::relay::{Direction, Relay};
@@ -264,6 +265,7 @@ fn settings_of(
         Implementation::Gantry => settings.extend(owned(&[
             ("healthPort", &health.to_string()),
             ("logFormat", "json"),
+            SMALL_SEGMENTS,
             ("diskSpaceCleanForciblyRatio", "97"),
             ("diskSpaceWarningLevelRatio", "98"),
         ])),

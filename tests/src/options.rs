@@ -1,5 +1,7 @@
 //! Options of a test cluster and the manifest generated from them.
 
+use testkit::segments::SMALL_SEGMENTS;
+
 /// Cluster options. The default is one name server and one broker with automatic topic creation.
 #[derive(Clone, Debug)]
 pub struct Options<'a> {
@@ -13,7 +15,7 @@ pub struct Options<'a> {
     pub replication: &'a str,
     /// `Async` or `Sync`.
     pub flush: &'a str,
-    /// Entries of `brokers.config`.
+    /// Entries of `brokers.config`. Segments are small, unless their size is set here.
     pub config: &'a [(&'a str, &'a str)],
     /// Entries of `nameServers.config`.
     pub name_server_config: &'a [(&'a str, &'a str)],
@@ -43,7 +45,11 @@ impl Options<'_> {
         let Options {
             name_servers, groups, replicas, replication, flush, config, name_server_config, ..
         } = self;
-        let (config, name_server_config) = (flow_map(config), flow_map(name_server_config));
+        let mut config = config.to_vec();
+        if !config.iter().any(|(key, _)| *key == SMALL_SEGMENTS.0) {
+            config.push(SMALL_SEGMENTS);
+        }
+        let (config, name_server_config) = (flow_map(&config), flow_map(name_server_config));
         format!(
             "apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use rustix::process::{Signal, kill_process};
 use serde_json::Value;
+use testkit::segments::with_small_segments;
 use testkit::wait::until;
 
 use crate::fixture::{ClusterDir, Up, gantry, pid, wait_for_exit};
@@ -32,7 +33,7 @@ struct CommandOutput {
 
 impl Cluster {
     fn start() -> Cluster {
-        let text = std::fs::read_to_string(FILE).unwrap();
+        let text = with_small_segments(&std::fs::read_to_string(FILE).unwrap());
         let place = ClusterDir::new(&text);
         let mut up = Up::start(place.command());
         let mut cluster = {

@@ -16,6 +16,7 @@ pub mod kubernetes;
 pub mod ports;
 pub mod random;
 pub mod s3;
+pub mod segments;
 pub mod setting;
 pub mod timed;
 pub mod tools;

@@ -271,7 +271,7 @@ async function archive(api, viewer) {
 
 /** @returns {Promise<void>} */
 async function onGantry() {
-  const config = { transactionCheckMax: '1', transactionCheckInterval: '1000' };
+  const config = { transactionCheckMax: '1', transactionCheckInterval: '1000', mappedFileSizeCommitLog: '64MiB' };
   const brokers = { groups: 1, replicasPerGroup: 3, replication: { mode: 'Controller' }, storage: { size: '10Gi' }, config };
   const one = { enabled: true, replicas: 1 };
   const events = await up({ brokers, controllers: { replicas: 1 }, proxy: one, gateway: one, archive: { interval: '1s' } });

@@ -63,7 +63,8 @@ async function startConsole(nameServer, ...args) {
 
 // Returns the events of `gantry up` until the cluster was ready.
 async function up({ groups = 1, replicasPerGroup = 1, ...spec }, ...args) {
-  const brokers = { groups, replicasPerGroup, replication: { mode: 'Async' }, storage: { size: '10Gi' } };
+  const config = { mappedFileSizeCommitLog: '64MiB' };
+  const brokers = { groups, replicasPerGroup, replication: { mode: 'Async' }, storage: { size: '10Gi' }, config };
   const manifest = {
     apiVersion: 'gantry.rs/v1alpha1',
     kind: 'RocketMQCluster',

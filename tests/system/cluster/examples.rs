@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
+use testkit::segments::with_small_segments;
 use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::command;
@@ -20,7 +21,8 @@ fn every_example_manifest_becomes_a_cluster_that_serves_and_stops_cleanly() {
     files.sort();
     assert!(files.len() >= 4, "only {files:?}");
     for file in files {
-        let mut cluster = Cluster::from_manifest(&std::fs::read_to_string(&file).expect("an example"));
+        let example = std::fs::read_to_string(&file).expect("an example");
+        let mut cluster = Cluster::from_manifest(&with_small_segments(&example));
         let mut talk = Connection::connect(&cluster.broker(0)).expect("the broker serves");
         // A topic that every broker has, whether or not topics are created by sends.
         let topic = "BenchmarkTest";
@@ -43,9 +45,7 @@ fn production_example_serves_only_users_with_tls_and_stops_cleanly() {
         std::fs::write(secret.path().join(key), value).expect("the test directory is writable");
     }
     let arguments = [format!("--secret=orders-admin={}", secret.path().display())];
-    // Small segments, because each of the nine brokers preallocates its own.
-    let manifest = include_str!("../../../deploy/production.yaml")
-        .replace("  brokers:\n", "  brokers:\n    config: { mappedFileSizeCommitLog: 64MiB }\n");
+    let manifest = with_small_segments(include_str!("../../../deploy/production.yaml"));
     let mut cluster = Cluster::with_arguments(&manifest, &arguments);
     until("the cluster to be ready", || {
         cluster.printed().into_iter().find(|line| line.contains("Cluster orders is ready"))

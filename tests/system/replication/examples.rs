@@ -5,6 +5,7 @@ use std::process::Command;
 use std::sync::Arc;
 
 use serde_json::Value;
+use testkit::segments::with_small_segments;
 use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::command::gantry;
@@ -26,7 +27,8 @@ fn masters_and_slaves_of_the_synchronous_example_have_the_same_bytes() {
 
 fn run_example(example: &str) {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy").join(example);
-    let mut cluster = Cluster::from_manifest(&std::fs::read_to_string(file).expect("an example"));
+    let manifest = with_small_segments(&std::fs::read_to_string(file).expect("an example"));
+    let mut cluster = Cluster::from_manifest(&manifest);
     assert_eq!(cluster.topology(), (2, 2));
     let ledgers = [Arc::new(Ledger::default()), Arc::new(Ledger::default())];
     for (group, ledger) in (0..).zip(&ledgers) {
