@@ -5,7 +5,7 @@ use std::time::Duration;
 use archive::Location;
 use archive::target::format_time;
 use archive::url::{self, Url};
-use settings::{Custom, Reader, broker as key, config_struct, fields};
+use settings::{Custom, Reader, broker as key, config_struct, fields, may_have_credentials};
 
 const ARCHIVE: Custom<Location> = fields!(Location {
     url: key::archiveUrl,
@@ -64,6 +64,12 @@ impl ArchiveSettings {
                 read.reject(key, url::FORMS);
             }
         }
+        // Accepted values are logged, and any administrator can read them.
+        for (key, location) in [("archiveEndpoint", &self.location), ("restoreEndpoint", &self.source)] {
+            if location.endpoint.as_deref().is_some_and(may_have_credentials) {
+                read.reject(key, "a URL without credentials or a query");
+            }
+        }
         if self.location.is_set() && self.owner.is_empty() {
             read.reject("archiveUrl", "a URL only together with archiveOwner");
         }
@@ -103,6 +109,17 @@ mod tests {
             let pairs = pairs.map(|(key, value)| (key.to_owned(), value.to_owned()));
             let error = Config::from_properties(&pairs).expect_err(key).to_string();
             assert!(error.contains(key) && error.contains(allowed), "{error}");
+        }
+    }
+
+    #[test]
+    fn credentials_in_a_url_are_rejected_without_being_shown() {
+        for key in ["archiveUrl", "restoreUrl", "archiveEndpoint", "restoreEndpoint"] {
+            for url in ["s3://key:hunter2@backups", "https://minio:9000?sig=hunter2"] {
+                let pairs = [(key.to_owned(), url.to_owned())];
+                let error = Config::from_properties(&pairs).expect_err(key).to_string();
+                assert!(error.contains(key) && !error.contains("hunter2"), "{error}");
+            }
         }
     }
 }

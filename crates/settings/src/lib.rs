@@ -30,7 +30,7 @@ pub use binding::{Binding, Custom, Pairs, Parsed, owned, unprinted};
 pub use environment::{ENV_PREFIX, NAMESRV_ENV, matches_key};
 pub use keys::{ConfigKey, KeyClass, ValueForm};
 pub use properties::{SyntaxError, has_trailing_comment, parse, parse_startup, write};
-pub use reader::{ConfigErrors, Problem, Reader, Unit, edit_distance, parse_bytes};
+pub use reader::{ConfigErrors, Problem, Reader, Unit, edit_distance, may_have_credentials, parse_bytes};
 pub use reference::reference;
 pub use servers::*;
 pub use table::{Setting, Text};

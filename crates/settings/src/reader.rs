@@ -26,11 +26,19 @@ pub struct Problem {
 impl Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.value {
+            Some(value) if may_have_credentials(value) => write!(f, "{} (a URL with @ or ?)", self.key)?,
             Some(value) => write!(f, "{}={value}", self.key)?,
             None => write!(f, "{} is missing", self.key)?,
         }
         write!(f, ": allowed is {}; {}", self.allowed, self.remedy)
     }
+}
+
+/// Returns whether a value is a URL with a user or a query. It must not be shown, because messages end up in logs.
+pub fn may_have_credentials(value: &str) -> bool {
+    value.split_once("://").is_some_and(|(scheme, rest)| {
+        !scheme.trim().eq_ignore_ascii_case("file") && rest.contains(['@', '?'])
+    })
 }
 
 /// All invalid settings. Never empty.
