@@ -35,7 +35,10 @@ impl View<'_, '_> {
             return Some(state("False", "AwaitingRestart", text));
         }
         if let Some(index) = self.running().find(|index| report(self.desired, *index).is_none()) {
-            let text = format!("broker group {index} has not reported the state of its archive");
+            let text = format!(
+                "broker group {index} has not reported the state of its archive; its master must be running, with \
+                 version 0.2.0 or later"
+            );
             return Some(state("Unknown", "ObservationFailed", text));
         }
         Some(match self.running().find(|index| self.desired.follows(*index)) {

@@ -184,6 +184,42 @@ fn broker_groups_that_only_the_archive_has_are_reported_after_the_promotion_too(
 }
 
 #[test]
+fn broker_group_that_is_added_for_the_archive_is_restored_to_the_same_time() {
+    let mut spec = spec();
+    spec["restore"] = json!({ "time": "2029-12-31T12:00:00Z" });
+    let mut world = standby(&spec, 3);
+    promote(&mut world);
+    spec["brokers"]["groups"] = json!(3);
+    world.manifest = load(&spec);
+    settle(&mut world);
+    let times = ["mq-broker-1-0", "mq-broker-2-0"].map(|pod| world.setting(pod, "restoreTime"));
+    assert_eq!(times, [None, Some("2029-12-31T12:00:00Z")]);
+    assert_eq!(archive(&world).missing_groups, [""; 0]);
+}
+
+#[test]
+fn broker_groups_of_an_archive_with_another_name_are_matched_by_number() {
+    let world = standby(&spec(), 2);
+    let mut observed = world.observed(&mut Random::with_state(1), false);
+    observed.members.clear();
+    observed.cluster.status.archive.as_mut().unwrap().missing_groups =
+        ["old-broker-1", "old-broker-10"].map(String::from).into();
+    let status = planner::plan(&world.manifest, &observed, world.now).status;
+    assert_eq!(status.archive.unwrap().missing_groups, ["old-broker-10"]);
+}
+
+#[test]
+fn promotion_is_reported_as_refused_while_another_site_is_the_primary() {
+    let mut spec = spec();
+    (spec["archive"]["site"], spec["archive"]["primary"]) = (json!("b"), json!("a"));
+    let mut world = standby(&spec, 2);
+    promote(&mut world);
+    let warns = |message: &String| message.contains("the next switchover would become a forced promotion");
+    assert_eq!(world.waiting.iter().filter(|waiting| warns(&waiting.message)).count(), 2);
+    assert_eq!(archive(&world).role, ArchiveRole::Standby);
+}
+
+#[test]
 fn long_copy_is_progress_and_its_settings_reach_only_new_broker_groups() {
     let mut spec = spec();
     spec["restore"] = json!({ "from": { "url": "s3://backups/source", "encryption": { "secretRef": { "name": "typo" } } } });
