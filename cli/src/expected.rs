@@ -47,9 +47,14 @@ pub fn from_status(status: &ClusterStatus) -> Expected {
     }
 }
 
+/// Returns the broker groups that the cluster should have, and of which no broker is registered.
+pub async fn unregistered_groups(arguments: &target::Arguments, routes: &Routes) -> Vec<String> {
+    missing_groups(routes, latest(arguments).await.as_ref().map(from_status)).await
+}
+
 /// Warns if a whole broker group is missing, so that a command sees only a part of the cluster.
 pub async fn warn_if_partial(arguments: &target::Arguments, routes: &Routes) {
-    let missing = missing_groups(routes, latest(arguments).await.as_ref().map(from_status)).await;
+    let missing = unregistered_groups(arguments, routes).await;
     if !missing.is_empty() {
         output::note(&format!(
             "gantry: the result covers only a part of the cluster: no broker of {} is registered; see gantry status",

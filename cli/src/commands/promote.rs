@@ -116,7 +116,8 @@ pub async fn rejoin(Rejoin { request }: &Rejoin) -> anyhow::Result<()> {
     submit(&managed, REJOIN, &groups).await?;
     let done = |site: &Site| site.ensure_readable().map(|()| site.has_rejoined(&groups));
     let rejoined = request.wait(&managed, "the rejoin is requested and continues", done).await?;
-    rejoined.ensure_standby().context("the messages that the archive lacked are saved")?;
+    let complete = rejoined.ensure_standby().and_then(|()| site.ensure_compared());
+    complete.context("the messages that were reported are saved in the archive")?;
     request.report(
         &rejoined,
         &groups,

@@ -14,6 +14,7 @@ use protocol::requests::RestoreTopic;
 use serde_json::json;
 
 use crate::exit::Failure;
+use crate::expected::unregistered_groups;
 use crate::output::{self, Format};
 use crate::table::table;
 use crate::time::{self, Time};
@@ -42,7 +43,7 @@ enum Command {
     ///
     /// The topic is closed until all broker groups have their messages. Queue offsets and store times are new. Timer,
     /// delayed and half messages that were pending at that time, and retries, are not restored. If the command is
-    /// interrupted, run it again.
+    /// interrupted, run it again with the same absolute time.
     #[command(after_help = "Examples:
   # Undo gantry topic delete
   gantry restore topic orders
@@ -82,11 +83,19 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let Command::Topic(topic) = &arguments.command;
     let routes = arguments.target.routes().await?;
     let groups = broker_groups_with_masters(&routes, OPERATION).await?;
+    // The topic would open without their messages, and an open topic cannot be restored again.
+    let missing = unregistered_groups(&arguments.target, &routes).await;
+    ensure!(
+        missing.is_empty(),
+        "no broker of {} is registered, and nothing was changed; repeat the command when gantry status shows all broker groups",
+        missing.join(", ")
+    );
     let target = topic.new_name.as_ref().unwrap_or(&topic.name);
+    check_target(&routes, &groups, topic, target).await?;
     let request = RestoreTopic {
         topic: topic.name.as_str().into(),
         target: target.into(),
-        time_ms: decide_time(&routes, &groups, topic, target).await?,
+        time_ms: topic.time.as_ref().map(|time| time.ms),
         stranded: topic.stranded,
         force: topic.force,
         step: "".into(),
@@ -122,14 +131,13 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Checks the target on all masters before anything is changed. Returns the time to restore, which is that of an
-/// unfinished restore if there is one: a duration ago means another time on each run.
-async fn decide_time(
+/// Checks the target on all masters before anything is changed.
+async fn check_target(
     routes: &Routes,
     groups: &[BrokerGroup],
     topic: &Topic,
     target: &str,
-) -> anyhow::Result<Option<i64>> {
+) -> anyhow::Result<()> {
     let (mut exists, mut unfinished) = (false, None);
     for group in groups {
         let read = async |client| client::broker::topic_config(&client, target).await;
@@ -145,21 +153,19 @@ async fn decide_time(
             "topic {target} exists, and nothing was changed; restore under another name with --as NEW"
         );
         topic.time.iter().for_each(|time| time.announce("--time"));
-        return Ok(asked_ms);
+        return Ok(());
     };
     let mut parts = unfinished.split('@');
     let (source, time_ms) = (parts.next().unwrap_or_default(), parts.next().and_then(|ms| ms.parse().ok()));
-    let is_relative = topic.time.as_ref().is_some_and(|time| time::duration(&time.text).is_ok());
     let time = time_ms.map(|ms| format!(" --time {}", time::format(ms))).unwrap_or_default();
     let command = format!("gantry restore topic {source}{time} --as {target}");
+    // A duration ago means another time on each run, so it never continues a restore.
     ensure!(
-        !topic.stranded
-            && source == topic.name
-            && (asked_ms == time_ms || (is_relative && time_ms.is_some())),
+        !topic.stranded && source == topic.name && asked_ms == time_ms,
         "topic {target} has an unfinished restore; complete it with {command}, or delete the topic"
     );
     output::note(&format!("gantry: continuing the unfinished {command}"));
-    Ok(time_ms)
+    Ok(())
 }
 
 /// Returns once every job has ended. A new master knows no job, and resumes it when it is started again.
@@ -270,11 +276,11 @@ fn problems(request: &RestoreTopic<'_>, jobs: &[Job]) -> Vec<String> {
             }),
             (job.unchecked > 0).then(|| {
                 let messages = count(job.unchecked as i64, "message");
-                format!("{messages} not sent: the broker no longer has the log that would show duplicates; --force sends them")
+                format!("{messages} not sent: the broker no longer has the log that would show duplicates; --force sends them, even if an earlier run did")
             }),
             (job.pending > 0).then(|| {
                 let (messages, ids) = (count(job.pending as i64, "message"), job.pending_ids.join(", "));
-                format!("{messages} not sent: timer, delayed and half messages must be sent again by their producers; IDs: {ids}")
+                format!("{messages} not sent: producers must send timer, delayed and half messages again, unless they recalled them or rolled them back; IDs: {ids}")
             }),
         ];
         problems.extend(found.into_iter().flatten().map(|problem| format!("{}: {problem}", group.name)));

@@ -3,7 +3,7 @@
 use anyhow::{Context, bail, ensure};
 use client::format;
 use manifest::cluster::Archive;
-use manifest::cluster::status::{ArchiveGroupStatus, ArchiveRole, MemberStatus};
+use manifest::cluster::status::{ArchiveGroupStatus, ArchiveRole};
 use planner::observed::{ArchiveReason, ObservedCluster};
 use serde_json::Value;
 
@@ -81,9 +81,24 @@ impl Site {
     /// Returns whether a demotion is either complete or has not begun. A broker that restarts may yet report messages
     /// that the archive lacks.
     pub fn is_settled(&self) -> bool {
+        let has_restarted = || self.ensure_compared().is_ok() || self.ensure_readable().is_err();
+        self.is_primary() || (self.ensure_standby().is_ok() && has_restarted())
+    }
+
+    /// Fails unless every broker has compared its log with the archive. Any other may have the only copy of a message.
+    pub fn ensure_compared(&self) -> anyhow::Result<()> {
+        let is_compared = |group| has(group, ArchiveReason::Standby) || is_diverged(group);
         let mut brokers = self.cluster.status.brokers.group_statuses.iter().flat_map(|group| &group.members);
-        let has_restarted = |broker: &MemberStatus| broker.ready || self.ensure_readable().is_err();
-        self.is_primary() || (self.ensure_standby().is_ok() && brokers.all(has_restarted))
+        let why = match self.groups().iter().find(|group| !is_compared(group)) {
+            Some(group) => Some(progress(group)),
+            None => brokers.find(|broker| !broker.ready).map(|broker| format!("{} is not ready", broker.pod)),
+        };
+        let Some(why) = why else { return Ok(()) };
+        bail!(
+            "{why}; {} may still have messages that the archive lacks, so keep its volumes and repeat the command when \
+             all brokers are ready",
+            self.describe()
+        )
     }
 
     /// Fails if a broker group is a primary.
@@ -203,6 +218,7 @@ impl Site {
         if diverged.is_empty() {
             self.ensure_readable()?;
             self.ensure_standby()?;
+            self.ensure_compared()?;
         }
         Ok(diverged)
     }
@@ -337,5 +353,22 @@ mod tests {
         assert_eq!(rejoin(json!({ "reason": "Diverged" })), Some(1));
         assert_eq!(rejoin(json!({})), Some(0));
         assert_eq!(rejoin(json!({ "role": "Primary", "served": true, "reason": null })), None);
+    }
+
+    #[test]
+    fn cluster_is_not_called_free_of_stranded_messages_before_every_broker_has_compared_its_log() {
+        let spec = json!({ "archive": {} });
+        let cut_off = site(&spec, &json!({ "reason": "ArchiveBehind", "message": "refused" }));
+        let mut pending = site(&spec, &json!({}));
+        let members = json!([{ "ordinal": 1, "pod": "mq-broker-0-1", "ready": false }]);
+        let group = json!({ "index": 0, "name": "g", "state": "Active", "members": members });
+        pending.cluster.status.brokers.group_statuses.push(serde_json::from_value(group).unwrap());
+        for (site, why) in [(cut_off, "g: ArchiveBehind: refused"), (pending, "mq-broker-0-1 is not ready")] {
+            let error = site.to_rejoin().unwrap_err().to_string();
+            assert!(
+                !site.is_settled() && error.starts_with(why) && error.contains("keep its volumes"),
+                "{error}"
+            );
+        }
     }
 }

@@ -133,9 +133,16 @@ fn a_missing_group_and_a_frozen_name_server_are_reported_everywhere() {
     // `gantry up` is found by its first name server, so with the second one the controllers must report the missing
     // group.
     for address in [&place.name_server(), &second] {
-        for (line, code, expected) in
-            [("status", 6, missing), ("topic describe orders", 0, partial), ("group list", 0, partial)]
-        {
+        for (line, code, expected) in [
+            ("status", 6, missing),
+            ("topic describe orders", 0, partial),
+            ("group list", 0, partial),
+            (
+                "restore topic orders --as copy",
+                1,
+                "no broker of dev-broker-1 is registered, and nothing was changed",
+            ),
+        ] {
             until("the group to be missed", || {
                 forget();
                 let (exit, output_text) =
@@ -210,7 +217,8 @@ fn manifest(controllers: &str, replicas: u32, mode: &str) -> String {
     format!(
         "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
          spec: {{ version: {}, nameServers: {{ replicas: 1 }}, {controllers} brokers: {{ groups: 1, \
-         replicasPerGroup: {replicas}, replication: {{ mode: {mode} }}, storage: {{ size: 1Gi }} }} }}\n",
+         replicasPerGroup: {replicas}, replication: {{ mode: {mode} }}, storage: {{ size: 1Gi }}, \
+         config: {{ mappedFileSizeCommitLog: 64MiB }} }} }}\n",
         env!("CARGO_PKG_VERSION")
     )
 }
