@@ -36,6 +36,7 @@ use parking_lot::Mutex;
 use store::Store;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::watch;
+use tracing::warn;
 
 use self::cold::Fetches;
 use self::lease::Lease;
@@ -176,6 +177,18 @@ impl ArchiveState {
         let refreshed = journal.refresh().await;
         *self.journal.lock() = Some((location.clone(), journal.clone()));
         refreshed.map(|()| journal)
+    }
+
+    /// Forgets the journal if its archive was deleted, so that the next read finds what a restarted broker would. Returns
+    /// whether it was.
+    async fn forget_if_deleted(&self) -> bool {
+        let Some((_, journal)) = self.journal.lock().clone() else { return false };
+        let is_deleted = journal.is_deleted().await == Ok(true);
+        if is_deleted {
+            warn!(url = journal.group().archive().url(), "the archive of this broker group was deleted");
+            *self.journal.lock() = None;
+        }
+        is_deleted
     }
 
     /// Replaces the view, unless the archive was switched off in the meantime.

@@ -137,13 +137,19 @@ async fn write(generation: Arc<Generation>) {
         let result = tokio::select! {
             result = run_term(&generation, &settings) => result,
             () = until_changed(broker, &settings) => Ok(false),
+            () = serving::until_deleted(broker) => Ok(false),
         };
         match result {
             Ok(true) => return,
             Ok(false) => {}
             Err(e) => {
+                let may_be_deleted = matches!(e, Error::Damaged(_) | Error::Superseded);
                 broker.archive.activity.lock().on_failure(e);
                 sleep(RETRY_DELAY).await;
+                // A deletion ends the term, and the next one must not continue a journal that has no beginning.
+                if may_be_deleted {
+                    broker.archive.forget_if_deleted().await;
+                }
             }
         }
     }

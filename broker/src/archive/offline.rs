@@ -5,65 +5,93 @@ use std::path::Path;
 use std::sync::Arc;
 
 use archive::follower::{Follower, Goal};
-use archive::{Error, Group, Result, State};
+use archive::{Error, Group, Result, State, removal};
+use protocol::message;
 use store::Store;
 use store::disk::real::RealDisk;
 
 use super::record::CopyProgress;
-use crate::clock::blocking;
+use super::standby;
+use crate::clock::{blocking, now_ms};
 use crate::lifecycle::identity::Identity;
 use crate::{Broker, Config, metrics};
+
+const HOUR_MS: i64 = 3_600_000;
+/// The largest valid `fileReservedTime`.
+const MAX_RESERVED_HOURS: i64 = 87_600;
+
+/// A store that was restored.
+pub struct Restored {
+    /// The time whose state it has.
+    pub time_ms: i64,
+    pub bytes: u64,
+    /// What a broker needs to start from it, and to keep its messages for the default retention from now on.
+    pub settings: Vec<(&'static str, String)>,
+}
 
 /// Creates the store of the first replica in an empty directory. Calls `progress` with the bytes that it has and will have
 /// in all. Needs a multi-threaded runtime. Durable on return; a broker does not serve a store that is incomplete.
 pub async fn restore(
     group: &Group,
-    state: &State,
+    mut state: Arc<State>,
     dir: &Path,
     time_ms: Option<i64>,
     progress: &mut dyn FnMut(u64, u64),
-) -> Result<()> {
-    let broker = blocking(|| open(group, state, dir)).map_err(|e| Error::Local(e.to_string()))?;
+) -> Result<Restored> {
+    let mut settings = settings(group, &state, dir)?;
+    let broker = blocking(|| open(&settings)).map_err(|e| Error::Local(e.to_string()))?;
     let (store, mut follower) = (&broker.store, Follower::default());
-    follower.history_ms = i64::from(broker.live.load().file_reserved_hours) * 3_600_000;
+    let reserved_hours = i64::from(broker.live.load().file_reserved_hours);
+    follower.history_ms = reserved_hours * HOUR_MS;
     let followed = async {
         loop {
-            let lacking = follower.step(group, state, &broker, Goal { time_ms, is_copy: true }).await?;
+            let lacking = match follower.step(group, &state, &broker, Goal { time_ms, is_copy: true }).await {
+                // A running master replaces chunks with packs.
+                Err(e @ Error::Damaged(_)) => {
+                    let newer = removal::load_state(group).await?;
+                    let is_packed = newer.timeline.packed_end() > state.timeline.packed_end();
+                    state = if is_packed { newer } else { return Err(e) };
+                    continue;
+                }
+                lacking => lacking?,
+            };
             let done = store.written() - store.begin();
             progress(done, done + lacking);
             if lacking == 0 {
                 break;
             }
         }
-        blocking(|| store.flush_now());
-        blocking(|| broker.persist_offsets())?;
-        if store.flushed_offset() < store.written() {
-            return Err(Error::Local("the commit log cannot be flushed".to_owned()));
-        }
-        let end = Some(store.written());
-        Ok(broker
-            .archive
-            .record
-            .update(|saved| (saved.copy, saved.restored_end) = (CopyProgress::Done, end))?)
+        standby::complete(&broker, true, |saved| saved.copy = CopyProgress::Done)
     };
     let result = followed.await;
+    let first = blocking(|| store.read_record(store.begin())).ok();
+    let age_ms =
+        first.and_then(|bytes| message::store_timestamp(&bytes)).map_or(0, |first_ms| now_ms() - first_ms);
+    let hours = (reserved_hours + age_ms.max(0) / HOUR_MS).min(MAX_RESERVED_HOURS);
+    settings.push(("fileReservedTime", hours.to_string()));
+    let (time_ms, bytes) = (time_ms.unwrap_or(state.timeline.until_ms), store.written() - store.begin());
     blocking(|| store.close());
-    result
+    result.map(|()| Restored { time_ms, bytes, settings })
 }
 
-fn open(group: &Group, state: &State, dir: &Path) -> std::result::Result<Broker, Box<dyn std::error::Error>> {
+fn settings(group: &Group, state: &State, dir: &Path) -> Result<Vec<(&'static str, String)>> {
     let claim = &state.ownership().ok_or_else(|| io::Error::other("the archive is empty"))?.claim;
     // The archive does not record the original's limit, so use the largest that is valid with its segments.
     let max_message_bytes = claim.segment_bytes.saturating_sub((64 << 10) + 8).min(15 << 20);
-    let settings = [
-        ("storePathRootDir", dir.to_str().ok_or("the directory's name is not UTF-8")?),
-        ("brokerClusterName", &claim.cluster),
-        ("brokerName", group.name()),
-        ("mappedFileSizeCommitLog", &claim.segment_bytes.to_string()),
-        ("maxMessageSize", &max_message_bytes.to_string()),
-        ("diskSpaceWarningLevelRatio", "100"),
-    ];
-    let settings = settings.map(|(key, value)| (key.to_owned(), value.to_owned()));
+    let dir = std::path::absolute(dir)?;
+    let dir = dir.to_str().ok_or_else(|| io::Error::other("the directory's name is not UTF-8"))?;
+    Ok(vec![
+        ("storePathRootDir", dir.to_owned()),
+        ("brokerClusterName", claim.cluster.clone()),
+        ("brokerName", group.name().to_owned()),
+        ("mappedFileSizeCommitLog", claim.segment_bytes.to_string()),
+        ("maxMessageSize", max_message_bytes.to_string()),
+    ])
+}
+
+fn open(settings: &[(&str, String)]) -> std::result::Result<Broker, Box<dyn std::error::Error>> {
+    let mut settings = Vec::from_iter(settings.iter().map(|(key, value)| ((*key).to_owned(), value.clone())));
+    settings.push(("diskSpaceWarningLevelRatio".to_owned(), "100".to_owned()));
     let config = Config::from_properties(&settings).map_err(|e| e.to_string())?;
     Identity::open(&config)?;
     let store = Store::open(config.store(), Arc::new(RealDisk))?;

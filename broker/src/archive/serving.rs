@@ -18,6 +18,8 @@ use crate::broker::Broker;
 
 /// Maximum time between two reads of the journal by a slave.
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(10);
+/// Intervals between two checks that the archive still exists.
+const EXISTENCE_INTERVALS: u32 = 12;
 
 /// Returns the settings that determine the broker's relation to the archive.
 pub(super) fn identity(broker: &Broker) -> Identity {
@@ -41,6 +43,18 @@ pub(super) async fn until_configured(broker: &Broker) {
         *broker.archive.activity.lock() = Activity::default();
         // Cannot fail: the broker owns the sender.
         let _ = settings.changed().await;
+    }
+}
+
+/// Resolves when the archive has been deleted.
+pub(super) async fn until_deleted(broker: &Broker) {
+    loop {
+        let interval = broker.live.load().archive.interval;
+        sleep(interval * EXISTENCE_INTERVALS).await;
+        let is_configured = broker.live.load().archive.location.is_set();
+        if is_configured && broker.archive.forget_if_deleted().await {
+            return;
+        }
     }
 }
 
@@ -106,9 +120,18 @@ pub async fn watch(broker: &Arc<Broker>, mut ended: watch::Receiver<bool>) {
 
 async fn poll(broker: Arc<Broker>) {
     loop {
-        until_configured(&broker).await;
-        match observe(&broker).await {
-            Ok((journal, Serving::Demoted)) => return demote(&broker, journal.state()),
+        tokio::select! {
+            () = until_demoted(&broker) => return,
+            () = until_deleted(&broker) => {}
+        }
+    }
+}
+
+async fn until_demoted(broker: &Broker) {
+    loop {
+        until_configured(broker).await;
+        match observe(broker).await {
+            Ok((journal, Serving::Demoted)) => return demote(broker, journal.state()),
             Ok(_) | Err(Error::Superseded) => broker.archive.activity.lock().on_success(),
             Err(e) => broker.archive.activity.lock().on_failure(e),
         }

@@ -1,6 +1,8 @@
 //! The phase before a broker serves clients, in which it may follow an archive: as a standby of another cluster, to
 //! restore a copy, or as a new replica of its own broker group. It registers with no name server or controller meanwhile.
 
+mod copy;
+
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -17,6 +19,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
+use self::copy::wants_copy;
 use super::record::{CopyProgress, Saved};
 use super::status::{self, Activity};
 use super::{View, serving};
@@ -48,12 +51,6 @@ fn is_new(broker: &Broker, saved: &Saved) -> bool {
     broker.store.is_empty_log() && saved.record.claim.is_none() && saved.copy != CopyProgress::Done
 }
 
-/// Only the first replica copies, and the others replicate from it. So all have the same log, even if the source grows.
-fn wants_copy(broker: &Broker, saved: &Saved) -> bool {
-    let is_wanted = broker.live.load().archive.source.is_set() && broker.config.id == 0;
-    saved.copy == CopyProgress::Running || (is_wanted && is_new(broker, saved))
-}
-
 /// Makes the broker report that it follows. Call it before its status can be read.
 pub fn begin(broker: &Broker, health: &Health) {
     const MESSAGE: &str = "reading the archive";
@@ -71,7 +68,7 @@ pub async fn follow(
     stop: impl Future,
 ) -> bool {
     let mut task = JoinSet::new();
-    task.spawn_on(Standby::new(broker.clone(), health.clone()).run(), broker.archive.runtime());
+    task.spawn_on(Standby::run(broker.clone(), health.clone()), broker.archive.runtime());
     let reject = async {
         loop {
             let accept = |context: &mut std::task::Context<'_>| {
@@ -136,7 +133,16 @@ impl Standby {
         }
     }
 
-    async fn run(mut self) {
+    async fn run(broker: Arc<Broker>, health: Health) {
+        loop {
+            tokio::select! {
+                () = Standby::new(broker.clone(), health.clone()).until_serving() => return,
+                () = serving::until_deleted(&broker) => {}
+            }
+        }
+    }
+
+    async fn until_serving(mut self) {
         loop {
             let next = self.step().await;
             let (broker, is_ready) = (self.broker.clone(), self.health.ready().is_ok());
@@ -349,70 +355,28 @@ impl Standby {
         self.finish(may_have_lost, |saved| saved.record = saved.record.serving(current))
     }
 
-    /// Returns whether the broker group has no archive of its own to start from.
-    async fn is_group_new(&mut self) -> Result<bool> {
-        let location = self.broker.live.load().archive.location.clone();
-        if !location.is_set() {
-            return Ok(true);
-        }
-        let name = self.broker.config.name.clone();
-        let journal = self.read(&location, &name).await?;
-        match journal.state().ownership() {
-            // The manifest of a cluster that began as a copy is applied again. Its own archive is the newer one.
-            Some(current) if current.has_term && current.claim.cluster == self.broker.config.cluster => {
-                Ok(false)
-            }
-            Some(current) if current.claim.owner != serving::identity(&self.broker).owner => {
-                Err(Error::Mismatch(format!(
-                    "the archive {} belongs to another cluster; a copy needs an empty archive of its own, or none",
-                    location.url
-                )))
-            }
-            current => Ok(current.is_none_or(|current| !current.has_term)),
-        }
-    }
-
-    /// Makes one step of copying from `restoreUrl`, which is only read.
-    async fn copy(&mut self) -> Result<Next> {
-        let broker = self.broker.clone();
-        let settings = broker.live.load().archive.clone();
-        if !settings.source.is_set() {
-            let why = "the copy from an archive is not complete; set restore.from again, or delete this broker's volume";
-            return Err(Error::NotRestorable(why.to_owned()));
-        }
-        if self.location != settings.source || self.groups.is_empty() {
-            self.read(&settings.source, &broker.config.name).await?;
-        }
-        let name = source_group(&broker.config.name, &self.groups, &settings.source.url)?;
-        let journal = self.read(&settings.source, &name).await?;
-        if let Some(current) = journal.state().ownership() {
-            claim::check_segments(&current.claim, broker.config.segment_bytes)?;
-        }
-        broker.archive.record.update(|saved| saved.copy = CopyProgress::Running)?;
-        self.follower.history_ms = i64::from(broker.live.load().file_reserved_hours) * 3_600_000;
-        if !self.catch_up(&journal, Goal { time_ms: settings.restore_ms, is_copy: true }).await? {
-            return Ok(Next::Continue);
-        }
-        self.finish(true, |saved| saved.copy = CopyProgress::Done)
-    }
-
-    /// Makes the log and the tables durable, and only then records that the broker may serve them.
     fn finish(&self, may_have_lost: bool, edit: impl FnOnce(&mut Saved)) -> Result<Next> {
-        let (broker, store) = (&self.broker, &self.broker.store);
-        blocking(|| {
-            store.flush_now();
-            broker.persist_offsets()
-        })?;
-        if store.flushed_offset() < store.written() {
-            return Err(Error::Local("the commit log cannot be flushed".to_owned()));
-        }
-        broker.archive.record.update(|saved| {
-            edit(saved);
-            saved.restored_end = may_have_lost.then(|| store.written());
-        })?;
+        let store = &self.broker.store;
+        complete(&self.broker, may_have_lost, edit)?;
         info!(begin = store.begin(), end = store.written(), "caught up with the archive, starting to serve");
         Ok(Next::Serve)
     }
+}
+
+/// Makes the log and the tables durable, and only then records that the broker may serve them. Blocks on disk I/O.
+pub(super) fn complete(broker: &Broker, may_have_lost: bool, edit: impl FnOnce(&mut Saved)) -> Result<()> {
+    let store = &broker.store;
+    blocking(|| {
+        store.flush_now();
+        broker.persist_offsets()
+    })?;
+    if store.flushed_offset() < store.written() {
+        return Err(Error::Local("the commit log cannot be flushed".to_owned()));
+    }
+    Ok(broker.archive.record.update(|saved| {
+        edit(saved);
+        saved.restored_end = may_have_lost.then(|| store.written());
+    })?)
 }
 
 /// Prepares a replica that joins a broker group whose master has already written to the archive.
@@ -428,41 +392,4 @@ fn adopt_epochs(broker: &Broker, state: &State) -> std::io::Result<()> {
         }
     }
     store.promise_epoch(term.epoch.max(store.epochs().promised)).map_err(std::io::Error::other)
-}
-
-/// Returns the broker group of a source archive that a copy is made from: the one with the same name, or else the only one
-/// with the same number at its end. So a copy may have another name than the original.
-fn source_group(name: &str, groups: &[String], url: &str) -> Result<String> {
-    let number =
-        |name: &str| name.rsplit(|c: char| !c.is_ascii_digit()).next().and_then(|n| n.parse::<u32>().ok());
-    let same: Vec<_> = match groups.iter().find(|group| *group == name) {
-        Some(exact) => vec![exact],
-        None => {
-            groups.iter().filter(|group| number(group).is_some() && number(group) == number(name)).collect()
-        }
-    };
-    match same[..] {
-        [only] => Ok(only.clone()),
-        _ if groups.is_empty() => {
-            Err(Error::NotRestorable(format!("there is no archive at {url}; check the URL")))
-        }
-        _ => Err(Error::NotRestorable(format!(
-            "the archive at {url} has no broker group for {name}, only {}; declare as many broker groups as it has",
-            groups.join(", ")
-        ))),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_copy_finds_its_broker_group_by_name_or_number() {
-        let groups = ["orders-0", "orders-1", "orders-10"].map(String::from);
-        let find = |name| source_group(name, &groups, "u").ok();
-        assert_eq!(find("orders-1").as_deref(), Some("orders-1"));
-        assert_eq!(find("copy-0").as_deref(), Some("orders-0"));
-        assert_eq!([find("copy-2"), find("broker-a")], [None, None]);
-    }
 }

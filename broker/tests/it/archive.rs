@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use ::archive::target::format_time;
+use ::archive::{Location, removal};
 use broker::RunError;
 use protocol::bodies::archive::{ArchiveReason, ArchiveRole, ArchiveStatus};
 use protocol::codes::{RequestCode, ResponseCode};
@@ -298,6 +299,25 @@ async fn a_wrong_key_or_cluster_is_reported_and_nothing_is_written() {
     assert!(wire.set("archiveUrl=file:///elsewhere").await.remark.contains("no request can change"));
     other.stop().await;
     assert!(objects(&root.path().join("archive")) == before);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_master_does_not_continue_an_archive_that_was_deleted() {
+    let root = tempfile::tempdir().unwrap();
+    let broker = Site::new(root.path(), "one", "").start("").await;
+    let mut wire = primary(&broker).await;
+    let group = Location { url: url(root.path()), ..Location::default() }.open().unwrap().group("b");
+    send(&mut wire, &["a"]).await;
+    archived(&broker, &mut wire).await;
+    let claim = until_archive(&broker, "a claim", |status| status.claim.is_some()).await.claim;
+    removal::remove(&group, &mut |_| {}).await.unwrap();
+    // Damaged if the master has written an entry before it noticed.
+    let has_noticed = |status: &ArchiveStatus| {
+        status.reason == Some(ArchiveReason::ArchiveDamaged)
+            || (status.claim.is_some() && status.claim != claim)
+    };
+    until_archive(&broker, "a new archive", has_noticed).await;
+    broker.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

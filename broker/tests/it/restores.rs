@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use archive::{Group, Journal, Location, removal, verify};
+use broker::archive::offline;
 use protocol::bodies::topic_restore::{RestoreState, TopicRestore};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
@@ -240,17 +241,41 @@ async fn broker_starts_from_a_store_that_was_restored_offline() {
     fixture.broker.stop().await;
     let (state, dir) =
         (removal::load_state(&fixture.group).await.unwrap(), fixture.dir.path().join("restored"));
-    broker::archive::offline::restore(&fixture.group, &state, &dir, Some(time_ms), &mut |_, _| {})
-        .await
-        .unwrap();
+    let restored =
+        offline::restore(&fixture.group, state, &dir, Some(time_ms), &mut |_, _| {}).await.unwrap();
     assert_eq!(store::check::check(&store::disk::real::RealDisk, &dir).unwrap().problems, [""; 0]);
 
-    let broker = Running::start(&dir, &[SEGMENT, MESSAGE]).await;
+    let settings = Vec::from_iter(restored.settings.iter().map(|(key, value)| (*key, value.as_str())));
+    assert!(settings.contains(&("fileReservedTime", "72")), "{settings:?}");
+    let broker = Running::start(&dir, &settings).await;
     let mut wire = broker.connect().await;
     assert_eq!(wire.put("T", &body(7), "").await.code, ResponseCode::SUCCESS);
     assert_eq!(numbers(&mut wire, "T").await, Vec::from_iter((0..50).chain([7])));
     let fields = [("topic", "T"), ("target", "U"), ("step", "start")];
     let refused = wire.call(RequestCode::RESTORE_TOPIC, &fields, b"").await;
     assert_eq!(refused.remark, "the cluster has no archive; add spec.archive to its manifest");
+    broker.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn offline_restore_continues_after_a_pack_has_replaced_its_chunks() {
+    let mut fixture = Fixture::new().await;
+    fixture.send(0..1).await;
+    let time_ms = fixture.archived().await;
+    let outdated = removal::load_state(&fixture.group).await.unwrap();
+    let chunk = &outdated.timeline.extents[0];
+    assert!(chunk.pack.is_none());
+    let is_packed = async || {
+        fixture.wire.put("BenchmarkTest", &"x".repeat(16 << 10), "").await;
+        removal::load_state(&fixture.group).await.unwrap().timeline.packed_end() > chunk.to
+    };
+    until("a pack", is_packed).await;
+    fixture.broker.stop().await;
+    fixture.group.delete(&chunk.name).await.unwrap();
+
+    let dir = fixture.dir.path().join("restored");
+    offline::restore(&fixture.group, outdated.clone(), &dir, Some(time_ms), &mut |_, _| {}).await.unwrap();
+    let broker = Running::start(&dir, &[SEGMENT, MESSAGE]).await;
+    assert_eq!(numbers(&mut broker.connect().await, "T").await, [0]);
     broker.stop().await;
 }

@@ -205,6 +205,11 @@ impl Group {
         self.archive.group(GROUPS).create(&self.name, Bytes::from_static(b"\n")).await.map(drop)
     }
 
+    /// Returns whether [`Archive::groups`] lists this broker group.
+    pub async fn is_marked(&self) -> Result<bool> {
+        Ok(self.archive.group(GROUPS).read(&self.name, None).await?.is_some())
+    }
+
     /// Checks, once, that the storage does not overwrite an object. Some servers ignore the condition silently.
     pub async fn probe(&self, nonce: u64) -> Result<()> {
         if self.archive.0.is_probed.load(Relaxed) {

@@ -86,6 +86,17 @@ impl Journal {
         self.read_on(true, last).await
     }
 
+    /// Returns whether the archive was deleted since it was read. A refresh cannot tell that from an idle writer, and an
+    /// append succeeds.
+    pub async fn is_deleted(&self) -> Result<bool> {
+        let Some(last) = self.state.next.checked_sub(1) else { return Ok(false) };
+        let has_last = self.group.read(&name(ENTRIES, last), None).await?.is_some()
+            || self.numbers(CHECKPOINTS).await?.pop() >= Some(last);
+        // A writer marks the broker group before it uploads anything.
+        let is_unmarked = !self.state.timeline.extents.is_empty() && !self.group.is_marked().await?;
+        Ok(!has_last || is_unmarked)
+    }
+
     async fn read_on(&mut self, mut must_list: bool, last_listed: Option<u64>) -> Result<()> {
         let (mut state, began) = (self.state.clone(), Instant::now());
         let listed_at = if must_list { Some(began) } else { self.listed_at };

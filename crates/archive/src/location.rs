@@ -55,7 +55,7 @@ impl Location {
     /// The URL or the credentials cannot be used.
     pub fn bucket(&self) -> Result<Arc<dyn Bucket>> {
         match Url::parse(&self.url).map_err(Error::Unsupported)? {
-            Url::Directory(path) => Ok(Arc::new(Directory(path))),
+            Url::Directory(path) => Ok(Arc::new(Directory::new(path))),
             #[cfg(feature = "cloud")]
             Url::Cloud(url) => match crate::bucket::cloud::Cloud::open(url, self) {
                 Ok(cloud) => Ok(Arc::new(cloud)),

@@ -1,5 +1,6 @@
 //! `gantry store restore`: creates a broker's store from an archive, without a cluster.
 
+use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
@@ -42,30 +43,26 @@ async fn restore(Arguments { url, group, dir, time, output, storage }: &Argument
     time.iter().for_each(|time| time.announce("--time"));
     let group = storage::groups(&storage.open(url)?, Some(group)).await?.remove(0);
     let (state, time_ms) = (removal::load_state(&group).await?, time.as_ref().map(|time| time.ms));
-    let target = target::find(&group, &state, time_ms).await?;
+    // Rejects a time outside the archive before the directory is created.
+    target::find(&group, &state, time_ms).await?;
     let claim = &state.ownership().context("the archive is empty")?.claim;
     let bar = storage::byte_progress();
     let mut progress = |done, total| storage::advance(&bar, done, total);
-    let restored = local::restore_store(&group, &state, dir, time_ms, &mut progress).await;
+    let restored = local::restore_store(&group, state.clone(), dir, time_ms, &mut progress).await;
     drop(bar);
-    restored.with_context(|| {
+    let restored = restored.with_context(|| {
         format!("the store {} is incomplete, so empty it before you try again", dir.display())
     })?;
-    let (name, bytes) = (group.name(), target.end.saturating_sub(target.snapshot.begin));
-    let time_ms = time_ms.unwrap_or(state.timeline.until_ms);
+    let (name, bytes, time_ms) = (group.name(), restored.bytes, restored.time_ms);
     if *output == Format::Json {
         return Ok(output::json(&json!({
             "dir": dir, "group": name, "cluster": claim.cluster, "segmentBytes": claim.segment_bytes, "timeMs": time_ms, "bytes": bytes,
+            "settings": BTreeMap::from_iter(restored.settings),
         }))?);
     }
     let (size, time) = (format::bytes(bytes as i64), time::format(time_ms));
     output::line(&format!("restored {size} of {name} as it was at {time}; a broker starts from it with:"))?;
-    Ok(output::lines(&output::joined([
-        format!("storePathRootDir={}", std::path::absolute(dir)?.display()),
-        format!("brokerClusterName={}", claim.cluster),
-        format!("brokerName={name}"),
-        format!("mappedFileSizeCommitLog={}", claim.segment_bytes),
-    ]))?)
+    Ok(output::lines(&output::joined(restored.settings.iter().map(|(key, value)| format!("{key}={value}"))))?)
 }
 
 fn ensure_empty(dir: &Path) -> anyhow::Result<()> {

@@ -5,6 +5,8 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::UNIX_EPOCH;
 
 use bytes::Bytes;
@@ -15,17 +17,38 @@ use super::{Bucket, BucketError, Listed, Response};
 pub const TEMPORARY: &str = ".tmp";
 
 /// The root of a bucket. It is created with the first object.
-pub struct Directory(pub PathBuf);
+pub struct Directory {
+    root: PathBuf,
+    /// A root that disappears is probably on a file system that was unmounted. Creating it again would continue the archive
+    /// on the local disk.
+    has_existed: Arc<AtomicBool>,
+}
 
 impl Directory {
+    /// Does no I/O.
+    pub fn new(root: PathBuf) -> Directory {
+        Directory { root, has_existed: Arc::default() }
+    }
+
     fn run<T: Send + 'static>(
         &self,
         name: &str,
         operation: impl FnOnce(&Path) -> Result<T, BucketError> + Send + 'static,
     ) -> Response<'_, T> {
-        let path = self.0.join(name);
+        let (path, root, has_existed) = (self.root.join(name), self.root.clone(), self.has_existed.clone());
+        let checked = move || {
+            if has_existed.load(Relaxed) && !root.try_exists().map_err(failed)? {
+                let why = format!("the directory {} no longer exists; mount or create it", root.display());
+                return Err(BucketError::Failed(why));
+            }
+            let result = operation(&path);
+            if !has_existed.load(Relaxed) && root.exists() {
+                has_existed.store(true, Relaxed);
+            }
+            result
+        };
         Box::pin(async move {
-            let done = tokio::task::spawn_blocking(move || operation(&path)).await;
+            let done = tokio::task::spawn_blocking(checked).await;
             done.map_err(|e| BucketError::Failed(e.to_string()))?
         })
     }
@@ -121,4 +144,24 @@ fn list(path: &Path, prefix: &str, found: &mut Vec<Listed>) -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_root_that_disappears_is_neither_empty_nor_created_again() {
+        let dir = tempfile::tempdir().unwrap();
+        let (root, away) = (dir.path().join("mount/archive"), dir.path().join("away"));
+        let bucket = Directory::new(root.clone());
+        bucket.create("g/a", Bytes::new()).await.unwrap();
+        fs::rename(&root, &away).unwrap();
+        let is_missing = |e| matches!(e, BucketError::Failed(why) if why.contains("mount or create it"));
+        assert!(bucket.create("g/b", Bytes::new()).await.is_err_and(is_missing));
+        assert!(bucket.read("g/a", None).await.is_err_and(is_missing));
+        assert!(bucket.list("g").await.is_err_and(is_missing));
+        fs::rename(&away, &root).unwrap();
+        assert_eq!(bucket.list("g").await.unwrap().len(), 1);
+    }
 }
