@@ -57,7 +57,7 @@ impl Follower {
             true => target.start_with_history(self.history_ms, replica.segment_bytes()),
             false => snapshot.needed,
         };
-        self.align(group, target, replica, start).await?;
+        self.align(group, state, target, replica, start).await?;
         if self.installed.as_ref() != Some(&snapshot.name) {
             let tables = Tables::read(group, snapshot).await?;
             self.installed = None;
@@ -105,6 +105,7 @@ impl Follower {
     async fn align(
         &mut self,
         group: &Group,
+        state: &State,
         target: Target<'_>,
         replica: &impl Replica,
         start: u64,
@@ -116,12 +117,16 @@ impl Follower {
             true => Some(log.end),
             false => compare::common_end(group, timeline, replica).await?,
         };
+        let is_installed = self.installed.as_ref() == Some(&snapshot.name);
+        // A log that was begun for a later state, and has not reached it, lacks what only earlier states need.
+        let mut snapshots = state.timelines().flat_map(|timeline| &timeline.snapshots);
+        let may_begin_late =
+            !is_installed && snapshots.any(|later| later.position > log.end && later.needed > start);
         let keep = common.map(|common| common.min(end)).filter(|keep| {
             // Retention follows the end of the log, so an earlier state may need segments that are deleted.
-            let has_start = *keep == log.end || log.start <= start;
+            let has_start = log.start <= start || (*keep == log.end && !may_begin_late);
             // The changes since the snapshot are replayed from the local log.
-            let has_changes = log.start <= snapshot.position
-                || (*keep == log.end && self.installed.as_ref() == Some(&snapshot.name));
+            let has_changes = log.start <= snapshot.position || (*keep == log.end && is_installed);
             // A replica that is further behind skips what it does not need.
             has_start && has_changes && *keep > log.start && *keep >= snapshot.begin.min(start)
         });

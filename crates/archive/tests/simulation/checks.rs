@@ -179,7 +179,15 @@ pub async fn restore(copy: &Handle, follower: &mut Follower) -> Checked {
         .check_follower(COPY, journal.state(), goal.time_ms)
         .map_err(|why| format!("the restore to {moment:?}: {why}"))?;
     let disk = &world.brokers[COPY].disk;
-    ensure(disk.tip == Some(moment.tip), || format!("the restore to {moment:?} ends with {:?}", disk.tip))?;
+    // An unclean election may bring back a record that was stored before that time, and that a failover had discarded.
+    let is_revived = |tip: Id| {
+        world.witness.unclean_elections > 0
+            && world.ledger.history(Some(tip)).any(|id| id == moment.tip)
+            && world.ledger.nodes[tip].time_ms <= moment.time_ms
+    };
+    ensure(disk.tip.is_some_and(|tip| tip == moment.tip || is_revived(tip)), || {
+        format!("the restore to {moment:?} ends with {:?}", disk.tip)
+    })?;
     ensure(disk.offset <= moment.offset, || {
         format!("the restore to {moment:?} has the later offset {}", disk.offset)
     })

@@ -84,6 +84,18 @@ fn nothing_acknowledged_is_lost_and_every_archive_heals() {
 }
 
 #[test]
+fn seeds_with_rare_faults_pass() {
+    let seeds = [
+        (5525, "an unclean election brings back a record from before the time of a restore"),
+        (6782, "the time of a restore is moved back while a follower has only the start of a new log"),
+        (7802, "a master that does not match the archive is displaced, and its site is promoted again"),
+    ];
+    for (seed, what) in seeds {
+        run(seed, None, false).unwrap_or_else(|e| panic!("seed {seed}, in which {what}: {e:?}"));
+    }
+}
+
+#[test]
 fn every_mutant_is_found() {
     let mut survivors = Vec::new();
     for (mutant, pinned) in MUTANTS {

@@ -341,6 +341,15 @@ impl World {
         (0..2).for_each(|site| self.tick(site));
         let (site, master) = (owner?, self.sites[owner?].master?);
         let lead = self.brokers[master].lead.as_ref()?;
+        // A displaced master still has the result of its last term, until it reads the journal again.
+        if self.brokers[master]
+            .disk
+            .record
+            .claim
+            .is_some_and(|claim| Some(claim) < current.as_ref().map(|current| current.seq))
+        {
+            return None;
+        }
         if lead.is_mismatched {
             ensure(self.witness.is_unclean(), || {
                 "a master of a clean election does not match its archive".into()
