@@ -4,6 +4,7 @@ use std::ops::ControlFlow;
 
 use tracing::info;
 
+use crate::entry::Snapshot;
 use crate::host::Replica;
 use crate::snapshot::Tables;
 use crate::target::{self, Target};
@@ -30,6 +31,8 @@ pub struct Follower {
     pub history_ms: i64,
     /// The timeline that the log is a prefix of.
     timeline: Option<u64>,
+    /// The offset from which the last target needed the log. Only retention has deleted anything after it.
+    start: u64,
     /// The snapshot whose tables are installed.
     installed: Option<String>,
     /// Its queue offsets, until the log has reached it.
@@ -117,16 +120,19 @@ impl Follower {
             true => Some(log.end),
             false => compare::common_end(group, timeline, replica).await?,
         };
-        let is_installed = self.installed.as_ref() == Some(&snapshot.name);
-        // A log that was begun for a later state, and has not reached it, lacks what only earlier states need.
-        let mut snapshots = state.timelines().flat_map(|timeline| &timeline.snapshots);
+        // A log that was started for a later snapshot may lack segments that this one needs, until it reaches that snapshot.
+        let is_later =
+            |other: &&Snapshot| other.position > snapshot.position || !timeline.snapshots.contains(other);
+        let mut later = state.timelines().flat_map(|timeline| &timeline.snapshots).filter(is_later);
+        let is_checked = self.timeline == Some(timeline.id) && self.start <= start;
         let may_begin_late =
-            !is_installed && snapshots.any(|later| later.position > log.end && later.needed > start);
+            !is_checked && later.any(|later| later.position > log.end && later.needed > start);
         let keep = common.map(|common| common.min(end)).filter(|keep| {
             // Retention follows the end of the log, so an earlier state may need segments that are deleted.
             let has_start = log.start <= start || (*keep == log.end && !may_begin_late);
             // The changes since the snapshot are replayed from the local log.
-            let has_changes = log.start <= snapshot.position || (*keep == log.end && is_installed);
+            let has_changes = log.start <= snapshot.position
+                || (*keep == log.end && self.installed.as_ref() == Some(&snapshot.name));
             // A replica that is further behind skips what it does not need.
             has_start && has_changes && *keep > log.start && *keep >= snapshot.begin.min(start)
         });
@@ -139,7 +145,7 @@ impl Follower {
             );
             keep.map_or_else(|| replica.reset(start), |keep| replica.truncate(keep))?;
         }
-        self.timeline = Some(timeline.id);
+        (self.timeline, self.start) = (Some(timeline.id), start);
         Ok(())
     }
 }
