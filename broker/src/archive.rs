@@ -1,6 +1,7 @@
 //! The broker's side of the archive. Formats and decisions are in the crate [`archive`].
 //!
-//! - [`settings`]: what is configured; `record`: what the store remembers; [`status`], `metrics`: what is reported
+//! - [`settings`]: what is configured; `record`: what the store remembers; `journal`: what was read;
+//!   [`status`], `metrics`: what is reported
 //! - Before the broker serves: [`standby`] follows an archive, through [`replica`]
 //! - While it serves: `serving` watches the journal in every role. On a master, `master` runs the writer, and [`lease`]
 //!   and `handover` stop its writes
@@ -12,6 +13,7 @@
 
 pub mod cold;
 pub(crate) mod handover;
+mod journal;
 pub mod lease;
 pub(crate) mod master;
 pub(crate) mod metrics;
@@ -31,14 +33,14 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, LazyLock};
 
 use archive::claim::Record;
-use archive::{Group, Journal, Location, State};
+use archive::{Group, State};
 use parking_lot::Mutex;
 use store::Store;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::watch;
-use tracing::warn;
 
 use self::cold::Fetches;
+use self::journal::JournalCache;
 use self::lease::Lease;
 use self::record::RecordFile;
 use self::settings::ArchiveSettings;
@@ -68,8 +70,7 @@ pub struct ArchiveState {
     restores: topic::Restores,
     record: RecordFile,
     view: watch::Sender<View>,
-    /// The journal with the location that it was opened for. Kept across roles, so that a new master need not replay it.
-    journal: Mutex<Option<(Location, Journal)>>,
+    journal: JournalCache,
     activity: Mutex<Activity>,
     /// As of the last read or write of the journal. Lite topics are read only from disk.
     has_lite_topics: AtomicBool,
@@ -89,7 +90,7 @@ impl ArchiveState {
             restores: topic::Restores::default(),
             record,
             view: watch::Sender::new(View::Off),
-            journal: Mutex::default(),
+            journal: JournalCache::default(),
             activity: Mutex::default(),
             has_lite_topics: AtomicBool::new(false),
             demoted: watch::Sender::new(None),
@@ -160,35 +161,6 @@ impl ArchiveState {
         let mut demoted = self.demoted.subscribe();
         let reason = demoted.wait_for(Option::is_some).await;
         reason.ok().and_then(|reason| reason.clone()).unwrap_or_default()
-    }
-
-    /// Reads the journal of a broker group at a location to its end. Also reads the keys again.
-    async fn read_journal(&self, location: &Location, name: &str) -> archive::Result<Journal> {
-        let key_ids = location.codec()?.key_ids();
-        let known = self.journal.lock().clone().filter(|(opened, journal)| {
-            opened == location
-                && journal.group().name() == name
-                && journal.group().codec().key_ids() == key_ids
-        });
-        let mut journal = match known {
-            Some((_, journal)) => journal,
-            None => Journal::new(location.open()?.group(name)),
-        };
-        let refreshed = journal.refresh().await;
-        *self.journal.lock() = Some((location.clone(), journal.clone()));
-        refreshed.map(|()| journal)
-    }
-
-    /// Forgets the journal if its archive was deleted, so that the next read finds what a restarted broker would. Returns
-    /// whether it was.
-    async fn forget_if_deleted(&self) -> bool {
-        let Some((_, journal)) = self.journal.lock().clone() else { return false };
-        let is_deleted = journal.is_deleted().await == Ok(true);
-        if is_deleted {
-            warn!(url = journal.group().archive().url(), "the archive of this broker group was deleted");
-            *self.journal.lock() = None;
-        }
-        is_deleted
     }
 
     /// Replaces the view, unless the archive was switched off in the meantime.

@@ -18,6 +18,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tracing::warn;
 
+use super::journal::until_gone;
 use super::settings::ArchiveSettings;
 use super::{View, handover, retention, serving, tables};
 use crate::broker::Broker;
@@ -137,19 +138,16 @@ async fn write(generation: Arc<Generation>) {
         let result = tokio::select! {
             result = run_term(&generation, &settings) => result,
             () = until_changed(broker, &settings) => Ok(false),
-            () = serving::until_deleted(broker) => Ok(false),
+            () = until_gone(broker) => Ok(false),
         };
+        // A deletion ends the term, and the next term must not continue a journal whose earlier entries are gone.
+        broker.archive.journal.expire();
         match result {
             Ok(true) => return,
             Ok(false) => {}
             Err(e) => {
-                let may_be_deleted = matches!(e, Error::Damaged(_) | Error::Superseded);
                 broker.archive.activity.lock().on_failure(e);
                 sleep(RETRY_DELAY).await;
-                // A deletion ends the term, and the next one must not continue a journal that has no beginning.
-                if may_be_deleted {
-                    broker.archive.forget_if_deleted().await;
-                }
             }
         }
     }
@@ -167,7 +165,7 @@ async fn run_term(generation: &Generation, settings: &ArchiveSettings) -> Result
     // A hole in the journal must not be filled.
     journal.refresh_fully().await?;
     if journal.state().next != read {
-        *broker.archive.journal.lock() = Some((settings.location.clone(), journal));
+        broker.archive.journal.set(&settings.location, journal);
         return Ok(false);
     }
     if decision == Serving::Begin {

@@ -22,7 +22,7 @@ const MAX_RESERVED_HOURS: i64 = 87_600;
 
 /// A store that was restored.
 pub struct Restored {
-    /// The time whose state it has.
+    /// The point in time that was restored.
     pub time_ms: i64,
     pub bytes: u64,
     /// What a broker needs to start from it, and to keep its messages for the default retention from now on.

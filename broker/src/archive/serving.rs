@@ -12,14 +12,12 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::View;
 use super::status::Activity;
+use super::{View, journal};
 use crate::broker::Broker;
 
 /// Maximum time between two reads of the journal by a slave.
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(10);
-/// Intervals between two checks that the archive still exists.
-const EXISTENCE_INTERVALS: u32 = 12;
 
 /// Returns the settings that determine the broker's relation to the archive.
 pub(super) fn identity(broker: &Broker) -> Identity {
@@ -46,22 +44,10 @@ pub(super) async fn until_configured(broker: &Broker) {
     }
 }
 
-/// Resolves when the archive has been deleted.
-pub(super) async fn until_deleted(broker: &Broker) {
-    loop {
-        let interval = broker.live.load().archive.interval;
-        sleep(interval * EXISTENCE_INTERVALS).await;
-        let is_configured = broker.live.load().archive.location.is_set();
-        if is_configured && broker.archive.forget_if_deleted().await {
-            return;
-        }
-    }
-}
-
 /// Reads the journal, and decides what a serving broker does next.
 pub(super) async fn observe(broker: &Broker) -> Result<(Journal, Serving)> {
     let (archive, location) = (&broker.archive, broker.live.load().archive.location.clone());
-    let journal = archive.read_journal(&location, &broker.config.name).await?;
+    let journal = journal::read(broker, &location, &broker.config.name).await?;
     let decision = claim::decide_serving(journal.state(), &archive.record(), &identity(broker));
     let decision = decision.inspect_err(|_| archive.publish(View::Unknown))?;
     match &decision {
@@ -120,18 +106,9 @@ pub async fn watch(broker: &Arc<Broker>, mut ended: watch::Receiver<bool>) {
 
 async fn poll(broker: Arc<Broker>) {
     loop {
-        tokio::select! {
-            () = until_demoted(&broker) => return,
-            () = until_deleted(&broker) => {}
-        }
-    }
-}
-
-async fn until_demoted(broker: &Broker) {
-    loop {
-        until_configured(broker).await;
-        match observe(broker).await {
-            Ok((journal, Serving::Demoted)) => return demote(broker, journal.state()),
+        until_configured(&broker).await;
+        match observe(&broker).await {
+            Ok((journal, Serving::Demoted)) => return demote(&broker, journal.state()),
             Ok(_) | Err(Error::Superseded) => broker.archive.activity.lock().on_success(),
             Err(e) => broker.archive.activity.lock().on_failure(e),
         }

@@ -22,7 +22,7 @@ use tracing::{info, warn};
 use self::copy::wants_copy;
 use super::record::{CopyProgress, Saved};
 use super::status::{self, Activity};
-use super::{View, serving};
+use super::{View, journal, serving};
 use crate::broker::Broker;
 use crate::clock::blocking;
 
@@ -68,7 +68,7 @@ pub async fn follow(
     stop: impl Future,
 ) -> bool {
     let mut task = JoinSet::new();
-    task.spawn_on(Standby::run(broker.clone(), health.clone()), broker.archive.runtime());
+    task.spawn_on(Standby::new(broker.clone(), health.clone()).run(), broker.archive.runtime());
     let reject = async {
         loop {
             let accept = |context: &mut std::task::Context<'_>| {
@@ -133,16 +133,7 @@ impl Standby {
         }
     }
 
-    async fn run(broker: Arc<Broker>, health: Health) {
-        loop {
-            tokio::select! {
-                () = Standby::new(broker.clone(), health.clone()).until_serving() => return,
-                () = serving::until_deleted(&broker) => {}
-            }
-        }
-    }
-
-    async fn until_serving(mut self) {
+    async fn run(mut self) {
         loop {
             let next = self.step().await;
             let (broker, is_ready) = (self.broker.clone(), self.health.ready().is_ok());
@@ -247,7 +238,7 @@ impl Standby {
         if self.location != *location {
             (self.location, self.follower, self.groups) = (location.clone(), Follower::default(), Vec::new());
         }
-        let journal = self.broker.archive.read_journal(location, name).await?;
+        let journal = journal::read(&self.broker, location, name).await?;
         if self.groups.is_empty() || self.logged.elapsed() >= 6 * PROGRESS_INTERVAL {
             (self.groups, self.logged) = (journal.group().archive().groups().await?, Instant::now());
             self.broker.archive.activity.lock().groups.clone_from(&self.groups);

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use ::archive::target::format_time;
-use ::archive::{Location, removal};
+use ::archive::{Location, removal, verify};
 use broker::RunError;
 use protocol::bodies::archive::{ArchiveReason, ArchiveRole, ArchiveStatus};
 use protocol::codes::{RequestCode, ResponseCode};
@@ -62,6 +62,12 @@ impl Site {
 
 fn url(root: &Path) -> String {
     format!("file://{}/archive", root.display())
+}
+
+/// Puts the archive behind a link, which can be replaced in one step.
+fn point_archive_to(root: &Path, target: &str) {
+    std::os::unix::fs::symlink(target, root.join("next")).unwrap();
+    std::fs::rename(root.join("next"), root.join("archive")).unwrap();
 }
 
 async fn until_archive(
@@ -302,32 +308,39 @@ async fn a_wrong_key_or_cluster_is_reported_and_nothing_is_written() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_master_does_not_continue_an_archive_that_was_deleted() {
+async fn an_archive_that_is_unmounted_or_deleted_is_reported_and_not_replaced() {
     let root = tempfile::tempdir().unwrap();
+    std::fs::create_dir(root.path().join("objects")).unwrap();
+    std::fs::create_dir(root.path().join("mount-point")).unwrap();
+    point_archive_to(root.path(), "objects");
     let broker = Site::new(root.path(), "one", "").start("").await;
     let mut wire = primary(&broker).await;
-    let group = Location { url: url(root.path()), ..Location::default() }.open().unwrap().group("b");
     send(&mut wire, &["a"]).await;
     archived(&broker, &mut wire).await;
     let claim = until_archive(&broker, "a claim", |status| status.claim.is_some()).await.claim;
-    removal::remove(&group, &mut |_| {}).await.unwrap();
-    // Damaged if the master has written an entry before it noticed.
-    let has_noticed = |status: &ArchiveStatus| {
+    let is_gone = |status: &ArchiveStatus| {
         status.reason == Some(ArchiveReason::ArchiveDamaged)
-            || (status.claim.is_some() && status.claim != claim)
+            && status.message.contains("is gone; mount it again")
     };
-    until_archive(&broker, "a new archive", has_noticed).await;
+
+    point_archive_to(root.path(), "mount-point");
+    send(&mut wire, &["b"]).await;
+    until_archive(&broker, "the unmounted archive", is_gone).await;
+    point_archive_to(root.path(), "objects");
+    assert_eq!(until_archive(&broker, "a new term", |status| status.reason.is_none()).await.claim, claim);
+    archived(&broker, &mut wire).await;
+    let group = Location { url: url(root.path()), ..Location::default() }.open().unwrap().group("b");
+    assert_eq!(verify::verify(&group, true, &mut |_, _| {}).await.unwrap().problems, [""; 0]);
+
+    removal::remove(&group, &mut |_| {}).await.unwrap();
+    until_archive(&broker, "the deleted archive", is_gone).await;
     broker.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn with_max_lag_sends_are_rejected_while_the_storage_is_unavailable() {
     let root = tempfile::tempdir().unwrap();
-    // The archive is behind a link, which can be replaced in one step.
-    let point_to = |target: &str| {
-        std::os::unix::fs::symlink(target, root.path().join("next")).unwrap();
-        std::fs::rename(root.path().join("next"), root.path().join("archive")).unwrap();
-    };
+    let point_to = |target| point_archive_to(root.path(), target);
     std::fs::create_dir(root.path().join("objects")).unwrap();
     point_to("objects");
     let broker = Site::new(root.path(), "one", "archiveMaxLagMillis=1000").start("").await;

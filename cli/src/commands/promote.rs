@@ -116,6 +116,7 @@ pub async fn rejoin(Rejoin { request }: &Rejoin) -> anyhow::Result<()> {
     submit(&managed, REJOIN, &groups).await?;
     let done = |site: &Site| site.ensure_readable().map(|()| site.has_rejoined(&groups));
     let rejoined = request.wait(&managed, "the rejoin is requested and continues", done).await?;
+    // With the status from before the request, which did not cover a broker that has reported only since.
     let complete = rejoined.ensure_standby().and_then(|()| site.ensure_compared());
     complete.context("the messages that were reported are saved in the archive")?;
     request.report(

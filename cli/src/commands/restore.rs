@@ -159,7 +159,7 @@ async fn check_target(
     let (source, time_ms) = (parts.next().unwrap_or_default(), parts.next().and_then(|ms| ms.parse().ok()));
     let time = time_ms.map(|ms| format!(" --time {}", time::format(ms))).unwrap_or_default();
     let command = format!("gantry restore topic {source}{time} --as {target}");
-    // A duration ago means another time on each run, so it never continues a restore.
+    // A relative time resolves differently on each run, so it never continues a restore.
     ensure!(
         !topic.stranded && source == topic.name && asked_ms == time_ms,
         "topic {target} has an unfinished restore; complete it with {command}, or delete the topic"
@@ -276,7 +276,7 @@ fn problems(request: &RestoreTopic<'_>, jobs: &[Job]) -> Vec<String> {
             }),
             (job.unchecked > 0).then(|| {
                 let messages = count(job.unchecked as i64, "message");
-                format!("{messages} not sent: the broker no longer has the log that would show duplicates; --force sends them, even if an earlier run did")
+                format!("{messages} not sent: the broker no longer has the log that would show duplicates; --force sends them, even if an earlier run already sent them")
             }),
             (job.pending > 0).then(|| {
                 let (messages, ids) = (count(job.pending as i64, "message"), job.pending_ids.join(", "));

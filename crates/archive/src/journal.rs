@@ -86,15 +86,12 @@ impl Journal {
         self.read_on(true, last).await
     }
 
-    /// Returns whether the archive was deleted since it was read. A refresh cannot tell that from an idle writer, and an
-    /// append succeeds.
-    pub async fn is_deleted(&self) -> Result<bool> {
-        let Some(last) = self.state.next.checked_sub(1) else { return Ok(false) };
-        let has_last = self.group.read(&name(ENTRIES, last), None).await?.is_some()
-            || self.numbers(CHECKPOINTS).await?.pop() >= Some(last);
-        // A writer marks the broker group before it uploads anything.
-        let is_unmarked = !self.state.timeline.extents.is_empty() && !self.group.is_marked().await?;
-        Ok(!has_last || is_unmarked)
+    /// Returns whether the last entry that was read is still there, or a checkpoint that includes it. A refresh cannot tell
+    /// a deleted journal from an idle writer, and an append to it succeeds.
+    pub async fn exists(&self) -> Result<bool> {
+        let Some(last) = self.state.next.checked_sub(1) else { return Ok(true) };
+        Ok(self.group.read(&name(ENTRIES, last), None).await?.is_some()
+            || self.numbers(CHECKPOINTS).await?.pop() >= Some(last))
     }
 
     async fn read_on(&mut self, mut must_list: bool, last_listed: Option<u64>) -> Result<()> {

@@ -85,7 +85,7 @@ impl Site {
         self.is_primary() || (self.ensure_standby().is_ok() && has_restarted())
     }
 
-    /// Fails unless every broker has compared its log with the archive. Any other may have the only copy of a message.
+    /// Fails unless every broker has compared its log with the archive. One that has not may have the only copy of a message.
     pub fn ensure_compared(&self) -> anyhow::Result<()> {
         let is_compared = |group| has(group, ArchiveReason::Standby) || is_diverged(group);
         let mut brokers = self.cluster.status.brokers.group_statuses.iter().flat_map(|group| &group.members);

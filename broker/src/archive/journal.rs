@@ -1,0 +1,104 @@
+//! Reads the journal for every role, and notices when its archive is gone.
+//!
+//! A running broker never replaces an archive that could be restored. It may only be unmounted, and a broker with a new
+//! archive would not notice a promotion in the old one.
+
+use std::time::{Duration, Instant};
+
+use archive::{Error, Journal, Location, Result, target};
+use parking_lot::Mutex;
+use tokio::time::sleep;
+
+use super::View;
+use crate::broker::Broker;
+
+/// Intervals between two checks that the archive still exists.
+const CHECK_INTERVALS: u32 = 12;
+
+/// Kept across roles, so that a new master need not replay the journal.
+#[derive(Default)]
+pub(super) struct JournalCache {
+    /// The journal with the location that it was opened for.
+    opened: Mutex<Option<(Location, Journal)>>,
+    /// When the archive was last found to exist.
+    found_at: Mutex<Option<Instant>>,
+}
+
+impl JournalCache {
+    pub(super) fn set(&self, location: &Location, journal: Journal) {
+        *self.opened.lock() = Some((location.clone(), journal));
+    }
+
+    /// Makes the next read check that the archive exists.
+    pub(super) fn expire(&self) {
+        *self.found_at.lock() = None;
+    }
+}
+
+enum Presence {
+    Exists,
+    /// Deleted before anything could be restored from it.
+    Discarded,
+    Lost,
+}
+
+/// Reads the journal of a broker group at a location to its end. Also reads the keys again.
+pub(super) async fn read(broker: &Broker, location: &Location, name: &str) -> Result<Journal> {
+    let (cache, key_ids) = (&broker.archive.journal, location.codec()?.key_ids());
+    let known = cache.opened.lock().clone().filter(|(opened, journal)| {
+        opened == location && journal.group().name() == name && journal.group().codec().key_ids() == key_ids
+    });
+    let mut known = known.map(|(_, journal)| journal);
+    let is_due = cache.found_at.lock().is_none_or(|at| at.elapsed() >= check_interval(broker));
+    if let Some(journal) = known.as_ref().filter(|_| is_due) {
+        match presence(broker, journal).await? {
+            Presence::Exists => *cache.found_at.lock() = Some(Instant::now()),
+            Presence::Discarded => known = None,
+            Presence::Lost => {
+                return Err(Error::Damaged(format!(
+                    "the archive of {name} at {} is gone; mount it again, or set a new URL if it was deleted",
+                    location.url
+                )));
+            }
+        }
+    }
+    let mut journal = match known {
+        Some(journal) => journal,
+        None => Journal::new(location.open()?.group(name)),
+    };
+    let refreshed = journal.refresh().await;
+    cache.set(location, journal.clone());
+    refreshed.map(|()| journal)
+}
+
+/// Resolves when the archive is gone. For a master, which does not read the journal during its term.
+pub(super) async fn until_gone(broker: &Broker) {
+    loop {
+        sleep(check_interval(broker)).await;
+        let Some((_, journal)) = broker.archive.journal.opened.lock().clone() else { continue };
+        if matches!(presence(broker, &journal).await, Ok(Presence::Discarded | Presence::Lost)) {
+            return;
+        }
+    }
+}
+
+fn check_interval(broker: &Broker) -> Duration {
+    broker.live.load().archive.interval * CHECK_INTERVALS
+}
+
+async fn presence(broker: &Broker, journal: &Journal) -> Result<Presence> {
+    let own = journal.group();
+    // A master's journal is from the start of its term.
+    let latest = match broker.archive.view() {
+        View::Known { group, state } if group.archive().url() == own.archive().url() => state,
+        _ => journal.state().clone(),
+    };
+    let is_restorable = target::restorable(&latest).is_some();
+    // The marker also shows a deletion after which the master has written more entries and a checkpoint.
+    let exists = journal.exists().await? && (!is_restorable || own.is_marked().await?);
+    Ok(match (exists, is_restorable) {
+        (true, _) => Presence::Exists,
+        (false, false) => Presence::Discarded,
+        (false, true) => Presence::Lost,
+    })
+}
