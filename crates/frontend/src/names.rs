@@ -1,6 +1,6 @@
 //! Validation of the topic, group and property names that clients use. No I/O.
 
-use protocol::names::{self, AUTO_CREATE_TOPIC, BENCHMARK_TOPIC, MAX_GROUP, NOT_SENDABLE, TRACE_TOPIC};
+use protocol::names::{self, MAX_GROUP};
 
 use crate::error::{Result, require};
 
@@ -9,10 +9,7 @@ const ALLOWED: &str = "letters, digits or characters of %|-_";
 pub fn topic_name(name: &str) -> Result<&str> {
     let max_len = names::max_topic_len(name);
     require!(is_legal(name, max_len), IllegalTopic, "topic \"{name:.300}\" must be 1 to {max_len} {ALLOWED}");
-    let is_system = name.starts_with("rmq_sys_")
-        || NOT_SENDABLE.contains(&name)
-        || [AUTO_CREATE_TOPIC, BENCHMARK_TOPIC, TRACE_TOPIC].contains(&name);
-    require!(!is_system, IllegalTopic, "cannot access system topic {name}");
+    require!(!names::is_system_topic(name), IllegalTopic, "cannot access system topic {name}");
     Ok(name)
 }
 

@@ -89,6 +89,9 @@ codes! {
         GET_OPEN_TRANSACTIONS = 19001, FORWARDED_FOR = 19002, PROXIED_CLIENTS = 19003, CONTROLLER_RAFT = 19100,
         RESEND_DEAD_LETTER = 19030, CLIENT_PRESENCE = 19041, START_POP_GROUP = 19042,
         GET_ARCHIVE_STATUS = 19050, RESTORE_TOPIC = 19051,
+        MQTT_WRITE = 19060, MQTT_READ = 19061, MQTT_RETAINED = 19062, MQTT_LEASE = 19063, MQTT_FETCH = 19064,
+        MQTT_GET_SESSION = 19065, MQTT_LIST_SESSIONS = 19066, MQTT_STATUS = 19067, MQTT_DELETE = 19068,
+        MQTT_BACKLOG = 19069,
     }
 }
 
@@ -96,6 +99,11 @@ impl RequestCode {
     /// Returns whether the request is used only on connections to controllers.
     pub const fn is_controller_request(self) -> bool {
         matches!(self, RequestCode(1001..=1006 | 1008..=1013) | RequestCode::CONTROLLER_RAFT)
+    }
+
+    /// Returns whether the request is one of [`crate::mqtt`].
+    pub const fn is_mqtt_request(self) -> bool {
+        matches!(self, RequestCode(19060..=19069))
     }
 }
 

@@ -7,9 +7,11 @@
 //! - [`names`]: reserved topics and groups; [`listeners`]: the addresses of a broker
 //! - [`signature`]: request signing
 //! - [`pop`]: receipt handles and retry topics for POP
+//! - [`mqtt`]: the requests of gateways, in the [`binary`] encoding
 //! - [`proxy_header`]: the PROXY protocol header of load balancers
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+pub mod binary;
 pub mod bodies;
 pub mod codes;
 mod ext_fields;
@@ -18,6 +20,7 @@ pub mod header;
 pub mod json;
 pub mod listeners;
 pub mod message;
+pub mod mqtt;
 pub mod names;
 pub mod pop;
 pub mod properties;

@@ -30,8 +30,10 @@ pub const METADATA_GROUP: &str = "CID_RMQ_SYS_GANTRY_METADATA";
 pub const PROGRESS_TOPIC: &str = "rmq_sys_gantry_progress";
 /// Pointers to the messages of lite topics, with one queue per lite topic. Not accessible to clients.
 pub const LITE_TOPIC: &str = "rmq_sys_gantry_lite";
+/// The journal of MQTT sessions and retained messages. Not accessible to clients.
+pub const MQTT_JOURNAL_TOPIC: &str = "rmq_sys_gantry_mqtt";
 /// Internal topics of Gantry brokers. They are not in the topic table and are invisible to clients.
-pub const HIDDEN_TOPICS: [&str; 3] = [METADATA_TOPIC, PROGRESS_TOPIC, LITE_TOPIC];
+pub const HIDDEN_TOPICS: [&str; 4] = [METADATA_TOPIC, PROGRESS_TOPIC, LITE_TOPIC, MQTT_JOURNAL_TOPIC];
 /// Prefix of a consumer group's retry topic.
 pub const RETRY_PREFIX: &str = "%RETRY%";
 /// Prefix of a consumer group's dead-letter topic.
@@ -55,7 +57,7 @@ pub const SYSTEM_GROUPS: [&str; 8] = [
 ];
 
 /// Topics to which clients may not send.
-pub const NOT_SENDABLE: [&str; 10] = [
+pub const NOT_SENDABLE: [&str; 11] = [
     TIMER_TOPIC,
     SCHEDULE_TOPIC,
     HALF_TOPIC,
@@ -66,6 +68,7 @@ pub const NOT_SENDABLE: [&str; 10] = [
     METADATA_TOPIC,
     PROGRESS_TOPIC,
     LITE_TOPIC,
+    MQTT_JOURNAL_TOPIC,
 ];
 
 /// Longest topic name a user may choose.
@@ -88,6 +91,13 @@ pub fn dlq_topic(group: &str) -> String {
 /// Returns whether a topic holds a group's retries or dead letters.
 pub fn is_group_topic(name: &str) -> bool {
     name.starts_with(RETRY_PREFIX) || name.starts_with(DLQ_PREFIX)
+}
+
+/// Returns whether a topic is closed to the clients of proxies and gateways.
+pub fn is_system_topic(name: &str) -> bool {
+    name.starts_with("rmq_sys_")
+        || NOT_SENDABLE.contains(&name)
+        || [AUTO_CREATE_TOPIC, BENCHMARK_TOPIC, TRACE_TOPIC].contains(&name)
 }
 
 /// Returns the length limit for this topic name. Retry and dead-letter topics have a higher limit than user topics.

@@ -97,6 +97,8 @@ pub struct Server {
     /// Sends use a separate connection, because a broker stops reading from a connection whose writes await
     /// replication.
     sends: Arc<LazyConnection>,
+    /// Separate from `sends`, whose queue the producers of other protocols can fill.
+    mqtt_writes: Arc<LazyConnection>,
     others: Arc<LazyConnection>,
     /// Each pending pop or pull holds a reference to its connection, so the reference count measures the load.
     pops: Mutex<Vec<Arc<LazyConnection>>>,
@@ -115,6 +117,10 @@ struct LazyConnection {
 }
 
 impl LazyConnection {
+    fn binary() -> Arc<LazyConnection> {
+        Arc::new(LazyConnection { serialization: Serialization::Binary, ..LazyConnection::default() })
+    }
+
     fn open(&self) -> Option<Client> {
         self.open.lock().clone().filter(|client| !client.is_lost() && !client.is_outdated())
     }
@@ -126,10 +132,8 @@ impl Server {
             addr: addr.to_owned(),
             send_bytes: Budget::new("bytes in transit to one broker", options.max_queued_bytes),
             options: options.clone(),
-            sends: Arc::new(LazyConnection {
-                serialization: Serialization::Binary,
-                ..LazyConnection::default()
-            }),
+            sends: LazyConnection::binary(),
+            mqtt_writes: LazyConnection::binary(),
             others: Arc::default(),
             pops: Mutex::default(),
             avoided_until: Mutex::default(),
@@ -217,6 +221,7 @@ impl Server {
     fn connection(&self, code: RequestCode) -> Arc<LazyConnection> {
         match code {
             RequestCode::SEND_MESSAGE_V2 | RequestCode::SEND_BATCH_MESSAGE => self.sends.clone(),
+            RequestCode::MQTT_WRITE => self.mqtt_writes.clone(),
             _ if is_long_poll(code) => {
                 let mut connections = self.pops.lock();
                 let free = connections
@@ -256,5 +261,7 @@ fn is_long_poll(code: RequestCode) -> bool {
             | RequestCode::POP_LITE_MESSAGE
             | RequestCode::NOTIFICATION
             | RequestCode::PULL_MESSAGE
+            | RequestCode::MQTT_READ
+            | RequestCode::MQTT_LEASE
     )
 }

@@ -19,12 +19,29 @@ table! {
     mqttTlsPort: Number(0..=65_535) = 8883, Forbidden;
     /// Maximum number of unacknowledged messages per client and direction. It is also the Receive Maximum in CONNACK.
     mqttMaxInflight: Number(1..=1024) = 64, Restart;
-    /// Maximum backlog of one subscriber. A subscriber that lags by both this size and one second is disconnected.
+    /// Maximum backlog of one subscriber in memory. A subscriber without a persistent session that lags by both this size
+    /// and one second is disconnected.
     mqttMaxQueuedBytes: Bytes(1 << 10..=1 << 40) = 16 << 20, Restart;
     /// Maximum number of topic filters per client.
-    mqttMaxSubscriptions: Number(1..=100_000) = 100, Restart;
+    mqttMaxSubscriptions: Number(1..=100_000) = 10_000, Restart;
     /// Memory for the topic filters of all clients. A filter with three levels counts about 0.8 KiB.
     mqttMaxFilterBytes: Bytes(1 << 10..=1 << 40) = 128 << 20, Restart;
+    /// The broker group that stores what MQTT clients publish, and their sessions. All gateways must agree. If it is empty,
+    /// the first broker group by name that has MQTT state is used, or else the first.
+    mqttHomeGroup: Text = "", Restart;
+    /// Maximum number of MQTT sessions in the cluster, connected or not.
+    mqttMaxSessions: Number(1..=100_000_000) = 1_000_000, Restart;
+    /// The longest time that a session outlasts its connection. The persistent sessions of MQTT 3.1.1 last this long.
+    mqttMaxSessionExpiryMillis: Millis(0..=315_360_000_000) = 604_800_000, Restart;
+    /// Maximum size of all sessions in the cluster, with their subscriptions and wills. The home group's master keeps them in memory.
+    mqttMaxSessionBytes: Bytes(1 << 10..=1 << 40) = 256 << 20, Restart;
+    /// Maximum size of all retained messages in the cluster.
+    mqttMaxRetainedBytes: Bytes(0..=1 << 40) = 256 << 20, Restart;
+    /// How long the home group's master waits for a silent gateway before it publishes the wills of that gateway's clients.
+    mqttLeaseMillis: Millis(500..=600_000) = 10_000, Restart;
+    /// The origins of web pages that may connect over WebSocket, such as `https://app.example.com`, separated by commas, or `*`.
+    /// Pages on localhost always may, and all pages may while access control is enforced.
+    mqttAllowedOrigins: Text = "", Restart;
 
     /// The port for AMQP 1.0, or 0 for none.
     amqpPort: Number(0..=65_535) = 5672, Forbidden;

@@ -1,0 +1,14 @@
+//! What gateways and brokers exchange for MQTT, a Gantry extension. Bodies are in the [`crate::binary`] encoding. See
+//! docs/internals/mqtt.md.
+//!
+//! - [`names`]: topic names and filters, and the properties of a stored message
+//! - `state`: sessions and messages; `write`: MQTT_WRITE; `queries`: all other requests
+
+pub mod names;
+mod queries;
+mod state;
+mod write;
+
+pub use queries::*;
+pub use state::*;
+pub use write::*;
