@@ -1,14 +1,16 @@
 //! Authentication and authorization of a connection. Checks are repeated, because users, ACLs and the ACL mode can
 //! change while connections are open.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use access::{AccessDenied, Actions, Requirement};
+use access::{AccessDenied, Account, Actions, Authorizer, Decision, MqttAction, Requirement, Verified};
 use daemon::tls::Kind;
 use frontend::error::{Code, ResponseError, Result, require};
 use frontend::now_ms;
 use frontend::throttle::Throttle;
 use frontend::users::MAX_USER_NAME;
+use parking_lot::Mutex;
 use protocol::signature::{Key, Secret};
 use remoting::Caller;
 
@@ -25,6 +27,8 @@ pub struct Login {
     /// Empty for an anonymous client.
     user: String,
     signature: [u8; 20],
+    /// Saves an HMAC for each message.
+    verified: Arc<Mutex<Option<Verified>>>,
 }
 
 impl Login {
@@ -37,7 +41,8 @@ impl Login {
             credentials.filter(|(user, _)| user.len() <= MAX_USER_NAME).unwrap_or_default();
         // No account has the empty password.
         let signature = Key::new(&Secret::new(str::from_utf8(password).unwrap_or(""))).mac(CHALLENGE);
-        let mut login = Login { peer: peer.clone(), user: user.to_owned(), signature };
+        let mut login =
+            Login { peer: peer.clone(), user: user.to_owned(), signature, verified: Arc::default() };
         let permissions = &peer.gateway.permissions;
         if permissions.are_enabled() {
             Box::pin(login.authenticate()).await?;
@@ -95,16 +100,7 @@ impl Login {
 
     /// Checks a permission against the cached ACL. Fails with `Forbidden`.
     pub fn authorize(&self, requirement: Requirement<'_>) -> Result<()> {
-        let authorizer = &self.peer.gateway.permissions.access.authorizer;
-        if !authorizer.is_on() {
-            return Ok(());
-        }
-        // Authenticate again, since the login may predate ACL enforcement.
-        let account = authorizer.authenticate(&self.user, CHALLENGE, &self.signature, now_ms());
-        match account.and_then(|account| authorizer.authorize(&account, &requirement, self.peer.source)) {
-            Err(denial) if self.is_enforced(&denial) => Err(ResponseError::new(Code::Forbidden, denial)),
-            _ => Ok(()),
-        }
+        self.check(|account| self.authorizer().authorize(account, &requirement, self.peer.source))
     }
 
     pub fn authorize_publish(&self, topic: &str) -> Result<()> {
@@ -115,13 +111,67 @@ impl Login {
         self.authorize(Requirement::topic(topic, Actions::SUB))
     }
 
+    /// Checks the permission for an MQTT PUBLISH or a will. Fails with `Forbidden`.
+    #[allow(dead_code)]
+    pub fn authorize_mqtt_publish(&self, name: &str, client_id: &str) -> Result<()> {
+        self.authorize_mqtt(MqttAction::Publish(name), client_id)
+    }
+
+    /// Checks that the client may receive some of what a filter matches, so each message still needs
+    /// [`Login::may_receive_mqtt`]. The filter has no `$share/NAME/` prefix. Fails with `Forbidden`.
+    #[allow(dead_code)]
+    pub fn authorize_mqtt_subscribe(&self, filter: &str, client_id: &str) -> Result<()> {
+        self.authorize_mqtt(MqttAction::Subscribe(filter), client_id)
+    }
+
+    /// Returns whether a message with this topic name may be delivered. Nothing is logged or counted.
+    ///
+    /// If the password is no longer accepted, the permissions from before apply until [`Login::recheck`] fails. Otherwise
+    /// a persistent session would skip messages that its client may receive after it reconnects with the new password.
+    #[allow(dead_code)]
+    pub fn may_receive_mqtt(&self, name: &str, client_id: &str) -> bool {
+        if !self.peer.gateway.permissions.are_enforced() {
+            return true;
+        }
+        let account = self.account().ok().or_else(|| Some(self.verified.lock().as_ref()?.account.clone()));
+        // Only a login from before ACL enforcement has never had an account.
+        account.is_none_or(|account| {
+            self.authorizer().decide_mqtt(&account, client_id, MqttAction::Receive(name), self.peer.source)
+                == Some(Decision::Allow)
+        })
+    }
+
+    fn authorize_mqtt(&self, action: MqttAction<'_>, client_id: &str) -> Result<()> {
+        self.check(|account| self.authorizer().authorize_mqtt(account, client_id, action, self.peer.source))
+    }
+
+    fn check(&self, authorize: impl FnOnce(&Account) -> Result<(), AccessDenied>) -> Result<()> {
+        if !self.authorizer().is_on() {
+            return Ok(());
+        }
+        // Authenticate again, since the login may predate ACL enforcement.
+        match self.account().and_then(|account| authorize(&account)) {
+            Err(denial) if self.is_enforced(&denial) => Err(ResponseError::new(Code::Forbidden, denial)),
+            _ => Ok(()),
+        }
+    }
+
+    fn account(&self) -> Result<Arc<Account>, AccessDenied> {
+        let credentials = (self.user.as_str(), CHALLENGE, &self.signature[..]);
+        self.authorizer().reauthenticate(&mut self.verified.lock(), credentials, now_ms).cloned()
+    }
+
+    fn authorizer(&self) -> &Authorizer {
+        &self.peer.gateway.permissions.access.authorizer
+    }
+
     async fn authenticate(&self) -> Result<()> {
         let permissions = &self.peer.gateway.permissions;
         require!(!self.is_password_exposed() || !permissions.are_enforced(), Forbidden, "{PLAIN_PASSWORD}");
         if !self.user.is_empty() {
             permissions.load(&self.user).await?;
         }
-        match permissions.access.authorizer.authenticate(&self.user, CHALLENGE, &self.signature, now_ms()) {
+        match self.account() {
             // Only the audit log reveals whether the name or the password was wrong.
             Err(denial) if self.is_enforced(&denial) => {
                 Err(ResponseError::new(Code::Unauthorized, "wrong user name or password"))
@@ -131,9 +181,7 @@ impl Login {
     }
 
     fn throttle(&self) -> Throttle {
-        let authorizer = &self.peer.gateway.permissions.access.authorizer;
-        let authenticate = || authorizer.authenticate(&self.user, CHALLENGE, &self.signature, now_ms()).ok();
-        Throttle::of(authorizer.is_on().then(authenticate).flatten().as_deref())
+        Throttle::of(self.authorizer().is_on().then(|| self.account().ok()).flatten().as_deref())
     }
 
     fn is_password_exposed(&self) -> bool {

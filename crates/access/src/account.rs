@@ -76,6 +76,11 @@ impl Account {
         self.keys.extend(secret.map(|secret| (Key::new(secret), until_ms)));
     }
 
+    /// Returns when the next key expires, in ms since the Unix epoch.
+    pub(crate) fn next_expiry(&self, now_ms: i64) -> Option<i64> {
+        self.keys.iter().filter_map(|(_, until_ms)| *until_ms).filter(|until_ms| now_ms < *until_ms).min()
+    }
+
     /// Returns whether an unexpired key satisfies `verifies`. Reads the clock only for keys that have an expiry.
     pub(crate) fn has_key(&self, verifies: impl Fn(&Key) -> bool, now_ms: impl Fn() -> i64) -> bool {
         self.keys.iter().any(|(key, until_ms)| until_ms.is_none_or(|until| now_ms() < until) && verifies(key))

@@ -4,6 +4,7 @@
 //! Only listed header fields are repeated, and bodies are decoded into the handler's own type. So the log shows what the
 //! handler sees, and neither signatures nor unknown fields.
 
+use protocol::binary::Binary;
 use protocol::bodies::acl::{AclInfo, REPLACE, UserInfo};
 use protocol::bodies::assignment::SetMessageRequestMode;
 use protocol::bodies::route::TopicRouteData;
@@ -12,6 +13,7 @@ use protocol::bodies::topic_config::CreateTopicList;
 use protocol::codes::RequestCode as Code;
 use protocol::frame::FrameView;
 use protocol::json::JsonBody;
+use protocol::mqtt::Delete;
 use protocol::signature::{Secret, SortedFields};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
@@ -80,6 +82,11 @@ pub fn change(server: &Server, frame: &FrameView<'_>) -> Option<Change> {
         Code::CONSUME_MESSAGE_DIRECTLY => (required(), &["clientId", "msgId"]),
         Code::TRIGGER_LITE_DISPATCH => (required(), &["clientId"]),
         Code::RESUME_CHECK_HALF_MESSAGE => (named("Message", "msgId"), &[]),
+        Code::MQTT_DELETE => match Delete::from_bytes(frame.body) {
+            Ok(Delete::Session { key }) => (format!("MqttSession:{}", printable(&key.client_id)), &[]),
+            Ok(Delete::Retained { filter }) => (format!("Mqtt:{}", printable(&filter)), &[]),
+            Err(_) => (cluster(), &[]),
+        },
         Code::PUT_KV_CONFIG | Code::DELETE_KV_CONFIG => (named("Key", "key"), &["namespace", "value"]),
         Code::CONTROLLER_ELECT_MASTER if server.is_internal_request(frame) => return None,
         Code::CONTROLLER_ELECT_MASTER => (named("Broker", "brokerName"), &["brokerId", "designateElect"]),
@@ -163,6 +170,10 @@ fn body_values(code: Code, body: &[u8]) -> Option<Map<String, Value>> {
             list("groups", &SubscriptionGroupList::decode(body).ok()?.group_config_list)
         }
         Code::REGISTER_TOPIC_IN_NAMESRV => list("queues", &TopicRouteData::decode(body).ok()?.queue_datas),
+        Code::MQTT_DELETE => object(&match Delete::from_bytes(body).ok()? {
+            Delete::Session { key } => json!({ "clientId": key.client_id, "user": key.user }),
+            Delete::Retained { filter } => json!({ "retained": filter }),
+        }),
         _ => None,
     }?;
     // Brokers take the user's name from the header, so the one in the body could mislead.
@@ -205,11 +216,13 @@ mod tests {
     const MESSAGING: &str = "SEND_MESSAGE SEND_MESSAGE_V2 SEND_BATCH_MESSAGE SEND_REPLY_MESSAGE SEND_REPLY_MESSAGE_V2 \
         RECALL_MESSAGE END_TRANSACTION PULL_MESSAGE LITE_PULL_MESSAGE UPDATE_CONSUMER_OFFSET CONSUMER_SEND_MSG_BACK \
         HEART_BEAT UNREGISTER_CLIENT LOCK_BATCH_MQ UNLOCK_BATCH_MQ POP_MESSAGE POP_LITE_MESSAGE ACK_MESSAGE \
-        BATCH_ACK_MESSAGE CHANGE_MESSAGE_INVISIBLETIME NOTIFICATION LITE_SUBSCRIPTION_CTL START_POP_GROUP";
+        BATCH_ACK_MESSAGE CHANGE_MESSAGE_INVISIBLETIME NOTIFICATION LITE_SUBSCRIPTION_CTL START_POP_GROUP \
+        MQTT_WRITE MQTT_READ MQTT_LEASE MQTT_FETCH";
     const SENT_BY_SERVERS: &str = "NOTIFY_CONSUMER_IDS_CHANGED NOTIFY_UNSUBSCRIBE_LITE NOTIFY_BROKER_ROLE_CHANGED \
         RESET_CONSUMER_CLIENT_OFFSET PUSH_REPLY_MESSAGE_TO_CLIENT PROXIED_CLIENTS CLIENT_PRESENCE";
     const WITHOUT_EFFECT: &str = "PEEK_MESSAGE POLLING_INFO INVOKE_BROKER_TO_GET_CONSUMER_STATUS POP_ROLLBACK \
-        RESET_MASTER_FLUSH_OFFSET CONTROLLER_APPLY_BROKER_ID";
+        RESET_MASTER_FLUSH_OFFSET CONTROLLER_APPLY_BROKER_ID MQTT_RETAINED MQTT_GET_SESSION MQTT_LIST_SESSIONS \
+        MQTT_STATUS MQTT_BACKLOG";
 
     fn broker() -> Server {
         Server::Broker { cluster: "C".to_owned() }

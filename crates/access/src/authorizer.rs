@@ -14,6 +14,7 @@ use protocol::signature::{ACCESS_KEY, Credentials, ON_BEHALF_OF, SortedFields};
 
 use crate::account::{Account, Privilege};
 use crate::error::{AccessDenied, Reason};
+use crate::mqtt::{self, MqttAction};
 use crate::permissions::Decision;
 use crate::quota::{Meter, QuotaPolicy};
 use crate::requirements::{Requirement, Server};
@@ -99,6 +100,14 @@ impl AuthCache {
     pub fn user(&self) -> Option<&Arc<Account>> {
         self.last.as_ref().map(|(_, account)| account)
     }
+}
+
+/// The last successful check of a connection's password, for [`Authorizer::reauthenticate`].
+pub struct Verified {
+    /// The account at that time.
+    pub account: Arc<Account>,
+    generation: u64,
+    until_ms: Option<i64>,
 }
 
 /// An authenticated caller.
@@ -202,6 +211,67 @@ impl Authorizer {
         let account = self.enabled_account(name)?;
         let is_signed = account.has_key(|key| key.verifies(content, mac), || now_ms);
         if is_signed { Ok(account) } else { Err(AccessDenied::signature(name)) }
+    }
+
+    /// Like [`Authorizer::authenticate`] for a connection whose arguments never change. It verifies the signature only if
+    /// users have changed or a password has expired since `last`.
+    ///
+    /// # Errors
+    /// The user is unknown or disabled, or the signature is wrong. `last` is then unchanged.
+    pub fn reauthenticate<'v>(
+        &self,
+        last: &'v mut Option<Verified>,
+        (name, content, mac): (&str, &[u8], &[u8]),
+        now_ms: fn() -> i64,
+    ) -> Result<&'v Arc<Account>, AccessDenied> {
+        // Load the generation before the directory, so that the next call detects a change in between.
+        let generation = self.generation();
+        let is_current = |last: &mut Verified| {
+            last.generation == generation && last.until_ms.is_none_or(|until_ms| now_ms() < until_ms)
+        };
+        let verified = match last.take_if(is_current) {
+            Some(verified) => verified,
+            None => {
+                let now_ms = now_ms();
+                let account = self.authenticate(name, content, mac, now_ms)?;
+                Verified { generation, until_ms: account.next_expiry(now_ms), account }
+            }
+        };
+        Ok(&last.insert(verified).account)
+    }
+
+    /// Checks an action of an MQTT client.
+    ///
+    /// # Errors
+    /// The user lacks the permission.
+    pub fn authorize_mqtt(
+        &self,
+        account: &Account,
+        client_id: &str,
+        action: MqttAction<'_>,
+        from: IpAddr,
+    ) -> Result<(), AccessDenied> {
+        let (reason, detail) = match self.decide_mqtt(account, client_id, action, from) {
+            Some(Decision::Allow) => return Ok(()),
+            Some(Decision::Deny) => (Reason::Denied, "the decision is deny"),
+            None => (Reason::NoPermission, "no matched policies"),
+        };
+        Err(AccessDenied::forbidden(reason, &account.name, &action.resources(), from, detail))
+    }
+
+    /// Like [`Authorizer::authorize_mqtt`], without the cost of an error. `None` means that nothing allows the action.
+    pub fn decide_mqtt(
+        &self,
+        account: &Account,
+        client_id: &str,
+        action: MqttAction<'_>,
+        from: IpAddr,
+    ) -> Option<Decision> {
+        if account.privilege >= Privilege::Super {
+            return Some(Decision::Allow);
+        }
+        let client = mqtt::Client { permissions: &account.permissions, user: &account.name, client_id, from };
+        client.decide(action, || self.directory.load().default)
     }
 
     /// Checks one requirement against an account.

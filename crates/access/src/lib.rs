@@ -6,6 +6,7 @@
 //! | `authorizer.rs` | checks each request once, before its handler runs |
 //! | `requirements.rs` | the permissions that each request requires, per kind of server |
 //! | `permissions.rs`, `resource.rs` | a user's ACL entries and their precedence |
+//! | `mqtt.rs` | how those entries decide on MQTT topic names and filters |
 //! | `account.rs` | a user in the form that the authorizer uses |
 //! | `quota.rs` | a user's quotas and what it has used of them |
 //! | `user.rs` | a user as brokers store it, and the requests that change it |
@@ -18,6 +19,7 @@ mod account;
 pub mod audit;
 mod authorizer;
 mod error;
+mod mqtt;
 mod permissions;
 mod quota;
 mod requirements;
@@ -28,8 +30,9 @@ mod tests;
 mod user;
 
 pub use account::{Account, Privilege};
-pub use authorizer::{AuthCache, Authorizer, Mode, Policy, Principal};
+pub use authorizer::{AuthCache, Authorizer, Mode, Policy, Principal, Verified};
 pub use error::{AccessDenied, InvalidEdit, Reason};
+pub use mqtt::MqttAction;
 pub use permissions::{Decision, Permissions};
 pub use quota::{ConnectionPermit, MAX_THROTTLE_DELAY, Meter, QuotaExceeded, QuotaPolicy, Rate, Usage};
 pub use requirements::{Requirement, Server, changes_users};

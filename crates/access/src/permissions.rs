@@ -5,7 +5,8 @@ use std::net::IpAddr;
 use protocol::bodies::acl::{ALLOW, CUSTOM, DEFAULT, DENY, EntryInfo, PolicyInfo};
 use serde::{Deserialize, Serialize};
 
-use crate::error::InvalidEdit;
+use crate::error::{InvalidEdit, printable};
+use crate::mqtt;
 use crate::resource::{Actions, Kind, Network, Pattern};
 
 /// The effect of an ACL entry.
@@ -24,14 +25,14 @@ pub enum Decision {
 pub struct Permissions(Vec<Entry>);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Entry {
+pub(crate) struct Entry {
     /// A `Default` entry applies only if no `Custom` entry matches.
-    is_default: bool,
-    pattern: Pattern,
+    pub is_default: bool,
+    pub pattern: Pattern,
     actions: Actions,
     /// The source networks. Empty matches any address.
     sources: Vec<Network>,
-    decision: Decision,
+    pub decision: Decision,
     /// The entry in the form that responses contain.
     wire: EntryInfo,
 }
@@ -65,12 +66,30 @@ impl Permissions {
 
     /// Returns the decision of the first entry that matches the resource, one of the actions and the address.
     pub fn decide(&self, kind: Kind, name: Option<&str>, actions: Actions, from: IpAddr) -> Option<Decision> {
-        let matches = |entry: &&Entry| {
-            entry.actions.overlap(actions)
-                && entry.pattern.matches(kind, name)
-                && (entry.sources.is_empty() || entry.sources.iter().any(|network| network.contains(from)))
-        };
+        let matches = |entry: &&Entry| entry.pattern.matches(kind, name) && entry.applies(actions, from);
         self.0.iter().find(matches).map(|entry| entry.decision)
+    }
+
+    pub(crate) fn entries(&self) -> std::slice::Iter<'_, Entry> {
+        self.0.iter()
+    }
+
+    /// Returns the `Mqtt:` entries, or all others.
+    pub(crate) fn part(&self, is_mqtt: bool) -> Permissions {
+        self.filtered(|entry| entry.pattern.mqtt_filter().is_some() == is_mqtt)
+    }
+
+    /// Rejects a `Topic:` resource that was meant as an MQTT filter. Stored ACLs may have one, so parsing accepts it.
+    pub(crate) fn reject_filters_as_topics(self) -> Result<Permissions, InvalidEdit> {
+        let is_filter =
+            |entry: &&Entry| entry.pattern.topics().is_some_and(|(name, _)| name.contains(['/', '+', '#']));
+        match self.0.iter().find(is_filter) {
+            Some(entry) => Err(invalid(
+                &entry.pattern,
+                "no topic has / + or # in its name; write an MQTT topic filter as in Mqtt:dev/7/#",
+            )),
+            None => Ok(self),
+        }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -98,7 +117,7 @@ impl Permissions {
     }
 
     /// Sorts entries by precedence and keeps the last of any duplicates. Two different patterns of equal precedence
-    /// never match the same name, so there are no ties.
+    /// never match the same name, so there are no ties. The order of `Mqtt:` entries has no meaning.
     fn sorted(mut entries: Vec<Entry>) -> Permissions {
         entries.reverse();
         entries.sort_by(|a, b| {
@@ -124,6 +143,12 @@ impl From<Permissions> for Vec<PolicyInfo> {
 }
 
 impl Entry {
+    /// Returns whether the entry has one of the actions and matches the address.
+    pub fn applies(&self, actions: Actions, from: IpAddr) -> bool {
+        self.actions.overlap(actions)
+            && (self.sources.is_empty() || self.sources.iter().any(|network| network.contains(from)))
+    }
+
     fn parse(is_default: bool, entry: &EntryInfo) -> Result<Entry, InvalidEdit> {
         let pattern = pattern(&entry.resource)?;
         if entry.actions.iter().any(|word| word.eq_ignore_ascii_case("Any")) {
@@ -133,6 +158,12 @@ impl Entry {
         let known: Vec<_> = entry.actions.iter().filter_map(|word| Actions::parse(word)).collect();
         let actions = known.iter().map(|(_, action)| *action).reduce(|a, b| a | b);
         let actions = actions.ok_or_else(|| InvalidEdit::new("The actions is empty."))?;
+        if let Some(filter) = pattern.mqtt_filter() {
+            mqtt::check_filter(filter).map_err(|why| invalid(&pattern, &why))?;
+            if known.iter().any(|(word, _)| !matches!(*word, "All" | "Pub" | "Sub")) {
+                return Err(invalid(&pattern, "its actions can only be Pub, Sub or All"));
+            }
+        }
         let sources: Option<_> = entry.source_ips.iter().map(|text| Network::parse(text)).collect();
         let sources = sources.ok_or_else(|| InvalidEdit::new("The source ip is invalid."))?;
         let (word, decision) = [(ALLOW, Decision::Allow), (DENY, Decision::Deny)]
@@ -147,6 +178,10 @@ impl Entry {
         };
         Ok(Entry { is_default, pattern, actions, sources, decision, wire })
     }
+}
+
+fn invalid(pattern: &Pattern, why: &str) -> InvalidEdit {
+    InvalidEdit::new(format!("the resource {} is invalid: {why}", printable(&pattern.to_string())))
 }
 
 pub(crate) fn pattern(resource: &str) -> Result<Pattern, InvalidEdit> {

@@ -275,6 +275,9 @@ fn broker_requirements(
         | Code::GET_BROKER_LITE_INFO
         | Code::GET_OPEN_TRANSACTIONS
         | Code::GET_ARCHIVE_STATUS
+        | Code::MQTT_STATUS
+        | Code::MQTT_LIST_SESSIONS
+        | Code::MQTT_GET_SESSION
         | Code::GET_USER
         | Code::LIST_USER
         | Code::GET_ACL
@@ -282,7 +285,14 @@ fn broker_requirements(
         Code::UPDATE_BROKER_CONFIG
         | Code::CLEAN_EXPIRED_CONSUMEQUEUE
         | Code::CLEAN_UNUSED_TOPIC
-        | Code::DELETE_EXPIRED_COMMITLOG => &[Some(Requirement::Cluster(update))],
+        | Code::DELETE_EXPIRED_COMMITLOG
+        | Code::MQTT_DELETE => &[Some(Requirement::Cluster(update))],
+        // It returns payloads regardless of any `Deny`, so it needs the permission that could remove one.
+        Code::MQTT_RETAINED => &[Some(Requirement::Cluster(update))],
+        // Their bodies are binary, so they must not reach the JSON check below.
+        Code::MQTT_WRITE | Code::MQTT_READ | Code::MQTT_LEASE | Code::MQTT_FETCH | Code::MQTT_BACKLOG => {
+            &[Some(Requirement::Privilege(Privilege::Super))]
+        }
         code if changes_users(code) => &[Some(Requirement::Cluster(update))],
         code => return body_requirements(code, frame.body, require),
     };

@@ -19,6 +19,8 @@ pub enum Kind {
     Group,
     /// Java RocketMQ stores entries of this kind, but no request requires one.
     Namespace,
+    /// An MQTT topic filter, a Gantry extension. Only the gateway's MQTT clients use it.
+    Mqtt,
 }
 
 /// The resources that an ACL entry applies to.
@@ -37,7 +39,13 @@ impl Pattern {
         if text.trim() == "*" {
             return Some(Pattern::ANY);
         }
-        let (word, name) = text.trim().split_once(':').filter(|(_, name)| !name.is_empty())?;
+        let (word, name) = text.trim().split_once(':')?;
+        if word.eq_ignore_ascii_case("Mqtt") {
+            return Some(Pattern { kind: Some(Kind::Mqtt), name: name.to_owned(), is_prefix: false });
+        }
+        if name.is_empty() {
+            return None;
+        }
         let kinds = [Kind::Cluster, Kind::Topic, Kind::Group, Kind::Namespace];
         let kind = kinds.into_iter().find(|kind| format!("{kind:?}").eq_ignore_ascii_case(word))?;
         let prefix = name.strip_suffix('*');
@@ -54,6 +62,16 @@ impl Pattern {
             && name.is_none_or(
                 |name| if self.is_prefix { name.starts_with(&self.name) } else { name == self.name },
             )
+    }
+
+    /// Returns the filter of an `Mqtt:` resource.
+    pub fn mqtt_filter(&self) -> Option<&str> {
+        (self.kind == Some(Kind::Mqtt)).then_some(&self.name)
+    }
+
+    /// Returns the name and whether it is a prefix, if the pattern matches topics.
+    pub fn topics(&self) -> Option<(&str, bool)> {
+        self.matches(Kind::Topic, None).then_some((&self.name, self.is_prefix))
     }
 
     /// Returns a sort key that puts exact names first, then prefixes from longest to shortest, then any name, then any

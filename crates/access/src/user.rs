@@ -30,7 +30,7 @@ pub struct StoredUser {
     #[serde(rename = "super")]
     is_super: bool,
     disabled: bool,
-    #[serde(rename = "rights")]
+    #[serde(flatten, with = "stored_permissions")]
     permissions: Permissions,
     #[serde(default, skip_serializing_if = "Quotas::is_empty")]
     quotas: Quotas,
@@ -126,6 +126,29 @@ impl StoredUser {
     }
 }
 
+/// Stores `Mqtt:` entries in a field of their own. Earlier versions ignore that field, but could not read a user that
+/// had such an entry in `rights`, and so would miss its other changes or fail to start.
+mod stored_permissions {
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    use crate::permissions::Permissions;
+
+    #[derive(Serialize, Deserialize)]
+    struct Fields {
+        rights: Permissions,
+        #[serde(default, skip_serializing_if = "Permissions::is_empty")]
+        mqtt: Permissions,
+    }
+
+    pub fn serialize<S: Serializer>(all: &Permissions, serializer: S) -> Result<S::Ok, S::Error> {
+        Fields { rights: all.part(false), mqtt: all.part(true) }.serialize(serializer)
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Permissions, D::Error> {
+        Fields::deserialize(deserializer).map(|fields| fields.rights.with(&fields.mqtt))
+    }
+}
+
 /// A list of users, as a master sends it to slaves and name servers.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredUsers {
@@ -187,7 +210,7 @@ impl Edit {
                 EditKind::DeletePermissions(Some((is_default, permissions::pattern(&resource)?)))
             }
             _ if field(REPLACE).is_some() => EditKind::SetPermissions(permissions()?),
-            _ => EditKind::AddPermissions(permissions()?),
+            _ => EditKind::AddPermissions(permissions()?.reject_filters_as_topics()?),
         };
         match &kind {
             EditKind::Create(user) if non_blank(&user.password).is_none() => return Err(no_password()),
