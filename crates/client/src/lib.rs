@@ -23,6 +23,7 @@
 //! | [`guards`], [`owners`] | checks before destructive changes; what custom resources manage |
 //! | [`groups`] | consumer groups: members, lag, offset reset |
 //! | [`transactions`] | open and discarded transactions |
+//! | [`mqtt`] | MQTT sessions and retained messages |
 //! | [`broker_groups`] | the broker groups of a cluster |
 //! | [`controllers`] | roles and state of the controllers |
 //! | [`health`], [`format`] | broker health checks; human-readable formatting |
@@ -47,6 +48,7 @@ pub mod groups;
 pub mod guards;
 pub mod health;
 pub mod message;
+pub mod mqtt;
 pub mod namesrv;
 pub mod owners;
 pub mod parallel;
