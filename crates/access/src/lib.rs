@@ -35,7 +35,7 @@ pub use error::{AccessDenied, InvalidEdit, Reason};
 pub use mqtt::MqttAction;
 pub use permissions::{Decision, Permissions};
 pub use quota::{ConnectionPermit, MAX_THROTTLE_DELAY, Meter, QuotaExceeded, QuotaPolicy, Rate, Usage};
-pub use requirements::{Requirement, Server, changes_users};
+pub use requirements::{JMS_CLIENT_PREFIX, JMS_REPLY_TOPIC, Requirement, Server, changes_users};
 pub use resource::{Actions, Kind};
 pub use sealed::{Keyring, Sealed};
 pub use user::{Edit, StoredUser, StoredUsers};

@@ -79,17 +79,19 @@ impl Permissions {
         self.filtered(|entry| entry.pattern.mqtt_filter().is_some() == is_mqtt)
     }
 
-    /// Rejects a `Topic:` resource that was meant as an MQTT filter. Stored ACLs may have one, so parsing accepts it.
-    pub(crate) fn reject_filters_as_topics(self) -> Result<Permissions, InvalidEdit> {
-        let is_filter =
-            |entry: &&Entry| entry.pattern.topics().is_some_and(|(name, _)| name.contains(['/', '+', '#']));
-        match self.0.iter().find(is_filter) {
-            Some(entry) => Err(invalid(
-                &entry.pattern,
-                "no topic has / + or # in its name; write an MQTT topic filter as in Mqtt:dev/7/#",
-            )),
-            None => Ok(self),
+    /// Rejects a `Topic:` resource with an MQTT or JMS name, which would match nothing. Stored ACLs may have one, so
+    /// parsing accepts it.
+    pub(crate) fn check_topic_names(self) -> Result<Permissions, InvalidEdit> {
+        for Entry { pattern, .. } in &self.0 {
+            let name = pattern.topics().map_or("", |(name, _)| name);
+            if name.contains(['/', '#']) {
+                return Err(invalid(pattern, "write an MQTT topic filter as in Mqtt:dev/7/#"));
+            }
+            if name.contains('.') {
+                return Err(invalid(pattern, "write % for each dot of a JMS or MQTT name"));
+            }
         }
+        Ok(self)
     }
 
     pub(crate) fn is_empty(&self) -> bool {

@@ -19,6 +19,11 @@ use protocol::signature::SortedFields;
 use crate::account::Privilege;
 use crate::resource::{Actions, Kind};
 
+/// The topic that holds the messages of all temporary JMS destinations. Only super users may read it.
+pub const JMS_REPLY_TOPIC: &str = "GANTRY_JMS_REPLY_TOPIC";
+/// Prefix of the producer groups with which gateways claim JMS client IDs. Only super users may join them.
+pub const JMS_CLIENT_PREFIX: &str = "gantry-jms-client-";
+
 /// One permission that a request requires. If it has several actions, any one of them is sufficient.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Requirement<'a> {
@@ -40,6 +45,9 @@ impl<'a> Requirement<'a> {
                 Requirement::group(group, if actions == Actions::PUB { Actions::SUB } else { actions })
             }
             None if HIDDEN_TOPICS.contains(&name) => Requirement::Privilege(Privilege::Super),
+            None if name == JMS_REPLY_TOPIC && actions.overlap(Actions::SUB) => {
+                Requirement::Privilege(Privilege::Super)
+            }
             None => Requirement::On(Kind::Topic, name, actions),
         }
     }
@@ -325,7 +333,11 @@ fn body_requirements(
     };
     match code {
         Code::HEART_BEAT => {
-            for consumer in HeartbeatData::decode(body)?.consumer_data_set {
+            let heartbeat = HeartbeatData::decode(body)?;
+            if heartbeat.producer_data_set.iter().any(|data| data.group_name.starts_with(JMS_CLIENT_PREFIX)) {
+                require(Requirement::Privilege(Privilege::Super));
+            }
+            for consumer in heartbeat.consumer_data_set {
                 require(Requirement::group(&consumer.group_name, sub));
                 consumer
                     .subscription_data_set

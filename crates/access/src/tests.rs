@@ -10,6 +10,8 @@ use protocol::signature::{self, Credentials, Secret};
 
 use super::*;
 
+mod mqtt;
+
 const CLIENT_IP: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 1, 2, 3));
 
 /// Parses entries such as `Topic:a* Pub Deny 10.0.0.0/8`, separated by `;`. `Allow` may be omitted; a leading `?` marks
@@ -95,8 +97,8 @@ fn listed_permissions_are_necessary_and_sufficient() {
         (&[208], "consumerGroup=G topicList=T;U", "Group:G Get;Topic:T Get;Topic:U Get"),
         (&[21], "", "Topic:* List"),
         (&[19051], "topic=T target=U", "Cluster:C Update;Topic:T Sub;Topic:U Create"),
-        (&[26, 3005, 19001, 19050], "", "Cluster:C Get"),
-        (&[25, 3001, 3008], "", "Cluster:C Update"),
+        (&[26, 3005, 19001, 19050, 19065, 19066, 19067], "", "Cluster:C Get"),
+        (&[25, 3001, 3008, 19062, 19068], "", "Cluster:C Update"),
     ];
     for (codes, request, permissions) in cases {
         for request in codes.iter().map(|code| format!("{code} {request}")) {

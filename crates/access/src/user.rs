@@ -210,7 +210,7 @@ impl Edit {
                 EditKind::DeletePermissions(Some((is_default, permissions::pattern(&resource)?)))
             }
             _ if field(REPLACE).is_some() => EditKind::SetPermissions(permissions()?),
-            _ => EditKind::AddPermissions(permissions()?.reject_filters_as_topics()?),
+            _ => EditKind::AddPermissions(permissions()?.check_topic_names()?),
         };
         match &kind {
             EditKind::Create(user) if non_blank(&user.password).is_none() => return Err(no_password()),

@@ -133,7 +133,8 @@ impl Runner {
                 broker::commit_offset(client, group, Queue { topic, id: *queue }, 0).await
             }
             Change::User(user) => users::create_user(client, user, broker::TIMEOUT).await,
-            Change::Acl(acl) => users::put_acl(client, acl, broker::TIMEOUT).await,
+            // Unlike an added entry, a replaced ACL may name topics that cannot exist, as Java brokers allow.
+            Change::Acl(acl) => users::set_acl(client, acl, broker::TIMEOUT).await,
             Change::MakeReadOnly => broker::set_config(client, PERMISSION, "4").await,
         }
     }
