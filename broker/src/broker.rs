@@ -25,6 +25,7 @@ use crate::connection::identities::Callers;
 use crate::lifecycle::identity::Identity;
 use crate::lite::{Lite, LiteContext};
 use crate::metrics::stats::Stats;
+use crate::mqtt::Mqtt;
 use crate::name_servers::registered::RegistrationState;
 use crate::pop::modes::RequestModes;
 use crate::pop::{Pop, PopContext};
@@ -78,6 +79,8 @@ pub struct Broker {
     pub expressions: Expressions,
     /// Lite topics and their consumers.
     pub lite: Lite,
+    /// MQTT sessions and retained messages.
+    pub mqtt: Mqtt,
     /// Connected producers and consumers.
     pub clients: Clients,
     /// Connection statistics across all client ports.
@@ -161,6 +164,7 @@ impl Broker {
             request_modes: RequestModes::load(&dir)?,
             expressions: Expressions::new(config.property_filter, memory.clone()),
             lite: Lite::default(),
+            mqtt: Mqtt::default(),
             clients: Clients::new(memory.clone()),
             connections: Arc::default(),
             locks: QueueLocks::default(),

@@ -11,6 +11,7 @@
 //! | [`schedule`], [`timer`] | delay levels, retries, dead letters and timer messages |
 //! | [`transactions`] | half messages, their commit or rollback, and transaction checks |
 //! | [`pop`], [`lite`] | POP consumption and lite topics |
+//! | [`mqtt`] | sessions, retained messages and wills of the gateways' clients |
 //! | [`role`], [`name_servers`] | the master and slave roles, registration with name servers |
 //! | [`mod@archive`] | backup to object storage, restores, long retention and standby sites |
 //! | `takeover` | import of a Java master's state |
@@ -34,6 +35,7 @@ pub mod lifecycle;
 pub mod lite;
 pub mod metadata;
 pub mod metrics;
+pub mod mqtt;
 pub mod name_servers;
 pub mod pop;
 pub mod reads;

@@ -123,6 +123,7 @@ pub fn register(metrics: &Metrics, broker: &Arc<Broker>, stats: &Arc<Stats>) {
     register_pop(&as_master, broker);
     register_timers(&as_master, broker);
     crate::lite::metrics::register(&as_master, broker);
+    crate::mqtt::metrics::register(&as_master, broker);
     let as_slave = in_role(|role| matches!(role, Role::Slave(_)));
     register_slave(&as_slave, broker, broker.role.link());
     if let Some(failover) = &broker.failover {

@@ -437,6 +437,7 @@ async fn serve(
     background.spawn(watch_clients(broker.clone()));
     let b = broker.clone();
     background.spawn(async move { crate::lite::expiry::run(&b.lite_context()).await });
+    background.spawn(crate::mqtt::maintenance::run(broker.clone()));
     background.spawn(replicate_offsets(broker.clone()));
     background.spawn(watch_readiness(broker.clone(), health.clone(), is_registered));
     let mut failed = broker.store.stopped();

@@ -172,9 +172,12 @@ pub(crate) fn apply_ack_outcome(
     if reply.code == ResponseCode::SUCCESS {
         let remark = format!("done, but {warning}; repeat the request to be sure");
         match code {
-            // A successful recall must guarantee that no later master delivers the message.
+            // A successful recall must guarantee that no later master delivers the message. What MQTT clients are
+            // told must be as safe as a message.
             ResponseCode::FLUSH_SLAVE_TIMEOUT
-                if slaves_are_missing && request != RequestCode::RECALL_MESSAGE =>
+                if slaves_are_missing
+                    && request != RequestCode::RECALL_MESSAGE
+                    && !request.is_mqtt_request() =>
             {
                 reply.remark = Some(remark)
             }

@@ -43,6 +43,9 @@ pub fn dispatch(
         }
         check_on_slave(caller.code)?;
     }
+    if caller.code.is_mqtt_request() {
+        return crate::mqtt::dispatch(broker, caller.code, frame.body);
+    }
     let (request, raw_body) = (Request { broker, peer, frame }, frame.body);
     // Administrators may create whole tables with one request. The authorizer checks the lists of other users.
     if !matches!(
@@ -120,12 +123,11 @@ pub fn dispatch(
             ack::ack_batch(&broker.pop_context(), &decode_body(raw_body)?)?;
             HandlerResult::success()
         }
-        RequestCode::CHANGE_MESSAGE_INVISIBLETIME => ack::change_response(ack::change(
-            &broker.pop_context(),
-            &decode(frame)?,
-            &decode(frame)?,
-            now_ms(),
-        )),
+        RequestCode::CHANGE_MESSAGE_INVISIBLETIME => {
+            let (context, message) = (broker.pop_context(), decode(frame)?);
+            ack::count_failures(&context, &message, frame.header.ext.get("failures").as_deref());
+            ack::change_response(ack::change(&context, &message, &decode(frame)?, now_ms()))
+        }
         RequestCode::PEEK_MESSAGE => pop_message::peek(&broker.pop_context(), &decode(frame)?, now_ms())?,
         RequestCode::NOTIFICATION => polling::notification(&broker.pop_context(), &decode(frame)?)?,
         RequestCode::POLLING_INFO => {
@@ -407,6 +409,7 @@ pub(crate) fn check_on_slave(code: RequestCode) -> Result<(), ResponseError> {
         | RequestCode::TRIGGER_LITE_DISPATCH => {
             Err(ResponseError::new(ResponseCode::SLAVE_NOT_AVAILABLE, "lite topics are served by the master"))
         }
+        _ if code.is_mqtt_request() => Err(crate::mqtt::master_only_error()),
         _ => Ok(()),
     }
 }

@@ -14,7 +14,6 @@ use protocol::bodies::topic_config::perm;
 use protocol::codes::ResponseCode;
 use protocol::frame;
 use protocol::message::{self, Decoded, Record};
-use protocol::properties;
 use protocol::requests::{
     PULL_COMMIT_OFFSET, PULL_SUBSCRIPTION, PULL_SUSPEND, PullMessage, PullMessageReply,
 };
@@ -478,9 +477,7 @@ impl Pull {
         let Selector { tags, expression } = &self.selector;
         (!self.hides_pop_retries || retry_owner::is_visible_to(record, &self.group.group_name))
             && tags.matches(entry.tags_code)
-            && expression
-                .as_ref()
-                .is_none_or(|expression| expression.program.matches(properties::entries(record.properties)))
+            && expression.as_ref().is_none_or(|expression| expression.matches(record.properties))
     }
 
     /// Adds an entry to `chosen` and its size to `bytes`. Returns false if the response is full. The first message

@@ -261,7 +261,7 @@ pub(crate) fn check_role(broker: &Broker) -> Result<(), ResponseError> {
     Ok(())
 }
 
-fn check_unflushed(broker: &Broker) -> Result<(), ResponseError> {
+pub(crate) fn check_unflushed(broker: &Broker) -> Result<(), ResponseError> {
     let unflushed = broker.store.written().saturating_sub(broker.store.flushed_offset());
     if unflushed > broker.config.max_unflushed_bytes && broker.live.load().flush == FlushMode::Sync {
         let remark = format!(

@@ -1,4 +1,5 @@
-//! Message selectors of consumers: tags, or an SQL92 expression over properties. Compiled expressions are cached.
+//! Message selectors of consumers: tags, an SQL92 expression over properties, or an MQTT topic filter. Compiled
+//! expressions are cached.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -7,6 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::Mutex;
 use protocol::codes::ResponseCode;
 use protocol::message::Record;
+use protocol::mqtt::names as mqtt;
 use protocol::properties::{self, names};
 
 use super::tags::TagFilter;
@@ -32,19 +34,38 @@ pub struct Selector {
 impl Selector {
     /// Returns whether a record that has no index entry passes the filter.
     pub fn matches(&self, record: &Record<'_>) -> bool {
-        let passes =
-            |expression: &Arc<Expression>| expression.program.matches(properties::entries(record.properties));
+        let passes = |expression: &Arc<Expression>| expression.matches(record.properties);
         self.tags.matches(properties::tags_code(properties::get(record.properties, names::TAGS)))
             && self.expression.as_ref().is_none_or(passes)
     }
 }
 
-/// A compiled SQL92 expression, charged to the tenant that used it first.
+/// A filter on properties, charged to the tenant that used it first.
 #[derive(Debug)]
 pub struct Expression {
-    /// Evaluates the expression.
-    pub program: Program,
+    condition: Condition,
     _reservation: Reservation,
+}
+
+#[derive(Debug)]
+enum Condition {
+    Sql(Program),
+    /// The topic filter of a shared subscription.
+    Mqtt(Box<str>),
+}
+
+impl Expression {
+    /// Returns whether a record with these properties passes.
+    pub fn matches(&self, stored: &str) -> bool {
+        match &self.condition {
+            Condition::Sql(program) => program.matches(properties::entries(stored)),
+            Condition::Mqtt(filter) => match properties::get(stored, mqtt::property::NAME) {
+                Some(name) => mqtt::matches(filter, name),
+                // Such a message has the name of its topic, which the filter's first level has selected.
+                None => !mqtt::has_root_wildcard(filter) && mqtt::matches(filter, mqtt::first_level(filter)),
+            },
+        }
+    }
 }
 
 /// Cache of compiled SQL92 expressions.
@@ -88,7 +109,8 @@ impl Expressions {
             self.remove_unused();
         }
         let reservation = self.budget.reserve(EXPRESSION_BYTES + BYTES_PER_TEXT_BYTE * text.len())?;
-        let expression = Arc::new(Expression { program, _reservation: reservation });
+        let expression =
+            Arc::new(Expression { condition: Condition::Sql(program), _reservation: reservation });
         self.compiled.lock().insert(text.into(), expression.clone());
         Ok(expression)
     }
@@ -107,6 +129,11 @@ pub fn read(
         }
         Some("SQL92") if expressions.enabled => {
             Ok(Selector { tags: TagFilter::All, expression: Some(expressions.get(expression)?) })
+        }
+        Some(mqtt::FILTER_TYPE) => {
+            let _reservation = expressions.budget.reserve(expression.len())?;
+            let expression = Expression { condition: Condition::Mqtt(expression.into()), _reservation };
+            Ok(Selector { tags: TagFilter::All, expression: Some(Arc::new(expression)) })
         }
         Some(other) => {
             expressions.rejected.fetch_add(1, Ordering::Relaxed);

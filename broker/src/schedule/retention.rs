@@ -1,5 +1,5 @@
-//! Protects the log from retention, starting at the first pending record. The position is derived from the log, so this
-//! also works on slaves.
+//! Protects the log from retention, starting at the first pending record or the base of the MQTT journal. The position is
+//! derived from the log, so this also works on slaves.
 
 use std::io;
 
@@ -11,8 +11,8 @@ use super::checkpoint::{self, Checkpoint, Delayed, Progress};
 use super::delivery;
 use crate::reads::cursor::first_entry;
 use crate::replica::Replica;
-use crate::timer;
 use crate::transactions::resolve::TransactionProgress;
+use crate::{mqtt, timer};
 
 /// Updates the store's retention hold. Blocks on disk I/O.
 pub fn update_hold(replica: &Replica) {
@@ -40,6 +40,7 @@ pub(crate) fn first_pending(replica: &Replica) -> io::Result<Option<u64>> {
         return Ok(None);
     }
     let mut first = timer::first_needed(replica)?.unwrap_or(end).min(end);
+    first = mqtt::journal::first_needed(store)?.map_or(first, |base| base.min(first));
     let mut include_queue = |queue: &Queue, next| {
         first = first_entry(queue, next)?.map_or(first, |entry| entry.physical.min(first));
         io::Result::Ok(())

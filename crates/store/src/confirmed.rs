@@ -132,6 +132,12 @@ impl Store {
         self.queues.confirmed.get().unwrap_or(0).max(self.persisted.get())
     }
 
+    /// Like [`Store::confirmed`], but every record before the result is also in its queue's index. Waits for an append
+    /// in progress.
+    pub fn readable_end(&self) -> u64 {
+        self.queues.confirmed.get().unwrap_or_else(|| self.tail.lock().write)
+    }
+
     /// Returns the physical offset up to which clients may read. This is the log's end until [`Store::confirm`] is
     /// first called.
     pub fn confirmed(&self) -> u64 {

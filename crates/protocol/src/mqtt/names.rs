@@ -9,6 +9,8 @@ use crate::names;
 pub const DEFAULT_TOPIC: &str = "MQTT";
 /// In a list of topics to read, stands for all topics to which MQTT clients have published.
 pub const PUBLISHED_TOPICS: &str = "#";
+/// The expression type of a pop whose expression is an MQTT topic filter.
+pub const FILTER_TYPE: &str = "MQTT";
 /// Prefix of the consumer group of a shared subscription.
 pub const SHARE_GROUP_PREFIX: &str = "mqtt-share-";
 

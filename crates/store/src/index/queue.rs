@@ -108,6 +108,11 @@ impl Queue {
         self.inner.read().next
     }
 
+    /// Returns the offset of the first message that ends after a physical offset. May block on disk I/O.
+    pub fn offset_at(&self, physical: u64) -> u64 {
+        self.inner.read().end_at(physical)
+    }
+
     /// Returns the newest entry.
     pub fn last_entry(&self, wait: bool) -> io::Result<Option<Entry>> {
         let mut one = Vec::new();

@@ -241,6 +241,18 @@ impl Store {
         }
     }
 
+    /// Returns the record that follows the one which ends at `at`, or `None` at the end of the log. May block on disk I/O.
+    pub fn next_record(&self, mut at: u64) -> Result<Option<Vec<u8>>, ReadError> {
+        if at < self.written() {
+            let mut head = Vec::new();
+            self.read_file(at, message::BLANK_HEAD, true, &mut head)?;
+            if let message::Decoded::Blank(size) = message::decode(&head, MAX_RECORD as usize) {
+                at += size as u64;
+            }
+        }
+        (at < self.written()).then(|| self.read_record(at)).transpose()
+    }
+
     /// Returns the store time of an entry's record, in ms since the Unix epoch. May block on disk I/O.
     pub fn store_time(&self, entry: &Entry) -> Result<i64, ReadError> {
         let len = message::TIMESTAMP_PREFIX.min(entry.size as usize);

@@ -1,0 +1,169 @@
+//! The broker's side of MQTT. The master of the home group keeps sessions, retained messages and wills, and stores every
+//! change in a journal in its log. Slaves only copy the log. Every master serves reads. See docs/internals/mqtt.md.
+//!
+//! - No I/O: `change`: what the journal records; `state`: the result of all changes; `decide`: from requests to changes
+//! - `journal`: appends and replay; `maintenance`: leases, expiry and compaction
+//! - Requests: `write`, `read`, `lease`, `queries`
+
+mod change;
+mod decide;
+pub mod journal;
+mod lease;
+pub mod maintenance;
+pub mod metrics;
+mod queries;
+mod read;
+mod state;
+#[cfg(test)]
+mod tests;
+mod write;
+
+use std::sync::atomic::AtomicU64;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use protocol::binary::Binary;
+use protocol::codes::RequestCode;
+use store::RoleGeneration;
+
+use self::state::State;
+use crate::broker::Broker;
+use crate::clock::blocking;
+use crate::connection::error::ResponseError;
+use crate::connection::response::HandlerResult;
+use crate::tables::catalog::Catalog;
+use crate::writes::progress;
+
+/// Minimum time between a failure and the next replay of the journal.
+const REPLAY_INTERVAL: Duration = Duration::from_millis(250);
+/// A lock that is held for longer waits for the disk, so the waiting thread hands its other tasks over.
+const SHORT_WAIT: Duration = Duration::from_millis(1);
+
+/// The MQTT state of a broker.
+#[derive(Default)]
+pub struct Mqtt {
+    cache: Mutex<Cache>,
+    lists: read::Lists,
+    wills: AtomicU64,
+    expired_leases: AtomicU64,
+}
+
+/// The state as the journal has it, for one role generation.
+#[derive(Default)]
+struct Cache {
+    loaded: Option<(RoleGeneration, State)>,
+    /// Why there is no state, and since when.
+    failure: Option<(Instant, String)>,
+}
+
+/// Handles one of the requests of [`protocol::mqtt`].
+///
+/// # Errors
+/// The body is malformed, or the journal cannot be read or written.
+pub fn dispatch(broker: &Broker, code: RequestCode, body: &[u8]) -> Result<HandlerResult, ResponseError> {
+    let mqtt = &broker.mqtt;
+    match code {
+        RequestCode::MQTT_WRITE => write::write(broker, decode(body)?),
+        RequestCode::MQTT_READ => read::read(broker, decode(body)?),
+        RequestCode::MQTT_LEASE => lease::renew(broker, &decode(body)?),
+        RequestCode::MQTT_RETAINED => queries::retained(broker, &decode(body)?),
+        RequestCode::MQTT_FETCH => queries::fetch(broker, decode(body)?),
+        RequestCode::MQTT_DELETE => write::delete(broker, &decode(body)?),
+        RequestCode::MQTT_GET_SESSION => {
+            let key = decode(body)?;
+            mqtt.query(broker, |state| state.find(&key).map(|(_, session)| session.state.clone()))
+        }
+        RequestCode::MQTT_LIST_SESSIONS => {
+            let request = decode(body)?;
+            mqtt.query(broker, |state| queries::sessions(state, &request))
+        }
+        RequestCode::MQTT_BACKLOG => {
+            let name: String = decode(body)?;
+            blocking(|| mqtt.query(broker, |state| queries::backlog(state, &name)))
+        }
+        RequestCode::MQTT_STATUS => mqtt.query(broker, queries::status),
+        other => Err(ResponseError::not_supported(other.name())),
+    }
+}
+
+impl Mqtt {
+    /// Returns the first physical offset that a persistent session will read in this broker group. May block on disk I/O.
+    ///
+    /// # Errors
+    /// This broker is not the master, or cannot read the journal.
+    pub fn first_unread(&self, catalog: &Catalog) -> Result<Option<u64>, ResponseError> {
+        let name = &catalog.config.name;
+        self.with_state(catalog, |_, state| {
+            state.sessions().filter_map(|session| queries::first_unread(session, name)).min()
+        })
+    }
+
+    /// Calls `f` with the state, after replaying the journal if this is the first use in the role generation.
+    fn with_state<T>(
+        &self,
+        catalog: &Catalog,
+        f: impl FnOnce(RoleGeneration, &mut State) -> T,
+    ) -> Result<T, ResponseError> {
+        self.try_with_state(catalog, |generation, state| Ok(f(generation, state)))
+    }
+
+    /// Like [`Mqtt::with_state`]. If `f` fails, the state may differ from the journal, so it is discarded.
+    fn try_with_state<T>(
+        &self,
+        catalog: &Catalog,
+        f: impl FnOnce(RoleGeneration, &mut State) -> Result<T, String>,
+    ) -> Result<T, ResponseError> {
+        let mut cache = self.cache.try_lock_for(SHORT_WAIT).unwrap_or_else(|| blocking(|| self.cache.lock()));
+        let generation = catalog.store.role_generation();
+        if !catalog.role.is_master() {
+            *cache = Cache::default();
+            return Err(master_only_error());
+        }
+        if cache.loaded.as_ref().is_none_or(|(loaded_in, _)| *loaded_in != generation) {
+            if let Some((_, reason)) = cache.failure.as_ref().filter(|(at, _)| at.elapsed() < REPLAY_INTERVAL)
+            {
+                return Err(ResponseError::unavailable(reason));
+            }
+            cache.loaded = None;
+            match blocking(|| journal::replay(&catalog.store)) {
+                Ok(state) => *cache = Cache { loaded: Some((generation, state)), failure: None },
+                Err(e) => return Err(cache.fail(format!("read the MQTT journal: {e}"))),
+            }
+        }
+        let (_, state) = cache.loaded.as_mut().expect("loaded above");
+        f(generation, state).map_err(|reason| cache.fail(reason))
+    }
+
+    /// Responds with a value derived from the state.
+    fn query<T: Binary>(
+        &self,
+        catalog: &Catalog,
+        f: impl FnOnce(&State) -> T,
+    ) -> Result<HandlerResult, ResponseError> {
+        let (generation, body) = self.with_state(catalog, |generation, state| (generation, f(state)))?;
+        Ok(when_durable(catalog, generation, &body))
+    }
+}
+
+impl Cache {
+    fn fail(&mut self, reason: String) -> ResponseError {
+        let error = ResponseError::unavailable(&reason);
+        *self = Cache { loaded: None, failure: Some((Instant::now(), reason)) };
+        error
+    }
+}
+
+/// Rejects an MQTT request at a slave, with a code that makes gateways retry.
+pub fn master_only_error() -> ResponseError {
+    ResponseError::unavailable("MQTT is served by the master")
+}
+
+/// Returns a response that waits until the log so far is durable, so that a failover cannot undo what it says.
+fn when_durable(catalog: &Catalog, generation: RoleGeneration, body: &impl Binary) -> HandlerResult {
+    let condition = progress::ack_condition(catalog, generation, catalog.store.written(), Instant::now());
+    HandlerResult::bytes(body.to_bytes()).defer_until(condition)
+}
+
+fn decode<T: Binary>(body: &[u8]) -> Result<T, ResponseError> {
+    T::from_bytes(body).map_err(|e| ResponseError::failed(format_args!("read the request's body: {e}")))
+}
