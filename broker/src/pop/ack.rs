@@ -72,6 +72,16 @@ pub fn change(
     })
 }
 
+/// Applies `failures`, Gantry's extension of a change of invisible time: how many attempts the delivery counts as.
+pub fn count_failures(context: &PopContext<'_>, r: &AckMessage<'_>, failures: Option<&str>) {
+    if let Some(failures @ 2..) = failures.and_then(|count| count.parse::<i32>().ok())
+        && let Ok((handle, subscription)) = find(context, r)
+        && let Some(slot) = subscription.lock().slots.get_mut(&(r.queue_id as u32))
+    {
+        slot.queue_state.add_attempts(r.offset as u64, handle.popped_ms, failures - 1);
+    }
+}
+
 /// Builds the response to a change of invisible time. Java's client reads the fields before the code, so an error
 /// response has them too.
 pub fn change_response(changed: Result<ChangeInvisibleTimeReply, ResponseError>) -> HandlerResult {
@@ -106,7 +116,8 @@ fn ack_offset(
     let queue_state = &mut state.slots.get_mut(&queue).ok_or(InvalidHandle::Superseded)?.queue_state;
     let was_full = queue_state.in_flight() >= context.config.pop.in_flight_per_queue;
     let inflight = queue_state.ack(offset, popped_ms)?;
-    if was_full || (inflight.orderly && queue_state.invisible().next().is_none()) {
+    let mut blocking = queue_state.invisible().filter(|(_, other)| other.grouped || !inflight.grouped);
+    if was_full || (inflight.orderly && blocking.next().is_none()) {
         context.pop.polling.wake(subscription.origin(), &subscription.group);
     }
     Ok(())

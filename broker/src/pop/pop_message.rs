@@ -10,6 +10,7 @@ use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::codes::ResponseCode;
 use protocol::message::{self, Decoded};
 use protocol::pop::{MAX_MESSAGES, Source};
+use protocol::properties::{self, names};
 use protocol::requests::{POP_AFTER_START, POP_FROM_FIRST, PeekMessage, PopMessage};
 use store::{Entry, Queue};
 
@@ -134,6 +135,12 @@ impl PopRequest {
             attempt_id: r.attempt_id,
         };
         Ok(PopRequest { is_pop: false, ..PopRequest::from_pop(context, &pop)? })
+    }
+
+    /// Returns [`PopParams::holder`].
+    pub(super) fn holder(&self) -> Option<&str> {
+        let attempt_id = self.attempt_id.as_deref();
+        PopParams { now_ms: 0, invisible_ms: 0, orderly: self.orderly, attempt_id }.holder()
     }
 
     /// Visits the queues once. Repeats all checks, because the configuration may have changed while the request was
@@ -302,6 +309,13 @@ impl PopRequest {
         if self.is_pop {
             let offsets: Vec<u64> = found.iter().map(|(record, _)| record.queue_offset as u64).collect();
             attempts = slot.queue_state.mark_in_flight(params, &offsets, next);
+            if let Some(holder) = params.holder() {
+                for (record, _) in &found {
+                    if properties::get(record.properties, names::SHARDING_KEY).is_some() {
+                        slot.queue_state.mark_grouped(holder, record.queue_offset as u64);
+                    }
+                }
+            }
             slot.due_ms = slot.due_ms.min(params.now_ms.saturating_add(params.invisible_ms));
             pop_state.on_delivered(&self.group, offsets.len());
         }

@@ -7,6 +7,9 @@ use protocol::requests::ChangeInvisibleTime;
 use serde::{Deserialize, Serialize};
 use store::time::is_future;
 
+/// Prefix of the attempt id with which a gateway keeps message groups in order; see [`PopParams::holder`].
+const HOLDER_PREFIX: &str = "holder:";
+
 /// One group's progress in one queue.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct QueueState {
@@ -14,7 +17,7 @@ pub struct QueueState {
     unacked: BTreeMap<u64, InFlight>,
     /// Expired messages that are delivered again from this queue, not from a retry topic.
     requeued: BTreeSet<u64>,
-    /// Attempt id of the orderly pop that got the last batch.
+    /// Attempt id of the orderly pop that got the last batch, or of the holder that last got grouped messages.
     attempt_id: Option<String>,
     /// `next` at the last [`QueueState::take_delta`], and the offsets below it that have changed since.
     saved_next: u64,
@@ -40,6 +43,9 @@ pub struct InFlight {
     /// Whether an orderly pop got it.
     #[serde(rename = "o", skip_serializing_if = "is_default")]
     pub orderly: bool,
+    /// Whether a holder got it, and it has a message group. `orderly` is then set too, so it is redelivered in place.
+    #[serde(rename = "g", skip_serializing_if = "is_default")]
+    pub grouped: bool,
     /// Whether its consumer has changed the invisible time.
     #[serde(rename = "c", skip_serializing_if = "is_default")]
     pub changed: bool,
@@ -95,6 +101,14 @@ pub struct Delta {
     attempt_id: Option<String>,
 }
 
+impl<'a> PopParams<'a> {
+    /// Returns the attempt id of a pop that is orderly only for messages with a message group. While such a message is
+    /// invisible, other holders get nothing from its queue. Its own holder continues to get messages.
+    pub fn holder(&self) -> Option<&'a str> {
+        self.attempt_id.filter(|id| !self.orderly && id.starts_with(HOLDER_PREFIX))
+    }
+}
+
 impl InFlight {
     /// Returns the number of earlier attempts that the next delivery will report.
     pub fn attempts_after(&self) -> i32 {
@@ -147,6 +161,18 @@ impl QueueState {
     pub fn offer(&self, params: &PopParams<'_>, max_messages: usize) -> Offer {
         let unfinished = || self.unacked.keys().copied().take(max_messages).collect();
         let redeliver: Vec<u64> = match params.orderly {
+            false if params.holder().is_some() && self.attempt_id.is_some() => {
+                let is_expired = |inflight: &InFlight| inflight.until_ms <= params.now_ms;
+                let is_held = |inflight: &InFlight| inflight.grouped && !is_expired(inflight);
+                if params.attempt_id != self.attempt_id.as_deref() && self.unacked.values().any(is_held) {
+                    return Offer::default();
+                }
+                // A grouped message that has expired must not be overtaken before it is requeued.
+                let due = self.unacked.iter().filter(|(offset, inflight)| {
+                    (inflight.grouped && is_expired(inflight)) || self.requeued.contains(offset)
+                });
+                due.map(|(offset, _)| *offset).take(max_messages).collect()
+            }
             false => self.requeued.iter().copied().take(max_messages).collect(),
             true if self.is_repeated_by(params) => return Offer { redeliver: unfinished(), max_new: 0 },
             true if self
@@ -166,7 +192,7 @@ impl QueueState {
     pub fn mark_in_flight(&mut self, params: &PopParams<'_>, offsets: &[u64], next: u64) -> Vec<i32> {
         let is_repeated = self.is_repeated_by(params);
         self.next = self.next.max(next);
-        if !offsets.is_empty() {
+        if !offsets.is_empty() && (params.holder().is_none() || self.unacked.is_empty()) {
             self.attempt_id = params.attempt_id.filter(|_| params.orderly).map(str::to_owned);
             if params.orderly {
                 self.undo_early_acks();
@@ -186,10 +212,25 @@ impl QueueState {
         offsets.iter().map(inflight).collect()
     }
 
+    /// Reserves the queue for `holder` while the message at `offset`, which it has just popped, is invisible.
+    pub fn mark_grouped(&mut self, holder: &str, offset: u64) {
+        if let Some(inflight) = self.unacked.get(&offset).copied() {
+            self.set(offset, Some(InFlight { orderly: true, grouped: true, ..inflight }));
+            self.attempt_id = Some(holder.to_owned());
+        }
+    }
+
+    /// Counts failed deliveries that a gateway has repeated by itself.
+    pub fn add_attempts(&mut self, offset: u64, popped_ms: i64, attempts: i32) {
+        if let Ok(old) = self.find(offset, popped_ms) {
+            self.set(offset, Some(InFlight { attempts: old.attempts.saturating_add(attempts), ..old }));
+        }
+    }
+
     /// Acknowledges the delivery with this pop time and returns its in-flight entry.
     pub fn ack(&mut self, offset: u64, popped_ms: i64) -> Result<InFlight, InvalidHandle> {
         let inflight = self.find(offset, popped_ms)?;
-        if inflight.orderly && offset > self.committed() {
+        if inflight.orderly && !inflight.grouped && offset > self.committed() {
             self.set(offset, Some(InFlight { acked: true, ..inflight }));
         } else {
             self.complete(offset);
@@ -325,4 +366,33 @@ impl QueueState {
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn params(holder: &str, now_ms: i64) -> PopParams<'_> {
+        PopParams { now_ms, invisible_ms: 10, orderly: false, attempt_id: Some(holder) }
+    }
+
+    #[test]
+    fn a_queue_stays_with_its_holder_while_a_grouped_message_is_invisible() {
+        let (mut state, open) = (QueueState::new(0), |redeliver: &[u64]| Offer {
+            redeliver: redeliver.to_vec(),
+            max_new: 9 - redeliver.len(),
+        });
+        state.mark_in_flight(&params("holder:a", 0), &[0], 1);
+        assert_eq!(state.offer(&params("holder:b", 1), 9), open(&[]));
+        for offset in [1, 2] {
+            state.mark_in_flight(&params("holder:a", offset as i64), &[offset], offset + 1);
+            state.mark_grouped("holder:a", offset);
+        }
+        state.mark_in_flight(&params("holder:a", 3), &[3], 4);
+        assert_eq!(state.offer(&params("holder:a", 4), 9), open(&[]));
+        assert_eq!(state.offer(&params("holder:b", 11), 9), Offer::default());
+        assert_eq!(state.offer(&params("holder:b", 12), 9), open(&[1, 2]));
+        [1, 2].into_iter().for_each(|offset| _ = state.ack(offset, offset as i64).unwrap());
+        assert_eq!((state.offer(&params("holder:b", 4), 9), state.in_flight()), (open(&[]), 2));
+    }
 }

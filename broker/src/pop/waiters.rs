@@ -29,6 +29,8 @@ pub(super) struct WaitParams {
     pub queue_id: Option<u32>,
     pub orderly: bool,
     pub is_pop: bool,
+    /// Holders can read different queues, so one cannot watch them for another.
+    pub holder: Option<String>,
     pub expression: String,
 }
 

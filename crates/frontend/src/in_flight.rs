@@ -49,6 +49,20 @@ impl InFlightMessage {
         self.change(cluster, invisible_ms, ("suspend", &suspend.to_string()), deadline).await
     }
 
+    /// Returns the message after `failures` failed deliveries, to be redelivered after `delay`. Apache's brokers count
+    /// one failure.
+    pub async fn fail(
+        &self,
+        cluster: &Cluster,
+        delay: Duration,
+        failures: u32,
+        deadline: Instant,
+    ) -> Result<()> {
+        self.change(cluster, delay.as_millis() as i64, ("failures", &failures.to_string()), deadline)
+            .await
+            .map(drop)
+    }
+
     async fn change(
         &self,
         cluster: &Cluster,
