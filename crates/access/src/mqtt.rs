@@ -34,9 +34,10 @@ impl MqttAction<'_> {
     pub(crate) fn resources(self) -> String {
         let (MqttAction::Publish(name) | MqttAction::Receive(name) | MqttAction::Subscribe(name)) = self;
         match first_level_resource(name, Actions::SUB) {
-            (Kind::Group, group, _) => format!("Group:{group}"),
-            (_, topic, _) if topic.is_empty() || has_root_wildcard(name) => format!("Mqtt:{name}"),
-            (_, topic, _) => format!("Topic:{topic} or Mqtt:{name}"),
+            None => format!("Topic:{}", first_level(name)),
+            Some((Kind::Group, group, _)) => format!("Group:{group}"),
+            Some((_, topic, _)) if topic.is_empty() || has_root_wildcard(name) => format!("Mqtt:{name}"),
+            Some((_, topic, _)) => format!("Topic:{topic} or Mqtt:{name}"),
         }
     }
 }
@@ -63,7 +64,9 @@ impl<'a> Client<'a> {
     }
 
     fn decide_name(&self, name: &str, actions: Actions) -> Option<Decision> {
-        let (kind, resource, needed) = first_level_resource(name, actions);
+        let Some((kind, resource, needed)) = first_level_resource(name, actions) else {
+            return Some(Decision::Deny);
+        };
         [false, true].into_iter().find_map(|is_default| {
             let entries = self.permissions.entries().filter(move |entry| entry.is_default == is_default);
             let on_first_level = entries.clone().find(|entry| {
@@ -190,14 +193,16 @@ pub(crate) fn check_filter(filter: &str) -> Result<(), String> {
     }
 }
 
-/// Returns the resource that the first level of a name stands for, and the actions that are required on it.
-fn first_level_resource(name: &str, actions: Actions) -> (Kind, Cow<'_, str>, Actions) {
+/// Returns the resource that the first level of a name stands for, and the actions that are required on it. Returns
+/// `None` for a topic that only super users may use in this way.
+fn first_level_resource(name: &str, actions: Actions) -> Option<(Kind, Cow<'_, str>, Actions)> {
     let Some(topic) = topic_of(name) else {
-        return (Kind::Topic, percent_encoded(first_level(name)).into(), actions);
+        return Some((Kind::Topic, percent_encoded(first_level(name)).into(), actions));
     };
     match Requirement::topic(&topic, actions) {
-        Requirement::On(Kind::Group, group, actions) => (Kind::Group, group.to_owned().into(), actions),
-        _ => (Kind::Topic, topic, actions),
+        Requirement::On(Kind::Topic, ..) => Some((Kind::Topic, topic, actions)),
+        Requirement::On(kind, group, actions) => Some((kind, group.to_owned().into(), actions)),
+        Requirement::Cluster(_) | Requirement::Privilege(_) => None,
     }
 }
 

@@ -149,6 +149,16 @@ fn mqtt_entries_do_not_affect_other_protocols() {
 }
 
 #[test]
+fn topic_of_temporary_jms_destinations_cannot_be_read() {
+    let acl = authorizer("* All;Mqtt:# All", Decision::Allow);
+    for action in
+        [MqttAction::Receive(JMS_REPLY_TOPIC), MqttAction::Subscribe(&format!("{JMS_REPLY_TOPIC}/#"))]
+    {
+        assert!(!permits(&acl, "7", action), "{action:?}");
+    }
+}
+
+#[test]
 fn requests_of_gateways_need_a_super_user() {
     let acl = authorizer("* All", Decision::Allow);
     for code in ["19060", "19061", "19063", "19064", "19069"] {
