@@ -9,7 +9,7 @@ use client::broker::TIMEOUT;
 use client::broker_groups::broker_groups;
 use client::routes::Routes;
 use client::{Client, RequestError, Secret, users};
-use manifest::documents::{check_resource, check_source, plain_acl};
+use manifest::documents::{check_action, check_resource, check_source, plain_acl};
 use members::documents::generate_password;
 use planner::Timestamp;
 use protocol::bodies::acl::{self, EntryInfo, UserInfo};
@@ -26,6 +26,8 @@ mod quota;
 
 const PASSWORD_LENGTH: usize = 32;
 const ACTIONS: [&str; 8] = ["All", "Pub", "Sub", "Create", "Update", "Delete", "Get", "List"];
+/// A broker's remark for an unknown kind of resource. Of the kinds that the command accepts, only `Mqtt:` can cause it.
+const UNKNOWN_RESOURCE: &str = "The resource is null.";
 /// Exit status of an import that could not convert everything.
 const INCOMPLETE: u8 = 2;
 
@@ -95,7 +97,8 @@ enum Command {
     /// Allows actions on a resource, replacing the user's policy for it
     #[command(after_help = "Examples:
   gantry access allow checkout Topic:orders Pub,Sub
-  gantry access allow checkout 'Group:billing-*' Sub --from 10.0.0.0/8")]
+  gantry access allow checkout 'Group:billing-*' Sub --from 10.0.0.0/8
+  gantry access allow lamp-7 'Mqtt:dev/{user}/#' Pub,Sub")]
     Allow(Policy),
     /// Denies actions on a resource, replacing the user's policy for it
     #[command(after_help = "Examples:
@@ -166,7 +169,7 @@ struct Update {
 struct Policy {
     /// The user
     name: String,
-    /// The resource, such as Topic:orders, Topic:order-*, Group:billing, Cluster:NAME or *
+    /// The resource, such as Topic:orders, Topic:order-*, Group:billing, Cluster:NAME, Mqtt:dev/+/state or *
     #[arg(value_parser = |text: &str| check_resource(text).map(|()| text.to_owned()))]
     resource: String,
     /// The actions, separated by commas
@@ -280,6 +283,10 @@ impl Subject<'_> {
     }
 
     async fn put(&self, policy: &Policy, decision: &str) -> anyhow::Result<()> {
+        for action in &policy.actions {
+            check_action(&policy.resource, action)
+                .map_err(|why| anyhow::anyhow!("action {action}: {why}"))?;
+        }
         let entry = EntryInfo {
             resource: policy.resource.clone(),
             actions: policy.actions.clone(),
@@ -290,7 +297,11 @@ impl Subject<'_> {
         let acl = users::custom_acl(self.name, entry);
         let on = self
             .apply_on_masters(async |client| users::put_acl(client, &acl, TIMEOUT).await.map(|()| true))
-            .await?;
+            .await
+            .map_err(|error| match format!("{error:#}").contains(UNKNOWN_RESOURCE) {
+                true => error.context("Mqtt: resources need Gantry brokers of version 0.2.0 or later"),
+                false => error,
+            })?;
         self.print_result(&format!("policy for {} set", policy.resource), &on, None)
     }
 

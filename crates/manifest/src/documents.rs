@@ -6,6 +6,7 @@
 //! | `spec.rs`, `status.rs` | the fields of the three kinds; their doc comments are the user documentation |
 //! | `definition.rs` | the CustomResourceDefinitions, with their CEL rules |
 //! | `read.rs` | parsing and validation of one document |
+//! | `policy.rs` | validation of the resources, actions and addresses in a user's policies |
 //! | `file.rs` | the documents and Secrets of one file |
 //! | `selector.rs` | `spec.allowedNamespaces` |
 //! | `plain_acl.rs` | conversion of a `plain_acl.yml` to documents |
@@ -18,6 +19,7 @@ use serde::{Deserialize, Serialize};
 pub(crate) mod definition;
 pub(crate) mod file;
 pub mod plain_acl;
+mod policy;
 mod read;
 pub mod selector;
 mod spec;
@@ -25,7 +27,7 @@ mod status;
 
 pub use definition::{definition, definitions_yaml};
 pub use file::load;
-pub use read::{check_resource, check_source};
+pub use policy::{check_action, check_resource, check_source};
 pub use spec::{
     Action, CleanupPolicy, ClusterRef, CommonSpec, ConsumeMode, Effect, Generate, GroupSpec, Management,
     MessageType, Password, Permission, Placement, PlacementType, Policy, PolicyType, ReclaimPolicy, Retry,

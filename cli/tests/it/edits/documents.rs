@@ -151,6 +151,13 @@ fn gantry_access_changes_every_master_over_tls_and_applies_an_imported_file_once
     admin("access deny app Topic:orders all");
     place.assert_rejected(("app", &first), "produce orders", "the decision is deny");
     admin("access revoke app Topic:orders");
+    place.assert_rejected(ADMIN, "access allow app Mqtt:dev/%c/# pub", "{clientId} instead of %c");
+    place.assert_rejected(
+        ADMIN,
+        "access allow app Mqtt:dev/# sub,get",
+        "action get: the actions of an Mqtt:",
+    );
+    admin("access deny app Mqtt:orders/# pub");
     place.assert_rejected(ADMIN, "access revoke app Topic:odrers", "has no policy for");
     write("password", &admin("access update app --rotate --overlap 1h"));
     place.run_as(("app", &first), "produce orders").unwrap();

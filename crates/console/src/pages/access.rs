@@ -45,6 +45,11 @@ pub async fn show(ctx: &RequestContext) -> Result<Page> {
                 .actions.wide role="group" aria-label=(t!("Actions", "操作")) {
                     @for action in ACTIONS { label.check { input type="checkbox" name="actions" value=(action); span translate="no" { (action) } } }
                 }
+                p.muted.wide { (t!(
+                    "For MQTT clients, give a topic filter with Pub or Sub, such as {example}.",
+                    "为 MQTT 客户端授权时，请填写主题过滤器并选择 Pub 或 Sub，例如 {example}。",
+                    example = "Mqtt:dev/{user}/#"
+                )) }
                 button { (t!("Save permission…", "保存权限…")) }
             }))
         }

@@ -7,8 +7,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::definition::{COMPACTION, ONE_PASSWORD, PLACEMENT, UNREAD_QUEUES, spec_schema};
+use super::policy::{check_action, check_resource, check_source, is_name_character};
 use super::{CleanupPolicy, Document, Kind, PlacementType, ROTATE, Spec, Status, TopicSpec, UserSpec};
-use crate::config_keys::is_network;
 use crate::parse::API_VERSION;
 use crate::problem::{Problem, Problems};
 use crate::units::parse_duration;
@@ -112,40 +112,6 @@ fn typed(kind: Kind, written: &Value) -> serde_json::Result<Document> {
     })
 }
 
-/// Checks the resource of a policy.
-///
-/// # Errors
-/// A description of the expected format.
-pub fn check_resource(resource: &str) -> Result<(), &'static str> {
-    let is_pattern = |name: &str, also: &str| {
-        let stem = name.strip_suffix('*').unwrap_or(name);
-        !name.is_empty() && stem.chars().all(|letter| is_name_character(letter) || also.contains(letter))
-    };
-    match resource.split_once(':') {
-        None if resource == "*" => Ok(()),
-        Some(("Topic" | "Group", name)) if is_pattern(name, "") => Ok(()),
-        Some(("Cluster", name)) if is_pattern(name, ".") => Ok(()),
-        _ => Err(
-            "must be Topic:, Group: or Cluster: with a name that may end in *, such as Topic:order-*; or * alone",
-        ),
-    }
-}
-
-/// Checks a source address of a policy.
-///
-/// # Errors
-/// A description of the expected format.
-pub fn check_source(source: &str) -> Result<(), &'static str> {
-    match is_network(source) {
-        true => Ok(()),
-        false => Err("must be an IP address or a CIDR range, such as 10.0.0.0/8"),
-    }
-}
-
-fn is_name_character(letter: char) -> bool {
-    letter.is_ascii_alphanumeric() || "%|-_".contains(letter)
-}
-
 fn check_names(document: &Document, problems: &mut Problems) {
     let entity = document.entity();
     let field = format!("spec.{}Name", entity.kind.noun());
@@ -163,6 +129,9 @@ fn check_names(document: &Document, problems: &mut Problems) {
             "must be ASCII without spaces and colons"
         }
         Kind::User => return,
+        _ if name.contains(['.', '/']) => {
+            "must be letters, digits, %, |, - and _ (write % for each dot and %2F for each slash of a JMS name)"
+        }
         _ if !name.chars().all(is_name_character) => "must be letters, digits, %, |, - and _",
         _ if RESERVED.iter().any(|prefix| name.starts_with(prefix)) => {
             "is reserved for the brokers; choose another"
@@ -226,6 +195,11 @@ fn check_user(document: &Document, user: &UserSpec, problems: &mut Problems) {
         }
         if policy.actions.is_empty() {
             problems.reject(&path("actions"), json!([]), "needs at least one action, such as Pub or Sub");
+        }
+        for action in &policy.actions {
+            if let Err(why) = check_action(&policy.resource, &format!("{action:?}")) {
+                problems.reject(&path("actions"), action, why);
+            }
         }
         for source in &policy.source_ips {
             if let Err(why) = check_source(source) {

@@ -315,7 +315,8 @@ impl Default for Generate {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Policy {
-    /// `Topic:`, `Group:` or `Cluster:` followed by a name, a prefix with `*`, or `*`; or `*` alone.
+    /// `Topic:`, `Group:` or `Cluster:` followed by a name, a prefix with `*`, or `*`; `Mqtt:` followed by a topic
+    /// filter, whose levels may be `{user}` or `{clientId}`; or `*` alone.
     #[schemars(length(min = 1, max = 300))]
     pub resource: String,
     /// At least one action.

@@ -16,6 +16,8 @@ const RETRY: &str = "%RETRY%";
 const DEAD_LETTERS: &str = "%DLQ%";
 const REPLY_SUFFIX: &str = "_REPLY_TOPIC";
 const TRACES: &str = "RMQ_SYS_TRACE_TOPIC";
+/// Stores the MQTT messages of all namespaces. It does not exist before the first one.
+const MQTT_TOPIC: &str = "MQTT";
 const TOOLS_GROUP: &str = "TOOLS_CONSUMER";
 
 /// The owning namespace of each entity, unless that is the cluster's namespace. Serialized as lines such as
@@ -111,6 +113,8 @@ fn named_by(resource: &str) -> Option<Entity> {
             Some(group) => Entity::new(Kind::Group, group),
             None => Entity::new(Kind::Topic, name),
         }),
+        // A wildcard or a placeholder as the first level is no topic's name, so no namespace owns it.
+        ("Mqtt", filter) => Some(Entity::new(Kind::Topic, &filter.split('/').next()?.replace('.', "%"))),
         _ => None,
     }
 }
@@ -192,7 +196,8 @@ fn admit_one(
     if !is_foreign || claims.is_owned_by(namespace, &entity) {
         return Ok(());
     }
-    if document.deleting || claims.0.contains_key(&entity) || is_taken(input, &entity) {
+    let is_shared = entity == Entity::new(Kind::Topic, MQTT_TOPIC);
+    if document.deleting || is_shared || claims.0.contains_key(&entity) || is_taken(input, &entity) {
         let why = format!(
             "{entity} does not belong to namespace {namespace}; choose another name, or have the line \"{entity} \
              {namespace}\" added to claims in ConfigMap {}/{}",

@@ -440,6 +440,18 @@ fn user_of_another_namespace_may_reply_trace_and_browse_but_not_read_shared_topi
 }
 
 #[test]
+fn another_namespace_gets_only_the_mqtt_names_below_its_topics() {
+    let mut fixture = Fixture::new();
+    fixture.apply(Kind::Topic, "shop/dev", json!({ "topicName": "dev%eu" }));
+    fixture.apply(Kind::Topic, "shop/all", json!({ "topicName": "MQTT" }));
+    let own = ["Mqtt:dev.eu", "Mqtt:dev.eu/{user}/#"];
+    let others = ["Mqtt:#", "Mqtt:+/dev.eu", "Mqtt:{user}/#", "Mqtt:dev/#", "Mqtt:/dev.eu", "Topic:MQTT"];
+    fixture.apply(Kind::User, "shop/app", json!({ "policies": policies(&[&own[..], &others].concat()) }));
+    assert_eq!(fixture.reconcile(), [InSync, NotAllowed, NotAllowed]);
+    assert_eq!(fixture.granted(), own);
+}
+
+#[test]
 fn user_of_another_namespace_is_confined_to_its_claims_even_without_document() {
     let mut fixture = Fixture::new();
     fixture.apply(Kind::Topic, "shop/orders", json!({}));

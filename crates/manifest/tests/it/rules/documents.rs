@@ -72,6 +72,13 @@ fn errors_name_document_and_field_but_never_a_password() {
         (user("password: { generate: { rotateEvery: 10m } }"), "at least spec.password.overlap (1h)"),
         (user("password: { secretRef: { name: a-credentials } }"), "that Gantry writes"),
         (user("policies: [{ resource: orders, actions: [Pub] }]"), "such as Topic:order-*"),
+        (user("policies: [{ resource: 'Topic:dev/7/*', actions: [Pub] }]"), "such as Mqtt:dev/7/#"),
+        (user("policies: [{ resource: 'Topic:orders.eu', actions: [Pub] }]"), "such as Topic:orders%eu"),
+        (user("policies: [{ resource: 'MQTT:dev/#', actions: [Pub] }]"), "Mqtt: with a topic filter"),
+        (user("policies: [{ resource: 'Mqtt:dev/*', actions: [Pub] }]"), "+ for one whole level"),
+        (user("policies: [{ resource: 'Mqtt:dev/%c/#', actions: [Pub] }]"), "{clientId} instead of %c"),
+        (user("policies: [{ resource: 'Mqtt:${username}', actions: [Pub] }]"), "{user} instead of %u"),
+        (user("policies: [{ resource: 'Mqtt:#', actions: [Sub, Get] }]"), "actions: \"Get\": the actions of"),
         (user("policies: [{ resource: '*', actions: [] }]"), "at least one action"),
         (user("policies: [{ resource: '*', actions: [Pub], sourceIPs: [10.0.0.*] }]"), "CIDR"),
         (
