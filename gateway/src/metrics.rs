@@ -1,4 +1,4 @@
-//! Prometheus metrics of both protocols, listed in `docs/develop/mqtt.md`.
+//! Prometheus metrics of both protocols, listed in `docs/reference/metrics.md`.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -24,6 +24,19 @@ pub fn register(metrics: &Metrics, gateway: &Arc<Gateway>) {
     gauge("gantry_gateway_buffered_bytes_limit", "Buffer limit (maxBufferedBytes).", |g| {
         g.config.max_buffered_bytes
     });
+    gauge("gantry_gateway_mqtt_sessions_limit", "Limit on MQTT sessions (mqttMaxSessions).", |g| {
+        g.config.mqtt_max_sessions as usize
+    });
+    gauge(
+        "gantry_gateway_mqtt_session_bytes_limit",
+        "Limit on the size of MQTT sessions (mqttMaxSessionBytes).",
+        |g| g.config.mqtt_max_session_bytes as usize,
+    );
+    gauge(
+        "gantry_gateway_mqtt_retained_bytes_limit",
+        "Limit on retained messages (mqttMaxRetainedBytes).",
+        |g| g.config.mqtt_max_retained_bytes as usize,
+    );
 
     let by_protocol = |read: fn(&Counters) -> &AtomicU64| {
         let g = gateway.clone();

@@ -1,56 +1,74 @@
-//! MQTT 3.1.1 and 5. A session lasts as long as its connection. See `docs/develop/mqtt.md` for the manual.
+//! MQTT 3.1, 3.1.1 and 5. Sessions, retained messages and wills are stored by one broker group, the *home group*. See
+//! `docs/develop/mqtt.md` for the manual and `docs/internals/mqtt.md` for the design.
 //!
-//! - `connect`: from CONNECT to CONNACK; `clients`: client id registry; `connection`: the established connection
-//! - `socket`: socket buffers; `decode`, `encode`: packets; `reason`: MQTT reason codes
-//! - `publishing`: from PUBLISH to PUBACK; `mapping`: conversion between packets and stored messages
-//! - `subscriptions`: a client's subscriptions; `feed`: a topic's subscribers; `filters`: filter matching; `reader`:
-//!   reads one queue; `outbox`: a subscriber's pending deliveries
+//! - Wire: `socket`, `upgrade`, `websocket`: transports; `decode`, `encode`: packets; `reason`: reason codes; `mapping`:
+//!   conversion between packets and stored messages
+//! - One client: `connect`: from CONNECT to CONNACK; `connection`: the established connection; `inbound`: its packets
+//!   that need the brokers; `subscriptions`; `outbox`, `backlog`: what waits for it; `deliveries`: what it is sent
+//! - The home group: `home`: writes; `lease`; `elsewhere`: topics that it lacks
+//! - Fan-out: `reader`: reads the logs; `hub`: subscribers and their cursors; `filters`, `topic_list`: what they want;
+//!   `shared`: shared subscriptions
 
-mod clients;
+mod backlog;
 mod connect;
 pub mod connection;
 mod decode;
+mod deliveries;
+mod elsewhere;
 mod encode;
-mod feed;
 mod filters;
+mod home;
+mod hub;
+mod inbound;
+mod lease;
 mod mapping;
 mod outbox;
-mod publishing;
 mod reader;
 mod reason;
+mod shared;
 mod socket;
 mod subscriptions;
+mod topic_list;
+mod upgrade;
+mod websocket;
 
 use std::sync::Arc;
 
 use frontend::budget::Budget;
+use parking_lot::Mutex;
+use tokio::task::JoinSet;
 
 use crate::Config;
+use crate::state::Gateway;
 
 /// State shared by all MQTT connections.
 pub struct Shared {
-    clients: clients::Clients,
-    feeds: feed::Feeds,
+    home: home::Home,
+    hub: Mutex<hub::Hub>,
+    elsewhere: elsewhere::Topics,
     filter_bytes: Arc<Budget>,
     /// Messages that wait for subscribers. They get half of `maxBufferedBytes`, so they cannot crowd out publishers.
     queued: Arc<Budget>,
     max_queued: usize,
+    max_queued_per_subscriber: usize,
 }
 
 impl Shared {
     pub fn new(config: &Config, bytes: &Arc<Budget>) -> Shared {
         let max_queued = config.max_buffered_bytes / 2;
         Shared {
-            clients: clients::Clients::default(),
-            feeds: feed::Feeds::default(),
+            home: home::Home::default(),
+            hub: Mutex::new(hub::Hub::new(rand::random())),
+            elsewhere: elsewhere::Topics::new(config),
             filter_bytes: Budget::new("mqttMaxFilterBytes", config.mqtt_max_filter_bytes),
             queued: bytes.child("half of maxBufferedBytes", max_queued),
             max_queued,
+            max_queued_per_subscriber: config.mqtt_max_queued_bytes,
         }
     }
 
-    /// Returns whether lagging subscribers must be disconnected. This happens well before reading has to pause for all
-    /// subscribers.
+    /// Returns whether lagging subscribers must give up their backlog. This happens well before reading has to pause for
+    /// all subscribers.
     fn is_memory_low(&self) -> bool {
         self.queued.used() > self.max_queued / 2
     }
@@ -58,4 +76,18 @@ impl Shared {
     fn is_full(&self) -> bool {
         self.queued.used() > self.max_queued
     }
+
+    /// Returns the current limit on a subscriber's backlog, in bytes.
+    fn backlog_limit(&self) -> usize {
+        if self.is_memory_low() { 0 } else { self.max_queued_per_subscriber }
+    }
+}
+
+/// Starts the tasks that all MQTT connections need. Dropping the result stops them.
+pub fn start(gateway: &Arc<Gateway>) -> JoinSet<()> {
+    let mut tasks = JoinSet::new();
+    tasks.spawn(home::run_writer(gateway.clone()));
+    tasks.spawn(lease::run(gateway.clone()));
+    tasks.spawn(reader::run_all(gateway.clone()));
+    tasks
 }

@@ -21,6 +21,7 @@ use crate::state::Gateway;
 
 /// Serves until the gateway stops and its connections have ended.
 pub async fn serve(listeners: Vec<Listener>, gateway: Arc<Gateway>) {
+    let _mqtt_tasks = crate::mqtt::start(&gateway);
     join_all(listeners.into_iter().map(|listener| listen(listener, &gateway))).await;
     gateway.stopping.wait().await;
     let _ = timeout(frontend::cluster::CALL_TIMEOUT, gateway.amqp.finished()).await;

@@ -28,7 +28,7 @@ use tracing::{info, warn};
 
 use crate::error::{Code, ResponseError, Result, success};
 use cache::{Cache, CacheConfig};
-use metadata::Topic;
+use metadata::{BrokerSettings, Topic};
 use server::{Failure, Request, Server};
 
 /// Timeout of calls that have no client deadline.
@@ -51,6 +51,7 @@ pub struct Cluster {
     call_failed: Notify,
     pub topics: Cache<Topic>,
     groups: Cache<SubscriptionGroupConfig>,
+    settings: Cache<BrokerSettings>,
     pub retries: AtomicU64,
 }
 
@@ -69,6 +70,7 @@ impl Cluster {
             call_failed: Notify::new(),
             topics: Cache::new(caching, |_| true),
             groups: Cache::new(caching, |group: &SubscriptionGroupConfig| !group.group_name.is_empty()),
+            settings: Cache::new(caching, |_| true),
             retries: AtomicU64::new(0),
         }
     }
@@ -79,6 +81,11 @@ impl Cluster {
 
     pub fn masters(&self) -> Vec<(String, Arc<Server>)> {
         self.masters.read().iter().map(|(name, master)| (name.clone(), master.server.clone())).collect()
+    }
+
+    /// Returns whether more than one broker group is known.
+    pub fn has_several_groups(&self) -> bool {
+        self.masters.read().len() > 1
     }
 
     /// Returns the masters for a request that needs all of them. At startup it waits for the first list.

@@ -1,69 +1,163 @@
-//! The MQTT handshake, from a client's first byte to its CONNACK.
+//! The MQTT handshake, from a client's first packet to its CONNACK.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use frontend::budget::Permit;
-use frontend::now_ms;
 use frontend::throttle::Throttle;
-use mqtt_proto::v5::{Connect, Packet, Publish};
-use tokio::time::timeout;
+use mqtt_proto::v5::{Connect, Packet};
+use protocol::binary::Binary;
+use protocol::codes::RequestCode;
+use protocol::mqtt::{self, Action, SessionKey, SessionState, Verdict, Will};
+use tokio::time::{Instant, sleep, timeout};
 
-use super::clients::ClientIdGuard;
 use super::decode::{ENTRY_BYTES, Frame, MAX_CONTROL};
-use super::encode::{Encoder, is_text};
-use super::mapping::{self, topic_of};
+use super::encode::{Accepted, Encoder, is_text};
+use super::home::{self, Attachment, Round};
 use super::reason::{Reason, Rejection, ensure};
 use super::socket::BufferedSocket;
+use super::subscriptions::Subscriptions;
+use super::{elsewhere, mapping, reader};
 use crate::login::Login;
 use crate::peer::Peer;
+use crate::state::Gateway;
 
 const MAX_CLIENT_ID: usize = 256;
+pub const MAX_TOPIC_ALIAS: u16 = 64;
 /// A CONNECT up to this size counts against no budget, so that others at the same address cannot prevent a login.
 const SMALL_CONNECT: usize = 4096;
+/// How long the previous connection of a session may take to store its last messages. Then the master ends it.
+const TAKEOVER_TIME: Duration = Duration::from_secs(2);
+/// The first and the longest pause between the attempts of a takeover.
+const TAKEOVER_PAUSE: (Duration, Duration) = (Duration::from_millis(2), Duration::from_millis(200));
 
 /// The parameters negotiated with a client.
 pub struct Session<'a> {
     pub client_id: Arc<str>,
-    pub client_id_guard: ClientIdGuard<'a>,
+    pub is_id_assigned: bool,
+    pub attachment: Attachment<'a>,
     pub login: Login,
     /// The user's throttle at the time of the login.
     pub throttle: Throttle,
     pub encoder: Encoder,
+    /// Whether the client is another MQTT 3 server, whose subscriptions have No Local and Retain As Published.
+    pub is_bridge: bool,
     /// Maximum time without a packet from the client; zero for no limit.
     pub keep_alive_timeout: Duration,
     /// Maximum number of unacknowledged deliveries.
     pub window: usize,
-    pub will: Option<Box<(Publish, Permit)>>,
+    pub requested_expiry_s: u32,
+    expiry_s: u32,
+    will: Option<Box<StoredWill>>,
+    /// Set if the session existed.
+    pub resumed: Option<SessionKey>,
 }
 
-/// Responds to the CONNECT and returns the session if it is accepted.
+/// What the gateway needs of a will, which the home group has.
+struct StoredWill {
+    name: String,
+    size: usize,
+    copy: Option<elsewhere::Copy>,
+    _permit: Permit,
+}
+
+impl Session<'_> {
+    pub fn gateway(&self) -> &Gateway {
+        &self.login.peer.gateway
+    }
+
+    /// Returns whether the session outlasts its connection.
+    pub fn is_persistent(&self) -> bool {
+        self.expiry_s > 0
+    }
+
+    pub fn report(&self, rejection: &Rejection) {
+        report(&self.login.peer, &self.client_id, rejection);
+    }
+
+    /// Ends the connection at the home group, which publishes the will if the user still may.
+    pub async fn detach(
+        &self,
+        last_entries: Round,
+        publish_will: bool,
+        expiry_s: Option<u32>,
+        throttle: &Throttle,
+    ) {
+        let report = |cause: Rejection| {
+            self.report(&cause.reason.error(format_args!("its will is lost: {}", cause.message)))
+        };
+        let is_allowed = |will: &&StoredWill| {
+            self.login
+                .authorize_mqtt_publish(&will.name, &self.client_id)
+                .map_err(|denied| report(denied.into()))
+                .is_ok()
+        };
+        let will = self.will.as_deref().filter(|_| publish_will).filter(is_allowed);
+        will.inspect(|will| throttle.on_sent(will.size));
+        if self.attachment.close(last_entries, will.is_some(), expiry_s).await.is_ok()
+            && let Some(copy) = will.and_then(|will| will.copy.clone())
+        {
+            elsewhere::store(&self.login.peer, vec![copy]).await.unwrap_or_else(report);
+        }
+    }
+}
+
+/// Reads the CONNECT, and attaches the connection to its session or rejects it.
 pub async fn handshake<'a>(stream: &mut BufferedSocket, peer: &'a Peer) -> Option<Session<'a>> {
-    let mut encoder = Encoder { is_v5: false, max_packet: usize::MAX, includes_reason: true };
+    let mut encoder = Encoder { is_v5: false, is_v3_1: false, max_packet: usize::MAX, includes_reason: true };
     let connect = tokio::select! {
         read = timeout(peer.gateway.config.handshake_timeout, read(stream, peer, &mut encoder)) => read.ok()?.transpose()?,
         () = peer.close_requested() => return None,
     };
     let (id, session) = match connect {
-        Ok((connect, _buffered)) => (connect.client_id.clone(), open(connect, peer, encoder).await),
+        Ok((connect, is_bridge, _buffered)) => {
+            (connect.client_id.clone(), open(connect, is_bridge, peer, encoder).await)
+        }
         Err(rejection) => (Arc::default(), Err(rejection)),
     };
-    match &session {
-        Ok(session) => {
-            let (config, assigned) = (&peer.gateway.config, id.is_empty().then_some(&*session.client_id));
-            encoder.accept(
-                &mut stream.out,
-                assigned,
-                config.mqtt_max_inflight,
-                config.max_message_size + MAX_CONTROL,
-            );
-        }
+    if let Err(rejection) = &session {
+        report(peer, &id, rejection);
+        encoder.reject(&mut stream.out, rejection);
+    }
+    session.ok()
+}
+
+/// Continues the session if it is `resumed`, and sends the CONNACK. Returns the state, without its subscriptions.
+pub async fn accept(
+    stream: &mut BufferedSocket,
+    session: &Session<'_>,
+    subscriptions: &Subscriptions<'_>,
+    resumed: Option<SessionKey>,
+) -> Option<SessionState> {
+    let (config, encoder) = (&session.gateway().config, session.encoder);
+    subscriptions.outbox.set_may_pause(true);
+    let state = match &resumed {
+        Some(key) => resume(session.gateway(), key, subscriptions).await,
+        None => Ok(SessionState::default()),
+    };
+    match &state {
+        Ok(_) => encoder.accept(
+            &mut stream.out,
+            &Accepted {
+                is_resumed: resumed.is_some(),
+                assigned_id: session.is_id_assigned.then_some(&session.client_id),
+                expiry_s: Some(session.expiry_s).filter(|seconds| *seconds != session.requested_expiry_s),
+                max_inflight: config.mqtt_max_inflight,
+                max_packet: config.max_message_size + MAX_CONTROL,
+                max_topic_alias: MAX_TOPIC_ALIAS,
+            },
+        ),
         Err(rejection) => {
-            report(peer, &id, rejection);
+            session.report(rejection);
             encoder.reject(&mut stream.out, rejection);
         }
     }
-    session.ok()
+    state.ok()
+}
+
+/// Returns a session expiry interval within `mqttMaxSessionExpiryMillis`.
+pub fn limit_expiry(gateway: &Gateway, seconds: u32) -> u32 {
+    u64::from(seconds).min(gateway.config.mqtt_max_session_expiry.as_secs()) as u32
 }
 
 /// Counts and logs a rejection. For MQTT 3.1.1, the log is the only place that gives the reason.
@@ -73,56 +167,79 @@ pub fn report(peer: &Peer, client_id: &str, rejection: &Rejection) {
     peer.counters().record_rejection(rejection.reason.1, details);
 }
 
-/// Reads the CONNECT packet. Returns `None` if the client has disconnected.
+/// Reads the CONNECT packet, and whether it is a bridge's. Returns `None` if the client has disconnected.
 async fn read(
     stream: &mut BufferedSocket,
     peer: &Peer,
     encoder: &mut Encoder,
-) -> Result<Option<(Connect, Option<Permit>)>, Rejection> {
-    while stream.socket.readable().await.and_then(|()| stream.read()).is_ok() {
-        let Some(frame) = Frame::split(stream.input(), None)? else {
-            if stream.input().len() > SMALL_CONNECT {
-                stream.charge_input(&peer.bytes)?;
-            }
-            continue;
-        };
-        encoder.is_v5 = frame.is_v5();
-        let Packet::Connect(connect) = frame.decode(encoder.is_v5)? else {
-            return Err(Reason::PROTOCOL_ERROR.error("expected CONNECT"));
-        };
-        let of_will = connect.last_will.as_ref().map_or(0, |will| will.properties.user_properties.len());
-        let size = frame.size + ENTRY_BYTES * (connect.properties.user_properties.len() + of_will);
-        stream.consume(frame.size);
-        let permit = (size > SMALL_CONNECT).then(|| peer.bytes.try_acquire(size)).transpose()?;
-        encoder.max_packet = connect.properties.max_packet_size.map_or(usize::MAX, |size| size as usize);
-        encoder.includes_reason = connect.properties.request_problem_info.unwrap_or(true);
-        return Ok(Some((connect, permit)));
+) -> Result<Option<(Connect, bool, Option<Permit>)>, Rejection> {
+    while Frame::split(stream.input(), None)?.is_none() {
+        if stream.input().len() > SMALL_CONNECT {
+            stream.charge_input(&peer.bytes)?;
+        }
+        if stream.socket.readable().await.and_then(|()| stream.read()).is_err() {
+            return Ok(None);
+        }
     }
-    Ok(None)
+    let Some(frame) = Frame::split(stream.input(), None)? else { return Ok(None) };
+    (encoder.is_v5, encoder.is_v3_1) = (frame.is_v5(), frame.is_v3_1());
+    let (Packet::Connect(connect), is_bridge) = frame.decode_connect()? else {
+        return Err(Reason::PROTOCOL_ERROR.error("expected CONNECT"));
+    };
+    let of_will = connect.last_will.as_ref().map_or(0, |will| will.properties.user_properties.len());
+    let size = frame.size + ENTRY_BYTES * (connect.properties.user_properties.len() + of_will);
+    stream.consume(frame.size);
+    let permit = (size > SMALL_CONNECT).then(|| peer.bytes.try_acquire(size)).transpose()?;
+    encoder.max_packet = connect.properties.max_packet_size.map_or(usize::MAX, |size| size as usize);
+    encoder.includes_reason = connect.properties.request_problem_info.unwrap_or(true);
+    Ok(Some((connect, is_bridge, permit)))
 }
 
-async fn open(connect: Connect, peer: &Peer, encoder: Encoder) -> Result<Session<'_>, Rejection> {
+async fn open(
+    connect: Connect,
+    is_bridge: bool,
+    peer: &Peer,
+    encoder: Encoder,
+) -> Result<Session<'_>, Rejection> {
     check(&connect, encoder.is_v5)?;
-    let password = connect.password.as_deref().unwrap_or_default();
+    let (gateway, password) = (&peer.gateway, connect.password.as_deref().unwrap_or_default());
     let login = Login::new(peer, connect.username.as_deref().map(|user| (user, password))).await?;
-    let client_id = match &*connect.client_id {
-        "" => client::message::unique_key().into(),
-        _ => connect.client_id,
-    };
-    let will = match connect.last_will.map(mapping::will) {
-        Some(will) => {
-            let permit = check_will(&will, &client_id, &login.peer, &login).await?;
-            Some(Box::new((will, permit)))
+    let is_id_assigned = connect.client_id.is_empty();
+    let client_id = if is_id_assigned { client::message::unique_key().into() } else { connect.client_id };
+    let will = connect
+        .last_will
+        .map(|will| mapping::will(will, &client_id, gateway.config.max_message_size))
+        .transpose()?;
+    if let Some(will) = &will {
+        login.authorize_mqtt_publish(&will.message.name, &client_id)?;
+    }
+    let requested_expiry_s = match encoder.is_v5 {
+        true => connect.properties.session_expiry_interval.unwrap_or(0),
+        false => {
+            if connect.clean_start {
+                0
+            } else {
+                u32::MAX
+            }
         }
+    };
+    let key = SessionKey { client_id: client_id.to_string(), user: login.user().unwrap_or("").to_owned() };
+    let given_user = connect.username.as_deref().filter(|user| user.len() <= frontend::users::MAX_USER_NAME);
+    let request = mqtt::Connect {
+        key: key.clone(),
+        login: given_user.unwrap_or("").to_owned(),
+        clean_start: connect.clean_start,
+        expiry_s: limit_expiry(gateway, requested_expiry_s),
+        will: will.map(Box::new),
+        force: false,
+    };
+    let attachment = Attachment::new(gateway);
+    let is_resumed = attach(&attachment, &request).await?;
+    let will = match &request.will {
+        Some(will) => Some(Box::new(keep_will(&login.peer, will).await?)),
         None => None,
     };
     Ok(Session {
-        client_id_guard: peer
-            .gateway
-            .mqtt
-            .clients
-            .acquire(login.user().unwrap_or(""), client_id.clone())
-            .await,
         // After the takeover, so that a client at its quota of connections can replace its own.
         throttle: login.admit()?,
         keep_alive_timeout: Duration::from_millis(1500) * connect.keep_alive.into(),
@@ -130,11 +247,17 @@ async fn open(connect: Connect, peer: &Peer, encoder: Encoder) -> Result<Session
             .properties
             .receive_max
             .unwrap_or(u16::MAX)
-            .min(peer.gateway.config.mqtt_max_inflight)
+            .min(gateway.config.mqtt_max_inflight)
             .into(),
+        expiry_s: request.expiry_s,
+        resumed: is_resumed.then_some(key),
+        requested_expiry_s,
         client_id,
+        is_id_assigned,
+        attachment,
         login,
         encoder,
+        is_bridge,
         will,
     })
 }
@@ -145,12 +268,12 @@ fn check(Connect { client_id, clean_start, properties, .. }: &Connect, is_v5: bo
         CLIENT_ID,
         "a client id is at most {MAX_CLIENT_ID} bytes of printable text"
     );
-    // CONNACK informs an MQTT 5 client that its session ends with the connection. An older client would rely on a
-    // persistent session.
-    if !is_v5 && !clean_start {
-        let reason = if client_id.is_empty() { Reason::CLIENT_ID } else { Reason::PERSISTENT_SESSION };
-        return Err(reason.error("sessions are not kept; connect with a clean session"));
-    }
+    // Only MQTT 5 can tell a client the id under which it can resume the session.
+    ensure!(
+        is_v5 || *clean_start || !client_id.is_empty(),
+        CLIENT_ID,
+        "a persistent session needs a client id"
+    );
     ensure!(properties.auth_method.is_none(), AUTH_METHOD, "log in with a user name and a password");
     ensure!(
         properties.receive_max != Some(0) && properties.max_packet_size != Some(0),
@@ -160,16 +283,57 @@ fn check(Connect { client_id, clean_start, properties, .. }: &Connect, is_v5: bo
     Ok(())
 }
 
-/// Rejects a will that could not be published, while CONNACK can still report the error.
-async fn check_will(
-    will: &Publish,
-    client_id: &str,
-    peer: &Peer,
-    login: &Login,
-) -> Result<Permit, Rejection> {
-    let message = mapping::inbound(will, client_id, peer.gateway.config.max_message_size, now_ms())?;
-    let topic = topic_of(&will.topic_name);
-    login.authorize_publish(topic)?;
-    peer.gateway.cluster.topic(topic).await.map_err(|error| Rejection::for_topic(topic, error))?;
-    Ok(peer.bytes.try_acquire(message.size() + ENTRY_BYTES * will.properties.user_properties.len())?)
+/// Attaches a connection, after the session's previous one has ended. Returns whether the session is resumed.
+async fn attach(attachment: &Attachment<'_>, request: &mqtt::Connect) -> Result<bool, Rejection> {
+    let (mut pause, mut force_at) = (TAKEOVER_PAUSE.0, None);
+    loop {
+        let (mut round, force) = (Round::default(), force_at.is_some_and(|at| Instant::now() >= at));
+        attachment.push(
+            &mut round,
+            Action::Connect { request: Box::new(mqtt::Connect { force, ..request.clone() }) },
+        );
+        match attachment.write(round).await?.pop() {
+            Some(Verdict::Connected { is_resumed }) => return Ok(is_resumed),
+            Some(Verdict::Busy) => _ = force_at.get_or_insert_with(|| Instant::now() + TAKEOVER_TIME),
+            // The gateway registers again.
+            Some(Verdict::LeaseExpired) => {}
+            other => {
+                return Err(other
+                    .and_then(|verdict| Rejection::check(verdict).err())
+                    .unwrap_or_else(Rejection::taken_over));
+            }
+        }
+        sleep(pause).await;
+        pause = TAKEOVER_PAUSE.1.min(2 * pause);
+    }
+}
+
+async fn keep_will(peer: &Peer, Will { message, .. }: &Will) -> Result<StoredWill, Rejection> {
+    let (size, copy) =
+        (message.body.len() + message.properties.len(), elsewhere::copy_of(peer, message).await?);
+    let _permit = peer.bytes.try_acquire(message.name.len() + copy.as_ref().map_or(0, |_| size))?;
+    Ok(StoredWill { name: message.name.clone(), size, copy, _permit })
+}
+
+async fn resume(
+    gateway: &Gateway,
+    key: &SessionKey,
+    subscriptions: &Subscriptions<'_>,
+) -> Result<SessionState, Rejection> {
+    let (home, time) = (gateway.mqtt.home.name(), gateway.config.send_timeout);
+    let state: Option<SessionState> =
+        home::call_for(&gateway.cluster, home, RequestCode::MQTT_GET_SESSION, &key.to_bytes(), time)
+            .await
+            .map_err(Rejection::unavailable)?;
+    let mut state = state
+        .ok_or_else(|| Reason::UNAVAILABLE.error("the session was deleted while its client connected"))?;
+    let mut stored = std::mem::take(&mut state.subscriptions);
+    subscriptions.remove_forbidden(&mut stored).await?;
+    if !stored.is_empty() {
+        let ends = reader::ends(gateway).await?;
+        let starts = stored.iter_mut().map(|subscription| &mut subscription.start);
+        reader::clamp(gateway, starts.chain([&mut state.positions]).collect(), &ends).await;
+        subscriptions.resume(stored, state.positions.clone(), ends)?;
+    }
+    Ok(state)
 }

@@ -1,48 +1,52 @@
-//! The task that serves one MQTT client, from CONNACK to publishing its will.
+//! The task that serves one MQTT client, from its CONNACK to the end of its connection at the home group.
 
-use std::collections::VecDeque;
+use std::collections::HashMap;
 use std::convert::Infallible;
 use std::io;
 use std::pin::pin;
-use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
-use bytes::Bytes;
 use daemon::tls::Socket;
+use frontend::budget::Permit;
 use frontend::error::{Code, ResponseError};
 use frontend::now_ms;
 use frontend::throttle::Throttle;
 use futures::future::OptionFuture;
-use mqtt_proto::Pid;
-use mqtt_proto::v5::{DisconnectReasonCode, Packet, Publish};
+use mqtt_proto::v5::{Disconnect, DisconnectReasonCode, Packet, Publish};
+use mqtt_proto::{QosPid, TopicName};
+use protocol::mqtt::SessionState;
 use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, sleep_until};
 
-use super::connect::{self, Session, report};
-use super::decode::Frame;
-use super::encode::PINGRESP;
-use super::feed::backlog_limit;
-use super::mapping::{self, topic_of};
-use super::outbox::{Delivery, LAG_GRACE_PERIOD};
-use super::publishing::{self, Accepted, Outcome, Publisher};
+use super::connect::{self, MAX_TOPIC_ALIAS, Session};
+use super::decode::{ENTRY_BYTES, Frame};
+use super::deliveries::Deliveries;
+use super::encode::{Ack, PINGRESP};
+use super::inbound::{Inbound, Outcome, Request, Response};
+use super::mapping;
+use super::outbox::LAG_GRACE_PERIOD;
 use super::reason::{Reason, Rejection, ensure};
-use super::socket::BufferedSocket;
+use super::socket::{self, BufferedSocket};
 use super::subscriptions::Subscriptions;
-use crate::message::Outgoing;
 use crate::peer::Peer;
 
-/// Deliveries are encoded until this many bytes wait for the socket.
-const WRITE_SIZE: usize = 8 << 10;
-/// A larger payload is written from the copy that all subscribers share.
-const MAX_COPIED: usize = 2 << 10;
 /// Reading from a client pauses while this many bytes of responses wait to be written.
 const MAX_RESPONSE_BYTES: usize = 64 << 10;
+/// How often a persistent session records how far it has read.
+const POSITION_INTERVAL: Duration = Duration::from_secs(60);
 const TOO_SLOW: &str = "the subscriber is too far behind (mqttMaxQueuedBytes, maxBufferedBytes)";
 
 /// Serves one connection until it closes.
 pub async fn serve(socket: Socket, peer: Peer) {
-    let mut stream = BufferedSocket::new(socket);
-    if let Some(session) = Box::pin(connect::handshake(&mut stream, &peer)).await {
-        Connection::new(&mut stream, &session.login.peer, &session).run().await;
+    let Some(mut stream) = Box::pin(socket::accept(socket, &peer)).await else { return };
+    if let Some(mut session) = Box::pin(connect::handshake(&mut stream, &peer)).await {
+        let resumed = session.resumed.take();
+        let subscriptions = Subscriptions::new(&session);
+        if let Some(state) = Box::pin(connect::accept(&mut stream, &session, &subscriptions, resumed)).await {
+            let mut connection = Connection::new(&mut stream, &session, &subscriptions, state);
+            let Err(end) = connection.serve().await;
+            return Box::pin(connection.close(end)).await;
+        }
         peer.slot.release_quotas();
     }
     stream.close().await;
@@ -50,22 +54,24 @@ pub async fn serve(socket: Socket, peer: Peer) {
 
 pub struct Connection<'a> {
     stream: &'a mut BufferedSocket,
-    peer: &'a Peer,
     session: &'a Session<'a>,
-    publishing: Publisher<'a>,
-    subscriptions: Subscriptions<'a>,
-    /// Packet ids of deliveries that wait for their PUBACK.
-    unacknowledged: VecDeque<Pid>,
-    last_id: Pid,
+    subscriptions: &'a Subscriptions<'a>,
+    inbound: Inbound<'a>,
+    deliveries: Deliveries<'a>,
+    aliases: HashMap<u16, (TopicName, Permit)>,
+    /// Packet identifiers of an MQTT 5 client's QoS 2 messages that it has not released.
+    unreleased: Vec<u16>,
     throttle: Throttle,
-    /// Set while deliveries wait for the quota.
-    paused_until: Option<Instant>,
     last_activity: Instant,
+    positions_recorded_at: Instant,
 }
 
 enum End {
-    /// The client sent a normal DISCONNECT, which discards its will.
-    Normal,
+    /// The client sent a DISCONNECT.
+    Requested {
+        publish_will: bool,
+        expiry_s: Option<u32>,
+    },
     Lost,
     Rejected(Rejection),
 }
@@ -83,49 +89,30 @@ impl From<Rejection> for End {
 }
 
 impl<'a> Connection<'a> {
-    pub fn new(stream: &'a mut BufferedSocket, peer: &'a Peer, session: &'a Session<'a>) -> Connection<'a> {
+    fn new(
+        stream: &'a mut BufferedSocket,
+        session: &'a Session<'a>,
+        subscriptions: &'a Subscriptions<'a>,
+        state: SessionState,
+    ) -> Connection<'a> {
         Connection {
             stream,
-            peer,
             session,
-            publishing: Publisher::new(peer),
+            subscriptions,
+            inbound: Inbound::new(session, subscriptions),
+            deliveries: Deliveries::new(session, subscriptions, state.in_flight),
+            aliases: HashMap::new(),
+            unreleased: Vec::new(),
             throttle: session.throttle.clone(),
-            paused_until: None,
-            subscriptions: Subscriptions::new(peer, session.client_id.clone()),
-            unacknowledged: VecDeque::new(),
-            last_id: Pid::default(),
             last_activity: Instant::now(),
-        }
-    }
-
-    /// Serves the connection. However it ends, messages already read are stored, followed by the will.
-    pub async fn run(&mut self) {
-        let Err(mut end) = self.serve().await;
-        self.subscriptions = Subscriptions::new(self.peer, self.session.client_id.clone());
-        let will = self.session.will.as_deref().filter(|_| !matches!(end, End::Normal));
-        self.publishing.is_closing = true;
-        while let Some(outcomes) = self.publishing.next(&self.throttle).await {
-            if let Err(rejection) = self.on_stored(outcomes) {
-                end = rejection.into();
-            }
-        }
-        if let Some((will, _)) = will
-            && let Err(rejection) = Box::pin(self.publish_will(will)).await
-        {
-            self.report(&rejection.reason.error(format_args!("its will is lost: {}", rejection.message)));
-        }
-        if let End::Rejected(rejection) = end {
-            if rejection.reason != Reason::SHUTTING_DOWN {
-                self.report(&rejection);
-            }
-            self.session.encoder.disconnect(&mut self.stream.out, &rejection);
+            positions_recorded_at: Instant::now(),
         }
     }
 
     async fn serve(&mut self) -> Result<Infallible, End> {
-        let (peer, session, outbox) = (self.peer, self.session, self.subscriptions.outbox.clone());
-        let (mut close_requested, mut taken_over) =
-            (pin!(peer.close_requested()), pin!(session.client_id_guard.taken_over()));
+        let (session, outbox) = (self.session, &self.subscriptions.outbox);
+        let (mut close_requested, mut evicted) =
+            (pin!(session.login.peer.close_requested()), pin!(session.attachment.evicted()));
         let mut tick = pin!(sleep_until(self.next_tick()));
         loop {
             // Readiness of a socket does not make a task yield.
@@ -136,16 +123,13 @@ impl<'a> Connection<'a> {
             if !wants_input && self.accepts_packets() {
                 continue;
             }
-            let pause = OptionFuture::from(self.paused_until.map(|until| Box::pin(sleep_until(until))));
+            let wake_at = self.deliveries.paused_until.into_iter().chain(self.inbound.stalls_at()).min();
+            let pause = OptionFuture::from(wake_at.map(|at| Box::pin(sleep_until(at))));
             tokio::select! {
                 ready = self.stream.socket.readable(), if wants_input => ready.and_then(|()| self.stream.read())?,
                 ready = self.stream.socket.writable(), if has_more || self.stream.unwritten() > 0 => ready?,
-                Some(outcomes) = self.publishing.next(&self.throttle) => self.on_stored(outcomes)?,
-                Some((id, granted)) = self.subscriptions.granted() => {
-                    granted.iter().filter_map(|qos| qos.as_ref().err()).for_each(|rejection| self.report(rejection));
-                    session.encoder.suback(&mut self.stream.out, id, &granted);
-                    self.last_activity = Instant::now();
-                }
+                Some(response) = self.inbound.next() => self.on_response(response)?,
+                Some(progress) = self.deliveries.progress() => progress?,
                 Some(()) = pause => {}
                 () = outbox.changed.notified() => {}
                 () = &mut tick => {
@@ -154,12 +138,45 @@ impl<'a> Connection<'a> {
                     tick.as_mut().reset(self.next_tick());
                 }
                 () = &mut close_requested => Err(Reason::SHUTTING_DOWN.error("the gateway is stopping or now requires TLS"))?,
-                () = &mut taken_over => {
+                rejection = &mut evicted => {
                     self.catch_up()?;
-                    return Err(Reason::TAKEN_OVER.error("another connection uses this client id").into());
+                    return Err(rejection.into());
                 }
             }
         }
+    }
+
+    /// Applies the packets already read, and then ends the connection, for the client and at the home group.
+    async fn close(&mut self, end: End) {
+        let session = self.session;
+        let (publish_will, expiry_s, mut rejection) = match end {
+            End::Requested { publish_will, expiry_s } => (publish_will, expiry_s, None),
+            End::Lost => (true, None, None),
+            End::Rejected(rejection) => (true, None, Some(rejection)),
+        };
+        self.inbound.is_closing = true;
+        self.subscriptions.outbox.set_may_pause(true);
+        self.subscriptions.rewind();
+        self.inbound.begin(&self.throttle);
+        while let Some(response) = self.inbound.next().await {
+            rejection = self.on_response(response).err().or(rejection);
+            self.inbound.begin(&self.throttle);
+        }
+        self.deliveries.record_positions();
+        self.subscriptions.clear();
+        if let Some(rejection) = rejection {
+            if rejection.reason != Reason::SHUTTING_DOWN {
+                session.report(&rejection);
+            }
+            session.encoder.disconnect(&mut self.stream.out, &rejection);
+        }
+        // A successor that waits for this session may be at its user's quota of connections.
+        session.login.peer.slot.release_quotas();
+        let detach = async {
+            let last_entries = self.deliveries.finish().await;
+            session.detach(last_entries, publish_will, expiry_s, &self.throttle).await;
+        };
+        tokio::join!(self.stream.close(), detach);
     }
 
     /// Processes pending input and output. Runs before a timeout or takeover is applied, so that the gateway's own
@@ -173,56 +190,58 @@ impl<'a> Connection<'a> {
         Ok(self.stream.write()?)
     }
 
-    fn waits_for_brokers(&self) -> bool {
-        self.publishing.is_full() || self.subscriptions.is_busy()
-    }
-
     fn accepts_packets(&self) -> bool {
-        !self.waits_for_brokers() && self.stream.out.len() < MAX_RESPONSE_BYTES
+        !self.inbound.is_full() && self.stream.out.len() < MAX_RESPONSE_BYTES
     }
 
     /// Handles buffered packets. Returns whether it stopped because more input is needed.
     fn handle_packets(&mut self) -> Result<bool, End> {
-        while self.accepts_packets() {
-            let Some(frame) =
-                Frame::split(self.stream.input(), Some(self.peer.gateway.config.max_message_size))?
+        let (peer, mut wants_input) = (&self.session.login.peer, false);
+        while !wants_input && self.accepts_packets() {
+            let Some(mut frame) =
+                Frame::split(self.stream.input(), Some(peer.gateway.config.max_message_size))?
             else {
-                self.stream.charge_input(&self.peer.bytes).map_err(Rejection::from)?;
-                return Ok(true);
+                self.stream.charge_input(&peer.bytes).map_err(Rejection::from)?;
+                wants_input = true;
+                continue;
             };
-            let packet = frame.decode(self.session.encoder.is_v5)?;
-            self.stream.consume(frame.size);
+            if self.session.encoder.is_v3_1 {
+                frame.clear_control_dup();
+            }
+            let (packet, size) = (frame.decode(self.session.encoder.is_v5)?, frame.size);
+            self.stream.consume(size);
             self.last_activity = Instant::now();
-            self.on_packet(packet)?;
+            self.on_packet(packet, size)?;
         }
-        if self.waits_for_brokers() {
+        if self.inbound.is_full() {
             self.last_activity = Instant::now();
-            self.publishing.begin(&self.throttle);
         }
-        Ok(false)
+        self.inbound.begin(&self.throttle);
+        Ok(wants_input)
     }
 
-    fn on_packet(&mut self, packet: Packet) -> Result<(), End> {
+    fn on_packet(&mut self, packet: Packet, size: usize) -> Result<(), End> {
         match packet {
             Packet::Publish(publish) => self.on_publish(publish)?,
-            Packet::Puback(ack) => {
-                if let Some(index) = self.unacknowledged.iter().position(|id| *id == ack.pid) {
-                    self.unacknowledged.remove(index);
-                }
+            Packet::Puback(ack) => self.deliveries.on_ack(Ack::Acknowledge, ack.pid.value(), false),
+            Packet::Pubrec(ack) => {
+                self.deliveries.on_ack(Ack::Receive, ack.pid.value(), ack.reason_code as u8 >= 0x80)
             }
-            Packet::Subscribe(request) => self.subscriptions.request(request, &self.session.login)?,
+            Packet::Pubcomp(ack) => self.deliveries.on_ack(Ack::Complete, ack.pid.value(), false),
+            Packet::Pubrel(release) => {
+                self.unreleased.retain(|id| *id != release.pid.value());
+                self.inbound.push(Request::Release(release.pid.value()), 0)?;
+            }
+            Packet::Subscribe(request) => {
+                let entries = request.topics.len() + request.properties.user_properties.len();
+                self.inbound.push(Request::Subscribe(Box::new(request)), size + ENTRY_BYTES * entries)?;
+            }
             Packet::Unsubscribe(request) => {
-                let existed: Vec<_> =
-                    request.topics.iter().map(|filter| self.subscriptions.remove(filter)).collect();
-                self.session.encoder.unsuback(&mut self.stream.out, request.pid.value(), &existed);
+                let entries = request.topics.len() + request.properties.user_properties.len();
+                self.inbound.push(Request::Unsubscribe(Box::new(request)), size + ENTRY_BYTES * entries)?;
             }
             Packet::Pingreq => self.stream.out.extend(PINGRESP),
-            Packet::Disconnect(disconnect)
-                if disconnect.reason_code == DisconnectReasonCode::NormalDisconnect =>
-            {
-                return Err(End::Normal);
-            }
-            Packet::Disconnect(_) => return Err(End::Lost),
+            Packet::Disconnect(disconnect) => return Err(self.on_disconnect(&disconnect)?),
             other => {
                 return Err(Reason::PROTOCOL_ERROR
                     .error(format_args!("unexpected {}", other.get_type()))
@@ -232,108 +251,133 @@ impl<'a> Connection<'a> {
         Ok(())
     }
 
-    fn on_publish(&mut self, publish: Publish) -> Result<(), Rejection> {
-        let id = publish.qos_pid.pid().map(Pid::value);
-        let result = self.check(&publish).and_then(|message| {
-            let permit = self.peer.bytes.try_acquire(publishing::size_of(&message))?;
-            Ok(Accepted { name: publish.topic_name, message, permit })
-        });
-        match result {
-            Err(rejection) if !self.can_reject_in_puback(id, &rejection) => return Err(rejection),
-            result => self.publishing.push(id, result),
+    fn on_disconnect(&self, disconnect: &Disconnect) -> Result<End, Rejection> {
+        let expiry_s = disconnect.properties.session_expiry_interval;
+        ensure!(
+            self.session.requested_expiry_s > 0 || expiry_s.unwrap_or(0) == 0,
+            PROTOCOL_ERROR,
+            "DISCONNECT cannot set a Session Expiry Interval if CONNECT had none"
+        );
+        let publish_will = disconnect.reason_code != DisconnectReasonCode::NormalDisconnect;
+        Ok(End::Requested {
+            publish_will,
+            expiry_s: expiry_s.map(|seconds| connect::limit_expiry(self.session.gateway(), seconds)),
+        })
+    }
+
+    fn on_publish(&mut self, mut publish: Publish) -> Result<(), Rejection> {
+        let Session { login, client_id, encoder, .. } = self.session;
+        let config = &self.session.gateway().config;
+        if let Some(alias) = publish.properties.topic_alias {
+            self.apply_alias(alias, &mut publish.topic_name)?;
+        }
+        let ack = match publish.qos_pid {
+            QosPid::Level0 => None,
+            QosPid::Level1(id) => Some((Ack::Acknowledge, id.value())),
+            QosPid::Level2(id) => Some((Ack::Receive, id.value())),
+        };
+        // Some clients ignore the Receive Maximum. That is harmless at QoS 1, where it only pauses the reading.
+        if let Some((Ack::Receive, id)) = ack.filter(|(_, id)| encoder.is_v5 && !self.unreleased.contains(id))
+        {
+            let limit = config.mqtt_max_inflight;
+            ensure!(
+                self.unreleased.len() < limit.into(),
+                RECEIVE_MAXIMUM,
+                "over {limit} QoS 2 messages are in flight (mqttMaxInflight)"
+            );
+            self.unreleased.push(id);
+        }
+        let message =
+            mapping::inbound(&publish, client_id, config.max_message_size, now_ms()).and_then(|message| {
+                Ok(login.authorize_mqtt_publish(&message.name, client_id).map(|()| message)?)
+            });
+        match message {
+            Err(rejection) if !self.can_reject_in_ack(ack, &rejection) => Err(rejection),
+            message => {
+                let size =
+                    message.as_ref().map_or(0, |message| message.body.len() + message.properties.len());
+                self.inbound.push(Request::Publish { ack, message }, size)
+            }
+        }
+    }
+
+    /// Records the name of a topic alias, or replaces an empty name with it.
+    fn apply_alias(&mut self, alias: u16, name: &mut TopicName) -> Result<(), Rejection> {
+        ensure!(
+            (1..=MAX_TOPIC_ALIAS).contains(&alias),
+            TOPIC_ALIAS,
+            "topic alias {alias} is not from 1 to {MAX_TOPIC_ALIAS}"
+        );
+        if name.is_empty() {
+            let unknown =
+                || Reason::PROTOCOL_ERROR.error(format_args!("topic alias {alias} has no name yet"));
+            name.clone_from(&self.aliases.get(&alias).ok_or_else(unknown)?.0);
+        } else {
+            let budget = self.session.login.peer.share(&self.session.gateway().mqtt.filter_bytes);
+            self.aliases.insert(alias, (name.clone(), budget.try_acquire(name.len() + ENTRY_BYTES)?));
         }
         Ok(())
     }
 
-    fn check(&self, publish: &Publish) -> Result<Outgoing, Rejection> {
-        let message = mapping::inbound(
-            publish,
-            &self.session.client_id,
-            self.peer.gateway.config.max_message_size,
-            now_ms(),
-        )?;
-        self.session.login.authorize_publish(topic_of(&publish.topic_name))?;
-        Ok(message)
+    /// Returns whether a PUBACK or PUBREC can carry the rejection. Otherwise the connection must be closed.
+    fn can_reject_in_ack(&self, ack: Option<(Ack, u16)>, rejection: &Rejection) -> bool {
+        self.session.encoder.is_v5 && ack.is_some() && rejection.reason.fits_puback()
     }
 
-    /// Returns whether a PUBACK can carry the rejection. Otherwise the connection must be closed.
-    fn can_reject_in_puback(&self, id: Option<u16>, rejection: &Rejection) -> bool {
-        self.session.encoder.is_v5 && id.is_some() && rejection.reason.fits_puback()
+    fn on_response(&mut self, response: Result<Response, Rejection>) -> Result<(), Rejection> {
+        let (encoder, out) = (self.session.encoder, &mut self.stream.out);
+        let result = match response {
+            Ok(Response::Stored(outcomes)) => {
+                outcomes.into_iter().try_for_each(|outcome| self.on_stored(outcome))
+            }
+            Ok(Response::Subscribed(id, granted)) => {
+                encoder.suback(out, id, &granted.qos);
+                granted
+                    .qos
+                    .iter()
+                    .filter_map(|qos| qos.as_ref().err())
+                    .for_each(|rejection| self.session.report(rejection));
+                granted.retained.into_iter().for_each(|(subscription, before)| {
+                    self.deliveries.backlog.add_retained(subscription, before)
+                });
+                Ok(())
+            }
+            Ok(Response::Unsubscribed(id, filters, existed)) => {
+                encoder.unsuback(out, id, &existed);
+                filters.iter().for_each(|filter| self.deliveries.backlog.remove_retained(filter));
+                Ok(())
+            }
+            Err(rejection) => Err(rejection),
+        };
+        result.inspect_err(|_| self.inbound.clear())
     }
 
-    fn on_stored(&mut self, outcomes: Vec<Outcome>) -> Result<(), Rejection> {
-        for (id, stored) in outcomes {
-            match &stored {
-                Err(rejection) if self.can_reject_in_puback(id, rejection) => self.report(rejection),
-                Err(_) => {
-                    // Drop the later messages, which would otherwise be stored out of order.
-                    self.publishing = Publisher::new(self.peer);
-                    return stored;
-                }
-                Ok(()) => {}
+    fn on_stored(&mut self, (ack, stored): Outcome) -> Result<(), Rejection> {
+        match &stored {
+            Err(rejection) if self.can_reject_in_ack(ack, rejection) => {
+                self.session.report(rejection);
+                self.unreleased.retain(|id| ack != Some((Ack::Receive, *id)));
             }
-            if let Some(id) = id {
-                self.session.encoder.puback(&mut self.stream.out, id, stored.as_ref().err());
-            }
+            Err(_) => return stored,
+            Ok(()) => {}
+        }
+        if let Some((ack, id)) = ack {
+            self.session.encoder.ack(&mut self.stream.out, ack, id, stored.as_ref().err());
         }
         Ok(())
-    }
-
-    async fn publish_will(&mut self, will: &Publish) -> Result<(), Rejection> {
-        let (message, name) = (self.check(will)?, &*will.topic_name);
-        self.throttle.on_sent(message.size());
-        let sent = self.peer.send(topic_of(name), Some(name), &[message]).await;
-        sent.map_err(|error| Rejection::for_topic(topic_of(name), error))
     }
 
     /// Encodes pending deliveries. Returns whether it stopped because the output buffer is full.
     fn encode_deliveries(&mut self) -> Result<bool, Rejection> {
-        ensure!(!self.subscriptions.outbox.has_overflowed(), SLOW_SUBSCRIBER, "{TOO_SLOW}");
-        self.paused_until = None;
-        while self.stream.unwritten() < WRITE_SIZE {
-            if let Some(until) = self.throttle.receive_paused_until() {
-                self.paused_until = (!self.subscriptions.outbox.is_empty()).then_some(until);
-                return Ok(false);
-            }
-            match self.subscriptions.outbox.pop(self.unacknowledged.len() < self.session.window) {
-                Some(delivery) => self.deliver(delivery),
-                None => return Ok(false),
-            }
-        }
-        Ok(true)
-    }
-
-    fn deliver(&mut self, delivery: Delivery) {
-        let content = &delivery.message.content;
-        let expiry_s = match content.expires_ms.map(|at| at.saturating_sub(now_ms())) {
-            Some(..=0) => return,
-            left_ms => left_ms.map(|ms| ms.unsigned_abs().div_ceil(1000).try_into().unwrap_or(u32::MAX)),
-        };
-        let id = (delivery.qos > 0).then(|| self.free_id());
-        if !self.session.encoder.publish(&mut self.stream.out, &delivery, id.map(Pid::value), expiry_s) {
-            return self
-                .report(&Reason::TOO_LARGE.error("a message over its Maximum Packet Size is skipped"));
-        }
-        self.throttle.on_delivered(content.name.len() + content.properties.len() + content.payload.len());
-        match content.payload.len() {
-            ..=MAX_COPIED => self.stream.out.extend_from_slice(&content.payload),
-            _ => self.stream.append_shared(Bytes::from_owner(delivery)),
-        }
-        self.unacknowledged.extend(id);
-        self.peer.counters().messages_out.fetch_add(1, Relaxed);
-    }
-
-    fn free_id(&mut self) -> Pid {
-        self.last_id += 1;
-        while self.unacknowledged.contains(&self.last_id) {
-            self.last_id += 1;
-        }
-        self.last_id
+        self.deliveries.is_held = self.inbound.is_subscribing();
+        let may_pause = self.session.is_persistent() || self.deliveries.is_outbox_held();
+        ensure!(self.subscriptions.outbox.set_may_pause(may_pause), SLOW_SUBSCRIBER, "{TOO_SLOW}");
+        Ok(self.deliveries.encode(self.stream, &self.throttle))
     }
 
     /// Returns when the keep-alive timeout expires.
     fn keep_alive_end(&self) -> Option<Instant> {
-        (!self.session.keep_alive_timeout.is_zero() && !self.waits_for_brokers())
+        (!self.session.keep_alive_timeout.is_zero() && !self.inbound.is_full())
             .then(|| self.last_activity + self.session.keep_alive_timeout)
     }
 
@@ -343,7 +387,7 @@ impl<'a> Connection<'a> {
     }
 
     async fn on_tick(&mut self) -> Result<(), Rejection> {
-        let (gateway, login, now) = (&self.peer.gateway, &self.session.login, Instant::now());
+        let (gateway, login, now) = (self.session.gateway(), &self.session.login, Instant::now());
         ensure!(
             self.keep_alive_end().is_none_or(|end| now < end),
             KEEP_ALIVE,
@@ -355,7 +399,14 @@ impl<'a> Connection<'a> {
             SLOW_SUBSCRIBER,
             "{TOO_SLOW}"
         );
-        self.subscriptions.outbox.enforce_limit(backlog_limit(gateway), now);
+        if self.subscriptions.outbox.enforce_limit(gateway.mqtt.backlog_limit(), now) {
+            self.subscriptions.rewind();
+        }
+        self.deliveries.backlog.retry_postponed();
+        if now >= self.positions_recorded_at + POSITION_INTERVAL {
+            self.positions_recorded_at = now;
+            self.deliveries.record_positions();
+        }
         // DISCONNECT has no code for a wrong password.
         login.recheck().await.map_err(|error| match error.code {
             Code::Unauthorized => ResponseError { code: Code::Forbidden, ..error },
@@ -363,12 +414,8 @@ impl<'a> Connection<'a> {
         })?;
         login.refresh(&mut self.throttle);
         if gateway.permissions.are_enforced() {
-            self.subscriptions.topics().try_for_each(|topic| login.authorize_subscribe(topic))?;
+            self.subscriptions.recheck()?;
         }
         Ok(())
-    }
-
-    fn report(&self, rejection: &Rejection) {
-        report(self.peer, &self.session.client_id, rejection);
     }
 }

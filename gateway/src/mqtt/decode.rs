@@ -11,8 +11,14 @@ pub const MAX_CONTROL: usize = 128 << 10;
 /// Approximate memory use of a decoded user property or filter, besides its text.
 pub const ENTRY_BYTES: usize = 128;
 const QOS_BITS: u8 = 0b110;
+const DUP_BIT: u8 = 0b1000;
+/// Mosquitto sets this bit in the protocol level of a bridge.
+const BRIDGE_BIT: u8 = 0x80;
 const CONNECT: u8 = 1;
 const PUBLISH: u8 = 3;
+const PUBREL: u8 = 6;
+const SUBSCRIBE: u8 = 8;
+const UNSUBSCRIBE: u8 = 10;
 const PINGREQ: u8 = 12;
 const PINGRESP: u8 = 13;
 const DISCONNECT: u8 = 14;
@@ -43,6 +49,29 @@ impl Frame<'_> {
     /// Returns whether a CONNECT requests MQTT 5.
     pub fn is_v5(&self) -> bool {
         self.body.starts_with(b"\0\x04MQTT\x05")
+    }
+
+    /// Returns whether a CONNECT requests MQTT 3.1.
+    pub fn is_v3_1(&self) -> bool {
+        self.body.starts_with(b"\0\x06MQIsdp")
+    }
+
+    /// Clears the DUP flag that MQTT 3.1 sets on repeated control packets. Later versions forbid it.
+    pub fn clear_control_dup(&mut self) {
+        if matches!(self.first >> 4, PUBREL | SUBSCRIBE | UNSUBSCRIBE) {
+            self.first &= !DUP_BIT;
+        }
+    }
+
+    /// Decodes a CONNECT, and returns whether it comes from a bridge.
+    pub fn decode_connect(&self) -> Result<(Packet, bool), Rejection> {
+        let level_at = if self.is_v3_1() { 8 } else { 6 };
+        if !matches!(self.body.get(level_at), Some(level) if matches!(level ^ BRIDGE_BIT, 3 | 4)) {
+            return Ok((self.decode(self.is_v5())?, false));
+        }
+        let mut body = self.body.to_vec();
+        body[level_at] ^= BRIDGE_BIT;
+        Ok((Frame { body: &body, ..*self }.decode(false)?, true))
     }
 
     pub fn decode(&self, is_v5: bool) -> Result<Packet, Rejection> {
@@ -113,9 +142,19 @@ fn upgrade(packet: v3::Packet) -> Result<Packet, Rejection> {
                 .into()
         }
         v3::Packet::Puback(id) => v5::Puback::new_success(id).into(),
+        v3::Packet::Pubrec(id) => v5::Pubrec::new_success(id).into(),
+        v3::Packet::Pubrel(id) => v5::Pubrel::new_success(id).into(),
+        v3::Packet::Pubcomp(id) => v5::Pubcomp::new_success(id).into(),
         v3::Packet::Subscribe(old) => {
-            let filters =
-                old.topics.into_iter().map(|(filter, qos)| (filter, v5::SubscriptionOptions::new(qos)));
+            let filters = old.topics.into_iter().map(|(filter, qos)| {
+                (
+                    filter,
+                    v5::SubscriptionOptions {
+                        retain_as_published: false,
+                        ..v5::SubscriptionOptions::new(qos)
+                    },
+                )
+            });
             v5::Subscribe::new(old.pid, filters.collect()).into()
         }
         v3::Packet::Unsubscribe(old) => v5::Unsubscribe::new(old.pid, old.topics).into(),

@@ -16,17 +16,14 @@ pub mod property {
     pub const ASSIGNED_CLIENT_ID: u8 = 0x12;
     pub const REASON_STRING: u8 = 0x1F;
     pub const RECEIVE_MAXIMUM: u8 = 0x21;
-    pub const MAXIMUM_QOS: u8 = 0x24;
-    pub const RETAIN_AVAILABLE: u8 = 0x25;
+    pub const TOPIC_ALIAS_MAXIMUM: u8 = 0x22;
     pub const USER: u8 = 0x26;
     pub const MAXIMUM_PACKET_SIZE: u8 = 0x27;
-    pub const SHARED_AVAILABLE: u8 = 0x2A;
 }
 
 pub const PINGRESP: [u8; 2] = [0xD0, 0];
 const CONNACK: u8 = 0x20;
 const PUBLISH: u8 = 0x30;
-const PUBACK: u8 = 0x40;
 const SUBACK: u8 = 0x90;
 const UNSUBACK: u8 = 0xB0;
 const DISCONNECT: u8 = 0xE0;
@@ -35,28 +32,71 @@ const MAX_REASON_CHARS: usize = 400;
 /// Maximum size of the fixed header plus the property length.
 const FRAMING: usize = 9;
 
+/// The packets that follow a PUBLISH, by their first byte.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Ack {
+    /// PUBACK
+    Acknowledge = 0x40,
+    /// PUBREC
+    Receive = 0x50,
+    /// PUBREL
+    Release = 0x62,
+    /// PUBCOMP
+    Complete = 0x70,
+}
+
+#[derive(Clone, Copy)]
+pub struct PacketId {
+    pub value: u16,
+    /// The DUP flag.
+    pub is_repeated: bool,
+}
+
+/// What a successful CONNACK says.
+pub struct Accepted<'a> {
+    pub is_resumed: bool,
+    pub assigned_id: Option<&'a str>,
+    /// Set if it is shorter than requested.
+    pub expiry_s: Option<u32>,
+    pub max_inflight: u16,
+    pub max_packet: usize,
+    pub max_topic_alias: u16,
+}
+
 /// Encodes packets according to one client's version and limits.
 #[derive(Clone, Copy)]
 pub struct Encoder {
     pub is_v5: bool,
+    /// MQTT 3.1 has no Session Present flag in CONNACK.
+    pub is_v3_1: bool,
     pub max_packet: usize,
-    /// Whether PUBACK and SUBACK may carry a reason string.
+    /// Whether PUBACK, PUBREC and SUBACK may carry a reason string.
     pub includes_reason: bool,
 }
 
 impl Encoder {
-    pub fn accept(self, out: &mut Vec<u8>, assigned_id: Option<&str>, max_inflight: u16, max_packet: usize) {
+    pub fn accept(self, out: &mut Vec<u8>, accepted: &Accepted<'_>) {
         use property::*;
-        let mut limits =
-            vec![SESSION_EXPIRY, 0, 0, 0, 0, MAXIMUM_QOS, 1, RETAIN_AVAILABLE, 0, SHARED_AVAILABLE, 0];
-        limits.push(RECEIVE_MAXIMUM);
-        limits.extend(max_inflight.to_be_bytes());
-        limits.push(MAXIMUM_PACKET_SIZE);
-        limits.extend((max_packet as u32).to_be_bytes());
-        if let Some(id) = assigned_id {
-            push_property(&mut limits, ASSIGNED_CLIENT_ID, id.as_bytes());
+        let mut properties = vec![RECEIVE_MAXIMUM];
+        properties.extend(accepted.max_inflight.to_be_bytes());
+        properties.push(MAXIMUM_PACKET_SIZE);
+        properties.extend((accepted.max_packet as u32).to_be_bytes());
+        properties.push(TOPIC_ALIAS_MAXIMUM);
+        properties.extend(accepted.max_topic_alias.to_be_bytes());
+        if let Some(seconds) = accepted.expiry_s {
+            properties.push(SESSION_EXPIRY);
+            properties.extend(seconds.to_be_bytes());
         }
-        self.packet(out, CONNACK, &[0, 0], &limits, &[]);
+        if let Some(id) = accepted.assigned_id {
+            push_property(&mut properties, ASSIGNED_CLIENT_ID, id.as_bytes());
+        }
+        self.packet(
+            out,
+            CONNACK,
+            &[u8::from(accepted.is_resumed && !self.is_v3_1), 0],
+            &properties,
+            &[],
+        );
     }
 
     pub fn reject(self, out: &mut Vec<u8>, rejection: &Rejection) {
@@ -66,14 +106,14 @@ impl Encoder {
         }
     }
 
-    /// Writes a PUBACK. Only an MQTT 5 client may be sent a rejection.
-    pub fn puback(self, out: &mut Vec<u8>, id: u16, rejection: Option<&Rejection>) {
+    /// Writes an acknowledgement. Only an MQTT 5 client may be sent a rejection.
+    pub fn ack(self, out: &mut Vec<u8>, ack: Ack, id: u16, rejection: Option<&Rejection>) {
         let [high, low] = id.to_be_bytes();
         match rejection {
-            None => out.extend([PUBACK, 2, high, low]),
+            None => out.extend([ack as u8, 2, high, low]),
             Some(rejection) => self.packet_with_reason(
                 out,
-                PUBACK,
+                ack as u8,
                 &[high, low, rejection.reason.0],
                 self.includes_reason.then_some(rejection),
                 &[],
@@ -105,7 +145,7 @@ impl Encoder {
         self,
         out: &mut Vec<u8>,
         delivery: &Delivery,
-        id: Option<u16>,
+        id: Option<PacketId>,
         expiry_s: Option<u32>,
     ) -> bool {
         let (message, start, mut own) = (&delivery.message.content, out.len(), Vec::new());
@@ -118,11 +158,16 @@ impl Encoder {
             push_length(&mut own, *id as usize);
         }
         let properties = [&own[..], &message.properties];
-        out.push(PUBLISH | u8::from(id.is_some()) << 1);
+        out.push(
+            PUBLISH
+                | u8::from(id.is_some_and(|id| id.is_repeated)) << 3
+                | delivery.qos << 1
+                | u8::from(delivery.retain),
+        );
         let head = 2 + message.name.len() + id.map_or(0, |_| 2);
         push_length(out, head + self.size_of(&properties) + message.payload.len());
         push_string(out, message.name.as_bytes());
-        out.extend(id.into_iter().flat_map(u16::to_be_bytes));
+        out.extend(id.into_iter().flat_map(|id| id.value.to_be_bytes()));
         self.push_properties(out, &properties);
         let fits = out.len() - start + message.payload.len() <= self.max_packet;
         if !fits {

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::str::Split;
 
 /// Maximum number of levels in a filter, which bounds the recursion.
-pub const MAX_LEVELS: usize = 32;
+pub const MAX_LEVELS: usize = 200;
 
 /// Holds one value per filter and subscriber.
 pub struct Filters<T> {
@@ -28,10 +28,15 @@ impl<T> Filters<T> {
         self.prune(filter.split('/'), subscriber);
     }
 
-    /// Returns the values of all filters that match a name without wildcards.
-    pub fn matching(&self, name: &str) -> Vec<&T> {
-        let mut found = Vec::new();
-        self.collect(name.split('/'), &mut found);
+    /// Returns the values of all filters that match a name. Filters that begin with a wildcard match only if
+    /// `includes_root` is set, and never a name that begins with `$`.
+    pub fn matching(&self, name: &str, includes_root: bool) -> Vec<&T> {
+        let (mut found, mut levels) = (Vec::new(), name.split('/'));
+        if includes_root && !name.starts_with('$') {
+            self.collect(levels, &mut found);
+        } else if let Some(node) = levels.next().and_then(|level| self.children.get(level)) {
+            node.collect(levels, &mut found);
+        }
         found
     }
 
@@ -67,20 +72,22 @@ mod tests {
 
     #[test]
     fn wildcards_match_as_specified_and_removed_filters_leave_nothing() {
-        let (all, mut filters) = (["a", "a/#", "a/+", "a/+/c", "a/b", "a/b/#"], Filters::default());
+        let (all, mut filters) = (["+", "a", "a/#", "a/+", "a/+/c", "a/b", "a/b/#"], Filters::default());
         all.iter().for_each(|filter| filters.insert(filter, 1, *filter));
         for (name, wanted) in [
-            ("a", "a a/#"),
+            ("a", "+ a a/#"),
             ("a/", "a/# a/+"),
             ("a/b", "a/# a/+ a/b a/b/#"),
             ("a//c", "a/# a/+/c"),
             ("a/b/c/d", "a/# a/b/#"),
-            ("ab", ""),
+            ("ab", "+"),
+            ("$a", ""),
         ] {
-            let mut found: Vec<_> = filters.matching(name).into_iter().copied().collect();
+            let mut found: Vec<_> = filters.matching(name, true).into_iter().copied().collect();
             found.sort_unstable();
             assert_eq!(found.join(" "), wanted, "{name}");
         }
+        assert_eq!(filters.matching("a", false).len(), 2);
         all.iter().for_each(|filter| filters.remove(filter, 1));
         assert!(filters.children.is_empty());
     }

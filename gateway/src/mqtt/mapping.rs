@@ -1,45 +1,47 @@
 //! Conversion between MQTT PUBLISH packets and stored messages. No I/O.
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
-use frontend::names::topic_name;
 use mqtt_proto::v5::{LastWill, Publish, PublishProperties, UserProperty};
 use mqtt_proto::{Pid, QoS, QosPid};
+use protocol::binary::Binary;
+use protocol::mqtt::names::property::{EXPIRES, NAME, QOS};
+use protocol::mqtt::names::{DEFAULT_TOPIC, first_level, topic_of};
+use protocol::mqtt::{Message, Will};
 use protocol::properties;
 
 use super::encode::{is_text, property, push_property, push_string};
 use super::reason::{Rejection, ensure};
 use crate::message::{CONTENT_TYPE, Outgoing, is_user_property};
 
-/// This property and `QOS` have the same names as in Apache's rocketmq-mqtt.
-const NAME: &str = "originMqttTopic";
-const QOS: &str = "qosLevel";
 const CLIENT: &str = "__MQTT_CLIENT";
 const UTF8: &str = "__MQTT_UTF8";
-/// Expiry time in milliseconds since the Unix epoch.
-const EXPIRES: &str = "__MQTT_EXPIRES";
+const RETAIN: &str = "__MQTT_RETAIN";
+/// Marks a copy that MQTT subscribers skip; see [`super::elsewhere`].
+pub const COPY: &str = "__MQTT_COPY";
+/// [`Verbatim`] in Base64. Present only if RocketMQ's properties cannot hold all of it.
+const VERBATIM: &str = "__MQTT_PROPERTIES";
 const RESPONSE_TOPIC: &str = "__MQTT_RESPONSE_TOPIC";
 /// Correlation data in hexadecimal.
 const CORRELATION: &str = "__MQTT_CORRELATION";
 
 /// Maximum size in bytes of a topic name or filter.
-pub const MAX_NAME: usize = 1024;
+pub const MAX_NAME: usize = 8192;
+/// The only names below `$SYS` to which clients may publish. Bridges report their state there.
+const BRIDGE_STATES: &str = "$SYS/broker/connection/";
 
-/// Returns the RocketMQ topic of a name or filter: its first level.
-pub fn topic_of(name: &str) -> &str {
-    name.split_once('/').map_or(name, |(topic, _)| topic)
-}
+/// The content type and the user properties, exactly as the publisher gave them.
+type Verbatim = (Option<String>, Vec<(String, String)>);
 
 pub fn inbound(
     publish: &Publish,
     client_id: &str,
     max_payload: usize,
     now_ms: i64,
-) -> Result<Outgoing, Rejection> {
-    let Publish { topic_name: name, payload, properties, .. } = publish;
-    let (qos, size) = (publish.qos_pid.qos(), payload.len());
-    ensure!(qos != QoS::Level2, QOS_2, "QoS 2 is not supported; use QoS 1");
-    ensure!(!publish.retain, RETAIN, "retained messages are not supported; clear the retain flag");
-    ensure!(properties.topic_alias.is_none(), TOPIC_ALIAS, "topic aliases are not supported");
+) -> Result<Message, Rejection> {
+    let Publish { topic_name: name, payload, properties, retain, .. } = publish;
+    let size = payload.len();
     ensure!(
         properties.subscription_id.is_none(),
         PROTOCOL_ERROR,
@@ -47,30 +49,56 @@ pub fn inbound(
     );
     ensure!(size <= max_payload, TOO_LARGE, "the payload has {size} bytes, maxMessageSize is {max_payload}");
     ensure!(is_name(name), TOPIC, "a topic name is 1 to {MAX_NAME} bytes of printable text");
-    topic_name(topic_of(name))?;
+    ensure!(
+        first_level(name) != "$SYS" || name.starts_with(BRIDGE_STATES),
+        NOT_AUTHORIZED,
+        "below $SYS, clients may publish only to {BRIDGE_STATES}#"
+    );
 
-    let mut message = Outgoing::new(payload.clone());
+    let mut message = Outgoing::new(Bytes::new());
     message.set(NAME, name)?;
-    message.set(QOS, if qos == QoS::Level0 { "0" } else { "1" })?;
+    message.set(QOS, ["0", "1", "2"][publish.qos_pid.qos() as usize])?;
     message.set(CLIENT, client_id)?;
+    if *retain {
+        message.set(RETAIN, "1")?;
+    }
     set_properties(&mut message, properties, now_ms)?;
-    Ok(message)
+    set_application_properties(&mut message, properties)?;
+    Ok(Message {
+        name: name.to_string(),
+        retain: *retain,
+        properties: message.properties,
+        body: payload[..].into(),
+    })
+}
+
+/// Stores the content type and the user properties under their own names, as far as RocketMQ allows.
+fn set_application_properties(message: &mut Outgoing, given: &PublishProperties) -> Result<(), Rejection> {
+    let is_storable = |UserProperty { name, value }: &&UserProperty| {
+        let is_free = is_user_property(name) && !["", NAME, QOS, CONTENT_TYPE].contains(&&**name);
+        is_free && is_text(name) && is_text(value)
+    };
+    let kind = given.content_type.as_deref();
+    if given.user_properties.iter().any(|property| !is_storable(&property)) || !kind.is_none_or(is_text) {
+        let pairs = given
+            .user_properties
+            .iter()
+            .map(|UserProperty { name, value }| (name.to_string(), value.to_string()));
+        let verbatim: Verbatim = (kind.map(str::to_owned), pairs.collect());
+        message.set(VERBATIM, &BASE64.encode(verbatim.to_bytes()))?;
+    }
+    // RocketMQ consumers see a user property of that name as the content type.
+    let is_content_type =
+        |property: &&UserProperty| *property.name == *CONTENT_TYPE && is_text(&property.value);
+    for UserProperty { name, value } in
+        given.user_properties.iter().filter(|property| is_storable(property) || is_content_type(property))
+    {
+        message.set_user(name, value)?;
+    }
+    kind.filter(|kind| is_text(kind)).map_or(Ok(()), |kind| Ok(message.set(CONTENT_TYPE, kind)?))
 }
 
 fn set_properties(message: &mut Outgoing, given: &PublishProperties, now_ms: i64) -> Result<(), Rejection> {
-    for UserProperty { name, value } in &given.user_properties {
-        ensure!(![NAME, QOS].contains(&&**name), PROPERTIES, "property name \"{name}\" is reserved");
-        ensure!(
-            is_text(name) && is_text(value),
-            PROPERTIES,
-            "property \"{name:.100}\" is not printable text"
-        );
-        message.set_user(name, value)?;
-    }
-    if let Some(kind) = &given.content_type {
-        ensure!(is_text(kind), PROPERTIES, "the content type is not printable text");
-        message.set(CONTENT_TYPE, kind)?;
-    }
     if let Some(name) = &given.response_topic {
         ensure!(is_name(name), PROPERTIES, "a response topic is 1 to {MAX_NAME} bytes of printable text");
         message.set(RESPONSE_TOPIC, name)?;
@@ -91,12 +119,11 @@ fn set_properties(message: &mut Outgoing, given: &PublishProperties, now_ms: i64
     Ok(())
 }
 
-/// Converts a will to a PUBLISH. The will delay is ignored, because it ends with the session, which ends with the
-/// connection.
-pub fn will(LastWill { qos, retain, topic_name, payload, properties }: LastWill) -> Publish {
+pub fn will(will: LastWill, client_id: &str, max_payload: usize) -> Result<Will, Rejection> {
+    let LastWill { qos, retain, topic_name, payload, properties } = will;
+    let (delay_s, expiry_s) = (properties.delay_interval.unwrap_or(0), properties.message_expiry_interval);
     let properties = PublishProperties {
         payload_is_utf8: properties.payload_is_utf8,
-        message_expiry_interval: properties.message_expiry_interval,
         response_topic: properties.response_topic,
         correlation_data: properties.correlation_data,
         user_properties: properties.user_properties,
@@ -108,24 +135,36 @@ pub fn will(LastWill { qos, retain, topic_name, payload, properties }: LastWill)
         QoS::Level1 => QosPid::Level1(Pid::default()),
         QoS::Level2 => QosPid::Level2(Pid::default()),
     };
-    Publish { dup: false, retain, qos_pid, topic_name, payload, properties }
+    let publish = Publish { dup: false, retain, qos_pid, topic_name, payload, properties };
+    Ok(Will { message: inbound(&publish, client_id, max_payload, 0)?, delay_s, expiry_s })
 }
 
 /// The properties of a stored message that determine its recipients.
 pub struct Envelope<'a> {
     pub name: &'a str,
+    /// Whether the name is the publisher's, and not just that of the topic.
+    pub is_named: bool,
     pub qos: u8,
+    pub retain: bool,
     pub publisher: &'a str,
+    pub is_copy: bool,
 }
 
 impl<'a> Envelope<'a> {
-    /// Any producer can set any property, so a name outside the message's own topic is ignored.
+    /// Any producer can set any property, so a name outside the message's own topic is ignored. Only gateways write to
+    /// the default topic.
     pub fn read(topic: &'a str, stored: &'a str) -> Envelope<'a> {
-        let mut envelope = Envelope { name: topic, qos: 1, publisher: "" };
+        let mut envelope =
+            Envelope { name: topic, is_named: false, qos: 1, retain: false, publisher: "", is_copy: false };
+        let is_trusted = |name| topic == DEFAULT_TOPIC || topic_of(name).is_some_and(|own| own == topic);
         for (name, value) in properties::entries(stored) {
             match name {
-                NAME if topic_of(value) == topic && is_name(value) => envelope.name = value,
-                QOS => envelope.qos = u8::from(value != "0"),
+                NAME if is_trusted(value) && is_name(value) => {
+                    (envelope.name, envelope.is_named) = (value, true)
+                }
+                QOS => envelope.qos = value.parse().map_or(1, |qos: u8| qos.min(2)),
+                RETAIN => envelope.retain = true,
+                COPY => envelope.is_copy = true,
                 CLIENT => envelope.publisher = value,
                 _ => {}
             }
@@ -148,11 +187,12 @@ impl Content {
     /// Builds the content from stored properties, omitting those that would make the packet invalid.
     pub fn new(name: &str, stored: &str, payload: Bytes) -> Content {
         let (mut out, mut expires_ms, mut is_utf8) = (Vec::new(), None, false);
-        let (mut kind, mut response, mut correlation) = (None, None, None);
+        let (mut kind, mut response, mut correlation, mut verbatim) = (None, None, None, None);
         for (name, value) in properties::entries(stored) {
             match name {
                 NAME | QOS => {}
                 EXPIRES => expires_ms = value.parse().ok(),
+                VERBATIM => verbatim = read_verbatim(value),
                 UTF8 => is_utf8 = true,
                 CORRELATION => correlation = unhex(value),
                 CONTENT_TYPE if is_text(value) => kind = Some(value.as_bytes()),
@@ -162,6 +202,14 @@ impl Content {
                     push_string(&mut out, value.as_bytes());
                 }
                 _ => {}
+            }
+        }
+        if let Some((given_kind, pairs)) = &verbatim {
+            out.clear();
+            kind = given_kind.as_deref().map(str::as_bytes);
+            for (name, value) in pairs {
+                push_property(&mut out, property::USER, name.as_bytes());
+                push_string(&mut out, value.as_bytes());
             }
         }
         for (id, value) in [
@@ -182,6 +230,16 @@ impl Content {
     pub fn size(&self) -> usize {
         size_of::<Content>() + self.name.len() + self.properties.len() + self.payload.len()
     }
+}
+
+/// Decodes [`VERBATIM`], unless a producer has put something there that MQTT forbids.
+fn read_verbatim(text: &str) -> Option<Verbatim> {
+    let (kind, pairs) = Verbatim::from_bytes(&BASE64.decode(text).ok()?).ok()?;
+    let is_valid = kind
+        .iter()
+        .chain(pairs.iter().flat_map(|(name, value)| [name, value]))
+        .all(|text| !text.contains('\0'));
+    is_valid.then_some((kind, pairs))
 }
 
 fn is_name(name: &str) -> bool {

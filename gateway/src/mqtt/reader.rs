@@ -1,152 +1,278 @@
-//! Reads one queue from its current master. The offset is kept only in memory; brokers do not store it.
+//! Reads the log of every broker group for the [`Hub`]: one live reader and two catch-up readers per group.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use frontend::cluster::CALL_TIMEOUT;
-use frontend::cluster::server::Request;
+use frontend::cluster::{CALL_TIMEOUT, HEDGE_DELAY};
 use frontend::error::{Code, ResponseError, Result};
 use frontend::now_ms;
 use frontend::receipt::record_at;
-use protocol::codes::{RequestCode, ResponseCode};
-use protocol::requests::{DecodeExt, PULL_SUBSCRIPTION, PULL_SUSPEND, PullMessage, PullMessageReply};
-use remoting::Response;
-use tokio::time::{Instant, sleep};
+use futures::future::join_all;
+use parking_lot::Mutex;
+use protocol::binary::Binary;
+use protocol::codes::RequestCode;
+use protocol::mqtt::{Positions, Read, ReadFrom, ReadResult};
+use tokio::sync::Notify;
+use tokio::task::{JoinSet, yield_now};
+use tokio::time::{Instant, sleep, timeout};
 
-use super::feed::{TopicSubscribers, queues};
+use super::home;
+use super::hub::{Pass, Priority};
+use super::outbox::Message;
+use super::reason::Rejection;
 use crate::Protocol;
+use crate::state::Gateway;
 
-/// The group used for pulls. It exists on every broker, even where groups are not created automatically.
-const GROUP: &str = "TOOLS_CONSUMER";
-const LONG_POLL: Duration = Duration::from_secs(15);
-const BATCH: i32 = 256;
-/// Tolerated lag of a broker's clock. An offset lookup by time starts this much earlier.
-const CLOCK_SKEW_MS: i64 = 10_000;
-/// The pause while memory is full, or after a response without messages.
+/// How long the live reader waits for a record. A topic that is created meanwhile is read from the next request on.
+const LONG_POLL: Duration = Duration::from_secs(1);
+/// Tolerated lag of a broker's clock. A lookup by time starts this much earlier.
+pub const CLOCK_SKEW_MS: i64 = 10_000;
+/// The hub is unlocked after this many deliveries.
+const DELIVERIES_PER_LOCK: usize = 2048;
+/// The pause while memory is full.
 const SHORT_PAUSE: Duration = Duration::from_millis(10);
-/// The pause after an error.
-const ERROR_PAUSE: Duration = Duration::from_millis(500);
+const ERROR_PAUSE: Duration = Duration::from_millis(100);
+/// How long catch-up readers avoid a place whose read has failed, so that one damaged record does not stop them.
+const AVOID_TIME: Duration = Duration::from_secs(1);
 
-pub struct Reader {
-    subscribers: Arc<TopicSubscribers>,
-    broker: String,
-    queue_id: i32,
-    /// `None` while it has to be looked up by time.
-    offset: Option<i64>,
-    /// All messages stored before this time have been delivered or predate the subscription.
-    complete_ms: i64,
+struct Reader {
+    gateway: Arc<Gateway>,
+    broker: Arc<str>,
+    group: usize,
+    changed: Arc<Notify>,
+    /// The places that catch-up readers are reading, or must avoid until some time.
+    taken: Mutex<Vec<(ReadFrom, Option<Instant>)>>,
+}
+
+/// Runs the readers of all broker groups, including those added later, until the gateway has stopped.
+pub async fn run_all(gateway: Arc<Gateway>) {
+    let (mut changes, mut readers) = (gateway.cluster.changes.subscribe(), JoinSet::new());
+    loop {
+        for (name, _) in gateway.cluster.masters() {
+            let Some((group, changed)) = gateway.mqtt.hub.lock().add_group(&name) else { continue };
+            let reader = Arc::new(Reader {
+                gateway: gateway.clone(),
+                broker: name.into(),
+                group,
+                changed,
+                taken: Mutex::default(),
+            });
+            readers.spawn(reader.clone().run_live());
+            readers.spawn(reader.clone().catch_up(Priority::Oldest));
+            readers.spawn(reader.catch_up(Priority::Newest));
+        }
+        if changes.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+/// Returns the current end of every broker group's log. Only the home group must respond.
+pub async fn ends(gateway: &Gateway) -> Result<Positions, Rejection> {
+    // Rounded, so that subscribers share their lookups by time.
+    let since_ms = (now_ms() / 1000) * 1000 - CLOCK_SKEW_MS;
+    let (home, masters) = (gateway.mqtt.home.name(), gateway.cluster.masters());
+    let request =
+        Read { list: 0, known_topics: 0, topics: Vec::new(), from: ReadFrom::End, wait_ms: 0 }.to_bytes();
+    let end = async |broker: &str, time| match home::call_for(
+        &gateway.cluster,
+        broker,
+        RequestCode::MQTT_READ,
+        &request,
+        time,
+    )
+    .await?
+    {
+        ReadResult::Records { next, .. } => Ok(next),
+        _ => Err(ResponseError::internal("the master did not return the end of its log")),
+    };
+    let others = masters.iter().filter(|(name, _)| **name != **home).map(async |(name, master)| {
+        let read = async { if master.is_avoided() { None } else { end(name, CALL_TIMEOUT).await.ok() } };
+        let offset = timeout(HEDGE_DELAY, read).await.ok().flatten();
+        Some((name.clone(), offset.or_else(|| gateway.mqtt.hub.lock().live_offset(name))?))
+    });
+    let (at_home, others) = tokio::join!(end(home, gateway.config.send_timeout), join_all(others));
+    let offsets = [(home.to_string(), at_home.map_err(Rejection::unavailable)?)]
+        .into_iter()
+        .chain(others.into_iter().flatten());
+    Ok(Positions { offsets: offsets.collect(), since_ms })
+}
+
+/// Moves the offsets that a log no longer reaches back to `ends`. They would skip the messages that get those offsets
+/// next. Only the home group's log is always as new as a session, because it stores the session.
+pub async fn clamp(gateway: &Gateway, mut all: Vec<&mut Positions>, ends: &Positions) {
+    for (broker, end) in ends.offsets.iter().filter(|(name, _)| **name != **gateway.mqtt.home.name()) {
+        let furthest = all.iter().filter_map(|positions| positions.offset(broker)).max();
+        let Some(offset) = furthest.filter(|offset| offset > end) else { continue };
+        // An end can also be outdated, or not yet confirmed by a new master.
+        let from = ReadFrom::Offset { offset };
+        let request = Read { list: 0, known_topics: 0, topics: Vec::new(), from, wait_ms: 0 }.to_bytes();
+        let result = home::call_for(&gateway.cluster, broker, RequestCode::MQTT_READ, &request, HEDGE_DELAY);
+        if let Ok(ReadResult::Truncated) = result.await {
+            let ahead = all.iter_mut().filter(|positions| positions.offset(broker) > Some(*end));
+            ahead.for_each(|positions| positions.set(broker, *end));
+        }
+    }
 }
 
 impl Reader {
-    pub fn new(subscribers: Arc<TopicSubscribers>, broker: &str, queue_id: i32, since_ms: i64) -> Reader {
-        Reader { subscribers, broker: broker.to_owned(), queue_id, offset: None, complete_ms: since_ms }
-    }
-
-    /// Positions the reader at the end of the queue. If the group has no master, the offset is looked up by time later,
-    /// so that clients can still subscribe.
-    pub async fn skip_to_end(mut self) -> Reader {
-        self.offset = self.query_offset(None).await.ok();
-        self
-    }
-
-    pub async fn run(mut self) {
+    async fn run_live(self: Arc<Self>) {
+        let (hub, mut may_wait, mut complete_ms) = (&self.gateway.mqtt.hub, true, now_ms());
         loop {
-            let Err(error) = self.step().await else { continue };
-            match error.code {
-                // If the topic is recreated, its offsets restart at 0.
-                Code::TopicNotFound => self.offset = None,
-                Code::ProxyTimeout => {}
-                _ => self.report(&error),
-            }
-            sleep(ERROR_PAUSE).await;
-            while !self.is_routed().await {
-                sleep(self.subscribers.gateway.config.metadata_refresh).await;
+            let mut changed = pin!(self.changed.notified());
+            let wait = if may_wait { LONG_POLL } else { Duration::ZERO };
+            let Some((pass, read)) = hub.lock().begin_live(self.group, wait.as_millis() as u32) else {
+                changed.await;
+                continue;
+            };
+            let outdated = async {
+                while !hub.lock().is_outdated(&pass) {
+                    changed.as_mut().await;
+                    changed.set(self.changed.notified());
+                }
+            };
+            let requested_ms = now_ms();
+            // The request after a cancelled one is not cancelled, so a stream of new topics cannot stop the reader.
+            let response = tokio::select! {
+                biased;
+                response = self.request(&read) => Some(response),
+                () = outdated, if may_wait => None,
+            };
+            may_wait = response.is_some();
+            if let Some(response) = response
+                && self.on_response(&pass, response, complete_ms).await
+            {
+                complete_ms = requested_ms;
             }
         }
     }
 
-    async fn step(&mut self) -> Result<()> {
-        let Some(offset) = self.offset else {
-            self.offset = Some(self.query_offset(Some(self.complete_ms - CLOCK_SKEW_MS)).await?);
-            return Ok(());
+    async fn catch_up(self: Arc<Self>, priority: Priority) {
+        loop {
+            let changed = self.changed.notified();
+            let Some((pass, read)) = self.begin_catch_up(priority) else {
+                let is_avoiding = !self.taken.lock().is_empty();
+                let _ = timeout(if is_avoiding { AVOID_TIME } else { Duration::MAX }, changed).await;
+                continue;
+            };
+            let is_read = self.on_response(&pass, self.request(&read).await, now_ms()).await;
+            let mut taken = self.taken.lock();
+            taken.retain(|(from, _)| *from != pass.from);
+            if !is_read {
+                taken.push((pass.from, Some(Instant::now() + AVOID_TIME)));
+            }
+        }
+    }
+
+    fn begin_catch_up(&self, priority: Priority) -> Option<(Pass, Read)> {
+        let (mut taken, now) = (self.taken.lock(), Instant::now());
+        taken.retain(|(_, until)| until.is_none_or(|until| now < until));
+        let is_taken = |from| taken.iter().any(|(taken, _)| *taken == from);
+        let (pass, read) = self.gateway.mqtt.hub.lock().begin_catch_up(self.group, priority, is_taken)?;
+        taken.push((pass.from, None));
+        Some((pass, read))
+    }
+
+    async fn request(&self, read: &Read) -> Result<ReadResult> {
+        let cluster = &self.gateway.cluster;
+        // A broker group that was removed is not asked, because every failure makes the gateway poll the name servers.
+        while cluster.master(&self.broker).is_none() {
+            sleep(LONG_POLL).await;
+        }
+        home::call_for(
+            cluster,
+            &self.broker,
+            RequestCode::MQTT_READ,
+            &read.to_bytes(),
+            LONG_POLL + 2 * CALL_TIMEOUT,
+        )
+        .await
+    }
+
+    /// Returns false after a failure. `complete_ms` is when the log last had everything up to the read's offset.
+    async fn on_response(&self, pass: &Pass, response: Result<ReadResult>, complete_ms: i64) -> bool {
+        let hub = &self.gateway.mqtt.hub;
+        let result = match (response, pass.from) {
+            (Ok(ReadResult::Records { from, next, records }), _) => {
+                self.deliver(pass, from, next, &records).await
+            }
+            (Ok(ReadResult::Truncated), ReadFrom::Offset { offset }) => {
+                hub.lock().on_truncated(pass, offset, complete_ms - CLOCK_SKEW_MS);
+                Err(ResponseError::internal(format_args!("the log now ends before offset {offset}")))
+            }
+            (Ok(_), _) => {
+                hub.lock().on_response(pass, false);
+                Ok(())
+            }
+            (Err(error), _) => Err(error),
         };
-        let requested_ms = now_ms();
-        let response = self.pull(offset).await?;
-        let reply = PullMessageReply::decode(&response.fields())
-            .map_err(|_| ResponseError::from_response(&response))?;
-        let next = reply.next_begin_offset;
-        match response.code {
-            ResponseCode::SUCCESS => self.deliver(&response.body).await?,
-            ResponseCode::PULL_NOT_FOUND | ResponseCode::PULL_RETRY_IMMEDIATELY => sleep(SHORT_PAUSE).await,
-            // The master's log was truncated, so messages stored since then are before our offset.
-            ResponseCode::PULL_OFFSET_MOVED if offset > reply.max_offset => {
-                self.offset = None;
-                return Err(ResponseError::internal(format_args!(
-                    "the queue now ends before offset {offset}"
-                )));
-            }
-            ResponseCode::PULL_OFFSET_MOVED => {
-                self.offset = Some(next);
-                return Err(ResponseError::internal(format_args!(
-                    "offset {offset} is gone, continuing at {next}"
-                )));
-            }
-            _ => return Err(ResponseError::from_response(&response)),
+        let Err(error) = result else { return true };
+        if error.code != Code::ProxyTimeout {
+            self.report("unreadable", &error.message);
         }
-        self.offset = Some(next);
-        if next >= reply.max_offset {
-            self.complete_ms = requested_ms;
-        }
-        Ok(())
+        // A broker of an older release, or Apache's, will not serve the next request either.
+        sleep(if error.code == Code::ProxyTimeout { ERROR_PAUSE } else { AVOID_TIME }).await;
+        false
     }
 
-    async fn deliver(&mut self, mut records: &[u8]) -> Result<()> {
-        while !records.is_empty() {
-            while self.subscribers.gateway.mqtt.is_full() {
+    async fn deliver(&self, pass: &Pass, first: u64, next: u64, mut records: &[u8]) -> Result<()> {
+        let mqtt = &self.gateway.mqtt;
+        let mut from = {
+            let mut hub = mqtt.hub.lock();
+            hub.on_response(pass, true);
+            hub.resolve(pass, first)
+        };
+        if from < first {
+            self.report("deleted", &format!("a session continues at offset {first}, because retention has deleted the log from offset {from}"));
+        }
+        if !pass.is_live && next == from {
+            // A new master has not confirmed this part of its log yet.
+            sleep(SHORT_PAUSE).await;
+        }
+        loop {
+            (from, records) = self.deliver_some(pass, from, next, records)?;
+            if records.is_empty() {
+                return Ok(());
+            }
+            yield_now().await;
+            while mqtt.is_full() {
                 sleep(SHORT_PAUSE).await;
             }
+        }
+    }
+
+    /// Delivers records under one lock. Returns the offset that this has reached, and the remaining records.
+    fn deliver_some<'r>(
+        &self,
+        pass: &Pass,
+        from: u64,
+        next: u64,
+        mut records: &'r [u8],
+    ) -> Result<(u64, &'r [u8])> {
+        let (gateway, mut deliveries) = (&self.gateway, 0);
+        let mut hub = gateway.mqtt.hub.lock();
+        let reached = loop {
+            if records.is_empty() {
+                break next;
+            }
             let record = record_at(records, 0)?;
+            if deliveries >= DELIVERIES_PER_LOCK || gateway.mqtt.is_full() {
+                break record.physical_offset as u64;
+            }
             let (bytes, rest) = records.split_at(record.total_size);
-            if let Err(error) = self.subscribers.deliver(&record, bytes) {
-                self.report(&error);
-            }
-            (records, self.offset) = (rest, Some(record.queue_offset + 1));
-        }
-        Ok(())
-    }
-
-    async fn pull(&self, offset: i64) -> Result<Response> {
-        let fields = PullMessage {
-            sys_flag: PULL_SUBSCRIPTION | PULL_SUSPEND,
-            suspend_timeout_millis: LONG_POLL.as_millis() as i64,
-            ..PullMessage::new(GROUP, &self.subscribers.topic, self.queue_id, offset, BATCH)
+            deliveries +=
+                hub.deliver((pass, from), &record, gateway.mqtt.backlog_limit(), |envelope, count| {
+                    Message::read(gateway, &self.broker, (&record, bytes), envelope.name, count)
+                });
+            records = rest;
         };
-        let (cluster, request) =
-            (&self.subscribers.gateway.cluster, Request::new(RequestCode::PULL_MESSAGE, &fields));
-        let mut backoff = cluster.backoff(Instant::now() + LONG_POLL);
-        loop {
-            match cluster.attempt(&self.broker, request, Instant::now() + LONG_POLL + 2 * CALL_TIMEOUT).await
-            {
-                Ok(response) => return Ok(response),
-                Err(failure) => backoff.after(failure).await?,
-            }
-        }
+        hub.advance(pass, from, reached);
+        Ok((reached, records))
     }
 
-    async fn query_offset(&self, at_ms: Option<i64>) -> Result<i64> {
-        let TopicSubscribers { gateway, topic, .. } = &*self.subscribers;
-        gateway.cluster.offset(&self.broker, topic, self.queue_id, at_ms, Instant::now() + CALL_TIMEOUT).await
-    }
-
-    async fn is_routed(&self) -> bool {
-        let route = self.subscribers.gateway.cluster.topic(&self.subscribers.topic).await;
-        route.is_ok_and(|route| queues(&route).any(|queue| queue == (&*self.broker, self.queue_id)))
-    }
-
-    fn report(&self, error: &ResponseError) {
-        let Reader { subscribers, broker, queue_id, .. } = self;
-        let details =
-            format_args!("a read of {} at {broker}, queue {queue_id}: {}", subscribers.topic, error.message);
-        subscribers.gateway.counters(Protocol::Mqtt).record_rejection("unreadable", details);
+    fn report(&self, reason: &'static str, problem: &str) {
+        let details = format_args!("a read for MQTT subscribers at {}: {problem}", self.broker);
+        self.gateway.counters(Protocol::Mqtt).record_rejection(reason, details);
     }
 }

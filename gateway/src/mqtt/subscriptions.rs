@@ -1,135 +1,322 @@
-//! The subscriptions of one MQTT client. Dropping the value unsubscribes them all.
+//! The subscriptions of one MQTT client. Dropping the value removes them from the gateway; a persistent session keeps
+//! them at the home group.
 
 use std::collections::HashMap;
-use std::collections::hash_map::Entry;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use frontend::budget::Permit;
-use frontend::names::topic_name;
-use futures::future::BoxFuture;
 use mqtt_proto::TopicFilter;
-use mqtt_proto::v5::{Subscribe, SubscriptionOptions};
+use mqtt_proto::v5::{RetainHandling, Subscribe, SubscriptionOptions};
+use parking_lot::Mutex;
+use protocol::mqtt::names::split_share;
+use protocol::mqtt::{Action, Positions, Subscription, Verdict};
+use tokio::sync::RwLockReadGuard;
 
-use super::decode::ENTRY_BYTES;
-use super::feed::{Feed, Subscriber};
+use super::connect::{Session, report};
 use super::filters::MAX_LEVELS;
-use super::mapping::{MAX_NAME, topic_of};
+use super::home::{ROUND_ENTRIES, Round};
+use super::hub::SubscriberId;
+use super::mapping::MAX_NAME;
 use super::outbox::Outbox;
-use super::reason::{Rejection, ensure};
-use crate::login::Login;
-use crate::peer::Peer;
+use super::reason::{Reason, Rejection, ensure};
+use super::{reader, shared};
 
-/// Approximate memory use of one filter level in a feed's trie.
+/// Approximate memory use of one filter level in the hub's trie.
 const LEVEL_BYTES: usize = 256;
-
-/// A SUBSCRIBE, and the feed for each of its filters.
-type Prepared = (Subscribe, Vec<Result<Arc<Feed>, Rejection>>);
+/// Approximate memory use of the readers of a shared subscription.
+const SHARED_BYTES: usize = 16 << 10;
 
 pub struct Subscriptions<'a> {
-    peer: &'a Peer,
+    session: &'a Session<'a>,
     pub outbox: Arc<Outbox>,
-    active: HashMap<TopicFilter, (Arc<Feed>, Permit)>,
-    preparing: Option<BoxFuture<'a, Prepared>>,
+    /// Never locked across a wait. The connection uses it while a SUBSCRIBE is in progress.
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    id: Option<SubscriberId>,
+    active: HashMap<String, Active>,
+}
+
+struct Active {
+    subscription: Arc<Subscription>,
+    _permit: Permit,
+    _readers: Option<shared::Member>,
+}
+
+/// The result of a SUBSCRIBE.
+#[derive(Default)]
+pub struct Granted {
+    pub qos: Vec<Result<u8, Rejection>>,
+    /// The subscriptions that get retained messages, and the offset in the home group before which those were published.
+    pub retained: Vec<(Arc<Subscription>, u64)>,
 }
 
 impl<'a> Subscriptions<'a> {
-    pub fn new(peer: &'a Peer, client_id: Arc<str>) -> Subscriptions<'a> {
-        Subscriptions { peer, outbox: Outbox::new(client_id), active: HashMap::new(), preparing: None }
+    pub fn new(session: &'a Session<'a>) -> Subscriptions<'a> {
+        Subscriptions { session, outbox: Outbox::new(session.client_id.clone()), state: Mutex::default() }
     }
 
-    /// Starts processing a SUBSCRIBE. Only one may be in progress at a time.
-    pub fn request(&mut self, request: Subscribe, login: &'a Login) -> Result<(), Rejection> {
-        let has_id_0 = request.properties.subscription_id.is_some_and(|id| id.value() == 0);
-        ensure!(!has_id_0, PROTOCOL_ERROR, "a subscription identifier must not be 0");
-        let (peer, entries) = (self.peer, request.topics.len() + request.properties.user_properties.len());
-        let is_large = entries > peer.gateway.config.mqtt_max_subscriptions;
-        let permit = is_large.then(|| peer.bytes.try_acquire(ENTRY_BYTES * entries)).transpose()?;
-        self.preparing = Some(Box::pin(async move {
-            let mut feeds = Vec::new();
-            for (filter, _) in &request.topics {
-                feeds.push(open(filter, feeds.len(), peer, login).await);
+    /// Continues the subscriptions of a resumed session. `ends` are the current ends of the logs.
+    pub fn resume(
+        &self,
+        stored: Vec<Subscription>,
+        positions: Positions,
+        ends: Positions,
+    ) -> Result<(), Rejection> {
+        let permits: Vec<_> =
+            stored.iter().map(|subscription| self.reserve(&subscription.filter)).collect::<Result<_, _>>()?;
+        let (mut state, mut hub) = (self.state.lock(), self.session.gateway().mqtt.hub.lock());
+        // Under one lock, or a read could move the cursors before the filters are there.
+        let id = *state.id.insert(hub.add_subscriber(self.outbox.clone(), positions, Some(ends)));
+        for (subscription, permit) in stored.into_iter().zip(permits) {
+            let subscription = Arc::new(subscription);
+            if subscription.share.is_none() {
+                hub.subscribe(id, subscription.clone(), true);
             }
-            drop(permit);
-            (request, feeds)
-        }));
+            self.insert(&mut state, subscription, permit);
+        }
         Ok(())
     }
 
-    pub fn is_busy(&self) -> bool {
-        self.preparing.is_some()
+    /// Removes the stored subscriptions that the user may no longer have, from the list and from the session. Otherwise
+    /// every later connection would be closed for them.
+    pub async fn remove_forbidden(&self, stored: &mut Vec<Subscription>) -> Result<(), Rejection> {
+        let Session { attachment, client_id, login, .. } = self.session;
+        let is_forbidden = |subscription: &mut Subscription| {
+            let denied = self.authorize(&subscription.filter);
+            denied.inspect_err(|rejection| report(&login.peer, client_id, rejection)).is_err()
+        };
+        let forbidden: Vec<_> = stored.extract_if(.., is_forbidden).collect();
+        for subscriptions in forbidden.chunks(ROUND_ENTRIES) {
+            let mut round = Round::default();
+            subscriptions.iter().for_each(|Subscription { filter, .. }| {
+                attachment.push(&mut round, Action::Unsubscribe { filter: filter.clone() })
+            });
+            attachment.write_all(round).await?;
+        }
+        Ok(())
     }
 
-    /// Returns the SUBSCRIBE's packet id and the granted QoS of each filter, once they are active. Cancel safe.
-    pub async fn granted(&mut self) -> Option<(u16, Vec<Result<u8, Rejection>>)> {
-        let (request, feeds) = self.preparing.as_mut()?.await;
-        self.preparing = None;
-        let id = request.properties.subscription_id.map(|id| id.value());
-        let granted = request
-            .topics
-            .into_iter()
-            .zip(feeds)
-            .map(|((filter, options), feed)| self.add(filter, options, id, feed?));
-        Some((request.pid.value(), granted.collect()))
+    /// Adds the subscriptions of a SUBSCRIBE, which are durable on return if the session is persistent. The caller must
+    /// not take from the outbox until it has sent the retained messages.
+    pub async fn subscribe(&self, request: Subscribe) -> Result<Granted, Rejection> {
+        let identifier = request.properties.subscription_id.map(|id| id.value());
+        ensure!(identifier != Some(0), PROTOCOL_ERROR, "a subscription identifier must not be 0");
+        let is_shared_no_local =
+            |(filter, options): &(TopicFilter, SubscriptionOptions)| filter.is_shared() && options.no_local;
+        ensure!(
+            !request.topics.iter().any(is_shared_no_local),
+            PROTOCOL_ERROR,
+            "a shared subscription cannot have No Local"
+        );
+        let mut granted = Granted::default();
+        let mut delay = Some(self.session.gateway().mqtt.home.delay_writes().await);
+        let ends = match reader::ends(self.session.gateway()).await {
+            Ok(ends) => ends,
+            Err(rejection) => {
+                return Ok(Granted { qos: vec![Err(rejection); request.topics.len()], ..granted });
+            }
+        };
+        for filters in request.topics.chunks(ROUND_ENTRIES - 1) {
+            self.subscribe_some(filters, identifier, &ends, delay.take(), &mut granted).await?;
+        }
+        Ok(granted)
     }
 
-    /// Removes a subscription and returns whether it existed.
-    pub fn remove(&mut self, filter: &TopicFilter) -> bool {
-        self.active.remove(filter).inspect(|(feed, _)| self.unregister(filter, feed)).is_some()
+    /// Removes subscriptions, and returns whether each existed.
+    pub async fn unsubscribe(&self, filters: &[TopicFilter]) -> Result<Vec<bool>, Rejection> {
+        let mut existed = Vec::new();
+        for filters in filters.chunks(ROUND_ENTRIES) {
+            let mut round = Round::default();
+            for filter in filters {
+                let is_removed = self.remove(filter);
+                if is_removed && self.is_stored(filter) {
+                    self.session
+                        .attachment
+                        .push(&mut round, Action::Unsubscribe { filter: filter.to_string() });
+                }
+                existed.push(is_removed);
+            }
+            self.session.attachment.write_all(round).await?;
+        }
+        Ok(existed)
     }
 
-    pub fn topics(&self) -> impl Iterator<Item = &str> {
-        self.active.keys().map(|filter| topic_of(filter))
+    /// Fails if the user may no longer have one of the subscriptions.
+    pub fn recheck(&self) -> Result<(), Rejection> {
+        self.state.lock().active.keys().try_for_each(|filter| self.authorize(filter))
+    }
+
+    /// Returns the positions before which the connection has taken every delivery, if it has subscribed.
+    pub fn positions(&self) -> Option<Positions> {
+        self.state.lock().id.map(|id| self.session.gateway().mqtt.hub.lock().positions(id))
+    }
+
+    /// Continues to read, if the subscriber has waited for its outbox to drain.
+    pub fn resume_if_drained(&self) {
+        if self.outbox.take_drained() {
+            self.state.lock().id.inspect(|id| self.session.gateway().mqtt.hub.lock().resume(*id));
+        }
+    }
+
+    /// Frees the memory of the outbox. Its deliveries are read again later.
+    pub fn rewind(&self) {
+        self.state.lock().id.inspect(|id| self.session.gateway().mqtt.hub.lock().rewind(*id));
+    }
+
+    /// Removes all subscriptions from the gateway.
+    pub fn clear(&self) {
+        let State { id, active } = std::mem::take(&mut *self.state.lock());
+        self.session.login.peer.counters().subscriptions.fetch_sub(active.len() as u64, Relaxed);
+        if let Some(id) = id {
+            let mut hub = self.session.gateway().mqtt.hub.lock();
+            active
+                .keys()
+                .filter(|filter| split_share(filter).is_none())
+                .for_each(|filter| hub.unsubscribe(id, filter));
+            hub.remove_subscriber(id);
+        }
+        self.outbox.clear_and_pause();
+    }
+
+    async fn subscribe_some(
+        &self,
+        filters: &[(TopicFilter, SubscriptionOptions)],
+        identifier: Option<u32>,
+        ends: &Positions,
+        delay: Option<RwLockReadGuard<'_, ()>>,
+        granted: &mut Granted,
+    ) -> Result<(), Rejection> {
+        let (attachment, mut round, mut written) = (&self.session.attachment, Round::default(), Vec::new());
+        let is_first = self.state.lock().id.is_none();
+        if is_first && self.session.is_persistent() {
+            attachment.push(&mut round, Action::Advance { positions: ends.clone() });
+        }
+        let skipped = round.len();
+        for (filter, options) in filters {
+            let added = self.add(filter, *options, identifier, ends, &mut granted.retained);
+            if let Some(subscription) = added.as_ref().ok().filter(|_| self.is_stored(filter)) {
+                attachment.push(
+                    &mut round,
+                    Action::Subscribe { subscription: Box::new(Subscription::clone(subscription)) },
+                );
+                written.push((granted.qos.len(), subscription.clone()));
+            }
+            granted.qos.push(added.map(|subscription| subscription.qos));
+        }
+        drop(delay);
+        for (verdict, (index, subscription)) in
+            attachment.write(round).await?.into_iter().skip(skipped).zip(written)
+        {
+            match Rejection::check(verdict) {
+                Ok(Verdict::Shared { share }) => {
+                    let subscription =
+                        Arc::new(Subscription { share: Some(share), ..Subscription::clone(&subscription) });
+                    if let Some(active) = self.state.lock().active.get_mut(&subscription.filter) {
+                        active._readers = shared::Member::start(self.session, &self.outbox, &subscription);
+                    }
+                }
+                Ok(_) => {}
+                Err(rejection) if rejection.reason == Reason::SESSIONS_FULL => {
+                    self.remove(&subscription.filter);
+                    granted.retained.retain(|(other, _)| other.filter != subscription.filter);
+                    granted.qos[index] = Err(rejection);
+                }
+                Err(rejection) => return Err(rejection),
+            }
+        }
+        Ok(())
     }
 
     fn add(
-        &mut self,
-        filter: TopicFilter,
+        &self,
+        filter: &str,
         options: SubscriptionOptions,
-        id: Option<u32>,
-        feed: Arc<Feed>,
-    ) -> Result<u8, Rejection> {
-        let count = self.active.len();
-        if let Entry::Vacant(slot) = self.active.entry(filter.clone()) {
-            check_count(count, self.peer)?;
-            let size = 2 * filter.len() + LEVEL_BYTES * filter.split('/').count();
-            slot.insert((
-                feed.clone(),
-                self.peer.share(&self.peer.gateway.mqtt.filter_bytes).try_acquire(size)?,
-            ));
-            self.peer.counters().subscriptions.fetch_add(1, Relaxed);
+        identifier: Option<u32>,
+        ends: &Positions,
+        retained: &mut Vec<(Arc<Subscription>, u64)>,
+    ) -> Result<Arc<Subscription>, Rejection> {
+        let is_small = filter.len() <= MAX_NAME && filter.split('/').count() <= MAX_LEVELS;
+        ensure!(is_small, FILTER, "a filter has at most {MAX_NAME} bytes and {MAX_LEVELS} levels");
+        self.authorize(filter)?;
+        let (gateway, is_shared, mut state) =
+            (self.session.gateway(), split_share(filter).is_some(), self.state.lock());
+        let (limit, is_new) = (gateway.config.mqtt_max_subscriptions, !state.active.contains_key(filter));
+        ensure!(
+            !is_new || state.active.len() < limit,
+            QUOTA,
+            "a client may have {limit} subscriptions (mqttMaxSubscriptions)"
+        );
+        let (permit, start) = match state.active.remove(filter) {
+            // A subscription that is replaced misses nothing.
+            Some(old) => (old._permit, Some(old.subscription.start.clone())),
+            None => (self.reserve(filter)?, None),
+        };
+        self.session.login.peer.counters().subscriptions.fetch_sub(u64::from(!is_new), Relaxed);
+        let mut hub = gateway.mqtt.hub.lock();
+        let id = *state.id.get_or_insert_with(|| hub.add_subscriber(self.outbox.clone(), ends.clone(), None));
+        let now = hub.later_of(id, ends.clone());
+        let before = now.offset(gateway.mqtt.home.name());
+        let subscription = Arc::new(Subscription {
+            filter: filter.to_owned(),
+            qos: (options.max_qos as u8).min(if is_shared { 1 } else { 2 }),
+            no_local: options.no_local || (self.session.is_bridge && !is_shared),
+            retain_as_published: options.retain_as_published || self.session.is_bridge,
+            id: identifier,
+            start: start.unwrap_or(now),
+            share: None,
+        });
+        let wants_retained = match options.retain_handling {
+            RetainHandling::SendAtSubscribe => true,
+            RetainHandling::SendAtSubscribeIfNotExist => is_new,
+            RetainHandling::DoNotSend => false,
+        };
+        if !is_shared {
+            hub.subscribe(id, subscription.clone(), is_new);
+            retained.extend(before.filter(|_| wants_retained).map(|before| (subscription.clone(), before)));
         }
-        let qos = (options.max_qos as u8).min(1);
-        let subscriber = Subscriber { outbox: self.outbox.clone(), qos, no_local: options.no_local, id };
-        feed.subscribers.filters.write().insert(&filter, self.outbox.serial, subscriber);
-        Ok(qos)
+        self.insert(&mut state, subscription.clone(), permit);
+        Ok(subscription)
     }
 
-    fn unregister(&self, filter: &str, feed: &Feed) {
-        feed.subscribers.filters.write().remove(filter, self.outbox.serial);
-        self.peer.counters().subscriptions.fetch_sub(1, Relaxed);
+    fn insert(&self, state: &mut State, subscription: Arc<Subscription>, _permit: Permit) {
+        let _readers = shared::Member::start(self.session, &self.outbox, &subscription);
+        state.active.insert(subscription.filter.clone(), Active { subscription, _permit, _readers });
+        self.session.login.peer.counters().subscriptions.fetch_add(1, Relaxed);
+    }
+
+    fn remove(&self, filter: &str) -> bool {
+        let mut state = self.state.lock();
+        let Some((_, id)) = state.active.remove(filter).zip(state.id) else { return false };
+        if split_share(filter).is_none() {
+            self.session.gateway().mqtt.hub.lock().unsubscribe(id, filter);
+        }
+        self.session.login.peer.counters().subscriptions.fetch_sub(1, Relaxed);
+        true
+    }
+
+    /// Returns whether the home group stores a subscription. It counts the sessions of shared ones.
+    fn is_stored(&self, filter: &str) -> bool {
+        self.session.is_persistent() || split_share(filter).is_some()
+    }
+
+    fn authorize(&self, filter: &str) -> Result<(), Rejection> {
+        let filter = split_share(filter).map_or(filter, |(_, filter)| filter);
+        Ok(self.session.login.authorize_mqtt_subscribe(filter, &self.session.client_id)?)
+    }
+
+    fn reserve(&self, filter: &str) -> Result<Permit, Rejection> {
+        let readers = split_share(filter).map_or(0, |_| SHARED_BYTES);
+        let size = 3 * filter.len() + LEVEL_BYTES * filter.split('/').count() + readers;
+        Ok(self.session.login.peer.share(&self.session.gateway().mqtt.filter_bytes).try_acquire(size)?)
     }
 }
 
 impl Drop for Subscriptions<'_> {
     fn drop(&mut self) {
-        self.active.iter().for_each(|(filter, (feed, _))| self.unregister(filter, feed));
+        self.clear();
     }
-}
-
-async fn open(filter: &TopicFilter, slot: usize, peer: &Peer, login: &Login) -> Result<Arc<Feed>, Rejection> {
-    check_count(slot, peer)?;
-    ensure!(!filter.is_shared(), SHARED_SUBSCRIPTION, "shared subscriptions are not supported");
-    let is_small = filter.len() <= MAX_NAME && filter.split('/').count() <= MAX_LEVELS;
-    ensure!(is_small, FILTER, "a filter has at most {MAX_NAME} bytes and {MAX_LEVELS} levels");
-    let topic = topic_of(filter);
-    ensure!(!matches!(topic, "+" | "#"), FILTER, "filter {filter} must begin with a topic, not a wildcard");
-    login.authorize_subscribe(topic_name(topic)?)?;
-    Feed::open(&peer.gateway, topic).await.map_err(|error| Rejection::for_topic(topic, error))
-}
-
-fn check_count(others: usize, peer: &Peer) -> Result<(), Rejection> {
-    let limit = peer.gateway.config.mqtt_max_subscriptions;
-    ensure!(others < limit, QUOTA, "a client may have {limit} subscriptions (mqttMaxSubscriptions)");
-    Ok(())
 }

@@ -1,9 +1,12 @@
 //! A minimal MQTT 5 test client with no automatic behaviour.
 
-use std::io::{BufReader, ErrorKind, Read, Write};
+use std::io::{BufRead, BufReader, ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
+use std::time::Duration;
 
-use mqtt_proto::v5::{Connect, LastWill, Packet, Puback, Publish, Subscribe, SubscriptionOptions};
+use mqtt_proto::v5::{
+    Connect, Disconnect, LastWill, Packet, Puback, Publish, Subscribe, SubscriptionOptions,
+};
 use mqtt_proto::{Pid, QoS, QosPid};
 use testkit::wait::DEADLINE;
 
@@ -23,6 +26,26 @@ pub fn message(name: &str, payload: impl Into<Vec<u8>>) -> Publish {
 /// A message whose payload and packet id follow from a number.
 pub fn numbered(name: &str, number: usize) -> Publish {
     Publish { qos_pid: QosPid::Level1(id_of(number)), ..message(name, number.to_string()) }
+}
+
+pub fn retained(name: &str, payload: impl Into<Vec<u8>>) -> Publish {
+    Publish { retain: true, ..message(name, payload) }
+}
+
+pub fn at_qos_0(message: Publish) -> Publish {
+    Publish { qos_pid: QosPid::Level0, ..message }
+}
+
+pub fn at_qos_2(message: Publish, number: usize) -> Publish {
+    Publish { qos_pid: QosPid::Level2(id_of(number)), ..message }
+}
+
+/// Asks to resume the session of a client id, and to keep it for an hour.
+pub fn persistent(client_id: &str) -> Connect {
+    connect_packet(|c| {
+        (c.client_id, c.clean_start, c.properties.session_expiry_interval) =
+            (client_id.into(), false, Some(3600))
+    })
 }
 
 pub fn id_of(number: usize) -> Pid {
@@ -51,17 +74,37 @@ pub fn bytes(packet: impl Into<Packet>) -> Vec<u8> {
 
 impl Client {
     pub fn open(port: u16) -> Client {
-        let stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
+        Client::try_open(port).expect("the port accepts connections")
+    }
+
+    pub fn try_open(port: u16) -> Option<Client> {
+        let stream = TcpStream::connect(("127.0.0.1", port)).ok()?;
         stream.set_nodelay(true).unwrap();
         stream.set_read_timeout(Some(DEADLINE)).unwrap();
         stream.set_write_timeout(Some(DEADLINE)).unwrap();
-        Client(BufReader::new(stream))
+        Some(Client(BufReader::new(stream)))
     }
 
     pub fn connect(port: u16, change: impl FnOnce(&mut Connect)) -> Client {
         let mut client = Client::open(port);
         assert_eq!(client.request(connect_packet(change)), ("CONNACK", 0));
         client
+    }
+
+    /// Sends a CONNECT that must be accepted. Also returns whether the session existed.
+    pub fn resume(port: u16, connect: Connect) -> (Client, bool) {
+        let mut client = Client::open(port);
+        client.send(connect);
+        match client.packet() {
+            Some(Packet::Connack(ack)) if ack.reason_code as u8 == 0 => (client, ack.session_present),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    /// Sends a DISCONNECT, and waits until the gateway closes the connection.
+    pub fn disconnect(mut self) {
+        self.send(Disconnect::new_normal());
+        self.rest();
     }
 
     /// Ignores write errors: the next read reports a closed connection.
@@ -75,6 +118,17 @@ impl Client {
 
     pub fn stop_writing(&mut self) {
         let _ = self.0.get_ref().shutdown(Shutdown::Write);
+    }
+
+    /// Waits for a byte or for the end of the connection, and returns false after the timeout.
+    pub fn has_input(&mut self, timeout: Duration) -> bool {
+        if !self.0.buffer().is_empty() {
+            return true;
+        }
+        self.0.get_ref().set_read_timeout(Some(timeout)).unwrap();
+        let is_silent = self.0.fill_buf().is_err_and(|error| error.kind() == ErrorKind::WouldBlock);
+        self.0.get_ref().set_read_timeout(Some(DEADLINE)).unwrap();
+        !is_silent
     }
 
     /// Returns the bytes of the next packet; `None` when the connection has ended.
@@ -102,6 +156,9 @@ impl Client {
         match self.packet() {
             Some(Packet::Connack(ack)) => ("CONNACK", ack.reason_code as u8),
             Some(Packet::Puback(ack)) => ("PUBACK", ack.reason_code as u8),
+            Some(Packet::Pubrec(ack)) => ("PUBREC", ack.reason_code as u8),
+            Some(Packet::Pubrel(ack)) => ("PUBREL", ack.reason_code as u8),
+            Some(Packet::Pubcomp(ack)) => ("PUBCOMP", ack.reason_code as u8),
             Some(Packet::Suback(ack)) => ("SUBACK", ack.topics[0] as u8),
             Some(Packet::Unsuback(ack)) => ("UNSUBACK", ack.topics[0] as u8),
             Some(Packet::Disconnect(bye)) => ("DISCONNECT", bye.reason_code as u8),
@@ -127,10 +184,16 @@ impl Client {
         code
     }
 
-    /// Returns the next message, and acknowledges it.
-    pub fn receive(&mut self) -> Publish {
+    /// Returns the next message, without acknowledging it.
+    pub fn peek(&mut self) -> Publish {
         let packet = self.packet();
         let Some(Packet::Publish(message)) = packet else { panic!("expected PUBLISH: {packet:?}") };
+        message
+    }
+
+    /// Returns the next message, and acknowledges it.
+    pub fn receive(&mut self) -> Publish {
+        let message = self.peek();
         if let Some(id) = message.qos_pid.pid() {
             self.send(Puback::new_success(id));
         }
@@ -143,7 +206,8 @@ impl Client {
         format!("{} {}", message.topic_name, String::from_utf8_lossy(&message.payload))
     }
 
-    fn take(&mut self, length: usize) -> Option<Vec<u8>> {
+    /// Returns the next bytes; `None` when the connection has ended.
+    pub fn take(&mut self, length: usize) -> Option<Vec<u8>> {
         let mut bytes = vec![0; length];
         let read = self.0.read_exact(&mut bytes);
         read.inspect_err(|error| assert_ne!(error.kind(), ErrorKind::WouldBlock, "the gateway is silent"))

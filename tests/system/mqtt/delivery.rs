@@ -36,7 +36,7 @@ fn properties_and_subscription_options_are_honoured() {
     let id = Some(300.try_into().unwrap());
     assert_eq!(
         subscriber.request(changed(subscription("t/+", 2), |s| s.properties.subscription_id = id)),
-        ("SUBACK", 1)
+        ("SUBACK", 2)
     );
     assert_eq!(subscriber.subscribe("t/#", 0), 0);
     assert_eq!(
@@ -64,6 +64,30 @@ fn properties_and_subscription_options_are_honoured() {
         PublishProperties { subscription_id: id, message_expiry_interval: Some(left), ..properties }
     );
     assert_eq!(got.qos_pid.qos(), QoS::Level1);
+
+    // RocketMQ reserves these names, or cannot store these values.
+    let user_properties = [
+        ("TTL", "5"),
+        ("a", "1\n2"),
+        ("CLUSTER", ""),
+        ("b", "\u{2}WAIT\u{1}false"),
+        ("originMqttTopic", "t/b"),
+        ("", "x"),
+        ("plain", "y"),
+    ];
+    let user_properties =
+        user_properties.map(|(name, value)| UserProperty { name: name.into(), value: value.into() });
+    publisher.publish(changed(message("t/a", "verbatim"), |m| {
+        m.properties.user_properties = user_properties.to_vec()
+    }));
+    assert_eq!(subscriber.receive().properties.user_properties, user_properties);
+    let stored = fixture.gantry("consume t --output json");
+    assert!(stored.contains(r#""plain":"y""#) && !stored.contains(r#""TTL""#), "{stored}");
+
+    for name in ["t/a", ""] {
+        publisher.publish(changed(message(name, "alias"), |m| m.properties.topic_alias = Some(64)));
+        assert_eq!(subscriber.line(), "t/a alias");
+    }
 
     // Overlapping filters delivered one copy, so the next packet is the UNSUBACK.
     for code in [0, 0x11] {

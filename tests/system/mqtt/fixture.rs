@@ -1,5 +1,6 @@
-//! Test fixture: a cluster with the topic `t`, and a gateway.
+//! Test fixture: a cluster with the topic `t`, and one or two gateways.
 
+use std::ops::Deref;
 use std::process::Command;
 
 use protocol::codes::{RequestCode, ResponseCode};
@@ -17,14 +18,38 @@ pub struct Fixture {
     pub cluster: Cluster,
 }
 
+/// Two broker groups, of which the first is the home group, and two gateways.
+pub struct Pair {
+    pub other: Gateway,
+    pub fixture: Fixture,
+}
+
+impl Deref for Pair {
+    type Target = Fixture;
+
+    fn deref(&self) -> &Fixture {
+        &self.fixture
+    }
+}
+
+fn start_gateway(cluster: &Cluster, settings: &[(&str, &str)]) -> Gateway {
+    let settings = [&[("metadataRefreshMillis", "200"), ("workerThreads", "2")], settings].concat();
+    Gateway::start(&cluster.name_server(0), &settings)
+}
+
 impl Fixture {
+    pub fn pair(settings: &[(&str, &str)]) -> Pair {
+        let cluster = Cluster::start("mqtt", &Options { groups: 2, ..Options::default() });
+        until("the second master", || cluster.routed_master(1));
+        Pair { other: start_gateway(&cluster, settings), fixture: Fixture::with_cluster(cluster, settings) }
+    }
+
     pub fn start(settings: &[(&str, &str)]) -> Fixture {
         Fixture::with_cluster(Cluster::start("mqtt", &Options::default()), settings)
     }
 
     pub fn with_cluster(cluster: Cluster, settings: &[(&str, &str)]) -> Fixture {
-        let settings = [&[("metadataRefreshMillis", "200"), ("workerThreads", "2")], settings].concat();
-        let fixture = Fixture { gateway: Gateway::start(&cluster.name_server(0), &settings), cluster };
+        let fixture = Fixture { gateway: start_gateway(&cluster, settings), cluster };
         fixture.create("t", 2);
         fixture
     }
@@ -33,6 +58,29 @@ impl Fixture {
     pub fn create(&self, topic: &str, queues: u32) {
         until("a master", || self.cluster.routed_master(0));
         self.gantry(&format!("topic create {topic} --queues {queues}"));
+        self.await_route(topic);
+    }
+
+    /// Creates a topic that the home group lacks.
+    pub fn create_on_second_group(&self, topic: &str) {
+        let fields = [
+            ("topic", topic),
+            ("defaultTopic", "TBW102"),
+            ("readQueueNums", "2"),
+            ("writeQueueNums", "2"),
+            ("perm", "6"),
+            ("topicFilterType", "SINGLE_TAG"),
+            ("order", "false"),
+        ];
+        let mut talk = Connection::connect(&self.cluster.broker(1)).unwrap();
+        assert_eq!(
+            talk.call(RequestCode::UPDATE_AND_CREATE_TOPIC, &Fields(&fields), b"").unwrap().code,
+            ResponseCode::SUCCESS
+        );
+        self.await_route(topic);
+    }
+
+    fn await_route(&self, topic: &str) {
         let mut talk = Connection::connect(&self.cluster.name_server(0)).unwrap();
         until("a route", || {
             let route = talk.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", topic)]), b"");

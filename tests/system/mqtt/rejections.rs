@@ -1,10 +1,12 @@
 //! Tests the MQTT rejections listed in the manual, and the gateway's limits.
 
-use mqtt_proto::v5::{ConnackProperties, Packet, UserProperty};
-use mqtt_proto::{Pid, QoS, QosPid};
+use mqtt_proto::v5::{ConnackProperties, Disconnect, Packet, UserProperty};
 use testkit::wait::until;
 
-use crate::mqtt::client::{CONNECT_V3, Client, bytes, changed, connect_packet, message, subscription, will};
+use crate::mqtt::client::{
+    CONNECT_V3, Client, at_qos_0, at_qos_2, bytes, changed, connect_packet, message, persistent, retained,
+    subscription, will,
+};
 use crate::mqtt::fixture::Fixture;
 
 #[test]
@@ -14,16 +16,14 @@ fn mqtt_5_clients_get_a_reason_code() {
         ("mqttMaxSubscriptions", "1"),
         ("mqttMaxFilterBytes", "1KiB"),
     ]);
+    fixture.gantry("topic create closed --permission Read");
     let mut client = Client::open(fixture.gateway.mqtt);
-    client
-        .send(connect_packet(|c| (c.clean_start, c.properties.session_expiry_interval) = (false, Some(60))));
+    client.send(changed(persistent(""), |c| c.properties.session_expiry_interval = Some(u32::MAX)));
     let Some(Packet::Connack(mut ack)) = client.packet() else { panic!("expected CONNACK") };
     assert!(!ack.session_present && ack.properties.assigned_client_id.take().is_some());
     let announced = ConnackProperties {
-        session_expiry_interval: Some(0),
-        max_qos: Some(QoS::Level1),
-        retain_available: Some(false),
-        shared_subscription_available: Some(false),
+        session_expiry_interval: Some(7 * 24 * 3600),
+        topic_alias_max: Some(64),
         receive_max: Some(64),
         max_packet_size: Some(129 << 10),
         ..ConnackProperties::default()
@@ -34,9 +34,8 @@ fn mqtt_5_clients_get_a_reason_code() {
         (connect_packet(|c| c.client_id = "x".repeat(257).into()), 0x85),
         (connect_packet(|c| c.properties.auth_method = Some("SCRAM-SHA-1".into())), 0x8C),
         (connect_packet(|c| c.properties.receive_max = Some(0)), 0x82),
-        (connect_packet(|c| c.last_will = Some(will("missing"))), 0x90),
-        (connect_packet(|c| c.last_will = Some(changed(will("t"), |w| w.retain = true))), 0x9A),
-        (connect_packet(|c| c.last_will = Some(changed(will("t"), |w| w.qos = QoS::Level2))), 0x9B),
+        (connect_packet(|c| c.last_will = Some(will("t/\u{1}"))), 0x90),
+        (connect_packet(|c| c.last_will = Some(will("$SYS/x"))), 0x87),
     ] {
         assert_eq!(Client::open(fixture.gateway.mqtt).request(connect), ("CONNACK", code));
     }
@@ -48,33 +47,33 @@ fn mqtt_5_clients_get_a_reason_code() {
         }))
     };
     for (packet, response) in [
-        (bytes(changed(plain(), |m| m.retain = true)), ("DISCONNECT", 0x9A)),
-        (bytes(changed(plain(), |m| m.qos_pid = QosPid::Level2(Pid::default()))), ("DISCONNECT", 0x9B)),
-        (bytes(changed(plain(), |m| m.properties.topic_alias = Some(1))), ("DISCONNECT", 0x94)),
+        (bytes(changed(plain(), |m| m.properties.topic_alias = Some(65))), ("DISCONNECT", 0x94)),
+        (bytes(changed(message("", ""), |m| m.properties.topic_alias = Some(1))), ("DISCONNECT", 0x82)),
+        (
+            bytes(changed(subscription("$share/g/t", 0), |s| s.topics[0].1.no_local = true)),
+            ("DISCONNECT", 0x82),
+        ),
+        (
+            bytes(changed(Disconnect::new_normal(), |d| d.properties.session_expiry_interval = Some(1))),
+            ("DISCONNECT", 0x82),
+        ),
         (
             bytes(changed(message("t", [255]), |m| m.properties.payload_is_utf8 = Some(true))),
             ("DISCONNECT", 0x99),
         ),
-        (bytes(changed(message("missing", ""), |m| m.qos_pid = QosPid::Level0)), ("DISCONNECT", 0x90)),
+        (bytes(at_qos_0(message("closed", ""))), ("DISCONNECT", 0x90)),
         (bytes(message("t", [0; 1025])), ("DISCONNECT", 0x95)),
         (b"\x30\xff\xff\xff\x7f".into(), ("DISCONNECT", 0x95)),
         (b"\x30\xff\xff\xff\xff".into(), ("DISCONNECT", 0x81)),
         (b"\xc0\x01\0".into(), ("DISCONNECT", 0x81)),
         (bytes(connect_packet(|_| {})), ("DISCONNECT", 0x82)),
-        (bytes(message("missing/a", "")), ("PUBACK", 0x90)),
-        (bytes(message("/t", "")), ("PUBACK", 0x90)),
+        (bytes(message("closed/a", "")), ("PUBACK", 0x90)),
+        (bytes(at_qos_2(message("closed/a", ""), 0)), ("PUBREC", 0x90)),
         (bytes(message("t/\u{2}DELAY\u{1}3", "")), ("PUBACK", 0x90)),
-        (bytes(message("SCHEDULE_TOPIC_XXXX", "")), ("PUBACK", 0x90)),
-        (with("WAIT", "false"), ("PUBACK", 0x83)),
-        (with("originMqttTopic", "t/b"), ("PUBACK", 0x83)),
-        (with("a", "\u{2}WAIT\u{1}false"), ("PUBACK", 0x83)),
+        (bytes(message(&"x".repeat(8193), "")), ("PUBACK", 0x90)),
+        (bytes(message("$SYS/broker/uptime", "")), ("PUBACK", 0x87)),
         (with("a", &"x".repeat(32 << 10)), ("PUBACK", 0x83)),
-        (bytes(subscription("#", 0)), ("SUBACK", 0x8F)),
-        (bytes(subscription("+/a", 0)), ("SUBACK", 0x8F)),
-        (bytes(subscription("$SYS/#", 0)), ("SUBACK", 0x8F)),
-        (bytes(subscription("missing/#", 0)), ("SUBACK", 0x8F)),
-        (bytes(subscription(&"t/".repeat(32), 0)), ("SUBACK", 0x8F)),
-        (bytes(subscription("$share/g/t", 0)), ("SUBACK", 0x9E)),
+        (bytes(subscription(&"t/".repeat(200), 0)), ("SUBACK", 0x8F)),
     ] {
         let mut client = fixture.client();
         client.write(&packet);
@@ -89,6 +88,41 @@ fn mqtt_5_clients_get_a_reason_code() {
     assert_eq!(["t", "t/b", "t"].map(|filter| client.subscribe(filter, 0)), [0, 0x97, 0]);
     let _fills_the_budget = fixture.subscriber("t/a/b/c");
     assert_eq!(fixture.client().subscribe("t", 0), 0x97);
+
+    let mut hasty = fixture.client();
+    hasty.write(&(0..65).flat_map(|n| bytes(at_qos_2(message("other", ""), n))).collect::<Vec<_>>());
+    (0..64).for_each(|_| assert_eq!(hasty.response(), ("PUBREC", 0)));
+    assert_eq!(hasty.response(), ("DISCONNECT", 0x93));
+}
+
+#[test]
+fn the_home_group_limits_sessions_and_retained_messages_but_accepts_what_frees_room() {
+    let fixture = Fixture::start(&[
+        ("mqttMaxSessions", "2"),
+        ("mqttMaxSessionBytes", "2KiB"),
+        ("mqttMaxRetainedBytes", "1KiB"),
+    ]);
+    let port = fixture.gateway.mqtt;
+    let (mut first, _second) =
+        (Client::resume(port, persistent("first")).0, Client::resume(port, persistent("second")).0);
+    assert_eq!(Client::open(port).request(persistent("third")), ("CONNACK", 0x97));
+    assert!(Client::resume(port, persistent("second")).1);
+
+    let long = "f".repeat(1024);
+    assert_eq!([first.subscribe(&long, 1), first.subscribe("short", 1)], [0x97, 1]);
+
+    first.publish(retained("a", [0; 500]));
+    assert_eq!(first.request(retained("b", [0; 500])), ("PUBACK", 0x97));
+    for message in [
+        retained("a", [1; 500]),
+        retained("a", ""),
+        retained("b", [0; 500]),
+        message(&long, "rejected filter"),
+    ] {
+        first.publish(message);
+    }
+    first.publish(message("short", "next"));
+    assert_eq!(first.line(), "short next");
 }
 
 #[test]
@@ -96,27 +130,30 @@ fn mqtt_3_clients_get_a_return_code_or_a_line_in_the_log() {
     let fixture = Fixture::start(&[]);
     let connected = |packet: &[u8]| [CONNECT_V3, packet].concat();
     let accepted = b"\x20\x02\0\0";
-    let cases: [(Vec<u8>, &[u8], &str); 8] = [
-        (b"\x10\x0d\0\x04MQTT\x04\0\0\0\0\x01k".into(), b"", "kept_session"),
+    fixture.gantry("topic create u --permission Read");
+    let cases: [(Vec<u8>, &[u8], &str); 5] = [
         (b"\x10\x0c\0\x04MQTT\x04\0\0\0\0\0".into(), b"\x20\x02\0\x02", "client_id"),
         (b"\x10\x0c\0\x04MQTT\x06\x02\0\0\0\0".into(), b"\x20\x02\0\x01", "version"),
-        (b"GET /mqtt HTTP/1.1\r\n".into(), b"", "protocol_error"),
-        (connected(b"\x33\x05\0\x01t\0\x01"), accepted, "retain"),
-        (connected(b"\x34\x05\0\x01t\0\x01"), accepted, "qos_2"),
+        (b"\xc0\0".into(), b"", "protocol_error"),
         (connected(b"\x32\x05\0\x01t\0\x01\x32\x05\0\x01u\0\x02"), b"\x20\x02\0\0\x40\x02\0\x01", "topic"),
-        (connected(b"\x82\x06\0\x01\0\x01#\0\xe0\0"), b"\x20\x02\0\0\x90\x03\0\x01\x80", "filter"),
+        (
+            connected(&[&b"\x82\xcd\x01\0\x01\0\xc8"[..], &[b'/'; 200], b"\0\xe0\0"].concat()),
+            b"\x20\x02\0\0\x90\x03\0\x01\x80",
+            "filter",
+        ),
     ];
     for (sent, response, reason) in cases {
         let mut client = Client::open(fixture.gateway.mqtt);
         client.write(&sent);
         assert_eq!((&*client.rest(), fixture.metric("refusals_total", reason)), (response, 1.0), "{reason}");
     }
+    Client::open(fixture.gateway.mqtt).write(b"\x10\x0d\0\x04MQTT\x04\x02\0\0\0\x01k\x30\x06\0\x04$SYS");
     until("the client's name in the log", || {
         fixture
             .gateway
             .log()
             .lines()
-            .any(|line| line.contains("\"k\"") && line.contains("clean session"))
+            .any(|line| line.contains("\"k\"") && line.contains("below $SYS"))
             .then_some(())
     });
 }

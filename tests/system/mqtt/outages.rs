@@ -1,0 +1,54 @@
+//! Tests MQTT clients while the master of one broker group is frozen.
+
+use mqtt_proto::v5::Packet;
+use rustix::process::Signal;
+use testkit::wait::until;
+use tests::connection::Connection;
+use tests::process::Process;
+
+use crate::mqtt::client::{Client, at_qos_0, bytes, message, numbered, subscription};
+use crate::mqtt::fixture::Fixture;
+
+fn freeze(fixture: &Fixture, group: u32) -> Process {
+    let master = fixture.cluster.routed_master(group).unwrap();
+    master.signal(Signal::STOP);
+    until("the master to be frozen", || master.is_stopped().then_some(master))
+}
+
+#[test]
+fn clients_work_without_the_other_broker_group_and_read_it_when_it_returns() {
+    let fixture = Fixture::pair(&[("mqttHomeGroup", "mqtt-broker-0")]);
+    let frozen = freeze(&fixture, 1);
+    let mut subscriber = fixture.subscriber("t/#");
+    for n in 0..8 {
+        Client::connect(fixture.other.mqtt, |_| {}).publish(numbered(&format!("t/{n}"), n));
+        assert_eq!(subscriber.line(), format!("t/{n} {n}"));
+    }
+    // The message is stored before the gateway can ask for the end of that log.
+    fixture.gateway.suspend();
+    frozen.signal(Signal::CONT);
+    let mut second_group = Connection::connect(&fixture.cluster.broker(1)).unwrap();
+    assert_eq!(tests::ledger::send(&mut second_group, "t", 0, 0, 100).unwrap().code.0, 0);
+    fixture.gateway.resume();
+    assert_eq!(subscriber.receive().payload.len(), 100);
+}
+
+#[test]
+fn pings_are_answered_while_the_home_group_is_frozen_and_qos_0_arrives_once_after_it_restarts() {
+    let fixture = Fixture::pair(&[("sendTimeoutMillis", "100000")]);
+    let (mut watcher, mut subscriber, mut publisher) =
+        (fixture.subscriber("t"), fixture.client(), Client::connect(fixture.other.mqtt, |_| {}));
+    let frozen = freeze(&fixture, 0);
+    subscriber.send(subscription("other", 1));
+    publisher.write(&(0..600).flat_map(|n| bytes(at_qos_0(numbered("t", n)))).collect::<Vec<_>>());
+    assert_eq!(
+        [&mut subscriber, &mut publisher].map(|client| client.request(Packet::Pingreq)),
+        [("PINGRESP", 0); 2]
+    );
+
+    frozen.signal(Signal::KILL);
+    assert_eq!(subscriber.response(), ("SUBACK", 1));
+    publisher.publish(message("t", "last"));
+    (0..600).for_each(|n| assert_eq!(watcher.line(), format!("t {n}")));
+    assert_eq!(watcher.line(), "t last");
+}
