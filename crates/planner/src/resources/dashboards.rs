@@ -20,15 +20,17 @@ pub(super) fn build(desired: &Desired) -> Option<Object> {
     let (cluster, namespace) = (&desired.names.cluster, &desired.names.namespace);
     // A cluster-wide sidecar puts the files of all namespaces into one directory.
     let file = format!("gantry-{namespace}-{cluster}.json");
-    let body = json!({ "data": { file: dashboard(cluster, namespace, desired.uses_archive()) } });
+    let features = [("_archive_", desired.uses_archive()), ("_mqtt_", desired.spec().gateway.enabled)];
+    let unused = Vec::from_iter(features.into_iter().filter(|(_, is_used)| !is_used).map(|(infix, _)| infix));
+    let body = json!({ "data": { file: dashboard(cluster, namespace, &unused) } });
     let mut object = object(desired, Part::Cluster, Kind::ConfigMap, &desired.names.dashboards(), body);
     object.json["metadata"]["labels"][LABEL] = json!("1");
     Some(object)
 }
 
 /// Returns the dashboard with a unique uid, because Grafana loads neither of two dashboards with the same uid, and with
-/// this cluster preselected. Only a cluster with an archive gets the panels for it.
-fn dashboard(cluster: &str, namespace: &str, has_archive: bool) -> String {
+/// this cluster preselected. Panels whose queries contain one of `unused` are left out.
+fn dashboard(cluster: &str, namespace: &str, unused: &[&str]) -> String {
     let mut dashboard: Value = serde_json::from_str(DASHBOARD).expect("a test reads the file");
     dashboard["uid"] = json!(format!("gantry-{}", hash8(&json!([namespace, cluster]))));
     dashboard["title"] = json!(format!("Gantry cluster {namespace}/{cluster}"));
@@ -40,8 +42,8 @@ fn dashboard(cluster: &str, namespace: &str, has_archive: bool) -> String {
         };
         variable["current"] = json!({ "text": chosen, "value": chosen });
     }
-    if let Some(panels) = dashboard["panels"].as_array_mut().filter(|_| !has_archive) {
-        panels.retain(|panel| !panel["targets"].to_string().contains("_archive_"));
+    if let Some(panels) = dashboard["panels"].as_array_mut() {
+        panels.retain(|panel| !unused.iter().any(|infix| panel["targets"].to_string().contains(infix)));
     }
     dashboard.to_string()
 }
@@ -52,7 +54,7 @@ mod tests {
 
     #[test]
     fn dashboard_differs_only_in_uid_title_and_selection() {
-        let built = dashboard("mq", "ns", true);
+        let built = dashboard("mq", "ns", &[]);
         let mut built: Value = serde_json::from_str(&built).unwrap();
         let variables = built["templating"]["list"].as_array_mut().unwrap();
         let chosen: Vec<Value> = variables
@@ -69,7 +71,16 @@ mod tests {
         project["uid"].take();
         project["title"] = built["title"].clone();
         assert_eq!(built, project);
-        assert!(!dashboard("mq", "other", true).contains(uid.as_str().unwrap()));
-        assert!(!dashboard("mq", "ns", false).contains("archive"));
+        assert!(!dashboard("mq", "other", &[]).contains(uid.as_str().unwrap()));
+        assert!(!dashboard("mq", "ns", &["_archive_"]).contains("archive"));
+        assert!(!dashboard("mq", "ns", &["_mqtt_"]).contains("MQTT"));
+    }
+
+    #[test]
+    fn panel_ids_are_unique() {
+        let dashboard: Value = serde_json::from_str(DASHBOARD).unwrap();
+        let panels = dashboard["panels"].as_array().unwrap();
+        let ids = std::collections::BTreeSet::from_iter(panels.iter().map(|panel| panel["id"].as_u64()));
+        assert_eq!(ids.len(), panels.len());
     }
 }

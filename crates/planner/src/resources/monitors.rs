@@ -13,6 +13,7 @@ use crate::resources::child::object;
 use crate::status::reasons;
 
 mod archive;
+mod mqtt;
 
 pub(super) fn build(desired: &Desired) -> Vec<Object> {
     if !desired.observed.operator.monitoring_kinds {
@@ -210,6 +211,7 @@ fn alerts(desired: &Desired) -> Value {
         if desired.spec().gateway.enabled {
             let pods = pods_of("gateway");
             alerts.extend(gateway_alerts(namespace, &pods, &ready(&pods)));
+            alerts.extend(mqtt::alerts(namespace, &brokers, &pods));
         }
     }
     if desired.uses_archive() {

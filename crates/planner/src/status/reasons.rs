@@ -133,6 +133,7 @@ pub const REASONS: &[(&str, &[&str])] = &[
             "OrderedTopic",
             "IdleGroup",
             "LastWritableGroup",
+            "MqttHomeGroup",
             "TimedOut",
             "Refused",
             "Done",
@@ -212,7 +213,7 @@ impl Reason {
 }
 
 /// Reasons that appear outside conditions, and where.
-const ELSEWHERE: [(&str, &str); 17] = [
+const ELSEWHERE: [(&str, &str); 19] = [
     ("ConsumerLag", "the alert `GantryConsumerLag`"),
     ("ConsumersFail", "the alert `GantryConsumersFail`"),
     ("DeadLetters", "the alert `GantryDeadLetters`, `gantry status`, a broker's status message"),
@@ -222,6 +223,11 @@ const ELSEWHERE: [(&str, &str); 17] = [
     ("GatewayFull", "the alert `GantryGatewayFull`"),
     ("GatewaySendsFail", "the alert `GantryGatewaySendsFail`"),
     ("LogRepaired", "events, `gantry status`, a broker's status message"),
+    ("MqttLeaseExpired", "the alert `GantryMqttLeaseExpired`"),
+    (
+        "MqttNearLimit",
+        "the alerts `GantryMqttSessionsNearLimit`, `GantryMqttSessionBytesNearLimit`, `GantryMqttRetainedNearLimit`",
+    ),
     ("NotItsTurn", "events, and the message of `Progressing`"),
     ("OtherOperator", "events"),
     ("ProxyRequestsFail", "the alert `GantryProxyRequestsFail`"),
@@ -515,8 +521,9 @@ pub const MANUAL: &[Reason] = &[
     entry("Idle", "No change is in progress.", "Nothing."),
     entry(
         "IdleGroup",
-        "A draining broker group has unread messages for a consumer group that has no consumers.",
-        "Start its consumers, or delete the consumer group if the messages are not needed, or set `brokers.scaleIn.idleGroups: \
+        "A draining broker group has unread messages for a consumer group that has no consumers, or for persistent MQTT \
+         sessions.",
+        "Start the consumers, or delete the consumer group or the sessions if the messages are not needed, or set `brokers.scaleIn.idleGroups: \
          Drop` with `ignoreIdleGroupsAfter`.",
     ),
     entry(
@@ -572,6 +579,25 @@ pub const MANUAL: &[Reason] = &[
          one broker group at a time, the operator drains its producers and restarts all its replicas.",
         "Wait. A broker group begins when the controllers have a leader and all its replicas are ready. \
          `brokers.rollout` applies as for any restart.",
+    ),
+    entry(
+        "MqttHomeGroup",
+        "The broker group that stores MQTT sessions and retained messages would be removed while the gateway is enabled.",
+        "Take it out of `brokers.remove`, or raise `brokers.groups` if it is draining. To remove it and lose that state, \
+         set `gateway.enabled: false` until it is gone.",
+    ),
+    entry(
+        "MqttLeaseExpired",
+        "The MQTT home group did not hear from a gateway for `mqttLeaseMillis`. It ended that gateway's connections and \
+         published their wills.",
+        "Check whether a gateway was killed, lacks CPU or cannot reach the brokers: `gantry explain NAME`.",
+    ),
+    entry(
+        "MqttNearLimit",
+        "MQTT sessions or retained messages are near their limit, at which new ones are rejected. With access control, \
+         one user gets at most 80 % of it.",
+        "Delete unused ones with `gantry mqtt`. Or raise the setting that the alert names in `gateway.config`, and the \
+         brokers' memory with it.",
     ),
     entry(
         "NameCollision",
