@@ -44,6 +44,7 @@ pub fn build(phase: &Phase, config: &Config) -> AdminStatus {
         disk_used_percent: None,
         attention: Vec::new(),
         archive: None,
+        has_mqtt_journal: false,
     };
     if let Phase::Serving(broker) = phase {
         add_broker(&mut status, broker);
@@ -62,6 +63,8 @@ fn add_broker(status: &mut AdminStatus, broker: &Broker) {
     status.disk_used_percent = Some(broker.store.used_percent().into());
     status.attention = crate::metrics::warnings::all(broker);
     status.archive = crate::archive::status::build(broker);
+    let journal = broker.store.queue(protocol::names::MQTT_JOURNAL_TOPIC, 0);
+    status.has_mqtt_journal = journal.is_some_and(|queue| queue.bounds().1 > 0);
     status.registered_at = broker.registrations.name_servers();
     status.broker_id = broker.role.id();
     status.role = Role::Slave;

@@ -44,6 +44,7 @@ async fn broker_without_live_settings_waits_and_reports_why() {
     let store_id = status.store_id.clone().unwrap();
     let want = AdminStatus {
         archive: None,
+        has_mqtt_journal: false,
         version: daemon::build::VERSION.to_owned(),
         role: Role::Master,
         broker_name: "b".to_owned(),

@@ -10,6 +10,7 @@ use manifest::{Bundle, Problems, Validated};
 use planner::Timestamp;
 use planner::access::SecretWrite;
 use planner::dry_run::archive::approvals;
+use planner::dry_run::mqtt::possibly_lost_state;
 use planner::dry_run::report::{Report, objects};
 use planner::dry_run::{DryRun, TimelineEntry, new_cluster, settled, simulate};
 use planner::observed::{Observed, ObservedObject, OperatorSettings};
@@ -185,8 +186,9 @@ fn plan_change(before: &Validated, after: &Validated, now: Timestamp) -> anyhow:
     let owned = observed.objects.iter().map(|(reference, object)| (reference.clone(), object.json.clone()));
     let objects = objects::changes(&observed.objects, &dry_run.after.objects, &owned.collect());
     let fields = manifest::changes(before, after);
-    let report =
-        Report { approvals: approvals(before, after), ..Report::of(&observed, &dry_run, fields, objects) };
+    let mut report = Report::of(&observed, &dry_run, fields, objects);
+    report.approvals.extend(approvals(before, after));
+    report.notes.extend(possibly_lost_state(&observed.cluster.status, &dry_run.after.cluster.status));
     Ok(add_offline_notes(finish(after, report)))
 }
 
@@ -255,7 +257,8 @@ async fn live(arguments: &Arguments, after: Validated, now: Timestamp) -> anyhow
         dry_run = simulate(&after, &observed, now);
     }
     let objects = objects::changes(&observed.objects, &dry_run.after.objects, &owned);
-    let mut report = Report { approvals, ..Report::of(&observed, &dry_run, fields, objects) };
+    let mut report = Report::of(&observed, &dry_run, fields, objects);
+    report.approvals.extend(approvals);
     if observed.cluster.deleting {
         report.notes.push("the cluster is being deleted".to_owned());
     }

@@ -56,6 +56,9 @@ pub struct AdminStatus {
     /// Absent without an archive, unless the broker is restoring a copy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub archive: Option<ArchiveStatus>,
+    /// Whether its log has an MQTT journal, which makes its broker group the MQTT home group.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_mqtt_journal: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -41,6 +41,11 @@ pub fn is_later(version: &str, other: &str) -> bool {
     numbers(version).is_none_or(|version| Some(version) > numbers(other))
 }
 
+/// Returns whether the gateways of a version keep MQTT's state in brokers, and its brokers can store that state.
+pub fn has_mqtt_state(version: &str) -> bool {
+    !is_later("0.2.0", version)
+}
+
 fn numbers(version: &str) -> Option<[u64; 3]> {
     let core = version.split(['-', '+']).next().unwrap_or_default();
     let mut parts = core.split('.').map(|part| part.parse::<u64>().ok());

@@ -203,6 +203,7 @@ fn convert_status(status: AdminStatus) -> ObservedBroker {
         disk_used_percent: status.disk_used_percent,
         warnings: status.attention,
         archive,
+        has_mqtt_journal: status.has_mqtt_journal,
     }
 }
 

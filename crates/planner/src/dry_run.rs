@@ -23,6 +23,7 @@ use simulator::Simulator;
 pub mod archive;
 mod controllers;
 mod exposure;
+pub mod mqtt;
 pub mod report;
 mod simulator;
 

@@ -318,6 +318,8 @@ pub struct ObservedBroker {
     pub warnings: Vec<String>,
     /// Absent without an archive, unless the broker is restoring a copy.
     pub archive: Option<ObservedArchive>,
+    /// Whether its log has MQTT state.
+    pub has_mqtt_journal: bool,
 }
 
 /// The status that a controller reports for itself and the broker groups.
@@ -438,6 +440,9 @@ pub struct ExclusiveMetadata {
     pub topics: Vec<String>,
     pub groups: Vec<String>,
 }
+
+/// The name under which a drain lists all persistent MQTT sessions as one [`IdleGroup`]. No consumer group can have it.
+pub const MQTT_SESSIONS: &str = "MQTT sessions";
 
 /// A consumer group that has unread messages but no consumers.
 #[derive(Debug, Clone, PartialEq, Eq)]

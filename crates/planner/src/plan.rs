@@ -51,6 +51,7 @@ mod identity;
 pub(crate) mod initialization;
 mod listeners;
 mod members;
+pub(crate) mod mqtt_home;
 mod name_servers;
 pub(crate) mod outcome;
 mod outdated;
@@ -100,6 +101,7 @@ fn decide(desired: &Desired, members: &ObservedMembers) -> Outcome {
         listed: desired.effective.name_servers.replicas,
         ..Outcome::default()
     };
+    outcome.mqtt_home = mqtt_home::recorded(desired, &outcome.records);
     if desired.is_terminating() {
         match delete::decide(desired, members) {
             Ok(steps) => outcome.steps = steps,
@@ -127,6 +129,7 @@ fn decide(desired: &Desired, members: &ObservedMembers) -> Outcome {
         return outcome;
     }
     let recorded = outcome.records.clone();
+    outcome.mqtt_home = mqtt_home::decide(desired, &recorded);
     decide_groups(desired, members, &mut outcome);
     let raft = initialization::decide_record(desired, members, &outcome.raft);
     let raft_before = std::mem::replace(&mut outcome.raft, raft);

@@ -39,6 +39,7 @@ pub(crate) fn recorded(desired: &Desired, outcome: &Outcome) -> ClusterStatus {
     }
     status.archive = archive::status(desired, outcome);
     status.brokers.next_group_index = to_i32(records.next);
+    status.brokers.mqtt_home_group = mqtt_home_group(desired, outcome);
     status.brokers.group_statuses = records
         .groups
         .iter()
@@ -130,12 +131,17 @@ fn brokers(desired: &Desired, outcome: &Outcome, groups: Vec<GroupStatus>) -> Br
         members: to_i32(members().count()),
         in_sync_members: groups.iter().map(|group| to_i32(group.in_sync.len())).sum(),
         next_group_index: to_i32(outcome.records.next),
+        mqtt_home_group: mqtt_home_group(desired, outcome),
         durability: match outcome.records.groups.keys().any(|group| desired.needs_migration(*group)) {
             true => desired.observed.cluster.status.brokers.durability.clone(),
             false => Some(durability(desired).to_owned()),
         },
         group_statuses: groups,
     }
+}
+
+fn mqtt_home_group(desired: &Desired, outcome: &Outcome) -> Option<String> {
+    outcome.mqtt_home.map(|index| manifest::group_name(desired.validated, index))
 }
 
 /// Whether all of a group's members are ready.

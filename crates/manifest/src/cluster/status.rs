@@ -1,6 +1,6 @@
 //! The status of a `RocketMQCluster`. The operator derives it from observation on every reconcile, except for
 //! `nextGroupIndex`, `drain.startedAt`, the controllers' identity and the archive's `owner` and `served`, which it
-//! records before using them.
+//! records before using them, and `mqttHomeGroup`, which it keeps.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -208,6 +208,9 @@ pub struct BrokersStatus {
     pub in_sync_members: i32,
     /// The index of the next new broker group; indexes are never reused.
     pub next_group_index: i32,
+    /// The broker group that stores MQTT sessions and retained messages. It cannot be removed while the gateway is enabled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mqtt_home_group: Option<String>,
     /// The durability of acknowledged messages: `Strict`, `Standard` or `Fast`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub durability: Option<String>,

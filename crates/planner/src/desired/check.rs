@@ -9,6 +9,7 @@ use crate::labels::{ADOPT, CLUSTER_UID};
 use crate::object::Kind;
 use crate::observed::ObservedPvc;
 use crate::observed::members::{ObservedGroup, ObservedMembers, child};
+use crate::plan::mqtt_home;
 use crate::plan::volumes::{self, for_controller_storage};
 use crate::step::Waiting;
 
@@ -19,6 +20,7 @@ pub(crate) fn check(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting
     let invalid = desired.validated.problems_on_kubernetes().iter();
     problems.extend(invalid.map(|problem| Waiting::blocked(problem.reason.as_str(), problem.to_string())));
     problems.extend(unknown_groups(desired, members));
+    problems.extend(mqtt_home::check(desired, members));
     problems.extend(foreign_volumes(desired, members));
     problems.extend(surplus_volumes(desired, members));
     problems.extend(broker_storage_conflict(desired, members));

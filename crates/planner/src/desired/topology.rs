@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::desired::Desired;
 use crate::plan::archive::{ArchiveRecord, decide_record};
+use crate::plan::groups::Records;
+use crate::plan::mqtt_home;
 
 /// Replica counts and other values that change step by step.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,6 +20,8 @@ pub(crate) struct Topology {
     /// Only in mode `Controller`.
     pub(crate) controllers: Option<ControllerTopology>,
     pub(crate) archive: ArchiveRecord,
+    /// The index of the MQTT home group.
+    pub(crate) mqtt_home: Option<u32>,
 }
 
 /// Current topology of a broker group.
@@ -115,6 +119,7 @@ impl Topology {
         let name_servers = desired.effective.name_servers.replicas;
         let controllers = desired.effective.controllers.as_ref().zip(desired.spec().controllers_in_effect());
         Topology {
+            mqtt_home: mqtt_home::decide(desired, &Records::initial(groups.end)),
             archive: decide_record(desired, groups.clone()),
             controllers: controllers.map(|(wanted, spec)| ControllerTopology {
                 replicas: wanted.replicas,

@@ -8,7 +8,7 @@ use manifest::cluster::status::{ArchiveRole, GroupState};
 use manifest::units::parse_quantity;
 use serde::Serialize;
 
-use crate::dry_run::{DryRun, Pause, TimelineEntry};
+use crate::dry_run::{DryRun, Pause, TimelineEntry, mqtt};
 use crate::labels::{CLUSTER_UID, template_hash};
 use crate::names::format_groups;
 use crate::object::{Kind, Object};
@@ -65,7 +65,7 @@ pub struct Wait {
 }
 
 /// Reasons that reject a change, because it cannot complete.
-const REJECTION_REASONS: [&str; 11] = [
+const REJECTION_REASONS: [&str; 12] = [
     "InvalidSpec",
     "UnknownConfigKey",
     "ForbiddenConfigKey",
@@ -73,6 +73,7 @@ const REJECTION_REASONS: [&str; 11] = [
     "UnknownGroupIndex",
     "NameCollision",
     "LastWritableGroup",
+    "MqttHomeGroup",
     "Refused",
     "ShrinkRefused",
     "ExpansionUnsupported",
@@ -99,10 +100,17 @@ impl Report {
             fields,
             objects,
             restarts: restarts(initial, dry_run),
-            write_pauses: dry_run.pauses.iter().map(write_pause).collect(),
+            write_pauses: dry_run
+                .pauses
+                .iter()
+                .map(|pause| write_pause(pause, &dry_run.after.cluster.status))
+                .collect(),
             steps: steps(initial, dry_run),
             waits: waits(dry_run),
-            approvals: Vec::new(),
+            approvals: Vec::from_iter(mqtt::lost_state(
+                &initial.cluster.status,
+                &dry_run.after.cluster.status,
+            )),
             notes: dry_run.limits.clone(),
         }
     }
@@ -145,14 +153,14 @@ fn restarts(initial: &Observed, dry_run: &DryRun) -> Vec<Restart> {
     executed_steps(dry_run).filter_map(restart).collect()
 }
 
-fn write_pause(pause: &Pause) -> WritePause {
+fn write_pause(pause: &Pause, status: &ClusterStatus) -> WritePause {
     let Pause { group, restarts, others_writable, ends } = pause;
     let restart = match restarts.as_slice() {
         [] => None,
         [pod] => Some(format!("{pod} restarts")),
         pods => Some(format!("{} restart", pods.join(" and then "))),
     };
-    let why = match (restart, ends, others_writable) {
+    let mut why = match (restart, ends, others_writable) {
         (Some(restart), true, true) => format!(
             "broker group {group} accepts no messages while {restart}; producers are led to other broker \
              groups about a minute before"
@@ -167,6 +175,10 @@ fn write_pause(pause: &Pause) -> WritePause {
         }
         (None, false, _) => format!("broker group {group} accepts no messages any more"),
     };
+    if status.gateway.is_some() && mqtt::home(status).is_some_and(|home| home.index.unsigned_abs() == *group)
+    {
+        why.push_str("; MQTT clients wait for this broker group");
+    }
     WritePause { group: *group, others_take: *others_writable, why }
 }
 

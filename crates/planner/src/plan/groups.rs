@@ -8,6 +8,7 @@ use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::ScaleInPolicy;
 use manifest::cluster::status::{BrokersStatus, GroupState};
 
+use super::mqtt_home;
 use crate::step::Waiting;
 
 const MAX_GROUP_INDEX: u32 = 999;
@@ -38,6 +39,12 @@ impl Records {
         Records { groups: groups.collect(), next: number(status.next_group_index) }
     }
 
+    /// Returns the records of a new cluster. Its groups have no metadata to copy, so they start as active.
+    pub(crate) fn initial(count: u32) -> Records {
+        let all = (0..count).map(|index| (index, Record { state: GroupState::Active, since: None }));
+        Records { groups: all.collect(), next: count }
+    }
+
     /// Returns the indexes of the groups in `state`, in ascending order.
     pub(crate) fn in_state(&self, state: GroupState) -> impl Iterator<Item = u32> {
         self.groups.iter().filter(move |(_, record)| record.state == state).map(|(index, _)| *index)
@@ -52,6 +59,10 @@ pub(crate) struct Input<'a> {
     pub(crate) remove: &'a [i32],
     pub(crate) policy: ScaleInPolicy,
     pub(crate) recorded: Records,
+    /// The MQTT home group, which is removed last unless `remove` names it.
+    pub(crate) mqtt_home: Option<u32>,
+    /// The MQTT home group, if gateways depend on it.
+    pub(crate) protected: Option<u32>,
     /// Groups that have a StatefulSet.
     pub(crate) running: BTreeSet<u32>,
     /// Groups that have volumes.
@@ -126,11 +137,8 @@ fn add(input: &Input, mut missing: u32, records: &mut Records, waiting: &mut Vec
         }
     }
     for _ in 0..missing {
-        // The groups of a new cluster have no metadata to copy, so they start as active.
         if records.next == 0 && !has_others {
-            let all =
-                (0..input.wanted).map(|index| (index, Record { state: GroupState::Active, since: None }));
-            *records = Records { groups: all.collect(), next: input.wanted };
+            *records = Records::initial(input.wanted);
             return;
         }
         if records.next > MAX_GROUP_INDEX {
@@ -149,8 +157,8 @@ fn add(input: &Input, mut missing: u32, records: &mut Records, waiting: &mut Vec
     }
 }
 
-/// Removes `surplus` groups: first those in `remove`, then joining ones, then the highest indexes. One writable group
-/// always remains.
+/// Removes `surplus` groups: first those in `remove`, then joining ones, then the highest indexes, and the MQTT home
+/// group last. One writable group always remains.
 fn remove_surplus(input: &Input, surplus: u32, records: &mut Records, waiting: &mut Vec<Waiting>) {
     if surplus == 0 {
         return;
@@ -162,14 +170,16 @@ fn remove_surplus(input: &Input, surplus: u32, records: &mut Records, waiting: &
         return;
     }
     let named = |index: u32| i32::try_from(index).is_ok_and(|index| input.remove.contains(&index));
-    let mut candidates: Vec<(bool, bool, u32)> = records
+    let mut candidates: Vec<(bool, bool, bool, u32)> = records
         .groups
         .iter()
         .filter(|(_, record)| matches!(record.state, GroupState::Joining | GroupState::Active))
-        .map(|(index, record)| (named(*index), record.state == GroupState::Joining, *index))
+        .map(|(index, record)| {
+            (named(*index), input.mqtt_home != Some(*index), record.state == GroupState::Joining, *index)
+        })
         .collect();
     candidates.sort();
-    for (_, joining, index) in
+    for (_, _, joining, index) in
         candidates.into_iter().rev().take(usize::try_from(surplus).unwrap_or(usize::MAX))
     {
         let active = records.in_state(GroupState::Active).count();
@@ -178,6 +188,11 @@ fn remove_surplus(input: &Input, surplus: u32, records: &mut Records, waiting: &
                         or spec.stopped to true";
             waiting.push(Waiting::blocked("LastWritableGroup", text));
             return;
+        }
+        if input.protected == Some(index) {
+            let why = mqtt_home::refusal("take it out of spec.brokers.remove");
+            waiting.push(Waiting::blocked(mqtt_home::REASON, format!("broker group {index}: {why}")));
+            continue;
         }
         let stays = |other: u32| other != index && input.writable.contains(&other);
         if !joining && !records.in_state(GroupState::Active).any(stays) {
@@ -214,6 +229,8 @@ mod tests {
             remove: &[],
             policy: ScaleInPolicy::Drain,
             recorded: records(states, next),
+            mqtt_home: None,
+            protected: None,
             running: BTreeSet::new(),
             stored: BTreeSet::new(),
             writable: (0..9).collect(),

@@ -19,6 +19,8 @@ pub(crate) struct Outcome {
     pub(crate) records: Records,
     pub(crate) raft: RaftRecord,
     pub(crate) archive: ArchiveRecord,
+    /// The index of the MQTT home group.
+    pub(crate) mqtt_home: Option<u32>,
     /// Progress of each draining group.
     pub(crate) drains: BTreeMap<u32, Progress>,
     /// Number of name servers in the address list of brokers and clients.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::{IdleGroups, ScaleInPolicy};
 
-use crate::observed::{Observation, ObservedDrain};
+use crate::observed::{IdleGroup, MQTT_SESSIONS, Observation, ObservedDrain};
 
 /// With policy `Force`: how long members have to confirm that they are read-only.
 const FORCED_DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
@@ -107,12 +107,7 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
         };
     }
     if let Some(idle) = observed.idle.iter().find(|idle| !is_ignored(drain, idle.idle_for)) {
-        let text = format!(
-            "consumer group {} has {} messages to read and no consumers; start one, delete the consumer \
-             group, or set scaleIn.idleGroups to Drop",
-            idle.name, idle.remaining
-        );
-        return waiting("IdleGroup", "Draining", text);
+        return waiting("IdleGroup", "Draining", unread_idle(idle));
     }
     let exclusive = &observed.exclusive;
     let topics = exclusive.topics.iter().map(|topic| format!("topic {topic}"));
@@ -151,6 +146,20 @@ fn unread_ordered(topic: &str, observed: &ObservedDrain) -> String {
     )
 }
 
+fn unread_idle(IdleGroup { name, remaining, .. }: &IdleGroup) -> String {
+    match name.as_str() {
+        MQTT_SESSIONS => format!(
+            "persistent MQTT sessions have not yet passed at least {remaining} messages; connected clients do so \
+             within a minute. Connect the others, delete their sessions with gantry mqtt, let them expire, or set \
+             scaleIn.idleGroups to Drop"
+        ),
+        _ => format!(
+            "consumer group {name} has {remaining} messages to read and no consumers; start one, delete the consumer \
+             group, or set scaleIn.idleGroups to Drop"
+        ),
+    }
+}
+
 fn is_ignored(drain: &Drain, idle_for: Observation<Duration>) -> bool {
     let long_enough = matches!(idle_for, Observation::Known(time) if time >= drain.ignore_idle_after);
     drain.idle_groups == IdleGroups::Drop && !drain.ignore_idle_after.is_zero() && long_enough
@@ -164,7 +173,7 @@ pub(crate) fn elapsed(from: Timestamp, to: Timestamp) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::observed::{ExclusiveMetadata, IdleGroup};
+    use crate::observed::ExclusiveMetadata;
 
     fn at(second: i64) -> Timestamp {
         Timestamp::from_second(1_900_000_000 + second).unwrap()
@@ -264,6 +273,26 @@ mod tests {
         for (name, drain, expected) in cases {
             assert_eq!(summary(&decide(&drain)).0, expected, "{name}");
         }
+    }
+
+    #[test]
+    fn mqtt_sessions_block_a_drain_like_an_idle_consumer_group() {
+        let idle_for = Observation::Known(Duration::from_secs(90));
+        let idle = vec![IdleGroup { name: MQTT_SESSIONS.to_owned(), remaining: 3, idle_for }];
+        let observed = ObservedDrain { routes_are_read_only: true, idle, ..ObservedDrain::default() };
+        let blocked = drain(Observation::Known(&observed), 90);
+        let Progress::Waiting { reason: "IdleGroup", message, .. } = decide(&blocked) else {
+            panic!("it waits")
+        };
+        assert!(
+            message.starts_with("persistent MQTT sessions have not yet passed at least 3 messages"),
+            "{message}"
+        );
+        let ignore_idle_after = Duration::from_secs(60);
+        assert_eq!(
+            decide(&Drain { idle_groups: IdleGroups::Drop, ignore_idle_after, ..blocked }),
+            Progress::Drained
+        );
     }
 
     #[test]

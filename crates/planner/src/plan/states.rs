@@ -7,7 +7,7 @@ use manifest::cluster::status::GroupState;
 use super::applied_config::{configured_permission, permission_since, unconfirmed};
 use super::scale_in::{self, Progress};
 use super::scale_out::has_joined;
-use super::{archive, groups};
+use super::{archive, groups, mqtt_home};
 use crate::desired::Desired;
 use crate::desired::topology::{READ_ONLY, READ_WRITE};
 use crate::observed::Observation;
@@ -19,8 +19,16 @@ pub(super) fn decide_groups(desired: &Desired, members: &ObservedMembers, outcom
     let brokers = &desired.spec().brokers;
     let recorded = &outcome.records;
     let is_standby = archive::is_standby(desired, recorded);
+    // A standby must remove what the primary has removed.
+    let protected = outcome.mqtt_home.filter(|_| mqtt_home::is_needed(desired) && !is_standby);
     for index in recorded.in_state(GroupState::Draining) {
         let progress = match is_standby && desired.follows(index) {
+            // The gateway was enabled after the drain had started.
+            _ if protected == Some(index) => Progress::Waiting {
+                reason: mqtt_home::REASON,
+                phase: "Draining",
+                message: mqtt_home::refusal("raise spec.brokers.groups to cancel the drain"),
+            },
             true => archive::drain_standby(desired, recorded, index),
             false => drain(desired, members, index, recorded.groups[&index].since),
         };
@@ -50,6 +58,8 @@ pub(super) fn decide_groups(desired: &Desired, members: &ObservedMembers, outcom
             .filter(|index| is_deleted(desired, members, *index))
             .collect(),
         recorded: recorded.clone(),
+        mqtt_home: outcome.mqtt_home,
+        protected,
         now: desired.now,
     };
     let (records, waiting) = groups::decide(&input);

@@ -2,15 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use manifest::cluster::{Frontend, Stateless, StatelessSpec};
+use manifest::cluster::{Stateless, StatelessSpec};
 use serde_json::json;
 
 use super::access_files;
 use super::container::{self, Container};
 use super::stateless::{Port, Workload, ports};
 use super::static_config::{config_map, file_name, logging, put};
+use crate::desired::topology::Topology;
 use crate::desired::{Desired, HEALTH};
 use crate::labels::Part;
+use crate::plan::mqtt_home;
 use crate::properties;
 
 /// Not called `grpc`: service meshes would take that for plaintext, and clients use TLS by default.
@@ -34,7 +36,7 @@ const GRACE_MARGIN_S: u64 = 10;
 pub(super) fn workload(
     desired: &Desired,
     spec: &StatelessSpec,
-    given: &Frontend,
+    given: &BTreeMap<String, String>,
     name_servers: &str,
 ) -> Workload {
     let settings = settings(desired, spec.role, given, name_servers);
@@ -63,15 +65,24 @@ pub(super) fn workload(
     }
 }
 
+/// Returns `spec.gateway.config` with the MQTT home group.
+pub(super) fn gateway_config(desired: &Desired, topology: &Topology) -> BTreeMap<String, String> {
+    let mut config = desired.spec().gateway.config.clone();
+    if let Some(home) = topology.mqtt_home.filter(|_| mqtt_home::is_needed(desired)) {
+        put(&mut config, mqtt_home::SETTING, manifest::group_name(desired.validated, home));
+    }
+    config
+}
+
 fn settings(
     desired: &Desired,
     role: Stateless,
-    given: &Frontend,
+    given: &BTreeMap<String, String>,
     name_servers: &str,
 ) -> BTreeMap<String, String> {
     let mut settings = BTreeMap::from(logging(desired));
     SHUTDOWN.iter().for_each(|(key, default)| put(&mut settings, key, default));
-    settings.extend(given.config.clone());
+    settings.extend(given.clone());
     settings.extend(access_files::settings(access_files::FRONTENDS));
     put(&mut settings, "bindAddress", "0.0.0.0");
     put(&mut settings, "healthPort", HEALTH);

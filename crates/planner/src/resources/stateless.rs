@@ -31,8 +31,15 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
         let name_servers =
             endpoints::endpoints(desired, topology.name_servers.listed).name_servers.unwrap_or_default();
         let mut workload = match spec.role {
-            Stateless::Proxy => frontend::workload(desired, &spec, &desired.spec().proxy, &name_servers),
-            Stateless::Gateway => frontend::workload(desired, &spec, &desired.spec().gateway, &name_servers),
+            Stateless::Proxy => {
+                frontend::workload(desired, &spec, &desired.spec().proxy.config, &name_servers)
+            }
+            Stateless::Gateway => frontend::workload(
+                desired,
+                &spec,
+                &frontend::gateway_config(desired, topology),
+                &name_servers,
+            ),
             Stateless::Console => console::workload(desired, &spec, &name_servers),
         };
         objects.append(&mut workload.mounted);

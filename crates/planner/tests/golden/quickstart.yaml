@@ -1356,6 +1356,7 @@ data:
     innerUserFile=/etc/gantry/access/inner-users
     logFormat=text
     logLevel=info
+    mqttHomeGroup=quickstart-broker-0
     mqttPort=1883
     mqttTlsPort=8883
     namesrvAddr=quickstart-namesrv-0.default.svc:9876
@@ -1367,7 +1368,7 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: ad0fab12d531a4cf
+    gantry.rs/intent-hash: 57675299aedbe168
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: quickstart
@@ -1376,7 +1377,7 @@ metadata:
     app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: gateway
-  name: quickstart-gateway-bdbf7b0f
+  name: quickstart-gateway-94b0f1dc
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -1436,7 +1437,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   annotations:
-    gantry.rs/intent-hash: c101fb267bf95ce0
+    gantry.rs/intent-hash: af2a97648bb92c3b
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: quickstart
@@ -1469,7 +1470,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: dfc986fb7bdc176d
+        gantry.rs/template-hash: c91e825fd5fa2dc3
       labels:
         app.kubernetes.io/component: gateway
         app.kubernetes.io/instance: quickstart
@@ -1595,7 +1596,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: quickstart-gateway-bdbf7b0f
+          name: quickstart-gateway-94b0f1dc
         name: static
       - name: gantry-access
         secret:

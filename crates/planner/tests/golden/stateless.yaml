@@ -3,13 +3,13 @@ automountServiceAccountToken: false
 kind: ServiceAccount
 metadata:
   annotations:
-    gantry.rs/intent-hash: 3605028c5854d097
+    gantry.rs/intent-hash: 1daf59e32c67090c
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
   name: mq
   namespace: default
@@ -25,13 +25,13 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/intent-hash: 8dff105638c6fce4
+    gantry.rs/intent-hash: beda012e3c7c3673
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
   name: mq-internal
   namespace: default
@@ -48,13 +48,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: ea097ec09f31af5f
+    gantry.rs/intent-hash: cad749e094d988c2
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: namesrv
   name: mq-namesrv-hl
@@ -83,13 +83,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: c137ce9e6abf3f56
+    gantry.rs/intent-hash: 1b9a876015c005f1
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: namesrv
   name: mq-namesrv
@@ -117,13 +117,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 8b9f26bf05bcdafe
+    gantry.rs/intent-hash: 31d92c2d0b36eeaf
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: namesrv
   name: mq-namesrv-0
@@ -151,13 +151,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: de46f6f73c010480
+    gantry.rs/intent-hash: 586bdee82f38f94d
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: broker
   name: mq-broker-hl
@@ -190,13 +190,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 723e287b1291dc73
+    gantry.rs/intent-hash: 3e321f47928ab72c
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -339,13 +339,13 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: f3b0f864c37eacd9
+    gantry.rs/intent-hash: 57265b440f5d8354
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: namesrv
   name: mq-namesrv-2afa8993
@@ -369,13 +369,13 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: fd4744f6550ca392
+    gantry.rs/intent-hash: 189905251c141b5f
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
   name: mq-client
   namespace: default
@@ -391,13 +391,13 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: d4c243886caf4946
+    gantry.rs/intent-hash: ab281f6dcecb3a69
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: namesrv
   name: mq-namesrv
@@ -458,13 +458,13 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 85ae06a437251e4d
+    gantry.rs/intent-hash: 74a40978be50604c
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -547,13 +547,13 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: e78dd33542344a7f
+    gantry.rs/intent-hash: b2cc7a22d3284814
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: proxy
   name: mq-proxy
@@ -588,13 +588,13 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1ffcd03bfe818f5f
+    gantry.rs/intent-hash: d99154e1cc0e7d5a
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: gateway
   name: mq-gateway
@@ -634,13 +634,13 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: cc472856877741b8
+    gantry.rs/intent-hash: d161eba8b8831895
   labels:
     app.kubernetes.io/component: console
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: console
   name: mq-console
@@ -675,13 +675,13 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 8472d55c56de18a3
+    gantry.rs/intent-hash: 428b0c795d6d78ce
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: namesrv
   name: mq-namesrv
@@ -706,13 +706,13 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 892692979c266e87
+        gantry.rs/template-hash: ac95e9dbbdd82b19
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: mq
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.2.0"
         gantry.rs/cluster: mq
         gantry.rs/component: namesrv
     spec:
@@ -757,7 +757,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-namesrv:0.1.0
+        image: gantry-namesrv:0.2.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -930,13 +930,13 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: b9eb06bb810ac742
+    gantry.rs/intent-hash: 9b64ac92015f3675
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -975,7 +975,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 753c1d7e949e76ed
+    gantry.rs/intent-hash: e0f05c2552fa18aa
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -983,7 +983,7 @@ metadata:
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -1001,14 +1001,14 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6f95ce994b639fb1
+    gantry.rs/intent-hash: 4e94f710c2dbcf50
     gantry.rs/requested: "{\"size\":\"10Gi\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -1037,13 +1037,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 83b5cd7ba0c03012
+        gantry.rs/template-hash: 03406e78ecd3da18
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: mq
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.2.0"
         gantry.rs/cluster: mq
         gantry.rs/component: broker
         gantry.rs/group: "0"
@@ -1099,7 +1099,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.1.0
+        image: gantry-broker:0.2.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1237,13 +1237,13 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: b5a0a8ff77e4acf3
+    gantry.rs/intent-hash: 1d74c5cab0ce4062
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: proxy
   name: mq-proxy-7b665e76
@@ -1260,13 +1260,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: dda180e52278c48d
+    gantry.rs/intent-hash: 9366645039a91c28
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: proxy
   name: mq-proxy
@@ -1294,13 +1294,13 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: 0ed4f95877ff6a03
+    gantry.rs/intent-hash: 886c96f02a1bef3c
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: proxy
   name: mq-proxy
@@ -1324,13 +1324,13 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   annotations:
-    gantry.rs/intent-hash: fde268d2441cf026
+    gantry.rs/intent-hash: 889e68056588ae9c
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: proxy
   name: mq-proxy
@@ -1357,13 +1357,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 2074fee65664bbeb
+        gantry.rs/template-hash: feb8d1e700891b2d
       labels:
         app.kubernetes.io/component: proxy
         app.kubernetes.io/instance: mq
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.2.0"
         gantry.rs/cluster: mq
         gantry.rs/component: proxy
     spec:
@@ -1408,7 +1408,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-proxy:0.1.0
+        image: gantry-proxy:0.2.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1487,13 +1487,13 @@ apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata:
   annotations:
-    gantry.rs/intent-hash: 347e3281fe7a902a
+    gantry.rs/intent-hash: 20e01dc976db7a43
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: proxy
   name: mq-proxy
@@ -1531,6 +1531,7 @@ data:
     innerUserFile=/etc/gantry/access/inner-users
     logFormat=json
     logLevel=info
+    mqttHomeGroup=mq-broker-0
     mqttPort=1883
     mqttTlsPort=8883
     namesrvAddr=mq-namesrv-0.default.svc:9876
@@ -1542,16 +1543,16 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: acefec522706082d
+    gantry.rs/intent-hash: 6e057cc9bdb42877
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: gateway
-  name: mq-gateway-12e48673
+  name: mq-gateway-e9efab43
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -1565,13 +1566,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: e877e608bab9fa32
+    gantry.rs/intent-hash: ac6a68a75ffda509
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: gateway
   name: mq-gateway
@@ -1611,13 +1612,13 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: 8e518180354f3f0a
+    gantry.rs/intent-hash: 6e0f3292fa39c39f
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: gateway
   name: mq-gateway
@@ -1641,13 +1642,13 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   annotations:
-    gantry.rs/intent-hash: 85a4d08781d92feb
+    gantry.rs/intent-hash: 5b6b4fbc0d183d82
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: gateway
   name: mq-gateway
@@ -1674,13 +1675,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 432b905f988ec4d8
+        gantry.rs/template-hash: 73fa745e7ef19b27
       labels:
         app.kubernetes.io/component: gateway
         app.kubernetes.io/instance: mq
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.2.0"
         gantry.rs/cluster: mq
         gantry.rs/component: gateway
     spec:
@@ -1725,7 +1726,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-gateway:0.1.0
+        image: gantry-gateway:0.2.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1800,7 +1801,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: mq-gateway-12e48673
+          name: mq-gateway-e9efab43
         name: static
       - name: gantry-access
         secret:
@@ -1810,13 +1811,13 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/intent-hash: b6288a90bd52c810
+    gantry.rs/intent-hash: f74a2a8e517a95bf
   labels:
     app.kubernetes.io/component: console
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: console
   name: mq-console
@@ -1834,13 +1835,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 0430d8c6316d9997
+    gantry.rs/intent-hash: e97a948d388b873c
   labels:
     app.kubernetes.io/component: console
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: console
   name: mq-console
@@ -1868,13 +1869,13 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   annotations:
-    gantry.rs/intent-hash: b85e70c398d8192a
+    gantry.rs/intent-hash: 5ce9853d0c27ce19
   labels:
     app.kubernetes.io/component: console
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: console
   name: mq-console
@@ -1901,13 +1902,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 5c669b60d2df2c6d
+        gantry.rs/template-hash: fdb7b15e8b33e10f
       labels:
         app.kubernetes.io/component: console
         app.kubernetes.io/instance: mq
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.2.0"
         gantry.rs/cluster: mq
         gantry.rs/component: console
     spec:
@@ -1964,7 +1965,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry:0.1.0
+        image: gantry:0.2.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -2056,13 +2057,13 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 50bdda42677f01db
+    gantry.rs/intent-hash: 691db9efbc5ec1bd
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
   name: mq
   namespace: default
@@ -2428,19 +2429,85 @@ spec:
         namespace: default
         rocketmq_cluster: mq
         severity: warning
+    - alert: GantryMqttSessionsNearLimit
+      annotations:
+        description: >-
+          Delete unused ones with `gantry mqtt`. Or raise the setting that the alert
+          names in `gateway.config`, and the brokers' memory with it.
+        runbook: docs/troubleshooting.md#mqttnearlimit
+        runbook_url: docs/troubleshooting.md#mqttnearlimit
+        summary: MQTT sessions are at {{ $value | humanizePercentage }} of mqttMaxSessions
+      expr: >-
+        max(sum by (pod)
+        (gantry_mqtt_sessions{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+"})) /
+        min(gantry_gateway_mqtt_sessions_limit{namespace="default",pod=~"mq-gateway-[a-z0-9]+-[a-z0-9]{5}"} > 0) > 0.7
+      for: 10m
+      labels:
+        namespace: default
+        rocketmq_cluster: mq
+        severity: warning
+    - alert: GantryMqttSessionBytesNearLimit
+      annotations:
+        description: >-
+          Delete unused ones with `gantry mqtt`. Or raise the setting that the alert
+          names in `gateway.config`, and the brokers' memory with it.
+        runbook: docs/troubleshooting.md#mqttnearlimit
+        runbook_url: docs/troubleshooting.md#mqttnearlimit
+        summary: MQTT sessions are at {{ $value | humanizePercentage }} of mqttMaxSessionBytes
+      expr: >-
+        max(sum by (pod)
+        (gantry_mqtt_session_bytes{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+"})) /
+        min(gantry_gateway_mqtt_session_bytes_limit{namespace="default",pod=~"mq-gateway-[a-z0-9]+-[a-z0-9]{5}"} > 0) > 0.7
+      for: 10m
+      labels:
+        namespace: default
+        rocketmq_cluster: mq
+        severity: warning
+    - alert: GantryMqttRetainedNearLimit
+      annotations:
+        description: >-
+          Delete unused ones with `gantry mqtt`. Or raise the setting that the alert
+          names in `gateway.config`, and the brokers' memory with it.
+        runbook: docs/troubleshooting.md#mqttnearlimit
+        runbook_url: docs/troubleshooting.md#mqttnearlimit
+        summary: >-
+          retained MQTT messages are at {{ $value | humanizePercentage }} of
+          mqttMaxRetainedBytes
+      expr: >-
+        max(sum by (pod)
+        (gantry_mqtt_retained_bytes{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+"})) /
+        min(gantry_gateway_mqtt_retained_bytes_limit{namespace="default",pod=~"mq-gateway-[a-z0-9]+-[a-z0-9]{5}"} > 0) > 0.7
+      for: 10m
+      labels:
+        namespace: default
+        rocketmq_cluster: mq
+        severity: warning
+    - alert: GantryMqttLeaseExpired
+      annotations:
+        description: "Check whether a gateway was killed, lacks CPU or cannot reach the brokers: `gantry explain mq`."
+        runbook: docs/troubleshooting.md#mqttleaseexpired
+        runbook_url: docs/troubleshooting.md#mqttleaseexpired
+        summary: "a gateway lost its lease: its MQTT clients were disconnected, and their wills were published"
+      expr: >-
+        sum(increase(gantry_mqtt_expired_leases_total{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+"}[15m])) > 0
+      for: 0s
+      labels:
+        namespace: default
+        rocketmq_cluster: mq
+        severity: warning
 ---
 apiVersion: v1
 kind: Secret
 metadata:
   annotations:
     gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: b2d4a528728176bf
+    gantry.rs/intent-hash: ef5c8f396d2b9532
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
   name: mq-access
   namespace: default

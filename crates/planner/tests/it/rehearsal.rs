@@ -1,6 +1,7 @@
 //! Dry runs of routine operations. Checks which pods restart and in which order, which groups stop accepting writes,
 //! and what the operator waits for.
 
+mod mqtt_home;
 mod stateless;
 
 use manifest::Validated;

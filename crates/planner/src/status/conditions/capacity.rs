@@ -8,7 +8,15 @@ impl View<'_, '_> {
         if let Some(waiting) = self.waiting(&["ObservationFailed"]) {
             return Some(state("Unknown", waiting.reason, waiting.message.clone()));
         }
-        let requested = ["Draining", "OrderedTopic", "IdleGroup", "LastWritableGroup", "TimedOut", "Refused"];
+        let requested = [
+            "Draining",
+            "OrderedTopic",
+            "IdleGroup",
+            "LastWritableGroup",
+            "MqttHomeGroup",
+            "TimedOut",
+            "Refused",
+        ];
         if let Some(waiting) = self.waiting(&requested) {
             return Some(state("False", waiting.reason, waiting.message.clone()));
         }

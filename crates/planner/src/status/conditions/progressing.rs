@@ -53,8 +53,14 @@ impl View<'_, '_> {
             return state("True", reason, text);
         }
         if let Some(group) = self.groups.iter().find(|group| !skip_drains && is_leaving(group)) {
-            let waits =
-                self.waiting(&["Draining", "ObservationFailed", "TimedOut", "IdleGroup", "OrderedTopic"]);
+            let waits = self.waiting(&[
+                "Draining",
+                "ObservationFailed",
+                "TimedOut",
+                "IdleGroup",
+                "OrderedTopic",
+                "MqttHomeGroup",
+            ]);
             let text = waits.map_or_else(
                 || format!("broker group {} is being removed", group.index),
                 |waiting| waiting.message.clone(),

@@ -1,0 +1,113 @@
+//! Decides which broker group stores MQTT's sessions and retained messages: the home group. Its state cannot move, so
+//! the choice lasts until that broker group is removed.
+//!
+//! The status records the choice. A standby, a restored cluster and a cluster that has lost its status have no record,
+//! and get it from the brokers that have an MQTT journal.
+
+use std::collections::BTreeSet;
+
+use manifest::cluster::Stateless;
+use manifest::cluster::status::GroupState;
+use manifest::versions::has_mqtt_state;
+
+use super::groups::Records;
+use super::outcome::running_groups;
+use crate::desired::Desired;
+use crate::observed::members::ObservedMembers;
+use crate::step::Waiting;
+
+/// The gateway's setting that names the home group.
+pub(crate) const SETTING: &str = "mqttHomeGroup";
+/// The wait reason of a removal that would delete the state of enabled gateways.
+pub(crate) const REASON: &str = "MqttHomeGroup";
+
+/// Whether the cluster runs gateways that need a home group.
+pub(crate) fn is_needed(desired: &Desired) -> bool {
+    desired.spec().gateway.enabled && has_mqtt_state(desired.version_of(Stateless::Gateway.as_str()))
+}
+
+/// Returns the home group, if the cluster has one or needs one.
+pub(crate) fn decide(desired: &Desired, records: &Records) -> Option<u32> {
+    let configured = configured(desired).and_then(|name| index_of(desired, records, name));
+    configured.or_else(|| current(desired, records)).or_else(|| first_choice(desired, records))
+}
+
+/// Returns the home group in the status, unless it is being removed.
+pub(crate) fn recorded(desired: &Desired, records: &Records) -> Option<u32> {
+    index_of(desired, records, desired.observed.cluster.status.brokers.mqtt_home_group.as_deref()?)
+}
+
+/// Rejects a `mqttHomeGroup` in the manifest that names no broker group, or that would abandon the stored state.
+pub(crate) fn check(desired: &Desired, members: &ObservedMembers) -> Option<Waiting> {
+    let wanted = configured(desired)?;
+    let records = Records::read(&desired.observed.cluster.status.brokers);
+    let name = |index| manifest::group_name(desired.validated, index);
+    let reject = |why: String| {
+        Some(Waiting::blocked("InvalidSpec", format!("spec.gateway.config.{SETTING}: \"{wanted}\": {why}")))
+    };
+    let known: BTreeSet<u32> = match records.groups.is_empty() {
+        // The next plan checks again, with the broker groups that this one records.
+        true => {
+            members.groups.keys().copied().chain(0..desired.spec().brokers.groups.unsigned_abs()).collect()
+        }
+        false => running_groups(&records).collect(),
+    };
+    let known: Vec<String> = known.into_iter().map(name).collect();
+    if !known.iter().any(|name| name == wanted) {
+        return reject(format!(
+            "there is no such broker group; remove it, or name one of {}",
+            known.join(", ")
+        ));
+    }
+    let is_wanted = |index: u32| name(index) == wanted;
+    if recorded(desired, &records).is_some_and(is_wanted) {
+        return None;
+    }
+    // A standby changes its home group when the primary does.
+    let home = current(desired, &records).filter(|home| !is_wanted(*home) && !desired.follows(*home))?;
+    reject(format!(
+        "the MQTT home group is {}, and its sessions and retained messages cannot move; remove the setting, or name \
+         that broker group",
+        name(home)
+    ))
+}
+
+/// Explains why the home group is not removed, and how to proceed.
+pub(super) fn refusal(remedy: &str) -> String {
+    format!(
+        "it is the MQTT home group, and stays while the gateway is enabled; {remedy}, or set spec.gateway.enabled to \
+         false and lose all MQTT sessions and retained messages"
+    )
+}
+
+fn configured<'a>(desired: &Desired<'a>) -> Option<&'a str> {
+    desired.spec().gateway.config.get(SETTING).map(|name| name.trim()).filter(|_| is_needed(desired))
+}
+
+fn index_of(desired: &Desired, records: &Records, name: &str) -> Option<u32> {
+    running_groups(records).find(|index| manifest::group_name(desired.validated, *index) == name)
+}
+
+/// Returns the broker group that has the state. The record is overruled only if that abandons nothing.
+fn current(desired: &Desired, records: &Records) -> Option<u32> {
+    let has_journal = |index: &u32| desired.responses_of(*index).any(|(_, broker)| broker.has_mqtt_journal);
+    // An archive keeps the log of a former home group. Indexes only grow, so the highest one is the latest.
+    let found = running_groups(records).filter(has_journal).last();
+    let (Some(recorded), Some(found)) = (recorded(desired, records), found) else {
+        return recorded(desired, records).or(found);
+    };
+    // A new slave lacks the journal until it has caught up.
+    let is_complete =
+        desired.responses_of(recorded).any(|(_, broker)| (broker.master && broker.ready) || broker.follows());
+    let is_superseded = found > recorded && desired.follows(recorded);
+    Some(if is_superseded || (is_complete && !has_journal(&recorded)) { found } else { recorded })
+}
+
+/// Returns the lowest broker group that is not about to be removed. Scaling in removes the highest ones.
+fn first_choice(desired: &Desired, records: &Records) -> Option<u32> {
+    let rank = |index: &u32| {
+        let is_named = desired.spec().brokers.remove.iter().any(|named| named.unsigned_abs() == *index);
+        (records.groups[index].state != GroupState::Active, is_named)
+    };
+    running_groups(records).min_by_key(rank).filter(|_| is_needed(desired))
+}
