@@ -1,11 +1,12 @@
-//! The requests that only read the MQTT state: retained messages, single records, sessions and totals.
+//! The requests that only read the MQTT state: retained messages, records by location, sessions and totals.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Bound;
 
 use protocol::binary::Binary;
-use protocol::mqtt::names::{literal_prefix, matches, topic_of};
+use protocol::mqtt::names::{literal_prefix, matches, split_share, topic_of};
 use protocol::mqtt::{
     Backlog, ListRetained, ListSessions, Location, ReadFrom, RetainedPage, SessionKey, SessionPage,
     SessionSummary, Status,
@@ -22,7 +23,7 @@ use crate::connection::response::HandlerResult;
 
 /// Maximum number of items in a page.
 const MAX_PAGE: usize = 1000;
-/// A page of retained messages ends at this size.
+/// A page of messages ends at this size.
 const PAGE_BYTES: usize = 256 << 10;
 /// How many names one request compares with its filter, while writes wait.
 const MAX_SCANNED: usize = 10_000;
@@ -81,15 +82,24 @@ fn select_retained(state: &State, request: &ListRetained, now_ms: i64) -> (Vec<R
     (rows, None)
 }
 
-pub fn fetch(broker: &Broker, location: Location) -> Result<HandlerResult, ResponseError> {
-    let record = match blocking(|| broker.store.read_record(location.offset)) {
-        Ok(record) => Some(record.into_boxed_slice()).filter(|record| record.len() == location.size as usize),
-        // Retention has deleted it, or a master has lost the end of its log.
-        Err(ReadError::Outside { .. }) => None,
-        Err(ReadError::Io { source, .. }) if source.kind() == io::ErrorKind::Other => None,
-        Err(e) => return Err(e.into()),
-    };
-    Ok(HandlerResult::bytes(record.to_bytes()))
+/// Responds with the records of the first locations, as many as fit in a page.
+pub fn fetch(broker: &Broker, locations: Vec<Location>) -> Result<HandlerResult, ResponseError> {
+    let (mut records, mut bytes) = (Vec::new(), 0);
+    for location in locations.into_iter().take(MAX_PAGE) {
+        let record = match blocking(|| broker.store.read_record(location.offset)) {
+            Ok(record) => Some(record.into_boxed_slice()),
+            // Retention has deleted it, or a master has lost the end of its log.
+            Err(ReadError::Outside { .. }) => None,
+            Err(ReadError::Io { source, .. }) if source.kind() == io::ErrorKind::Other => None,
+            Err(e) => return Err(e.into()),
+        };
+        bytes += record.as_ref().map_or(0, |record| record.len());
+        if bytes > PAGE_BYTES && !records.is_empty() {
+            break;
+        }
+        records.push(record.filter(|record| record.len() == location.size as usize));
+    }
+    Ok(HandlerResult::bytes(records.to_bytes()))
 }
 
 pub fn sessions(state: &State, request: &ListSessions) -> SessionPage {
@@ -131,9 +141,16 @@ pub fn status(state: &State) -> Status {
     }
 }
 
+/// Returns what sessions have yet to read in a broker group. A shared subscription has consumer offsets instead of a
+/// position, and is listed as `TOPIC@GROUP`. Filters with a root wildcard read only the home group.
 pub fn backlog(state: &State, broker: &str) -> Backlog {
-    let (mut offsets, mut times) = (BTreeMap::new(), BTreeMap::new());
+    let (mut offsets, mut times) = (BTreeMap::new(), BTreeMap::<Cow<str>, i64>::new());
     for session in state.sessions() {
+        times.extend(session.state.subscriptions.iter().filter_map(|subscription| {
+            let (share, topic) =
+                (subscription.share.as_ref()?, topic_of(split_share(&subscription.filter)?.1)?);
+            Some((format!("{topic}@{}", share.group).into(), share.since_ms))
+        }));
         let unshared = session.state.subscriptions.iter().filter(|subscription| subscription.share.is_none());
         let (offset, since_ms) = (first_unread(session, broker), session.state.positions.since_ms);
         for topic in unshared.filter_map(|subscription| topic_of(&subscription.filter)) {
