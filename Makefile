@@ -93,7 +93,7 @@ chaos: ## the fault tests and the models with many more faults and seeds, then t
 	tests/compat/grpc/check balanced
 	tests/compat/grpc/check liveness defaults
 	GRPC_FAILOVERS=50 SECURITY_GROUPS=all JMS_KILLS=50 JMS_FRAMES=10000 $(CHAOS) 'binary(compat) & test(/^(grpc|security|jms)::/)'
-	MQTT_KILLS=50 MQTT_PACKETS=20000 $(CHAOS) 'binary(system) & test(/^mqtt::faults::/)'
+	MQTT_KILLS=50 MQTT_RATE=60 MQTT_PACKETS=20000 $(CHAOS) 'binary(system) & test(/^mqtt::(faults|ledger)::/)'
 	STORE_SEEDS=3000 LIVES_SEEDS=120 $(CHAOS) '(binary_id(store::it) | binary_id(replication::it)) & test(/^(model|pair|randomized)::/)'
 	SIM_SEEDS=10000 $(CHAOS) 'binary_id(archive::simulation) & test(/^nothing_acknowledged/)'
 	MODEL_SEEDS=2000 FIELDS=all $(CHAOS) 'binary_id(planner::it) & test(/^(model|fields)::/)'

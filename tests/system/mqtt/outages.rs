@@ -6,7 +6,7 @@ use testkit::wait::until;
 use tests::connection::Connection;
 use tests::process::Process;
 
-use crate::mqtt::client::{Client, at_qos_0, bytes, message, numbered, subscription};
+use crate::mqtt::client::{Client, at_qos_0, bytes, message, numbered, persistent, subscription};
 use crate::mqtt::fixture::Fixture;
 
 fn freeze(fixture: &Fixture, group: u32) -> Process {
@@ -51,4 +51,27 @@ fn pings_are_answered_while_the_home_group_is_frozen_and_qos_0_arrives_once_afte
     publisher.publish(message("t", "last"));
     (0..600).for_each(|n| assert_eq!(watcher.line(), format!("t {n}")));
     assert_eq!(watcher.line(), "t last");
+}
+
+#[test]
+fn new_messages_of_a_broker_group_that_returns_do_not_overtake_its_repeats() {
+    let fixture = Fixture::pair(&[("mqttHomeGroup", "mqtt-broker-0")]);
+    let mut producer = Connection::connect(&fixture.cluster.broker(1)).unwrap();
+    let mut produce =
+        |size| assert_eq!(tests::ledger::send(&mut producer, "t", 0, 0, size).unwrap().code.0, 0);
+    let (mut first, _) = Client::resume(fixture.gateway.mqtt, persistent("reader"));
+    first.subscribe("t", 1);
+    for size in [10, 11] {
+        produce(size);
+        assert_eq!(first.peek().payload.len(), size);
+    }
+    first.disconnect();
+
+    let frozen = freeze(&fixture, 1);
+    let (mut second, _) = Client::resume(fixture.other.mqtt, persistent("reader"));
+    fixture.client().publish(message("t", "home"));
+    assert_eq!(second.line(), "t home");
+    frozen.signal(Signal::CONT);
+    produce(12);
+    assert_eq!([(); 3].map(|()| second.receive().payload.len()), [10, 11, 12]);
 }
