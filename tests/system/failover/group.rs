@@ -36,6 +36,8 @@ pub struct Setup<'a> {
     pub own_clocks: bool,
     /// Path of another release's `gantry` binary to start brokers and controllers with.
     pub release: Option<&'a Path>,
+    /// `Broker`, or `MeasuredBroker` for a benchmark.
+    pub program: Program,
 }
 
 impl Default for Setup<'_> {
@@ -50,6 +52,7 @@ impl Default for Setup<'_> {
             small_disks: None,
             own_clocks: false,
             release: None,
+            program: Program::Broker,
         }
     }
 }
@@ -122,8 +125,7 @@ impl Group {
             ("diskSpaceWarningLevelRatio", "98"),
         ]);
         settings.extend(owned(setup.config));
-        let member =
-            |ordinal| Member::new(dir.path(), ordinal, slot.offset, &quorum, setup.small_disks, &settings);
+        let member = |ordinal| Member::new(dir.path(), ordinal, slot.offset, &quorum, setup, &settings);
         let members = (0..setup.members).map(member).collect();
         let group = Group { members, quorum, names, sync_flush: setup.sync_flush, _dir: dir, _slot: slot };
         if setup.own_clocks {
@@ -208,7 +210,7 @@ impl Member {
         ordinal: u16,
         offset: u16,
         quorum: &Quorum,
-        small_disk: Option<u32>,
+        setup: &Setup<'_>,
         shared: &[(String, String)],
     ) -> Member {
         let (name, port) = (format!("{NAME}-{ordinal}"), 10911 + 20 * ordinal + offset);
@@ -226,8 +228,8 @@ impl Member {
             ("controllerAddr", &controllers.join(";")),
             ("storePathRootDir", &dir.join(&name).join("store").display().to_string()),
         ]);
-        let server =
-            Server::new(dir, &name, Program::Broker, [port, port + 3], small_disk, &[shared, &own].concat());
+        let settings = [shared, &own].concat();
+        let server = Server::new(dir, &name, setup.program, [port, port + 3], setup.small_disks, &settings);
         Member { server, from_members, to_controllers }
     }
 

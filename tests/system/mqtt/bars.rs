@@ -1,78 +1,70 @@
-//! Measures the gateway's memory per connection and messages per CPU second. Run by `make timed`.
+//! Measures MQTT's throughput and memory on optimised binaries. Run by `make timed`.
+//!
+//! | Variable | Default | Meaning |
+//! |---|---|---|
+//! | `MQTT_CONNECTIONS` | 10,000 | connections whose memory is measured |
+//! | `MQTT_SECONDS` | 5 | duration of each measurement of throughput |
+//! | `MQTT_SESSIONS` | 100,000 | offline sessions, and also retained messages |
+//! | `MQTT_BEHIND`, `MQTT_BACKLOG` | 10,000, 30 | sessions that catch up together; messages for each |
 
-use std::time::{Duration, Instant};
+mod sessions;
+mod throughput;
+
+use std::process::Command;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use testkit::setting::setting;
+use tempfile::TempDir;
+use testkit::ports::Slot;
+use testkit::wait::until;
+use tests::command::gantry;
+use tests::gateway::Gateway;
+use tests::group::name_server;
+use tests::lone_broker::LoneBroker;
 use tests::process::Process;
+use tests::server::Server;
 
-use crate::mqtt::client::{Client, bytes, changed, numbered};
-use crate::mqtt::fixture::Fixture;
+const PAYLOAD_BYTES: usize = 256;
 
-#[test]
-#[ignore = "needs an optimised gateway in GANTRY_GATEWAY; make timed runs it"]
-fn connections_and_throughput_meet_their_targets() {
-    let files = getrlimit(Resource::Nofile);
-    setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files }).unwrap();
-    let fixture = Fixture::start(&[("workerThreads", "1"), ("metadataRefreshMillis", "5000")]);
-    fixture.create("load", 8);
-    let gateway = fixture.gateway.process().unwrap();
-
-    let count = setting("MQTT_CONNECTIONS", 10_000) as usize;
-    let mut devices = connect(&fixture, count, 1, true);
-    exchange(&mut devices, 2);
-    let mib = gateway.peak() >> 20;
-    println!("{count} connections that have subscribed, published and received: {mib} MiB at the peak");
-    drop(devices);
-
-    let rates = [(200, 1, false), (200, 1, true), (16, 32, false), (16, 32, true)].map(|(count, window, subscribes)| {
-        fixture.await_empty();
-        let mut devices = connect(&fixture, count, window, subscribes);
-        let (begun, before, mut messages) = (Instant::now(), cpu_seconds(gateway), 0);
-        while begun.elapsed() < Duration::from_secs(setting("MQTT_SECONDS", 5)) {
-            exchange(&mut devices, if subscribes { 2 * window } else { window });
-            messages += count * window;
-        }
-        let rate = messages as f64 / (cpu_seconds(gateway) - before);
-        let what = if subscribes { "stored and delivered" } else { "stored" };
-        println!("{count} clients, {window} in flight each, {what}: {rate:.0} messages per second of the gateway's CPU");
-        rate
-    });
-    assert!(mib <= 200 && rates.iter().all(|rate| *rate >= 20_000.0));
+/// A gateway and one broker without replicas, with the topic `load`.
+struct Bench {
+    gateway: Gateway,
+    broker: LoneBroker,
+    _names: (Server, TempDir, Slot),
 }
 
-/// Returns clients, each with the packets that it publishes in one turn.
-fn connect(fixture: &Fixture, count: usize, window: usize, subscribes: bool) -> Vec<(Client, Vec<u8>)> {
-    let device = |name: String| {
-        let packet = |n| bytes(changed(numbered(&name, n), |m| m.payload = vec![7; 256].into()));
-        (
-            if subscribes { fixture.subscriber(&name) } else { fixture.client() },
-            (0..window).flat_map(packet).collect(),
-        )
-    };
-    (0..count).map(|n| device(format!("load/{n}"))).collect()
-}
+impl Bench {
+    fn start(gateway_threads: &str) -> Bench {
+        let files = getrlimit(Resource::Nofile);
+        setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files }).unwrap();
+        let (dir, slot) = (tempfile::tempdir().unwrap(), Slot::take());
+        let names = name_server(dir.path(), slot.offset);
+        names.start_and_wait();
+        let broker =
+            LoneBroker::start_measured(&[("namesrvAddr", &names.addr()), ("brokerIP1", "127.0.0.1")]);
+        let mut create = Command::new(gantry());
+        create.args(["topic", "create", "load", "--queues", "8", "-n", &names.addr()]);
+        until("the topic", || create.output().unwrap().status.success());
+        let gateway = Gateway::start(&names.addr(), &[("workerThreads", gateway_threads)]);
+        Bench { gateway, broker, _names: (names, dir, slot) }
+    }
 
-/// Publishes and acknowledges one round. Works on raw bytes, to be fast in debug builds.
-fn exchange(devices: &mut [(Client, Vec<u8>)], responses: usize) {
-    devices.iter_mut().for_each(|(client, packets)| client.write(packets));
-    for (client, _) in devices {
-        let mut acks = Vec::new();
-        for _ in 0..responses {
-            match &client.frame().unwrap()[..] {
-                [0x40, 2, ..] => {}
-                [0x32, _, _, 0, name, rest @ ..] => {
-                    acks.extend([0x40, 2, rest[*name as usize], rest[*name as usize + 1]])
-                }
-                other => panic!("{}", other.escape_ascii()),
-            }
-        }
-        client.write(&acks);
+    /// Returns the gateway and the master.
+    fn processes(&self) -> [Process; 2] {
+        [&*self.gateway, &self.broker.server].map(|server| server.process().unwrap())
+    }
+
+    fn wait_for_no_connections(&self) {
+        until("no connections", || self.gateway.metric("gantry_gateway_connections", "") == Some(0.0));
     }
 }
 
-/// User and system time, which /proc counts in hundredths.
-fn cpu_seconds(Process(id): Process) -> f64 {
-    let stat = std::fs::read_to_string(format!("/proc/{id}/stat")).unwrap();
-    stat.split(' ').skip(13).take(2).map(|ticks| ticks.parse::<f64>().unwrap() / 100.0).sum()
+fn cpu_seconds(process: Process) -> f64 {
+    process.cpu_ticks() as f64 / 100.0
+}
+
+/// Returns the PUBACK and the payload of a PUBLISH at QoS 1 with a short name and [`PAYLOAD_BYTES`]. Works on raw
+/// bytes, to be fast in debug builds.
+fn read_publish(frame: &[u8]) -> ([u8; 4], &[u8]) {
+    let [0x32, _, _, 0, name, rest @ ..] = frame else { panic!("{}", frame.escape_ascii()) };
+    ([0x40, 2, rest[*name as usize], rest[*name as usize + 1]], &rest[rest.len() - PAYLOAD_BYTES..])
 }
