@@ -3,13 +3,17 @@
 //! - No I/O: `value`, `encode`, `frame`, `error`: the wire format; `endpoint`: sessions, links and credit; `terminus`:
 //!   link sources and targets; `message`: conversion to and from stored messages; `selector`
 //! - `handshake`: SASL and open; `connection`: the socket loop; `links`: handling of endpoint events
+//! - `destination`: finding and creating topics
 //! - Sending: `sender`, `transaction`
 //! - Receiving: each subscription has an `owner` task, which maintains its `group` on the brokers and starts its
 //!   `reader`s. They fill its `feed`, from which each `consumer` takes messages. `in_flight` keeps a popped message
 //!   invisible until it is settled.
+//! - Across gateways: `temporary` destinations, and the uniqueness of a `client_id`
 
+mod client_id;
 pub mod connection;
 mod consumer;
+mod destination;
 mod encode;
 mod endpoint;
 mod error;
@@ -24,6 +28,7 @@ mod owner;
 mod reader;
 mod selector;
 mod sender;
+mod temporary;
 mod terminus;
 mod transaction;
 mod value;
@@ -39,6 +44,8 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
+pub use self::endpoint::Outcome;
+pub use self::in_flight::{InFlightGuard, Location};
 use crate::state::Gateway;
 
 /// Sessions, links and transactions may use as much memory as `maxBufferedBytes`, and at least this much.

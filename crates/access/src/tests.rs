@@ -125,6 +125,15 @@ fn acl_entries_and_default_policy_never_grant_a_privilege() {
     for (acl, user, request, expected) in [
         (&all, "ann", "9999", Some(Reason::NoPermission)),
         (&all, "ann", "30 topic=rmq_sys_gantry_metadata", Some(Reason::NoPermission)),
+        (&all, "ann", "11 topic=GANTRY_JMS_REPLY_TOPIC consumerGroup=G", Some(Reason::NoPermission)),
+        (&all, "ann", "12 topic=GANTRY_JMS_REPLY_TOPIC", Some(Reason::NoPermission)),
+        (
+            &all,
+            "ann",
+            r#"34 {"producerDataSet":[{"groupName":"gantry-jms-client-x"}]}"#,
+            Some(Reason::NoPermission),
+        ),
+        (&all, "ann", r#"34 {"producerDataSet":[{"groupName":"shop"}]}"#, None),
         (&all, "ann", "34 {", Some(Reason::Malformed)),
         (&all, "root", "9999", None),
         (&all, "root", "906 onBehalfOf=inner@10.0.0.1", Some(Reason::NoPermission)),

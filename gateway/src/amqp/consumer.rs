@@ -13,9 +13,10 @@ use protocol::message::SYS_COMPRESSED;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use super::endpoint::{Endpoint, LinkId, Outcome};
+use super::endpoint::{Endpoint, LinkId, Modification, Outcome};
+use super::error::Condition;
 use super::feed::{Feed, FeedReceiver, Message};
-use super::message::Stored;
+use super::message::{MAX_ADDED_ANNOTATIONS, Stored, merge_maps};
 use crate::Protocol;
 use crate::state::Gateway;
 
@@ -28,11 +29,8 @@ const MAX_OUTPUT: usize = 64 << 10;
 const MAX_INBOX: usize = 64;
 /// How long a consumer pauses while its user's share of memory is exhausted.
 const MEMORY_PAUSE: Duration = Duration::from_millis(100);
-/// Maximum unsettled bytes that a link keeps a copy of. Messages without a copy are released through the broker.
+/// Maximum unsettled bytes that a link keeps a copy of. A message without a copy is read again for its redelivery.
 const MAX_COPIES: usize = 1 << 20;
-/// Retry limit of a non-durable, unshared subscription, which has no dead letter queue. Equals a consumer group's
-/// default.
-const MAX_RETRIES: u32 = 18;
 
 pub struct Consumer {
     pub receiver: FeedReceiver,
@@ -56,6 +54,8 @@ pub struct Consumer {
 pub struct Unsettled {
     message: Message,
     feed: Arc<Feed>,
+    /// The id of its [`FeedReceiver`].
+    receiver: u64,
     _permits: [Permit; 2],
 }
 
@@ -112,7 +112,7 @@ impl Consumer {
         let paused_until =
             if has_memory { throttle.receive_paused_until() } else { Some(now + MEMORY_PAUSE) };
         self.batch = if paused_until.is_some() { 0 } else { self.batch.max(1) };
-        self.receiver.set_demand(wanted(self, endpoint).min(self.batch));
+        let next_retry = self.receiver.set_demand(wanted(self, endpoint).min(self.batch));
         let is_full = self.free_capacity() == 0;
         if is_full && endpoint.credit(link) > 0 {
             self.due.get_or_insert(now + GROW_AFTER);
@@ -125,7 +125,7 @@ impl Consumer {
             endpoint.drained(link);
             self.receiver.set_demand(0);
         }
-        self.due.into_iter().chain(paused_until).min()
+        self.due.into_iter().chain(paused_until).chain(next_retry.map(Instant::from_std)).min()
     }
 
     fn free_capacity(&self) -> usize {
@@ -146,17 +146,34 @@ impl Consumer {
             Ok(payload) => payload,
             Err(outcome) => return drop(message.guard.map(|guard| guard.settle(outcome))),
         };
+        if let Some(limit) = endpoint.max_message_size(link).filter(|limit| payload.len() > *limit) {
+            let error = Condition::TooLarge.error(format_args!(
+                "the next message has {} bytes, and the max-message-size of this link is {limit}",
+                payload.len()
+            ));
+            self.gateway
+                .counters(Protocol::Amqp)
+                .record_rejection("message-size-exceeded", format_args!("{}", error.description));
+            self.receiver.feed.requeue(message);
+            return endpoint.detach(link, Some(&error));
+        }
+        // If reading a message again fails, it loses its position, which a message of a group must not.
         if message.guard.is_some()
+            && message.group.is_none()
             && (self.copies.used() + message.record.len() > MAX_COPIES || self.is_memory_low())
         {
-            message =
-                Message { record: Vec::new(), _bytes: self.gateway.amqp.bytes.force_acquire(0), ..message };
+            (message.record, message.bytes) = (Vec::new(), self.gateway.amqp.bytes.force_acquire(0));
         }
         let permits = [self.unsettled.force_acquire(1), self.copies.force_acquire(message.record.len())];
         endpoint.transfer(
             link,
             payload,
-            Unsettled { message, feed: self.receiver.feed.clone(), _permits: permits },
+            Unsettled {
+                message,
+                feed: self.receiver.feed.clone(),
+                receiver: self.receiver.id,
+                _permits: permits,
+            },
         );
         self.gateway.counters(Protocol::Amqp).messages_out.fetch_add(1, Relaxed);
         self.may_exceed_window = false;
@@ -165,19 +182,23 @@ impl Consumer {
     /// Encodes a message for delivery. For an expired or corrupt message, returns the outcome to settle it with.
     fn encode(&self, message: &Message) -> Result<Vec<u8>, Outcome> {
         let record = record_at(&message.record, 0).map_err(|_| Outcome::Rejected)?;
-        let stored = Stored::new(record);
-        if stored.is_expired(now_ms()) {
+        let (stored, now_ms) = (Stored::new(record), now_ms());
+        let annotations = message.annotations.as_ref().map(|(map, _)| &map[..]);
+        let encode = |body: &[u8]| {
+            stored.encode(body, message.prior_failures.saturating_add(message.failures), annotations, now_ms)
+        };
+        if stored.is_expired(now_ms) {
             self.gateway.amqp.expired.fetch_add(1, Relaxed);
             return Err(Outcome::Accepted);
         }
         // Java brokers store no checksum with the messages of a batch.
         if record.sys_flag & SYS_COMPRESSED == 0 && (record.body_crc == 0 || record.intact()) {
-            return Ok(stored.encode(record.body, message.failures));
+            return Ok(encode(record.body));
         }
         let decoded =
             client::message::read_records(&message.record, "").messages.pop().ok_or(Outcome::Rejected)?;
         let Some(damage) = decoded.damage else {
-            return Ok(stored.encode(&decoded.body, message.failures));
+            return Ok(encode(&decoded.body));
         };
         let details = format_args!("to deliver message {} of {}: {damage}", decoded.id, decoded.topic);
         self.gateway.counters(Protocol::Amqp).record_rejection("damaged", details);
@@ -192,17 +213,60 @@ impl Drop for Consumer {
 }
 
 impl Unsettled {
-    /// Applies the outcome. Returns the task that reports it to the broker, if one is needed.
-    pub fn settle(self, gateway: &Gateway, outcome: Outcome) -> Option<JoinHandle<()>> {
+    /// Applies a consumer's modification. Returns the outcome to settle the message with.
+    pub fn modify(&mut self, modification: Modification, outcome: Outcome, bytes: &Arc<Budget>) -> Outcome {
         let Unsettled { message, feed, .. } = self;
-        gateway.amqp.settled[outcome as usize].fetch_add(1, Relaxed);
-        match outcome {
-            Outcome::Released if !message.record.is_empty() => feed.requeue(message),
-            Outcome::Failed if message.guard.is_none() && message.failures < MAX_RETRIES => {
-                feed.requeue(Message { failures: message.failures + 1, ..message });
-            }
-            _ => return message.guard.map(|guard| guard.settle(outcome)),
+        if let Some(added) = modification.annotations {
+            let merged = message.annotations.as_ref().map(|(earlier, _)| merge_maps(earlier, &added));
+            let map =
+                merged.filter(|map| map.len() <= MAX_ADDED_ANNOTATIONS).unwrap_or_else(|| added.to_vec());
+            let permit = bytes.force_acquire(map.len());
+            message.annotations = Some((map, permit));
         }
-        None
+        let has_no_other_consumer = || message.guard.is_none() && feed.receivers() <= 1;
+        if modification.is_undeliverable_here
+            && (has_no_other_consumer() || !feed.refuse(self.receiver, message))
+        {
+            return Outcome::Rejected;
+        }
+        outcome
+    }
+
+    /// Applies the outcome. Returns the task that reports it to the broker, if one is needed.
+    pub fn settle(self, gateway: &Gateway, mut outcome: Outcome) -> Option<JoinHandle<()>> {
+        let Unsettled { mut message, feed, .. } = self;
+        gateway.amqp.settled[outcome as usize].fetch_add(1, Relaxed);
+        if outcome == Outcome::Failed {
+            message.failures += 1;
+            let mut failures = message.failures;
+            if let Some(guard) = &mut message.guard {
+                let retry_at = std::time::Instant::now() + gateway.config.amqp_redelivery_delay;
+                guard.on_failed(retry_at);
+                (message.retry_at, failures) =
+                    (Some(retry_at), failures.saturating_add(message.prior_failures));
+            }
+            // Several consumers get ungrouped messages in no order, so the broker can redeliver those.
+            let stays_here = message.guard.is_none()
+                || message.group.is_some()
+                || message.annotations.is_some()
+                || feed.receivers() <= 1;
+            if stays_here && failures <= feed.max_retries.load(Relaxed) {
+                outcome = Outcome::Released;
+            } else if message.group.is_some() {
+                // Brokers redeliver a grouped message without limit.
+                outcome = Outcome::Rejected;
+            }
+        }
+        if outcome == Outcome::Released {
+            feed.requeue(message);
+            return None;
+        }
+        let (task, is_grouped) =
+            (message.guard.take().map(|guard| guard.settle(outcome)), message.group.is_some());
+        drop(message);
+        if is_grouped {
+            feed.on_group_settled();
+        }
+        task
     }
 }

@@ -14,10 +14,10 @@ use frontend::budget::{Budget, Permit};
 use super::encode::OutValue::{self, Bool, Null, Raw, Str, UByte, UInt, ULong, UShort};
 use super::error::{self, Condition, Error, ensure};
 use super::frame::{self, Frame};
-use super::terminus::Terminus;
+use super::terminus::{Terminus, is_dynamic};
 use super::value::{Value, code};
 pub use incoming::Delivery;
-pub use outgoing::Outcome;
+pub use outgoing::{Modification, Outcome};
 
 /// The session window, effectively unlimited because link credit and TCP already limit the input.
 const WINDOW: u32 = i32::MAX as u32;
@@ -68,6 +68,7 @@ pub enum Event<M> {
         message: M,
         outcome: Outcome,
         transaction: Option<u64>,
+        modification: Option<Modification>,
     },
     /// The peer requests only the currently available messages. Respond with [`Endpoint::drained`].
     Drain(LinkId),
@@ -96,6 +97,8 @@ struct Link {
     stage: Stage,
     is_outgoing: bool,
     is_presettled: bool,
+    /// The largest message that the peer accepts.
+    max_message_size: Option<usize>,
     /// The group of its durable subscription.
     durable: Option<String>,
     delivery_count: u32,
@@ -168,7 +171,8 @@ impl<M> Endpoint<M> {
         Ok(())
     }
 
-    /// Accepts a link. `found` is the address of a subscription that the peer has looked up.
+    /// Accepts a link. `found` is the address of a subscription that the peer has looked up, or of a temporary
+    /// destination.
     pub fn attach(&mut self, id: LinkId, found: Option<&str>) {
         self.respond_to_attach(id, true, found);
         self.grant_credit(id);
@@ -219,7 +223,7 @@ impl<M> Endpoint<M> {
     }
 
     fn on_attach(&mut self, channel: u16, attach: Value<'_>) -> Result<(), Error> {
-        let [_, handle, is_receiver, settle_mode, .., delivery_count] = attach.fields::<10>();
+        let [_, handle, is_receiver, settle_mode, .., delivery_count, max_size] = attach.fields::<11>();
         let (id, handle, max) = (self.next_link, handle.required("handle")?, self.limits.links);
         ensure!(self.links.len() < max, Limit, "a connection may have {max} links (amqpMaxLinks)");
         let earlier = session(&mut self.sessions, channel)?.links.insert(handle, id);
@@ -227,10 +231,8 @@ impl<M> Endpoint<M> {
         let used: BTreeSet<u32> =
             self.links.values().filter(|link| link.channel == channel).map(|link| link.handle).collect();
         let terminus = Terminus::read(attach, &self.client_id);
-        let selector = match &terminus {
-            Ok(Terminus::Consumer(subscription)) => subscription.selector.text().len(),
-            _ => 0,
-        };
+        let selector =
+            terminus.as_ref().ok().and_then(Terminus::selector).map_or(0, |selector| selector.text().len());
         let link = Link {
             _permit: Some(
                 self.budget.try_acquire(ENTRY_BYTES + attach.raw.len() + SELECTOR_FACTOR * selector)?,
@@ -240,8 +242,11 @@ impl<M> Endpoint<M> {
             stage: Stage::Attaching(attach.raw.to_vec()),
             is_outgoing: is_receiver.is_true(),
             is_presettled: settle_mode.uint() == Some(1),
+            max_message_size: max_size.long().and_then(|size| size.try_into().ok()).filter(|size| *size > 0),
             durable: match &terminus {
-                Ok(Terminus::Consumer(subscription)) if subscription.kind.is_durable() => {
+                Ok(Terminus::Consumer(subscription) | Terminus::Unmarked(subscription))
+                    if subscription.kind.is_durable() =>
+                {
                     Some(subscription.group.clone())
                 }
                 Ok(Terminus::Lookup(group)) => Some(group.clone()),
@@ -283,11 +288,20 @@ impl<M> Endpoint<M> {
         let Stage::Attaching(attach) = &link.stage else { return };
         let [name, _, _, settle_mode, _, source, target] =
             Value::read(&mut &attach[..]).unwrap_or_default().fields();
-        let durable = found.map(|address| [Str(address), UInt(2), OutValue::Symbol("never")]);
+        let (requested, kind) =
+            if link.is_outgoing { (source, code::SOURCE) } else { (target, code::TARGET) };
+        let named = found.and_then(|address| match requested.descriptor {
+            Some(_) if is_dynamic(requested) => {
+                let fields = requested.fields::<11>().map(|field| Raw(field.raw));
+                Some([&[Str(address)], &fields[1..if link.is_outgoing { 11 } else { 7 }]].concat())
+            }
+            Some(code::SOURCE) => None,
+            _ => Some(vec![Str(address), UInt(2), OutValue::Symbol("never")]),
+        });
         let local = [OutValue::Symbols(&["amqp:local-transactions"])];
-        let local_terminus = match &durable {
+        let local_terminus = match &named {
             _ if !accepts => Null,
-            Some(fields) => OutValue::Composite(code::SOURCE, fields),
+            Some(fields) => OutValue::Composite(kind, fields),
             None if link.is_outgoing => Raw(source.raw),
             None if target.descriptor == Some(code::COORDINATOR) => {
                 OutValue::Composite(code::COORDINATOR, &local)
@@ -323,7 +337,7 @@ impl<M> Endpoint<M> {
         session.sending.take_if(|sending| sending.link == id);
         self.events.push_back(Event::Detached(id));
         for (_, (_, message)) in session.unsettled.extract_if(.., |_, (link, _)| *link == id) {
-            self.events.push_back(Event::Settled { message, outcome, transaction: None });
+            self.events.push_back(Event::Settled { message, outcome, transaction: None, modification: None });
         }
     }
 }

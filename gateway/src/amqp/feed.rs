@@ -1,90 +1,124 @@
-//! Buffer of one subscription between the brokers and this gateway's consumers, which get messages round-robin. Readers
-//! fetch only as many messages as consumers have capacity for. A released message returns to its original position, so
-//! the next consumer gets it immediately and in order.
+//! Buffer of one subscription between the brokers and this gateway's consumers. Readers fetch only while consumers have
+//! capacity. A returned message keeps its position, so the next consumer gets it in order. [`dispatch`] decides which
+//! consumer gets which message.
 
-use std::collections::{BTreeMap, VecDeque};
+mod dispatch;
+#[cfg(test)]
+mod tests;
+
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::sync::atomic::AtomicU32;
+use std::time::Instant;
 
 use frontend::budget::Permit;
 use parking_lot::Mutex;
+use protocol::message::Record;
+use protocol::properties::{self, names};
 use tokio::sync::{Notify, watch};
 
-use super::in_flight::InFlightGuard;
+use super::in_flight::{InFlightGuard, Location};
+use super::selector::Selector;
 use super::terminus::Subscription;
+use dispatch::State;
 
-/// How long buffered messages wait for a consumer before they are released to the broker.
-const LINGER: Duration = Duration::from_secs(1);
+/// Retry limit of a subscription without a consumer group. Equals a consumer group's default.
+const DEFAULT_MAX_RETRIES: u32 = 18;
 
 pub struct Feed {
     pub subscription: Subscription,
     pub demand: watch::Sender<Demand>,
     /// Serializes fetches; otherwise every reader would fetch the whole demand.
     pub fetch_lock: tokio::sync::Mutex<()>,
+    /// How often a message is redelivered before it becomes a dead letter.
+    pub max_retries: AtomicU32,
     state: Mutex<State>,
 }
 
 #[derive(Clone, Copy, Default, PartialEq)]
 pub struct Demand {
     pub messages: usize,
-    /// Incremented each time a consumer requests an immediate check for messages.
+    /// Incremented each time the readers must check for messages immediately.
     pub probe: u64,
+    /// Incremented each time messages of message groups go back to the brokers. Those that were fetched for an earlier
+    /// epoch would overtake them.
+    pub epoch: u64,
     pub is_closed: bool,
 }
 
 pub struct Message {
-    /// Sequence number in the feed.
-    pub number: u64,
+    /// Empty if the copy was dropped to save memory. It is read again if the message is redelivered.
     pub record: Vec<u8>,
-    pub _bytes: Permit,
-    /// `None` for a non-durable, unshared subscription. Brokers do not track its deliveries, so `failures` counts the
-    /// failed ones.
+    pub bytes: Permit,
+    /// `None` if the subscription has no consumer group.
     pub guard: Option<InFlightGuard>,
+    /// The failed deliveries that the broker has counted.
+    pub prior_failures: u32,
+    /// The failed deliveries since the message was fetched.
     pub failures: u32,
+    /// When a failed message may be redelivered.
+    pub retry_at: Option<Instant>,
+    /// The encoded message annotations that consumers have added.
+    pub annotations: Option<(Vec<u8>, Permit)>,
+    /// Hash of the message group.
+    pub group: Option<u64>,
+    /// Hash of the message id, which stays the same when the broker redelivers the message.
+    pub id: u64,
+    /// Sequence number in the feed.
+    number: u64,
+    /// The inbox that has the message. The message group stays with that inbox while any of its messages has a claim.
+    claim: Option<Arc<u64>>,
+    /// The inboxes whose selectors do not match.
+    unselected_by: Vec<u64>,
 }
 
 /// A consumer's registration with a feed. Dropping it unregisters the consumer.
 pub struct FeedReceiver {
     pub feed: Arc<Feed>,
-    id: u64,
+    pub id: u64,
 }
 
-#[derive(Default)]
-struct State {
-    demand: Demand,
-    ready: BTreeMap<u64, Message>,
-    /// Since when no consumer has taken a message from `ready`.
-    idle_since: Option<Instant>,
-    inboxes: BTreeMap<u64, Inbox>,
-    /// Ids of the inboxes with free capacity, longest waiting first.
-    waiting_inboxes: VecDeque<u64>,
-    /// For each reader, the last probe after which it found nothing.
-    empty_at: Vec<u64>,
-    last_number: u64,
-}
-
-struct Inbox {
-    messages: BTreeMap<u64, Message>,
-    /// How many more messages the consumer accepts.
-    free_capacity: usize,
-    wake: Arc<Notify>,
+impl Message {
+    pub fn new(record: &Record<'_>, copy: Vec<u8>, bytes: Permit, guard: Option<InFlightGuard>) -> Message {
+        let property = |name| properties::get(record.properties, name);
+        Message {
+            record: copy,
+            bytes,
+            guard,
+            prior_failures: record.reconsume_times.max(0) as u32,
+            failures: 0,
+            retry_at: None,
+            annotations: None,
+            group: property(names::SHARDING_KEY).map(hash),
+            id: hash((property(names::UNIQ_KEY), record.born_timestamp, record.body_crc)),
+            number: 0,
+            claim: None,
+            unselected_by: Vec::new(),
+        }
+    }
 }
 
 impl Feed {
     pub fn new(subscription: Subscription) -> Arc<Feed> {
         let (demand, fetch_lock, state) = Default::default();
-        Arc::new(Feed { subscription, demand, fetch_lock, state })
+        Arc::new(Feed { subscription, demand, fetch_lock, max_retries: DEFAULT_MAX_RETRIES.into(), state })
     }
 
     pub fn add_receiver(self: &Arc<Self>, wake: Arc<Notify>) -> FeedReceiver {
-        let mut state = self.state.lock();
-        let id = state.next_number();
-        state.inboxes.insert(id, Inbox { messages: BTreeMap::new(), free_capacity: 0, wake });
-        FeedReceiver { feed: self.clone(), id }
+        self.add_selective_receiver(wake, Selector::default())
+    }
+
+    /// Adds a consumer that leaves the messages that `selector` does not match to the others.
+    pub fn add_selective_receiver(self: &Arc<Self>, wake: Arc<Notify>, selector: Selector) -> FeedReceiver {
+        FeedReceiver { feed: self.clone(), id: self.state.lock().add_inbox(wake, selector) }
     }
 
     pub fn has_receivers(&self) -> bool {
-        !self.state.lock().inboxes.is_empty()
+        self.receivers() > 0
+    }
+
+    pub fn receivers(&self) -> usize {
+        self.state.lock().inboxes.len()
     }
 
     /// Returns the number of a new reader.
@@ -94,24 +128,44 @@ impl Feed {
         state.empty_at.len() - 1
     }
 
-    pub fn on_fetched(&self, messages: Vec<Message>) {
-        self.change(|state| {
-            for message in messages {
-                let number = state.next_number();
-                state.ready.insert(number, Message { number, ..message });
-            }
-        });
+    /// Adds the messages of a fetch that began in `epoch`.
+    pub fn on_fetched(&self, messages: Vec<Message>, epoch: u64) {
+        self.change(|state| state.add(messages, epoch));
     }
 
     pub fn on_empty(&self, reader: usize, probe: u64) {
         let mut state = self.state.lock();
         if std::mem::replace(&mut state.empty_at[reader], probe) < probe {
-            state.inboxes.values().for_each(|inbox| inbox.wake.notify_one());
+            state.wake_all();
         }
     }
 
+    /// Returns up to `max` messages whose records must be read again before dispatch can continue.
+    pub fn missing_records(&self, max: usize) -> Vec<(u64, Location)> {
+        self.state.lock().missing_records(max)
+    }
+
+    /// Restores the record of a message. Without one, the message goes back to the broker.
+    pub fn on_reloaded(&self, number: u64, record: Option<(Vec<u8>, Permit)>) {
+        self.change(|state| match (state.ready.get_mut(&number), record) {
+            (Some(message), Some(record)) => (message.record, message.bytes) = record,
+            (Some(message), None) if message.record.is_empty() => _ = state.ready.remove(&number),
+            _ => {}
+        });
+    }
+
     pub fn requeue(&self, message: Message) {
-        self.change(|state| state.ready.insert(message.number, message));
+        self.change(|state| state.requeue(message));
+    }
+
+    /// Lets other consumers take over the message groups whose delivered messages are all settled.
+    pub fn on_group_settled(&self) {
+        self.change(|_| ());
+    }
+
+    /// Keeps a message from the receiver with this id. Returns false if that receiver has refused too many.
+    pub fn refuse(&self, receiver: u64, message: &Message) -> bool {
+        self.state.lock().refuse(receiver, message.id)
     }
 
     /// Makes all readers poll immediately and returns the probe number; see [`FeedReceiver::is_drained`].
@@ -122,13 +176,9 @@ impl Feed {
         })
     }
 
-    /// Releases messages that have waited for `LINGER`, so that other gateways' consumers can get them.
+    /// Releases messages that no consumer here takes, so that other gateways' consumers can get them.
     pub fn release_idle(&self, now: Instant) {
-        let mut state = self.state.lock();
-        if !state.ready.is_empty() && now >= *state.idle_since.get_or_insert(now) + LINGER {
-            state.ready.retain(|_, message| message.guard.is_none());
-            state.idle_since = None;
-        }
+        self.change(|state| state.release_idle(now));
     }
 
     pub fn end(&self) {
@@ -138,99 +188,41 @@ impl Feed {
     fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let mut state = self.state.lock();
         let result = change(&mut state);
-        state.dispatch();
+        state.dispatch(Instant::now());
         self.demand.send_if_modified(|demand| std::mem::replace(demand, state.demand) != state.demand);
         result
     }
 }
 
-impl State {
-    fn next_number(&mut self) -> u64 {
-        self.last_number += 1;
-        self.last_number
-    }
-
-    fn dispatch(&mut self) {
-        if self.demand.is_closed {
-            self.ready.clear();
-        }
-        while !self.ready.is_empty()
-            && let Some(id) = self.waiting_inboxes.pop_front()
-            && let Some(inbox) = self.inboxes.get_mut(&id)
-        {
-            inbox.messages.extend(self.ready.pop_first());
-            inbox.free_capacity -= 1;
-            inbox.wake.notify_one();
-            self.waiting_inboxes.extend((inbox.free_capacity > 0).then_some(id));
-            self.demand.messages -= 1;
-            self.idle_since = None;
-        }
-    }
-}
-
 impl FeedReceiver {
-    /// Sets how many messages the consumer currently accepts. Any excess in its inbox goes to other consumers.
-    pub fn set_demand(&self, messages: usize) {
-        self.feed.change(|state| {
-            let Some(inbox) = state.inboxes.get_mut(&self.id) else { return };
-            while inbox.messages.len() > messages {
-                state.ready.extend(inbox.messages.pop_last());
-            }
-            let before = std::mem::replace(&mut inbox.free_capacity, messages - inbox.messages.len());
-            state.demand.messages = state.demand.messages + inbox.free_capacity - before;
-            match (before, inbox.free_capacity) {
-                (0, 1..) => state.waiting_inboxes.push_back(self.id),
-                (1.., 0) => state.waiting_inboxes.retain(|id| *id != self.id),
-                _ => {}
-            }
-        });
+    /// Sets how many messages the consumer currently accepts. Any excess in its inbox goes to other consumers. Returns
+    /// when to call this again, because a failed message is due.
+    pub fn set_demand(&self, messages: usize) -> Option<Instant> {
+        self.feed.change(|state| state.set_capacity(self.id, messages));
+        self.feed.state.lock().next_retry
     }
 
     pub fn take(&self) -> Option<Message> {
         Some(self.feed.state.lock().inboxes.get_mut(&self.id)?.messages.pop_first()?.1)
     }
 
-    /// Returns whether the inbox is empty and every reader has found nothing since `probe`.
+    /// Returns whether the inbox is empty, and every reader has found nothing since `probe` or none may fetch.
     pub fn is_drained(&self, probe: u64) -> bool {
         let state = self.feed.state.lock();
-        state.inboxes[&self.id].messages.is_empty() && state.empty_at.iter().all(|at| *at >= probe)
+        state.inboxes[&self.id].messages.is_empty()
+            && (state.is_stalled || state.empty_at.iter().all(|at| *at >= probe))
     }
 }
 
 impl Drop for FeedReceiver {
     fn drop(&mut self) {
-        self.set_demand(0);
-        self.feed.state.lock().inboxes.remove(&self.id);
+        self.feed.change(|state| {
+            state.set_capacity(self.id, 0);
+            state.inboxes.remove(&self.id);
+        });
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use frontend::budget::Budget;
-
-    use super::*;
-    use crate::amqp::terminus::Kind;
-
-    #[test]
-    fn dispatch_is_round_robin_and_released_messages_keep_their_position() {
-        let (topic, group, selector) = Default::default();
-        let feed = Feed::new(Subscription { kind: Kind::Queue, topic, group, selector });
-        let [one, other] = [(); 2].map(|()| feed.add_receiver(Arc::default()));
-        one.set_demand(3);
-        other.set_demand(3);
-        let message = |name| Message {
-            number: 0,
-            record: vec![name],
-            _bytes: Budget::new("", 1).force_acquire(0),
-            guard: None,
-            failures: 0,
-        };
-        feed.on_fetched(b"abcd".map(message).into());
-        let taken = other.take().unwrap();
-        assert_eq!((&taken.record[..], feed.demand.borrow().messages), (&b"b"[..], 2));
-        drop(other);
-        feed.requeue(taken);
-        one.set_demand(4);
-        assert_eq!(Vec::from_iter(std::iter::from_fn(|| Some(one.take()?.record[0]))), b"abcd");
-    }
+fn hash(value: impl Hash) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
 }

@@ -1,7 +1,6 @@
 //! The AMQP handshake: protocol headers, SASL, the open frame and the client id.
 
 use std::io;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
@@ -10,6 +9,7 @@ use frontend::error::{Code, ResponseError};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
+use super::client_id::{self, ClientIdGuard};
 use super::encode::OutValue::{Bool, Composite, Map, Null, Raw, Str, Symbol, Symbols, UByte, UInt, UShort};
 use super::error::{self, Condition, Error, ensure};
 use super::frame::{self, MAX_SIZE, MIN_SIZE};
@@ -36,15 +36,6 @@ pub struct Opened {
     pub frame_size: u32,
     /// The heartbeat interval that the peer requires.
     pub heartbeat: Option<Duration>,
-}
-
-/// Keeps other connections from using a client id.
-pub struct ClientIdGuard(Arc<Gateway>, String);
-
-impl Drop for ClientIdGuard {
-    fn drop(&mut self) {
-        self.0.amqp.client_ids.lock().remove(&self.1);
-    }
 }
 
 pub struct Handshake<'a> {
@@ -74,7 +65,7 @@ impl Handshake<'_> {
             None => log_in(self.peer, None).await.map_err(Error::from),
         };
         let open = self.frame(code::OPEN).await?;
-        let opened = login.and_then(|login| self.on_open(Value::read(&mut &open[..])?, login));
+        let opened = async { on_open(Value::read(&mut &open[..])?, login?).await }.await;
         self.respond_to_open(opened.as_ref().err());
         opened.map_err(|error| self.reject(error))
     }
@@ -106,40 +97,6 @@ impl Handshake<'_> {
         };
         frame::encode(self.output, 0, code::SASL_OUTCOME, &[UByte(outcome)], &[]);
         login.map(Some).map_err(|error| self.reject(error.into()))
-    }
-
-    fn on_open(&self, open: Value<'_>, login: Login) -> Result<Opened, Error> {
-        let [id, _, frame_size, _, idle_ms, _, _, _, desired, properties] = open.fields();
-        let (client_id, idle_ms) = (id.text().unwrap_or("").to_owned(), idle_ms.uint().filter(|ms| *ms > 0));
-        let frame_size = frame_size.uint().unwrap_or(MAX_SIZE).min(MAX_SIZE);
-        ensure!(frame_size >= MIN_SIZE, InvalidField, "max-frame-size {frame_size} is below {MIN_SIZE}");
-        ensure!(
-            idle_ms.is_none_or(|ms| ms >= MIN_IDLE_MS),
-            InvalidField,
-            "idle-time-out is below {MIN_IDLE_MS} ms"
-        );
-        ensure!(
-            client_id.len() <= MAX_CLIENT_ID,
-            InvalidField,
-            "the client id has more than {MAX_CLIENT_ID} bytes"
-        );
-        // The key includes the user, so that one user cannot lock out another's clients.
-        let (gateway, key) = (&self.peer.gateway, format!("{}\0{client_id}", login.user().unwrap_or("")));
-        let is_sole = desired.has(SOLE_CONNECTION);
-        ensure!(
-            !is_sole || gateway.amqp.client_ids.lock().insert(key.clone()),
-            Locked,
-            "client id {client_id:.200} is in use"
-        );
-        let client_id_guard = is_sole.then(|| ClientIdGuard(gateway.clone(), key));
-        Ok(Opened {
-            login,
-            client_id,
-            client_id_guard,
-            is_qpid_jms: properties.get("product").text() == Some("QpidJMS"),
-            frame_size,
-            heartbeat: idle_ms.map(|ms| Duration::from_millis(ms.into()) / 2),
-        })
     }
 
     fn respond_to_open(&mut self, error: Option<&Error>) {
@@ -228,6 +185,35 @@ impl Handshake<'_> {
         record_rejection(self.peer, &error);
         io::ErrorKind::InvalidData.into()
     }
+}
+
+async fn on_open(open: Value<'_>, login: Login) -> Result<Opened, Error> {
+    let [id, _, frame_size, _, idle_ms, _, _, _, desired, properties] = open.fields();
+    let (client_id, idle_ms) = (id.text().unwrap_or("").to_owned(), idle_ms.uint().filter(|ms| *ms > 0));
+    let frame_size = frame_size.uint().unwrap_or(MAX_SIZE).min(MAX_SIZE);
+    ensure!(frame_size >= MIN_SIZE, InvalidField, "max-frame-size {frame_size} is below {MIN_SIZE}");
+    ensure!(
+        idle_ms.is_none_or(|ms| ms >= MIN_IDLE_MS),
+        InvalidField,
+        "idle-time-out is below {MIN_IDLE_MS} ms"
+    );
+    ensure!(
+        client_id.len() <= MAX_CLIENT_ID,
+        InvalidField,
+        "the client id has more than {MAX_CLIENT_ID} bytes"
+    );
+    let client_id_guard = match desired.has(SOLE_CONNECTION) {
+        true => Some(client_id::claim(&login.peer.gateway, login.user().unwrap_or(""), &client_id).await?),
+        false => None,
+    };
+    Ok(Opened {
+        login,
+        client_id,
+        client_id_guard,
+        is_qpid_jms: properties.get("product").text() == Some("QpidJMS"),
+        frame_size,
+        heartbeat: idle_ms.map(|ms| Duration::from_millis(ms.into()) / 2),
+    })
 }
 
 async fn log_in(peer: &Peer, credentials: Option<(&str, &[u8])>) -> Result<Login, ResponseError> {

@@ -8,6 +8,7 @@ use frontend::budget::Budget;
 use frontend::error::Result;
 use frontend::in_flight::InFlightMessage;
 use frontend::throttle::Throttle;
+use protocol::pop::Source;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout};
@@ -21,25 +22,49 @@ const BYTES: usize = 1024;
 
 /// Renews a popped message's invisible time. Dropping it releases the message.
 pub struct InFlightGuard {
-    outcome: oneshot::Sender<Outcome>,
-    task: JoinHandle<()>,
+    pub location: Location,
+    failures: Failures,
+    /// `None` once the message is settled.
+    pending: Option<(oneshot::Sender<Settlement>, JoinHandle<()>)>,
+}
+
+/// Where a record is stored.
+#[derive(Clone)]
+pub struct Location {
+    pub broker: Arc<str>,
+    pub source: Source,
+    pub physical: i64,
+}
+
+type Settlement = (Outcome, Failures);
+
+/// The failed deliveries that the broker does not know of yet.
+#[derive(Clone, Copy, Default)]
+struct Failures {
+    count: u32,
+    retry_at: Option<std::time::Instant>,
 }
 
 impl InFlightGuard {
-    pub fn new(gateway: &Arc<Gateway>, bytes: &Arc<Budget>, mut in_flight: InFlightMessage) -> InFlightGuard {
-        let (outcome, mut decided) = oneshot::channel();
+    pub fn new(
+        gateway: &Arc<Gateway>,
+        bytes: &Arc<Budget>,
+        mut in_flight: InFlightMessage,
+        location: Location,
+    ) -> InFlightGuard {
+        let (settlement, mut decided) = oneshot::channel::<Settlement>();
         let (shared, gateway, permit) = (&gateway.amqp, gateway.clone(), bytes.force_acquire(BYTES));
         let task = shared.spawn(async move {
             let time = gateway.config.amqp_invisible_time;
-            let outcome = loop {
+            let (outcome, failures) = loop {
                 match timeout(time / 3, &mut decided).await {
-                    Ok(outcome) => break outcome.unwrap_or(Outcome::Released),
+                    Ok(settlement) => break settlement.unwrap_or((Outcome::Released, Failures::default())),
                     Err(_) => {
                         _ = Box::pin(in_flight.renew(&gateway.cluster, time, Instant::now() + time)).await
                     }
                 }
             };
-            if let Err(error) = Box::pin(report_outcome(&gateway, &in_flight, outcome)).await {
+            if let Err(error) = Box::pin(report_outcome(&gateway, &in_flight, outcome, failures)).await {
                 gateway.amqp.unconfirmed.fetch_add(1, Relaxed);
                 debug!(
                     group = in_flight.group,
@@ -50,26 +75,46 @@ impl InFlightGuard {
             }
             drop(permit);
         });
-        InFlightGuard { outcome, task }
+        InFlightGuard { location, failures: Failures::default(), pending: Some((settlement, task)) }
+    }
+
+    /// Counts a failed delivery. The broker learns of it if the message goes back there, and hides it until `retry_at`.
+    pub fn on_failed(&mut self, retry_at: std::time::Instant) {
+        self.failures = Failures { count: self.failures.count.saturating_add(1), retry_at: Some(retry_at) };
     }
 
     /// Sets the outcome. Returns the task, which ends when the broker responds.
-    pub fn settle(self, outcome: Outcome) -> JoinHandle<()> {
-        let _ = self.outcome.send(outcome);
-        self.task
+    pub fn settle(mut self, outcome: Outcome) -> JoinHandle<()> {
+        self.finish(outcome).expect("only this and `drop` settle a message")
+    }
+
+    fn finish(&mut self, outcome: Outcome) -> Option<JoinHandle<()>> {
+        let (settlement, task) = self.pending.take()?;
+        let _ = settlement.send((outcome, self.failures));
+        Some(task)
     }
 }
 
-async fn report_outcome(gateway: &Gateway, in_flight: &InFlightMessage, outcome: Outcome) -> Result<()> {
-    let (cluster, config) = (&gateway.cluster, &gateway.config);
-    let (deadline, delay_ms) =
-        (Instant::now() + config.amqp_invisible_time, config.amqp_redelivery_delay.as_millis() as i64);
-    match outcome {
-        Outcome::Accepted => in_flight.ack(cluster, deadline).await,
-        Outcome::Released => in_flight.change_invisible_time(cluster, 1, true, deadline).await.map(drop),
-        Outcome::Failed => {
-            in_flight.change_invisible_time(cluster, delay_ms, false, deadline).await.map(drop)
+impl Drop for InFlightGuard {
+    fn drop(&mut self) {
+        self.finish(Outcome::Released);
+    }
+}
+
+async fn report_outcome(
+    gateway: &Gateway,
+    in_flight: &InFlightMessage,
+    outcome: Outcome,
+    Failures { count, retry_at }: Failures,
+) -> Result<()> {
+    let (cluster, deadline) = (&gateway.cluster, Instant::now() + gateway.config.amqp_invisible_time);
+    match (outcome, retry_at) {
+        (Outcome::Accepted, _) => in_flight.ack(cluster, deadline).await,
+        (Outcome::Rejected, _) => in_flight.dead_letter(cluster, &Throttle::default(), deadline).await,
+        (_, None) => in_flight.change_invisible_time(cluster, 1, true, deadline).await.map(drop),
+        (_, Some(at)) => {
+            let delay = at.saturating_duration_since(std::time::Instant::now());
+            in_flight.fail(cluster, delay, count, deadline).await
         }
-        Outcome::Rejected => in_flight.dead_letter(cluster, &Throttle::default(), deadline).await,
     }
 }

@@ -13,17 +13,20 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::time::Instant;
 
 use super::consumer::{Consumer, Unsettled};
+use super::destination;
 use super::endpoint::{Delivery, ENTRY_BYTES, Endpoint, Event, LinkId, Outcome, transaction_id};
 use super::error::{Condition, Error, ensure};
 use super::group::Group;
 use super::message::Sections;
 use super::owner;
 use super::sender::{PendingSend, Sender};
-use super::terminus::{Kind, Subscription, Terminus, address_of, topic_of};
+use super::temporary::{self, Destination};
+use super::terminus::{Kind, Subscription, Terminus, address_of, queue_group, target_of};
 use super::transaction::Transaction;
 use super::value::code;
 use crate::login::Login;
 use crate::peer::Peer;
+use crate::state::Gateway;
 
 /// Reading from the socket pauses while this many bytes wait to be stored.
 const MAX_SENDING_BYTES: usize = 1 << 20;
@@ -53,6 +56,8 @@ pub enum Role {
     Attaching,
     Producer(Option<String>),
     Coordinator,
+    /// The link that has created a temporary destination.
+    Temporary(Destination),
     Consumer(Consumer),
     /// A looked-up durable subscription. It becomes a consumer only on receiving credit, which JMS never grants.
     Found(Subscription),
@@ -151,11 +156,17 @@ impl Links {
                 Event::Message(delivery, bytes) => {
                     let taken = match self.roles.get(&delivery.link) {
                         Some(Role::Producer(target)) => self.on_send(delivery, target.clone(), bytes),
+                        Some(Role::Temporary(own)) => {
+                            self.on_send(delivery, Some(own.address.clone()), bytes)
+                        }
                         _ => bytes.and_then(|bytes| self.on_control(delivery, &bytes)),
                     };
                     taken.unwrap_or_else(|error| self.settle(delivery, Err(error)));
                 }
-                Event::Settled { message, outcome, transaction } => {
+                Event::Settled { mut message, mut outcome, transaction, modification } => {
+                    if let Some(modification) = modification {
+                        outcome = message.modify(modification, outcome, &self.peer.bytes);
+                    }
                     match transaction.map(|id| self.transactions.get_mut(&id)) {
                         Some(Some(transaction)) => transaction.received.push((message, outcome)),
                         Some(None) => _ = message.settle(&self.peer.gateway, Outcome::Failed),
@@ -190,8 +201,12 @@ impl Links {
         match done {
             TaskResult::Attached(id, _) if !self.roles.contains_key(&id) => {}
             TaskResult::Attached(id, Ok(role)) => {
-                let found =
-                    if let Role::Found(found) = &role { Some(address_of(&found.topic)) } else { None };
+                let found = match &role {
+                    Role::Found(found) => Some(address_of(&found.topic)),
+                    Role::Temporary(own) => Some(own.address.clone()),
+                    Role::Consumer(consumer) => consumer.receiver.feed.subscription.tag.clone(),
+                    _ => None,
+                };
                 self.endpoint.attach(id, found.as_deref());
                 self.roles.insert(id, role);
             }
@@ -202,9 +217,9 @@ impl Links {
                 deliveries.into_iter().for_each(|delivery| self.settle(delivery, result.clone()));
             }
             TaskResult::Declared(delivery, id) => self.endpoint.declared(delivery, id),
-            // Rejecting the commit would imply a rollback, so an unknown outcome closes the connection instead.
-            TaskResult::Committed(_, Err(error)) if error.condition != Condition::RolledBack => {
-                self.fail(&error)
+            // Rejecting the commit would imply a rollback. So would closing the connection, to Qpid JMS with a failover URL.
+            TaskResult::Committed(delivery, Err(error)) if error.condition != Condition::RolledBack => {
+                self.detach(delivery.link, Err(error))
             }
             TaskResult::Committed(delivery, result) => self.settle(delivery, result),
             TaskResult::Rechecked(Err(error)) => self.fail(&error),
@@ -231,7 +246,16 @@ impl Links {
 
     fn on_attach(&mut self, id: LinkId, terminus: Terminus) {
         self.roles.insert(id, Role::Attaching);
-        let role = open(self.login.clone(), self.wait_to_send(), terminus, self.wake.clone());
+        let own = match &terminus {
+            Terminus::Temporary(temporary::Request::Consume(address, _)) => {
+                self.roles.values().find_map(|role| match role {
+                    Role::Temporary(own) if own.address == *address => Some(own.clone()),
+                    _ => None,
+                })
+            }
+            _ => None,
+        };
+        let role = open(self.login.clone(), self.wait_to_send(), terminus, own, self.wake.clone());
         self.spawn(async move { TaskResult::Attached(id, role.await) });
     }
 
@@ -258,9 +282,13 @@ impl Links {
 
     fn check(&self, target: Option<String>, bytes: Bytes) -> Result<PendingSend, Error> {
         let sections = Sections::read(&bytes)?;
-        let topic = target.map_or_else(|| topic_of(sections.to().unwrap_or("")), Ok)?;
-        self.login.authorize_publish(&topic)?;
-        let message = sections.to_outgoing(&bytes, now_ms())?;
+        let topic = target.map_or_else(|| target_of(sections.to().unwrap_or("")), Ok)?;
+        let is_temporary = temporary::is_address(&topic);
+        if !is_temporary {
+            self.login.authorize_publish(&topic)?;
+        }
+        let mut message = sections.to_outgoing(&bytes, now_ms())?;
+        let topic = if is_temporary { temporary::redirect(&mut message, &topic)? } else { topic };
         let permit = self
             .peer
             .bytes
@@ -349,21 +377,27 @@ async fn open(
     login: Login,
     send_turn: impl Future<Output = ()>,
     terminus: Terminus,
+    own: Option<Destination>,
     wake: Arc<Notify>,
 ) -> Result<Role, Error> {
     let (peer, gateway) = (&login.peer, login.peer.gateway.clone());
+    if let Terminus::Unmarked(desired) = &terminus {
+        may_consume(&login, desired)?;
+        check_is_no_queue(&gateway, desired).await?;
+    }
     match terminus {
         Terminus::Coordinator => Ok(Role::Coordinator),
+        Terminus::Temporary(request) => Box::pin(temporary::open(peer, request, own, wake)).await,
         Terminus::Producer(target) => {
-            if let Some(topic) = &target {
+            if let Some(topic) = target.as_ref().filter(|target| !temporary::is_address(target)) {
                 login.authorize_publish(topic)?;
-                gateway.cluster.topic(topic).await?;
+                destination::open(&gateway, topic, peer.caller.as_ref()).await?;
             }
             // Otherwise a client with a new connection for each transaction would never wait.
             send_turn.await;
             Ok(Role::Producer(target))
         }
-        Terminus::Consumer(desired) => {
+        Terminus::Consumer(desired) | Terminus::Unmarked(desired) => {
             may_consume(&login, &desired)?;
             let receiver = owner::join(&gateway, desired, peer.share(&gateway.amqp.bytes), wake).await?;
             Ok(Role::Consumer(Consumer::new(gateway, peer.bytes.clone(), receiver)))
@@ -375,7 +409,27 @@ async fn open(
     }
 }
 
+/// Rejects a new subscription of a [`Terminus::Unmarked`] source if its topic is in use as a queue.
+async fn check_is_no_queue(gateway: &Gateway, desired: &Subscription) -> Result<(), Error> {
+    let Ok(route) = gateway.cluster.topic(&desired.topic).await else { return Ok(()) };
+    let exists = async |group: &str| {
+        gateway.cluster.group(group, Some(&route)).await.map(|config| !config.group_name.is_empty())
+    };
+    ensure!(
+        !exists(&queue_group(&desired.topic)?).await? || exists(&desired.group).await?,
+        InvalidField,
+        "{} is in use as a queue, and a durable source that never expires can also mean a subscription: \
+         add the capability \"queue\" or \"topic\" to the source",
+        desired.topic
+    );
+    Ok(())
+}
+
 fn may_consume(login: &Login, subscription: &Subscription) -> Result<(), Error> {
+    // A temporary destination belongs to its connection.
+    if subscription.tag.is_some() {
+        return Ok(());
+    }
     login.authorize_subscribe(&subscription.topic)?;
     if subscription.kind != Kind::Private {
         login.authorize(Requirement::group(&subscription.group, Actions::SUB))?;

@@ -24,6 +24,9 @@ use super::selector::{Scalar, Selector};
 use super::value::{Value, code};
 use crate::message::{CONTENT_TYPE, Outgoing, is_user_property};
 
+/// Limit on the encoded message annotations that consumers add to a message.
+pub const MAX_ADDED_ANNOTATIONS: usize = 4 << 10;
+
 const ENVELOPE: &str = "__AMQP";
 const CORRELATION_ID: &str = "JMSCorrelationID";
 const TYPE: &str = "JMSType";
@@ -88,7 +91,11 @@ impl<'a> Sections<'a> {
         {
             message.set(names::TIMER_DELIVER_MS, &due.to_string())?;
         }
-        let [_, _, _, subject, _, correlation, content_type] = self.properties.fields();
+        let [_, _, _, subject, _, correlation, content_type, _, _, _, group] = self.properties.fields();
+        if let Some(group) = group.text().filter(|group| !group.is_empty()) {
+            // The envelope has the exact name. Groups that differ only in these characters are ordered together.
+            message.set(names::SHARDING_KEY, &group.replace(['\u{1}', '\u{2}'], " "))?;
+        }
         let headers = [(CONTENT_TYPE, content_type), (CORRELATION_ID, correlation), (TYPE, subject)];
         let mut plain = BTreeMap::from_iter((form == 'T').then(|| (CONTENT_TYPE, "text/plain".to_owned())));
         plain.extend(
@@ -129,6 +136,10 @@ impl<'a> Stored<'a> {
     }
 
     pub fn is_expired(&self, now_ms: i64) -> bool {
+        self.expiry_ms().is_some_and(|at| at <= now_ms)
+    }
+
+    fn expiry_ms(&self) -> Option<i64> {
         let Sections { header, properties, .. } = self.sections();
         let by_ttl = || {
             header.fields::<3>()[2]
@@ -136,7 +147,7 @@ impl<'a> Stored<'a> {
                 .filter(|ttl| *ttl > 0)
                 .map(|ttl| self.record.born_timestamp.saturating_add(ttl.into()))
         };
-        properties.fields::<9>()[8].long().filter(|at| *at > 0).or_else(by_ttl).is_some_and(|at| at <= now_ms)
+        properties.fields::<9>()[8].long().filter(|at| *at > 0).or_else(by_ttl)
     }
 
     pub fn is_selected(&self, selector: &Selector) -> bool {
@@ -167,22 +178,32 @@ impl<'a> Stored<'a> {
         })
     }
 
-    /// Encodes the message for delivery. `body` is decompressed; `failures` counts failed deliveries that the record
-    /// does not.
-    pub fn encode(&self, body: &[u8], failures: u32) -> Vec<u8> {
+    /// Encodes the message for delivery. `body` is decompressed, `failures` counts all failed deliveries, and `added` is
+    /// the encoded map of annotations that consumers have added.
+    pub fn encode(&self, body: &[u8], failures: u32, added: Option<&[u8]>, now_ms: i64) -> Vec<u8> {
         let (sections, mut out) =
             (self.sections(), Vec::with_capacity(self.header_sections.len() + body.len() + 80));
-        let [durable, priority, ttl] = sections.header.fields().map(|field| Raw(field.raw));
-        let count = failures + self.record.reconsume_times.max(0) as u32;
-        Composite(code::HEADER, &[durable, priority, ttl, Null, UInt(count)]).write(&mut out);
+        let [durable, priority, ttl] = sections.header.fields();
+        let remaining = match (ttl.uint(), self.expiry_ms()) {
+            (Some(ttl @ 1..), Some(at)) => UInt(at.saturating_sub(now_ms).clamp(1, ttl.into()) as u32),
+            _ => Raw(ttl.raw),
+        };
+        Composite(code::HEADER, &[Raw(durable.raw), Raw(priority.raw), remaining, Null, UInt(failures)])
+            .write(&mut out);
         let is_text =
             self.form.map_or_else(|| is_marked_as_text(self.record.properties), |form| form == b'T');
         let text = is_text.then(|| str::from_utf8(body).ok()).flatten();
-        if self.form.is_none() {
-            let kind = if text.is_some() { TEXT_MESSAGE } else { BYTES_MESSAGE };
-            Described(code::MESSAGE_ANNOTATIONS, &Map(&[Symbol("x-opt-jms-msg-type"), kind])).write(&mut out);
+        let kind = if text.is_some() { TEXT_MESSAGE } else { BYTES_MESSAGE };
+        let synthesized = self.form.is_none().then(|| Map(&[Symbol("x-opt-jms-msg-type"), kind]).to_vec());
+        match (synthesized.as_deref(), added) {
+            (None, None) => out.extend(concat(&[sections.annotations])),
+            (Some(map), None) => Described(code::MESSAGE_ANNOTATIONS, &Raw(map)).write(&mut out),
+            (map, Some(added)) => {
+                let merged = merge_maps(map.unwrap_or(sections.annotations.raw), added);
+                Described(code::MESSAGE_ANNOTATIONS, &Raw(&merged)).write(&mut out);
+            }
         }
-        out.extend(concat(&[sections.annotations, sections.properties, sections.application]));
+        out.extend(concat(&[sections.properties, sections.application]));
         // Any RocketMQ producer can set the envelope, or forward it with another body.
         let is_sections = || Sections::read(body).is_ok_and(|read| read.rest.len() == body.len());
         match text {
@@ -198,6 +219,18 @@ impl<'a> Stored<'a> {
     }
 }
 
+/// Returns the encoded map with the entries of both. Those of `new` replace those of `old` that have the same key.
+pub fn merge_maps(mut old: &[u8], mut new: &[u8]) -> Vec<u8> {
+    let mut merged = BTreeMap::new();
+    for map in [Value::read(&mut old), Value::read(&mut new)] {
+        let mut items = map.unwrap_or_default().items();
+        while let Some((key, value)) = items.next().zip(items.next()) {
+            merged.insert((key.text(), key.long()), [Raw(key.raw), Raw(value.raw)]);
+        }
+    }
+    Map(&Vec::from_iter(merged.into_values().flatten())).to_vec()
+}
+
 fn synthesize_header_sections(record: &Record<'_>) -> Vec<u8> {
     let mut all: BTreeMap<&str, &str> = properties::entries(record.properties).collect();
     let id =
@@ -205,6 +238,7 @@ fn synthesize_header_sections(record: &Record<'_>) -> Vec<u8> {
     let [subject, correlation] = [TYPE, CORRELATION_ID].map(|name| all.remove(name).map_or(Null, Str));
     let created = OutValue::Timestamp(record.born_timestamp);
     let expiry = all.get("__MQTT_EXPIRES").and_then(|ms| ms.parse().ok()).map_or(Null, OutValue::Timestamp);
+    let group = all.get(names::SHARDING_KEY).map_or(Null, |group| Str(group));
     let own = all
         .into_iter()
         .filter(|(name, _)| is_user_property(name))
@@ -212,7 +246,7 @@ fn synthesize_header_sections(record: &Record<'_>) -> Vec<u8> {
     let mut header_sections = Composite(code::HEADER, &[Bool(true)]).to_vec();
     Composite(
         code::PROPERTIES,
-        &[Str(&id), Null, Null, subject, Null, correlation, Null, Null, expiry, created],
+        &[Str(&id), Null, Null, subject, Null, correlation, Null, Null, expiry, created, group],
     )
     .write(&mut header_sections);
     Described(code::APPLICATION_PROPERTIES, &Map(&Vec::from_iter(own))).write(&mut header_sections);

@@ -3,28 +3,35 @@
 //!
 //! Long polling and fetching are separate requests. A suspended pop could not be cancelled when its consumer leaves,
 //! and would hide messages from other consumers.
+//!
+//! A pop names its *holder*. While a message with a message group is in flight, the broker gives the messages of its queue
+//! to no other holder. A reader changes its name when it no longer has all messages that were popped under that name.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use frontend::budget::Budget;
-use frontend::cluster::CALL_TIMEOUT;
 use frontend::cluster::server::{Request, numeric_field};
+use frontend::cluster::{CALL_TIMEOUT, HEDGE_DELAY};
 use frontend::error::{Code, ResponseError, Result};
 use frontend::in_flight::InFlightMessage;
 use frontend::now_ms;
 use frontend::receipt::{Receipt, record_at};
+use futures::future::join_all;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::pop::MAX_MESSAGES;
+use protocol::properties::{self, names};
 use protocol::requests::{
-    DecodeExt, POP_FROM_FIRST, PULL_SUBSCRIPTION, PULL_SUSPEND, PopMessage, PopMessageReply, PullMessage,
+    DecodeExt, Fields, POP_FROM_FIRST, PULL_SUBSCRIPTION, PULL_SUSPEND, PopMessage, PopMessageReply,
+    PullMessage,
 };
 use remoting::Response;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::endpoint::Outcome;
-use super::feed::{Feed, Message};
-use super::in_flight::InFlightGuard;
+use super::feed::{Demand, Feed, Message};
+use super::in_flight::{InFlightGuard, Location};
 use super::message::Stored;
 use super::terminus::{Kind, Subscription};
 use crate::Protocol;
@@ -37,6 +44,14 @@ const LONG_POLL: Duration = Duration::from_secs(15);
 /// for it to end.
 const SUBSCRIPTION_LONG_POLL: Duration = Duration::from_secs(2);
 const RETRY_DELAY: Duration = Duration::from_millis(250);
+/// Pause after a pull has found only other destinations' messages, so that a busy topic does not cause a busy loop.
+const SKIP_DELAY: Duration = Duration::from_millis(5);
+/// How many records are read again at a time. Each can have `maxMessageSize`.
+const MAX_RELOADS: usize = 4;
+/// Brokers recognize a holder by this prefix of the attempt id.
+const HOLDER_PREFIX: &str = "holder:";
+/// Retries that brokers allow beyond a consumer group's `retryMaxTimes`.
+const GRACE_RETRIES: u32 = 2;
 
 #[derive(Clone)]
 pub struct Reader {
@@ -52,40 +67,66 @@ impl Reader {
     /// Runs until the feed ends. Not cancel safe: popped messages would stay invisible.
     pub async fn run(mut self, number: usize) {
         let (feed, mut waiting) = (self.feed.clone(), None);
-        let mut demand = feed.demand.subscribe();
+        let (mut demand, id, mut lost_responses) =
+            (feed.demand.subscribe(), client::message::unique_key(), 0_u64);
         loop {
             let fetch_guard = feed.fetch_lock.lock().await;
             let wanted = demand.wait_for(|now| now.messages > 0 || now.is_closed).await.ok().map(|now| *now);
             let Some(wanted) = wanted.filter(|wanted| !wanted.is_closed) else { break };
-            let fetched = Box::pin(self.fetch(wanted.messages.min(MAX_MESSAGES as usize) as i32)).await;
-            drop(fetch_guard);
+            let holder = format!("{HOLDER_PREFIX}{id}-{}-{lost_responses}", wanted.epoch);
+            let fetched = {
+                // A master that does not respond must not keep the other readers from fetching.
+                let mut fetch = Box::pin(self.fetch(wanted, &holder));
+                let prompt = timeout(HEDGE_DELAY, &mut fetch).await;
+                drop(fetch_guard);
+                match prompt {
+                    Ok(fetched) => fetched,
+                    Err(_) => fetch.await,
+                }
+            };
             let probe = match fetched {
                 Ok(true) => continue,
                 Ok(false) => wanted.probe,
                 // Consumers do not wait for an unavailable broker, and it is not fetched from until it responds again.
                 Err(error) => {
+                    lost_responses += u64::from(error.code == Code::ProxyTimeout);
                     self.pause(&error).await;
                     u64::MAX
                 }
             };
             feed.on_empty(number, probe);
+            // A long poll under an earlier name does not watch the queues that the current one holds.
+            waiting.take_if(|(name, _)| *name != holder && probe != u64::MAX);
+            let (_, wait) =
+                waiting.get_or_insert_with(|| (holder.clone(), tokio::spawn(self.clone().wait(holder))));
             tokio::select! {
-                _ = waiting.get_or_insert_with(|| tokio::spawn(self.clone().wait())) => waiting = None,
+                _ = wait => waiting = None,
                 _ = demand.wait_for(|now| now.probe > probe || now.is_closed) => {}
             }
             feed.on_empty(number, wanted.probe);
         }
-        if let Some(waiting) = waiting.filter(|_| self.is_removable()) {
-            let _ = waiting.await;
+        if let Some((_, wait)) = waiting.filter(|_| self.is_removable()) {
+            let _ = wait.await;
         }
     }
 
-    /// Fetches up to `max_messages` into the feed. Returns whether more may be available.
-    async fn fetch(&mut self, max_messages: i32) -> Result<bool> {
+    /// Fetches messages into the feed. Returns whether more may be available.
+    async fn fetch(&mut self, wanted: Demand, holder: &str) -> Result<bool> {
         self.bytes.try_acquire(0)?;
-        let response = self.request(max_messages, Duration::ZERO).await?;
+        let max_messages = wanted.messages.min(MAX_MESSAGES as usize);
+        let missing = self.feed.missing_records(max_messages.min(MAX_RELOADS));
+        if !missing.is_empty() {
+            join_all(Vec::from_iter(missing.into_iter().map(|(number, at)| self.reload(number, at)))).await;
+            return Ok(true);
+        }
+        if self.position.is_none() {
+            self.refresh_max_retries().await?;
+        }
+        let response = self.request(max_messages as i32, Duration::ZERO, holder).await?;
         let has_more = match response.code {
-            ResponseCode::SUCCESS => self.add_to_feed(&response).map(|()| !response.body.is_empty())?,
+            ResponseCode::SUCCESS => {
+                self.add_to_feed(&response, wanted.epoch).map(|()| !response.body.is_empty())?
+            }
             ResponseCode::POLLING_TIMEOUT | ResponseCode::PULL_NOT_FOUND => false,
             ResponseCode::PULL_RETRY_IMMEDIATELY | ResponseCode::PULL_OFFSET_MOVED => false,
             _ => return Err(ResponseError::from_response(&response)),
@@ -95,11 +136,33 @@ impl Reader {
         let end = numeric_field(&response, "maxOffset")?;
         let is_truncated = response.code == ResponseCode::PULL_OFFSET_MOVED && *offset > end;
         let next = if is_truncated { end } else { numeric_field(&response, "nextBeginOffset")? };
-        Ok(std::mem::replace(offset, next) != next)
+        Ok(std::mem::replace(offset, next) != next && next < end)
     }
 
-    fn add_to_feed(&self, response: &Response) -> Result<()> {
-        let Subscription { topic, group, selector, .. } = &self.feed.subscription;
+    /// Reads the record of a message again whose copy was dropped.
+    async fn reload(&self, number: u64, Location { broker, source, physical }: Location) {
+        let Subscription { topic, group, .. } = &self.feed.subscription;
+        let (topic, offset) = (source.topic(topic, group), physical.to_string());
+        let fields = Fields(&[("topic", &topic), ("offset", &offset)]);
+        let request = Request::new(RequestCode::VIEW_MESSAGE_BY_ID, &fields);
+        let response = self.gateway.cluster.attempt(&broker, request, Instant::now() + CALL_TIMEOUT).await;
+        let body = response
+            .ok()
+            .filter(|response| response.code == ResponseCode::SUCCESS)
+            .map(|response| response.body);
+        self.feed.on_reloaded(number, body.map(|body| (body.to_vec(), self.bytes.force_acquire(body.len()))));
+    }
+
+    async fn refresh_max_retries(&self) -> Result<()> {
+        let (Subscription { topic, group, .. }, cluster) = (&self.feed.subscription, &self.gateway.cluster);
+        let config = cluster.group(group, Some(&*cluster.topic(topic).await?)).await?;
+        self.feed.max_retries.store(config.retry_max_times.max(0) as u32 + GRACE_RETRIES, Relaxed);
+        Ok(())
+    }
+
+    fn add_to_feed(&self, response: &Response, epoch: u64) -> Result<()> {
+        let Subscription { topic, group, selector, tag, .. } = &self.feed.subscription;
+        let broker = Arc::<str>::from(&*self.broker);
         let popped = self.position.is_none().then(|| PopMessageReply::decode(&response.fields()));
         let popped = popped.transpose().map_err(ResponseError::internal)?;
         let (mut messages, mut position) = (Vec::new(), 0);
@@ -108,36 +171,52 @@ impl Reader {
             let bytes = &response.body[position..position + record.total_size];
             position += bytes.len();
             let guard = popped.as_ref().map(|reply| {
-                let handle = Receipt::popped(reply, &self.broker, &record).0.to_string();
+                let (receipt, _) = Receipt::popped(reply, &self.broker, &record);
+                let location = Location {
+                    broker: broker.clone(),
+                    source: receipt.handle.source,
+                    physical: receipt.physical,
+                };
+                let handle = receipt.to_string();
                 InFlightGuard::new(
                     &self.gateway,
                     &self.bytes,
                     InFlightMessage { topic: topic.clone(), group: group.clone(), lite_topic: None, handle },
+                    location,
                 )
             });
-            if selector.text().is_empty() || Stored::new(record).is_selected(selector) {
-                let permit = self.bytes.force_acquire(bytes.len());
-                messages.push(Message {
-                    number: 0,
-                    record: bytes.to_vec(),
-                    _bytes: permit,
+            // Brokers compare only the hash of a tag.
+            let has_tag =
+                tag.as_deref().is_none_or(|tag| properties::get(record.properties, names::TAGS) == Some(tag));
+            if has_tag && (selector.text().is_empty() || Stored::new(record).is_selected(selector)) {
+                messages.push(Message::new(
+                    &record,
+                    bytes.to_vec(),
+                    self.bytes.force_acquire(bytes.len()),
                     guard,
-                    failures: 0,
-                });
+                ));
             } else if let Some(guard) = guard {
                 guard.settle(Outcome::Accepted);
             }
         }
-        self.feed.on_fetched(messages);
+        self.feed.on_fetched(messages, epoch);
         Ok(())
     }
 
     /// Long-polls until messages may be available.
-    async fn wait(self) {
-        let time = if self.is_removable() { SUBSCRIPTION_LONG_POLL } else { LONG_POLL };
+    async fn wait(self, holder: String) {
+        // Each request of a `JmsTemplate` has its own temporary queue, whose last long poll outlives it.
+        let is_brief = self.is_removable() || self.feed.subscription.tag.is_some();
+        let time = if is_brief { SUBSCRIPTION_LONG_POLL } else { LONG_POLL };
         while !self.feed.demand.borrow().is_closed {
             let earliest = Instant::now() + RETRY_DELAY;
-            match self.request(1, time).await {
+            match self.request(1, time, &holder).await {
+                Ok(response)
+                    if response.code == ResponseCode::PULL_RETRY_IMMEDIATELY
+                        && self.feed.subscription.tag.is_some() =>
+                {
+                    return sleep(SKIP_DELAY).await;
+                }
                 // A master that steps down or has too many suspended requests responds immediately.
                 Ok(response)
                     if response.code != ResponseCode::SUCCESS
@@ -163,8 +242,9 @@ impl Reader {
     }
 
     /// Sends a pull or pop. With a nonzero `wait`, it only long-polls and consumes nothing.
-    async fn request(&self, max_messages: i32, wait: Duration) -> Result<Response> {
-        let (Subscription { topic, group, .. }, config) = (&self.feed.subscription, &self.gateway.config);
+    async fn request(&self, max_messages: i32, wait: Duration, holder: &str) -> Result<Response> {
+        let (Subscription { topic, group, tag, .. }, config) =
+            (&self.feed.subscription, &self.gateway.config);
         let Some(master) = self.gateway.cluster.master(&self.broker) else {
             return Err(ResponseError::new(Code::ProxyTimeout, "no master"));
         };
@@ -173,6 +253,7 @@ impl Reader {
             let pull = PullMessage {
                 sys_flag: PULL_SUBSCRIPTION | if wait.is_zero() { 0 } else { PULL_SUSPEND },
                 suspend_timeout_millis: wait_ms,
+                subscription: Some(tag.as_deref().unwrap_or("*").into()),
                 ..PullMessage::new(PULL_GROUP, topic, queue_id, queue_offset, max_messages)
             };
             return Ok(master
@@ -194,7 +275,7 @@ impl Reader {
             exp_type: None,
             exp: None,
             order: false,
-            attempt_id: None,
+            attempt_id: Some(holder.into()),
         };
         let code = if wait.is_zero() { RequestCode::POP_MESSAGE } else { RequestCode::NOTIFICATION };
         Ok(master.call(Request::new(code, &pop).charged_to(self.bytes.caller()), deadline).await?)

@@ -5,7 +5,11 @@ use protocol::names::{self, DLQ_PREFIX, MAX_GROUP, NOT_SENDABLE, RETRY_PREFIX};
 
 use super::error::{Condition, Error, ensure};
 use super::selector::Selector;
+use super::temporary;
 use super::value::{Value, code};
+
+/// Precedes the topic in the name of a queue's consumer group.
+pub const QUEUE_GROUP_PREFIX: &str = "jms-queue-";
 
 #[derive(Debug, PartialEq)]
 pub enum Terminus {
@@ -13,6 +17,10 @@ pub enum Terminus {
     Producer(Option<String>),
     Coordinator,
     Consumer(Subscription),
+    /// A durable source that never expires and is not marked as a queue or a topic. It is a subscription, unless that
+    /// would make a consumer of an existing queue skip the backlog.
+    Unmarked(Subscription),
+    Temporary(temporary::Request),
     /// A lookup of the existing durable subscription with this group. JMS uses it to unsubscribe.
     Lookup(String),
 }
@@ -24,6 +32,8 @@ pub struct Subscription {
     /// Empty if it is [`Kind::Private`].
     pub group: String,
     pub selector: Selector,
+    /// The address of a temporary destination, which its messages have as their tag.
+    pub tag: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,6 +53,17 @@ impl Kind {
 }
 
 impl Terminus {
+    pub fn selector(&self) -> Option<&Selector> {
+        use temporary::Request::{Consume, CreateAndConsume};
+        match self {
+            Terminus::Consumer(subscription) | Terminus::Unmarked(subscription) => {
+                Some(&subscription.selector)
+            }
+            Terminus::Temporary(Consume(_, selector) | CreateAndConsume(selector)) => Some(selector),
+            _ => None,
+        }
+    }
+
     pub fn read(attach: Value<'_>, client_id: &str) -> Result<Terminus, Error> {
         let [name, _, is_receiver, _, _, source, target, .., desired] = attach.fields::<13>();
         // The link names of one subscription differ only after a `|`.
@@ -52,8 +73,12 @@ impl Terminus {
             false => group(prefix, &format!("{}%%{}", escape(client_id), escape(name))),
         };
         match (is_receiver.is_true(), source.descriptor, target.descriptor) {
-            (true, Some(code::SOURCE), _) => read_source(source, group).map(Terminus::Consumer),
+            (true, Some(code::SOURCE), _) => read_source(source, group),
             (true, ..) => group("durable", desired).map(Terminus::Lookup),
+            (false, _, Some(code::TARGET)) if is_dynamic(target) => {
+                let is_topic = target.fields::<7>()[6].has("temporary-topic");
+                Ok(Terminus::Temporary(temporary::Request::Create { is_topic }))
+            }
             (false, _, Some(code::TARGET)) => address(target).map(Terminus::Producer),
             (false, _, Some(code::COORDINATOR)) => Ok(Terminus::Coordinator),
             (false, ..) => Err(Condition::InvalidField.error("a sender needs a target")),
@@ -61,14 +86,26 @@ impl Terminus {
     }
 }
 
-/// Returns the topic for an address. Dots are common in JMS names but illegal in topics, so they become `%`.
+/// Returns the topic for an address. Dots are common in JMS names but illegal in topics, so they become `%`, as in MQTT
+/// names. Other illegal characters are percent-encoded.
 pub fn topic_of(address: &str) -> Result<String, Error> {
-    let topic = address.replace('.', "%");
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'%').remove(b'|');
+    ensure!(
+        !address.contains(['*', '>', '#', '+', ',']),
+        NotFound,
+        "\"{address:.130}\" is not a destination: wildcards and lists (* > # + ,) are not supported"
+    );
+    ensure!(
+        !address.is_empty() && address.trim() == address && !address.contains(char::is_control),
+        NotFound,
+        "\"{address:.130}\" is not a destination: give a name without control characters or surrounding spaces"
+    );
+    let topic = utf8_percent_encode(&address.replace('.', "%"), ESCAPED).to_string();
     let max_len = names::max_topic_len(&topic);
     ensure!(
-        frontend::names::is_legal(&topic, max_len),
+        topic.len() <= max_len,
         NotFound,
-        "\"{address:.130}\" is not a destination: use 1 to {max_len} letters, digits or . _ - % |; wildcards are not supported"
+        "topic {topic:.130}... has more than {max_len} characters: use a shorter destination name"
     );
     ensure!(
         !topic.starts_with(RETRY_PREFIX)
@@ -84,26 +121,48 @@ pub fn address_of(topic: &str) -> String {
     if topic.starts_with(DLQ_PREFIX) { topic.to_owned() } else { topic.replace('%', ".") }
 }
 
+/// Returns whether the peer asks the gateway to create the destination and choose its address.
+pub fn is_dynamic(terminus: Value<'_>) -> bool {
+    terminus.fields::<5>()[4].is_true()
+}
+
+/// Returns the topic that messages to an address go to. The address of a temporary destination stands for itself.
+pub fn target_of(address: &str) -> Result<String, Error> {
+    if temporary::is_address(address) { Ok(address.to_owned()) } else { topic_of(address) }
+}
+
+/// Returns the consumer group of a queue.
+pub fn queue_group(topic: &str) -> Result<String, Error> {
+    group("queue", topic)
+}
+
 fn address(terminus: Value<'_>) -> Result<Option<String>, Error> {
-    let [address, _, _, _, dynamic] = terminus.fields();
-    ensure!(
-        !dynamic.is_true(),
-        NotImplemented,
-        "temporary destinations are not supported: use a topic with a selector on JMSCorrelationID"
-    );
-    address.text().map(topic_of).transpose()
+    terminus.fields::<1>()[0].text().map(target_of).transpose()
 }
 
 fn read_source(
     source: Value<'_>,
     named: impl Fn(&str, Value<'_>) -> Result<String, Error>,
-) -> Result<Subscription, Error> {
-    let [_, durable, _, _, _, _, distribution, filters, _, _, capabilities] = source.fields();
+) -> Result<Terminus, Error> {
+    let [_, durable, expiry, _, _, _, distribution, filters, _, _, capabilities] = source.fields();
+    let (selector, is_durable) = (read_filters(filters)?, durable.uint() > Some(0));
+    if is_dynamic(source) {
+        return Ok(Terminus::Temporary(temporary::Request::CreateAndConsume(selector)));
+    }
     let topic = address(source)?.ok_or_else(|| Condition::InvalidField.error("a source needs an address"))?;
-    let selector = read_filters(filters)?;
+    if temporary::is_address(&topic) {
+        ensure!(
+            !is_durable && !capabilities.has("shared") && !distribution.has("copy"),
+            NotImplemented,
+            "a temporary destination has no browsers, and no durable or shared subscriptions: use an ordinary consumer"
+        );
+        return Ok(Terminus::Temporary(temporary::Request::Consume(topic, selector)));
+    }
+    let is_unmarked =
+        is_durable && expiry.has("never") && !capabilities.has("topic") && !capabilities.has("queue");
     let (kind, group) = match (
-        capabilities.has("topic"),
-        durable.uint() > Some(0),
+        capabilities.has("topic") || is_unmarked,
+        is_durable,
         capabilities.has("shared"),
     ) {
         (false, ..) => {
@@ -116,16 +175,17 @@ fn read_source(
                 selector.text().is_empty(),
                 NotImplemented,
                 "selectors on queues are not supported, because skipped messages would be lost to the other consumers: \
-                 use a shared durable subscription for each selector"
+                 use a temporary queue for replies, and otherwise a shared durable subscription for each selector"
             );
-            (Kind::Queue, group("queue", &topic)?)
+            (Kind::Queue, queue_group(&topic)?)
         }
         (true, false, false) => (Kind::Private, String::new()),
         (true, false, true) => (Kind::Shared, named("shared", capabilities)?),
         (true, true, false) => (Kind::Durable, named("durable", capabilities)?),
         (true, true, true) => (Kind::SharedDurable, named("durable", capabilities)?),
     };
-    Ok(Subscription { kind, topic, group, selector })
+    let subscription = Subscription { kind, topic, group, selector, tag: None };
+    Ok(if is_unmarked { Terminus::Unmarked(subscription) } else { Terminus::Consumer(subscription) })
 }
 
 fn read_filters(filters: Value<'_>) -> Result<Selector, Error> {

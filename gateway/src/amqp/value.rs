@@ -172,7 +172,8 @@ impl<'a> Value<'a> {
         }
     }
 
-    fn items(self) -> impl Iterator<Item = Value<'a>> {
+    /// Returns the items of a list, or the alternating keys and values of a map.
+    pub fn items(self) -> impl Iterator<Item = Value<'a>> {
         let (_, mut rest) = self.contents().filter(|_| self.format < 0xe0).unwrap_or_default();
         std::iter::from_fn(move || split(&mut rest))
     }

@@ -1,11 +1,14 @@
 //! Links on which the peer receives: its credit and window, transfers and dispositions.
 
+use std::sync::Arc;
+
 use frontend::budget::Permit;
 
 use super::{Endpoint, Event, LinkId, Session, Stage, read_state, session};
 use crate::amqp::encode::OutValue::{Binary, Bool, Raw, UInt};
-use crate::amqp::error::Error;
+use crate::amqp::error::{Error, ensure};
 use crate::amqp::frame;
+use crate::amqp::message::MAX_ADDED_ANNOTATIONS;
 use crate::amqp::value::{Value, code};
 
 /// A transfer frame without its payload is smaller than this.
@@ -20,6 +23,15 @@ pub enum Outcome {
     Failed,
     /// Must not be redelivered.
     Rejected,
+}
+
+/// What the outcome "modified" requests besides a redelivery.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Modification {
+    /// The link must not get the message again.
+    pub is_undeliverable_here: bool,
+    /// The encoded map of message annotations to add.
+    pub annotations: Option<Arc<[u8]>>,
 }
 
 pub(super) struct Sending {
@@ -39,6 +51,11 @@ impl<M> Endpoint<M> {
     pub fn credit(&self, id: LinkId) -> u32 {
         let link = self.links.get(&id).filter(|link| link.stage == Stage::Attached);
         link.filter(|link| self.sessions[&link.channel].remote_window > 0).map_or(0, |link| link.credit)
+    }
+
+    /// Returns the size of the largest message that the peer accepts on a link, if it has a limit.
+    pub fn max_message_size(&self, id: LinkId) -> Option<usize> {
+        self.links.get(&id)?.max_message_size
     }
 
     /// Sends a message on a link that has credit.
@@ -63,7 +80,12 @@ impl<M> Endpoint<M> {
             sending._permit = Some(self.budget.force_acquire(sending.payload.len()));
         }
         if is_settled {
-            self.events.push_back(Event::Settled { message, outcome: Outcome::Accepted, transaction: None });
+            self.events.push_back(Event::Settled {
+                message,
+                outcome: Outcome::Accepted,
+                transaction: None,
+                modification: None,
+            });
         } else {
             session.unsettled.insert(id, (link_id, message));
         }
@@ -115,10 +137,13 @@ impl<M> Endpoint<M> {
         let [is_receiver, first, last, settled, state] = disposition.fields();
         let (session, first) = (session(&mut self.sessions, channel)?, first.required("first")?);
         let (last, (transaction, outcome)) = (last.uint().unwrap_or(first), read_state(state));
+        let modification = read_modification(outcome)?;
         let outcome = match (outcome.descriptor, outcome.fields().map(Value::is_true)) {
             _ if !is_receiver.is_true() => return Ok(()),
             (Some(code::ACCEPTED), _) => Outcome::Accepted,
-            (Some(code::REJECTED), _) | (Some(code::MODIFIED), [_, true]) => Outcome::Rejected,
+            (Some(code::REJECTED), _) => Outcome::Rejected,
+            // This is how Qpid JMS gives up on a message that has expired or exceeded its redelivery limit.
+            (Some(code::MODIFIED), [_, true]) if self.is_qpid_jms => Outcome::Rejected,
             (Some(code::RELEASED), _) | (Some(code::MODIFIED), [false, _]) => Outcome::Released,
             (other, _) if other == Some(code::MODIFIED) || settled.is_true() => Outcome::Failed,
             _ => return Ok(()),
@@ -130,7 +155,8 @@ impl<M> Endpoint<M> {
                 let has_thrown =
                     outcome == Outcome::Released && self.is_qpid_jms && self.links[&link].credit > 0;
                 let outcome = if has_thrown { Outcome::Failed } else { outcome };
-                self.events.push_back(Event::Settled { message, outcome, transaction });
+                let modification = modification.clone().filter(|_| outcome != Outcome::Rejected);
+                self.events.push_back(Event::Settled { message, outcome, transaction, modification });
             }
         }
         if !settled.is_true() {
@@ -139,6 +165,21 @@ impl<M> Endpoint<M> {
         }
         Ok(())
     }
+}
+
+fn read_modification(outcome: Value<'_>) -> Result<Option<Modification>, Error> {
+    if outcome.descriptor != Some(code::MODIFIED) {
+        return Ok(None);
+    }
+    let [_, undeliverable_here, annotations] = outcome.fields();
+    let size = annotations.raw.len();
+    ensure!(
+        size <= MAX_ADDED_ANNOTATIONS,
+        Limit,
+        "an outcome has {size} bytes of message annotations, the limit is {MAX_ADDED_ANNOTATIONS}"
+    );
+    let annotations = annotations.entries().next().map(|_| annotations.raw.into());
+    Ok(Some(Modification { is_undeliverable_here: undeliverable_here.is_true(), annotations }))
 }
 
 impl<M> Session<M> {

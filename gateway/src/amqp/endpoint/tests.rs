@@ -50,7 +50,7 @@ fn flow(endpoint: &mut TestEndpoint, window: u32, credit: u32) {
 }
 
 fn settled(message: &'static str, outcome: Outcome) -> Event<&'static str> {
-    Event::Settled { message, outcome, transaction: None }
+    Event::Settled { message, outcome, transaction: None, modification: None }
 }
 
 #[test]

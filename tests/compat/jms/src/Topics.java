@@ -18,16 +18,20 @@ public class Topics extends Checks {
 
     public void aDurableSubscriptionCollectsUntilItIsUnsubscribed() throws Exception {
         send("before");
-        JMSContext here = open(A + "?jms.clientID=shop.1&jms.prefetchPolicy.all=0"), there = open(B + "?jms.clientID=shop.1");
+        JMSContext here = open(A + "?jms.clientID=shop.1&jms.prefetchPolicy.all=0");
         here.createDurableConsumer(topic, "größe").close();
+        here.close();
+        JMSContext there = open(B + "?jms.clientID=shop.1");
         send("while", "away");
         try (JMSConsumer consumer = there.createDurableConsumer(topic, "größe")) {
             receives(consumer, "while", "away");
         }
         send("dropped");
         there.unsubscribe("größe");
-        refused("InvalidDestination.*does not exist", () -> here.unsubscribe("größe"));
-        receives(there.createDurableConsumer(topic, "größe"));
+        there.close();
+        JMSContext again = open(A + "?jms.clientID=shop.1");
+        refused("InvalidDestination.*does not exist", () -> again.unsubscribe("größe"));
+        receives(again.createDurableConsumer(topic, "größe"));
     }
 
     public void anotherSelectorReplacesADurableSubscription() throws Exception {
@@ -55,7 +59,8 @@ public class Topics extends Checks {
         JMSContext jms = open(A + "?jms.clientID=single");
         JMSConsumer consumer = jms.createDurableConsumer(topic, "s");
         refused("InvalidClientID", () -> open(A + "?jms.clientID=single"));
-        refused("in use", () -> open(B + "?jms.clientID=single").createDurableConsumer(topic, "s"));
+        refused("InvalidClientID", () -> open(B + "?jms.clientID=single"));
+        // A client that does not ask for a unique ID reaches the subscription's own check; see `exclusive` in rhea/checks.js.
         consumer.close();
         refused("unsubscribe first", () -> jms.createSharedDurableConsumer(topic, "s"));
     }

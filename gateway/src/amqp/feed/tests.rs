@@ -1,0 +1,117 @@
+//! Tests of the order in which consumers get messages. A message's record is one letter.
+
+use std::time::Duration;
+
+use frontend::budget::Budget;
+
+use super::dispatch::{MAX_REFUSED, MAX_SKIPPED};
+use super::*;
+
+const DELAY: Duration = Duration::from_secs(1);
+
+fn message(name: u8, group: Option<u64>) -> Message {
+    Message {
+        record: vec![name],
+        bytes: Budget::new("", 1).force_acquire(0),
+        guard: None,
+        prior_failures: 0,
+        failures: 0,
+        retry_at: None,
+        annotations: None,
+        group,
+        id: name.into(),
+        number: 0,
+        claim: None,
+        unselected_by: Vec::new(),
+    }
+}
+
+/// Returns a state with `N` inboxes of this capacity. Upper-case letters are one message group.
+fn state_of<const N: usize>(capacity: usize, names: &str) -> (State, [u64; N]) {
+    let mut state = State::default();
+    let ids = [(); N].map(|()| state.add_inbox(Arc::default(), Selector::default()));
+    ids.iter().for_each(|id| state.set_capacity(*id, capacity));
+    state.add(names.bytes().map(|name| message(name, name.is_ascii_uppercase().then_some(7))).collect(), 0);
+    (state, ids)
+}
+
+fn take(state: &mut State, id: u64, now: Instant) -> Vec<Message> {
+    state.dispatch(now);
+    std::mem::take(&mut state.inboxes.get_mut(&id).unwrap().messages).into_values().collect()
+}
+
+fn names(messages: &[Message]) -> String {
+    messages.iter().map(|message| char::from(message.record[0])).collect()
+}
+
+#[test]
+fn dispatch_is_round_robin_and_released_messages_keep_their_position() {
+    let (now, (mut state, [one, other])) = (Instant::now(), state_of(3, "abcd"));
+    let taken = take(&mut state, other, now);
+    assert_eq!((names(&taken), state.demand.messages), ("bd".into(), 2));
+    state.set_capacity(other, 0);
+    taken.into_iter().rev().for_each(|message| state.requeue(message));
+    state.set_capacity(one, 4);
+    assert_eq!(names(&take(&mut state, one, now)), "abcd");
+}
+
+#[test]
+fn a_single_consumer_waits_for_its_failed_message_and_nothing_is_fetched_meanwhile() {
+    let (now, (mut state, [id])) = (Instant::now(), state_of(1, "abc"));
+    let failed = take(&mut state, id, now).remove(0);
+    state.requeue(Message { retry_at: Some(now + DELAY), ..failed });
+    state.set_capacity(id, 9);
+    assert_eq!(names(&take(&mut state, id, now)), "");
+    assert_eq!((state.demand.messages, state.next_retry), (0, Some(now + DELAY)));
+    assert_eq!((names(&take(&mut state, id, now + DELAY)), state.demand.messages), ("abc".into(), 6));
+}
+
+#[test]
+fn a_failed_message_of_a_group_delays_only_that_group() {
+    let (now, (mut state, [id])) = (Instant::now(), state_of(1, "AbCd"));
+    let failed = take(&mut state, id, now).remove(0);
+    state.requeue(Message { retry_at: Some(now + DELAY), ..failed });
+    state.set_capacity(id, 9);
+    assert_eq!([now, now + DELAY].map(|now| names(&take(&mut state, id, now))), ["bd", "AC"]);
+}
+
+#[test]
+fn a_group_moves_to_another_consumer_only_when_its_delivered_messages_are_settled() {
+    let (now, (mut state, [one, other])) = (Instant::now(), state_of(0, "ABcD"));
+    state.set_capacity(one, 1);
+    let unsettled = take(&mut state, one, now);
+    state.set_capacity(other, 9);
+    assert_eq!([names(&unsettled), names(&take(&mut state, other, now))], ["A", "c"]);
+    drop(unsettled);
+    assert_eq!(names(&take(&mut state, other, now)), "BD");
+}
+
+#[test]
+fn fetching_pauses_when_too_many_messages_wait_for_a_busy_consumer() {
+    let (now, (mut state, [_, _])) = (Instant::now(), state_of(1, &"A".repeat(MAX_SKIPPED)));
+    state.dispatch(now);
+    assert_eq!(state.demand.messages, 1);
+    state.add(vec![message(b'A', Some(7))], 0);
+    state.dispatch(now);
+    assert_eq!(state.demand.messages, 0);
+}
+
+#[test]
+fn grouped_messages_of_an_earlier_epoch_are_not_delivered() {
+    let (mut state, [id]) = state_of(9, "");
+    state.demand.epoch = 1;
+    state.add(vec![message(b'A', Some(7)), message(b'b', None)], 0);
+    assert_eq!(names(&take(&mut state, id, Instant::now())), "b");
+}
+
+#[test]
+fn a_refused_message_goes_to_another_consumer_and_refusals_are_bounded() {
+    let (now, (mut state, [one, other])) = (Instant::now(), state_of(0, "ab"));
+    assert!(state.refuse(one, b'a'.into()));
+    let taken = [one, other].map(|id| {
+        state.set_capacity(id, 9);
+        names(&take(&mut state, id, now))
+    });
+    assert_eq!(taken, ["b", "a"]);
+    assert_eq!((0..2 * MAX_REFUSED as u64).filter(|id| state.refuse(other, *id)).count(), MAX_REFUSED);
+}

@@ -1,0 +1,125 @@
+//! Temporary queues and topics.
+//!
+//! All share one topic, in which the tag of a message is its destination's address. Any gateway can therefore send to
+//! them, and the gateway of the creator reads them with a subscription that has no consumer group. The address is a
+//! secret: whoever knows it may send, but only the connection that created it may consume.
+
+use std::sync::Arc;
+
+use access::JMS_REPLY_TOPIC as TOPIC;
+use frontend::cluster::CALL_TIMEOUT;
+use frontend::error::Code;
+use protocol::properties::{self, names};
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+use super::consumer::Consumer;
+use super::error::{Condition, Error};
+use super::feed::FeedReceiver;
+use super::links::Role;
+use super::selector::Selector;
+use super::terminus::{Kind, Subscription};
+use super::{destination, owner};
+use crate::Protocol;
+use crate::message::Outgoing;
+use crate::peer::Peer;
+use crate::state::Gateway;
+
+/// Followed by 128 random bits in hexadecimal. No topic has a colon in its name.
+const PREFIX: &str = "temporary:";
+
+/// An attach that creates or reads a temporary destination.
+#[derive(Debug, PartialEq)]
+pub enum Request {
+    /// A sender with a dynamic target, as JMS uses it. The destination lasts as long as the link.
+    Create {
+        is_topic: bool,
+    },
+    /// A receiver with a dynamic source, which is the only consumer of its destination.
+    CreateAndConsume(Selector),
+    Consume(String, Selector),
+}
+
+#[derive(Clone)]
+pub struct Destination {
+    pub address: String,
+    /// A queue's receiver without demand, which keeps the position in the topic while there is no consumer.
+    queue: Option<Arc<FeedReceiver>>,
+}
+
+pub fn is_address(address: &str) -> bool {
+    let is_secret = |secret: &str| secret.len() == 32 && secret.bytes().all(|byte| byte.is_ascii_hexdigit());
+    address.strip_prefix(PREFIX).is_some_and(is_secret)
+}
+
+/// Marks a message for the destination with this address, and returns the topic to store it in.
+pub fn redirect(message: &mut Outgoing, address: &str) -> Result<String, Error> {
+    // The envelope keeps the application's own tag.
+    message.properties = properties::without(&message.properties, names::TAGS);
+    message.set(names::TAGS, address)?;
+    Ok(TOPIC.to_owned())
+}
+
+/// Opens a link. `own` is the destination that a consumer names, if its connection has created it.
+pub async fn open(
+    peer: &Peer,
+    request: Request,
+    own: Option<Destination>,
+    wake: Arc<Notify>,
+) -> Result<Role, Error> {
+    let gateway = &peer.gateway;
+    let subscribe = async |address: &str, selector, wake| {
+        let (topic, tag) = (TOPIC.to_owned(), Some(address.to_owned()));
+        let subscription = Subscription { kind: Kind::Private, topic, group: String::new(), selector, tag };
+        owner::join(gateway, subscription, peer.share(&gateway.amqp.bytes), wake).await
+    };
+    let receiver = match (request, own) {
+        (Request::Create { is_topic }, _) => {
+            let address = create(gateway).await?;
+            let queue = match is_topic {
+                true => None,
+                false => Some(Arc::new(subscribe(&address, Selector::default(), Arc::default()).await?)),
+            };
+            return Ok(Role::Temporary(Destination { address, queue }));
+        }
+        (Request::CreateAndConsume(selector), _) => {
+            subscribe(&create(gateway).await?, selector, wake).await?
+        }
+        (Request::Consume(_, selector), Some(Destination { queue: Some(queue), .. })) => {
+            queue.feed.add_selective_receiver(wake, selector)
+        }
+        (Request::Consume(address, selector), Some(_)) => subscribe(&address, selector, wake).await?,
+        (Request::Consume(..), None) => {
+            return Err(Condition::NotFound.error(
+                "this connection has no such temporary destination: only its creator can consume from one",
+            ));
+        }
+    };
+    Ok(Role::Consumer(Consumer::new(gateway.clone(), peer.bytes.clone(), receiver)))
+}
+
+/// Returns a new address, once at least one broker group has the topic.
+async fn create(gateway: &Arc<Gateway>) -> Result<String, Error> {
+    let route = destination::open(gateway, TOPIC, None).await?;
+    // A broker group may have been added, or have been down when the topic was created.
+    for (broker, _) in gateway.cluster.masters() {
+        if !route.is_on(&broker) && !gateway.outages.is_unresponsive(&broker) {
+            Box::pin(extend(gateway, &broker)).await;
+        }
+    }
+    Ok(format!("{PREFIX}{:032x}", rand::random::<u128>()))
+}
+
+/// Creates the topic in one more broker group and waits for its route. After a failure, the next temporary destination
+/// tries again.
+async fn extend(gateway: &Gateway, broker: &str) {
+    let started = Instant::now();
+    match destination::put(gateway, broker, TOPIC, true, None, started + CALL_TIMEOUT).await {
+        Ok(_) => _ = destination::await_route(gateway, TOPIC, &[broker]).await,
+        Err(error) if error.code == Code::ProxyTimeout => gateway.outages.on_no_response(broker, started),
+        Err(error) => {
+            let details = format_args!("to create topic {TOPIC} at {broker}: {}", error.message);
+            gateway.counters(Protocol::Amqp).record_rejection("temporary", details);
+        }
+    }
+}
