@@ -4,6 +4,7 @@
 //! - `server`: ports, PROXY header and TLS; `login`: authentication and authorization
 //! - `port`: listeners; `peer`: an accepted connection; `counters`: counters per protocol
 //! - `message`: the stored message format of both protocols; `send`: storing messages across a failover
+//! - `outages`: the broker groups that are unavailable
 //! - `mqtt`, `amqp`: the protocols, which are independent of each other
 //!
 //! Broker calls, users and resource limits are in the `frontend` crate.
@@ -16,6 +17,7 @@ mod login;
 mod message;
 mod metrics;
 mod mqtt;
+mod outages;
 mod peer;
 mod port;
 mod run;

@@ -12,12 +12,14 @@ use frontend::slots::Slots;
 use frontend::users::Permissions;
 
 use crate::counters::Counters;
+use crate::outages::Outages;
 use crate::{Config, Protocol};
 
 pub struct Gateway {
     pub config: Config,
     pub amqp: crate::amqp::Shared,
     pub cluster: Arc<Cluster>,
+    pub outages: Arc<Outages>,
     pub permissions: Arc<Permissions>,
     pub mqtt: crate::mqtt::Shared,
     pub acceptor: Acceptor,
@@ -37,6 +39,7 @@ impl Gateway {
         let bytes = Budget::new("maxBufferedBytes", config.max_buffered_bytes);
         Arc::new(Gateway {
             amqp: crate::amqp::Shared::new(&bytes, config.max_buffered_bytes),
+            outages: Outages::new(&cluster, config.send_timeout),
             cluster,
             permissions,
             acceptor: process.tls.acceptor(Port::Main),

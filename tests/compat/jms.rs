@@ -3,6 +3,7 @@
 //! kills.
 
 mod frames;
+mod rhea;
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
@@ -21,20 +22,26 @@ use tests::cluster::Cluster;
 use tests::command::{output, script};
 use tests::connection::{Connection, Response};
 use tests::gateway::Gateway;
+use tests::process::Process;
 use tls::testing::Authority;
 
 struct Fixture {
     /// Never fails over, so checks can count deliveries.
     steady: Cluster,
     hasty: Gateway,
+    /// A gateway of `steady` that one check freezes and kills.
+    doomed: Gateway,
     failing: Cluster,
     victim: Gateway,
+    /// Creates topics automatically, and loses broker groups.
+    automatic: Cluster,
 }
 
 #[test]
 fn jms_clients_work_unmodified() {
     let classpath = output(&mut script("compat/jms/classpath"));
     let (steady, failing) = (cluster(2, 1, "Async"), cluster(1, 3, "Controller"));
+    let automatic = Cluster::from_manifest(&manifest(2, 1, "Async", true));
     create_topic(&failing, "Ledger");
 
     let (dir, authority, names) =
@@ -59,14 +66,25 @@ fn jms_clients_work_unmodified() {
     let [a, b] = [(); 2].map(|()| {
         Gateway::start(&names, &[("amqpRedeliveryDelayMillis", "0"), ("handshakeTimeoutMillis", "120000")])
     });
-    let [hasty, victim] = [&steady, &failing].map(|of| {
+    let [hasty, doomed, victim] = [&steady, &steady, &failing].map(|of| {
         Gateway::start(
             &of.name_server(0),
             &[("amqpInvisibleTimeMillis", "3000"), ("handshakeTimeoutMillis", "120000")],
         )
     });
+    let [c, d] =
+        [(); 2].map(|()| Gateway::start(&automatic.name_server(0), &[("handshakeTimeoutMillis", "120000")]));
 
-    let plain = [("a", &a), ("b", &b), ("insecure", &secure), ("hasty", &hasty), ("victim", &victim)];
+    let plain = [
+        ("c", &c),
+        ("d", &d),
+        ("a", &a),
+        ("b", &b),
+        ("insecure", &secure),
+        ("hasty", &hasty),
+        ("doomed", &doomed),
+        ("victim", &victim),
+    ];
     let mut java = Command::new("java")
         .args(["-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"])
         .args(plain.map(|(name, gateway)| format!("-D{name}=amqp://127.0.0.1:{}", gateway.amqp)))
@@ -81,7 +99,8 @@ fn jms_clients_work_unmodified() {
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    let (fixture, mut responses) = (Fixture { steady, hasty, failing, victim }, java.stdin.take().unwrap());
+    let (fixture, mut responses) =
+        (Fixture { steady, hasty, doomed, failing, victim, automatic }, java.stdin.take().unwrap());
     for line in BufReader::new(java.stdout.take().unwrap()).lines().map(Result::unwrap) {
         match line.strip_prefix("? ") {
             Some(request) => writeln!(responses, "{}", fixture.serve(request)).unwrap(),
@@ -95,7 +114,8 @@ fn jms_clients_work_unmodified() {
         secure.log(),
         fixture.victim.log()
     );
-    [a, b, secure].iter().for_each(await_empty);
+    rhea::check(&fixture.steady, [&a, &b]);
+    [a, b, c, d, secure].iter().for_each(await_empty);
 }
 
 impl Fixture {
@@ -108,7 +128,8 @@ impl Fixture {
                     ["dead-letters", "resend", group, "--group-only", "-n", &steady.name_server(0)];
                 output(Command::new(tests::command::gantry()).args(arguments));
             }
-            ["routed", name] => return (routed_groups(steady, name) > 0).to_string(),
+            ["automatic", ref request @ ..] => return serve_automatic(&self.automatic, request),
+            ["read-only", name] => (0..2).for_each(|group| put_topic(steady, group, name, "4")),
             ["group", name] => {
                 let responses = call_all_groups(
                     steady,
@@ -167,6 +188,11 @@ impl Fixture {
                 self.victim.kill();
                 self.victim.start_and_wait();
             }
+            ["freeze", "doomed"] => self.doomed.process().unwrap().signal(Signal::STOP),
+            ["kill", "doomed"] => {
+                self.doomed.kill();
+                self.doomed.start_and_wait();
+            }
             ["stop", "hasty"] => assert!(self.hasty.stop()),
             _ => panic!("unknown request: {request}"),
         }
@@ -185,11 +211,49 @@ impl Fixture {
     }
 }
 
+fn serve_automatic(cluster: &Cluster, request: &[&str]) -> String {
+    let master = |group: &str| cluster.broker_member(group.parse().unwrap());
+    let freeze = |process: Process| {
+        process.signal(Signal::STOP);
+        until("a process to stop", || process.is_stopped().then_some(()));
+    };
+    match *request {
+        ["groups", topic] => return routed_groups(cluster, topic).to_string(),
+        ["topic", name, group, perm] => put_topic(cluster, group.parse().unwrap(), name, perm),
+        ["stored", topic, group] => {
+            let end = |queue: u32| {
+                let fields = [("topic", topic), ("queueId", &queue.to_string())];
+                call(cluster, group.parse().unwrap(), RequestCode::GET_MAX_OFFSET, &fields, "")
+                    .number("offset")
+            };
+            return (0..4).map(end).sum::<i64>().to_string();
+        }
+        ["freeze", group] => freeze(cluster.process(&master(group)).unwrap()),
+        ["kill", group] => {
+            // Otherwise `gantry up` would restart the broker at once.
+            freeze(cluster.gantry());
+            cluster.kill(&master(group));
+        }
+        ["recover", group] => {
+            let processes = cluster.process(&master(group)).into_iter().chain([cluster.gantry()]);
+            processes.for_each(|process| process.signal(Signal::CONT));
+            cluster.wait_ready(&master(group));
+            until("its registration", || cluster.routed_master(group.parse().unwrap()));
+        }
+        _ => panic!("unknown request: {request:?}"),
+    }
+    String::new()
+}
+
 fn cluster(groups: u32, replicas: u32, mode: &str) -> Cluster {
+    Cluster::from_manifest(&manifest(groups, replicas, mode, false))
+}
+
+fn manifest(groups: u32, replicas: u32, mode: &str, creates_topics: bool) -> String {
     let controllers = if mode == "Controller" { "controllers: { replicas: 1 }" } else { "" };
     // One cluster has the POP retry topics that brokers use with access control.
     let is_v2 = controllers.is_empty();
-    Cluster::from_manifest(&format!(
+    format!(
         "apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata: {{ name: jms }}
@@ -199,6 +263,7 @@ spec:
   nameServers: {{ replicas: 1 }}
   {controllers}
   brokers:
+    autoCreateTopics: {creates_topics}
     groups: {groups}
     replicasPerGroup: {replicas}
     replication: {{ mode: {mode} }}
@@ -206,7 +271,7 @@ spec:
     storage: {{ size: 10Gi, diskFullPercent: 94 }}
     config: {{ mappedFileSizeCommitLog: 32MiB, enableRetryTopicV2: \"{is_v2}\" }}
 "
-    ))
+    )
 }
 
 /// Sends a request to each broker group.
@@ -216,19 +281,24 @@ fn call_all_groups(
     fields: &[(&str, &str)],
     body: &str,
 ) -> Vec<Response> {
-    let one = |group| {
-        let connection = Connection::connect(&cluster.broker(group))?.signing(Some(cluster.inner_user()));
-        connection.with_timeout(DEADLINE)?.call(code, &Fields(fields), body.as_bytes())
-    };
-    (0..cluster.topology().0).map(|group| one(group).unwrap()).collect()
+    (0..cluster.topology().0).map(|group| call(cluster, group, code, fields, body)).collect()
+}
+
+fn call(cluster: &Cluster, group: u32, code: RequestCode, fields: &[(&str, &str)], body: &str) -> Response {
+    let connection = Connection::connect(&cluster.broker(group)).unwrap().signing(Some(cluster.inner_user()));
+    connection.with_timeout(DEADLINE).unwrap().call(code, &Fields(fields), body.as_bytes()).unwrap()
+}
+
+fn put_topic(cluster: &Cluster, group: u32, name: &str, perm: &str) {
+    let fields = [("topic", name), ("readQueueNums", "2"), ("writeQueueNums", "2"), ("perm", perm)];
+    until("a topic to be stored", || {
+        let response = call(cluster, group, RequestCode::UPDATE_AND_CREATE_TOPIC, &fields, "");
+        (response.code == ResponseCode::SUCCESS).then_some(())
+    });
 }
 
 fn create_topic(cluster: &Cluster, name: &str) {
-    let fields = [("topic", name), ("readQueueNums", "2"), ("writeQueueNums", "2"), ("perm", "6")];
-    until("a topic to be created", || {
-        let responses = call_all_groups(cluster, RequestCode::UPDATE_AND_CREATE_TOPIC, &fields, "");
-        responses.iter().all(|response| response.code == ResponseCode::SUCCESS).then_some(())
-    });
+    (0..cluster.topology().0).for_each(|group| put_topic(cluster, group, name, "6"));
     until("its route", || (routed_groups(cluster, name) == cluster.topology().0 as usize).then_some(()));
 }
 

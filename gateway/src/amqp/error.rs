@@ -72,7 +72,8 @@ impl From<ResponseError> for Error {
             _ if code < Code::InternalError => Condition::InvalidField,
             _ => Condition::Internal,
         };
-        condition.error(message)
+        // Brokers add a link to Apache's FAQ, which does not cover JMS.
+        condition.error(message.split("\nSee http").next().unwrap_or("").trim_end_matches([',', ' ']))
     }
 }
 

@@ -1,17 +1,17 @@
 //! Manages the consumer group behind a JMS queue or named subscription. A group attribute describes the subscription,
 //! and the group's members are the gateways that have consumers for it.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use frontend::cluster::metadata::Topic;
 use frontend::cluster::server::Request;
-use frontend::cluster::{CALL_TIMEOUT, first_success};
+use frontend::cluster::{CALL_TIMEOUT, HEDGE_DELAY, first_success};
 use frontend::error::{Code, ResponseError, success};
-use futures::StreamExt;
 use futures::future::join_all;
-use futures::stream::FuturesUnordered;
 use protocol::bodies::connection::ConsumerConnection;
 use protocol::bodies::heartbeat::{ConsumeType, ConsumerData, HeartbeatData, SubscriptionData};
+use protocol::bodies::route::QueueData;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
@@ -23,12 +23,34 @@ use tokio::time::{Instant, sleep};
 use super::error::{Condition, Error, ensure};
 use super::selector::Selector;
 use super::terminus::{Kind, Subscription};
+use crate::outages::Call;
 use crate::state::Gateway;
 
 /// Group attribute that holds the subscription's kind, topic and selector, separated by spaces.
 const ATTRIBUTE: &str = "jms.subscription";
+/// Group attribute that holds when the subscription was created, in Unix ms.
+const START_ATTRIBUTE: &str = "jms.start";
+/// A broker group that is entered late is read from this long before a subscription's start, because the gateway's
+/// clock may be ahead of the broker's.
+const MAX_CLOCK_SKEW_MS: i64 = 5000;
 const KINDS: [(&str, Kind); 3] =
     [("shared", Kind::Shared), ("durable", Kind::Durable), ("shared-durable", Kind::SharedDurable)];
+
+/// A named subscription as each broker group stores it.
+#[derive(Clone)]
+pub struct Record {
+    pub subscription: Subscription,
+    /// `None` if an older gateway created it. A broker group without its record is then read from the oldest message.
+    pub start_ms: Option<i64>,
+}
+
+/// Where a subscription starts to read a queue.
+#[derive(Clone, Copy)]
+pub enum Start {
+    End,
+    /// At the messages that were stored since this time of the gateway's clock, in Unix ms.
+    Since(i64),
+}
 
 pub struct Group<'a> {
     gateway: &'a Gateway,
@@ -91,94 +113,164 @@ impl<'a> Group<'a> {
     pub async fn open_queue(&self, topic: &str, route: &Topic) -> Result<(), ResponseError> {
         let fields = [("consumerGroup", self.name), ("topic", topic), ("queueId", "-1")];
         let probe = |broker| self.call(broker, RequestCode::NOTIFICATION, &fields);
-        first_success(route.broker_names().into_iter().map(probe).collect()).await?;
+        let brokers = self.gateway.outages.prefer_responsive(route.broker_names());
+        first_success(brokers.into_iter().map(probe).collect()).await.map(drop).map_err(|error| {
+            match error.code {
+                Code::ConsumerGroupNotFound => ResponseError::new(
+                    error.code,
+                    format_args!(
+                        "consumer group {0} does not exist; run: gantry group create '{0}'",
+                        self.name
+                    ),
+                ),
+                _ => error,
+            }
+        })
+    }
+
+    /// Prepares a broker group for the readers of a queue.
+    pub async fn enter_queue(&self, broker: &str, topic: &str) -> Result<(), ResponseError> {
         // Dead letters retain their attempt count, so one that is only released would be dead-lettered again.
         if topic.starts_with(DLQ_PREFIX) {
-            for broker in route.broker_names() {
-                self.edit(broker, |config| config.retry_max_times = i32::MAX).await?;
-            }
+            self.edit(broker, |config| config.retry_max_times = i32::MAX).await?;
         }
         Ok(())
     }
 
-    /// Returns the subscription stored in this group. Unless it equals `desired`, all brokers of the wanted topic must
-    /// respond.
-    pub async fn find(
-        &self,
-        desired: Option<(&Subscription, &Topic)>,
-    ) -> Result<Option<Subscription>, ResponseError> {
-        let mut pending = FuturesUnordered::new();
-        for broker in desired.map(|(_, route)| route.broker_names()).unwrap_or_default() {
-            pending.push(self.config(broker));
-        }
-        let mut found = None;
-        while let Some(config) = pending.next().await {
-            match config?.and_then(|config| subscription_of(&config)) {
-                same if same.as_ref() == desired.map(|(desired, _)| desired) => return Ok(same),
-                other => found = found.or(other),
-            }
+    /// Returns the newest record of this group in the available broker groups, preferring those of `route`.
+    pub async fn find(&self, route: Option<&Topic>) -> Result<Option<Record>, ResponseError> {
+        let brokers = route.map(Topic::broker_names).unwrap_or_default();
+        let configs =
+            self.gateway.outages.call_available(brokers, |broker| Box::pin(self.config(broker))).await?;
+        if let Some(record) = newest_record(configs.into_iter().filter_map(|(_, config)| config)) {
+            return Ok(Some(record));
         }
         let others = self.try_all(RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, &[("group", self.name)]).await;
         if others.is_empty() {
             return Err(ResponseError::new(Code::ProxyTimeout, "no master responds"));
         }
-        Ok(found.or_else(|| {
-            others.iter().find_map(|other| subscription_of(&JsonBody::decode(&other.body).ok()?))
-        }))
+        Ok(newest_record(others.iter().filter_map(|other| JsonBody::decode(&other.body).ok())))
     }
 
     pub async fn look_up(&self) -> Result<Subscription, Error> {
         let missing = || Condition::NotFound.error(format_args!("subscription {} does not exist", self.name));
-        self.find(None).await?.ok_or_else(missing)
+        self.find(None).await?.map(|record| record.subscription).ok_or_else(missing)
     }
 
-    /// Creates a subscription at the end of its topic. The attribute is written only after all offsets, so this is safe
-    /// to retry.
-    pub async fn create(&self, subscription: &Subscription, route: &Topic) -> Result<(), ResponseError> {
-        let Subscription { kind, topic, selector, .. } = subscription;
-        for broker in &route.brokers {
-            for queue in 0..broker.read_queue_nums {
-                self.start_at_end(&broker.broker_name, topic, queue).await?;
+    /// Creates a subscription at the end of its topic in the available broker groups. The others are entered later.
+    pub async fn create(&self, record: &Record, route: &Topic) -> Result<(), ResponseError> {
+        let enter = |broker| Box::pin(self.enter(broker, record, route, Some(Start::End))) as Call<'_, ()>;
+        self.gateway.outages.call_available(route.broker_names(), enter).await.map(drop)
+    }
+
+    /// Stores a subscription in a broker group that lacks it, in place of an older one that was replaced while the broker
+    /// group was unavailable. The record is written only after all offsets, so this is safe to retry and to cancel.
+    pub async fn enter(
+        &self,
+        broker: &str,
+        record: &Record,
+        route: &Topic,
+        start: Option<Start>,
+    ) -> Result<(), ResponseError> {
+        let Subscription { kind, topic, selector, .. } = &record.subscription;
+        if let Some(stored) = self.config(broker).await?.as_ref().and_then(record_of) {
+            if stored.subscription == record.subscription || stored.start_ms > record.start_ms {
+                return Ok(());
+            }
+            self.delete_at(broker).await?;
+        }
+        if let Some(start) = start {
+            for queue in 0..queues_in(route, broker) {
+                self.set_missing_offset(broker, topic, queue, start).await?;
             }
         }
         let kind = KINDS.iter().find(|known| known.1 == *kind).map_or("", |known| known.0);
-        let value = format!("{kind} {topic} {}", selector.text());
-        for broker in route.broker_names() {
-            self.edit(broker, |config| _ = config.attributes.insert(ATTRIBUTE.into(), value.clone())).await?;
+        let write = |config: &mut SubscriptionGroupConfig| {
+            config.attributes.insert(ATTRIBUTE.into(), format!("{kind} {topic} {}", selector.text()));
+            config.attributes.extend(record.start_ms.map(|ms| (START_ATTRIBUTE.to_owned(), ms.to_string())));
+        };
+        self.edit(broker, write).await
+    }
+
+    /// Returns the offset at which a subscription starts in a queue.
+    pub async fn offset(
+        &self,
+        broker: &str,
+        topic: &str,
+        queue: i32,
+        start: Start,
+    ) -> Result<i64, ResponseError> {
+        let at_ms = match start {
+            Start::End => None,
+            Start::Since(start_ms) => Some(start_ms - MAX_CLOCK_SKEW_MS),
+        };
+        self.gateway.cluster.offset(broker, topic, queue, at_ms, self.deadline).await
+    }
+
+    /// Deletes the group with its offsets and retries. Its dead letters stay. All broker groups of the topic must
+    /// respond, or the subscription would return with the missing one.
+    pub async fn delete(&self, topic: &str) -> Result<(), ResponseError> {
+        if let Some(route) = self.route(topic).await? {
+            let mut brokers = route.broker_names();
+            // A deletion that is likely to fail comes first, so that the subscription then stays complete.
+            brokers.sort_by_cached_key(|broker| !self.gateway.outages.is_unresponsive(broker));
+            for broker in brokers {
+                self.delete_at(broker).await?;
+            }
         }
+        self.delete_copies().await;
         Ok(())
     }
 
-    /// Deletes the group with its offsets and retries. Its dead letters stay.
-    pub async fn delete(&self, topic: &str) -> Result<(), ResponseError> {
+    /// Like [`Group::delete`], but leaves the group in unavailable broker groups; see [`Group::enter`].
+    pub async fn delete_where_available(&self, topic: &str) -> Result<(), ResponseError> {
+        if let Some(route) = self.route(topic).await? {
+            let brokers = self.gateway.outages.prefer_responsive(route.broker_names());
+            self.gateway.outages.call_available(brokers, |broker| Box::pin(self.delete_at(broker))).await?;
+        }
+        self.delete_copies().await;
+        Ok(())
+    }
+
+    async fn delete_at(&self, broker: &str) -> Result<(), ResponseError> {
+        let fields = [("groupName", self.name), ("cleanOffset", "true")];
+        self.call(broker, RequestCode::DELETE_SUBSCRIPTIONGROUP, &fields).await.map(drop)
+    }
+
+    /// Deletes the retry topic, and the copies of the group that broker groups without the topic can have.
+    async fn delete_copies(&self) {
         // With `groupName`, brokers keep a retry topic that another group shares.
         let fields = [("groupName", self.name), ("cleanOffset", "true"), ("topic", &retry_topic(self.name))];
-        match self.gateway.cluster.topic(topic).await {
-            Ok(route) => {
-                for broker in route.broker_names() {
-                    self.call(broker, RequestCode::DELETE_SUBSCRIPTIONGROUP, &fields).await?;
-                }
-            }
-            Err(error) if error.code == Code::TopicNotFound => {}
-            Err(error) => return Err(error),
-        }
-        // Broker groups that were added later have a copy, even without the topic.
+        // A frozen master would execute the requests late, and delete the next subscription of this name.
+        let is_target = |broker: &str| !self.gateway.outages.is_unresponsive(broker);
         for code in [RequestCode::DELETE_SUBSCRIPTIONGROUP, RequestCode::DELETE_TOPIC_IN_BROKER] {
-            self.try_all(code, &fields).await;
+            self.try_each(self.request(code, &Fields(&fields)), is_target).await;
         }
-        Ok(())
     }
 
-    /// Sets a missing consumer offset to the end of the queue. The end is read first, so that no later message is
-    /// skipped if another gateway creates the subscription concurrently.
-    async fn start_at_end(&self, broker: &str, topic: &str, queue: i32) -> Result<(), ResponseError> {
-        let end = self.gateway.cluster.offset(broker, topic, queue, None, self.deadline).await?.to_string();
+    async fn route(&self, topic: &str) -> Result<Option<Arc<Topic>>, ResponseError> {
+        match self.gateway.cluster.topic(topic).await {
+            Err(error) if error.code == Code::TopicNotFound => Ok(None),
+            route => route.map(Some),
+        }
+    }
+
+    /// Sets a consumer offset unless it exists. The start is read first, so that no later message is skipped if another
+    /// gateway creates the subscription concurrently.
+    async fn set_missing_offset(
+        &self,
+        broker: &str,
+        topic: &str,
+        queue: i32,
+        start: Start,
+    ) -> Result<(), ResponseError> {
+        let offset = self.offset(broker, topic, queue, start).await?.to_string();
         let fields = [
             ("consumerGroup", self.name),
             ("topic", topic),
             ("queueId", &queue.to_string()),
             ("setZeroIfNotFound", "false"),
-            ("commitOffset", &end),
+            ("commitOffset", &offset),
         ];
         let fields = Fields(&fields);
         let attempt = |code| self.gateway.cluster.attempt(broker, self.request(code, &fields), self.deadline);
@@ -235,11 +327,30 @@ impl<'a> Group<'a> {
     /// Sends a request once to each selected master and returns the responses received.
     async fn try_each(&self, request: Request<'_>, is_target: impl Fn(&str) -> bool) -> Vec<Response> {
         let (masters, mut calls) = (self.gateway.cluster.all_masters().await, Vec::new());
-        for (_, master) in masters.iter().filter(|(broker, _)| is_target(broker)) {
-            calls.push(master.call(request, Instant::now() + CALL_TIMEOUT));
+        let (outages, now) = (&self.gateway.outages, Instant::now());
+        for (broker, master) in masters.iter().filter(|(broker, _)| is_target(broker)) {
+            let deadline = now + if outages.is_unresponsive(broker) { HEDGE_DELAY } else { CALL_TIMEOUT };
+            calls.push(async move {
+                master.call(request, deadline).await.inspect_err(|_| outages.on_no_response(broker, now))
+            });
         }
         join_all(calls).await.into_iter().flatten().collect()
     }
+}
+
+/// Returns the number of readable queues of a topic in a broker group.
+pub fn queues_in(route: &Topic, broker: &str) -> i32 {
+    let is_wanted = |data: &&QueueData| data.broker_name == broker;
+    route.brokers.iter().find(is_wanted).map_or(0, |data| data.read_queue_nums)
+}
+
+fn newest_record(configs: impl Iterator<Item = SubscriptionGroupConfig>) -> Option<Record> {
+    configs.filter_map(|config| record_of(&config)).max_by_key(|record| record.start_ms)
+}
+
+fn record_of(config: &SubscriptionGroupConfig) -> Option<Record> {
+    let start_ms = config.attributes.get(START_ATTRIBUTE).and_then(|text| text.parse().ok());
+    Some(Record { subscription: subscription_of(config)?, start_ms })
 }
 
 fn subscription_of(config: &SubscriptionGroupConfig) -> Option<Subscription> {
@@ -247,5 +358,5 @@ fn subscription_of(config: &SubscriptionGroupConfig) -> Option<Subscription> {
     let (kind, topic) = (parts.next()?, parts.next()?.to_owned());
     let (_, kind) = KINDS.into_iter().find(|known| known.0 == kind)?;
     let selector = Selector::parse(parts.next().unwrap_or("")).ok()?;
-    Some(Subscription { kind, topic, group: config.group_name.clone(), selector })
+    Some(Subscription { kind, topic, group: config.group_name.clone(), selector, tag: None })
 }

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use frontend::budget::Budget;
-use frontend::cluster::metadata::{Topic, is_readable};
-use frontend::error::ResponseError;
+use frontend::cluster::metadata::Topic;
+use frontend::error::{Code, ResponseError};
 use frontend::now_ms;
 use parking_lot::Mutex;
 use remoting::Caller;
@@ -16,11 +16,14 @@ use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
 use tracing::warn;
 
+use super::destination;
 use super::error::{Condition, Error, ensure};
 use super::feed::{Feed, FeedReceiver};
-use super::group::Group;
+use super::group::{Group, Record, Start, queues_in};
 use super::reader::Reader;
 use super::terminus::{Kind, Subscription};
+use crate::Protocol;
+use crate::outages::Call;
 use crate::state::Gateway;
 
 const TICK: Duration = Duration::from_millis(250);
@@ -96,7 +99,8 @@ struct Running {
     /// The broker group and queue of each reader. Readers remain when the route drops them, since the broker may only
     /// be restarting.
     sources: HashSet<(String, i32)>,
-    started_ms: i64,
+    /// When the subscription began; see [`Record::start_ms`].
+    start_ms: Option<i64>,
     last_used: Instant,
 }
 
@@ -131,7 +135,7 @@ impl Owner {
         wake: Arc<Notify>,
     ) -> Result<FeedReceiver, Error> {
         self.caller = bytes.caller().cloned();
-        let route = self.gateway.cluster.topic(&desired.topic).await?;
+        let route = destination::open(&self.gateway, &desired.topic, self.caller.as_ref()).await?;
         let is_same = self.running.as_ref().is_some_and(|running| running.feed.subscription == desired);
         if self.is_used() {
             let reason = if is_same { "and is not shared" } else { "with another topic, selector or kind" };
@@ -144,31 +148,34 @@ impl Owner {
         } else if !is_same {
             self.stop().await;
         }
+        let mut record = None;
         match desired.kind {
             Kind::Queue if !is_same => self.group().open_queue(&desired.topic, &route).await?,
             Kind::Queue | Kind::Private => {}
             _ if self.is_used() => {}
-            _ => self.subscribe(&desired, &route).await?,
+            _ => record = Some(self.subscribe(&desired, &route).await?),
         }
         let running = self.running.get_or_insert_with(|| Running {
             feed: Feed::new(desired),
             bytes,
             readers: JoinSet::new(),
             sources: HashSet::new(),
-            started_ms: now_ms(),
+            start_ms: Some(now_ms()),
             last_used: Instant::now(),
         });
         running.last_used = Instant::now();
-        running.start_readers(&self.gateway, &route, None).await?;
+        running.start_ms = record.map_or(running.start_ms, |record| record.start_ms);
+        let group = Group::new(&self.gateway, &self.name, self.caller.as_ref());
+        running.start_readers(&self.gateway, &group, &route, true).await?;
         Ok(running.feed.add_receiver(wake))
     }
 
     /// Finds, creates or replaces a named subscription that has no consumer here.
-    async fn subscribe(&mut self, desired: &Subscription, route: &Topic) -> Result<(), Error> {
+    async fn subscribe(&mut self, desired: &Subscription, route: &Topic) -> Result<Record, Error> {
         // Register first, so that if two gateways do this concurrently, at least one sees the other.
         self.send_heartbeat(&desired.topic, route).await;
-        let existing = self.group().find(Some((desired, route))).await?;
-        if let Some(existing) = &existing {
+        let found = self.group().find(Some(route)).await?;
+        if let Some(record @ Record { subscription: existing, .. }) = &found {
             let (name, kind) =
                 (&self.name, if existing.kind == Kind::Durable { "an unshared" } else { "a shared" });
             ensure!(
@@ -180,14 +187,18 @@ impl Owner {
                 self.group().check_unused().await?;
             }
             if existing == desired && (desired.kind.is_durable() || self.group().is_used_elsewhere().await) {
-                return Ok(());
+                return Ok(record.clone());
             }
         }
         self.stop().await;
-        if let Some(existing) = existing {
-            self.group().delete(&existing.topic).await?;
+        if let Some(old) = &found {
+            self.group().delete_where_available(&old.subscription.topic).await?;
         }
-        Ok(self.group().create(desired, route).await?)
+        // The later start identifies the newer record, even if the gateways' clocks differ.
+        let start_ms = Some(now_ms()).max(found.and_then(|old| Some(old.start_ms? + 1)));
+        let record = Record { subscription: desired.clone(), start_ms };
+        self.group().create(&record, route).await?;
+        Ok(record)
     }
 
     async fn unsubscribe(&mut self) -> Result<(), Error> {
@@ -206,8 +217,12 @@ impl Owner {
         if feed.has_receivers() {
             running.last_used = Instant::now();
             let Ok(route) = self.gateway.cluster.topic(topic).await else { return };
+            let group = Group::new(&self.gateway, &self.name, self.caller.as_ref());
             // Failures are retried on the next tick.
-            let _ = running.start_readers(&self.gateway, &route, Some(running.started_ms)).await;
+            if let Err(error) = running.start_readers(&self.gateway, &group, &route, false).await {
+                let details = format_args!("to read {topic}: {}", error.message);
+                self.gateway.counters(Protocol::Amqp).record_rejection("read", details);
+            }
             if *kind != Kind::Private && self.last_heartbeat.is_none_or(|at| at.elapsed() >= HEARTBEAT) {
                 self.send_heartbeat(topic, &route).await;
             }
@@ -223,7 +238,7 @@ impl Owner {
         }
         if *kind == Kind::Shared
             && !self.group().is_used_elsewhere().await
-            && let Err(error) = self.group().delete(topic).await
+            && let Err(error) = self.group().delete_where_available(topic).await
         {
             warn!(group = self.name, "cannot delete the group of an ended subscription: {}", error.message);
         }
@@ -257,38 +272,73 @@ impl Owner {
 }
 
 impl Running {
-    /// Starts missing readers. Pull readers start at `from_ms`, or else at the end of the queue.
+    /// Starts the missing readers in the available broker groups. A consumer that `is_joining` needs at least one.
     async fn start_readers(
         &mut self,
         gateway: &Arc<Gateway>,
+        group: &Group<'_>,
         route: &Topic,
-        from_ms: Option<i64>,
+        is_joining: bool,
     ) -> Result<(), ResponseError> {
-        let Subscription { kind, topic, .. } = &self.feed.subscription;
-        let pulls = *kind == Kind::Private;
-        let deadline = tokio::time::Instant::now() + gateway.config.send_timeout;
-        for data in &route.brokers {
-            for queue in 0..if pulls { data.read_queue_nums } else { 1 } {
-                let source = (data.broker_name.clone(), queue);
-                if !is_readable(data) || self.sources.contains(&source) {
-                    continue;
-                }
-                let position = if pulls {
-                    Some((queue, gateway.cluster.offset(&source.0, topic, queue, from_ms, deadline).await?))
-                } else {
-                    None
-                };
+        let is_first = is_joining && self.sources.is_empty();
+        let mut brokers = Vec::from_iter(route.readable());
+        brokers.retain(|broker| !self.missing_queues(route, broker).is_empty());
+        match is_first {
+            true => brokers = gateway.outages.prefer_responsive(brokers),
+            false => brokers.retain(|broker| !gateway.outages.is_unresponsive(broker)),
+        }
+        let enter = |broker| Box::pin(self.enter(group, route, broker, is_first)) as Call<'_, _>;
+        let entered = match gateway.outages.call_available(brokers, enter).await {
+            Ok(entered) => Vec::from_iter(entered.into_iter().map(|(broker, at)| (broker.to_owned(), at))),
+            Err(error) if error.code == Code::ProxyTimeout && !is_first => return Ok(()),
+            Err(error) => return Err(error),
+        };
+        for (broker, positions) in entered {
+            for position in positions {
                 let reader = Reader {
                     gateway: gateway.clone(),
                     feed: self.feed.clone(),
                     bytes: self.bytes.clone(),
-                    broker: source.0.clone(),
+                    broker: broker.clone(),
                     position,
                 };
                 self.readers.spawn(reader.run(self.feed.add_reader()));
-                self.sources.insert(source);
+                self.sources.insert((broker.clone(), position.map_or(0, |(queue, _)| queue)));
             }
         }
         Ok(())
+    }
+
+    /// Prepares a broker group for reading, and returns the position of each missing reader.
+    async fn enter(
+        &self,
+        group: &Group<'_>,
+        route: &Topic,
+        broker: &str,
+        is_first: bool,
+    ) -> Result<Vec<Option<(i32, i64)>>, ResponseError> {
+        let (subscription, since) = (&self.feed.subscription, self.start_ms.map(Start::Since));
+        match subscription.kind {
+            Kind::Queue => group.enter_queue(broker, &subscription.topic).await?,
+            Kind::Private => {
+                let (start, mut positions) = (since.filter(|_| !is_first).unwrap_or(Start::End), Vec::new());
+                for queue in self.missing_queues(route, broker) {
+                    positions
+                        .push(Some((queue, group.offset(broker, &subscription.topic, queue, start).await?)));
+                }
+                return Ok(positions);
+            }
+            _ => {
+                let record = Record { subscription: subscription.clone(), start_ms: self.start_ms };
+                group.enter(broker, &record, route, since).await?
+            }
+        }
+        Ok(vec![None])
+    }
+
+    /// Returns the queues of a broker group that have no reader. A POP reader covers all queues, and counts as queue 0.
+    fn missing_queues(&self, route: &Topic, broker: &str) -> Vec<i32> {
+        let queues = if self.feed.subscription.kind == Kind::Private { queues_in(route, broker) } else { 1 };
+        (0..queues).filter(|queue| !self.sources.contains(&(broker.to_owned(), *queue))).collect()
     }
 }

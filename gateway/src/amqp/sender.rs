@@ -1,13 +1,16 @@
-//! Stores the messages of one connection, in order per topic and in batches when several are pending.
+//! Stores the messages of one connection, in order per topic and message group, and in batches when several are pending.
 
 use std::collections::BTreeMap;
 
 use frontend::budget::Permit;
+use frontend::error::{Code, ResponseError};
 use frontend::throttle::Throttle;
 use futures::future::join_all;
-use protocol::properties;
+use protocol::properties::{self, names};
+use remoting::Caller;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 
+use super::destination;
 use super::endpoint::Delivery;
 use super::error::Error;
 use super::links::TaskResult;
@@ -31,26 +34,39 @@ impl PendingSend {
         self.message.size() + RECORD_OVERHEAD
     }
 
-    /// Returns whether the message is scheduled. Brokers reject scheduled messages in a batch.
-    pub fn is_delayed(&self) -> bool {
-        properties::reserved(&self.message.properties).delay.is_some()
+    /// Returns when a delayed message is due. Brokers reject delayed messages in a batch.
+    pub fn due_ms(&self) -> Option<i64> {
+        properties::get(&self.message.properties, names::TIMER_DELIVER_MS)?.parse().ok()
+    }
+
+    /// Returns the message group (`JMSXGroupID`).
+    pub fn group(&self) -> Option<&str> {
+        properties::get(&self.message.properties, names::SHARDING_KEY)
+    }
+
+    /// Returns what the messages of one queue have in common: the topic and the message group.
+    pub fn sequence(&self) -> (String, Option<String>) {
+        (self.topic.clone(), self.group().map(str::to_owned))
     }
 }
 
 #[derive(Clone)]
 pub struct Sender {
     pub peer: Peer,
-    /// Sharding key that selects the queue.
+    /// Selects the queue of messages without a message group.
     key: String,
 }
 
 impl Sender {
-    /// Creates a sender keyed by client id. The ids that Qpid JMS generates for one connection factory differ only
-    /// after the last colon. Such connections share a queue, so messages stay in order even if each uses a new
-    /// connection, as with a plain `JmsTemplate`.
+    /// Creates a sender keyed by client id. A plain `JmsTemplate` opens a connection for each message, and Qpid JMS
+    /// generates an unrelated id for each connection. Such senders are keyed by user and source address instead.
     pub fn new(peer: Peer, client_id: &str) -> Sender {
-        let factory = client_id.strip_prefix("ID:").and_then(|id| id.rsplit_once(':'));
-        Sender { peer, key: factory.map_or(client_id, |(factory, _)| factory).to_owned() }
+        let key = match &peer.caller {
+            _ if !is_generated(client_id) => client_id.to_owned(),
+            Some(Caller::User(user)) => format!("{user}@{}", peer.source.to_canonical()),
+            _ => peer.source.to_canonical().to_string(),
+        };
+        Sender { peer, key }
     }
 
     /// Stores incoming messages. Continues after the connection has closed, until all are stored.
@@ -61,19 +77,32 @@ impl Sender {
     ) {
         let mut waiting = Vec::new();
         while sends.recv_many(&mut waiting, usize::MAX).await > 0 {
-            let mut topics: BTreeMap<String, Vec<_>> = BTreeMap::new();
+            let mut sequences: BTreeMap<_, Vec<_>> = BTreeMap::new();
             for (delivery, send) in std::mem::take(&mut waiting) {
-                topics.entry(send.topic.clone()).or_default().push((delivery, send));
+                sequences.entry(send.sequence()).or_default().push((delivery, send));
             }
-            join_all(topics.into_values().map(|sends| self.store_in_order(sends, &done))).await;
+            join_all(sequences.into_values().map(|sends| self.store_in_order(sends, &done))).await;
         }
     }
 
-    /// Stores messages of one topic with one request.
-    pub async fn store(&self, sends: &[PendingSend]) -> Result<(), Error> {
-        let Some(PendingSend { topic, .. }) = sends.first() else { return Ok(()) };
+    /// Stores messages of one [`PendingSend::sequence`] atomically. Errors are those of [`Peer::send`].
+    pub async fn store(&self, sends: &[PendingSend]) -> Result<(), ResponseError> {
+        let (peer, Some(first)) = (&self.peer, sends.first()) else { return Ok(()) };
         let messages = Vec::from_iter(sends.iter().map(|send| send.message.clone()));
-        Ok(self.peer.send(topic, Some(&self.key), &messages).await?)
+        let send = || async {
+            match first.group() {
+                // In another broker group, these messages would overtake the earlier ones of their message group.
+                Some(group) => peer.send(&first.topic, Some(group), &messages).await,
+                None => peer.send_to_available(&first.topic, &self.key, &messages).await,
+            }
+        };
+        match send().await {
+            Err(error) if error.code == Code::TopicNotFound => {
+                destination::open(&peer.gateway, &first.topic, peer.caller.as_ref()).await?;
+                Box::pin(send()).await
+            }
+            sent => sent,
+        }
     }
 
     async fn store_in_order(
@@ -85,16 +114,45 @@ impl Sender {
             let mut remaining_bytes = MAX_BATCH_BYTES.min(self.peer.gateway.config.max_message_size);
             let fitting = rest.iter().take_while(|(_, send)| {
                 remaining_bytes = remaining_bytes.saturating_sub(send.size());
-                remaining_bytes > 0 && !send.is_delayed()
+                remaining_bytes > 0 && send.due_ms().is_none()
             });
             let (fitting, throttle) = (&rest[..fitting.count().max(1)], &rest[0].1.throttle);
             let (count, delay) = throttle.reserve_batch(fitting.iter().map(|(_, send)| send.message.size()));
             // A link gets new credit only as its messages are settled, so this also slows down asynchronous senders.
             throttle.wait_to_send(delay, &self.peer.gateway.stopping).await;
             let (deliveries, batch): (Vec<_>, Vec<_>) = rest.drain(..count).unzip();
-            let result = self.store(&batch).await;
+            let result = self.store(&batch).await.map_err(Error::from);
             let _ =
                 done.send(TaskResult::Stored(deliveries, batch.iter().map(PendingSend::size).sum(), result));
+        }
+    }
+}
+
+/// Returns whether a client id has the form that Qpid JMS generates: any prefix, a UUID, a colon and a number.
+pub fn is_generated(client_id: &str) -> bool {
+    let Some((start, number)) = client_id.rsplit_once(':') else { return false };
+    let is_uuid = |text: &[u8; 36]| {
+        let is_valid = |(at, byte): (usize, &u8)| match at {
+            8 | 13 | 18 | 23 => *byte == b'-',
+            _ => byte.is_ascii_hexdigit(),
+        };
+        text.iter().enumerate().all(is_valid)
+    };
+    number.parse::<u64>().is_ok() && start.as_bytes().last_chunk().is_some_and(is_uuid)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn generated_client_ids_are_recognized_with_any_prefix() {
+        let uuid = "0b6f7c1e-52d3-4a8e-9f10-3c2b1a0d9e8f";
+        for prefix in ["ID:", "ID:host-1:", "größe-", ""] {
+            assert!(is_generated(&format!("{prefix}{uuid}:12")), "{prefix}");
+        }
+        for id in ["", "shop", "ID:shop:1", uuid, &format!("ID:{uuid}:a"), &format!("{}:1", "a".repeat(36))] {
+            assert!(!is_generated(id), "{id}");
         }
     }
 }

@@ -1,5 +1,6 @@
-//! Routes and settings of topics and consumer groups.
+//! Routes and settings of topics, consumer groups and brokers.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
@@ -10,7 +11,7 @@ use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::codes::RequestCode;
 use protocol::json::JsonBody;
 use protocol::properties::java_hash;
-use protocol::requests::{Fields, REGISTRATION_PENDING};
+use protocol::requests::{Fields, NoFields, REGISTRATION_PENDING};
 use tokio::time::Instant;
 
 use super::server::{Request, numeric_field};
@@ -49,6 +50,18 @@ impl Topic {
         rotated(&self.writable, &self.sends).map(|queue| self.named(queue))
     }
 
+    pub fn writable_groups(&self) -> impl Iterator<Item = &str> {
+        let is_writable =
+            |broker: &&QueueData| perm::is_writeable(broker.perm) && broker.write_queue_nums > 0;
+        self.brokers.iter().filter(is_writable).map(|broker| &*broker.broker_name)
+    }
+
+    /// Returns the part of the route that is in one broker group.
+    pub fn only(&self, broker: &str) -> Topic {
+        let brokers = self.brokers.iter().filter(|known| known.broker_name == broker).cloned().collect();
+        Topic::new(brokers, self.kind.clone(), 0)
+    }
+
     /// Returns the readable broker groups.
     pub fn readable(&self) -> impl Iterator<Item = &str> {
         self.brokers.iter().filter(|broker| is_readable(broker)).map(|broker| &*broker.broker_name)
@@ -71,6 +84,19 @@ impl Topic {
 
     fn named(&self, (broker, id): &(usize, i32)) -> (&str, i32) {
         (&self.brokers[*broker].broker_name, *id)
+    }
+}
+
+/// The settings of a master, by key.
+pub struct BrokerSettings(HashMap<String, String>);
+
+impl BrokerSettings {
+    pub fn number(&self, key: &str) -> Option<i64> {
+        self.0.get(key)?.parse().ok()
+    }
+
+    pub fn flag(&self, key: &str) -> bool {
+        self.0.get(key).is_some_and(|value| value == "true")
     }
 }
 
@@ -109,6 +135,10 @@ impl Cluster {
     ) -> Result<Arc<SubscriptionGroupConfig>> {
         let brokers = || topic.map(|topic| topic.brokers.iter().map(|b| b.broker_name.clone()).collect());
         self.groups.get(name, |_| Box::pin(self.clone().fetch_group(name.to_owned(), brokers()))).await
+    }
+
+    pub async fn settings(self: &Arc<Self>, broker: &str) -> Result<Arc<BrokerSettings>> {
+        self.settings.get(broker, |_| Box::pin(self.clone().fetch_settings(broker.to_owned()))).await
     }
 
     /// Returns whether `broker`, taken from a client's POP receipt handle, names a known broker group.
@@ -193,6 +223,14 @@ impl Cluster {
             }
             other => other,
         }
+    }
+
+    async fn fetch_settings(self: Arc<Self>, broker: String) -> Result<BrokerSettings> {
+        let request = Request::new(RequestCode::GET_BROKER_CONFIG, &NoFields);
+        let response = self.call_with_retry(&broker, request, Instant::now() + CALL_TIMEOUT).await?;
+        let text = String::from_utf8_lossy(&response.body);
+        let pairs = text.lines().filter_map(|line| line.split_once('='));
+        Ok(BrokerSettings(pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()))
     }
 
     async fn query_any<T: JsonBody>(&self, brokers: &[String], request: Request<'_>) -> Result<T> {

@@ -11,6 +11,8 @@ public class Checks {
     static final long PATIENCE_MS = 120_000;
     static final String TEXT = "größe 订单 \uD83D\uDE00 \u0000\u0001\u0002";
     static final String A = System.getProperty("a"), B = System.getProperty("b");
+    /** The gateways of the cluster with autoCreateTopics. They have default settings. */
+    static final String C = System.getProperty("c"), D = System.getProperty("d");
     private static final Scanner ANSWERS = new Scanner(System.in);
 
     private final List<JMSContext> opened = new ArrayList<>();
@@ -25,13 +27,14 @@ public class Checks {
 
     public static void main(String[] arguments) throws Exception {
         List<Callable<Boolean>> checks = new ArrayList<>();
-        for (var kind : List.of(Faults.class, Quotas.class, Topics.class, Queues.class, Spring.class, Messages.class, Refusals.class)) {
-            for (Method check : kind.getDeclaredMethods()) {
-                if (Modifier.isPublic(check.getModifiers()) && check.getName().matches(System.getenv().getOrDefault("JMS_ONLY", ".*"))) {
-                    checks.add(() -> kind.getConstructor().newInstance().run(check));
-                }
-            }
-        }
+        // These share the cluster in which Outages stops broker groups, so they run one after another.
+        var serial = checksOf(List.of(Boot.class, Destinations.class, Outages.class));
+        if (!serial.isEmpty()) checks.add(() -> {
+            boolean passed = true;
+            for (var check : serial) passed &= check.call();
+            return passed;
+        });
+        checks.addAll(checksOf(List.of(Faults.class, Quotas.class, Topics.class, Queues.class, Order.class, Replies.class, Transactions.class, Spring.class, Messages.class, Refusals.class)));
         if (checks.isEmpty()) throw new IllegalArgumentException("JMS_ONLY=" + System.getenv("JMS_ONLY") + " matches no check; give a pattern for a whole method name");
         boolean passed = true;
         for (var result : Executors.newFixedThreadPool(8).invokeAll(checks, 10 + Long.getLong("kills"), TimeUnit.MINUTES)) {
@@ -39,6 +42,18 @@ public class Checks {
             passed &= !result.isCancelled() && result.get();
         }
         System.exit(passed ? 0 : 1);
+    }
+
+    private static List<Callable<Boolean>> checksOf(List<Class<? extends Checks>> kinds) {
+        List<Callable<Boolean>> checks = new ArrayList<>();
+        for (var kind : kinds) {
+            for (Method check : kind.getDeclaredMethods()) {
+                if (Modifier.isPublic(check.getModifiers()) && check.getName().matches(System.getenv().getOrDefault("JMS_ONLY", ".*"))) {
+                    checks.add(() -> kind.getConstructor().newInstance().run(check));
+                }
+            }
+        }
+        return checks;
     }
 
     boolean run(Method check) {

@@ -102,6 +102,7 @@ public class Messages extends Checks {
                 pulled.add(Arrays.equals(bytes, one.getBody()) ? "bytes" : new String(one.getBody(), UTF_8) + one.getTags() + one.getProperty("amount"));
             }
         }
+        // The messages come from three producers and several queues, so they have no order.
         equal(List.of("bytes", "bytes", "bytes", TEXT + "nullnull", TEXT + "paid5", TEXT + "paid7.5"), pulled.stream().sorted().toList());
         mqtt.disconnect();
     }

@@ -21,11 +21,15 @@ public class Queues extends Checks {
     public void consumersAtTwoGatewaysGetEachMessageOnce() throws Exception {
         var got = new ConcurrentLinkedQueue<Message>();
         for (String url : List.of(A, A, B)) open(url).createConsumer(queue).setMessageListener(got::add);
-        // Each producer has its own queue on one of the two broker groups.
-        for (int i = 0; i < 10; i++) send(numbers(100).subList(10 * i, 10 * i + 10));
+        // The client IDs spread the producers over the queues of both broker groups.
+        for (int i = 0; i < 10; i++) {
+            JMSProducer producer = open(A + "?jms.clientID=spread-" + i).createProducer();
+            numbers(100).subList(10 * i, 10 * i + 10).forEach(text -> producer.send(queue, text));
+        }
         awaitAcknowledged();
         List<String> texts = new ArrayList<>();
         for (Message message : got) texts.add(message.getBody(String.class));
+        // Three listeners add concurrently, so the list has no order.
         equal(numbers(100), texts.stream().sorted().toList());
     }
 
@@ -110,8 +114,7 @@ public class Queues extends Checks {
         receives(open(A).createConsumer(queue));
     }
 
-    private JMSConsumer deadLetters(JMSContext jms) throws Exception {
-        until("a dead letter", () -> ask("routed %DLQ%jms-queue-" + name).equals("true"));
+    private JMSConsumer deadLetters(JMSContext jms) {
         return jms.createConsumer(jms.createQueue("%DLQ%jms-queue-" + name));
     }
 }

@@ -13,35 +13,20 @@ public class Refusals extends Checks {
         JMSContext jms = open(A + "?jms.validateSelector=false");
         refused("selectors on queues", () -> jms.createConsumer(queue, "n = 1"));
         refused("queue browsers", () -> jms.createBrowser(queue).getEnumeration());
-        refused("temporary destinations", jms::createTemporaryQueue);
-        refused("temporary destinations", jms::createTemporaryTopic);
         refused("noLocal", () -> jms.createConsumer(topic, null, true));
         refused("invalid at byte 6", () -> jms.createConsumer(topic, "n = 1 n"));
         refused("InvalidDestination.*wildcards", () -> jms.createConsumer(jms.createTopic("a.*")));
-        refused("InvalidDestination.*Missing", () -> jms.createConsumer(jms.createQueue("Missing")));
-        refused("InvalidDestination.*Missing", () -> jms.createProducer().send(jms.createQueue("Missing"), "x"));
+        refused("InvalidDestination.*surrounding spaces", () -> jms.createConsumer(jms.createQueue(name + " ")));
+        refused("InvalidDestination.*shorter", () -> jms.createConsumer(jms.createQueue("a/".repeat(40))));
+        String remedy = "InvalidDestination.*autoCreateTopics, or run: gantry topic create 'Missing%eu%2F1'";
+        refused(remedy, () -> jms.createConsumer(jms.createQueue("Missing.eu/1")));
+        refused(remedy, () -> jms.createProducer().send(jms.createQueue("Missing.eu/1"), "x"));
+        refused("InvalidDestination.*gantry group create 'typo'", () -> jms.createConsumer(jms.createQueue("%DLQ%typo")));
         refused("brokers' own use", () -> jms.createConsumer(jms.createQueue("SCHEDULE_TOPIC_XXXX")));
         refused("maxMessageSize", () -> jms.createProducer().send(queue, new byte[4 << 20]));
         refused("properties of a message", () -> jms.createProducer().setProperty("p", "x".repeat(14_000)).send(queue, "x"));
         refused("timer", () -> jms.createProducer().setDeliveryDelay(41 * 86_400_000L).send(queue, "x"));
         receives(jms.createConsumer(queue), "kept");
-    }
-
-    public void aTransactionThatCannotBeAtomicIsRolledBack() throws Exception {
-        send("kept");
-        JMSContext jms = open(A, Session.SESSION_TRANSACTED);
-        JMSConsumer consumer = jms.createConsumer(queue);
-        Map<String, Step> cases = Map.of(
-            "one destination", () -> jms.createProducer().send(queue, "x").send(jms.createQueue("Other"), "x"),
-            "delayed message", () -> jms.createProducer().send(queue, "x").setDeliveryDelay(3_600_000).send(queue, "x"),
-            "commit more often", () -> jms.createProducer().send(queue, new byte[2 << 20]).send(queue, new byte[2 << 20]),
-            "Missing", () -> jms.createProducer().send(jms.createQueue("Missing"), "x"));
-        for (var one : cases.entrySet()) {
-            receives(consumer, "kept");
-            one.getValue().run();
-            refused("TransactionRolledBack.*" + one.getKey(), jms::commit);
-        }
-        receives(consumer, "kept");
     }
 
     public void usersNeedTlsTheirPasswordAndRights() throws Exception {

@@ -7,15 +7,21 @@ import org.springframework.jms.listener.SessionAwareMessageListener;
 
 /** JmsTemplate and the listener container. */
 public class Spring extends Checks {
+    /** Each send opens a connection with another generated client ID. */
+    public void aPlainTemplateKeepsItsOrderAcrossGateways() throws Exception {
+        List<JmsTemplate> templates = List.of(new JmsTemplate(factory(A)), new JmsTemplate(factory(B)));
+        for (int i = 0; i < 12; i++) templates.get(i / 3 % 2).convertAndSend(name, numbers(12).get(i));
+        equal(numbers(12), texts(open(A).createConsumer(queue), 12));
+    }
+
     /** Each receive opens a connection, asks for 1,000 messages and takes one. */
-    public void aPlainTemplateCausesNoRedeliveries() throws Exception {
+    public void aPlainTemplateReceivesInOrderAndCausesNoRedeliveries() throws Exception {
         JmsTemplate template = new JmsTemplate(factory(A));
         template.setReceiveTimeout(PATIENCE_MS);
         numbers(25).forEach(text -> template.convertAndSend(name, text));
         List<String> got = new ArrayList<>();
         while (got.size() < 25) got.add(withCount(template.receive(name)));
-        // Order is not checked here: each connection may send to another queue of the topic.
-        equal(numbers(25).stream().map(text -> text + "#1").toList(), got.stream().sorted().toList());
+        equal(numbers(25).stream().map(text -> text + "#1").toList(), got);
         awaitAcknowledged();
     }
 
@@ -49,6 +55,7 @@ public class Spring extends Checks {
         Topic replyTo = jms.createTopic("Replies");
         JMSConsumer replies = jms.createConsumer(replyTo);
         numbers(30).forEach(text -> jms.createProducer().setJMSReplyTo(replyTo).send(queue, text));
+        // Three listeners reply concurrently, so the replies have no order.
         equal(numbers(30), texts(replies, 30).stream().sorted().toList());
         container.shutdown();
         factory.destroy();
