@@ -200,6 +200,10 @@ fn topic_name(text: &str) -> Result<String, String> {
         return Err(format!("must have 1 to {MAX_TOPIC} characters"));
     }
     match illegal_character(text) {
+        Some('.' | '/') => Err(format!(
+            "must not have . or /; the JMS destination {text} is the topic {}",
+            text.replace('.', "%").replace('/', "%2F")
+        )),
         Some(character) => Err(format!("must be letters, digits, _, -, % and |, without {character:?}")),
         None => Ok(text.to_owned()),
     }
@@ -272,6 +276,8 @@ mod tests {
     fn topic_name_is_validated_locally() {
         assert_eq!(topic_name("orders-1_%|A"), Ok("orders-1_%|A".to_owned()));
         assert_eq!(topic_name("a b"), Err("must be letters, digits, _, -, % and |, without ' '".to_owned()));
+        let hint = "must not have . or /; the JMS destination orders.eu/1 is the topic orders%eu%2F1";
+        assert_eq!(topic_name("orders.eu/1"), Err(hint.to_owned()));
         assert_eq!(topic_name(""), Err("must have 1 to 127 characters".to_owned()));
         assert!(topic_name(&"x".repeat(128)).is_err());
     }
