@@ -1,6 +1,6 @@
 //! Compares topics, subscription groups, request modes and users between brokers, and copies the missing ones with
 //! ordinary admin requests. Only user-created entries are copied: brokers create their system, retry and dead-letter
-//! topics themselves.
+//! topics themselves, and so do the owners of MQTT's topic and consumer groups.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use protocol::bodies::topic_config::TopicConfig;
 use crate::accounts::{self, Account};
 use crate::drain::remaining::{Kind, is_retry, is_system_group, kind};
 use crate::drain::{QueryError, open, open_all, try_join_limited};
-use crate::{DrainTarget, Master, MetadataCopy};
+use crate::{DrainTarget, Master, MetadataCopy, is_mqtt_share, is_mqtt_topic};
 
 /// The entries that are missing or different on the target broker.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -168,11 +168,14 @@ fn compare(from: &[BrokerMetadata], to: &BrokerMetadata) -> Missing {
     let mut modes = BTreeMap::new();
     for metadata in from {
         for (name, topic) in &metadata.topics {
-            if kind(name) == Kind::Consumable && !is_retry(name) && !is_system(name) {
+            if kind(name) == Kind::Consumable && !is_retry(name) && !is_system(name) && !is_mqtt_topic(topic)
+            {
                 topics.entry(name).or_insert(topic);
             }
         }
-        for (name, group) in metadata.groups.iter().filter(|(name, _)| !is_system_group(name)) {
+        for (name, group) in
+            metadata.groups.iter().filter(|(name, _)| !is_system_group(name) && !is_mqtt_share(name))
+        {
             groups.entry(name).or_insert(group);
         }
         for mode in metadata.modes.message_request_mode_map.values().flat_map(BTreeMap::values) {
@@ -263,6 +266,16 @@ mod tests {
         assert_eq!(to(&[], &[]), ["A 8", "B 4", "Both 8", "b 3", "both 16"]);
         assert_eq!(to(&[("A", 8), ("Both", 4)], &[("both", 16)]), ["B 4", "Both 8", "b 3"]);
         assert_eq!(to(&[("A", 8), ("B", 4), ("Both", 8), ("C", 1)], &[("both", 16), ("b", 3)]), [""; 0]);
+    }
+
+    #[test]
+    fn topic_and_consumer_groups_of_mqtt_are_not_copied() {
+        let mut from = [metadata(&[("MQTT", 8)], &[("mqtt-share-workers-1f", 16)])];
+        for (perm, copied) in [(4, 0), (6, 1)] {
+            from[0].topics.values_mut().for_each(|topic| topic.perm = perm);
+            assert_eq!(compare(&from, &metadata(&[], &[])).count(), copied, "perm {perm}");
+            assert_eq!(missing_on_all(&from, &[metadata(&[], &[])]).count(), copied, "perm {perm}");
+        }
     }
 
     #[test]

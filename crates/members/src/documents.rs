@@ -19,7 +19,7 @@ use tracing::debug;
 
 use crate::drain::remaining::is_system_group;
 use crate::drain::{QueryError, open};
-use crate::{Group, Groups, quotas};
+use crate::{Group, Groups, is_mqtt_share, is_mqtt_topic, quotas};
 
 mod wire;
 
@@ -226,7 +226,10 @@ impl MasterState {
         {
             tables.built_in.insert(Entity::new(Kind::Topic, name));
         }
-        for name in self.groups.keys().filter(|name| is_system_group(name)) {
+        for topic in self.topics.values().filter(|topic| is_mqtt_topic(topic)) {
+            tables.built_in.insert(Entity::new(Kind::Topic, &topic.topic_name));
+        }
+        for name in self.groups.keys().filter(|name| is_system_group(name) || is_mqtt_share(name)) {
             tables.built_in.insert(Entity::new(Kind::Group, name));
         }
         if queries.quota_support {

@@ -1,6 +1,7 @@
 //! Queries brokers and name servers for the state of a draining group. `drain/remaining.rs` turns the result into
 //! message counts.
 
+pub(crate) mod mqtt;
 pub(crate) mod remaining;
 
 use std::collections::BTreeSet;
@@ -34,6 +35,8 @@ pub enum QueryError {
     WrongBroker { name: String, address: String },
     #[error("its commit log grew during each of {checks} checks")]
     LogKeptGrowing { checks: usize },
+    #[error("it rejected the list of topics that MQTT sessions read")]
+    TopicListRejected,
 }
 
 /// The result of one check of a draining master.
@@ -67,7 +70,8 @@ pub(crate) async fn inspect(
     let master = open(connections, &draining.master).await?;
     let others = open_all(connections, &draining.other_masters).await?;
     let begin = replica::log_bounds(&master).await?.end;
-    let snapshot = take_snapshot(master.clone(), others).await?;
+    let mut snapshot = take_snapshot(master.clone(), others.clone()).await?;
+    mqtt::add_readers(&mut snapshot, (&draining.master.name, &master), &others).await?;
     let log_grew = replica::log_bounds(&master).await?.end != begin;
     Ok(Inspection { snapshot, log_grew })
 }

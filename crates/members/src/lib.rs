@@ -45,6 +45,7 @@ use planner::observed::{ExclusiveMetadata, Observation, ObservedBroker, Observed
 use planner::step::ControllerCommand;
 
 pub use caller::Caller;
+pub use drain::mqtt::{is_mqtt_share, is_mqtt_topic};
 pub use drain::remaining::is_system_group;
 pub use drain::{QueryError, is_ordered, route, try_join_limited};
 pub use probe::{Group, Groups, ProbeResults, Probes};

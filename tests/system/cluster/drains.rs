@@ -1,6 +1,8 @@
 //! Tests the broker requests that the operator and `gantry up` use to drain a broker group and to add one.
 
 use std::collections::BTreeMap;
+use std::io::{Read, Write};
+use std::net::TcpStream;
 
 use ::members::{DrainTarget, Master, Members, MetadataCopy, RemoteMembers};
 use planner::observed::{ExclusiveMetadata, Observation, ObservedDrain};
@@ -14,6 +16,7 @@ use testkit::ports::reserve;
 use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::connection::{Connection, Response as BrokerResponse};
+use tests::gateway::Gateway;
 use tests::ledger::Ledger;
 use tests::options::Options;
 
@@ -192,6 +195,100 @@ fn drain_copies_only_metadata_that_remaining_groups_lack() {
                 .body;
         assert_eq!(TopicConfig::decode(&there).expect("a topic").write_queue_nums, queues, "{name}");
     }
+}
+
+#[test]
+fn drain_waits_for_an_offline_mqtt_session_and_the_planner_finds_the_home_group() {
+    let cluster = Cluster::start("homes", &Options { groups: 2, ..Options::default() });
+    let (home, ledger) = (master(&cluster, 1), Ledger::default());
+    let send = |group: u32| {
+        let mut broker = Connection::connect(&cluster.broker(group)).expect("the broker serves");
+        assert!(ledger.send(&mut broker, TOPIC, group.cast_signed(), 100).expect("the broker answers"));
+    };
+    [0, 1].into_iter().for_each(send);
+    let gateway = Gateway::start(&cluster.name_server(0), &[("mqttHomeGroup", &home.name)]);
+    let resume = || {
+        let mut device = TcpStream::connect(("127.0.0.1", gateway.mqtt)).expect("the gateway serves");
+        device.set_read_timeout(Some(tests::connection::timeout())).expect("a socket");
+        assert_eq!(mqtt(&mut device, b"\x10\x0d\0\x04MQTT\x04\0\0\0\0\x01d").0, 0x20);
+        device
+    };
+    let disconnect = |mut device: TcpStream| {
+        device.write_all(b"\xe0\0").and_then(|()| device.read_to_end(&mut Vec::new())).expect("a clean end");
+    };
+    let mut device = resume();
+    assert_eq!(mqtt(&mut device, b"\x82\x09\0\x01\0\x04Held\x01"), (0x90, vec![0, 1, 1]));
+    // Neither matches the messages below. The first reads their topic in both broker groups, the second only at home.
+    assert_eq!(mqtt(&mut device, b"\x82\x14\0\x04\0\x0f$share/x/Held/x\x01"), (0x90, vec![0, 4, 1]));
+    assert_eq!(mqtt(&mut device, b"\x82\x11\0\x05\0\x0c$share/y/+/y\x01"), (0x90, vec![0, 5, 1]));
+    assert_eq!(mqtt(&mut device, b"\x32\x05\0\x01b\0\x02"), (0x40, vec![0, 2]));
+    assert_eq!(mqtt(&mut device, b"\x32\x0a\0\x06Held/z\0\x03"), (0x40, vec![0, 3]));
+    let mut at_home = Connection::connect(&home.address).expect("the broker serves");
+    until("the root wildcard to read the topic", || {
+        let offsets = succeed(&mut at_home, RequestCode::GET_ALL_CONSUMER_OFFSET, &NoFields, b"").body;
+        String::from_utf8_lossy(&offsets).contains("Held@mqtt-share-y-").then_some(())
+    });
+
+    let client = BlockingMembers::new();
+    let name_servers = vec![cluster.name_server(0)];
+    let other = DrainTarget { name_servers, successors: vec![home.clone()], ..draining(&cluster) };
+    let until_idle = |expected: &[&str]| {
+        until(&format!("the drain to wait for {expected:?}"), || {
+            let drain = client.drain(&other).known()?.clone();
+            let is_expected = drain.idle.len() == expected.len()
+                && drain
+                    .idle
+                    .iter()
+                    .zip(expected)
+                    .all(|(idle, name)| idle.name.starts_with(name) && idle.remaining == 2);
+            (drain.remaining == 0 && is_expected).then_some(())
+        })
+    };
+    until_idle(&[]);
+    disconnect(device);
+    // A pop outlasts its client, and would pass the next messages.
+    gateway.kill();
+    [0, 0].into_iter().for_each(send);
+    until_idle(&["MQTT sessions", "mqtt-share-x-"]);
+
+    let rest = vec![other.master.clone()];
+    let of_home =
+        DrainTarget { master: home.clone(), other_masters: rest.clone(), successors: rest, ..other.clone() };
+    let drain = until("a count at the home group", || client.drain(&of_home).known().cloned());
+    assert_eq!(
+        drain,
+        ObservedDrain::default(),
+        "MQTT's topic and consumer group neither block nor are copied"
+    );
+
+    gateway.start_and_wait();
+    let mut device = resume();
+    let deliveries = [(); 2].map(|()| mqtt(&mut device, b"").1);
+    for publish in deliveries {
+        assert_eq!(&publish[..6], b"\0\x04Held");
+        device.write_all(&[0x40, 2, publish[6], publish[7]]).expect("a PUBACK is sent");
+    }
+    until("the shared subscription to pass the messages", || {
+        client.drain(&other).known()?.idle.iter().all(|idle| idle.name == "MQTT sessions").then_some(())
+    });
+    disconnect(device);
+    until_idle(&[]);
+
+    until("the status to name the broker group with the journal", || {
+        let state = std::fs::read_to_string(cluster.data().join("homes-cluster.json")).ok()?;
+        state.contains(&format!("\"mqttHomeGroup\": \"{}\"", home.name)).then_some(())
+    });
+}
+
+/// Sends MQTT packets, and returns the first byte and the body of the next packet from the gateway.
+fn mqtt(stream: &mut TcpStream, packets: &[u8]) -> (u8, Vec<u8>) {
+    stream.write_all(packets).expect("the gateway reads");
+    let mut head = [0; 2];
+    stream.read_exact(&mut head).expect("the gateway answers");
+    assert!(head[1] < 128, "the length fits one byte");
+    let mut body = vec![0; head[1].into()];
+    stream.read_exact(&mut body).expect("a whole packet");
+    (head[0], body)
 }
 
 struct BlockingMembers {

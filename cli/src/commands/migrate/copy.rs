@@ -28,6 +28,8 @@ pub fn copy_missing(snapshot: &Snapshot, options: &StageOptions, from: Side) -> 
     let (ordered, unsupported) = (ordered::topics(snapshot, options), check::unsupported_topics(snapshot));
     let mut topics = topics_of(snapshot.side(from));
     topics.retain(|name, _| !ordered.contains_key(name) && !unsupported.contains_key(name));
+    // Only Gantry's brokers serve MQTT.
+    topics.retain(|_, topic| from == Side::Old || !members::is_mqtt_topic(topic));
     create(snapshot, from, &topics).or_else(|| open(snapshot, options, from.other(), &topics))
 }
 

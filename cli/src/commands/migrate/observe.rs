@@ -10,7 +10,7 @@ use client::broker::TIMEOUT;
 use client::routes::Routes;
 use client::{Client, Connections, RequestError, namesrv, replica, survey, users};
 use members::backlog::{Scope, backlog, is_for_consumers};
-use members::{is_system_group, try_join_limited};
+use members::{is_mqtt_share, is_system_group, try_join_limited};
 use protocol::bodies::route::{BrokerData, MASTER_ID};
 use protocol::bodies::subscription_group::SubscriptionGroupWrapper;
 use protocol::bodies::topic_config::{TopicConfigSerializeWrapper, perm};
@@ -254,7 +254,7 @@ async fn read_group(connections: &Connections, known: &BrokerData) -> anyhow::Re
 /// Removes system topics and groups. A group's retry topic is kept: consumers send to it directly when a read-only
 /// broker rejects their send-back.
 fn remove_internals(group: &mut Group, system_topics: &BTreeSet<String>) {
-    group.groups.retain(|name, _| !is_system_group(name));
+    group.groups.retain(|name, _| !is_system_group(name) && !is_mqtt_share(name));
     group.topics.retain(|name, _| {
         let is_owned = name.strip_prefix(RETRY_PREFIX).is_none_or(|of| group.groups.contains_key(of));
         is_for_consumers(name) && !system_topics.contains(name) && is_owned

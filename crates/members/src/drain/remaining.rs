@@ -24,9 +24,12 @@
 //! | half messages | those that are neither committed nor rolled back |
 //! | `rmq_sys_*`, except Gantry's own | everything, because the readers are unknown |
 //! | the broker's internal records | nothing |
+//!
+//! All persistent MQTT sessions count as one idle group, from the position of the slowest one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use planner::observed::MQTT_SESSIONS;
 use protocol::names::{self, HALF_READER};
 use protocol::pop;
 
@@ -44,6 +47,8 @@ pub(crate) struct Snapshot {
     pub(crate) offsets: BTreeMap<String, BTreeMap<i32, i64>>,
     /// The number of unacknowledged messages in lite topics, by `parent@group`.
     pub(crate) unread_lite: BTreeMap<String, u64>,
+    /// The topics with messages that a persistent MQTT session has yet to read.
+    pub(crate) unread_mqtt: Vec<(String, Idle)>,
     /// The delivery offset of each delay level.
     pub(crate) delay_offsets: BTreeMap<i32, i64>,
     /// The number of timer messages that are not due yet.
@@ -176,6 +181,12 @@ pub(crate) fn outstanding(snapshot: &Snapshot) -> Outstanding {
         if topic.ordered && outstanding.remaining > before {
             outstanding.unread_ordered.push(name.clone());
         }
+    }
+    for (topic, Idle { remaining, consumed }) in &snapshot.unread_mqtt {
+        let idle = outstanding.idle.entry(MQTT_SESSIONS.to_owned()).or_default();
+        idle.remaining = idle.remaining.saturating_add(*remaining);
+        idle.consumed = idle.consumed.wrapping_add(*consumed);
+        lags.push((*remaining, format!("{MQTT_SESSIONS} on {topic}: at least {remaining}")));
     }
     lags.sort_by(|a, b| b.0.cmp(&a.0).then_with(|| a.1.cmp(&b.1)));
     outstanding.top_lags = lags.into_iter().take(TOP_LAGS).map(|(_, text)| text).collect();

@@ -1,0 +1,74 @@
+//! What MQTT adds to a drain: the messages that persistent sessions have yet to read. Also identifies the topic and the
+//! consumer groups that belong to MQTT.
+
+use client::message::each_record;
+use client::{Client, mqtt};
+use protocol::bodies::topic_config::{TopicConfig, perm};
+use protocol::mqtt::names::{DEFAULT_TOPIC, SHARE_GROUP_PREFIX};
+use protocol::mqtt::{Read, ReadFrom, ReadResult};
+
+use super::remaining::{Idle, Snapshot};
+use super::{QueryError, try_join_limited};
+
+/// Returns whether this is the topic that the master of the home group creates for MQTT. A writable topic of that name
+/// is a user's.
+pub fn is_mqtt_topic(topic: &TopicConfig) -> bool {
+    topic.topic_name == DEFAULT_TOPIC && !perm::is_writeable(topic.perm)
+}
+
+/// Returns whether a consumer group is that of a shared subscription, which gateways create and delete.
+pub fn is_mqtt_share(group: &str) -> bool {
+    group.starts_with(SHARE_GROUP_PREFIX)
+}
+
+/// Adds MQTT's readers to the snapshot of the draining master of the broker group `name`. The home group is among
+/// `others`, unless it is the one that drains.
+pub(super) async fn add_readers(
+    snapshot: &mut Snapshot,
+    (name, master): (&str, &Client),
+    others: &[Client],
+) -> Result<(), QueryError> {
+    // Only the home group knows which shared subscriptions read another broker group. Its own are removed with it.
+    snapshot.groups.retain(|group| !is_mqtt_share(group));
+    snapshot.readers.values_mut().for_each(|groups| groups.retain(|group| !is_mqtt_share(group)));
+    let mut positions = Vec::new();
+    for (topic, from) in
+        try_join_limited(others.iter().map(|other| mqtt::backlog(other, name))).await?.concat()
+    {
+        match topic.split_once('@') {
+            Some((topic, share)) => {
+                snapshot.groups.insert(share.to_owned());
+                snapshot.add_reader(topic, share);
+            }
+            None => positions.push((topic, from)),
+        }
+    }
+    let unread = try_join_limited(positions.iter().map(|(topic, from)| unread(master, topic, *from))).await?;
+    for ((topic, from), remaining) in positions.into_iter().zip(unread).filter(|(_, unread)| *unread > 0) {
+        let consumed = match from {
+            ReadFrom::Offset { offset } => offset.cast_signed(),
+            ReadFrom::Time { ms } => ms,
+            ReadFrom::End => 0,
+        };
+        snapshot.unread_mqtt.push((topic, Idle { remaining, consumed }));
+    }
+    Ok(())
+}
+
+/// Returns a lower bound of the number of a topic's messages from a position on. It is 0 only if there is none.
+async fn unread(master: &Client, topic: &str, mut from: ReadFrom) -> Result<u64, QueryError> {
+    loop {
+        let read =
+            Read { list: rand::random(), known_topics: 0, topics: vec![topic.to_owned()], from, wait_ms: 0 };
+        match mqtt::read(master, &read).await? {
+            // A response need not reach the end of the log.
+            ReadResult::Records { from: begin, next, records } if records.is_empty() && next > begin => {
+                from = ReadFrom::Offset { offset: next };
+            }
+            ReadResult::Records { records, .. } => return Ok(each_record(&records, "").count() as u64),
+            // Like a consumer offset past the end of its queue.
+            ReadResult::Truncated => return Ok(0),
+            ReadResult::UnknownList => return Err(QueryError::TopicListRejected),
+        }
+    }
+}
