@@ -1,4 +1,4 @@
-//! Just enough MQTT 3.1.1 and AMQP 1.0 to pass a message. Real clients have their own tests.
+//! Just enough MQTT 3.1.1 and AMQP 1.0 to pass a message and to keep a session. Real clients have their own tests.
 
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
@@ -24,6 +24,32 @@ pub fn exchange(mqtt: (&str, u16), amqp: (&str, u16)) -> io::Result<()> {
     sender.request("transfer, to be accepted", &transfer, b"\0\x53\x24")?;
     subscriber.wait_for("the AMQP message", b"by-amqp")
 }
+
+/// Leaves a persistent session that subscribes to `plant/#`, and then a retained message for it.
+pub fn leave_state(mqtt: (&str, u16)) -> io::Result<()> {
+    let (mut device, mut publisher) = (Peer::at(mqtt)?, Peer::at(mqtt)?);
+    // An earlier attempt may have created the session, so the flag Session Present is not checked.
+    device.request("CONNECT", RESUME, b"\x20\x02")?;
+    device.request("SUBSCRIBE", SUBSCRIBE_TO_PLANT, b"\x90\x03\0\x01\x01")?;
+    device.0.write_all(b"\xe0\0")?;
+    device.0.read_to_end(&mut Vec::new())?;
+    publisher.request("CONNECT", b"\x10\x0d\0\x04MQTT\x04\x02\0\0\0\x01p", b"\x20\x02\0\0")?;
+    publisher.request("retained PUBLISH", b"\x33\x0f\0\x07plant/a\0\x01kept", b"\x40\x02\0\x01")
+}
+
+/// Expects what [`leave_state`] left. It acknowledges nothing, so it can be repeated.
+pub fn find_state(mqtt: (&str, u16)) -> io::Result<()> {
+    let (mut device, mut newcomer) = (Peer::at(mqtt)?, Peer::at(mqtt)?);
+    device.request("CONNECT, with Session Present", RESUME, b"\x20\x02\x01\0")?;
+    device.wait_for("the message for the offline session", b"kept")?;
+    newcomer.request("CONNECT", b"\x10\x0d\0\x04MQTT\x04\x02\0\0\0\x01n", b"\x20\x02\0\0")?;
+    newcomer.request("SUBSCRIBE, for a retained PUBLISH", SUBSCRIBE_TO_PLANT, b"\x33\x0f\0\x07plant/a")?;
+    newcomer.wait_for("the retained payload", b"kept")
+}
+
+/// CONNECT without Clean Session.
+const RESUME: &[u8] = b"\x10\x0d\0\x04MQTT\x04\0\0\0\0\x01d";
+const SUBSCRIBE_TO_PLANT: &[u8] = b"\x82\x0c\0\x01\0\x07plant/#\x01";
 
 const NULL: &[u8] = b"\x40";
 const FALSE: &[u8] = b"\x42";
