@@ -17,7 +17,7 @@ import org.eclipse.paho.mqttv5.common.MqttSubscription;
 import org.eclipse.paho.mqttv5.common.packet.MqttProperties;
 import org.eclipse.paho.mqttv5.common.packet.UserProperty;
 
-/** Paho for MQTT 3.1.1, Paho for MQTT 5 and RocketMQ's client each send, and all three receive. */
+/** Paho for MQTT 3.1.1, Paho for MQTT 5 over WebSocket and RocketMQ's client each send, and all three receive. */
 public final class Checks {
     private static final String NAME = "t/java/küche";
     private static final BlockingQueue<byte[]> AT_V3 = new LinkedBlockingQueue<>();
@@ -26,7 +26,7 @@ public final class Checks {
 
     public static void main(String[] arguments) {
         try {
-            run("tcp://127.0.0.1:" + arguments[0], arguments[1]);
+            run("tcp://127.0.0.1:" + arguments[0], "ws://127.0.0.1:" + arguments[1], arguments[2]);
             System.out.println("ok: Paho for Java and RocketMQ's client");
             System.exit(0);
         } catch (Exception | AssertionError e) {
@@ -35,12 +35,12 @@ public final class Checks {
         }
     }
 
-    private static void run(String gateway, String nameServer) throws Exception {
+    private static void run(String gateway, String otherGateway, String nameServer) throws Exception {
         var v3 = new org.eclipse.paho.client.mqttv3.MqttClient(gateway, "v3");
         v3.connect();
         v3.subscribe("t/java/+", (name, message) -> AT_V3.add(message.getPayload()));
 
-        var v5 = new MqttAsyncClient(gateway, "v5");
+        var v5 = new MqttAsyncClient(otherGateway, "v5");
         v5.connect().waitForCompletion();
         var numbered = new MqttProperties();
         numbered.setSubscriptionIdentifiers(List.of(0)); // Paho 1.2.5 throws on an empty list.
@@ -70,7 +70,7 @@ public final class Checks {
 
             var properties = new MqttProperties();
             properties.setUserProperties(List.of(new UserProperty("TAGS", "warm"), new UserProperty("unit", "°C")));
-            v5.publish(NAME, new MqttMessage(payload, 1, false, properties)).waitForCompletion();
+            v5.publish(NAME, new MqttMessage(payload, 2, false, properties)).waitForCompletion();
             expect(payload, "warm", "°C");
 
             var message = new Message("t", "cold", payload);
