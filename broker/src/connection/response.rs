@@ -173,11 +173,11 @@ pub(crate) fn apply_ack_outcome(
         let remark = format!("done, but {warning}; repeat the request to be sure");
         match code {
             // A successful recall must guarantee that no later master delivers the message. What MQTT clients are
-            // told must be as safe as a message.
+            // told must be as safe as a message. Only tools send MQTT_DELETE.
             ResponseCode::FLUSH_SLAVE_TIMEOUT
                 if slaves_are_missing
                     && request != RequestCode::RECALL_MESSAGE
-                    && !request.is_mqtt_request() =>
+                    && (!request.is_mqtt_request() || request == RequestCode::MQTT_DELETE) =>
             {
                 reply.remark = Some(remark)
             }
