@@ -7,6 +7,7 @@ use std::fmt;
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::stats::TopicOffset;
 use protocol::bodies::topic_config::{TopicConfig, perm};
+use protocol::mqtt::names::DEFAULT_TOPIC;
 
 use crate::admin::AdminError;
 use crate::broker_groups::broker_groups_with_masters;
@@ -169,6 +170,8 @@ pub enum TopicRisk {
     MessageType { from: String, to: String },
     /// The topic loses its write permission.
     NotWritable,
+    /// The topic `MQTT` becomes writable, although gateways trust the MQTT topic names in it.
+    MqttWritable,
     /// The topic loses its read permission.
     NotReadable,
     /// The retention is, or may be, shorter than before. In hours; `None` is the cluster's default.
@@ -189,6 +192,9 @@ impl fmt::Display for TopicRisk {
                 write!(out, "gRPC producers can send only {to} messages, and no longer {from} messages")
             }
             TopicRisk::NotWritable => out.write_str("brokers reject every message that is sent to it"),
+            TopicRisk::MqttWritable => out.write_str(
+                "if it is writable, its producers can publish to any MQTT topic name, whatever their MQTT permissions",
+            ),
             TopicRisk::NotReadable => out.write_str("consumers receive no messages from it"),
             TopicRisk::Retention { from, to } => {
                 let [from, to] = [from, to]
@@ -214,6 +220,8 @@ pub fn topic_change(before: &TopicConfig, after: &TopicConfig) -> Vec<TopicRisk>
     };
     let removed = before.perm & !after.perm;
     let write = perm::is_writeable(removed).then_some(TopicRisk::NotWritable);
+    let is_opened = before.topic_name == DEFAULT_TOPIC && perm::is_writeable(after.perm & !before.perm);
+    let write = write.or(is_opened.then_some(TopicRisk::MqttWritable));
     let read = perm::is_readable(removed).then_some(TopicRisk::NotReadable);
     let (from, to) = (retention_hours(before), retention_hours(after));
     let is_longer = from.zip(to).is_some_and(|(from, to)| from < to);
@@ -249,7 +257,10 @@ mod tests {
             attributes: [("reserve.time".to_owned(), hours.to_owned())].into(),
             ..config(8, None, 6)
         };
+        let mqtt = |perm| TopicConfig { topic_name: DEFAULT_TOPIC.to_owned(), ..config(8, None, perm) };
         let cases = [
+            (mqtt(4), mqtt(6), vec![TopicRisk::MqttWritable]),
+            (mqtt(6), mqtt(6), vec![]),
             (retained("100"), retained("200"), vec![]),
             (config(8, None, 6), retained("-1"), vec![]),
             (retained("200"), retained("100"), vec![TopicRisk::Retention { from: Some(200), to: Some(100) }]),

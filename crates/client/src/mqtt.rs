@@ -6,8 +6,8 @@ use protocol::binary::Binary;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::mqtt::names::property;
 use protocol::mqtt::{
-    Delete, ListRetained, ListSessions, RetainedPage, SessionKey, SessionPage, SessionState, SessionSummary,
-    Status,
+    Delete, InFlight, ListRetained, ListSessions, RetainedPage, SessionKey, SessionPage, SessionState,
+    SessionSummary, Status,
 };
 use protocol::requests::NoFields;
 
@@ -19,6 +19,10 @@ use crate::message::{ReceivedMessage, each_record};
 use crate::parallel::spawn_all;
 use crate::{Client, Connections};
 
+mod json;
+
+pub use json::{session_json, state_json, status_json};
+
 /// Maximum number of sessions or retained messages per request.
 pub const MAX_PAGE: u32 = 1_000;
 /// A list of retained messages ends with the response that brings it above this size.
@@ -28,6 +32,13 @@ const DELETE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Requests that a deletion may send in addition to one per hundred retained messages. Without a limit it would not
 /// end while clients keep publishing.
 const EXTRA_DELETE_REQUESTS: u64 = 100;
+/// The requests whose responses are only shown to administrators.
+const DISPLAY_ONLY: [RequestCode; 4] = [
+    RequestCode::MQTT_STATUS,
+    RequestCode::MQTT_LIST_SESSIONS,
+    RequestCode::MQTT_GET_SESSION,
+    RequestCode::MQTT_RETAINED,
+];
 
 /// The broker group that has the MQTT state.
 #[derive(Clone)]
@@ -90,6 +101,15 @@ pub fn expires_ms(message: &ReceivedMessage) -> Option<i64> {
 /// Returns when an offline session expires, in Unix milliseconds.
 pub fn session_expires_ms(session: &SessionSummary) -> Option<i64> {
     (!session.is_connected).then(|| session.changed_ms.saturating_add(i64::from(session.expiry_s) * 1_000))
+}
+
+/// Returns the packet with which the client continues a delivery.
+pub fn awaited_packet(delivery: &InFlight) -> &'static str {
+    match (delivery.qos, delivery.is_received) {
+        (2, true) => "PUBCOMP",
+        (2, false) => "PUBREC",
+        _ => "PUBACK",
+    }
 }
 
 /// Returns whether a text is a valid topic filter (MQTT 3.1.1, 4.7).
@@ -271,7 +291,19 @@ impl Home {
 }
 
 async fn binary<T: Binary>(call: Call<'_>, body: &[u8]) -> Result<T, RequestError> {
-    T::from_bytes(&call.send_checked(&NoFields, body).await?.body).map_err(|error| call.unreadable(error))
+    let response = call.send(&NoFields, body).await?;
+    // A master reports whether the state that it returns is durable. Administrators need to see it either way, most of
+    // all while a slave is down.
+    let is_usable = match response.code {
+        ResponseCode::FLUSH_SLAVE_TIMEOUT | ResponseCode::FLUSH_DISK_TIMEOUT => {
+            DISPLAY_ONLY.contains(&call.code)
+        }
+        code => code == ResponseCode::SUCCESS,
+    };
+    if !is_usable {
+        return Err(call.rejected(response));
+    }
+    T::from_bytes(&response.body).map_err(|error| call.unreadable(error))
 }
 
 #[cfg(test)]
