@@ -16,6 +16,7 @@ pub(crate) mod man;
 pub(crate) mod member;
 pub(crate) mod message;
 pub(crate) mod migrate;
+pub(crate) mod mqtt;
 pub(crate) mod plan;
 pub(crate) mod produce;
 pub(crate) mod promote;

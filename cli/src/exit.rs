@@ -118,7 +118,7 @@ pub fn format_error(error: &anyhow::Error) -> String {
 }
 
 /// Remedies keyed by a part of the broker's remark, because an error response is wrapped in many error types.
-const REMEDIES: [(&str, &str); 5] = [
+const REMEDIES: [(&str, &str); 6] = [
     ("username cannot be null.", "the cluster requires authentication: give --user and --secret-file"),
     ("check signature failed.", "the password is wrong; check --secret-file, GANTRY_SECRET or the profile"),
     (
@@ -130,6 +130,10 @@ const REMEDIES: [(&str, &str); 5] = [
         "a super user lists the permissions with gantry access rights USER, and adds one with gantry access allow",
     ),
     ("The subject of User:", "gantry access users lists the users"),
+    (
+        "send to topic MQTT: no broker grants write permission",
+        "only MQTT clients write to the topic MQTT: publish through a gateway, or resend dead letters with --group-only",
+    ),
 ];
 
 fn remedy(cause: &(dyn std::error::Error + 'static)) -> Option<String> {

@@ -10,7 +10,7 @@ use crate::exit;
 /// The visible commands by section.
 pub const SECTIONS: [(&str, &[&str]); 7] = [
     ("Get started", &["up", "advertise", "console"]),
-    ("Messages", &["produce", "consume", "message", "dead-letters", "transaction"]),
+    ("Messages", &["produce", "consume", "message", "dead-letters", "transaction", "mqtt"]),
     ("Topics, consumer groups and users", &["topic", "group", "access"]),
     ("Diagnose a cluster", &["status", "explain", "report", "store", "bench"]),
     (

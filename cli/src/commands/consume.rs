@@ -242,18 +242,19 @@ fn progress(messages: u64) -> ProgressBar {
 
 fn text(message: &ReceivedMessage) -> String {
     let ReceivedMessage { broker_name, queue_id, queue_offset, .. } = message;
+    let name = client::mqtt::name(message).map(|name| format!("  mqtt={name}")).unwrap_or_default();
     let tag = message.tag().map(|tag| format!("  tag={tag}")).unwrap_or_default();
     let keys = message.property(names::KEYS).map(|keys| format!("  keys={keys}")).unwrap_or_default();
     let stored = time::format(message.store_timestamp);
     let damage = message.damage.map(|problem| format!("  (as stored: {problem})")).unwrap_or_default();
     format!(
-        "{stored}  {broker_name} queue {queue_id} at {queue_offset}{tag}{keys}  {}{damage}",
+        "{stored}  {broker_name} queue {queue_id} at {queue_offset}{name}{tag}{keys}  {}{damage}",
         body_text(&message.body)
     )
 }
 
 /// Returns the start of a body, or only its size if it is binary.
-fn body_text(body: &[u8]) -> String {
+pub fn body_text(body: &[u8]) -> String {
     let Ok(text) = std::str::from_utf8(body) else { return format!("({} bytes)", body.len()) };
     match text.char_indices().nth(MAX_BODY_CHARS) {
         Some((end, _)) => format!("{}... ({} bytes)", &text[..end], body.len()),

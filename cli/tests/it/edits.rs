@@ -4,6 +4,7 @@
 mod archive;
 mod benchmarks;
 mod documents;
+mod mqtt_commands;
 mod secured;
 mod shared_console;
 

@@ -178,6 +178,7 @@ fn healthy(cluster: &Cluster) {
     let plan = cluster.run_ok(&format!("plan {FILE} --from {FILE}"));
     assert_eq!(plan.stdout, "two-slaves-sync: nothing to do\n");
     cluster.run_ok(&format!("explain -f {FILE}"));
+    has_no_mqtt_state(cluster);
 }
 
 fn master_down(cluster: &Cluster) {
@@ -207,6 +208,20 @@ fn master_down(cluster: &Cluster) {
     );
     assert_eq!((rejected.status, rejected.stderr), (1, why));
     assert_eq!(cluster.message_counts("orders"), (20, 20));
+    for command in ["mqtt status", "mqtt sessions", "mqtt retained # --delete"] {
+        let unknown = cluster.run(command);
+        let why = format!("gantry: the MQTT state may be in {A}, where no master is registered");
+        assert!(unknown.status == 1 && unknown.stderr.starts_with(&why), "{command}: {}", unknown.stderr);
+    }
+}
+
+fn has_no_mqtt_state(cluster: &Cluster) {
+    assert_eq!(cluster.json("mqtt status")[0]["home_group"], Value::Null);
+    for (command, status) in [("mqtt sessions", 0), ("mqtt retained", 0), ("mqtt session delete a", 1)] {
+        let result = cluster.run(command);
+        assert_eq!((result.status, &*result.stdout), (status, ""), "{command}");
+        assert!(result.stderr.starts_with("gantry: there is no MQTT state"), "{command}: {}", result.stderr);
+    }
 }
 
 fn slave_down(cluster: &Cluster) {
@@ -215,12 +230,14 @@ fn slave_down(cluster: &Cluster) {
     assert!(status.stderr.contains(&missing), "{}", status.stderr);
     assert_eq!(cluster.message_counts("orders"), (20, 20));
     cluster.run_ok("topic delete late");
+    has_no_mqtt_state(cluster);
 }
 
 fn name_server_down(cluster: &Cluster) {
     let status = cluster.run("status");
     let dead = format!("\n  name server {} does not answer: ", cluster.place.name_server());
     assert!(status.status == 6 && status.stderr.contains(&dead), "{}", status.stderr);
+    has_no_mqtt_state(cluster);
     cluster.run_ok("produce orders --count 2");
     assert_eq!(cluster.message_counts("orders"), (22, 22));
     cluster.run_ok("topic create more");
