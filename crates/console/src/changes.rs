@@ -24,6 +24,7 @@ use crate::text::{Text, t};
 
 pub mod groups;
 mod messages;
+mod mqtt;
 mod offsets;
 mod operator;
 pub mod owners;
@@ -95,6 +96,8 @@ pub async fn preview(ctx: &RequestContext) -> Result<String> {
         "delete-group" => groups::delete(ctx).await,
         "reset-offsets" => offsets::reset(ctx).await,
         "copy-offsets" => offsets::copy(ctx).await,
+        "delete-mqtt-session" => mqtt::delete_session(ctx).await,
+        "delete-retained" => mqtt::delete_retained(ctx).await,
         "put-user" => users::put(ctx).await,
         "delete-user" => users::delete(ctx).await,
         "grant" => users::grant(ctx).await,
@@ -198,6 +201,12 @@ async fn all_masters(ctx: &RequestContext) -> Result<Vec<BrokerGroup>> {
 /// Reads and validates a topic or group name from a form field.
 fn name(ctx: &RequestContext, field: &str, max_len: usize) -> Result<String> {
     let name = ctx.fields.required(field)?;
+    if let Some('.' | '/') = illegal_character(name) {
+        return Err(Problem::invalid(t!(
+            "{field} is {name:?}; write % for each dot and %2F for each slash of a JMS name",
+            "{field} 的值为 {name:?}；JMS 名称中的每个点请写成 %，每个斜杠请写成 %2F"
+        )));
+    }
     if name.len() > max_len || illegal_character(name).is_some() {
         return Err(Problem::invalid(t!(
             "{field} is {name:?}; use at most {max_len} letters, digits, _, -, % and |",

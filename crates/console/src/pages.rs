@@ -13,6 +13,7 @@ pub mod groups;
 pub mod login;
 pub mod message;
 pub mod messages;
+pub mod mqtt;
 pub mod overview;
 pub mod pending;
 mod resource;

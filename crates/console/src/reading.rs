@@ -26,6 +26,7 @@ mod components;
 mod export_sources;
 pub mod groups;
 pub mod messages;
+pub mod mqtt;
 pub mod pending;
 mod rates;
 mod scan;

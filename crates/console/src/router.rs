@@ -99,6 +99,9 @@ async fn page(ctx: &RequestContext, path: &[&str]) -> Result<Page> {
         ["dead-letters"] => pages::dead_letters::list(ctx).await,
         ["dead-letters", group] => pages::dead_letters::show(ctx, group).await,
         ["pending"] => pages::pending::show(ctx).await,
+        ["mqtt"] => pages::mqtt::show(ctx).await,
+        ["mqtt", "session"] => pages::mqtt::session(ctx).await,
+        ["mqtt", "retained"] => pages::mqtt::retained_message(ctx).await,
         ["brokers"] => Ok(pages::brokers::list(ctx).await),
         ["brokers", group, id] => pages::brokers::show(ctx, group, id).await,
         ["archive"] => pages::archive::show(ctx).await,
@@ -197,6 +200,10 @@ impl Exchange<'_> {
                 (true, _) => return Err(Problem::not_found(t!("there is no such form", "表单不存在"))),
                 (false, ["messages", topic, broker, offset, "body"]) => {
                     let message = ctx.reader().message(topic, broker, url::number("offset", offset)?).await?;
+                    respond("application/octet-stream", message.body)
+                }
+                (false, ["mqtt", "retained", "body"]) => {
+                    let message = ctx.reader().retained_message(ctx.fields.verbatim("name")).await?;
                     respond("application/octet-stream", message.body)
                 }
                 (false, ["export"]) => download(&export::file_name(&ctx.fields), export::start(ctx).await?),

@@ -1,5 +1,6 @@
 // What a viewer in Beijing reads and takes away: Chinese pages, local times, GBK bodies and exports. One cluster serves all.
 const assert = require('node:assert/strict');
+const mqtt = require('./mqtt');
 const { eventually, step, up } = require('./processes');
 const { logIn } = require('./script');
 const { openShop } = require('./shop');
@@ -8,6 +9,7 @@ const { openBrowser } = require('./viewer');
 /**
  * @typedef {object} Fixture
  * @property {{ link: string, origin: string }} server
+ * @property {string} gateway the address for MQTT clients
  * @property {Awaited<ReturnType<typeof logIn>>} api
  * @property {Awaited<ReturnType<typeof openShop>>} shop
  * @property {Awaited<ReturnType<typeof openBrowser>>} viewer a logged-in browser in Chinese and UTC+8
@@ -54,7 +56,8 @@ async function usersText({ api, shop, viewer }) {
 }
 
 module.exports = async () => {
-  const link = (await up({ groups: 2 })).find(({ event }) => event === 'cluster_ready').console;
+  const events = await up({ groups: 2, gateway: { enabled: true, replicas: 1 } });
+  const { console: link, mqtt: gateway } = events.find(({ event }) => event === 'cluster_ready');
   const server = { link, origin: new URL(link).origin };
   const [api, viewer] = await Promise.all([logIn(server), openBrowser(server.origin, { locale: 'zh-CN', timezoneId: 'Asia/Shanghai' })]);
   for (const topic of ['orders', 'notes']) await api.change({ do: 'create-topic', topic, queues: 2 });
@@ -63,5 +66,7 @@ module.exports = async () => {
   await eventually(async () => assert.equal((await api.get('/dead-letters')).total, 1));
   await viewer.page.goto(link);
   // The crawl sends messages, so it follows the checks that count them.
-  for (const checks of [require('./times'), require('./export'), require('./language'), usersText]) await checks({ server, api, shop, viewer });
+  for (const checks of [require('./times'), require('./export'), mqtt.populate, require('./language'), usersText, mqtt.manage]) {
+    await checks({ server, gateway, api, shop, viewer });
+  }
 };

@@ -7,11 +7,11 @@ const { serve } = require('./wire');
 /** @typedef {import('playwright-core').Page} Page */
 
 // Words that Chinese texts about RocketMQ write in Latin letters, and units.
-const TERMS = /\b(Gantry|gantry|gRPC|Remoting|Apache|RocketMQ|Kubernetes|NameServer|Broker|Controller|Leader|Follower|Learner|Epoch|Proxy|Pod|Tag|Key|ID|TPS|ACL|UTC|JSON|Lines|GBK|English|[KMG]iB|ms)\b/g;
+const TERMS = /\b(Gantry|gantry|gRPC|MQTT|QoS|AMQP|Remoting|Apache|RocketMQ|Kubernetes|NameServer|Broker|Controller|Leader|Follower|Learner|Epoch|Proxy|Pod|Tag|Key|ID|TPS|ACL|UTC|JSON|Lines|GBK|English|[KMG]iB|ms)\b/g;
 // Names in the cluster, and message IDs.
-const DATA = /(%[A-Z]+%)?\b(orders|imported|notes|billing|shipping|fraud-check|checkout|paid|Pub|gantry-inner|RMQ_SYS_TRACE_TOPIC|missing|(order|shop|note)[-\w]*|[\dA-F]{32})\b/g;
+const DATA = /(%[A-Z]+%)?\b(orders|imported|notes|billing|shipping|fraud-check|checkout|paid|Pub|Sub|Mqtt:dev\/\{user|gantry-inner|RMQ_SYS_TRACE_TOPIC|missing|(order|shop|note)[-\w]*|[\dA-F]{32})\b/g;
 // Every kind of page. The crawl must reach each of them.
-const KINDS = ['/', '/topics', '/topics/*', '/messages', '/messages/*', '/groups', '/groups/*', '/dead-letters', '/dead-letters/*', '/brokers', '/brokers/*', '/pending', '/archive', '/access'];
+const KINDS = ['/', '/topics', '/topics/*', '/messages', '/messages/*', '/groups', '/groups/*', '/dead-letters', '/dead-letters/*', '/brokers', '/brokers/*', '/pending', '/mqtt', '/mqtt/*', '/archive', '/access'];
 // Values for the required fields of forms, by name.
 const INPUT = { topic: 'note-new', group: 'note-new', from: 'fraud-check', body: '1', user: 'note-user', password: 'note-password', resource: 'note-*' };
 
@@ -122,7 +122,7 @@ async function crawling({ api, viewer, shop }) {
     const forms = new Map();
     const letter = (await api.get('/dead-letters/fraud-check')).letters[0].message.path;
     const message = (await api.get(`/messages?q=${shop.orders[42].msgId}`)).messages[0].path;
-    const starts = ['/', '/login', '/groups/billing', '/groups/shipping', '/topics/orders', '/messages?q=order', '/messages?topic=notes', letter, message];
+    const starts = ['/', '/login', '/groups/billing', '/groups/shipping', '/topics/orders', '/messages?q=order', '/messages?topic=notes', letter, message, '/mqtt/session?client_id=note-x/100', '/mqtt/retained?name=note-x/100'];
     const kinds = await crawl(page, starts, async () => {
       await check();
       for (const query of await submissions(page)) {

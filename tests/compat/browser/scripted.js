@@ -8,7 +8,7 @@ const { logIn, post } = require('./script');
 const { HOSTILE, openBrowser } = require('./viewer');
 const { serve } = require('./wire');
 
-const PAGES = ['/', '/topics', '/groups', '/messages', '/messages/a/b/0/body', '/dead-letters', '/pending', '/brokers', '/archive', '/access', '/export'];
+const PAGES = ['/', '/topics', '/groups', '/messages', '/messages/a/b/0/body', '/dead-letters', '/pending', '/mqtt', '/mqtt/session', '/mqtt/retained', '/mqtt/retained/body', '/brokers', '/archive', '/access', '/export'];
 const CREATE = { do: 'create-topic', topic: 'new' };
 
 async function cluster() {
@@ -71,6 +71,10 @@ module.exports = async () => {
     await viewer.page.goto('/archive');
     for (const text of [HOSTILE, /b: Damaged.*No archive/, '2.0 KiB']) await viewer.sees(text);
     await viewer.inspect('archive-damaged');
+  });
+  await step('the MQTT page says that these brokers do not support it', async () => {
+    await viewer.page.goto('/mqtt');
+    await viewer.sees('do not support MQTT sessions');
   });
   await step('a change from the page of another site, or of another login, is refused', async () => {
     await viewer.page.goto('/topics');

@@ -1,5 +1,6 @@
 // Login as a user of a cluster that enforces rights: brokers decide what each viewer may see and do.
 const assert = require('node:assert/strict');
+const { mosquitto } = require('./mqtt');
 const { NAME_SERVER, eventually, folder, startConsole, step, up } = require('./processes');
 const { logIn, post } = require('./script');
 const { openBrowser } = require('./viewer');
@@ -9,7 +10,7 @@ const APP = { user: 'checkout', password: 'secret-of-checkout' };
 
 module.exports = async () => {
   const secret = folder({ username: ADMIN.user, password: ADMIN.password });
-  await up({ acl: { enabled: true, superUserSecretRef: { name: 'admin' } } }, '--secret', `admin=${secret}`);
+  const events = await up({ acl: { enabled: true, superUserSecretRef: { name: 'admin' } }, gateway: { enabled: true, replicas: 1, config: { allowPlainPasswords: 'true' } } }, '--secret', `admin=${secret}`);
   const server = await startConsole(NAME_SERVER, '--login', 'users');
   const admin = await logIn(server, ADMIN);
   const { page, click, enter, inspect, sees, type } = await openBrowser(server.origin);
@@ -71,6 +72,17 @@ module.exports = async () => {
     await app.preview({ do: 'create-topic', topic: 'other' });
     assert.deepEqual((await app.get('/')).not_known, []);
     assert.equal((await app.get('/messages?topic=salaries')).messages[0].excerpt, 'private');
+  });
+  await step('Get on the cluster shows MQTT sessions, but no retained message, and deletes nothing', async () => {
+    await admin.change({ do: 'grant', user: APP.user, resource: 'Mqtt:home/#', actions: 'Pub' });
+    const client = [events.find(({ event }) => event === 'cluster_ready').mqtt, '-u', APP.user, '-P', APP.password];
+    await eventually(() => mosquitto('pub', ...client, '-c', '-i', 'lamp', '-r', '-t', 'home/lamp', '-m', 'private'));
+    const [all, part] = [await admin.get('/mqtt'), await app.get('/mqtt')];
+    assert.deepEqual([all.retained_list[0].excerpt, part.retained_list, part.session_list[0].client_id], ['private', null, 'lamp']);
+    assert.match(part.not_known.join(), /need the Update permission on the cluster/);
+    for (const path of ['/mqtt/retained', '/mqtt/retained/body']) await app.get(`${path}?name=home/lamp`, 403);
+    const preview = await app.preview({ do: 'delete-mqtt-session', client_id: 'lamp', user: APP.user });
+    assert.deepEqual((await app.confirm(preview)).map(({ state }) => state), ['failed']);
   });
   await step('a wrong password, a disabled user and a deleted one do not log in', async () => {
     assert.equal(await loginStatus({ ...ADMIN, password: 'wrong' }), 401);

@@ -94,8 +94,15 @@ pub async fn put(ctx: &RequestContext, is_new: bool) -> Result<Change> {
     };
     let mut effects = vec![effect];
     let existing = steps.iter().filter_map(|(_, before, after)| Some((before.as_ref()?, after)));
-    let mut risks = existing.flat_map(|(before, after)| guards::topic_change(before, after));
-    if risks.any(|risk| matches!(risk, TopicRisk::QueueCount { .. })) {
+    let risks = Vec::from_iter(existing.flat_map(|(before, after)| guards::topic_change(before, after)));
+    let opens_mqtt = risks.contains(&TopicRisk::MqttWritable);
+    if opens_mqtt {
+        effects.push(t!(
+            "Its producers can then publish to any MQTT topic name, whatever their MQTT permissions.",
+            "此后，该主题的生产者可以绕过 MQTT 权限，向任意 MQTT 主题名发布消息。"
+        ));
+    }
+    if risks.iter().any(|risk| matches!(risk, TopicRisk::QueueCount { .. })) {
         effects.push(t!(
             "Ordered messages with the same key may go to another queue from now on.",
             "此后，分区键相同的顺序消息可能会发往不同的队列。"
@@ -112,7 +119,7 @@ pub async fn put(ctx: &RequestContext, is_new: bool) -> Result<Change> {
                 describe(after),
             ]
         })),
-        dangerous: first.perm & READ_WRITE != READ_WRITE,
+        dangerous: opens_mqtt || first.perm & READ_WRITE != READ_WRITE,
         path: if is_new { "/topics".to_owned() } else { url::path(&["topics", &topic]) },
     };
     preview.with_work(async move {

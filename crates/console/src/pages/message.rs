@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use client::format;
 use client::resend::describe_origin;
 use client::tracks::{State, Track};
-use maud::html;
+use maud::{Markup, html};
 use protocol::properties::names;
 use serde_json::json;
 
@@ -23,12 +23,8 @@ pub async fn show(ctx: &RequestContext, topic: &str, broker: &str, log_offset: &
         ctx.record_warnings(&Vec::from_iter(tracks.unreachable.iter().map(Text::from_client)));
         tracks.groups
     });
-    let (summary, forms) = (Summary::of(&message), body::formats(&message.body));
-    let chosen = ctx.fields.choice("as", forms)?;
-    // JSON has a GBK body as text only on request, because scripts rely on hexadecimal for what is not UTF-8.
-    let json_form = chosen.unwrap_or(if forms[0] == body::GBK { "Hex" } else { forms[0] });
-    let form = chosen.unwrap_or(forms[0]);
-    let (text, is_truncated) = (body::render(&message.body, form), message.body.len() > body::MAX_SHOWN);
+    let (summary, (body_card, json_form)) = (Summary::of(&message), body_card(ctx, &message.body)?);
+    let is_truncated = message.body.len() > body::MAX_SHOWN;
     let properties: BTreeMap<String, String> = message.properties.iter().cloned().collect();
     let track_json = |track: &Track| json!({ "group": track.group, "state": state(track).0, "failed": track.failed, "clients": track.clients });
     let (trace, trace_card) = super::trace::section(ctx, &message.id).await;
@@ -72,17 +68,31 @@ pub async fn show(ctx: &RequestContext, topic: &str, broker: &str, log_offset: &
                 @if let Some(origin) = describe_origin(&message) { dt { (t!("History", "来源")) } dd.sentence { (Text::from_client(origin)) } }
             } }))
         }
-        (card(t!("Body, {size}", "消息体，{size}", size = format::bytes(message.body.len() as i64)), html! {
-            nav.tabs aria-label=(t!("Body format", "消息体格式")) { @for other in forms {
-                a href=(ctx.fields.with("as", other)) aria-current=[(*other == form).then_some("true")] { (body::label(other)) }
-            } }
-            pre.hex[form == "Hex"] tabindex="0" { code { (text) } }
-            @if is_truncated { p.empty { (t!("Only the first {size} are shown. The download has the whole body.", "仅显示前 {size}，完整内容请下载消息体。", size = format::bytes(body::MAX_SHOWN as i64))) } }
-        }))
+        (body_card)
         (trace_card)
         (card(t!("Properties", "属性"), pairs(&properties)))
     };
     Ok(Page::snapshot(Text::verbatim(&summary.id), json, html))
+}
+
+/// Renders a body in the format that the field `as` selects. Also returns the format for JSON.
+pub fn body_card<'a>(ctx: &'a RequestContext, bytes: &[u8]) -> Result<(Markup, &'a str)> {
+    let forms = body::formats(bytes);
+    let chosen = ctx.fields.choice("as", forms)?;
+    // JSON has a GBK body as text only on request, because scripts rely on hexadecimal for what is not UTF-8.
+    let json_form = chosen.unwrap_or(if forms[0] == body::GBK { "Hex" } else { forms[0] });
+    let form = chosen.unwrap_or(forms[0]);
+    let content = html! {
+        nav.tabs aria-label=(t!("Body format", "消息体格式")) { @for other in forms {
+            a href=(ctx.fields.with("as", other)) aria-current=[(*other == form).then_some("true")] { (body::label(other)) }
+        } }
+        pre.hex[form == "Hex"] tabindex="0" { code { (body::render(bytes, form)) } }
+        @if bytes.len() > body::MAX_SHOWN { p.empty { (t!("Only the first {size} are shown. The download has the whole body.", "仅显示前 {size}，完整内容请下载消息体。", size = format::bytes(body::MAX_SHOWN as i64))) } }
+    };
+    Ok((
+        card(t!("Body, {size}", "消息体，{size}", size = format::bytes(bytes.len() as i64)), content),
+        json_form,
+    ))
 }
 
 /// Returns the state's JSON value (as in `gantry message consumers`), its badge tone and its label.

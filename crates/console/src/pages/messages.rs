@@ -70,7 +70,8 @@ pub async fn list(ctx: &RequestContext) -> Result<Page> {
         section.card {
             (table(&[t!("Stored", "存储时间"), t!("Topic", "主题"), t!("Tag", "消息 Tag"), t!("Keys", "消息 Key"), t!("Body", "消息体"), t!("#Offset", "位点")], if_empty, html! {
                 @for message in &found.messages { tr {
-                    td { a href=(message.path) { (time(message.stored_ms)) } } td { (message.topic) }
+                    td { a href=(message.path) { (time(message.stored_ms)) } }
+                    td { (message.topic) @if let Some(name) = &message.mqtt_name { .short.mono.muted { (name) } } }
                     td.short { (message.tag) } td.short { (message.keys) } (excerpt(message)) td.n { (message.offset) }
                 } }
             }))

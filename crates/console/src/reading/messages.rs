@@ -38,6 +38,9 @@ pub struct Summary {
     pub offset: i64,
     pub log_offset: i64,
     pub stored_ms: i64,
+    /// The MQTT topic name, if the message has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mqtt_name: Option<String>,
     pub tag: String,
     pub keys: String,
     pub bytes: usize,
@@ -75,6 +78,7 @@ impl Summary {
             offset: message.queue_offset,
             log_offset: message.log_offset,
             stored_ms: message.store_timestamp,
+            mqtt_name: client::mqtt::name(message).map(excerpt),
             tag: excerpt(message.tag().unwrap_or_default()),
             keys: excerpt(message.property(names::KEYS).unwrap_or_default()),
             bytes: message.body.len(),

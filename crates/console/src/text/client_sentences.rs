@@ -168,6 +168,18 @@ const SENTENCES: &[(&str, &str)] = &[
         "send to topic {topic}: no broker grants write permission{more}",
         "无法向主题 {topic} 发送消息：没有 Broker 开放写权限{more}",
     ),
+    (
+        "the brokers do not support MQTT sessions and retained messages: they are Java brokers, or older than this version of Gantry",
+        "Broker 不支持 MQTT 会话和保留消息：它们是 Java 版 Broker，或版本低于当前的 Gantry",
+    ),
+    (
+        "the MQTT state may be in {groups}, where no master is registered; try again when it is available",
+        "MQTT 状态可能位于 {groups}，但其没有已注册的主节点；请在其恢复后重试",
+    ),
+    (
+        "several broker groups have MQTT state: {groups}; all gateways need the same mqttHomeGroup",
+        "多个 Broker 组存有 MQTT 状态：{groups}；所有网关必须使用相同的 mqttHomeGroup",
+    ),
     // A warning has the name of its broker group before it, and may have a command after it.
     ("{nested}, see gantry {command}", "{nested}，详见 gantry {command}"),
     ("{group}: {nested}", "{group}：{nested}"),
@@ -231,11 +243,12 @@ mod tests {
         "crates/client/src/resend_source.rs",
     ];
     /// Files with further sentences.
-    const PARTIAL: [&str; 11] = [
+    const PARTIAL: [&str; 12] = [
         "crates/client/src/admin.rs",
         "crates/client/src/format.rs",
         "crates/client/src/guards.rs",
         "crates/client/src/message.rs",
+        "crates/client/src/mqtt.rs",
         "crates/client/src/producer.rs",
         "crates/client/src/resend_to_group.rs",
         "crates/client/src/routes.rs",
