@@ -112,14 +112,12 @@ impl Login {
     }
 
     /// Checks the permission for an MQTT PUBLISH or a will. Fails with `Forbidden`.
-    #[allow(dead_code)]
     pub fn authorize_mqtt_publish(&self, name: &str, client_id: &str) -> Result<()> {
         self.authorize_mqtt(MqttAction::Publish(name), client_id)
     }
 
     /// Checks that the client may receive some of what a filter matches, so each message still needs
     /// [`Login::may_receive_mqtt`]. The filter has no `$share/NAME/` prefix. Fails with `Forbidden`.
-    #[allow(dead_code)]
     pub fn authorize_mqtt_subscribe(&self, filter: &str, client_id: &str) -> Result<()> {
         self.authorize_mqtt(MqttAction::Subscribe(filter), client_id)
     }
@@ -128,7 +126,6 @@ impl Login {
     ///
     /// If the password is no longer accepted, the permissions from before apply until [`Login::recheck`] fails. Otherwise
     /// a persistent session would skip messages that its client may receive after it reconnects with the new password.
-    #[allow(dead_code)]
     pub fn may_receive_mqtt(&self, name: &str, client_id: &str) -> bool {
         if !self.peer.gateway.permissions.are_enforced() {
             return true;

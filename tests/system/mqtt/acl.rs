@@ -1,5 +1,7 @@
 //! Tests MQTT with TLS, passwords and ACLs, including ACL changes while connections are open.
 
+mod filters;
+
 use std::fs;
 use std::process::Command;
 
