@@ -2,6 +2,7 @@
 //! change in a journal in its log. Slaves only copy the log. Every master serves reads. See docs/internals/mqtt.md.
 //!
 //! - No I/O: `change`: what the journal records; `state`: the result of all changes; `decide`: from requests to changes
+//! - `renamed`: sessions in a copy of the cluster
 //! - `journal`: appends and replay; `maintenance`: leases, expiry and compaction
 //! - Requests: `write`, `read`, `lease`, `queries`
 
@@ -13,6 +14,7 @@ pub mod maintenance;
 pub mod metrics;
 mod queries;
 mod read;
+mod renamed;
 mod state;
 #[cfg(test)]
 mod tests;
@@ -90,8 +92,15 @@ impl Mqtt {
     /// Returns the first physical offset that a persistent session will read in this broker group. May block on disk I/O.
     ///
     /// # Errors
-    /// This broker is not the master, or cannot read the journal.
+    /// The journal cannot be read.
     pub fn first_unread(&self, catalog: &Catalog) -> Result<Option<u64>, ResponseError> {
+        if !journal::exists(&catalog.store) {
+            return Ok(None);
+        }
+        // During a handover, the former master still writes the archive but has no state.
+        if !catalog.role.is_master() {
+            return Ok(Some(0));
+        }
         let name = &catalog.config.name;
         self.with_state(catalog, |_, state| {
             state.sessions().filter_map(|session| queries::first_unread(session, name)).min()

@@ -17,6 +17,7 @@ use protocol::bodies::topic_config::TopicConfig;
 use protocol::bodies::topic_restore::{RESTORING, RestoreState, TopicRestore};
 use protocol::codes::ResponseCode;
 use protocol::message::{NewRecord, Record, SYS_TRANSACTION};
+use protocol::mqtt::names::DEFAULT_TOPIC;
 use protocol::names::HIDDEN_TOPICS;
 use protocol::requests::RestoreTopic;
 use store::{Batch, RoleGeneration};
@@ -142,6 +143,12 @@ fn check(broker: &Broker, order: &Order, step: &str) -> Result<(), ResponseError
         if broker.topics.is_system(name) || HIDDEN_TOPICS.contains(&name.as_str()) {
             return Err(rejected(format!("{name} is a system topic, which cannot be restored")));
         }
+    }
+    // A topic is unreadable while it is restored, so subscribers would skip what MQTT clients publish meanwhile.
+    if order.target == DEFAULT_TOPIC && !order.is_stranded && crate::mqtt::journal::exists(&broker.store) {
+        return Err(rejected(format!(
+            "topic {DEFAULT_TOPIC} stores new MQTT messages, so it cannot be replaced; restore with --as NEW"
+        )));
     }
     if !broker.is_master_in(order.generation) || broker.is_stopping() {
         return Err(ResponseError::no_longer_master());

@@ -16,6 +16,7 @@ use remoting::shares::{self, Shares};
 use store::Queue;
 
 use super::change::{Change, ConnectionId, GatewayRow, Presence, Retained, Session};
+use super::renamed;
 use super::state::{RETAINED_BYTES, State, session_bytes, subscription_bytes, will_bytes};
 
 /// Maximum number of gateways with a lease.
@@ -41,6 +42,7 @@ pub trait Router {
 pub struct Decision<'a> {
     pub state: &'a mut State,
     pub router: &'a mut dyn Router,
+    pub broker_name: &'a str,
     pub now_ms: i64,
     pub max_body: usize,
     /// Whether clients may publish. Wills are stored regardless.
@@ -258,10 +260,11 @@ impl Decision<'_> {
             self.publish_will(id);
         }
         let old = self.state.session(id);
-        match (&old.key, &old.login) == (&new.key, &new.login) {
+        let adapted = renamed::adapt(&old.state, self.broker_name);
+        match adapted.is_none() && (&old.key, &old.login) == (&new.key, &new.login) {
             true => self.change(Change::SetPresence { id, presence: new.presence }),
             false => {
-                let row = Box::new(Session { state: old.state.clone(), ..new });
+                let row = Box::new(Session { state: adapted.unwrap_or_else(|| old.state.clone()), ..new });
                 self.change(Change::PutSession { id, row });
             }
         }

@@ -67,6 +67,7 @@ pub(super) fn commit<T>(
     if broker.archive.lease.has_expired() {
         return Err(append_error(Some(&store::AppendError::ArchiveBehind)));
     }
+    broker.store.check_reserve().map_err(|e| append_error(Some(&e)))?;
     broker.mqtt.try_with_state(broker, |generation, state| {
         let queue = |id| {
             broker.store.queue_or_create(MQTT_JOURNAL_TOPIC, id).ok_or("the store has no room for a queue")
@@ -77,6 +78,7 @@ pub(super) fn commit<T>(
         let mut decision = Decision {
             state,
             router: &mut Topics { broker, last: None },
+            broker_name: &broker.config.name,
             now_ms,
             max_body: broker.config.max_message_size,
             accepts_messages: !broker.store.is_full(),
@@ -214,7 +216,7 @@ pub(super) fn expiring_end(store: &Store, now_ms: i64) -> u64 {
 }
 
 /// Returns whether this broker group has a journal.
-pub(super) fn exists(store: &Store) -> bool {
+pub fn exists(store: &Store) -> bool {
     store.queue(MQTT_JOURNAL_TOPIC, CHANGES).is_some_and(|queue| queue.next() > 0)
 }
 

@@ -51,7 +51,8 @@ pub async fn run(broker: Arc<Broker>) {
         if let Some(e) = failure.as_ref().filter(|_| !is_failing) {
             warn!("MQTT wills and the expiry of sessions are delayed: {}", e.remark);
         }
-        is_failing = failure.is_some();
+        // Most ticks write nothing, so their success does not end a failure.
+        is_failing = failure.is_some() || (is_failing && !tick.is_multiple_of(RETENTION_TICKS));
         tokio::time::sleep(TICK).await;
     }
 }

@@ -303,3 +303,16 @@ fn merged_reads_return_every_record_once_in_the_order_of_the_log() {
     }
     assert!(reads > 1 && keys == home.records(0).1 && keys.len() == 3000);
 }
+
+#[test]
+fn the_default_topic_stays_read_only_when_its_configuration_is_lost() {
+    let mut home = Home::new(&[]);
+    let (request, message) = (Box::<Connect>::default(), home.message("any/name", false, "x"));
+    let actions = [Action::Connect { request }, Action::Publish { message, packet_id: None }];
+    home.write(0, actions.map(|action| Entry { connection: 1, action }).into());
+    let perm = || home.broker.topics.get("MQTT").map(|topic| topic.perm);
+    assert_eq!(perm(), Some(4));
+    home.broker.topics.remove("MQTT", now_ms(), || Ok(())).unwrap();
+    crate::tables::reconcile::reconcile_with_log(&home.broker).unwrap();
+    assert_eq!(perm(), Some(4));
+}

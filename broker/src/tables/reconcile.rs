@@ -3,6 +3,8 @@
 
 use std::io;
 
+use protocol::bodies::topic_config::perm;
+use protocol::mqtt::names::DEFAULT_TOPIC;
 use protocol::names::{HIDDEN_TOPICS, LITE_TOPIC};
 use tracing::warn;
 
@@ -64,7 +66,11 @@ fn restore_topics(broker: &Broker) {
         }
         let queues = (last_queue as i32 + 1).max(broker.config.default_queues.min(4));
         warn!(topic = &*topic, queues, "topic has messages but no configuration; recreating it");
-        if let Err(error) = broker.put_topic(read_write_topic(&*topic, queues)) {
+        let mut config = read_write_topic(&*topic, queues);
+        if *topic == *DEFAULT_TOPIC && crate::mqtt::journal::exists(&broker.store) {
+            config.perm = perm::READ;
+        }
+        if let Err(error) = broker.put_topic(config) {
             warn!(topic = &*topic, "{}", error.remark);
         }
     }

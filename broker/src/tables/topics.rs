@@ -90,6 +90,8 @@ impl Topics {
         let (journal, stored) = Journal::open::<TopicConfig>(&dir.join("topics.jsonl"))?;
         let names = system.iter().map(|t| t.topic_name.clone()).collect();
         let mut table: HashMap<_, _> = stored.into_iter().map(|(k, v)| (k, Arc::new(v))).collect();
+        // A release that does not know a hidden topic creates a configuration for its records.
+        table.retain(|name, _| !names::HIDDEN_TOPICS.contains(&name.as_str()));
         for topic in system {
             table.insert(topic.topic_name.clone(), Arc::new(topic));
         }
@@ -386,7 +388,7 @@ mod tests {
             6,
             "not removed, not replaced"
         );
-        topics.put_all(vec![topic("V", 1), topic("W", 2)], 9).unwrap();
+        topics.put_all(vec![topic("V", 1), topic("W", 2), topic(names::MQTT_JOURNAL_TOPIC, 4)], 9).unwrap();
         assert_ne!(topics.generation(), before);
         assert_eq!(topics.all().1.counter, 8);
         drop(topics);
@@ -394,6 +396,7 @@ mod tests {
             Topics::load(dir.path(), system_topics("C", "b", 8, 18), Some(trace_topic_config()), 9).unwrap();
         assert_eq!(topics.get("T").unwrap().read_queue_nums, 6);
         assert!(topics.get("U").is_none());
+        assert!(topics.get(names::MQTT_JOURNAL_TOPIC).is_none(), "an older release has created it");
         assert_eq!(topics.get("W").unwrap().read_queue_nums, 2);
         assert_eq!(topics.get("TBW102").unwrap().perm, 7);
         assert_eq!(topics.get("RMQ_SYS_TRACE_TOPIC").unwrap().read_queue_nums, 3, "it was there already");

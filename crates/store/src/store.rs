@@ -442,11 +442,23 @@ impl Store {
         frees_space: impl FnOnce() -> bool,
     ) -> Result<(), AppendError> {
         self.check_alive(tail)?;
-        let has_reserve = || !retention::rejects_all_writes(self.used_percent(), &self.retention.lock());
-        if self.full.load(Ordering::Relaxed) && !(frees_space() && has_reserve()) {
-            return Err(AppendError::Full(format!("{} percent used", self.used_percent())));
+        if self.is_full() && !frees_space() { Err(self.full_error()) } else { self.check_reserve() }
+    }
+
+    /// Checks that the disk has room for a [`crate::Batch::for_freeing_space`].
+    ///
+    /// # Errors
+    /// [`AppendError::Full`]: every append is rejected.
+    pub fn check_reserve(&self) -> Result<(), AppendError> {
+        if self.is_full() && retention::rejects_all_writes(self.used_percent(), &self.retention.lock()) {
+            return Err(self.full_error());
         }
         Ok(())
+    }
+
+    #[cold]
+    fn full_error(&self) -> AppendError {
+        AppendError::Full(format!("{} percent used", self.used_percent()))
     }
 
     /// Returns an error if the store is closed or has failed.

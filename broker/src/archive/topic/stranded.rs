@@ -7,6 +7,7 @@ use archive::{chunk, stranded};
 use protocol::bodies::topic_config::perm;
 use protocol::bodies::topic_restore::{RESTORING, RestoreState};
 use protocol::message::{self, Decoded, NewRecord, Record};
+use protocol::mqtt::names::DEFAULT_TOPIC;
 use protocol::names::{CHECK_MAX_TIME_TOPIC, PENDING_TOPICS};
 use protocol::properties::{self, names};
 use store::Batch;
@@ -77,7 +78,9 @@ fn find(broker: &Broker, job: &Job, key: &str) -> Result<Vec<Vec<u8>>, ResponseE
 fn send_one(broker: &Broker, job: &Job, record: &Record<'_>) -> Result<(), Failure> {
     let target = &job.order.target;
     let config = broker.topics.get(target).filter(|config| {
-        let is_open = perm::is_writeable(config.perm) && !config.attributes.contains_key(RESTORING);
+        // MQTT's own topic is read-only so that nobody can forge the names in it. These records come from it.
+        let is_writable = perm::is_writeable(config.perm) || [record.topic, target] == [DEFAULT_TOPIC; 2];
+        let is_open = is_writable && !config.attributes.contains_key(RESTORING);
         is_open && config.write_queue_nums > 0 && !config.is_lite()
     });
     let config = config.ok_or_else(|| {
