@@ -111,8 +111,8 @@ impl<'a> Backlog<'a> {
     }
 
     /// Fetches more deliveries if none is ready. Returns `None` if there is nothing to fetch, and otherwise the packet
-    /// identifiers of the repeats whose messages no longer exist. Cancel safe.
-    pub async fn fill(&mut self) -> Option<Result<Vec<u16>, Rejection>> {
+    /// identifier and the QoS of each repeat whose message no longer exists. Cancel safe.
+    pub async fn fill(&mut self) -> Option<Result<Vec<(u16, u8)>, Rejection>> {
         if self.fetch.is_none() && self.ready.is_empty() {
             self.fetch = self.begin_fetch();
         }
@@ -143,7 +143,7 @@ impl<'a> Backlog<'a> {
         }))
     }
 
-    fn on_fetched(&mut self, fetched: Fetched) -> Vec<u16> {
+    fn on_fetched(&mut self, fetched: Fetched) -> Vec<(u16, u8)> {
         let mut deleted = Vec::new();
         match fetched {
             Fetched::Repeats(records) => {
@@ -155,7 +155,7 @@ impl<'a> Backlog<'a> {
                             Delivery { message, qos, retain, subscription_ids, source: Source::Repeated },
                             Some(packet_id),
                         )),
-                        None => deleted.push(packet_id),
+                        None => deleted.push((packet_id, qos)),
                     }
                 }
             }

@@ -128,10 +128,10 @@ impl<'a> Deliveries<'a> {
             else => return None,
         };
         Some(filled.map(|deleted| {
-            for packet_id in deleted {
+            for (packet_id, qos) in deleted {
                 self.session
                     .report(&Reason::DELETED.error("retention has deleted a message that was in flight"));
-                self.record(Action::Completed { packet_id });
+                self.skip_repeat(packet_id, qos);
             }
         }))
     }
@@ -200,7 +200,7 @@ impl<'a> Deliveries<'a> {
         };
         if !is_allowed || is_expired {
             popped.into_iter().for_each(if is_allowed { Popped::acknowledge } else { Popped::pass_on });
-            repeated_id.map(|packet_id| self.record(Action::Completed { packet_id }));
+            repeated_id.into_iter().for_each(|packet_id| self.skip_repeat(packet_id, delivery.qos));
             return;
         }
         throttle.on_delivered(content.name.len() + content.properties.len() + content.payload.len());
@@ -243,7 +243,9 @@ impl<'a> Deliveries<'a> {
         if !encoder.publish(&mut stream.out, &delivery, id, expiry_s) {
             self.session
                 .report(&Reason::TOO_LARGE.error("a message over its Maximum Packet Size is skipped"));
-            if let Some(index) =
+            if let Some(id) = id.filter(|id| id.is_repeated && delivery.qos == 2) {
+                self.on_ack(Ack::Receive, id.value, false);
+            } else if let Some(index) =
                 id.and_then(|id| self.in_flight.iter().position(|known| known.packet_id == id.value))
             {
                 self.complete(index, Popped::pass_on);
@@ -255,6 +257,14 @@ impl<'a> Deliveries<'a> {
             _ => stream.append_shared(delivery.message.payload()),
         }
         self.session.login.peer.counters().messages_out.fetch_add(1, Relaxed);
+    }
+
+    /// Ends a delivery that cannot be repeated. At QoS 2 the client may hold its packet identifier, and without a PUBREL
+    /// it would take the next message with that identifier for a duplicate.
+    fn skip_repeat(&mut self, packet_id: u16, qos: u8) {
+        let expected = if qos == 1 { Ack::Acknowledge } else { Ack::Receive };
+        self.in_flight.push_back(Unfinished { packet_id, expected, popped: None });
+        self.on_ack(expected, packet_id, false);
     }
 
     fn complete(&mut self, index: usize, settle: fn(Box<Popped>)) {

@@ -147,3 +147,17 @@ fn mqtt_3_1_clients_may_repeat_control_packets_with_dup() {
     client.write(b"\x6a\x02\0\x01\x8a\x06\0\x02\0\x01t\0\xaa\x05\0\x03\0\x01t\xe0\0");
     assert_eq!(client.rest(), b"\x20\x02\0\0\x70\x02\0\x01\x90\x03\0\x02\0\xb0\x02\0\x03");
 }
+
+#[test]
+fn qos_2_delivery_that_cannot_be_repeated_releases_its_packet_identifier() {
+    let fixture = Fixture::pair(&[]);
+    let (mut first, _) = Client::resume(fixture.gateway.mqtt, persistent("reader"));
+    first.subscribe("t", 2);
+    assert_eq!(fixture.client().request(at_qos_2(message("t", vec![7; 1000]), 0)), ("PUBREC", 0));
+    let id = first.peek().qos_pid.pid().unwrap();
+    first.disconnect();
+
+    let small = changed(persistent("reader"), |connect| connect.properties.max_packet_size = Some(500));
+    let (mut second, _) = Client::resume(fixture.other.mqtt, small);
+    assert_eq!(second.packet(), Some(Pubrel::new_success(id).into()));
+}
