@@ -190,6 +190,7 @@ fn reconcile(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome
     outcome.listed = topology.name_servers.listed;
     let built = resources::build(desired, &topology);
     let mut disruptions = controller_commands::requested(desired, members, outcome);
+    outcome.waiting.extend(mqtt_home::wait(desired, outcome));
     outcome.waiting.extend(crate::archive::invalid_claims(desired, outcome.records.next));
     let with_volumes =
         || volumes.iter().filter_map(|(index, volumes)| Some((*index, members.groups.get(index)?, volumes)));

@@ -7,13 +7,15 @@
 use std::collections::BTreeSet;
 
 use manifest::cluster::Stateless;
-use manifest::cluster::status::GroupState;
+use manifest::cluster::status::{ArchiveRole, GroupState};
 use manifest::versions::has_mqtt_state;
 
 use super::groups::Records;
-use super::outcome::running_groups;
+use super::outcome::{Outcome, running_groups};
 use crate::desired::Desired;
-use crate::observed::members::ObservedMembers;
+use crate::object::Kind;
+use crate::observed::members::{ObservedMembers, child};
+use crate::resources::live_config;
 use crate::step::Waiting;
 
 /// The gateway's setting that names the home group.
@@ -26,15 +28,30 @@ pub(crate) fn is_needed(desired: &Desired) -> bool {
     desired.spec().gateway.enabled && has_mqtt_state(desired.version_of(Stateless::Gateway.as_str()))
 }
 
-/// Returns the home group, if the cluster has one or needs one.
+/// Returns the home group, if the cluster has one or needs one, and if it can be known yet.
 pub(crate) fn decide(desired: &Desired, records: &Records) -> Option<u32> {
     let configured = configured(desired).and_then(|name| index_of(desired, records, name));
-    configured.or_else(|| current(desired, records)).or_else(|| first_choice(desired, records))
+    if configured.is_some() || unexamined(desired, records).is_some() {
+        return configured;
+    }
+    current(desired, records).or_else(|| first_choice(desired, records))
 }
 
-/// Returns the home group in the status, unless it is being removed.
+/// Returns the home group in the status, or else that of the running gateways, unless it is being removed.
 pub(crate) fn recorded(desired: &Desired, records: &Records) -> Option<u32> {
-    index_of(desired, records, desired.observed.cluster.status.brokers.mqtt_home_group.as_deref()?)
+    let in_status = desired.observed.cluster.status.brokers.mqtt_home_group.clone();
+    index_of(desired, records, &in_status.or_else(|| deployed(desired))?)
+}
+
+/// Explains why gateways cannot start yet.
+pub(super) fn wait(desired: &Desired, outcome: &Outcome) -> Option<Waiting> {
+    let is_waiting = is_needed(desired) && outcome.mqtt_home.is_none() && !desired.spec().stopped;
+    let group = unexamined(desired, &outcome.records).filter(|_| is_waiting)?;
+    let message = format!(
+        "gateways start when broker group {group} is ready, because it may be the MQTT home group; or name that in \
+         spec.gateway.config.{SETTING}"
+    );
+    Some(Waiting::pending("Creating", message))
 }
 
 /// Rejects a `mqttHomeGroup` in the manifest that names no broker group, or that would abandon the stored state.
@@ -84,6 +101,33 @@ fn configured<'a>(desired: &Desired<'a>) -> Option<&'a str> {
     desired.spec().gateway.config.get(SETTING).map(|name| name.trim()).filter(|_| is_needed(desired))
 }
 
+fn deployed(desired: &Desired) -> Option<String> {
+    let gateway = Stateless::Gateway;
+    let deployment = child(desired, Kind::Deployment, &desired.names.stateless(gateway))?;
+    let volumes = deployment.json["spec"]["template"]["spec"]["volumes"].as_array()?;
+    let name = volumes.iter().find(|volume| volume["name"] == "static")?["configMap"]["name"].as_str()?;
+    live_config::read(&child(desired, Kind::ConfigMap, name)?.json, gateway.as_str())?.remove(SETTING)
+}
+
+/// Returns a broker group that may have a journal but has not reported on it, while there is no record. A guess would
+/// become permanent with the first client, which starts a second journal.
+fn unexamined(desired: &Desired, records: &Records) -> Option<u32> {
+    let may_have_state =
+        desired.spec().restore.is_some() || desired.observed.claims.iter().any(|claim| !claim.unbound);
+    if !may_have_state || running_groups(records).count() < 2 || recorded(desired, records).is_some() {
+        return None;
+    }
+    let is_new = |index: &u32| records.groups[index].state == GroupState::Joining;
+    running_groups(records).find(|index| !is_new(index) && !has_reported(desired, *index))
+}
+
+/// Whether a broker with the whole log has responded. A new slave lacks the journal until it has caught up.
+fn has_reported(desired: &Desired, group: u32) -> bool {
+    let mut brokers = desired.responses_of(group);
+    brokers
+        .any(|(_, broker)| (broker.master && broker.ready) || broker.archive_role() == ArchiveRole::Standby)
+}
+
 fn index_of(desired: &Desired, records: &Records, name: &str) -> Option<u32> {
     running_groups(records).find(|index| manifest::group_name(desired.validated, *index) == name)
 }
@@ -96,11 +140,9 @@ fn current(desired: &Desired, records: &Records) -> Option<u32> {
     let (Some(recorded), Some(found)) = (recorded(desired, records), found) else {
         return recorded(desired, records).or(found);
     };
-    // A new slave lacks the journal until it has caught up.
-    let is_complete =
-        desired.responses_of(recorded).any(|(_, broker)| (broker.master && broker.ready) || broker.follows());
+    let is_empty = has_reported(desired, recorded) && !has_journal(&recorded);
     let is_superseded = found > recorded && desired.follows(recorded);
-    Some(if is_superseded || (is_complete && !has_journal(&recorded)) { found } else { recorded })
+    Some(if is_superseded || is_empty { found } else { recorded })
 }
 
 /// Returns the lowest broker group that is not about to be removed. Scaling in removes the highest ones.

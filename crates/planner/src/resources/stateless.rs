@@ -11,6 +11,7 @@ use crate::desired::topology::Topology;
 use crate::labels::Part;
 use crate::object::{Kind, Object};
 use crate::observed::members::child;
+use crate::plan::mqtt_home;
 use crate::resources::child::{annotated, object};
 
 /// The name and number of a port.
@@ -42,10 +43,16 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
             ),
             Stateless::Console => console::workload(desired, &spec, &name_servers),
         };
+        // New gateways wait for their home group. Running ones continue.
+        let is_running = child(desired, Kind::Deployment, &desired.names.stateless(spec.role))
+            .is_some_and(|observed| observed.json["spec"]["replicas"] != 0);
+        let lacks_home =
+            spec.role == Stateless::Gateway && mqtt_home::is_needed(desired) && topology.mqtt_home.is_none();
+        let replicas = if lacks_home && !is_running { 0 } else { replicas(desired, &spec) };
         objects.append(&mut workload.mounted);
         objects.push(service_of(desired, &spec));
         objects.extend(budget(desired, &spec));
-        objects.push(deployment(desired, &spec, workload));
+        objects.push(deployment(desired, &spec, workload, replicas));
         objects.extend(autoscaler(desired, &spec));
     }
     objects
@@ -88,7 +95,7 @@ fn service_of(desired: &Desired, spec: &StatelessSpec) -> Object {
     )
 }
 
-fn deployment(desired: &Desired, spec: &StatelessSpec, workload: Workload) -> Object {
+fn deployment(desired: &Desired, spec: &StatelessSpec, workload: Workload, replicas: i64) -> Object {
     let part = Part::Stateless(spec.role);
     let pod = Pod {
         part,
@@ -110,7 +117,7 @@ fn deployment(desired: &Desired, spec: &StatelessSpec, workload: Workload) -> Ob
     } });
     let mut deployment = of_role(desired, spec.role, Kind::Deployment, body);
     // Excluded from the hash, so that an autoscaler's change does not trigger a write.
-    deployment.json["spec"]["replicas"] = json!(replicas(desired, spec));
+    deployment.json["spec"]["replicas"] = json!(replicas);
     deployment
 }
 

@@ -99,12 +99,35 @@ fn home_is_the_lowest_broker_group_that_stays_and_outlasts_a_disabled_gateway() 
 }
 
 #[test]
-fn home_is_found_again_by_its_journal_without_a_status() {
-    let mut observed = with_journals(running(&naming("mq-broker-1")), &[1]);
+fn home_is_found_again_without_a_status_and_is_never_guessed() {
+    let mut observed = running(&naming("mq-broker-1"));
     observed.cluster.status = ClusterStatus::default();
-    let run = apply(&observed, &gateway(true, &[]));
+    let fields = gateway(true, &[]);
+    let run = apply(&observed, &fields);
     assert_home_is(&run.after, "mq-broker-1");
     assert_eq!(Report::of(&observed, &run, Vec::new(), Vec::new()).restarts, []);
+
+    // Only the volumes tell, and the master that has the journal does not respond yet.
+    observed.objects.retain(|reference, _| !reference.name.starts_with("mq-gateway"));
+    observed.cluster.status = plan(&manifest(&fields), &observed, now()).status;
+    let mut silent = observed.clone();
+    silent.members.retain(|pod, _| !pod.starts_with("mq-broker-1-"));
+    for (observed, expected, replicas) in
+        [(silent, None, 0), (with_journals(observed, &[1]), Some("mq-broker-1"), 2)]
+    {
+        let plan = plan(&manifest(&fields), &observed, now());
+        let created = plan.steps.iter().find_map(|step| match &step.action {
+            Action::Create(object) if object.reference.kind == Kind::Deployment => {
+                object.json["spec"]["replicas"].as_i64()
+            }
+            _ => None,
+        });
+        let waits = plan
+            .waiting
+            .iter()
+            .any(|waiting| waiting.message.starts_with("gateways start when broker group 1"));
+        assert_eq!((home(&plan.status), created, waits), (expected, Some(replicas), expected.is_none()));
+    }
 }
 
 #[test]
