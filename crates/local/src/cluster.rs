@@ -33,6 +33,8 @@ const MAX_RECONCILE_INTERVAL: Duration = Duration::from_secs(2);
 const DOCUMENTS_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long such a cluster waits for its broker groups to take their roles in the archive.
 const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long it waits for gateways that start after the brokers have reported the MQTT home group.
+const GATEWAY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A cluster of child processes. Stop it with [`Cluster::stop`]. Dropping it also stops the members, but does not wait
 /// for them.
@@ -49,6 +51,8 @@ pub struct Cluster {
     documents_task: JoinHandle<()>,
     /// Whether the documents have been applied once.
     applied: watch::Receiver<bool>,
+    /// Whether the manifest that it was launched with runs gateways.
+    has_gateway: bool,
 }
 
 /// Commands for the task that owns the [`Runner`].
@@ -97,6 +101,7 @@ impl Cluster {
             reconcile_task,
             documents_task,
             applied,
+            has_gateway: manifest.cluster().spec.gateway.enabled && !manifest.cluster().spec.stopped,
         })
     }
 
@@ -111,6 +116,9 @@ impl Cluster {
             if timeout(ARCHIVE_TIMEOUT, self.archive_role()).await == Ok(ArchiveRole::Standby) {
                 return;
             }
+            if self.has_gateway && timeout(GATEWAY_TIMEOUT, self.gateways_ready()).await.is_err() {
+                (self.listener)(Event::Note("the gateway is not ready yet".to_owned()));
+            }
             if timeout(DOCUMENTS_TIMEOUT, self.applied.clone().wait_for(|applied| *applied)).await.is_err() {
                 (self.listener)(Event::Note(
                     "topics, groups and users are not on every master yet".to_owned(),
@@ -121,6 +129,12 @@ impl Cluster {
             () = ready => Ok(()),
             failed = self.states.first_failure() => Err(failed),
         }
+    }
+
+    async fn gateways_ready(&self) {
+        // An error means that the cluster has stopped.
+        let _ = self.addresses.clone().wait_for(|addresses| addresses.endpoints.mqtt.is_some()).await;
+        self.states.all_ready(Some(Role::Gateway)).await;
     }
 
     /// Waits until each broker group serves clients or follows another cluster, and returns the cluster's role. The
